@@ -43,38 +43,41 @@ if(NOT TARGET xxHash::xxhash)
   find_package(xxHash 0.8 REQUIRED)
 endif()
 
-file(GLOB varve_sources CONFIGURE_DEPENDS src/*.cpp src/*.hpp)
-file(GLOB varve_headers CONFIGURE_DEPENDS include/varve/*.hpp include/varve/detail/*.hpp)
+file(GLOB varve_headers CONFIGURE_DEPENDS include/varve/*.hpp include/varve/detail/*/*.hpp)
 
 varve_add_component(
   core
   TARGET varve
   DESCRIPTION "An embeddable, durable commit log"
-  SOURCES ${varve_sources}
   HEADERS ${varve_headers}
   FIND_DEPENDENCIES "Threads"
   PKG_CONFIG_LIBS "-pthread")
 target_link_libraries(varve PUBLIC Threads::Threads)
+foreach(folder IN ITEMS runtime storage append read maintenance admin log)
+  add_subdirectory(src/${folder})
+endforeach()
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")
   # Called only where the processor has them.
-  set_source_files_properties(src/checksum_avx2.cpp PROPERTIES COMPILE_OPTIONS "-mavx2")
+  set_source_files_properties(src/runtime/checksum_avx2.cpp PROPERTIES COMPILE_OPTIONS "-mavx2")
   set(varve_avx512_options "-mavx512f")
   if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU") # gcc 12 warns of its own header
     list(APPEND varve_avx512_options "-Wno-maybe-uninitialized" "-Wno-uninitialized")
   endif()
-  set_source_files_properties(src/checksum_avx512.cpp PROPERTIES COMPILE_OPTIONS
+  set_source_files_properties(src/runtime/checksum_avx512.cpp PROPERTIES COMPILE_OPTIONS
                                                                  "${varve_avx512_options}")
 endif()
 # Only the header: the sources define XXH_INLINE_ALL, so xxHash is no dependency of who links varve.
 target_include_directories(
   varve SYSTEM PRIVATE $<TARGET_PROPERTY:xxHash::xxhash,INTERFACE_INCLUDE_DIRECTORIES>)
 
-if(VARVE_WITH_COMPRESS)
-  add_subdirectory(src/compress)
-endif()
-if(VARVE_WITH_RAFT)
-  add_subdirectory(src/raft)
-endif()
+# The optional modules, each after those that it needs.
+set(varve_modules compress raft)
+foreach(module IN LISTS varve_modules)
+  string(TOUPPER "${module}" upper)
+  if(VARVE_WITH_${upper})
+    add_subdirectory(src/${module})
+  endif()
+endforeach()
 # Not for the library: it would have to be the one that its host has.
 if((VARVE_BUILD_CLI OR VARVE_BUILD_TESTS) AND NOT TARGET fmt::fmt)
   find_package(fmt 9 REQUIRED)

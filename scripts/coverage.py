@@ -15,30 +15,30 @@ ROOT = Path(__file__).resolve().parent.parent
 LEAST = 90.0  # per cent of the branches of each part
 
 PARTS = {
-    "log": ["src/log.cpp", "src/log_core.cpp", "src/log_core.hpp"],
+    "log": ["src/log/log.cpp", "include/varve/detail/state/log_core.hpp"],
     "appender": [
-        "src/appender.cpp",
-        "src/group_commit.cpp",
-        "include/varve/detail/segment_space.hpp",
-        "include/varve/detail/segment_writer.hpp",
-        "src/chores.cpp",
+        "src/append/appender.cpp",
+        "src/append/group_commit.cpp",
+        "include/varve/detail/segment/segment_space.hpp",
+        "include/varve/detail/segment/segment_writer.hpp",
+        "src/maintenance/chores.cpp",
     ],
     "recovery": [
-        "src/damage.cpp",
-        "src/inventory.cpp",
-        "src/recovery.cpp",
-        "src/survey.cpp",
-        "src/segment_scan.cpp",
+        "include/varve/detail/recovery/damage.hpp",
+        "include/varve/detail/recovery/inventory.hpp",
+        "include/varve/detail/recovery/recovery.hpp",
+        "include/varve/detail/recovery/survey.hpp",
+        "include/varve/detail/segment/segment_scan.hpp",
     ],
-    "index": ["include/varve/detail/index.hpp"],
+    "index": ["include/varve/detail/index/index.hpp"],
     "codec": [
-        "include/varve/detail/codec.hpp",
-        "include/varve/detail/varint.hpp",
-        "include/varve/detail/byte_source.hpp",
-        "include/varve/detail/frame_reader.hpp",
-        "include/varve/detail/store.hpp",
+        "include/varve/detail/store/codec.hpp",
+        "include/varve/detail/base/varint.hpp",
+        "include/varve/detail/store/byte_source.hpp",
+        "include/varve/detail/store/frame_reader.hpp",
+        "include/varve/detail/store/store.hpp",
     ],
-    "manifest": ["src/manifest.cpp", "src/manifest.hpp"],
+    "manifest": ["include/varve/detail/manifest/manifest.hpp"],
 }
 
 

@@ -7,7 +7,7 @@
 #include <memory>
 #include <optional>
 
-#include "varve/detail/record_cursor.hpp"
+#include "varve/detail/store/record_cursor.hpp"
 #include "varve/export.hpp"
 #include "varve/record.hpp"
 #include "varve/result.hpp"

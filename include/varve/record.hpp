@@ -8,7 +8,7 @@
 #include <span>
 #include <string_view>
 
-#include "varve/detail/varint.hpp"
+#include "varve/detail/base/varint.hpp"
 #include "varve/types.hpp"
 
 namespace varve::inline v0 {

@@ -6,7 +6,7 @@ find_package(lz4 MODULE REQUIRED)
 find_package(Snappy REQUIRED)
 find_package(ZLIB REQUIRED)
 
-file(GLOB sources CONFIGURE_DEPENDS *.cpp *.hpp)
+set(sources codecs.cpp gzip.cpp lz4.cpp snappy.cpp zstd.cpp)
 file(GLOB headers CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/include/varve/compress/*.hpp")
 
 varve_add_component(

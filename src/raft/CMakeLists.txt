@@ -5,7 +5,24 @@ find_package(raft 0.15 EXACT REQUIRED)
 find_package(asio REQUIRED)
 find_package(OpenSSL 3 REQUIRED)
 
-file(GLOB sources CONFIGURE_DEPENDS *.cpp *.hpp)
+set(sources
+  ../net/address.cpp
+  consensus/engine.cpp
+  consensus/replica.cpp
+  consensus/replica_install.cpp
+  consensus/replica_io.cpp
+  consensus/replica_members.cpp
+  consensus/replica_messages.cpp
+  consensus/replica_scrub.cpp
+  consensus/state_keeper.cpp
+  node/cluster.cpp
+  node/connection.cpp
+  node/group.cpp
+  node/group_origin.cpp
+  node/mesh.cpp
+  node/node.cpp
+  node/recover.cpp
+  node/replica_events.cpp)
 file(GLOB headers CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/include/varve/raft/*.hpp")
 
 varve_add_component(

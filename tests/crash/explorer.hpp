@@ -19,7 +19,7 @@
 #include "support/run_codec.hpp"
 #include "support/small_log.hpp"
 #include "support/storage_files.hpp"
-#include "varve/detail/filename.hpp"
+#include "varve/detail/store/filename.hpp"
 #include "varve/faulty_storage.hpp"
 #include "varve/memory_storage.hpp"
 

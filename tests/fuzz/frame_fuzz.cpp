@@ -11,15 +11,15 @@
 #include <utility>
 #include <vector>
 
-#include "batch_packer.hpp"
 #include "fuzz/fuzz.hpp"
 #include "fuzz/log_image.hpp"
 #include "support/run_codec.hpp"
-#include "varve/detail/codec.hpp"
-#include "varve/detail/native_body.hpp"
-#include "varve/detail/segment_walk.hpp"
-#include "varve/detail/store.hpp"
-#include "varve/detail/varint.hpp"
+#include "varve/detail/base/varint.hpp"
+#include "varve/detail/segment/segment_walk.hpp"
+#include "varve/detail/store/batch_packer.hpp"
+#include "varve/detail/store/codec.hpp"
+#include "varve/detail/store/native_body.hpp"
+#include "varve/detail/store/store.hpp"
 
 namespace varve {
 namespace {

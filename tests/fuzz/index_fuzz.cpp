@@ -17,8 +17,8 @@
 #include "fuzz/fuzz.hpp"
 #include "fuzz/guarded_storage.hpp"
 #include "fuzz/log_image.hpp"
-#include "manifest.hpp"
-#include "varve/detail/index.hpp"
+#include "varve/detail/index/index.hpp"
+#include "varve/detail/manifest/manifest.hpp"
 #include "varve/inspect.hpp"
 #include "varve/log.hpp"
 

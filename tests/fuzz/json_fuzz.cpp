@@ -11,7 +11,7 @@
 
 #include "cli/json.hpp"
 #include "fuzz/fuzz.hpp"
-#include "varve/detail/codec.hpp"
+#include "varve/detail/store/codec.hpp"
 #include "varve/inspect.hpp"
 
 namespace varve {

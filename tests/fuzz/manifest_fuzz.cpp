@@ -10,8 +10,8 @@
 
 #include "fuzz/fuzz.hpp"
 #include "fuzz/log_image.hpp"
-#include "manifest.hpp"
-#include "varve/detail/endian.hpp"
+#include "varve/detail/base/endian.hpp"
+#include "varve/detail/manifest/manifest.hpp"
 #include "varve/memory_storage.hpp"
 
 namespace varve {

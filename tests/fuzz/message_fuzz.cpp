@@ -12,10 +12,10 @@
 #include <vector>
 
 #include "fuzz/fuzz.hpp"
-#include "raft/envelope.hpp"
-#include "raft/members.hpp"
-#include "raft/messages.hpp"
-#include "raft/replica.hpp"
+#include "raft/consensus/members.hpp"
+#include "raft/consensus/replica.hpp"
+#include "raft/protocol/envelope.hpp"
+#include "raft/protocol/messages.hpp"
 
 namespace {
 

@@ -12,9 +12,9 @@
 #include "fuzz/fuzz.hpp"
 #include "fuzz/guarded_storage.hpp"
 #include "fuzz/log_image.hpp"
-#include "replica_state.hpp"
-#include "varve/detail/checksum.hpp"
-#include "varve/detail/filename.hpp"
+#include "varve/detail/base/checksum.hpp"
+#include "varve/detail/manifest/replica_state.hpp"
+#include "varve/detail/store/filename.hpp"
 
 namespace varve {
 namespace {

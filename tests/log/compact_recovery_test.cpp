@@ -10,7 +10,7 @@
 #include "support/compacting.hpp"
 #include "support/log_files.hpp"
 #include "support/log_tools.hpp"
-#include "varve/detail/filename.hpp"
+#include "varve/detail/store/filename.hpp"
 #include "varve/faulty_storage.hpp"
 #include "varve/inspect.hpp"
 #include "varve/salvage.hpp"

@@ -21,7 +21,7 @@
 #include "support/lone_replicator.hpp"
 #include "support/paths.hpp"
 #include "support/temp_dir.hpp"
-#include "varve/detail/filename.hpp"
+#include "varve/detail/store/filename.hpp"
 #include "varve/faulty_storage.hpp"
 
 namespace varve::test {

@@ -6,12 +6,12 @@
 #include <string>
 #include <vector>
 
-#include "manifest.hpp"
 #include "support/child.hpp"
 #include "support/log_tools.hpp"
 #include "support/temp_dir.hpp"
 #include "support/threads.hpp"
-#include "varve/detail/format.hpp"
+#include "varve/detail/manifest/manifest.hpp"
+#include "varve/detail/store/format.hpp"
 
 namespace varve::test {
 namespace {

@@ -21,7 +21,7 @@
 #include "support/log_tools.hpp"
 #include "support/mounts.hpp"
 #include "support/temp_dir.hpp"
-#include "varve/detail/filename.hpp"
+#include "varve/detail/store/filename.hpp"
 #include "varve/faulty_storage.hpp"
 
 namespace varve::test {

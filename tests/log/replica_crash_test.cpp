@@ -12,8 +12,8 @@
 #include "support/log_files.hpp"
 #include "support/log_tools.hpp"
 #include "support/lone_replica.hpp"
-#include "varve/detail/filename.hpp"
-#include "varve/detail/try.hpp"
+#include "varve/detail/base/try.hpp"
+#include "varve/detail/store/filename.hpp"
 #include "varve/faulty_storage.hpp"
 #include "varve/inspect.hpp"
 

@@ -19,7 +19,7 @@
 #include "support/lone_replicator.hpp"
 #include "support/temp_dir.hpp"
 #include "support/workload.hpp"
-#include "varve/detail/filename.hpp"
+#include "varve/detail/store/filename.hpp"
 #include "varve/faulty_storage.hpp"
 #include "varve/salvage.hpp"
 

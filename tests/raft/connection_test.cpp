@@ -1,5 +1,5 @@
 // What goes over a connection, and what it may cost.
-#include "raft/connection.hpp"
+#include "raft/node/connection.hpp"
 
 #include <fcntl.h>
 #include <sys/resource.h>
@@ -20,7 +20,7 @@
 
 #include "certificates.hpp"
 #include "dialer.hpp"
-#include "raft/tls.hpp"
+#include "raft/node/tls.hpp"
 #include "support/catch.hpp"
 #include "support/comes_true.hpp"
 #include "told_events.hpp"

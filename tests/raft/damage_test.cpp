@@ -8,8 +8,8 @@
 
 #include "support/catch.hpp"
 #include "trio.hpp"
-#include "varve/detail/filename.hpp"
-#include "varve/detail/format.hpp"
+#include "varve/detail/store/filename.hpp"
+#include "varve/detail/store/format.hpp"
 
 using namespace varve;
 using namespace varve::test;

@@ -4,7 +4,7 @@
 #include <asio/io_context.hpp>
 #include <string>
 
-#include "raft/mesh.hpp"
+#include "raft/node/mesh.hpp"
 #include "support/catch.hpp"
 
 namespace varve::test {

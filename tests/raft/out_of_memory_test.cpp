@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "certificates.hpp"
-#include "raft/mesh.hpp"
-#include "raft/pending.hpp"
+#include "net/pending.hpp"
+#include "raft/node/mesh.hpp"
 #include "script.hpp"
 #include "support/shortage.hpp"
 #include "trio.hpp"

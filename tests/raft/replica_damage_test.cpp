@@ -5,7 +5,7 @@
 
 #include "script.hpp"
 #include "support/log_files.hpp"
-#include "varve/detail/filename.hpp"
+#include "varve/detail/store/filename.hpp"
 
 namespace varve::test {
 namespace {

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "raft/idle.hpp"
+#include "raft/node/idle.hpp"
 #include "script.hpp"
 #include "support/temp_dir.hpp"
 #include "varve/raft/node.hpp"

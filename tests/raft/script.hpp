@@ -10,11 +10,11 @@
 #include <utility>
 #include <vector>
 
-#include "batch_packer.hpp"
-#include "raft/members.hpp"
-#include "raft/replica.hpp"
+#include "raft/consensus/members.hpp"
+#include "raft/consensus/replica.hpp"
 #include "support/log_tools.hpp"
 #include "support/lone_replicator.hpp"
+#include "varve/detail/store/batch_packer.hpp"
 #include "varve/faulty_storage.hpp"
 
 namespace varve::test {

@@ -20,11 +20,11 @@
 #include <vector>
 
 #include "certificates.hpp"
-#include "raft/envelope.hpp"
+#include "raft/protocol/envelope.hpp"
 #include "support/child.hpp"
 #include "told_events.hpp"
 #include "trio.hpp"
-#include "varve/detail/checksum.hpp"
+#include "varve/detail/base/checksum.hpp"
 
 namespace varve::test {
 namespace {

@@ -10,7 +10,7 @@
 #include "support/log_files.hpp"
 #include "support/log_tools.hpp"
 #include "support/lone_replica.hpp"
-#include "varve/detail/format.hpp"
+#include "varve/detail/store/format.hpp"
 #include "varve/faulty_storage.hpp"
 
 namespace varve::test {

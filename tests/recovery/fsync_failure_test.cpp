@@ -14,7 +14,7 @@
 #include "support/log_tools.hpp"
 #include "support/run_codec.hpp"
 #include "support/temp_dir.hpp"
-#include "varve/detail/format.hpp"
+#include "varve/detail/store/format.hpp"
 #include "varve/faulty_storage.hpp"
 
 namespace varve::test {

@@ -14,7 +14,7 @@
 #include "support/log_tools.hpp"
 #include "support/small_log.hpp"
 #include "support/temp_dir.hpp"
-#include "varve/detail/filename.hpp"
+#include "varve/detail/store/filename.hpp"
 #include "varve/faulty_storage.hpp"
 #include "varve/file_storage.hpp"
 #include "varve/inspect.hpp"

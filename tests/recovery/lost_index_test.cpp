@@ -9,10 +9,10 @@
 #include <utility>
 #include <vector>
 
-#include "../../src/manifest.hpp"
 #include "support/catch.hpp"
 #include "support/log_files.hpp"
-#include "varve/detail/index.hpp"
+#include "varve/detail/index/index.hpp"
+#include "varve/detail/manifest/manifest.hpp"
 #include "varve/faulty_storage.hpp"
 #include "varve/inspect.hpp"
 #include "varve/log.hpp"

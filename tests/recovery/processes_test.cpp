@@ -10,7 +10,7 @@
 #include "support/log_tools.hpp"
 #include "support/temp_dir.hpp"
 #include "support/workload.hpp"
-#include "varve/detail/format.hpp"
+#include "varve/detail/store/format.hpp"
 
 namespace varve::test {
 namespace {

@@ -1,5 +1,5 @@
 // What must hold whatever happens.
-#include "varve/detail/checksum.hpp"
+#include "varve/detail/base/checksum.hpp"
 #include "world.hpp"
 
 namespace varve::sim {

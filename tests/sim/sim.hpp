@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <string>
 
-#include "raft/replica.hpp"
+#include "raft/consensus/replica.hpp"
 
 namespace varve::sim {
 

@@ -1,7 +1,7 @@
 #include "world.hpp"
 
-#include "batch_packer.hpp"
-#include "varve/detail/checksum.hpp"
+#include "varve/detail/base/checksum.hpp"
+#include "varve/detail/store/batch_packer.hpp"
 
 namespace varve::sim {
 

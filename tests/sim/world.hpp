@@ -14,8 +14,8 @@
 #include <utility>
 #include <vector>
 
-#include "raft/idle.hpp"
-#include "raft/replica.hpp"
+#include "raft/consensus/replica.hpp"
+#include "raft/node/idle.hpp"
 #include "sim.hpp"
 #include "support/workload.hpp"
 #include "varve/faulty_storage.hpp"

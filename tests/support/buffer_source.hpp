@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <string>
 
-#include "varve/detail/byte_source.hpp"
+#include "varve/detail/store/byte_source.hpp"
 
 namespace varve::test {
 

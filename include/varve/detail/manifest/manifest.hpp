@@ -1,0 +1,491 @@
+// Manifest: which segments are the log, in order, and the few facts that must not be guessed. One
+// small file, replaced as a whole: the rename, made durable, is the commit point of every change of
+// structure.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <iterator>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "varve/detail/base/endian.hpp"
+#include "varve/detail/base/system_error.hpp"
+#include "varve/detail/base/try.hpp"
+#include "varve/detail/manifest/segment_table.hpp"
+#include "varve/detail/segment/segment.hpp"
+#include "varve/detail/segment/segment_meta.hpp"
+#include "varve/detail/store/filename.hpp"
+#include "varve/detail/store/format.hpp"
+#include "varve/result.hpp"
+#include "varve/storage.hpp"
+
+namespace varve::inline v0::detail {
+
+// How often something is tried that a change of the log's files meanwhile, by its writer, makes
+// fail or look damaged.
+inline constexpr int attempts_beside_writer = 20;
+
+// The first offset of an epoch.
+struct EpochStart {
+  std::uint32_t epoch = 0;
+  std::uint64_t offset = 0;
+};
+
+// A segment that no longer belongs to the log and whose file is to go.
+struct DroppedSegment {
+  std::uint64_t id = 0;
+  std::uint64_t base_offset = 0;
+};
+
+// All of it but the list of segments.
+struct ManifestFacts {
+  LogId log{};
+  std::uint64_t generation = 0;
+  std::uint64_t start_offset = 0;
+  std::uint64_t next_segment_id = 1;
+  bool clean = false;  // closed properly: the state below is that of the log's very end
+
+  // Files are being replaced by those that the list below names: see salvage.hpp.
+  bool salvaging = false;
+
+  // A replicator keeps it like its replicas.
+  bool replicated = false;
+
+  // What stands after the end of the last segment, and the files of those dropped, must go before
+  // anything is done with the log: see truncate_suffix.hpp.
+  bool truncating = false;
+
+  // What the segment after the last one listed continues; with `clean`, what the next frame does.
+  std::uint64_t next_offset = 0;
+  std::uint64_t next_sequence = 0;
+  std::uint64_t next_position = 0;  // counted through all segments
+  std::int64_t append_time_ms = no_time;
+
+  // Compaction has seen all records below it, and left the latest of each key.
+  std::uint64_t cleaned_offset = 0;
+
+  std::vector<EpochStart> epochs{};
+  std::vector<DroppedSegment> dropped{};
+
+  std::uint32_t epoch() const noexcept { return epochs.empty() ? 0 : epochs.back().epoch; }
+
+  // Their files are gone.
+  void forget_dropped(const std::vector<DroppedSegment>& gone) {
+    std::erase_if(dropped, [&](const DroppedSegment& one) {
+      return std::any_of(gone.begin(), gone.end(),
+                         [&](const DroppedSegment& other) { return other.id == one.id; });
+    });
+  }
+
+  // From there on records have that epoch. One that got no record is forgotten.
+  void begin_epoch(std::uint32_t epoch, std::uint64_t offset) {
+    if (!epochs.empty() && epochs.back().offset == offset) epochs.pop_back();
+    epochs.push_back({epoch, offset});
+  }
+
+  // Those that began before the one at `start_offset`.
+  void forget_epochs() {
+    while (epochs.size() > 1 && epochs[1].offset <= start_offset) epochs.erase(epochs.begin());
+  }
+
+  // Of a replicated log only the latest is here: its replicator knows where each begins.
+  void note_epoch(std::uint32_t latest) {
+    if (latest > epoch()) epochs = {{latest, start_offset}};
+  }
+};
+
+struct Manifest : ManifestFacts {
+  // The last one may be unsealed; its end is then what was durable.
+  std::vector<SegmentMeta> segments{};
+
+  // The last listed segment that does not begin after that offset, or null.
+  const SegmentMeta* segment_up_to(std::uint64_t offset) const noexcept;
+
+  // Whether a segment that begins there is listed.
+  bool lists(std::uint64_t base_offset) const noexcept {
+    const SegmentMeta* const found = segment_up_to(base_offset);
+    return found != nullptr && found->base_offset == base_offset;
+  }
+
+  // For those who only read: a log that is being cut ends where the manifest says already, whatever
+  // still stands after that.
+  void take_as_cut() noexcept {
+    if (truncating) clean = true;
+  }
+
+  // The log ends after the last segment listed, if there is one.
+  void end_after_last() noexcept {
+    if (segments.empty()) return;
+    const SegmentMeta& last = segments.back();
+    next_offset = last.end_offset;
+    next_sequence = last.end_sequence;
+    next_position = last.next_position();
+  }
+};
+
+std::vector<std::byte> encode_manifest(const Manifest& manifest);
+
+// Errors: Errc::corrupt, Errc::unsupported_format.
+Result<Manifest> decode_manifest(Bytes file);
+
+// Nullopt if there is no such file.
+Result<std::optional<Manifest>> load_manifest(StorageBackend& storage);
+
+// Replaces the manifest by this one, durably. A transient error (see is_transient) leaves the old
+// one; after any other it is not known which one the medium holds.
+Result<void> store_manifest(StorageBackend& storage, const Manifest& manifest);
+
+// Whether a writer has given up a sealed segment since it was read of that log.
+bool was_truncated(StorageBackend& storage, LogId log, const SegmentMeta& meta);
+
+// Removes the index of a segment, the oldest's if there is one: it can be made again. Whether there
+// was any.
+bool free_an_index(StorageBackend& storage, const Manifest& manifest);
+
+// Calls `store`, which stores a manifest like that one. If there is no room for it, deletes
+// indexes, which can be made again, until there is. Truncating is the way out of a full disk, and
+// it needs a new manifest.
+template <class Store>
+Result<void> store_in_any_room(StorageBackend& storage, const Manifest& manifest, Store store) {
+  auto stored = store();
+  // Each frees a block at least; if that many are no help, it is not the disk that is full.
+  std::size_t left = 16 + manifest.segments.size() / 32;
+  while (!stored && stored.error() == Errc::no_space && left-- > 0 &&
+         free_an_index(storage, manifest))
+    stored = store();
+  return stored;
+}
+Result<void> store_in_any_room(StorageBackend& storage, const Manifest& manifest);
+
+// The manifest of a log that is open for writing. Any thread.
+class ManifestKeeper {
+ public:
+  ManifestKeeper(StorageBackend& storage, Manifest manifest)
+      : storage_(&storage), segments_(manifest.segments), facts_(std::move(manifest)) {}
+
+  Manifest snapshot() const {
+    const std::lock_guard lock(mutex_);
+    return whole();
+  }
+
+  // What `look` makes of the facts, which are not copied for it.
+  template <class Look>
+  auto look(Look look) const {
+    const std::lock_guard lock(mutex_);
+    return look(facts_);
+  }
+
+  SegmentTable segments() const {
+    const std::lock_guard lock(mutex_);
+    return segments_;
+  }
+
+  // Applies `change` to the manifest and stores the result. On an error the old one stands, on disk
+  // as here, unless the medium failed between renaming and syncing the name.
+  template <class Change>
+  Result<void> update(Change change) {
+    const std::lock_guard lock(mutex_);
+    Manifest next = whole();
+    change(next);
+    // Even if it cannot be stored this version may have reached the medium, so its number is never
+    // used again.
+    next.generation = ++facts_.generation;
+    SegmentTable segments(next.segments);
+    // The error itself: for a copy there may be no memory.
+    if (auto stored = store_manifest(*storage_, next); !stored) return stored;
+    segments_ = std::move(segments);
+    facts_ = std::move(next);
+    return {};
+  }
+
+  // Leaves these out from the next update on: their files are gone.
+  void forget_dropped(const std::vector<DroppedSegment>& gone) {
+    const std::lock_guard lock(mutex_);
+    facts_.forget_dropped(gone);
+  }
+
+ private:
+  Manifest whole() const { return {facts_, segments_.all()}; }
+
+  StorageBackend* storage_;
+  mutable std::mutex mutex_;
+  SegmentTable segments_;
+  ManifestFacts facts_;
+};
+
+// Layout (docs/format.md): a fixed part, then epochs, segments, dropped segments and what compacted
+// ones replaced, then the check.
+inline constexpr std::size_t manifest_fixed_bytes = 120;
+inline constexpr std::size_t manifest_epoch_bytes = 16;
+inline constexpr std::size_t manifest_segment_bytes = 64;
+inline constexpr std::size_t manifest_dropped_bytes = 16;
+inline constexpr std::size_t manifest_replaced_bytes = 32;
+inline constexpr std::size_t manifest_check_bytes = 8;
+inline constexpr std::uint32_t flag_clean = 1;
+inline constexpr std::uint32_t flag_salvaging = 2;
+inline constexpr std::uint32_t flag_replicated = 4;
+inline constexpr std::uint32_t flag_truncating = 8;
+inline constexpr std::uint32_t flag_sealed = 1;
+inline constexpr std::uint64_t manifest_bytes_max = 1u << 30;
+
+inline void put_segment(std::byte* at, const SegmentMeta& segment) {
+  store_le(at, segment.id);
+  store_le(at + 8, segment.base_offset);
+  store_le(at + 16, segment.end_offset);
+  store_le(at + 24, segment.base_sequence);
+  store_le(at + 32, segment.end_sequence);
+  store_le(at + 40, segment.base_position);
+  store_le(at + 48, segment.newest_ms);
+  store_le(at + 56, segment.end_position);
+  store_le(at + 60, segment.sealed ? flag_sealed : 0u);
+}
+
+inline SegmentMeta get_segment(const std::byte* at) {
+  SegmentMeta segment;
+  segment.id = load_le<std::uint64_t>(at);
+  segment.base_offset = load_le<std::uint64_t>(at + 8);
+  segment.end_offset = load_le<std::uint64_t>(at + 16);
+  segment.base_sequence = load_le<std::uint64_t>(at + 24);
+  segment.end_sequence = load_le<std::uint64_t>(at + 32);
+  segment.base_position = load_le<std::uint64_t>(at + 40);
+  segment.newest_ms = load_le<std::int64_t>(at + 48);
+  segment.end_position = load_le<std::uint32_t>(at + 56);
+  segment.sealed = load_le<std::uint32_t>(at + 60) == flag_sealed;
+  return segment;
+}
+
+inline Error bad_manifest(const char* what) {
+  return damage_error(std::string(manifest_name), what);
+}
+
+// Whether the last segment ends where a log that was closed does.
+inline bool ends_as_closed(const Manifest& manifest) {
+  if (manifest.start_offset > manifest.next_offset) return false;
+  if (manifest.segments.empty()) return true;
+  const SegmentMeta& last = manifest.segments.back();
+  return last.end_offset == manifest.next_offset && last.end_sequence == manifest.next_sequence &&
+         last.next_position() == manifest.next_position;
+}
+
+// What no writer of this format leaves behind, however its process ended.
+inline const char* inconsistency(const Manifest& manifest) {
+  if (manifest.start_offset > offset_max.value || manifest.next_offset > offset_max.value ||
+      manifest.cleaned_offset > offset_max.value)
+    return "an offset is out of bounds";
+  if (manifest.next_position > position_max) return "a position is out of bounds";
+  for (std::size_t i = 0; i < manifest.segments.size(); ++i) {
+    const SegmentMeta& segment = manifest.segments[i];
+    if (!segment.sealed && i + 1 != manifest.segments.size())
+      return "a segment before the last one is not sealed";
+    const bool has_extent = segment.end_position >= segment_header_bytes ||
+                            (segment.end_position == 0 && !segment.sealed && !manifest.clean);
+    if (segment.base_offset > segment.end_offset || segment.end_offset > offset_max.value ||
+        segment.base_position > position_max || segment.end_position % frame_alignment != 0 ||
+        !has_extent ||
+        next_id_after(manifest.next_segment_id, segment.id) != manifest.next_segment_id)
+      return "a segment's entry makes no sense";
+    if (segment.is_compacted() && !segment.sealed) return "a compacted segment is not sealed";
+    if (segment.replaced && (!segment.is_compacted() || segment.replaced->span > position_max))
+      return "what a segment replaced makes no sense";
+    if (i > 0 && manifest.segments[i - 1].end_offset != segment.base_offset)
+      return "segments are out of order";
+  }
+  if (manifest.clean && !ends_as_closed(manifest))
+    return "its fields disagree about where the log ends";
+  std::vector<std::uint64_t> ids;
+  ids.reserve(manifest.segments.size());
+  for (const SegmentMeta& segment : manifest.segments) ids.push_back(segment.id);
+  std::sort(ids.begin(), ids.end());
+  if (std::adjacent_find(ids.begin(), ids.end()) != ids.end())
+    return "two segments have the same id";
+  return nullptr;
+}
+
+inline const SegmentMeta* Manifest::segment_up_to(std::uint64_t offset) const noexcept {
+  const auto after = std::upper_bound(
+      segments.begin(), segments.end(), offset,
+      [](std::uint64_t wanted, const SegmentMeta& meta) { return wanted < meta.base_offset; });
+  return after == segments.begin() ? nullptr : &*std::prev(after);
+}
+
+inline std::vector<std::byte> encode_manifest(const Manifest& manifest) {
+  const auto compacted = static_cast<std::size_t>(
+      std::count_if(manifest.segments.begin(), manifest.segments.end(),
+                    [](const SegmentMeta& one) { return one.replaced.has_value(); }));
+  const std::size_t size = manifest_fixed_bytes + manifest.epochs.size() * manifest_epoch_bytes +
+                           manifest.segments.size() * manifest_segment_bytes +
+                           manifest.dropped.size() * manifest_dropped_bytes +
+                           compacted * manifest_replaced_bytes + manifest_check_bytes;
+  std::vector<std::byte> file(size);
+  std::byte* at = file.data();
+  store_le(at, manifest_magic);
+  store_le(at + 8, format_version);
+  store_le(at + 12, static_cast<std::uint32_t>(size));
+  store_le(at + 16, manifest.log.low);
+  store_le(at + 24, manifest.log.high);
+  store_le(at + 32, manifest.generation);
+  store_le(at + 40, manifest.start_offset);
+  store_le(at + 48, manifest.next_segment_id);
+  store_le(at + 56, (manifest.clean ? flag_clean : 0u) |
+                        (manifest.salvaging ? flag_salvaging : 0u) |
+                        (manifest.replicated ? flag_replicated : 0u) |
+                        (manifest.truncating ? flag_truncating : 0u));
+  store_le(at + 60, static_cast<std::uint32_t>(manifest.epochs.size()));
+  store_le(at + 64, static_cast<std::uint32_t>(manifest.segments.size()));
+  store_le(at + 68, static_cast<std::uint32_t>(manifest.dropped.size()));
+  store_le(at + 72, manifest.next_offset);
+  store_le(at + 80, manifest.next_sequence);
+  store_le(at + 88, manifest.next_position);
+  store_le(at + 96, manifest.append_time_ms);
+  store_le(at + 104, manifest.cleaned_offset);
+  store_le(at + 112, static_cast<std::uint32_t>(compacted));  // 116: 4 bytes for later, zero
+  at += manifest_fixed_bytes;
+  for (const EpochStart& epoch : manifest.epochs) {
+    store_le(at, epoch.epoch);
+    store_le(at + 8, epoch.offset);
+    at += manifest_epoch_bytes;
+  }
+  for (const SegmentMeta& segment : manifest.segments) {
+    put_segment(at, segment);
+    at += manifest_segment_bytes;
+  }
+  for (const DroppedSegment& dropped : manifest.dropped) {
+    store_le(at, dropped.id);
+    store_le(at + 8, dropped.base_offset);
+    at += manifest_dropped_bytes;
+  }
+  for (const SegmentMeta& segment : manifest.segments) {
+    if (!segment.replaced) continue;
+    store_le(at, segment.id);
+    store_le(at + 8, segment.replaced->span);
+    store_le(at + 16, segment.replaced->last_id);
+    store_le(at + 24, segment.replaced->last_end);
+    at += manifest_replaced_bytes;
+  }
+  store_le(at, checksum({file.data(), size - manifest_check_bytes}));
+  return file;
+}
+
+inline Result<Manifest> decode_manifest(Bytes file) {
+  const std::byte* at = file.data();
+  if (file.size() < manifest_fixed_bytes + manifest_check_bytes ||
+      load_le<std::uint64_t>(at) != manifest_magic)
+    return bad_manifest("not a manifest");
+  if (checksum(file.first(file.size() - manifest_check_bytes)) !=
+      load_le<std::uint64_t>(at + file.size() - manifest_check_bytes))
+    return bad_manifest("it does not match its check");
+  VARVE_TRY(check_version(file, "MANIFEST", "format"));
+  if (load_le<std::uint32_t>(at + 12) != file.size()) return bad_manifest("its size is wrong");
+
+  const auto epochs = load_le<std::uint32_t>(at + 60);
+  const auto segments = load_le<std::uint32_t>(at + 64);
+  const auto dropped = load_le<std::uint32_t>(at + 68);
+  const auto compacted = load_le<std::uint32_t>(at + 112);
+  if (file.size() != manifest_fixed_bytes + manifest_check_bytes +
+                         epochs * std::uint64_t{manifest_epoch_bytes} +
+                         segments * std::uint64_t{manifest_segment_bytes} +
+                         dropped * std::uint64_t{manifest_dropped_bytes} +
+                         compacted * std::uint64_t{manifest_replaced_bytes})
+    return bad_manifest("its counts do not fit its size");
+
+  Manifest manifest;
+  manifest.log = {load_le<std::uint64_t>(at + 16), load_le<std::uint64_t>(at + 24)};
+  manifest.generation = load_le<std::uint64_t>(at + 32);
+  manifest.start_offset = load_le<std::uint64_t>(at + 40);
+  manifest.next_segment_id = load_le<std::uint64_t>(at + 48);
+  const auto flags = load_le<std::uint32_t>(at + 56);
+  manifest.clean = (flags & flag_clean) != 0;
+  manifest.salvaging = (flags & flag_salvaging) != 0;
+  manifest.replicated = (flags & flag_replicated) != 0;
+  manifest.truncating = (flags & flag_truncating) != 0;
+  manifest.next_offset = load_le<std::uint64_t>(at + 72);
+  manifest.next_sequence = load_le<std::uint64_t>(at + 80);
+  manifest.next_position = load_le<std::uint64_t>(at + 88);
+  manifest.append_time_ms = load_le<std::int64_t>(at + 96);
+  manifest.cleaned_offset = load_le<std::uint64_t>(at + 104);
+  at += manifest_fixed_bytes;
+  for (std::uint32_t i = 0; i < epochs; ++i, at += manifest_epoch_bytes)
+    manifest.epochs.push_back({load_le<std::uint32_t>(at), load_le<std::uint64_t>(at + 8)});
+  manifest.segments.reserve(segments);
+  for (std::uint32_t i = 0; i < segments; ++i, at += manifest_segment_bytes)
+    manifest.segments.push_back(get_segment(at));
+  for (std::uint32_t i = 0; i < dropped; ++i, at += manifest_dropped_bytes)
+    manifest.dropped.push_back({load_le<std::uint64_t>(at), load_le<std::uint64_t>(at + 8)});
+  auto segment = manifest.segments.begin();  // they come in the same order
+  for (std::uint32_t i = 0; i < compacted; ++i, at += manifest_replaced_bytes) {
+    const auto id = load_le<std::uint64_t>(at);
+    segment = std::find_if(segment, manifest.segments.end(),
+                           [&](const SegmentMeta& one) { return one.id == id; });
+    if (segment == manifest.segments.end())
+      return bad_manifest("what a segment replaced makes no sense");
+    segment->replaced = Replaced{load_le<std::uint64_t>(at + 8), load_le<std::uint64_t>(at + 16),
+                                 load_le<std::uint64_t>(at + 24)};
+    ++segment;
+  }
+  if (const char* wrong = inconsistency(manifest)) return bad_manifest(wrong);
+  return manifest;
+}
+
+inline Result<std::optional<Manifest>> load_manifest(StorageBackend& storage) {
+  auto file = storage.open(manifest_name, OpenMode::read);
+  if (!file) {
+    if (is_missing(file.error())) return std::optional<Manifest>();
+    if (file.error().code() == std::errc::too_many_symbolic_link_levels)
+      return bad_manifest("a symbolic link stands where a file of the log belongs");
+    return file.error();
+  }
+  VARVE_TRY_ASSIGN(const std::uint64_t size, (*file)->size());
+  if (size > manifest_bytes_max) return bad_manifest("it is far too large");
+  std::vector<std::byte> bytes(static_cast<std::size_t>(size));
+  VARVE_TRY_ASSIGN(const std::size_t read, (*file)->read_at({0}, bytes));
+  bytes.resize(read);
+  VARVE_TRY_ASSIGN(Manifest manifest, decode_manifest(bytes));
+  return std::optional<Manifest>(std::move(manifest));
+}
+
+inline Result<void> store_manifest(StorageBackend& storage, const Manifest& manifest) {
+  // What could not be read back must never replace what can.
+  if (const char* wrong = inconsistency(manifest)) return bad_manifest(wrong);
+  const std::vector<std::byte> bytes = encode_manifest(manifest);
+  VARVE_TRY_ASSIGN(auto file, storage.open(manifest_new_name, OpenMode::create));
+  auto written = file->write_at({0}, bytes);
+  if (written) written = file->sync();
+  file.reset();
+  if (!written) {
+    (void)storage.remove(manifest_new_name);  // the disk may be full
+    return written;
+  }
+  VARVE_TRY(storage.rename(manifest_new_name, manifest_name));
+  return keep_failure([&]() -> Result<void> {
+    auto synced = storage.sync_names();
+    if (!synced && is_transient(synced.error())) {  // too late to be that
+      return Error(std::make_error_code(std::errc::io_error),
+                   "MANIFEST: its new version is in place but not durable (" +
+                       synced.error().message() + ")");
+    }
+    return synced;
+  });
+}
+
+inline bool was_truncated(StorageBackend& storage, LogId log, const SegmentMeta& meta) {
+  const auto now = load_manifest(storage).value_or(std::nullopt);
+  return now && meta.sealed && now->log == log && now->start_offset >= meta.end_offset;
+}
+
+inline Result<void> store_in_any_room(StorageBackend& storage, const Manifest& manifest) {
+  return store_in_any_room(storage, manifest, [&] { return store_manifest(storage, manifest); });
+}
+
+inline bool free_an_index(StorageBackend& storage, const Manifest& manifest) {
+  const auto remove = [&](const auto& one) {
+    return storage.remove(index_name({one.base_offset})).has_value();
+  };
+  return std::any_of(manifest.dropped.begin(), manifest.dropped.end(), remove) ||
+         std::any_of(manifest.segments.begin(), manifest.segments.end(), remove);
+}
+
+}  // namespace varve::inline v0::detail

@@ -1,0 +1,265 @@
+// ReplicaState: the file in which a replicated log keeps what belongs to its replica alone: what
+// its replicator wants remembered, and up to where readers may see.
+//
+//        0  u64 high watermark, u64 cuts, u64 XXH3 of both: stored through a mapping, so that other
+//           processes see them at once
+//     4096  first copy
+//    20480  second copy
+//
+//   copy = u64 magic   u32 version   u32 size   u64 generation   u64 XXH3 of what precedes and of the state   the state
+//
+// Both copies are written, one after the other, first the one that may not be whole: a write that
+// was torn leaves one of them, and so does later damage to either. A vote that was given can
+// therefore not be forgotten by anything that damages one place.
+#pragma once
+
+#include <algorithm>
+#include <array>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "varve/detail/base/checksum.hpp"
+#include "varve/detail/base/endian.hpp"
+#include "varve/detail/base/system_error.hpp"
+#include "varve/detail/base/try.hpp"
+#include "varve/detail/store/byte_source.hpp"
+#include "varve/detail/store/filename.hpp"
+#include "varve/detail/store/format.hpp"
+#include "varve/replicator.hpp"
+#include "varve/result.hpp"
+#include "varve/storage.hpp"
+
+namespace varve::inline v0::detail {
+
+class ReplicaState {
+ public:
+  // Makes an empty one, durably, in place of any that there is.
+  static Result<std::unique_ptr<ReplicaState>> create(StorageBackend& storage);
+
+  // Errors: Errc::corrupt, Errc::unsupported_format; a replica without its state must not take part
+  // in anything.
+  static Result<std::unique_ptr<ReplicaState>> open(StorageBackend& storage);
+
+  // Whether it would open, by the same errors. Changes nothing; beside a writer, which may have
+  // either copy half written, damage counts only if it is found again.
+  static Result<void> check(StorageBackend& storage);
+
+  // The state as of the last save that returned, or of a later one that did not.
+  Bytes state() const noexcept { return state_; }
+  Result<void> save(Bytes state);
+
+  // What is for all who read the log.
+  struct Shown {
+    std::uint64_t high_watermark = 0;
+    // How often the log was cut: what was there before must not be taken for what is.
+    std::uint64_t cuts = 0;
+  };
+
+  // It is not flushed: the replicas know better after a loss of power. Any thread.
+  void show_high_watermark(std::uint64_t offset) noexcept;
+  void show_truncation() noexcept;
+  std::uint64_t high_watermark() const noexcept;
+
+  // For who only reads the log. Nullopt if it is damaged, or its writer died storing it.
+  static Result<std::optional<Shown>> read_shown(const StorageFile& file);
+
+ private:
+  explicit ReplicaState(std::unique_ptr<StorageFile> file) : file_(std::move(file)) {}
+  Result<void> map();
+  Result<void> write_copies();
+  void show() noexcept;
+
+  std::unique_ptr<StorageFile> file_;
+  std::unique_ptr<StorageMapping> mapping_;
+  std::vector<std::byte> state_;
+  std::uint64_t generation_ = 0;
+  std::size_t whole_ = 1;  // which of the copies surely is
+  mutable std::mutex shown_mutex_;
+  Shown shown_{};
+};
+
+inline constexpr std::uint64_t replica_state_magic = 0x4C50455245565256;  // "VRVEREPL"
+inline constexpr std::uint64_t first_copy = 4096;
+inline constexpr std::uint64_t state_copy_bytes = 16384;
+inline constexpr std::array<std::uint64_t, 2> copies{first_copy, first_copy + state_copy_bytes};
+inline constexpr std::uint64_t replica_state_bytes = copies.back() + state_copy_bytes;
+inline constexpr std::size_t head_bytes = 32;
+
+inline constexpr std::size_t shown_bytes = 24;
+
+inline Error damaged(const char* what) {
+  return {Errc::corrupt, std::string(replica_name) + ": " + what};
+}
+
+inline std::uint64_t check_of(Bytes copy) {
+  return checksum(copy.subspan(head_bytes), checksum(copy.first(head_bytes - 8)));
+}
+
+struct Copy {
+  std::uint64_t generation = 0;
+  Bytes state{};
+};
+
+// Nullopt: it is damaged, or was never finished.
+inline Result<std::optional<Copy>> parse(Bytes bytes) {
+  const std::byte* at = bytes.data();
+  if (bytes.size() < head_bytes || load_le<std::uint64_t>(at) != replica_state_magic)
+    return std::optional<Copy>();
+  const auto size = load_le<std::uint32_t>(at + 12);
+  if (size > bytes.size() - head_bytes) return std::optional<Copy>();
+  bytes = bytes.first(head_bytes + size);
+  if (check_of(bytes) != load_le<std::uint64_t>(at + 24)) return std::optional<Copy>();
+  if (const auto version = load_le<std::uint32_t>(at + 8); version != format_version)
+    return Error(Errc::unsupported_format, std::string(replica_name) + ": format version " +
+                                               std::to_string(version) + ", this varve reads " +
+                                               std::to_string(format_version));
+  return std::optional<Copy>({load_le<std::uint64_t>(at + 16), bytes.subspan(head_bytes)});
+}
+
+inline Result<std::unique_ptr<StorageFile>> open_file(StorageBackend& storage, OpenMode mode) {
+  auto file = storage.open(replica_name, mode);
+  if (!file && is_missing(file.error()))
+    return damaged(
+        "missing: this replica may have voted and acknowledged what it does not know of any more");
+  return file;
+}
+
+// The later one of the two copies, if both are whole.
+struct Latest {
+  std::uint64_t generation = 0;
+  std::size_t which = 0;
+  std::vector<std::byte> state{};
+};
+
+inline Result<Latest> read_latest(const StorageFile& file) {
+  VARVE_TRY_ASSIGN(const std::uint64_t size, file.size());
+  if (size < replica_state_bytes) return damaged("it was cut short");
+  MediumSource medium(file, std::string(replica_name), size);
+  VARVE_TRY_ASSIGN(const Bytes bytes, medium.at({0}, replica_state_bytes));
+  std::optional<Latest> latest;
+  for (std::size_t i = 0; i < copies.size(); ++i) {
+    VARVE_TRY_ASSIGN(const auto copy, parse(bytes.subspan(copies[i], state_copy_bytes)));
+    if (!copy || (latest && copy->generation <= latest->generation)) continue;
+    latest = {copy->generation, i, {copy->state.begin(), copy->state.end()}};
+  }
+  if (!latest) return damaged("neither of its two copies matches its check");
+  return *std::move(latest);
+}
+
+inline Result<std::unique_ptr<ReplicaState>> ReplicaState::create(StorageBackend& storage) {
+  VARVE_TRY_ASSIGN(auto file, storage.open(replica_name, OpenMode::create));
+  VARVE_TRY(file->allocate(replica_state_bytes));
+  auto made = std::unique_ptr<ReplicaState>(new ReplicaState(std::move(file)));
+  VARVE_TRY(made->write_copies());
+  VARVE_TRY(storage.sync_names());
+  VARVE_TRY(made->map());
+  return made;
+}
+
+inline Result<std::unique_ptr<ReplicaState>> ReplicaState::open(StorageBackend& storage) {
+  VARVE_TRY_ASSIGN(auto file, open_file(storage, OpenMode::write));
+  VARVE_TRY(file->sync());  // then what the medium holds is what counts
+  VARVE_TRY_ASSIGN(Latest latest, read_latest(*file));
+  auto opened = std::unique_ptr<ReplicaState>(new ReplicaState(std::move(file)));
+  opened->state_ = std::move(latest.state);
+  opened->generation_ = latest.generation;
+  opened->whole_ = latest.which;
+  VARVE_TRY(opened->write_copies());  // repairs the other one
+  VARVE_TRY(opened->map());
+  opened->show_truncation();  // whoever wrote it last may have died between one and telling of it
+  return opened;
+}
+
+inline Result<void> ReplicaState::check(StorageBackend& storage) {
+  VARVE_TRY_ASSIGN(const auto file, open_file(storage, OpenMode::read));
+  VARVE_TRY(read_latest(*file));
+  return {};
+}
+
+inline Result<void> ReplicaState::map() {
+  VARVE_TRY_ASSIGN(mapping_, file_->map(first_copy, MapMode::read_write));
+  VARVE_TRY(mapping_->populate({0}, {first_copy}));
+  VARVE_TRY_ASSIGN(const auto shown, read_shown(*file_));
+  // If they are damaged: a number that no reader has seen, so that each looks at the log anew.
+  const auto unheard_of = std::chrono::system_clock::now().time_since_epoch().count();
+  shown_ = shown.value_or(Shown{.cuts = static_cast<std::uint64_t>(unheard_of)});
+  show();
+  return {};
+}
+
+inline Result<void> ReplicaState::save(Bytes state) {
+  if (state.size() > ReplicaLog::saved_bytes_max)
+    return Error(Errc::invalid_argument, "a replicator's state of " + std::to_string(state.size()) +
+                                             " bytes; the limit is " +
+                                             std::to_string(ReplicaLog::saved_bytes_max));
+  std::vector<std::byte> copy(state.begin(), state.end());
+  state_.swap(copy);
+  return write_copies();
+}
+
+inline Result<void> ReplicaState::write_copies() {
+  std::vector<std::byte> copy(head_bytes + state_.size());
+  store_le(copy.data(), replica_state_magic);
+  store_le(copy.data() + 8, format_version);
+  store_le(copy.data() + 12, static_cast<std::uint32_t>(state_.size()));
+  store_le(copy.data() + 16, ++generation_);
+  std::copy(state_.begin(), state_.end(), copy.begin() + head_bytes);
+  store_le(copy.data() + 24, check_of(copy));
+  // The last one that is whole goes last: another may have been left half written for want of room.
+  for (const std::size_t next : {1 - whole_, whole_}) {
+    VARVE_TRY(file_->write_at({copies[next]}, copy));
+    VARVE_TRY(file_->sync());
+    whole_ = next;
+  }
+  return {};
+}
+
+inline void ReplicaState::show_high_watermark(std::uint64_t offset) noexcept {
+  const std::lock_guard lock(shown_mutex_);
+  shown_.high_watermark = std::max(shown_.high_watermark, offset);  // a later one may come first
+  show();
+}
+
+inline void ReplicaState::show_truncation() noexcept {
+  const std::lock_guard lock(shown_mutex_);
+  ++shown_.cuts;
+  show();
+}
+
+inline void ReplicaState::show() noexcept {
+  std::byte words[shown_bytes];
+  store_le(words, shown_.high_watermark);
+  store_le(words + 8, shown_.cuts);
+  store_le(words + 16, checksum(Bytes(words).first(16)));
+  for (std::size_t at = 0; at < shown_bytes; at += 8)
+    store_release(mapping_->data() + at, load_le<std::uint64_t>(words + at));
+}
+
+inline std::uint64_t ReplicaState::high_watermark() const noexcept {
+  const std::lock_guard lock(shown_mutex_);
+  return shown_.high_watermark;
+}
+
+inline Result<std::optional<ReplicaState::Shown>> ReplicaState::read_shown(
+    const StorageFile& file) {
+  constexpr int attempts = 100;  // what is read while it is stored matches no check
+  for (int attempt = 0; attempt < attempts; ++attempt) {
+    std::byte words[shown_bytes];
+    VARVE_TRY_ASSIGN(const std::size_t size, file.read_at({0}, words));
+    const Shown shown{load_le<std::uint64_t>(words), load_le<std::uint64_t>(words + 8)};
+    const auto check = load_le<std::uint64_t>(words + 16);
+    const bool unchecked = check == 0 && shown.cuts == 0;  // by the first version 1
+    if (size == shown_bytes && (unchecked || checksum(Bytes(words).first(16)) == check))
+      return std::optional(shown);
+  }
+  return std::optional<Shown>();
+}
+
+}  // namespace varve::inline v0::detail

@@ -1,0 +1,90 @@
+// Retention: how many of a log's oldest segments are given up, and what is old.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <limits>
+#include <optional>
+#include <span>
+
+#include "varve/detail/segment/segment_meta.hpp"
+#include "varve/options.hpp"
+
+namespace varve::inline v0::detail {
+
+// What there is to decide by.
+struct RetentionInput {
+  std::span<const SegmentMeta> sealed{};  // in order
+  std::uint64_t end_position = 0;         // of the log, counted through all segments
+  std::int64_t now_ms = 0;
+
+  // When the last record of sealed[i] was appended; nullopt if it cannot be said. Asked for as few
+  // as possible.
+  std::function<std::optional<std::int64_t>(std::size_t i)> last_append_ms{};
+};
+
+struct Expiry {
+  std::size_t segments = 0;                            // so many, from the front, may go
+  std::optional<std::chrono::milliseconds> next_in{};  // when the next one will be too old
+};
+
+Expiry expire(const Retention& retention, const RetentionInput& input);
+
+// Whether it ever gives up anything.
+bool forgets(const Retention& retention) noexcept;
+
+// How long a segment takes records before it is sealed for its age, so that the log can forget
+// them; zero: for ever.
+std::chrono::milliseconds roll_age(const Options& options) noexcept;
+
+// What has passed since. A clock that was set back makes nothing older.
+std::chrono::milliseconds age_at(std::int64_t now_ms, std::int64_t since_ms) noexcept;
+
+inline Expiry expire(const Retention& retention, const RetentionInput& input) {
+  Expiry expiry;
+  // Bytes that there are, which compaction made fewer than positions tell.
+  std::uint64_t after =
+      input.sealed.empty() ? 0 : input.end_position - input.sealed.back().next_position();
+  for (const SegmentMeta& meta : input.sealed) after += meta.end_position;
+  for (const SegmentMeta& meta : input.sealed) {
+    after -= meta.end_position;
+    const bool too_much = retention.bytes != 0 && after >= retention.bytes;
+    if (!too_much) {
+      if (retention.age <= retention.age.zero()) break;
+      const auto last = input.last_append_ms(expiry.segments);
+      if (!last) break;
+      const std::chrono::milliseconds age = age_at(input.now_ms, *last);
+      if (age < retention.age) {
+        expiry.next_in = retention.age - age;
+        break;
+      }
+    }
+    ++expiry.segments;
+  }
+  return expiry;
+}
+
+inline bool forgets(const Retention& retention) noexcept {
+  return retention.bytes != 0 || retention.age > retention.age.zero();
+}
+
+inline std::chrono::milliseconds roll_age(const Options& options) noexcept {
+  constexpr auto never = std::chrono::milliseconds::zero();
+  std::chrono::milliseconds filling = never;
+  const auto lag = options.compaction ? options.compaction->max_lag : never;
+  for (const auto age : {options.segment_age, options.retention.age, lag})
+    if (age > never && (filling == never || age < filling)) filling = age;
+  return filling;
+}
+
+inline std::chrono::milliseconds age_at(std::int64_t now_ms, std::int64_t since_ms) noexcept {
+  if (now_ms <= since_ms) return {};
+  constexpr std::uint64_t most = std::numeric_limits<std::int64_t>::max();
+  const std::uint64_t passed =
+      static_cast<std::uint64_t>(now_ms) - static_cast<std::uint64_t>(since_ms);
+  return std::chrono::milliseconds(static_cast<std::int64_t>(std::min(passed, most)));
+}
+
+}  // namespace varve::inline v0::detail

@@ -1,0 +1,394 @@
+// Recovery: the one way in which a log is opened. Finds its files, decides what of them is the log,
+// and says where appending goes on. docs/durability.md has the table of damage that it follows.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "varve/detail/base/clock.hpp"
+#include "varve/detail/base/system_error.hpp"
+#include "varve/detail/base/try.hpp"
+#include "varve/detail/manifest/dropped.hpp"
+#include "varve/detail/manifest/log_end.hpp"
+#include "varve/detail/manifest/manifest.hpp"
+#include "varve/detail/manifest/truncate_suffix.hpp"
+#include "varve/detail/recovery/damage.hpp"
+#include "varve/detail/recovery/survey.hpp"
+#include "varve/detail/segment/segment.hpp"
+#include "varve/detail/store/filename.hpp"
+#include "varve/observer.hpp"
+#include "varve/options.hpp"
+#include "varve/result.hpp"
+#include "varve/storage.hpp"
+
+namespace varve::inline v0::detail {
+
+struct Recovered {
+  Manifest manifest{};
+  LogEnd end{};
+  std::uint64_t durable_offset = 0;
+  RecoveryReport report{};
+  std::optional<TailSegment> active{};  // writing: to go on with; reading: to follow
+  // Reading: those before it that the manifest does not know as sealed.
+  std::vector<TailSegment> sealed_tail{};
+};
+
+// Refuses a place that holds no log and is not to get one (Errc::not_a_log), before anything is
+// made there.
+Result<void> check_place(StorageBackend& storage, const Options& options);
+
+// Opens a log for appending: makes it if it is not there, recovers it if it was not closed. The
+// caller holds the lock.
+Result<Recovered> recover_for_writing(StorageBackend& storage, const Options& options);
+
+// The same for reading only: changes nothing, and goes on in the face of damage.
+Result<Recovered> recover_for_reading(StorageBackend& storage, const Options& options);
+
+inline Manifest new_manifest(const Options& options) {
+  Manifest manifest;
+  manifest.log = {random_bits(options.environment.get()), random_bits(options.environment.get())};
+  manifest.clean = true;
+  manifest.start_offset = manifest.next_offset = options.first_offset.value;
+  manifest.epochs = {{1, options.first_offset.value}};
+  return manifest;
+}
+
+inline Error no_log(const StorageBackend& storage, const Inventory& inventory, const char* why) {
+  std::string text = storage.describe() + ": " + why;
+  if (!inventory.unknown.empty()) text += " (it holds '" + inventory.unknown.front() + "')";
+  return {Errc::not_a_log, std::move(text)};
+}
+
+// Whether the manifest, or that there is none (null), goes with what the directory holds.
+inline Result<void> check_manifest(const StorageBackend& storage, const Manifest* manifest,
+                                   const Inventory& inventory) {
+  if (!inventory.misplaced.empty()) {
+    const Damage& first = inventory.misplaced.front();
+    return damage_error(first.file, first.what);
+  }
+  if (manifest != nullptr && manifest->salvaging)
+    return damage_error(std::string(manifest_name), "a salvage was interrupted: run it again");
+  if (manifest != nullptr) return {};
+  if (!inventory.segments.empty())
+    return damage_error(std::string(manifest_name), "missing, although there are segments");
+  if (inventory.has_replica_state)
+    return damage_error(std::string(manifest_name),
+                        "missing, although there is a replica's state: remove the directory, and "
+                        "have the others give it what they have");
+  if (!inventory.unknown.empty()) return no_log(storage, inventory, "not a log, and not empty");
+  return {};
+}
+
+// Whether a log is to be made where there is no manifest.
+inline Result<void> check_vacant(const StorageBackend& storage, const Inventory& inventory,
+                                 const Options& options) {
+  VARVE_TRY(check_manifest(storage, nullptr, inventory));
+  if (options.create) return {};
+  return no_log(storage, inventory, "there is no log here, and none is to be made");
+}
+
+// ---- for reading -------------------------------------------------------------------------------
+
+// The log's structure at a time: what the manifest says, and the files, which are not older.
+struct Structure {
+  bool exists = false;  // the manifest does
+  Manifest manifest{};
+  Inventory inventory{};
+
+  friend bool operator==(const Structure& a, const Structure& b) noexcept {
+    return a.manifest.generation == b.manifest.generation &&
+           a.inventory.segments == b.inventory.segments &&
+           a.inventory.compacted == b.inventory.compacted;
+  }
+};
+
+inline Result<Structure> look_at(StorageBackend& storage) {
+  Structure structure;
+  VARVE_TRY_ASSIGN(auto manifest, load_manifest(storage));
+  structure.exists = manifest.has_value();
+  if (manifest) structure.manifest = *std::move(manifest);
+  VARVE_TRY_ASSIGN(structure.inventory, take_inventory(storage));
+  return structure;
+}
+
+inline Result<Recovered> recover_as(StorageBackend& storage, Structure structure,
+                                    const Options& options) {
+  const Inventory& inventory = structure.inventory;
+  structure.manifest.take_as_cut();
+  VARVE_TRY(check_manifest(storage, structure.exists ? &structure.manifest : nullptr, inventory));
+  if (!structure.exists) return no_log(storage, inventory, "there is no log here");
+  VARVE_TRY_ASSIGN(Survey found, survey(storage, structure.manifest, inventory, options, false));
+
+  Recovered recovered;
+  recovered.report = report_of(found);
+  recovered.manifest = std::move(found.manifest);
+  recovered.end = found.end;
+  recovered.durable_offset = durable_offset_of(found);
+  for (TailSegment& segment : found.tail) {
+    if (found.lost.empty()) {
+      if (!segment.chained) break;
+      segment.scan.far_end = segment.scan.end;  // a torn tail: the log ends before it
+      segment.scan.far_ended = segment.scan.ended;
+    }
+    // What stands after lost records is readable, too.
+    const std::uint64_t known_end = segment.meta.end_offset;
+    segment.meta.end_at(segment.scan.far_end);
+    segment.meta.end_offset = std::max(segment.meta.end_offset, known_end);
+    if (recovered.active) recovered.sealed_tail.push_back(*std::move(recovered.active));
+    recovered.active = std::move(segment);
+  }
+  if (recovered.active && !found.lost.empty()) {
+    recovered.end.next_offset = recovered.active->meta.end_offset;
+    recovered.end.next_sequence = recovered.active->meta.end_sequence;
+  }
+  return recovered;
+}
+
+inline Result<Recovered> recover_for_reading(StorageBackend& storage, const Options& options) {
+  VARVE_TRY_ASSIGN(Structure structure, look_at(storage));
+  // A change by a writer meanwhile looks like damage. So damage counts only if it is found twice
+  // with nothing changed in between.
+  std::optional<std::uint64_t> end_before;
+  for (int attempt = 1;; ++attempt) {
+    auto recovered = recover_as(storage, structure, options);
+    if (recovered && recovered->report.lost.empty()) return recovered;
+    VARVE_TRY_ASSIGN(Structure now, look_at(storage));
+    const std::uint64_t end = recovered ? recovered->end.next_position : 0;
+    if (attempt == attempts_beside_writer || (now == structure && end_before == end))
+      return recovered;
+    structure = std::move(now);
+    end_before = end;
+  }
+}
+
+// ---- for writing -------------------------------------------------------------------------------
+
+inline Result<Recovered> create_log(StorageBackend& storage, const Options& options) {
+  Recovered recovered;
+  recovered.manifest = new_manifest(options);
+  VARVE_TRY(store_manifest(storage, recovered.manifest));
+  recovered.end.next_offset = recovered.durable_offset = recovered.manifest.next_offset;
+  return recovered;
+}
+
+// Says what opening for append refuses to go on with, and why.
+inline Error refusal(const Survey& found) {
+  std::string text = describe(found.lost.front());
+  if (found.lost.size() > 1)
+    text += "; and " + std::to_string(found.lost.size() - 1) + " more damaged places";
+  text += ". Nothing was changed; the log can be read (Access::read_only) or salvaged";
+  return {Errc::corrupt, std::move(text)};
+}
+
+// The manifest that makes the surveyed tail what the log is: every segment of it sealed where its
+// valid frames end. `sealed` gets those that are kept, `manifest.dropped` the others.
+inline Manifest settle(Survey& found, std::vector<const TailSegment*>& sealed, std::int64_t now) {
+  Manifest manifest = found.manifest;
+  if (!manifest.segments.empty() && !manifest.segments.back().sealed) manifest.segments.pop_back();
+  for (TailSegment& segment : found.tail) {
+    if (manifest.replicated) manifest.note_epoch(segment.scan.epoch);
+    manifest.next_segment_id = next_id_after(manifest.next_segment_id, segment.meta.id);
+    const bool blank = segment.meta.end_offset == segment.meta.base_offset &&
+                       segment.meta.end_sequence == segment.meta.base_sequence;
+    if (!segment.chained || blank) {
+      manifest.dropped.push_back({segment.meta.id, segment.meta.base_offset});
+      continue;
+    }
+    segment.meta.sealed = true;
+    manifest.segments.push_back(segment.meta);
+    sealed.push_back(&segment);
+  }
+  if (!manifest.replicated) manifest.begin_epoch(manifest.epoch() + 1, found.end.next_offset);
+  manifest.clean = true;
+  ++manifest.generation;
+  manifest.next_offset = found.end.next_offset;
+  manifest.next_sequence = found.end.next_sequence;
+  manifest.append_time_ms = found.end.append_time_ms;
+  // The last frame tells when its first record came. Those after it came later, but not after now.
+  if (!manifest.replicated && !sealed.empty() && !sealed.back()->scan.ended)
+    manifest.append_time_ms = std::max(manifest.append_time_ms, now);
+  manifest.end_after_last();
+  return manifest;
+}
+
+// Gives back the blank room after a segment's end, and writes its index: conveniences, so that
+// failing at them does not matter.
+inline void tidy(StorageBackend& storage, const LogId& log, const TailSegment& segment) {
+  if (!segment.scan.torn()) {
+    // Those who followed the dead writer still look at the place of the next frame.
+    const std::uint64_t size = whole_pages(segment.meta.end_position + frame_header_bytes);
+    if (size < segment.file_size) (void)segment.file->file->resize(size);
+  }
+  (void)store_index(storage, *segment.index, {segment.meta.base_offset},
+                    {log, segment.meta.id, segment.meta.end_position});
+}
+
+// Stores what recovery made of a log. Whatever filled the disk, there may be room that was reserved
+// after the ends of its segments.
+inline Result<void> store_recovered(StorageBackend& storage, const Manifest& manifest,
+                                    const std::vector<TailSegment>& tail) {
+  return store_in_any_room(storage, manifest, [&] {
+    auto stored = store_manifest(storage, manifest);
+    if (stored || stored.error() != Errc::no_space) return stored;
+    for (const TailSegment& segment : tail) {
+      const std::uint64_t end = whole_pages(segment.meta.end_position + frame_header_bytes);
+      if (!segment.scan.torn() && end < segment.file_size)
+        segment.file->file->release({end}, {segment.file_size});
+    }
+    return store_manifest(storage, manifest);
+  });
+}
+
+// Whether a compacted segment took the place of that one, and is not there.
+inline bool has_lost_successor(StorageBackend& storage, const Manifest& manifest,
+                               const DroppedSegment& one) {
+  const SegmentMeta* const in_place = manifest.segment_up_to(one.base_offset);
+  return in_place != nullptr && in_place->is_compacted() &&
+         one.base_offset < in_place->end_offset && !open_listed(storage, *in_place, manifest.log);
+}
+
+// The dropped segments to delete before the log is open. The background deletes the rest, so that
+// opening does not wait for hundreds of files. But those whose names a new segment may need must be
+// gone first.
+inline std::vector<DroppedSegment> removed_by_opening(StorageBackend& storage,
+                                                      const Manifest& manifest) {
+  std::vector<DroppedSegment> some;
+  std::size_t others = 0;
+  for (const DroppedSegment& one : manifest.dropped) {
+    const bool now = one.base_offset >= manifest.start_offset || others++ < removals_max;
+    if (now && !has_lost_successor(storage, manifest, one)) some.push_back(one);
+  }
+  return some;
+}
+
+// Those of segments that are gone, and what was never finished.
+inline void remove_stray_indexes(StorageBackend& storage, const Manifest& manifest,
+                                 const Inventory& inventory) {
+  for (const std::uint64_t base_offset : inventory.unfinished_indexes)
+    (void)storage.remove(offset_name({base_offset}, index_new_suffix));
+  for (const std::uint64_t base_offset : inventory.indexes)
+    if (!manifest.lists(base_offset)) (void)storage.remove(index_name({base_offset}));
+}
+
+// Stores the manifest of a recovered replica and goes on in its last segment: segments are named by
+// their first offset, so after one without records the next would get the same name.
+inline Result<void> go_on_in_last(StorageBackend& storage, Recovered& recovered, TailSegment last,
+                                  const std::vector<TailSegment>& tail) {
+  Manifest& manifest = recovered.manifest;
+  manifest.segments.back().sealed = last.meta.sealed = false;
+  manifest.clean = false;
+  manifest.truncating = true;
+  VARVE_TRY(store_recovered(storage, manifest, tail));
+  recovered.active = std::move(last);
+  return finish_truncation(storage, manifest);
+}
+
+inline Result<void> check_replicator(const StorageBackend& storage, const Manifest& manifest,
+                                     const Options& options) {
+  const bool empty = manifest.segments.empty() && manifest.next_offset == 0;
+  if (manifest.replicated == (options.replicator != nullptr) || (!manifest.replicated && empty))
+    return {};
+  return Error(
+      Errc::invalid_argument,
+      storage.describe() +
+          (manifest.replicated
+               ? ": the log is a replica: open it with its replicator, or for reading"
+               : ": the log has records that no replicator knows of. To replicate them, "
+                 "append them to a new log that is opened with the replicator. If this log "
+                 "does not begin at offset 0, they get other offsets there"));
+}
+
+inline Result<void> check_place(StorageBackend& storage, const Options& options) {
+  const auto manifest = storage.stat(manifest_name);
+  if (manifest || !is_missing(manifest.error())) return {};
+  VARVE_TRY_ASSIGN(const Inventory inventory, take_inventory(storage));
+  auto vacant = check_vacant(storage, inventory, options);
+  // Whether a log is damaged is for whoever has its lock to say.
+  if (!vacant && vacant.error() != Errc::not_a_log) return {};
+  return vacant;
+}
+
+// Where the log goes on after a crash: in a new segment, or in its last one if that is a replica's.
+inline Result<void> settle_tail(StorageBackend& storage, const Options& options, Survey& found,
+                                Recovered& recovered) {
+  (void)storage.remove(spare_name);  // it holds nothing, and the disk may be full
+  std::vector<const TailSegment*> sealed;
+  recovered.manifest = settle(found, sealed, now_ms(options.environment.get(), Precision::exact));
+  recovered.end.append_time_ms = recovered.manifest.append_time_ms;
+  // Files may have been named, but their names not synced, before the crash.
+  VARVE_TRY(storage.sync_names());
+  const bool goes_on = options.replicator && !sealed.empty() && !sealed.back()->scan.ended;
+  if (goes_on) {
+    VARVE_TRY(go_on_in_last(storage, recovered, *sealed.back(), found.tail));
+    sealed.pop_back();
+  } else {
+    VARVE_TRY(store_recovered(storage, recovered.manifest, found.tail));
+  }
+  for (const TailSegment* segment : sealed) tidy(storage, recovered.manifest.log, *segment);
+  remove_stray_indexes(storage, recovered.manifest, found.inventory);
+  recovered.end.segment_id = recovered.end.segment_end = 0;
+  if (!recovered.manifest.segments.empty()) {
+    const SegmentMeta& last = recovered.manifest.segments.back();
+    recovered.end.segment_id = last.named_id();
+    recovered.end.segment_end = last.named_end();
+  }
+  recovered.end.next_position = recovered.manifest.next_position;
+  recovered.report.segments = recovered.manifest.segments.size();
+  return {};
+}
+
+// The files of segments that the log does not have any more. None may stand where the next begins.
+inline Result<void> remove_left(StorageBackend& storage, Manifest& manifest) {
+  // A process that was killed may not have made durable the manifest that drops it.
+  VARVE_TRY(storage.sync_names());
+  VARVE_TRY(remove_in_the_way(storage, manifest, manifest.next_offset));
+  VARVE_TRY_ASSIGN(const auto gone,
+                   remove_dropped(storage, manifest, removed_by_opening(storage, manifest)));
+  manifest.forget_dropped(gone);
+  return {};
+}
+
+inline Result<Recovered> recover_for_writing(StorageBackend& storage, const Options& options) {
+  VARVE_TRY_ASSIGN(Inventory inventory, take_inventory(storage));
+  VARVE_TRY_ASSIGN(auto manifest, load_manifest(storage));
+  if (!manifest) {
+    VARVE_TRY(check_vacant(storage, inventory, options));
+    return create_log(storage, options);
+  }
+  VARVE_TRY(check_manifest(storage, &*manifest, inventory));
+  VARVE_TRY(check_replicator(storage, *manifest, options));
+  if (manifest->truncating) {
+    VARVE_TRY(finish_truncation(storage, *manifest));
+    VARVE_TRY_ASSIGN(inventory, take_inventory(storage));
+  }
+  VARVE_TRY_ASSIGN(Survey found, survey(storage, *manifest, std::move(inventory), options, true));
+  if (!found.lost.empty() && !found.bridged) return refusal(found);
+  if (!found.torn.empty() && options.recovery == Recovery::fail_on_any_damage) {
+    return Error(Errc::corrupt, describe(found.torn.front()) +
+                                    "; nothing durable is lost, but Recovery::fail_on_any_damage "
+                                    "refuses it: open once with Recovery::drop_torn_tail");
+  }
+  VARVE_TRY(name_all_compacted(storage, *manifest, found.inventory));
+
+  Recovered recovered;
+  recovered.report = report_of(found);
+  recovered.end = found.end;
+  recovered.durable_offset = found.end.next_offset;
+  if (found.manifest.clean) {
+    recovered.manifest = std::move(found.manifest);
+    if (!found.tail.empty()) recovered.active = std::move(found.tail.back());
+  } else {
+    VARVE_TRY(settle_tail(storage, options, found, recovered));
+  }
+  if (!recovered.manifest.dropped.empty()) {
+    found.tail.clear();  // closes what is about to be removed
+    VARVE_TRY(remove_left(storage, recovered.manifest));
+  }
+  return recovered;
+}
+
+}  // namespace varve::inline v0::detail

@@ -1,0 +1,525 @@
+// Survey: finds out which of a log's files are the log, where it ends, and which of its records are
+// lost. Changes nothing.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "varve/detail/base/try.hpp"
+#include "varve/detail/manifest/log_end.hpp"
+#include "varve/detail/manifest/manifest.hpp"
+#include "varve/detail/recovery/damage.hpp"
+#include "varve/detail/recovery/inventory.hpp"
+#include "varve/detail/recovery/tail_source.hpp"
+#include "varve/detail/segment/segment.hpp"
+#include "varve/detail/segment/segment_scan.hpp"
+#include "varve/detail/store/filename.hpp"
+#include "varve/detail/store/frame_reader.hpp"
+#include "varve/observer.hpp"
+#include "varve/options.hpp"
+#include "varve/result.hpp"
+#include "varve/storage.hpp"
+
+namespace varve::inline v0::detail {
+
+// A segment at the log's end whose extent only its frames tell.
+struct TailSegment {
+  std::shared_ptr<SegmentFile> file{};
+  SegmentMeta meta{};  // its end: as scanned, or as the manifest has it
+  SegmentScan scan{};
+  std::shared_ptr<GrowingIndex> index{};
+  std::uint64_t file_size = 0;
+  bool chained = false;  // continues the segment before it
+};
+
+// What a log's frames and manifest say, without anything having been changed.
+struct Survey {
+  Inventory inventory{};
+  Manifest manifest{};
+  std::vector<TailSegment> tail{};     // in order; those not chained lie after damage
+  LogEnd end{};                        // of the unbroken log
+  std::uint64_t durable_position = 0;  // at least up to here it was durable
+  std::vector<Damage> torn{};
+  std::vector<Damage> lost{};  // damage below the durable end; empty: nothing is lost
+  bool bridged = false;        // other replicas have what is lost, and `end` is after it
+};
+
+// Reads the manifest and, unless it says that the log was closed properly, scans the tail.
+// `writing`: reads from the medium itself, after flushing what the system still holds. Errors:
+// Errc::corrupt for what not even reading can get around (no manifest, a missing segment, ...).
+Result<Survey> survey(StorageBackend& storage, const Manifest& manifest, Inventory inventory,
+                      const Options& options, bool writing);
+
+// What stands where a segment was closed. Closing leaves the place of the next frame there.
+enum class CleanEnd : std::uint8_t {
+  good,   // that place, or what damage made of it: it does not matter
+  blank,  // nothing: the segment is an older copy, or was blanked
+  more,   // a frame: the manifest is an older copy
+};
+Result<CleanEnd> look_at_clean_end(ByteSource& source, std::uint64_t salt, Position end);
+
+RecoveryReport report_of(const Survey& found);
+
+// The offset below which all records are known to have been durable: exact, or a little less.
+std::uint64_t durable_offset_of(const Survey& found);
+
+class Surveyor {
+ public:
+  Surveyor(StorageBackend& storage, const Manifest& manifest, Inventory inventory,
+           const Options& options, bool writing)
+      : storage_(storage), options_(options), writing_(writing) {
+    found_.manifest = manifest;
+    found_.inventory = std::move(inventory);
+  }
+
+  Result<Survey> run() {
+    VARVE_TRY(check_listed());
+    start_at_sealed_end();
+    if (found_.manifest.clean) {
+      VARVE_TRY(take_clean());
+    } else {
+      VARVE_TRY(open_tail());
+      for (TailSegment& segment : found_.tail) VARVE_TRY(scan(segment));
+      judge();
+      VARVE_TRY(bridge());
+    }
+    std::erase_if(found_.manifest.segments,
+                  [&](const SegmentMeta& meta) { return is_missing(meta); });
+    return std::move(found_);
+  }
+
+ private:
+  // Listed segments are there, and long enough. Their contents are verified whenever they are read.
+  // A reader goes on with the others, and with what is left of one that is too short.
+  Result<void> check_listed() {
+    for (SegmentMeta& meta : found_.manifest.segments) {
+      VARVE_TRY_ASSIGN(const std::optional<std::uint64_t> size, size_of(meta));
+      if (size && *size >= meta.end_position) continue;
+      std::string what = size ? too_short(*size, meta.end_position) : "the segment is missing";
+      if (writing_) return damage_error(meta.name(), what);
+      lose(meta, std::move(what));
+      const bool known = meta.sealed || found_.manifest.clean;  // where it should end
+      if (known && size && *size > segment_header_bytes) {
+        meta.end_position = static_cast<std::uint32_t>(*size);
+        meta.sealed = true;
+      } else {
+        missing_.push_back(meta.id);
+      }
+    }
+    return {};
+  }
+
+  // Of a listed segment's file. Nullopt: there is none.
+  Result<std::optional<std::uint64_t>> size_of(const SegmentMeta& meta) const {
+    using Size = std::optional<std::uint64_t>;
+    const Inventory::File* other =
+        meta.is_compacted() ? found_.inventory.find_compacted(meta.base_offset) : nullptr;
+    if (other == nullptr) {
+      const Inventory::File* file = found_.inventory.find(meta.base_offset);
+      return file == nullptr ? Size() : Size(file->size);
+    }
+    // It may not have its name yet, and then that is still another's.
+    const auto opened = open_listed(storage_, meta, found_.manifest.log);
+    if (!opened) return Size(other->size);  // whoever needs it tells what is wrong
+    VARVE_TRY_ASSIGN(const std::uint64_t size, (*opened)->file->size());
+    return Size(size);
+  }
+
+  void lose(const SegmentMeta& meta, std::string what) {
+    const OffsetRange offsets{{meta.base_offset}, {meta.end_offset}};
+    found_.lost.push_back({meta.name(), {}, {}, offsets, std::move(what)});
+  }
+
+  bool is_missing(const SegmentMeta& meta) const {
+    return std::find(missing_.begin(), missing_.end(), meta.id) != missing_.end();
+  }
+
+  // Where the part that the manifest knows the extent of ends.
+  void start_at_sealed_end() {
+    const Manifest& manifest = found_.manifest;
+    const auto& segments = manifest.segments;
+    end_ = {manifest.next_offset,
+            manifest.next_sequence,
+            manifest.next_position,
+            manifest.append_time_ms,
+            0,
+            0};
+    std::size_t sealed = segments.size();
+    if (sealed > 0 && !segments[sealed - 1].sealed) {
+      --sealed;
+      if (!manifest.clean) {
+        const SegmentMeta& active = segments[sealed];
+        end_ = {active.base_offset,
+                active.base_sequence,
+                active.base_position,
+                manifest.append_time_ms,
+                0,
+                0};
+      }
+    }
+    if (sealed > 0) {
+      end_.segment_id = segments[sealed - 1].named_id();
+      end_.segment_end = segments[sealed - 1].named_end();
+    }
+    found_.end = end_;
+    found_.durable_position = end_.next_position;
+  }
+
+  Result<std::vector<std::uint64_t>> begun_since_manifest() {
+    return begun_since(storage_, found_.manifest, end_.next_offset, found_.inventory);
+  }
+
+  // The log was closed properly: what the manifest says is all there is.
+  Result<void> take_clean() {
+    VARVE_TRY_ASSIGN(const auto begun, begun_since_manifest());
+    if (!begun.empty())
+      return damage_error(segment_name({begun.front()}), "the log knows of no such segment");
+    if (found_.manifest.segments.empty() || found_.manifest.segments.back().sealed ||
+        is_missing(found_.manifest.segments.back()))
+      return {};
+    TailSegment segment;
+    segment.meta = found_.manifest.segments.back();
+    VARVE_TRY_ASSIGN(const bool opened, open_or_lose(segment, segment.meta.id));
+    if (!opened) return {};
+    segment.chained = true;
+    SegmentState& end = segment.scan.end;
+    end.position = {segment.meta.end_position};
+    end.next_offset = segment.meta.end_offset;
+    end.next_sequence = segment.meta.end_sequence;
+    end.append_time_ms = found_.manifest.append_time_ms;
+    end.newest_ms = segment.meta.newest_ms;
+    segment.scan.far_end = end;
+    if (writing_) VARVE_TRY(check_clean_end(segment));
+    VARVE_TRY(load_index(segment));
+    found_.end.segment_id = segment.meta.id;
+    found_.end.segment_end = segment.meta.end_position;
+    found_.tail.push_back(std::move(segment));
+    return {};
+  }
+
+  // If the segment does not end where it was closed, the manifest or the segment is an older copy,
+  // and appending would destroy records.
+  Result<void> check_clean_end(const TailSegment& segment) {
+    constexpr std::uint64_t one_block = 4096;  // it is only that place
+    MediumSource medium(*segment.file->file, segment.file->name, segment.file_size, one_block);
+    VARVE_TRY_ASSIGN(const CleanEnd found, look_at_clean_end(medium, segment.file->header.salt,
+                                                             {segment.meta.end_position}));
+    if (found == CleanEnd::good) return {};
+    return damage_error(
+        segment.file->name,
+        std::string(found == CleanEnd::blank ? "it ends before" : "it goes on after") +
+            " position " + std::to_string(segment.meta.end_position) +
+            ", where it was closed by what " + std::string(manifest_name) +
+            " says: one of them is an older copy");
+  }
+
+  Result<void> open(TailSegment& segment, std::optional<std::uint64_t> id) {
+    VARVE_TRY_ASSIGN(
+        segment.file,
+        SegmentFile::open(storage_, segment_name({segment.meta.base_offset}),
+                          writing_ ? OpenMode::write : OpenMode::read, found_.manifest.log, id));
+    VARVE_TRY_ASSIGN(segment.file_size, segment.file->file->size());
+    segment.index = std::make_shared<GrowingIndex>(options_.index_interval_bytes);
+    return {};
+  }
+
+  // False: who only reads goes on without it, because the others can be read.
+  Result<bool> open_or_lose(TailSegment& segment, std::optional<std::uint64_t> id) {
+    auto opened = open(segment, id);
+    if (opened) return true;
+    if (writing_ || opened.error() != Errc::corrupt) return opened.error();
+    lose(segment.meta, without_name(opened.error().context(), segment.meta.name()));
+    if (id) missing_.push_back(*id);
+    return false;
+  }
+
+  // The index that closing wrote, or one made by walking the frames.
+  Result<void> load_index(TailSegment& segment) {
+    const auto stored =
+        SealedIndex::load(storage_, index_name({segment.meta.base_offset}),
+                          {found_.manifest.log, segment.meta.id, segment.meta.end_position});
+    if (stored) {
+      for (std::size_t i = 0; i < stored->size(); ++i) segment.index->add((*stored)(i));
+      return {};
+    }
+    ScanOptions scan;
+    scan.stop = segment.meta.end_position;
+    scan.index = segment.index.get();
+    VARVE_TRY(scan_bytes(segment, segment.meta.start(), scan));
+    return {};
+  }
+
+  Result<SegmentScan> scan_bytes(TailSegment& segment, const SegmentState& start,
+                                 const ScanOptions& options) {
+    if (writing_) {
+      TailSource tail(*segment.file, segment.file_size);
+      return scan_segment(tail, *segment.file, segment.file_size, start, options);
+    }
+    if (!segment.file->mapping) {
+      VARVE_TRY(segment.file->map(std::max<std::uint64_t>(segment.file_size, 1), MapMode::read));
+    }
+    MappedSource mapped = segment.file->source({segment.file_size});
+    return scan_segment(mapped, *segment.file, segment.file_size, start, options);
+  }
+
+  // Finds the segments whose extent the manifest does not know: the active one as it was listed,
+  // and those that were begun after that.
+  Result<void> open_tail() {
+    const auto& segments = found_.manifest.segments;
+    if (!segments.empty() && !segments.back().sealed && !is_missing(segments.back())) {
+      TailSegment segment;
+      segment.meta = segments.back();
+      VARVE_TRY_ASSIGN(const bool opened, open_or_lose(segment, segment.meta.id));
+      if (opened) {
+        found_.durable_position = segment.meta.base_position + segment.meta.end_position;
+        found_.tail.push_back(std::move(segment));
+      }
+    }
+    VARVE_TRY_ASSIGN(const auto begun, begun_since_manifest());
+    for (const std::uint64_t base_offset : begun) {
+      TailSegment segment;
+      segment.meta.base_offset = segment.meta.end_offset = base_offset;
+      VARVE_TRY_ASSIGN(const bool opened, open_or_lose(segment, std::nullopt));
+      if (!opened) continue;
+      segment.meta.id = segment.file->header.id;
+      if (segment.meta.id < found_.manifest.next_segment_id) {
+        return damage_error(segment.file->name,
+                            "a segment that the log no longer has stands in its way");
+      }
+      found_.tail.push_back(std::move(segment));
+    }
+    // Before any of it is read: what the system holds but the medium does not must get there, or
+    // fail.
+    if (writing_)
+      for (const TailSegment& segment : found_.tail) VARVE_TRY(segment.file->file->sync());
+    return {};
+  }
+
+  // Scans a segment of the tail and decides whether it continues the log.
+  Result<void> scan(TailSegment& segment) {
+    SegmentState start;
+    start.next_offset = segment.meta.base_offset;
+    start.next_sequence = end_.next_sequence;
+    ScanOptions options;
+    options.index = segment.index.get();
+    options.live = !writing_;
+    const bool may_chain = !broken_ && segment.meta.base_offset == end_.next_offset;
+    options.trust_start = may_chain;
+    VARVE_TRY_ASSIGN(segment.scan, scan_bytes(segment, start, options));
+    const auto& begin = segment.scan.begin;
+    segment.chained = may_chain && continues(segment);
+    if (!segment.chained) {
+      broken_ = true;
+      if (begin) segment.meta.base_position = begin->base_position;
+      return {};
+    }
+    segment.meta.base_position = begin->base_position;
+    segment.meta.base_sequence = end_.next_sequence;
+    end_at(segment);
+    return {};
+  }
+
+  // Whether its first frame says that it comes after what is there so far.
+  bool continues(const TailSegment& segment) const {
+    const auto& begin = segment.scan.begin;
+    // No predecessor is known to a log whose older segments are all removed.
+    const bool follows =
+        end_.segment_id == 0 || (begin && begin->predecessor_id == end_.segment_id &&
+                                 begin->predecessor_end == end_.segment_end);
+    return begin && begin->base_position == end_.next_position && follows;
+  }
+
+  // The log ends where the segment does.
+  void end_at(TailSegment& segment) {
+    const SegmentState& at = segment.scan.end;
+    segment.meta.end_at(at);
+    end_ = {at.next_offset,
+            at.next_sequence,
+            segment.meta.base_position + at.position.value,
+            at.append_time_ms == no_time ? end_.append_time_ms : at.append_time_ms,
+            segment.meta.id,
+            at.position.value};
+  }
+
+  // A replica goes on although it lost entries, if others show where they were: it gets them back
+  // from the other replicas.
+  Result<void> bridge() {
+    if (!writing_ || !found_.manifest.replicated || found_.lost.empty() || found_.tail.empty() ||
+        options_.recovery == Recovery::fail_on_any_damage)
+      return {};
+    // What is whole at the end of each must lead to the next.
+    for (auto segment = last_chained(); segment != found_.tail.end(); ++segment) {
+      if (!segment->chained) {
+        // Where its first frame is damaged those after it still say where they belong.
+        const bool damaged = !segment->scan.begin && segment->scan.first_base_after;
+        if (segment->meta.base_offset != end_.next_offset || !(damaged || continues(*segment)))
+          return {};
+        segment->chained = true;
+        segment->meta.base_position = end_.next_position;
+        segment->meta.base_sequence = end_.next_sequence;
+      }
+      VARVE_TRY(scan_to_far_end(*segment));
+      found_.durable_position =
+          std::max(found_.durable_position, durable_up_to(*segment).value_or(0));
+    }
+    if (end_.next_position < found_.durable_position) return {};
+    found_.end = end_;
+    found_.bridged = true;
+    return {};
+  }
+
+  Result<void> scan_to_far_end(TailSegment& segment) {
+    segment.index = std::make_shared<GrowingIndex>(options_.index_interval_bytes);
+    ScanOptions options;
+    options.index = segment.index.get();
+    options.index_after = true;
+    VARVE_TRY_ASSIGN(segment.scan, scan_bytes(segment, segment.meta.start(), options));
+    segment.scan.end = segment.scan.far_end;
+    segment.scan.ended = segment.scan.far_ended;
+    end_at(segment);
+    return {};
+  }
+
+  // Compares where the unbroken log ends with how far it is proven to have been durable.
+  void judge() {
+    found_.end = end_;
+    for (const TailSegment& segment : found_.tail)
+      if (const auto proven = durable_up_to(segment))
+        found_.durable_position = std::max(found_.durable_position, *proven);
+    // What is below the log's start was durable, too.
+    const bool lost = found_.durable_position > end_.next_position ||
+                      found_.manifest.start_offset > end_.next_offset;
+    tell_damage(lost ? found_.lost : found_.torn);
+    if (lost && found_.lost.empty()) tell_missing();
+  }
+
+  // The last segment of the unbroken log, or the first of the tail if that has none of it.
+  std::vector<TailSegment>::iterator last_chained() {
+    const auto broken = std::find_if(found_.tail.begin(), found_.tail.end(),
+                                     [](const TailSegment& one) { return !one.chained; });
+    return broken == found_.tail.begin() ? broken : std::prev(broken);
+  }
+
+  // Tells what is wrong after the end of the unbroken log.
+  void tell_damage(std::vector<Damage>& damage) {
+    std::uint64_t expected = end_.next_offset;
+    for (auto segment = last_chained(); segment != found_.tail.end(); ++segment) {
+      if (!segment->chained) {
+        add_break(damage, segment == found_.tail.begin() ? nullptr : &*std::prev(segment), *segment,
+                  expected);
+        expected = std::max(expected, segment->meta.base_offset);
+      }
+      if (!segment->scan.torn()) continue;
+      // Of one that does not continue the log all counts as after the end, the intact frames, too.
+      if (!segment->chained && segment->scan.first_base_after)
+        damage.insert(damage.end(), segment->scan.broken.begin(), segment->scan.broken.end());
+      else
+        add_unreadable(damage, segment->meta, segment->scan, expected, "unfinished bytes");
+      expected = std::max(expected, segment->scan.far_end.next_offset);
+    }
+  }
+
+  // Nothing that is there is wrong, but something durable is not there.
+  void tell_missing() {
+    const auto last = last_chained();
+    const std::uint64_t end = end_.next_offset;
+    if (last != found_.tail.end() && found_.durable_position > end_.next_position) {
+      const std::uint64_t bytes = found_.durable_position - end_.next_position;
+      add(found_.lost, *last, last->scan.end.position, last->scan.end.position + bytes, end, end,
+          "durable bytes are blank");
+    } else {
+      found_.lost.push_back(missing_segments(end, found_.manifest.start_offset));
+    }
+  }
+
+  // Tells why a segment does not continue the one before it.
+  static void add_break(std::vector<Damage>& damage, const TailSegment* before,
+                        const TailSegment& segment, std::uint64_t expected) {
+    const std::uint64_t base = std::max(expected, segment.meta.base_offset);
+    if (base == expected && before != nullptr && before->scan.torn()) return;  // told already
+    if (before != nullptr) {
+      const OffsetRange between{{expected}, {base}};
+      if (auto missing = missing_end(before->meta, before->scan, segment.scan, between))
+        return damage.push_back(*std::move(missing));
+    }
+    add(damage, segment, {0}, {0}, expected, base,
+        base > expected ? "records before this segment are missing"
+                        : "it does not continue the segment before it");
+  }
+
+  static void add(std::vector<Damage>& damage, const TailSegment& segment, Position begin,
+                  Position end, std::uint64_t first, std::uint64_t last, std::string what) {
+    damage.push_back({segment.file->name, begin, end, {{first}, {last}}, std::move(what)});
+  }
+
+  // What a segment's frames prove of the log, in bytes through all segments.
+  std::optional<std::uint64_t> durable_up_to(const TailSegment& segment) const {
+    if (segment.chained || segment.scan.begin)
+      return proven_position(segment.scan, segment.meta.base_position);
+    if (!proves_itself(segment.scan)) return std::nullopt;
+    return end_.next_position + 1;  // it does not say where it belongs: somewhere after the end
+  }
+
+  StorageBackend& storage_;
+  const Options& options_;
+  bool writing_;
+  Survey found_{};
+  LogEnd end_{};
+  std::vector<std::uint64_t> missing_{};  // ids of listed segments without a usable file
+  bool broken_ = false;
+};
+
+inline Result<CleanEnd> look_at_clean_end(ByteSource& source, std::uint64_t salt, Position end) {
+  VARVE_TRY_ASSIGN(const Frame frame, FrameReader(source, salt).read(end));
+  if (frame.state == FrameState::blank) return CleanEnd::blank;
+  const bool more = frame.state == FrameState::sealed || frame.header_valid ||
+                    (frame.state == FrameState::open && frame.count > 0);
+  return more ? CleanEnd::more : CleanEnd::good;
+}
+
+inline Result<Survey> survey(StorageBackend& storage, const Manifest& manifest, Inventory inventory,
+                             const Options& options, bool writing) {
+  return Surveyor(storage, manifest, std::move(inventory), options, writing).run();
+}
+
+inline RecoveryReport report_of(const Survey& found) {
+  RecoveryReport report;
+  report.clean = found.manifest.clean;
+  report.segments = found.manifest.segments.size();
+  report.torn = found.torn;
+  report.lost = found.lost;
+  report.unknown_files = found.inventory.unknown;
+  if (report.clean) return report;
+  for (const TailSegment& segment : found.tail) {
+    ++report.segments_scanned;
+    report.records_scanned += segment.scan.records;
+    report.bytes_scanned += segment.scan.end.position.value;
+    if (!found.lost.empty()) continue;  // then what is after the damage is kept
+    report.frames_dropped +=
+        segment.scan.frames_after + (segment.chained ? 0 : segment.scan.frames);
+    report.bytes_dropped += segment.scan.bytes_after;
+    if (!segment.chained)
+      report.bytes_dropped += segment.scan.end.position.value - segment_header_bytes;
+  }
+  return report;
+}
+
+inline std::uint64_t durable_offset_of(const Survey& found) {
+  if (found.durable_position >= found.end.next_position) return found.end.next_offset;
+  std::uint64_t durable =
+      found.tail.empty() ? found.end.next_offset : found.tail[0].meta.base_offset;
+  for (const TailSegment& segment : found.tail) {
+    if (!segment.chained || segment.meta.base_position > found.durable_position) break;
+    const std::uint64_t position = found.durable_position - segment.meta.base_position;
+    const auto entry = segment.index->find(Position{position});
+    durable = entry ? entry->offset : segment.meta.base_offset;
+  }
+  return durable;
+}
+
+}  // namespace varve::inline v0::detail

@@ -1,0 +1,177 @@
+// SegmentSpace: the room ahead of the records in a segment that is written to. It is reserved on
+// the disk and its pages are made before anything is stored there, so that a store neither waits
+// nor meets a full disk.
+#pragma once
+
+#include <algorithm>
+#include <atomic>
+#include <cstdint>
+#include <mutex>
+#include <utility>
+
+#include "varve/detail/base/try.hpp"
+#include "varve/detail/segment/segment.hpp"
+#include "varve/detail/store/format.hpp"
+#include "varve/result.hpp"
+#include "varve/storage.hpp"
+
+namespace varve::inline v0::detail {
+
+// Pages that a processor maps as one. They are made and mapped for a tenth of what as many small
+// ones take, but a flush writes whole ones.
+inline constexpr std::uint64_t large_page_bytes = 2u << 20;
+
+// Any thread.
+class SegmentSpace {
+ public:
+  // Of a file that is ready up to `end`, and outlives it.
+  SegmentSpace(const SegmentFile& file, Position end) : file_(file), ready_(end.value) {}
+
+  // Up to where bytes may be stored without waiting for anything.
+  std::uint64_t ready() const noexcept { return ready_.load(std::memory_order_acquire); }
+
+  // Reserves the first bytes of a new file, or fewer where the disk is nearly full. Returns how
+  // many.
+  static Result<std::uint64_t> reserve_first(const SegmentFile& file) {
+    const std::uint64_t capacity = file.header.capacity;
+    return reserve(file, std::min(capacity, least_bytes), first_bytes(capacity));
+  }
+
+  // Populates what reserve_first() reserved.
+  Result<void> make_first_ready(std::uint64_t reserved) {
+    const std::lock_guard lock(mutex_);
+    reserved_ = reserved;
+    return populate_to(reserved);
+  }
+
+  // Whether there was as much room for a new file as it wanted.
+  bool has_first_room() const noexcept { return ready() >= first_bytes(capacity()); }
+
+  // Reserves room for, and populates, the bytes up to `end` and some after it.
+  Result<void> make_ready(std::uint64_t end) {
+    const std::lock_guard lock(mutex_);
+    end = std::min(end, capacity());
+    VARVE_TRY(reserve_to(end));
+    return populate_to(std::min(reserved_, round_up(end, populate_bytes)));
+  }
+
+  // The same in large pages, if there is room for them.
+  Result<void> make_ready_large(std::uint64_t end) {
+    {
+      const std::lock_guard lock(mutex_);
+      const std::uint64_t whole = std::min(round_up(end, large_page_bytes), capacity());
+      if (reserve_to(whole)) {
+        const std::uint64_t begin = ready();
+        VARVE_TRY(populate_to(whole, large_page_bytes));
+        if (begin < whole) note_large(begin, whole);  // or somebody else was faster
+        return {};
+      }
+    }
+    return make_ready(end);
+  }
+
+  // Whether that is in a large page.
+  bool is_large(Position position) const noexcept {
+    return position.value >= large_from_.load(std::memory_order_relaxed) &&
+           position.value < large_until_.load(std::memory_order_relaxed);
+  }
+
+  // Reserves room for the bytes up to `end`, to which somebody is about to write: they are not
+  // populated any more.
+  Result<void> claim(std::uint64_t end) {
+    const std::lock_guard lock(mutex_);
+    VARVE_TRY(reserve_to(end));
+    if (end > ready_.load(std::memory_order_relaxed)) ready_.store(end, std::memory_order_release);
+    return {};
+  }
+
+  // Gives back what was made ready after `end`, where nothing will be stored any more.
+  void release_after(Position end) {
+    constexpr std::uint64_t least = 64u << 10;
+    const std::lock_guard lock(mutex_);
+    if (reserved_ > end.value + least) file_.file->release(end, {reserved_});
+    reserved_ = capacity();  // whoever was about to get more ready need not
+    ready_.store(capacity());
+  }
+
+  // Goes on with what another has of the same file. That one has nothing left to do: else a thread
+  // that is about to populate more of it would write zeros where there are records by then.
+  void take_over(SegmentSpace& other) {
+    const std::lock_guard lock(other.mutex_);
+    reserved_ = std::exchange(other.reserved_, capacity());
+    ready_.store(other.ready_.exchange(capacity()));
+    large_from_.store(other.large_from_.load());
+    large_until_.store(other.large_until_.load());
+  }
+
+ private:
+  static constexpr std::uint64_t step_bytes_min = 1u << 20;
+  static constexpr std::uint64_t step_bytes_max = 16u << 20;
+  static constexpr std::uint64_t populate_bytes = 256u << 10;
+  static constexpr std::uint64_t least_bytes = 16u << 10;
+  static constexpr std::uint64_t bulk_bytes = 1u << 20;
+  static constexpr std::uint64_t folio_bytes = 64u << 10;
+
+  std::uint64_t capacity() const noexcept { return file_.header.capacity; }
+
+  static constexpr std::uint64_t first_bytes(std::uint64_t capacity) noexcept {
+    return std::min(capacity, step_bytes_min);
+  }
+
+  // Reserves `wanted` bytes or, where the disk is nearly full, what is needed now. Returns which.
+  static Result<std::uint64_t> reserve(const SegmentFile& file, std::uint64_t least,
+                                       std::uint64_t wanted) {
+    auto reserved = file.file->allocate(wanted);
+    if (reserved) return wanted;
+    if (reserved.error() == Errc::no_space && least < wanted) {
+      reserved = file.file->allocate(least);
+      if (reserved) return least;
+    }
+    return file.named(reserved.error());
+  }
+
+  // The caller holds mutex_, here and below.
+  Result<void> reserve_to(std::uint64_t end) {
+    if (end <= reserved_) return {};
+    const std::uint64_t step = std::clamp(capacity() / 8, step_bytes_min, step_bytes_max);
+    const std::uint64_t wanted = std::min(capacity(), round_up(end, step));
+    const std::uint64_t least = std::min(capacity(), round_up(end, least_bytes));
+    VARVE_TRY_ASSIGN(reserved_, reserve(file_, least, wanted));
+    return {};
+  }
+
+  Result<void> populate_to(std::uint64_t end, std::uint64_t page_bytes = folio_bytes) {
+    const std::uint64_t ready = ready_.load(std::memory_order_relaxed);
+    if (end <= ready) return {};
+    // Nothing was ever stored there, so zeros can be written over it. For a long range that takes
+    // less than half as long as page faults, because the kernel then makes larger pages. Short
+    // ranges get small pages, because a flush always writes whole ones. Where a range begins within
+    // a large page it is written in small pieces: one write would make a page nearly as large.
+    if (end - ready >= bulk_bytes) {
+      for (std::uint64_t at = ready; at < end;) {
+        const std::uint64_t size = at % page_bytes == 0 ? page_bytes : folio_bytes;
+        const std::uint64_t next = std::min(end, (at / size + 1) * size);
+        VARVE_TRY(file_.file->write_zeros({at}, {next}));
+        at = next;
+      }
+    }
+    VARVE_TRY(file_.mapping->populate({ready}, {end}));
+    ready_.store(end, std::memory_order_release);
+    return {};
+  }
+
+  void note_large(std::uint64_t begin, std::uint64_t end) noexcept {
+    if (begin > large_until_.load(std::memory_order_relaxed))
+      large_from_.store(round_up(begin, large_page_bytes), std::memory_order_relaxed);
+    large_until_.store(end, std::memory_order_relaxed);
+  }
+
+  const SegmentFile& file_;
+  std::mutex mutex_;
+  std::uint64_t reserved_ = 0;  // up to where there surely is room
+  std::atomic<std::uint64_t> ready_;
+  std::atomic<std::uint64_t> large_from_{0};  // where the last run of large pages begins
+  std::atomic<std::uint64_t> large_until_{0};
+};
+
+}  // namespace varve::inline v0::detail

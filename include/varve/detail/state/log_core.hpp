@@ -1,0 +1,219 @@
+// LogCore: what the parts of an open log share. It outlives the Log for as long as a Reader needs
+// it.
+#pragma once
+
+#include <algorithm>
+#include <array>
+#include <atomic>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <mutex>
+#include <utility>
+
+#include "varve/detail/base/failure.hpp"
+#include "varve/detail/base/guard.hpp"
+#include "varve/detail/base/log_error.hpp"
+#include "varve/detail/base/system_error.hpp"
+#include "varve/detail/base/try.hpp"
+#include "varve/detail/policy/pins.hpp"
+#include "varve/detail/state/counters.hpp"
+#include "varve/detail/state/event_log.hpp"
+#include "varve/detail/state/segment_set.hpp"
+#include "varve/detail/state/watermarks.hpp"
+#include "varve/error.hpp"
+#include "varve/options.hpp"
+#include "varve/storage.hpp"
+
+namespace varve::inline v0::detail {
+
+// Discovers what another process appends; see follower.hpp.
+class Refresher {
+ public:
+  virtual ~Refresher() = default;
+  virtual Result<void> refresh() = 0;
+
+  // The same, with a look at the log's structure even if there was one just now.
+  virtual Result<void> refresh_structure() = 0;
+
+  // Sleeps, but for no longer than that, until an append may have moved the log's end, which was
+  // `end`.
+  virtual void pause(std::uint64_t end, std::chrono::microseconds longest) = 0;
+};
+
+struct LogCore {
+  LogCore(std::shared_ptr<StorageBackend> backend, LogId id, Options opened_with)
+      : storage(backend),
+        log(id),
+        options(std::move(opened_with)),
+        events(options.logger.get(), storage->describe()),
+        segments(std::move(backend), id, options.index_interval_bytes, options.access) {
+    if (options.observer) observers_[observer_count_++] = options.observer.get();
+    if (events.has_logger()) observers_[observer_count_++] = &events;
+    // From here on they are all in one place.
+    if (options.compression.codec)
+      options.codecs.insert(options.codecs.begin(), options.compression.codec);
+  }
+
+  std::shared_ptr<StorageBackend> storage;
+  LogId log;
+  Options options;
+  EventLog events;
+  Watermarks marks;
+  SegmentSet segments;
+  Pins pins;
+  Failure failure;
+  Counters counters;
+  std::atomic<bool> closed{false};
+  std::atomic<std::uint64_t> cleaned{0};  // compaction has looked at the records below it
+  // Calls of Log::compact() that wait for a pass to end. While there are any, that pass ignores its
+  // rate limit.
+  std::atomic<int> compactions_waiting{0};
+  std::mutex replacing_files;  // held while files are replaced, or shared with a snapshot
+  std::shared_ptr<Refresher> refresher{};  // of a read-only log; null otherwise
+  // There: the record that somebody waited for last, and since when.
+  std::atomic<std::uint64_t> awaited{~std::uint64_t{0}};
+  std::atomic<std::chrono::steady_clock::time_point> awaited_since{};
+  std::atomic<bool> replicated{false};  // in a read-only log: when it was looked at last
+  // What a replicated log's replicator still needs: from that entry on, which is at that offset.
+  // Neither goes down.
+  std::atomic<std::uint64_t> needed_entry{0};
+  std::atomic<std::uint64_t> needed_offset{0};
+
+  // Up to where a reader sees. After a failure what is not durable may never have been.
+  std::uint64_t visible_end(Visible visible) const noexcept {
+    const bool durable = visible == Visible::durable || failure.happened();
+    const std::uint64_t end = (durable ? marks.durable : marks.end).load(std::memory_order_acquire);
+    if (!replicated || visible == Visible::appended) return end;
+    return std::min(end, marks.committed.load(std::memory_order_acquire));
+  }
+
+  // The log is unusable from here on: tells those who wait.
+  void fail(const Error& error) {
+    if (!failure.set(error)) return;
+    marks.appended.notify_all();
+    marks.synced.notify_all();
+    for (EventCount& turn : marks.covered) turn.notify_all();
+  }
+
+  // And the observers, once; to be called when something went wrong and no lock is held.
+  void tell_failure() {
+    if (!failure.happened() || told_.exchange(true)) return;
+    tell([&](Observer& watching) { watching.on_failed(failure.cause()); });
+  }
+
+  // Why something cannot be done now, and is tried again.
+  void tell_trouble(const Error& error) const noexcept {
+    if (error == Errc::no_space)
+      tell([&](Observer& watching) { watching.on_no_space(error); });
+    else
+      (void)guarded([&] { events.write_error(events::background_failed, error); });
+  }
+
+  // Tells the host's observer, and what its logger hears through. What they hear of has happened,
+  // whatever they throw.
+  template <class Call>
+  void tell(Call call) const noexcept {
+    for (std::size_t i = 0; i < observer_count_; ++i) (void)guarded([&] { call(*observers_[i]); });
+  }
+
+ private:
+  std::atomic<bool> told_{false};
+  std::array<Observer*, 2> observers_{};
+  std::size_t observer_count_ = 0;
+};
+
+// Waits until `offset` is visible at that level (true), or the time is over or it was given up
+// (false). Whoever gives up wakes those who wait.
+Result<bool> wait_visible(LogCore& core, std::uint64_t offset, Visible visible,
+                          const Deadline& deadline, const std::atomic<bool>* given_up = nullptr);
+
+// The same until it is durable here, whether the replicas have agreed on it or not. Flushes
+// nothing.
+Result<bool> wait_durable(LogCore& core, std::uint64_t offset, const Deadline& deadline);
+
+inline bool is_set(const std::atomic<bool>* flag) noexcept {
+  return flag != nullptr && flag->load();
+}
+
+// Whether a closed log will not show any more. Closing makes durable what was not.
+inline bool is_over(const LogCore& core, Visible visible) noexcept {
+  if (!core.closed.load()) return false;
+  const Watermarks& marks = core.marks;
+  return visible != Visible::durable ||
+         marks.durable.load(std::memory_order_acquire) >= marks.end.load(std::memory_order_acquire);
+}
+
+// Since when that record is waited for. Two that wait for different ones forget each other's.
+inline std::chrono::steady_clock::time_point awaited_since(LogCore& core,
+                                                           std::uint64_t offset) noexcept {
+  if (core.awaited.exchange(offset) == offset) return core.awaited_since.load();
+  const auto now = std::chrono::steady_clock::now();
+  core.awaited_since.store(now);
+  return now;
+}
+
+// Another process wakes us if it can; not for all that there is to see, so look again and again,
+// more and more seldom: what is seen late is so by a hundredth of the time that nothing came. That
+// is also the time of earlier calls: many wait for a moment only, again and again.
+template <class End>
+Result<bool> poll(LogCore& core, std::uint64_t offset, const End& reached, const Deadline& deadline,
+                  const std::atomic<bool>* given_up) {
+  using std::chrono::microseconds;
+  constexpr microseconds usual{1000}, longest{10'000};
+  const auto begin = awaited_since(core, offset);
+  const auto quiet = [&](auto now) { return std::chrono::ceil<microseconds>(now - begin) / 100; };
+  for (auto pause = std::max(microseconds{100}, quiet(std::chrono::steady_clock::now()));;
+       pause *= 2) {
+    if (const auto refreshed = core.refresher->refresh(); !refreshed)
+      return in_log(*core.storage, refreshed.error());
+    const std::uint64_t end = core.marks.end.load(std::memory_order_acquire);
+    if (offset < reached()) {
+      core.awaited.store(~std::uint64_t{0});  // who waits for more of it begins anew
+      return true;
+    }
+    if (core.closed.load()) return Errc::closed;
+    const auto now = std::chrono::steady_clock::now();
+    if (is_set(given_up) || (deadline && now >= *deadline)) return false;
+    const auto left = deadline ? std::chrono::ceil<microseconds>(*deadline - now) : longest;
+    pause = std::min(pause, std::clamp(quiet(now), usual, longest));
+    core.refresher->pause(end, std::min(pause, left));
+  }
+}
+
+// Waits until what is `reached`, which moves with what is visible at that level, is after `offset`.
+template <class End>
+Result<bool> wait_until(LogCore& core, std::uint64_t offset, Visible visible, const End& reached,
+                        const Deadline& deadline, const std::atomic<bool>* given_up) {
+  if (core.refresher) return poll(core, offset, reached, deadline, given_up);
+  EventCount& event = visible == Visible::durable ? core.marks.synced : core.marks.appended;
+  for (;;) {
+    const std::uint32_t key = event.prepare();
+    // These first: what is visible after them will not change any more.
+    const bool failed = core.failure.happened();
+    const bool over = is_over(core, visible);
+    const bool there = offset < reached();
+    if (there || failed || over || is_set(given_up)) {
+      event.cancel();
+      if (there) return true;
+      if (is_set(given_up)) return false;
+      if (failed) return core.failure.answer();
+      return Errc::closed;
+    }
+    if (!event.wait(key, deadline)) return offset < reached();
+  }
+}
+
+inline Result<bool> wait_visible(LogCore& core, std::uint64_t offset, Visible visible,
+                                 const Deadline& deadline, const std::atomic<bool>* given_up) {
+  const auto reached = [&] { return core.visible_end(visible); };
+  return wait_until(core, offset, visible, reached, deadline, given_up);
+}
+
+inline Result<bool> wait_durable(LogCore& core, std::uint64_t offset, const Deadline& deadline) {
+  const auto reached = [&] { return core.marks.durable.load(std::memory_order_acquire); };
+  return wait_until(core, offset, Visible::durable, reached, deadline, nullptr);
+}
+
+}  // namespace varve::inline v0::detail

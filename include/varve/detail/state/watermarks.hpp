@@ -1,0 +1,29 @@
+// Watermarks: how far the log reaches, how much of it is durable, and those who wait for either to
+// move.
+#pragma once
+
+#include <array>
+#include <atomic>
+#include <cstdint>
+
+#include "varve/detail/base/event_count.hpp"
+
+namespace varve::inline v0::detail {
+
+struct Watermarks {
+  std::atomic<std::uint64_t> start{0};
+  // Stored after what it shows is in place, and its segment published.
+  std::atomic<std::uint64_t> end{0};
+  std::atomic<std::uint64_t> durable{0};
+  std::atomic<std::uint64_t> committed{0};  // of a replicated log: what its replicas agreed on
+  EventCount appended;                      // end moved, or nothing will move any more
+  EventCount synced;  // durable moved, a flush ended, or nothing will move any more
+
+  // Appends that wait to become durable sleep on one of these: one is for those that the flush in
+  // progress covers, the other for those that need the next flush, and with each flush the two
+  // change roles. So a flush wakes all appends that it made durable, and only one of the others, to
+  // lead the next flush.
+  std::array<EventCount, 2> covered;
+};
+
+}  // namespace varve::inline v0::detail

@@ -1,0 +1,198 @@
+// ByteSource: where frames are read from: a mapping, a cache, or the medium past any cache.
+#pragma once
+
+#include <algorithm>
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "varve/detail/base/try.hpp"
+#include "varve/detail/store/format.hpp"
+#include "varve/result.hpp"
+#include "varve/storage.hpp"
+
+namespace varve::inline v0::detail {
+
+// One thread at a time.
+class ByteSource {
+ public:
+  virtual ~ByteSource() = default;
+
+  // The bytes at `position`, at least `size` of them, or all that are left if those are fewer. They
+  // stay valid until the next call.
+  virtual Result<Bytes> at(Position position, std::uint64_t size) = 0;
+
+  // Of the file, for errors.
+  virtual const std::string& name() const noexcept = 0;
+};
+
+// Which blocks of a mapping were populated, for all who read it: populating is a system call, and
+// what cannot be read is its error before it is touched.
+class PopulatedBlocks {
+ public:
+  static constexpr std::uint64_t block_bytes = 64u << 10;
+
+  explicit PopulatedBlocks(std::uint64_t size)
+      : blocks_((size + block_bytes - 1) / block_bytes),
+        bits_(std::make_unique<std::atomic<std::uint64_t>[]>((blocks_ + 63) / 64)) {}
+
+  std::uint64_t size() const noexcept { return blocks_; }
+  bool has(std::uint64_t block) const noexcept {
+    return (bits_[block / 64].load(std::memory_order_relaxed) >> block % 64 & 1) != 0;
+  }
+  void set(std::uint64_t block) noexcept {
+    bits_[block / 64].fetch_or(std::uint64_t{1} << block % 64, std::memory_order_relaxed);
+  }
+
+ private:
+  std::uint64_t blocks_;
+  std::unique_ptr<std::atomic<std::uint64_t>[]> bits_;
+};
+
+// Bytes in memory: a mapping.
+class MappedSource final : public ByteSource {
+ public:
+  // `limit`: the bytes that exist. `populated`: of mappings that this process does not write; null:
+  // none of it needs to be.
+  MappedSource(StorageMapping& mapping, Position limit, PopulatedBlocks* populated,
+               std::string name)
+      : mapping_(&mapping), limit_(limit), populated_(populated), name_(std::move(name)) {}
+
+  void set_limit(Position limit) noexcept { limit_ = limit; }
+
+  Result<Bytes> at(Position position, std::uint64_t size) override {
+    if (position >= limit_) return Bytes{};
+    const Position end = std::min(limit_, position + size);
+    if (populated_ != nullptr && (position < ready_begin_ || end > ready_end_))
+      VARVE_TRY(make_ready(position, end));
+    if (mapping_->faulted())
+      return Error(std::make_error_code(std::errc::io_error),
+                   name_ + ": its bytes can no longer be read (cut short, or a failing medium)");
+    return Bytes{mapping_->data() + position.value, static_cast<std::size_t>(limit_ - position)};
+  }
+  const std::string& name() const noexcept override { return name_; }
+
+ private:
+  // One place that cannot be read must hide nothing around it: once populating has failed, no more
+  // than what is needed is populated.
+  Result<void> make_ready(Position position, Position end) {
+    if (!failed_ && populate_blocks(position, end)) return {};
+    failed_ = true;
+    VARVE_TRY(mapping_->populate(position, end));
+    ready_begin_ = position;
+    ready_end_ = end;
+    return {};
+  }
+
+  // Sequential access is populated a megabyte ahead, random access only as far as it needs.
+  Result<void> populate_blocks(Position position, Position end) {
+    constexpr std::uint64_t block_bytes = PopulatedBlocks::block_bytes;
+    constexpr std::uint64_t ahead_bytes = 1u << 20;
+    const bool walking = position >= ready_begin_ && position <= ready_end_;
+    const Position wanted = std::min(limit_, walking ? std::max(end, position + ahead_bytes) : end);
+    const std::uint64_t first = position.value / block_bytes;
+    const std::uint64_t last = (wanted.value + block_bytes - 1) / block_bytes;
+    for (std::uint64_t block = first; block < last;) {
+      if (populated_->has(block)) {
+        ++block;
+        continue;
+      }
+      std::uint64_t to = block + 1;
+      while (to < last && !populated_->has(to)) ++to;
+      VARVE_TRY(
+          mapping_->populate({block * block_bytes}, std::min(limit_, Position{to * block_bytes})));
+      // A block that the limit cuts through will have to be looked at again when there is more.
+      for (; block < to; ++block)
+        if ((block + 1) * block_bytes <= limit_.value) populated_->set(block);
+    }
+    ready_begin_ = {first * block_bytes};
+    ready_end_ = std::min(limit_, Position{last * block_bytes});
+    return {};
+  }
+
+  StorageMapping* mapping_;
+  Position limit_;
+  PopulatedBlocks* populated_;
+  std::string name_;
+  Position ready_begin_{};
+  Position ready_end_{};
+  bool failed_ = false;
+};
+
+// What a file holds, in a window that slides along: see the two below.
+class SlidingSource : public ByteSource {
+ public:
+  Result<Bytes> at(Position position, std::uint64_t size) override {
+    if (position.value >= size_) return Bytes{};
+    const std::uint64_t end = std::min(size_, position.value + size);
+    if (position < begin_ || end > begin_.value + filled_) VARVE_TRY(slide(position, end));
+    return Bytes{window() + (position - begin_),
+                 static_cast<std::size_t>(begin_.value + filled_ - position.value)};
+  }
+  const std::string& name() const noexcept override { return name_; }
+
+ protected:
+  using Read = Result<std::size_t> (StorageFile::*)(Position, std::span<std::byte>) const;
+
+  // `window_bytes`: what is read at once, unless more is asked for; a multiple of 4096.
+  SlidingSource(const StorageFile& file, std::string name, Read read, std::uint64_t size,
+                std::uint64_t window_bytes)
+      : file_(&file),
+        name_(std::move(name)),
+        read_(read),
+        size_(size),
+        window_bytes_(window_bytes) {}
+
+ private:
+  static constexpr std::uint64_t block = 4096;
+
+  std::byte* window() noexcept {
+    const auto address = reinterpret_cast<std::uintptr_t>(buffer_.data());
+    return buffer_.data() + (block - address % block) % block;
+  }
+
+  Result<void> slide(Position position, std::uint64_t end) {
+    begin_ = {position.value / block * block};
+    const std::uint64_t wanted =
+        std::min(std::max(window_bytes_, round_up(end - begin_.value, block)),
+                 round_up(size_ - begin_.value, block));
+    buffer_.resize(std::max<std::uint64_t>(buffer_.size(), wanted + block));
+    filled_ = 0;
+    VARVE_TRY_ASSIGN(filled_,
+                     (file_->*read_)(begin_, {window(), static_cast<std::size_t>(wanted)}));
+    if (begin_.value + filled_ < end)
+      return Error(std::make_error_code(std::errc::io_error),
+                   name_ + ": the file became shorter while it was read");
+    return {};
+  }
+
+  const StorageFile* file_;
+  std::string name_;
+  Read read_;
+  std::uint64_t size_;
+  std::uint64_t window_bytes_;
+  Position begin_{};
+  std::uint64_t filled_ = 0;
+  std::vector<std::byte> buffer_;
+};
+
+// What the medium holds of a file, past any cache.
+class MediumSource final : public SlidingSource {
+ public:
+  MediumSource(const StorageFile& file, std::string name, std::uint64_t size,
+               std::uint64_t window_bytes = 2u << 20)
+      : SlidingSource(file, std::move(name), &StorageFile::read_medium, size, window_bytes) {}
+};
+
+// What a cache above the medium holds of it. Fails where that is not all that is asked for. Small
+// windows stay in the processor's own cache while they are looked at.
+class CachedSource final : public SlidingSource {
+ public:
+  CachedSource(const StorageFile& file, std::string name, std::uint64_t size)
+      : SlidingSource(file, std::move(name), &StorageFile::read_cached, size, 256u << 10) {}
+};
+
+}  // namespace varve::inline v0::detail

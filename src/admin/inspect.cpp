@@ -1,0 +1,155 @@
+#include "varve/inspect.hpp"
+
+#include <algorithm>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "varve/detail/base/try.hpp"
+#include "varve/detail/index/index.hpp"
+#include "varve/detail/recovery/examination.hpp"
+#include "varve/detail/segment/control_frame.hpp"
+#include "varve/detail/segment/segment_meta.hpp"
+#include "varve/detail/store/filename.hpp"
+#include "varve/detail/store/native_body.hpp"
+#include "varve/file_storage.hpp"
+
+namespace varve::inline v0 {
+
+using namespace detail;
+
+Result<VerifyReport> verify(StorageBackend& storage, const Progress& progress) {
+  ExamineOptions options;
+  options.progress = progress;
+  VARVE_TRY_ASSIGN(Examination found, examine(storage, options));
+  VerifyReport report;
+  report.damage = std::move(found.damage);
+  report.torn = std::move(found.torn);
+  report.unknown_files = std::move(found.inventory.unknown);
+  report.offsets.begin = {found.manifest.start_offset};
+  report.offsets.end = {std::max(found.manifest.start_offset, found.manifest.next_offset)};
+  for (const ExaminedSegment& segment : found.segments) {
+    ++report.segments;
+    report.frames += segment.scan.frames + segment.scan.frames_after;
+    report.records += segment.scan.records + segment.scan.records_after;
+    report.bytes += segment.scan.far_end.position.value;
+    report.frames_compressed += segment.scan.compressed.frames;
+    report.bytes_before_compression += segment.scan.compressed.native_bytes;
+    report.bytes_after_compression += segment.scan.compressed.bytes;
+    report.damage.insert(report.damage.end(), segment.damage.begin(), segment.damage.end());
+    report.torn.insert(report.torn.end(), segment.torn.begin(), segment.torn.end());
+    const SegmentState& end = segment.damage.empty() ? segment.scan.end : segment.scan.far_end;
+    const std::uint64_t end_offset =
+        segment.extent_known ? segment.meta.end_offset : end.next_offset;
+    report.offsets.end = std::max(report.offsets.end, Offset{end_offset});
+    const std::string index = index_name({segment.meta.base_offset});
+    if (segment.extent_known && storage.stat(index) &&
+        !SealedIndex::load(storage, index,
+                           {found.manifest.log, segment.meta.id, segment.meta.end_position}))
+      report.stale_indexes.push_back(index);
+  }
+  return report;
+}
+
+Result<VerifyReport> verify(const std::filesystem::path& directory, const Progress& progress) {
+  VARVE_TRY_ASSIGN(const auto storage, open_file_storage(directory, false));
+  return verify(*storage, progress);
+}
+
+namespace {
+
+std::string kind_of(const Frame& frame) {
+  if (!frame.header.is_control()) return "records";
+  if (frame.header.is_entry()) return "entry";
+  switch (control_kind(frame).value_or(ControlKind{})) {
+    case ControlKind::segment_begin:
+      return "segment begin";
+    case ControlKind::segment_end:
+      return "segment end";
+    case ControlKind::gap:
+      return "gap";
+  }
+  return "control";
+}
+
+FrameInfo describe_frame(const std::string& file, const Frame& frame) {
+  FrameInfo info;
+  info.file = file;
+  info.position = frame.position;
+  info.what = frame.state == FrameState::bad ? frame.what : "";
+  info.state = frame.state == FrameState::sealed ? FrameInfo::State::sealed
+               : frame.state == FrameState::open ? FrameInfo::State::open
+                                                 : FrameInfo::State::damaged;
+  const FrameHeader& header = frame.header;
+  info.version = header.version;
+  info.flags = header.flags;
+  info.kind = kind_of(frame);
+  info.body_bytes = header.body_bytes;
+  info.records = frame.count;
+  if (frame.good() && header.is_compressed()) {
+    if (const auto prefix = parse_compressed_prefix(frame.body, frame.count)) {
+      info.codec = prefix->codec;
+      info.bytes_before_compression = prefix->native_bytes;
+    }
+  }
+  info.base_offset = {header.base_offset};
+  info.end_offset = {frame.end_offset()};
+  info.sequence = header.sequence;
+  info.append_time = Timestamp(std::chrono::milliseconds(header.append_time_ms));
+  info.epoch = {header.epoch};
+  info.sync_lag = frame.state == FrameState::open ? low32(header.body_check) : header.proven_lag();
+  info.header_check = header.check;
+  info.body_check = frame.state == FrameState::open ? 0 : header.body_check;
+  return info;
+}
+
+FrameInfo describe_lost(const Damage& damage) {
+  FrameInfo info;
+  info.file = damage.file;
+  info.position = damage.begin;
+  info.state = FrameInfo::State::damaged;
+  info.what = damage.what;
+  info.kind = "lost";
+  info.base_offset = damage.offsets.begin;
+  info.end_offset = damage.offsets.end;
+  return info;
+}
+
+}  // namespace
+
+Result<void> dump(StorageBackend& storage, const std::function<bool(const FrameInfo&)>& visit) {
+  if (!visit) return Error(Errc::invalid_argument, "a dump without a function to call");
+  std::set<std::pair<std::string, Position>> damaged;  // that was shown, and where it begins
+  bool more = true;
+  const auto show = [&](const FrameInfo& info) {
+    if (info.state == FrameInfo::State::damaged) damaged.emplace(info.file, info.position);
+    return more = visit(info);
+  };
+  ExamineOptions options;
+  options.visit = [&](const ExaminedSegment& segment, const Frame* frame) {
+    if (frame != nullptr) return show(describe_frame(segment.name(), *frame));
+    FrameInfo info;
+    info.file = segment.name();
+    info.state = FrameInfo::State::damaged;
+    info.what = segment.damage.front().what;
+    info.kind = "segment";
+    info.base_offset = {segment.meta.base_offset};
+    return show(info);
+  };
+  const auto found = examine(storage, options);
+  if (!found) return found.error();
+  if (!more || found->intact()) return {};
+  // What a writer replaced meanwhile looks like damage, too: verify() looks again.
+  VARVE_TRY_ASSIGN(const VerifyReport report, verify(storage));
+  for (const Damage& one : report.damage)
+    if (more && !damaged.contains({one.file, one.begin})) show(describe_lost(one));
+  return {};
+}
+
+Result<void> dump(const std::filesystem::path& directory,
+                  const std::function<bool(const FrameInfo&)>& visit) {
+  VARVE_TRY_ASSIGN(const auto storage, open_file_storage(directory, false));
+  return dump(*storage, visit);
+}
+
+}  // namespace varve::inline v0

@@ -1,0 +1,128 @@
+// Appender, of a replicated log: batches go to the replicator and come back as entries, here as on
+// every replica; and who has entries that the others do not takes them back.
+#include <algorithm>
+#include <chrono>
+#include <functional>
+#include <utility>
+
+#include "append/appender.hpp"
+#include "varve/detail/base/clock.hpp"
+#include "varve/detail/base/guard.hpp"
+#include "varve/detail/base/system_error.hpp"
+#include "varve/detail/base/thread_buffer.hpp"
+#include "varve/detail/base/try.hpp"
+#include "varve/detail/store/entry_frame.hpp"
+
+namespace varve::inline v0::detail {
+
+// Encodes the records, has the replicas agree on them, and waits as long as is asked for. They come
+// back as an entry, here as on every replica. What was encoded must be the same wherever and
+// whenever it is stored, so it says by itself what its records' times count from.
+Result<OffsetRange> Appender::replicate(std::span<const Record> records,
+                                        std::span<const RecordSize> sizes, std::uint64_t bytes,
+                                        const Compression* how, std::optional<Ack> ack) {
+  VARVE_TRY(check_open());  // the replicator may have another log by now
+  if (how != nullptr) VARVE_TRY(check_compression(*how));
+  const auto called = std::chrono::steady_clock::now();
+  // Another leader's clock, or this one's before it was set back, may have been ahead.
+  const std::int64_t time_ms =
+      std::max(now_ms(core_->options.environment.get(), Precision::exact), end().append_time_ms);
+  ThreadBuffer<BatchPacker> packer;
+  bool smaller = false;
+  if (how != nullptr && bytes >= BatchPacker::native_bytes_min) {
+    VARVE_TRY_ASSIGN(smaller, packer->pack(*how, records, sizes, bytes, time_ms));
+  }
+  if (!smaller) packer->pack_stored(records, sizes, bytes, time_ms);
+  const ReplicaEntry batch{
+      {}, static_cast<std::uint32_t>(records.size()), packer->check(), packer->body()};
+  auto range = core_->options.replicator->append(batch, ack.value_or(Ack::quorum));
+  if (range && ack != Ack::os)
+    core_->counters.durable_append_time.add(std::chrono::steady_clock::now() - called);
+  return range;
+}
+
+Result<void> Appender::append_entries(std::span<const ReplicaEntry> entries) {
+  Result<void> added;
+  {
+    const std::lock_guard lock(mutex_);
+    VARVE_TRY(check_open());
+    for (const ReplicaEntry& entry : entries) {
+      added = append_entry(entry);
+      if (active_ && writing_) open_frame();
+      if (!added) break;
+    }
+    if (active_) notice_work();
+  }
+  core_->marks.appended.notify_all();  // also of those before one that failed
+  return added;
+}
+
+Result<void> Appender::append_entry(const ReplicaEntry& entry) {
+  VARVE_TRY_ASSIGN(const EntryFrame made, EntryFrame::of(entry, now_ms_));
+  VARVE_TRY(make_room_for_frame(entry.body.size(), entry.records));
+  now_ms_ = made.time_ms;
+  if (!active_->has_records() && entry.records > 0) note_first_append();
+  epoch_.store(entry.epoch.value, std::memory_order_relaxed);
+  FrameFields frame = fields();
+  frame.flags = made.flags;
+  const OffsetRange range{{frame.base_offset}, {frame.base_offset + entry.records}};
+  if (auto added = active_->append_frame(frame, entry.body, made.body.check, entry.records,
+                                         made.newest_ms, sync_lag());
+      !added) {
+    if (!is_transient(added.error())) core_->fail(added.error());
+    return added;
+  }
+  VARVE_TRY(check_stored());
+  if (entry.records > 0) show(range, entry.body.size());
+  if (made.native_bytes > 0) {
+    core_->counters.bytes_before_compression.add(made.native_bytes);
+    core_->counters.bytes_after_compression.add(entry.body.size());
+  }
+  return {};
+}
+
+Result<void> Appender::change_end(const std::function<Result<NewEnd>(bool& begun)>& change) {
+  become_leader();
+  const Lead lead{*this};
+  bool begun = false;
+  Result<NewEnd> changed = NewEnd{};
+  // A change that was begun must not be forgotten, not even for want of memory to go on.
+  if (!guarded([&] { changed = change(begun); }))
+    changed = Error(std::make_error_code(std::errc::not_enough_memory));
+  {
+    const std::lock_guard lock(mutex_);
+    if (!changed) {
+      if (!begun && is_transient(changed.error())) return changed.error();
+      core_->fail(changed.error());
+      return core_->failure.answer();
+    }
+    end_ = changed->end;
+    active_ = std::move(changed->active);
+    rolled_.clear();
+    rolled_count_.store(0, std::memory_order_relaxed);
+    unsynced_.clear();
+    first_append_ms_.reset();
+    now_ms_ = std::max<std::int64_t>(end_.append_time_ms, 0);
+    durable_position_ = end_.next_position;
+    names_unsynced_ = list_active_ = spare_noticed_ = sync_noticed_ = false;
+    noticed_at_ = 0;
+    flushes_in_large_page_ = 0;
+    as_closed_ = false;
+    writing_ = false;
+    coverage_.store(coverage_.load().followed_by(end_.next_offset));
+    Watermarks& marks = core_->marks;
+    marks.durable.store(end_.next_offset, std::memory_order_release);
+    marks.end.store(end_.next_offset, std::memory_order_release);
+  }
+  mark_end();
+  return {};
+}
+
+bool Appender::mark_end() {
+  const std::lock_guard lock(mutex_);
+  // A log that was closed has such a frame. If there is no room for one now, the next append opens
+  // it.
+  return !active_ || writing_ || as_closed_ || begin_writing().has_value();
+}
+
+}  // namespace varve::inline v0::detail

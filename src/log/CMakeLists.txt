@@ -1,0 +1,6 @@
+# Log, which composes the other folders.
+target_sources(
+  varve PRIVATE
+  log.cpp
+  log_open.cpp
+  replica_writer.cpp)

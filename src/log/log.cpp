@@ -1,0 +1,370 @@
+#include "varve/log.hpp"
+
+#include <algorithm>
+#include <span>
+#include <string>
+#include <utility>
+
+#include "admin/snapshot.hpp"
+#include "log/log_impl.hpp"
+#include "maintenance/compactor.hpp"
+#include "read/pin_impl.hpp"
+#include "read/reader_impl.hpp"
+#include "read/subscription_impl.hpp"
+#include "varve/detail/base/guard.hpp"
+#include "varve/detail/base/log_error.hpp"
+#include "varve/detail/policy/compaction.hpp"
+#include "varve/detail/segment/segment_meta.hpp"
+#include "varve/file_storage.hpp"
+
+namespace varve::inline v0 {
+
+using namespace detail;
+
+namespace {
+
+// Looks for news as far as that can be done; what is known stays true.
+void refresh(LogCore& core) noexcept {
+  if (core.refresher) (void)guarded([&] { (void)core.refresher->refresh(); });
+}
+
+// Of something that was waited for: whether it came.
+Result<void> in_time(const Result<bool>& came) {
+  if (!came.has_value()) return came.error();
+  return *came ? Result<void>() : Errc::timed_out;
+}
+
+}  // namespace
+
+// ---- appending ---------------------------------------------------------------------------------
+
+Result<Offset> Log::append(const Record& record, AppendOptions options) {
+  const auto range = impl_->append({&record, 1}, options);
+  if (!range) [[unlikely]]
+    return range.error();
+  return range->begin;
+}
+
+Result<OffsetRange> Log::append(std::span<const Record> records, AppendOptions options) {
+  return impl_->append(records, options);
+}
+
+Result<OffsetRange> Log::Impl::settle_failed(Result<OffsetRange> failed,
+                                             std::span<const Record> records,
+                                             const AppendOptions& options) {
+  if (failed.error() == Errc::no_space && chores->make_room())
+    failed = appender->append(records, options);
+  if (!failed) {
+    core->counters.refused.fetch_add(1, std::memory_order_relaxed);
+    const std::uint64_t end = core->marks.end.load(std::memory_order_relaxed);
+    if (failed.error() == Errc::no_space && full_at.exchange(end) != end)
+      core->tell_trouble(failed.error());
+  }
+  return report_failure(std::move(failed));
+}
+
+Result<void> Log::sync() {
+  VARVE_TRY(impl_->check_writable());
+  return impl_->report_failure(impl_->appender->sync());
+}
+
+Result<void> Log::wait(Offset offset, Ack ack, std::chrono::milliseconds timeout) const {
+  if (!impl_->here()) return impl_->check_open().error();  // it might flush
+  LogCore& core = *impl_->core;
+  const Deadline deadline = deadline_after(timeout);
+  if (ack == Ack::os) return in_time(wait_visible(core, offset.value, Visible::appended, deadline));
+  if (ack == Ack::quorum && core.replicated)
+    return in_time(wait_visible(core, offset.value, Visible::committed, deadline));
+  const bool only_looks = timeout <= timeout.zero();  // a flush may take any time
+  if (!impl_->appender || only_looks) return in_time(wait_durable(core, offset.value, deadline));
+  const std::uint64_t end =
+      std::max(offset.value + 1, offset.value);  // of the greatest number: itself
+  return in_time(impl_->report_failure(impl_->appender->wait_durable(end, deadline)));
+}
+
+Result<void> Log::wait(Offset offset, std::chrono::milliseconds timeout) const {
+  return in_time(
+      wait_visible(*impl_->core, offset.value, Visible::committed, deadline_after(timeout)));
+}
+
+Result<void> Log::truncate_prefix(Offset new_start) {
+  VARVE_TRY(impl_->check_writable());
+  const Offset allowed = impl_->replica ? Offset{impl_->core->needed_offset} : new_start;
+  return impl_->report_failure(impl_->chores->truncate_prefix(new_start, allowed));
+}
+
+Result<CompactionReport> Log::compact(const CompactOptions& options) {
+  VARVE_TRY(impl_->check_open());
+  if (!options.dry_run) VARVE_TRY(impl_->check_writable());
+  if (impl_->core->replicated)
+    return Error(Errc::invalid_argument,
+                 "a replicated log cannot be compacted: its replicas would differ");
+  if (!impl_->appender) return impl_->preview_compaction(options.progress);
+  return impl_->report_failure(impl_->chores->compact(options));
+}
+
+Result<CompactionReport> Log::Impl::preview_compaction(const Progress& progress) const {
+  VARVE_TRY(core->refresher->refresh());
+  for (int attempt = 1;; ++attempt) {
+    const std::vector<SegmentMeta> sealed = core->segments.list()->sealed.all();
+    auto found = detail::preview_compaction(*core, sealed, progress);
+    if (found && found->segments_left_alone == 0) return found;
+    // What the writer replaced or removed meanwhile looks like damage.
+    VARVE_TRY(core->refresher->refresh_structure());
+    const std::vector<SegmentMeta> now = core->segments.list()->sealed.all();
+    const bool all_there =
+        std::includes(now.begin(), now.end(), sealed.begin(), sealed.end(),
+                      [](const SegmentMeta& a, const SegmentMeta& b) {
+                        return std::pair(a.base_offset, a.id) < std::pair(b.base_offset, b.id);
+                      });
+    if (all_there || attempt == attempts_beside_writer) return found;
+  }
+}
+
+Result<Pin> Log::pin(Offset from) const {
+  VARVE_TRY(impl_->check_writable());
+  const std::shared_ptr<LogCore>& core = impl_->core;
+  const auto lock = core->pins.lock();
+  VARVE_TRY(impl_->check_in_range(from));
+  return Pin(std::make_unique<Pin::Impl>(core, from.value));
+}
+
+Result<SnapshotReport> Log::snapshot(const std::filesystem::path& directory,
+                                     const SnapshotOptions& options) const {
+  VARVE_TRY(impl_->check_open());
+  const auto to = open_file_storage(directory, true);
+  if (to) return snapshot(**to, options);
+  const LogCore& core = *impl_->core;
+  EventLog(options.logger != nullptr ? options.logger : core.options.logger.get(),
+           core.storage->describe())
+      .write_error(events::snapshot_failed, to.error(), directory.string());
+  return to.error();
+}
+
+Result<SnapshotReport> Log::snapshot(StorageBackend& to, const SnapshotOptions& options) const {
+  const std::shared_ptr<LogCore>& core = impl_->core;
+  std::unique_ptr<Pin::Impl> kept;
+  VARVE_TRY(impl_->check_open());
+  SnapshotOptions how = options;
+  if (how.logger == nullptr) how.logger = core->options.logger.get();
+  if (impl_->appender) {
+    {
+      const auto lock = core->pins.lock();
+      kept = std::make_unique<Pin::Impl>(core, core->marks.start.load(std::memory_order_acquire),
+                                         /*ages=*/false);
+    }
+    if (auto ready = impl_->prepare_snapshot(); !ready) {
+      EventLog(how.logger, core->storage->describe())
+          .write_error(events::snapshot_failed, ready.error(), to.describe());
+      return ready.error();
+    }
+  }
+  return detail::snapshot(*core->storage, to, how, core->replacing_files,
+                          core->options.environment.get());
+}
+
+// Makes durable what there is, and records what is sealed.
+Result<void> Log::Impl::prepare_snapshot() const {
+  VARVE_TRY(report_failure(appender->sync()));
+  // What is not recorded as sealed is copied: where that is for want of room here, there may be
+  // some in `to`.
+  auto recorded = report_failure(chores->record_rolled());
+  if (!recorded && !is_transient(recorded.error())) return recorded;
+  return {};
+}
+
+Result<void> Log::tick() {
+  if (!impl_->appender || !impl_->here() || impl_->core->closed.load()) return {};
+  Deadline ignored;
+  auto prepared = impl_->chores->prepare();
+  auto done = impl_->chores->run(ignored);
+  if (auto compacted = impl_->chores->compact_when_due(ignored, Pace::free); done)
+    done = std::move(compacted);
+  return impl_->report_failure(prepared ? std::move(done) : std::move(prepared));
+}
+
+// ---- reading -----------------------------------------------------------------------------------
+
+Reader Log::reader(Offset from, ReadOptions options) const {
+  return Reader(std::make_unique<Reader::Impl>(impl_->core, from, options));
+}
+
+Result<Subscription> Log::subscribe(Offset from, RecordHandler handler,
+                                    const SubscribeOptions& options) const {
+  VARVE_TRY(impl_->check_open());
+  if (!handler) return Error(Errc::invalid_argument, "a subscription without a handler");
+  std::optional<Pin> kept;
+  if (options.pin) {
+    VARVE_TRY_ASSIGN(kept, pin(from));
+  }
+  refresh(*impl_->core);
+  VARVE_TRY(impl_->check_in_range(from));
+  auto subscription =
+      std::make_unique<Subscription::Impl>(impl_->core, reader(from, {.visible = options.visible}),
+                                           std::move(handler), options, std::move(kept));
+  VARVE_TRY(subscription->start());
+  return Subscription(std::move(subscription));
+}
+
+Result<Offset> Log::find(Timestamp time) const {
+  LogCore& core = *impl_->core;
+  if (core.refresher) VARVE_TRY(core.refresher->refresh());
+  for (int attempt = 1;; ++attempt) {
+    const std::uint64_t version = core.segments.version();
+    const std::uint64_t start = core.marks.start.load(std::memory_order_acquire);
+    auto found = impl_->find(*this, time);
+    if (found) return found;
+    // What was looked at may have been truncated away meanwhile, if only a part of a segment, or
+    // replaced.
+    if (core.refresher) VARVE_TRY(core.refresher->refresh_structure());
+    const bool changed = core.segments.version() != version ||
+                         core.marks.start.load(std::memory_order_acquire) != start;
+    if (!changed || attempt == attempts_beside_writer) return in_log(*core.storage, found.error());
+  }
+}
+
+Result<Offset> Log::Impl::find(const Log& log, Timestamp time) const {
+  const std::int64_t wanted = time.time_since_epoch().count();
+  const auto list = core->segments.list();
+  std::uint64_t from = core->marks.start.load(std::memory_order_acquire);
+  SegmentTable::Iterator segment = list->sealed.begin();
+  while (segment != list->sealed.end() && (*segment).newest_ms < wanted) ++segment;
+  std::optional<IndexEntry> entry;
+  std::uint64_t end = 0;  // what the index speaks of
+  if (segment != list->sealed.end()) {
+    VARVE_TRY_ASSIGN(const OpenSegment open, core->segments.open(*segment));
+    from = std::max(from, (*segment).base_offset);
+    end = (*segment).end_offset;
+    entry = open.find(time);
+  } else if (list->active) {
+    from = std::max(from, list->active->base_offset);
+    end = core->marks.end.load(std::memory_order_acquire);
+    entry = list->active->index->find(time);
+  } else if (!list->sealed.empty()) {
+    from = std::max(from, list->sealed.back().end_offset);  // none is as young as that
+  }
+  if (entry && entry->offset < end) from = std::max(from, entry->offset);
+  // Indexes know records that readers do not see yet.
+  from = std::min(from, core->visible_end(Visible::committed));
+  Reader reader = log.reader({from});
+  for (const RecordView& record : reader)
+    if (record.timestamp >= time) return record.offset;
+  VARVE_TRY(reader.status());
+  return reader.next_offset();
+}
+
+// ---- looking at it -----------------------------------------------------------------------------
+
+Offset Log::start_offset() const noexcept {
+  refresh(*impl_->core);
+  return {impl_->core->marks.start.load(std::memory_order_acquire)};
+}
+
+Offset Log::end_offset() const noexcept {
+  refresh(*impl_->core);
+  return {impl_->core->visible_end(Visible::appended)};
+}
+
+Offset Log::durable_offset() const noexcept {
+  refresh(*impl_->core);
+  return {impl_->core->marks.durable.load(std::memory_order_acquire)};
+}
+
+Offset Log::high_watermark() const noexcept {
+  refresh(*impl_->core);
+  return {impl_->core->visible_end(Visible::committed)};
+}
+
+Epoch Log::epoch() const noexcept {
+  return impl_->appender ? impl_->appender->epoch() : impl_->follower->epoch();
+}
+
+Replication Log::replication() const {
+  if (!impl_->replica || !impl_->here()) return {};
+  Replication now = impl_->core->options.replicator->status();
+  now.high_watermark = high_watermark();
+  return now;
+}
+
+Result<Offset> Log::read_barrier(std::chrono::milliseconds timeout) const {
+  VARVE_TRY(impl_->check_open());
+  if (!impl_->core->replicated) return high_watermark();
+  if (!impl_->replica)
+    return Error(Errc::read_only, "a replica that another process has open: ask where it leads");
+  return impl_->core->options.replicator->read_barrier(timeout);
+}
+
+std::optional<SegmentMeta> Log::Impl::growing_meta(const SegmentList& list, Offset end) const {
+  if (!list.active) return std::nullopt;
+  const ActiveView& active = *list.active;
+  SegmentMeta meta;
+  if (follower) meta = follower->active_meta();
+  if (meta.id != active.id) {  // it is another by now, or nobody was asked
+    meta = {};
+    meta.base_offset = active.base_offset;
+    meta.end_offset = std::max(end.value, active.base_offset);
+  }
+  if (active.writer) {
+    meta.end_position = static_cast<std::uint32_t>(active.writer->frames_end());
+    meta.newest_ms = active.writer->newest_ms();
+  }
+  meta.sealed = false;
+  return meta;
+}
+
+std::vector<SegmentInfo> Log::segments() const {
+  const LogCore& core = *impl_->core;
+  const Offset end = end_offset();
+  const auto list = core.segments.list();
+  std::vector<SegmentInfo> infos;
+  infos.reserve(list->sealed.size() + 1);
+  for (const SegmentMeta& meta : list->sealed) infos.push_back(meta.info());
+  if (const auto growing = impl_->growing_meta(*list, end)) infos.push_back(growing->info());
+  if (core.failure.happened()) {  // and the log's end went down with it
+    for (SegmentInfo& info : infos)
+      info.offsets.end = std::clamp(end, info.offsets.begin, info.offsets.end);
+  }
+  return infos;
+}
+
+Metrics Log::metrics() const noexcept {
+  const LogCore& core = *impl_->core;
+  const Counters& counters = core.counters;
+  Metrics metrics;
+  metrics.records_appended = counters.records.get();
+  metrics.bytes_appended = counters.bytes.get();
+  metrics.batches_appended = counters.batches.get();
+  metrics.bytes_before_compression = counters.bytes_before_compression.get();
+  metrics.bytes_after_compression = counters.bytes_after_compression.get();
+  metrics.appends_refused = counters.refused.load(std::memory_order_relaxed);
+  metrics.sync_time = counters.sync_time.get();
+  metrics.durable_append_time = counters.durable_append_time.get();
+  metrics.segments_rolled = counters.rolled.get();
+  metrics.segments_removed = counters.removed.load(std::memory_order_relaxed);
+  metrics.segments_opened = core.segments.opened();
+  metrics.populate_stalls = counters.stalls.load(std::memory_order_relaxed);
+  metrics.compactions = counters.compactions.load(std::memory_order_relaxed);
+  metrics.compactions_failed = counters.compactions_failed.load(std::memory_order_relaxed);
+  metrics.compaction_records_removed = counters.compaction_records.load(std::memory_order_relaxed);
+  metrics.compaction_bytes_removed = counters.compaction_bytes.load(std::memory_order_relaxed);
+  metrics.compaction_key_map_bytes = counters.compaction_map_bytes.load(std::memory_order_relaxed);
+  metrics.compaction_milliseconds = counters.compaction_ms.load(std::memory_order_relaxed);
+  metrics.start_offset = start_offset().value;
+  metrics.durable_offset = core.marks.durable.load(std::memory_order_acquire);
+  metrics.end_offset = core.visible_end(Visible::appended);  // after it, so that it is no less
+  (void)guarded([&] {
+    const auto list = core.segments.list();
+    const auto growing = impl_->growing_meta(*list, {metrics.end_offset});
+    metrics.segments = list->sealed.size() + (growing ? 1 : 0);
+    metrics.bytes = growing ? growing->end_position : 0;
+    for (const SegmentMeta& meta : list->sealed) metrics.bytes += meta.end_position;
+    if (!core.options.compaction && core.cleaned.load() == 0) return;  // nobody compacts it
+    metrics.compaction_dirty_percent =
+        static_cast<std::uint64_t>(100 * dirty_ratio(list->sealed.all(), core.cleaned.load()));
+  });
+  return metrics;
+}
+
+const RecoveryReport& Log::recovery() const noexcept { return impl_->report; }
+
+}  // namespace varve::inline v0

@@ -1,0 +1,160 @@
+// Log::Impl: the parts of an open log.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <span>
+#include <string>
+#include <utility>
+
+#include "append/appender.hpp"
+#include "log/replica_writer.hpp"
+#include "maintenance/chores.hpp"
+#include "read/follower.hpp"
+#include "runtime/background_thread.hpp"
+#include "runtime/process.hpp"
+#include "varve/detail/base/runner.hpp"
+#include "varve/detail/base/try.hpp"
+#include "varve/detail/manifest/manifest.hpp"
+#include "varve/detail/manifest/replica_state.hpp"
+#include "varve/detail/segment/segment_meta.hpp"
+#include "varve/detail/state/log_core.hpp"
+#include "varve/log.hpp"
+
+namespace varve::inline v0 {
+
+struct Log::Impl {
+  std::shared_ptr<detail::LogCore> core{};
+  RecoveryReport report{};
+  std::unique_ptr<StorageLock> lock{};
+
+  // Open for writing.
+  std::shared_ptr<detail::ManifestKeeper> manifest{};
+  std::unique_ptr<detail::Appender> appender{};
+  std::unique_ptr<detail::Chores> chores{};
+  std::unique_ptr<detail::ReplicaWriter> replica{};  // null: the log is on its own
+  struct Helper {
+    std::shared_ptr<detail::BackgroundThread> thread{};
+    std::unique_ptr<detail::BackgroundThread::Registration> place{};
+  };
+  Helper ahead{};     // prepares what appends will need
+  Helper recorder{};  // records and flushes, which waits for the medium; see watch_removals(), too
+  Helper compactor{};
+
+  // Open for reading only.
+  std::shared_ptr<detail::Follower> follower{};
+
+  // The log's end when an append was refused for want of room last: the host hears of it once.
+  std::atomic<std::uint64_t> full_at{~std::uint64_t{0}};
+
+  std::uint32_t process = detail::process_generation();
+
+  Impl() noexcept { detail::watch_forks(); }
+  Impl(const Impl&) = delete;
+  Impl& operator=(const Impl&) = delete;
+  ~Impl() { stop_background(); }  // in the process that opened it; see Log::~Log()
+
+  // Nobody works for the parts any more, nor do they call anybody.
+  void stop_background() noexcept {
+    if (appender) appender->on_work(nullptr, nullptr);
+    if (core) core->segments.on_many(nullptr);  // which Readers and Pins may keep
+    ahead.place.reset();
+    recorder.place.reset();
+    if (chores) chores->on_sealed(nullptr);
+    compactor.place.reset();
+  }
+
+  std::mutex closing;                         // several threads may close it
+  std::optional<Result<void>> closed_with{};  // once all that closing does was done
+  // A callback closed it, by exit() where the Log is global. What its thread was about is not over,
+  // so that the parts are never destroyed, nor is the log another's before the process ends.
+  bool closed_within = false;
+
+  // Whether close() is under way and this is a callback that it waits for, which called exit().
+  detail::Runner closer{};
+  bool closes_here() const noexcept {
+    return closer.runs_here() || (closer.runs() && detail::BackgroundThread::calls_this());
+  }
+
+  // Whether the calling thread is at work for the log, and called the host back.
+  bool works_here() const noexcept {
+    for (const Helper* helper : {&ahead, &recorder, &compactor})
+      if (helper->place && helper->place->runs_here()) return true;
+    return chores->compacts_here();
+  }
+
+  // Whether this is the process that opened the log.
+  bool here() const noexcept { return process == detail::process_generation(); }
+
+  Result<void> check_open() const {
+    if (!here()) return Error(Errc::closed, "the Log belongs to the process that forked this one");
+    if (core->closed.load(std::memory_order_relaxed)) return Errc::closed;
+    return {};
+  }
+  Result<void> check_writable() const {
+    VARVE_TRY(check_open());
+    return appender ? Result<void>() : Errc::read_only;
+  }
+
+  // Whether something may begin at that offset.
+  Result<void> check_in_range(Offset from) const {
+    const std::uint64_t start = core->marks.start.load(std::memory_order_acquire);
+    const std::uint64_t end = core->marks.end.load(std::memory_order_acquire);
+    if (from.value >= start && from.value <= end) return {};
+    return Error(Errc::offset_out_of_range, "offset " + std::to_string(from.value) +
+                                                " is not in [" + std::to_string(start) + ", " +
+                                                std::to_string(end) + "]");
+  }
+
+  // Of the segment that is still growing, if there is one. `end` is the log's, looked at before the
+  // list was. Takes no lock that appends hold, for they may wait for the medium meanwhile.
+  std::optional<detail::SegmentMeta> growing_meta(const detail::SegmentList& list,
+                                                  Offset end) const;
+
+  Result<CompactionReport> preview_compaction(const Progress& progress) const;
+
+  // What to answer to an append that failed: it is tried once more if there was no room, and some
+  // could be made. If not, the host hears of it.
+  Result<OffsetRange> settle_failed(Result<OffsetRange> failed, std::span<const Record> records,
+                                    const AppendOptions& options);
+
+  // Passes an answer on, once the observer has heard of the failure behind it.
+  template <class Answer>
+  Answer report_failure(Answer answer) const {
+    if (!answer.has_value()) core->tell_failure();
+    return answer;
+  }
+
+  Result<OffsetRange> append(std::span<const Record> records, const AppendOptions& options) {
+    if (!appender || !here()) [[unlikely]]
+      return check_writable().error();
+    auto range = appender->append(records, options);
+    if (!range) [[unlikely]]
+      range = settle_failed(std::move(range), records, options);
+    // Who records what rolls may lag, or there is nobody. What was appended is: nothing may throw.
+    const std::size_t rolled_max = core->options.background == Background::manual
+                                       ? detail::Chores::rolled_max
+                                       : detail::Chores::rolled_lag_max;
+    if (appender->rolled_count() >= rolled_max) [[unlikely]]
+      (void)detail::guarded([&] { (void)report_failure(chores->record_rolled()); });
+    return range;
+  }
+
+  static Result<std::unique_ptr<Impl>> open(std::shared_ptr<StorageBackend> storage,
+                                            Options options);
+  Result<void> open_writer(std::shared_ptr<StorageBackend> storage, Options options);
+  Result<void> open_reader(std::shared_ptr<StorageBackend> storage, Options options);
+  Result<void> start_background();
+  bool watch_removals();
+  Result<std::unique_ptr<detail::ReplicaState>> open_replica_state();
+  Result<void> close();
+  void end() noexcept;
+  Result<void> close_writer();
+  Result<void> prepare_snapshot() const;
+  Result<Offset> find(const Log& log, Timestamp time) const;
+};
+
+}  // namespace varve::inline v0

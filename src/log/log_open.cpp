@@ -1,0 +1,295 @@
+// How a log is opened, worked for, and closed.
+#include <algorithm>
+#include <chrono>
+#include <string>
+#include <utility>
+
+#include "log/log_impl.hpp"
+#include "varve/detail/base/guard.hpp"
+#include "varve/detail/base/log_error.hpp"
+#include "varve/detail/policy/compaction.hpp"
+#include "varve/detail/policy/retention.hpp"
+#include "varve/detail/recovery/recovery.hpp"
+#include "varve/detail/segment/segment_meta.hpp"
+#include "varve/detail/store/format.hpp"
+#include "varve/detail/store/native_body.hpp"
+#include "varve/file_storage.hpp"
+
+namespace varve::inline v0 {
+
+using namespace detail;
+
+namespace {
+
+// When chores that ran out of memory are tried again.
+constexpr std::chrono::milliseconds retry_after{100};
+
+Error bad_option(std::string what) { return {Errc::invalid_argument, std::move(what)}; }
+
+Result<void> check_times(const Options& options) {
+  const Compaction compaction = options.compaction.value_or(Compaction());
+  const std::pair<const char*, std::chrono::milliseconds> times[] = {
+      {"segment_age", options.segment_age},
+      {"retention.age", options.retention.age},
+      {"retention.pin_age", options.retention.pin_age},
+      {"compaction.min_lag", compaction.min_lag},
+      {"compaction.max_lag", compaction.max_lag},
+      {"compaction.delete_retention", compaction.delete_retention},
+      {"sync.every", options.sync.every}};
+  for (const auto& [name, time] : times)
+    if (time < time.zero()) return bad_option("Options::" + std::string(name) + " is negative");
+  return {};
+}
+
+Result<void> check(const Options& options) {
+  if (options.segment_bytes < segment_bytes_min || options.segment_bytes > segment_bytes_limit) {
+    return bad_option("Options::segment_bytes is " + std::to_string(options.segment_bytes) +
+                      ", it must be " + std::to_string(segment_bytes_min) + " to " +
+                      std::to_string(segment_bytes_limit));
+  }
+  if (options.segment_bytes % 4096 != 0)
+    return bad_option("Options::segment_bytes is no multiple of 4096");
+  if (options.index_interval_bytes < 1024)
+    return bad_option("Options::index_interval_bytes is less than 1024");
+  const std::uint32_t fits = body_bytes_max(options.segment_bytes);
+  if (options.batch_bytes_max &&
+      (*options.batch_bytes_max == 0 || *options.batch_bytes_max > fits)) {
+    return bad_option("Options::batch_bytes_max is " + std::to_string(*options.batch_bytes_max) +
+                      ", but a segment of " + std::to_string(options.segment_bytes) +
+                      " bytes holds batches of 1 to " + std::to_string(fits));
+  }
+  if (options.first_offset > offset_max)
+    return bad_option("Options::first_offset exceeds the greatest offset there is");
+  VARVE_TRY(check_times(options));
+  if (std::find(options.codecs.begin(), options.codecs.end(), nullptr) != options.codecs.end())
+    return bad_option("one of Options::codecs is null");
+  if (options.compaction && options.replicator)
+    return bad_option("Options::compaction of a replicated log, whose replicas would differ");
+  if (options.compaction) {
+    const Compaction& compaction = *options.compaction;
+    if (compaction.key_map_bytes == 0)
+      return bad_option("Options::compaction.key_map_bytes is 0: no key fits");
+    if (!(compaction.min_dirty_ratio >= 0 && compaction.min_dirty_ratio <= 1))
+      return bad_option("Options::compaction.min_dirty_ratio is not between 0 and 1");
+    if (compaction.max_lag > compaction.max_lag.zero() && compaction.max_lag < compaction.min_lag)
+      return bad_option("Options::compaction.max_lag is less than its min_lag");
+  }
+  return check_level(options.compression);
+}
+
+}  // namespace
+
+Result<Log> Log::open(const std::filesystem::path& directory, Options options) {
+  const bool create = options.create && options.access == Access::read_write;
+  auto checked = check(options);
+  auto storage = checked ? open_file_storage(directory, create) : std::move(checked).error();
+  if (storage) return open(*std::move(storage), std::move(options));
+  EventLog(options.logger.get(), directory.string())
+      .write_error(events::open_failed, storage.error());
+  return storage.error();
+}
+
+Result<Log> Log::open(std::shared_ptr<StorageBackend> storage, Options options) {
+  if (!storage) return bad_option("no storage");
+  const std::shared_ptr<Logger> logger = options.logger;
+  auto impl = Impl::open(storage, std::move(options));
+  if (!impl) {
+    const Error error = in_log(*storage, impl.error());
+    EventLog(logger.get(), storage->describe()).write_error(events::open_failed, error);
+    return error;
+  }
+  const LogCore& core = *(**impl).core;
+  const RecoveryReport& report = (**impl).report;
+  core.tell([&](Observer& watching) { watching.on_recovered(report); });
+  const bool writes = core.options.access == Access::read_write;
+  core.events.write(events::opened, writes ? "read_write" : "read_only",
+                    Offset{core.marks.start.load()}, Offset{core.marks.end.load()}, report.segments,
+                    report.took);
+  return Log(*std::move(impl));
+}
+
+Result<std::unique_ptr<Log::Impl>> Log::Impl::open(std::shared_ptr<StorageBackend> storage,
+                                                   Options options) {
+  VARVE_TRY(check(options));
+  auto impl = std::make_unique<Impl>();
+  const auto begin = std::chrono::steady_clock::now();
+  if (options.access == Access::read_only)
+    VARVE_TRY(impl->open_reader(std::move(storage), std::move(options)));
+  else
+    VARVE_TRY(impl->open_writer(std::move(storage), std::move(options)));
+  impl->report.took = std::chrono::duration_cast<std::chrono::microseconds>(
+      std::chrono::steady_clock::now() - begin);
+  return impl;
+}
+
+Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Options options) {
+  VARVE_TRY(check_place(*storage, options));  // a lock is a file, too
+  VARVE_TRY_ASSIGN(lock, storage->lock());
+  VARVE_TRY_ASSIGN(Recovered recovered, recover_for_writing(*storage, options));
+  report = std::move(recovered.report);
+  core = std::make_shared<LogCore>(std::move(storage), recovered.manifest.log, std::move(options));
+
+  std::shared_ptr<SegmentWriter> active;
+  auto list = std::make_shared<SegmentList>();
+  std::span<const SegmentMeta> sealed(recovered.manifest.segments);
+  if (!sealed.empty() && !sealed.back().sealed) sealed = sealed.first(sealed.size() - 1);
+  list->sealed = SegmentTable(sealed);
+  if (recovered.active) {
+    TailSegment& tail = *recovered.active;
+    VARVE_TRY_ASSIGN(active,
+                     SegmentWriter::resume(tail.file, tail.meta, tail.scan.end, tail.index));
+    list->active = std::make_shared<ActiveView>(
+        ActiveView{active->shared_file(), tail.index, active->id(), active->base_offset(), active});
+  }
+  core->segments.publish(std::move(list));
+  core->marks.start.store(recovered.manifest.start_offset);
+  core->marks.durable.store(recovered.durable_offset);
+  core->marks.end.store(recovered.end.next_offset);
+  core->cleaned.store(recovered.manifest.cleaned_offset);
+
+  manifest = std::make_shared<ManifestKeeper>(*core->storage, std::move(recovered.manifest));
+  appender = std::make_unique<Appender>(core, manifest, recovered.end, std::move(active));
+  chores = std::make_unique<Chores>(core, manifest, *appender);
+  if (core->options.replicator) {
+    core->replicated = true;
+    VARVE_TRY_ASSIGN(auto state, open_replica_state());
+    replica = std::make_unique<ReplicaWriter>(core, manifest, *appender, *chores, std::move(state));
+    appender->mark_end();
+  }
+  VARVE_TRY(start_background());
+  return replica ? core->options.replicator->start(*replica) : Result<void>();
+}
+
+// That of a log that becomes replicated, which is empty, is made before the manifest says so.
+Result<std::unique_ptr<ReplicaState>> Log::Impl::open_replica_state() {
+  if (manifest->look([](const ManifestFacts& now) { return now.replicated; }))
+    return ReplicaState::open(*core->storage);
+  VARVE_TRY_ASSIGN(auto state, ReplicaState::create(*core->storage));
+  VARVE_TRY(manifest->update([](Manifest& next) { next.replicated = true; }));
+  return state;
+}
+
+Result<void> Log::Impl::start_background() {
+  if (core->options.background == Background::manual) return {};
+  VARVE_TRY_ASSIGN(ahead.thread, BackgroundThread::shared(BackgroundThread::Kind::ahead));
+  VARVE_TRY_ASSIGN(recorder.thread, BackgroundThread::shared(BackgroundThread::Kind::recorder));
+  // What matters of their errors is told to the observer and to appends.
+  ahead.place = ahead.thread->add([this]() -> Deadline {
+    if (guarded([&] { (void)report_failure(chores->prepare()); })) return std::nullopt;
+    return std::chrono::steady_clock::now() + retry_after;
+  });
+  recorder.place = recorder.thread->add([this]() -> Deadline {
+    Deadline next;
+    if (!guarded([&] { (void)report_failure(chores->run(next)); }))
+      next = std::chrono::steady_clock::now() + retry_after;
+    return next;
+  });
+  if (core->options.compaction) {
+    VARVE_TRY_ASSIGN(compactor.thread, BackgroundThread::shared(BackgroundThread::Kind::compactor));
+    compactor.place = compactor.thread->add([this]() -> Deadline {
+      Deadline next;
+      if (!guarded([&] { (void)report_failure(chores->compact_when_due(next, Pace::limited)); }))
+        next = std::chrono::steady_clock::now() + retry_after;
+      return next;
+    });
+    chores->on_sealed([this] { compactor.place->notify(); });
+    compactor.place->notify();
+  }
+  appender->on_work([this] { ahead.place->notify(); }, [this] { recorder.place->notify(); });
+  // For what has grown old since the log was open last, and what it did not get to remove then.
+  if (forgets(core->options.retention) || roll_age(core->options).count() != 0 ||
+      chores->has_removals())
+    recorder.place->notify();
+  return {};
+}
+
+Result<void> Log::Impl::open_reader(std::shared_ptr<StorageBackend> storage, Options options) {
+  VARVE_TRY_ASSIGN(Recovered recovered, recover_for_reading(*storage, options));
+  report = recovered.report;
+  core = std::make_shared<LogCore>(std::move(storage), recovered.manifest.log, std::move(options));
+  follower = std::make_shared<Follower>(*core);
+  VARVE_TRY(follower->adopt(std::move(recovered)));
+  core->refresher = follower;
+  if (core->options.background == Background::thread)
+    core->segments.on_many([this] { return watch_removals(); });
+  return {};
+}
+
+// Has the background close what the writer removes. Most who open a log for reading only read
+// little of it, and need no thread.
+bool Log::Impl::watch_removals() {
+  if (!here()) return false;
+  (void)guarded([&] {
+    if (recorder.place) return;
+    auto thread = BackgroundThread::shared(BackgroundThread::Kind::recorder);
+    if (!thread) return;
+    recorder.thread = *std::move(thread);
+    recorder.place = recorder.thread->add([this]() -> Deadline {
+      Deadline next;
+      if (!guarded([&] { next = follower->close_removed(); }))
+        next = std::chrono::steady_clock::now() + retry_after;
+      return next;
+    });
+  });
+  if (!recorder.place) return false;
+  recorder.place->notify();
+  return true;
+}
+
+Result<void> Log::Impl::close() {
+  if (!here()) return {};
+  const std::lock_guard one_by_one(closing);
+  if (closed_with) return *closed_with;
+  const Runner::Scope closes(closer);
+  if (follower) stop_background();
+  // May throw std::bad_alloc: then another call goes on.
+  closed_with = appender ? close_writer() : Result<void>();
+  core->closed.store(true);
+  if (*closed_with)
+    core->events.write(events::closed, Offset{core->marks.end.load()});
+  else
+    core->events.write_error(events::close_failed, closed_with->error());
+  return *closed_with;
+}
+
+// Nobody will try again: who still waits must hear of it.
+void Log::Impl::end() noexcept {
+  if (!guarded([&] { (void)close(); }))
+    core->fail(std::make_error_code(std::errc::not_enough_memory));
+}
+
+Result<void> Log::Impl::close_writer() {
+  if (replica && !core->closed.load()) core->options.replicator->stop();  // once, however often
+  auto closed = appender->close();
+  closed_within = works_here();
+  stop_background();
+  chores->wait_for_others();  // the files are about to be another's
+  if (closed) closed = chores->record_rolled();
+  auto retired = chores->retire(closed.has_value());
+  if (closed) closed = std::move(retired);
+  appender->discard_spare();
+  if (!closed_within) lock.reset();
+  return report_failure(std::move(closed));
+}
+
+Log::Log(std::unique_ptr<Impl> impl) noexcept : impl_(std::move(impl)) {}
+Log::Log(Log&&) noexcept = default;
+Log& Log::operator=(Log&& other) noexcept {
+  if (this != &other) {
+    { const Log ended(std::move(*this)); }
+    impl_ = std::move(other.impl_);
+  }
+  return *this;
+}
+Log::~Log() {
+  if (!impl_) return;
+  // The copy that fork() made is left alone: the log and its threads are the parent's, and the
+  // numbers of its descriptors may be others' by now.
+  const bool ours = impl_->here() && !impl_->closes_here();
+  if (ours) impl_->end();
+  if (!ours || impl_->closed_within) (void)impl_.release();
+}
+
+Result<void> Log::close() { return impl_->close(); }
+
+}  // namespace varve::inline v0

@@ -1,0 +1,283 @@
+#include "maintenance/chores.hpp"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "varve/detail/base/clock.hpp"
+#include "varve/detail/base/try.hpp"
+#include "varve/detail/index/index.hpp"
+#include "varve/detail/manifest/dropped.hpp"
+#include "varve/detail/policy/retention.hpp"
+#include "varve/detail/segment/segment.hpp"
+#include "varve/detail/state/segment_times.hpp"
+#include "varve/detail/store/filename.hpp"
+
+namespace varve::inline v0::detail {
+
+Chores::Chores(std::shared_ptr<LogCore> core, std::shared_ptr<ManifestKeeper> manifest,
+               Appender& appender)
+    : structure_(std::move(core), std::move(manifest), appender),
+      core_(*structure_.core),
+      appender_(appender),
+      trimmer_(structure_),
+      cleaner_(structure_),
+      cached_from_(appender.end().next_position) {}
+
+Result<void> Chores::prepare() { return report(get_ready(), cannot_prepare_); }
+
+Result<void> Chores::get_ready() {
+  const std::lock_guard lock(preparing_);
+  if (core_.closed.load()) return {};  // the files may be another process's by now
+  if (core_.failure.happened()) return core_.failure.answer();
+  auto ready = appender_.make_ready();
+  auto spare = appender_.prepare_spare();
+  return ready ? std::move(spare) : std::move(ready);
+}
+
+Result<void> Chores::run(Deadline& next) {
+  if (core_.failure.happened()) return core_.failure.answer();
+  Result<void> done = roll_when_old(next);
+  if (auto recorded = record_rolled(); !recorded) done = std::move(recorded);
+  if (auto forgot = trimmer_.trim_when_due(next); !forgot) done = std::move(forgot);
+  if (!done) be_called_in(next, std::chrono::seconds(1));
+  if (auto synced = sync_when_due(next); !synced) done = std::move(synced);
+  trimmer_.remove_when_due(next);
+  return report(std::move(done), cannot_record_);
+}
+
+// Returns `result`, and reports its error to the host first. `told` is set from the first report
+// until the operation succeeds again, so that a lasting error is reported once. Errc::no_space is
+// reported every time.
+Result<void> Chores::report(Result<void> result, std::atomic<bool>& told) {
+  if (result || result.error() == Errc::closed)  // closing overtook it
+    told.store(false);
+  else if (result.error() == Errc::no_space || (!core_.failure.happened() && !told.exchange(true)))
+    core_.tell_trouble(result.error());
+  return result;
+}
+
+Result<void> Chores::sync_when_due(Deadline& next) {
+  // A larger interval might not fit the clock.
+  const auto every =
+      std::min<std::chrono::milliseconds>(core_.options.sync.every, std::chrono::hours(24));
+  const bool timed = every > every.zero();
+  const auto now = std::chrono::steady_clock::now();
+  std::chrono::steady_clock::time_point due;
+  {
+    const std::lock_guard lock(last_sync_mutex_);
+    due = last_sync_ + every;
+  }
+  // While everything is durable there is nothing to wake up for: the next append tells.
+  const bool unsynced = timed && appender_.has_unsynced();
+  if (!appender_.wants_sync() && !(unsynced && now >= due)) {
+    if (unsynced) be_called_at(next, due);
+    return {};
+  }
+  auto synced = appender_.sync();
+  const std::lock_guard lock(last_sync_mutex_);
+  last_sync_ = std::chrono::steady_clock::now();
+  return synced;
+}
+
+// Seals the active segment when it is old, so that retention can remove it even if little is
+// appended.
+Result<void> Chores::roll_when_old(Deadline& next) {
+  const auto limit = roll_age(core_.options);
+  if (limit == limit.zero()) return {};
+  const Filling filling = appender_.filling();
+  if (!filling.segment) return {};
+  auto first = filling.first_append_ms;
+  const SegmentFile& file = *filling.segment->shared_file();
+  if (!first) first = first_append_ms(file, filling.end);
+  const std::int64_t now = now_ms(core_.options.environment.get(), Precision::exact);
+  const auto age = age_at(now, first.value_or(file.header.created_ms));
+  if (age >= limit) {
+    const std::lock_guard lock(structure_.mutex);
+    return appender_.roll_if_active(*filling.segment);
+  }
+  be_called_in(next, limit - age);
+  return {};
+}
+
+void Chores::on_sealed(std::function<void()> call) {
+  const std::lock_guard lock(sealed_mutex_);
+  call_sealed_ = std::move(call);
+}
+
+Result<void> Chores::record_rolled() {
+  std::unique_lock lock(structure_.mutex);
+  std::vector<RolledSegment> rolled = appender_.rolled();
+  if (rolled.empty()) return {};
+  if (structure_.retired) return Errc::closed;  // the files may be another's by now
+  for (const RolledSegment& one : rolled) {
+    one.writer->release_rest();
+    one.writer->shared_file()->mapping->finish();
+    if (auto file = core_.storage->open(one.meta.name(), OpenMode::read)) (*file)->write_out();
+  }
+  // Nothing may be called sealed that is not durable, the name of its successor included.
+  const auto synced = appender_.sync_rolled();
+  Result<void> recorded = synced.has_value() ? Result<void>() : synced.error();
+  if (recorded) {
+    const SegmentMeta next = appender_.unrecorded_after(rolled.size());
+    const std::int64_t append_time_ms = appender_.end().append_time_ms;
+    recorded = structure_.change_manifest([&](Manifest& manifest) {
+      for (const RolledSegment& one : rolled) {
+        if (!manifest.segments.empty() && manifest.segments.back().id == one.meta.id)
+          manifest.segments.pop_back();
+        manifest.segments.push_back(one.meta);
+      }
+      manifest.end_after_last();
+      if (manifest.replicated) manifest.note_epoch(appender_.epoch().value);
+      manifest.append_time_ms = append_time_ms;
+      manifest.segments.push_back(next);
+      manifest.next_segment_id = next.id + 1;
+    });
+  }
+  if (recorded) {
+    appender_.forget_rolled(rolled.size());
+    // Only a convenience; before, they could take the room that the manifest needs.
+    for (const RolledSegment& one : rolled)
+      if (auto written = write_index(*one.writer, one.meta); !written) break;
+    give_back_cache();
+    for (RolledSegment& one : rolled) one.writer.reset();  // an observer may take its time
+  }
+  lock.unlock();
+  if (synced.has_value()) appender_.tell(*synced);
+  if (!recorded) return recorded;
+  {
+    const std::lock_guard calling(sealed_mutex_);
+    if (call_sealed_) call_sealed_();
+  }
+  for (const RolledSegment& one : rolled)
+    core_.tell([&](Observer& watching) { watching.on_rolled(one.meta.info()); });
+  return {};
+}
+
+// Drops old segments from the page cache. Endless appending would otherwise fill the memory with
+// pages that hardly anybody reads again, and the system would have to free one for each new page.
+// The caller holds the structure's lock.
+void Chores::give_back_cache() {
+  const auto keep = core_.options.page_cache_bytes;
+  const std::uint64_t end = appender_.end().next_position;
+  if (!keep || end < *keep) return;
+  const auto list = core_.segments.list();
+  const SegmentTable& sealed = list->sealed;
+  const std::size_t before = sealed.count_before(
+      [&](const SegmentMeta& meta) { return meta.base_position < cached_from_; });
+  for (SegmentTable::Iterator next(sealed, before); next != sealed.end(); ++next) {
+    const std::uint64_t after = (*next).next_position();
+    if (after > end - *keep) return;
+    cached_from_ = after;
+    if (auto file = core_.storage->open((*next).name(), OpenMode::read)) (*file)->drop_cache();
+  }
+}
+
+Result<void> Chores::write_index(const SegmentWriter& writer, const SegmentMeta& meta) {
+  return store_index(*core_.storage, *writer.index(), {meta.base_offset},
+                     {core_.log, meta.id, meta.end_position});
+}
+
+// Gives back the room reserved after the end. The next frame's place stays, for those who look
+// there whether there is more.
+Result<void> Chores::trim_active(const SegmentWriter& writer) {
+  const std::uint64_t used = writer.position().value + frame_header_bytes;
+  VARVE_TRY(writer.shared_file()->file->resize(whole_pages(used)));
+  return writer.shared_file()->file->sync();
+}
+
+// The caller holds the structure's lock.
+Result<void> Chores::record_clean() {
+  if (structure_.manifest->look([](const ManifestFacts& now) { return now.clean; })) return {};
+  if (!appender_.mark_end()) return {};  // opening it recovers it
+  const LogEnd end = appender_.end();
+  const auto active = appender_.active();
+  // A segment that was begun but got no record would stand in the way of one that starts at the
+  // same offset.
+  const bool empty = active && active->is_blank();
+  if (active && !empty) {
+    (void)write_index(*active, active->meta(false));  // only a convenience
+    if (auto trimmed = trim_active(*active); !trimmed) {
+      core_.fail(trimmed.error());
+      return trimmed;
+    }
+  }
+  VARVE_TRY(structure_.change_manifest([&](Manifest& manifest) {
+    manifest.clean = true;
+    manifest.next_offset = end.next_offset;
+    manifest.next_sequence = end.next_sequence;
+    manifest.next_position = empty ? active->base_position() : end.next_position;
+    manifest.append_time_ms = end.append_time_ms;
+    if (manifest.replicated) manifest.note_epoch(appender_.epoch().value);
+    if (!active) return;
+    if (!manifest.segments.empty() && !manifest.segments.back().sealed)
+      manifest.segments.pop_back();
+    manifest.next_segment_id = std::max(manifest.next_segment_id, active->id() + 1);
+    if (empty)
+      manifest.dropped.push_back({active->id(), active->base_offset()});
+    else
+      manifest.segments.push_back(active->meta(false));
+  }));
+  if (empty) {
+    // What cannot be removed now is tried again when the log is opened.
+    (void)remove_dropped(*core_.storage, structure_.manifest->snapshot(),
+                         {{active->id(), active->base_offset()}});
+  }
+  return {};
+}
+
+void Chores::wait_for_others() {
+  cleaner_.wait();
+  const std::lock_guard lock(preparing_);
+}
+
+Result<void> Chores::retire(bool all_recorded) {
+  // Both at once: whatever changes the manifest in between would take the mark away again.
+  const std::lock_guard lock(structure_.mutex);
+  auto marked = all_recorded ? record_clean() : Result<void>();
+  structure_.retired = true;
+  return marked;
+}
+
+Result<void> Chores::exclusively(const std::function<Result<void>()>& change) {
+  for (;;) {
+    VARVE_TRY(appender_.sync());
+    VARVE_TRY(record_rolled());
+    const std::lock_guard lock(structure_.mutex);
+    if (appender_.rolled_count() != 0) continue;  // sealed for its age, just now
+    // The next segments may get the names of files that are to be removed.
+    const auto files_stay = trimmer_.pause_removals();
+    VARVE_TRY(change());
+    trimmer_.queue_removals();
+    return {};
+  }
+}
+
+Result<void> Chores::truncate_prefix(Offset new_start, Offset allowed) {
+  Watermarks& marks = core_.marks;
+  const std::uint64_t end = marks.end.load(std::memory_order_acquire);
+  if (new_start.value > end) {
+    return Error(Errc::offset_out_of_range, "cannot start at offset " +
+                                                std::to_string(new_start.value) +
+                                                ", the log ends at " + std::to_string(end));
+  }
+  new_start = std::min(new_start, allowed);
+  if (new_start.value <= marks.start.load(std::memory_order_acquire) && !trimmer_.has_spent())
+    return {};
+  // A start above a torn-off end would make no sense after a crash.
+  VARVE_TRY(appender_.wait_durable(new_start.value, std::nullopt));
+  VARVE_TRY(store_in_any_room(*core_.storage, structure_.manifest->snapshot(),
+                              [&] { return record_rolled(); }));
+  return trimmer_.trim_to(new_start.value);
+}
+
+Result<CompactionReport> Chores::compact(const CompactOptions& options) {
+  VARVE_TRY(record_rolled());
+  return cleaner_.compact(options);
+}
+
+Result<void> Chores::compact_when_due(Deadline& next, Pace pace) {
+  return cleaner_.compact_when_due(next, pace);
+}
+
+}  // namespace varve::inline v0::detail

@@ -1,0 +1,102 @@
+// Chores: what a log that is open for writing needs done besides appending. Run by the background
+// threads, or by the host through Log::tick().
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <mutex>
+
+#include "append/appender.hpp"
+#include "maintenance/cleaner.hpp"
+#include "maintenance/log_structure.hpp"
+#include "maintenance/trimmer.hpp"
+#include "varve/detail/segment/segment_meta.hpp"
+#include "varve/result.hpp"
+
+namespace varve::inline v0::detail {
+
+class Chores {
+ public:
+  Chores(std::shared_ptr<LogCore> core, std::shared_ptr<ManifestKeeper> manifest,
+         Appender& appender);
+
+  // Gets ready what appends will need next: pages, and the next segment's file.
+  Result<void> prepare();
+
+  // Records and flushes what is due; `next` is set to when it should be called again even if nobody
+  // asks.
+  Result<void> run(Deadline& next);
+
+  // Removes what the log has forgotten at once, for want of room. Whether there was anything.
+  bool make_room() { return trimmer_.remove_all(); }
+
+  // Whether there are files that run() is to remove.
+  bool has_removals() const { return trimmer_.has_removals() || trimmer_.has_spent(); }
+
+  // How many rolled segments may wait to be recorded: each keeps its file open. With more, an
+  // append records them itself. If there is a thread that records them, it may fall further behind
+  // before appends have to help.
+  static constexpr std::size_t rolled_max = 8;
+  static constexpr std::size_t rolled_lag_max = 32;
+
+  // Records rolled segments as sealed, with their indexes. Also the first step of closing.
+  Result<void> record_rolled();
+
+  // Forgets the records below `new_start`, but none from `allowed` on, then removes the files of
+  // the segments that hold none besides.
+  Result<void> truncate_prefix(Offset new_start, Offset allowed);
+
+  // Runs `change` while nothing else changes which segments there are, all are durable, and the
+  // manifest has those that are sealed. What it dropped is removed in time.
+  Result<void> exclusively(const std::function<Result<void>()>& change);
+
+  // Compacts all that is sealed.
+  Result<CompactionReport> compact(const CompactOptions& options);
+
+  // See Cleaner::compact_when_due().
+  Result<void> compact_when_due(Deadline& next, Pace pace);
+
+  // For a log that was closed: waits until no thread of the host compacts it, or prepares anything
+  // for it.
+  void wait_for_others();
+
+  // Whether this is called by what Log::compact() calls.
+  bool compacts_here() const noexcept { return cleaner_.runs_here(); }
+
+  // Sets what is called when segments were recorded as sealed. It must not call back.
+  void on_sealed(std::function<void()> call);
+
+  // The last step of closing: changes nothing from now on, whoever calls, for the log is about to
+  // be somebody else's. Marks it as closed properly before, if all of it is durable and recorded.
+  Result<void> retire(bool all_recorded);
+
+ private:
+  Result<void> record_clean();
+  Result<void> report(Result<void> result, std::atomic<bool>& told);
+  Result<void> get_ready();
+  Result<void> sync_when_due(Deadline& next);
+  Result<void> roll_when_old(Deadline& next);
+  void give_back_cache();
+  Result<void> write_index(const SegmentWriter& writer, const SegmentMeta& meta);
+  Result<void> trim_active(const SegmentWriter& writer);
+
+  LogStructure structure_;
+  LogCore& core_;
+  Appender& appender_;
+  Trimmer trimmer_;
+  Cleaner cleaner_;
+  std::mutex preparing_;
+  std::atomic<bool> cannot_prepare_{false};  // and the host was told so, likewise the next one
+  std::atomic<bool> cannot_record_{false};
+  // Position in the log after what was given back; under the structure's lock.
+  std::uint64_t cached_from_;
+  std::mutex sealed_mutex_;
+  std::function<void()> call_sealed_;
+  std::mutex last_sync_mutex_;
+  std::chrono::steady_clock::time_point last_sync_ = std::chrono::steady_clock::now();
+};
+
+}  // namespace varve::inline v0::detail

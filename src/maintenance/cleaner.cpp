@@ -1,0 +1,311 @@
+#include "maintenance/cleaner.hpp"
+
+#include <algorithm>
+#include <thread>
+#include <utility>
+
+#include "varve/detail/base/clock.hpp"
+#include "varve/detail/base/try.hpp"
+#include "varve/detail/index/index.hpp"
+#include "varve/detail/manifest/dropped.hpp"
+#include "varve/detail/policy/compaction.hpp"
+#include "varve/detail/segment/segment.hpp"
+#include "varve/detail/state/segment_times.hpp"
+#include "varve/detail/store/filename.hpp"
+
+namespace varve::inline v0::detail {
+
+namespace {
+
+// Whether a pass was given up for a snapshot, which is no failure.
+bool is_busy(const Error& error) noexcept {
+  return error.code() == std::errc::device_or_resource_busy;
+}
+
+// Adds another pass to the report of those before it.
+void add_pass(CompactionReport& all, const CompactionReport& pass) {
+  ++all.passes;
+  all.records_before = pass.records_before + all.records_removed + all.tombstones_removed;
+  all.cleaned_offset = pass.cleaned_offset;
+  all.segments_after = pass.segments_after;
+  all.bytes_after = pass.bytes_after;
+  all.records_removed += pass.records_removed;
+  all.tombstones_removed += pass.tombstones_removed;
+  all.tombstones_kept = pass.tombstones_kept;
+  all.segments_left_alone = pass.segments_left_alone;
+  all.keys = std::max(all.keys, pass.keys);
+  all.key_map_bytes = std::max(all.key_map_bytes, pass.key_map_bytes);
+}
+
+// Puts a rewritten segment into a list in place of those that it stands for.
+void put_in_list(std::vector<SegmentMeta>& segments, const SegmentMeta& made) {
+  const auto from = [&](std::uint64_t offset) {
+    return std::find_if(segments.begin(), segments.end(),
+                        [&](const SegmentMeta& meta) { return meta.base_offset >= offset; });
+  };
+  const auto after = segments.erase(from(made.base_offset), from(made.end_offset));
+  segments.insert(after, made);
+}
+
+}  // namespace
+
+Cleaner::Cleaner(LogStructure& structure) : structure_(structure), core_(*structure.core) {}
+
+Result<CompactionReport> Cleaner::compact(const CompactOptions& options) {
+  ++core_.compactions_waiting;
+  std::unique_lock lock(mutex_);
+  --core_.compactions_waiting;
+  const auto begin = std::chrono::steady_clock::now();
+  const Compaction how = core_.options.compaction.value_or(Compaction{});
+  const std::vector<SegmentMeta> sealed = structure_.sealed();
+  const std::uint64_t end = sealed.empty() ? 0 : sealed.back().end_offset;
+  const Goal goal{how, end, Pace::free, true, options.dry_run, options.progress};
+  CompactionReport all;
+  for (bool first = true;; first = false) {
+    const auto compacted = compact_once(goal);
+    if (!compacted.has_value()) {
+      lock.unlock();
+      if (!first) tell_compacted(all);  // earlier passes have replaced segments
+      return compacted.error();
+    }
+    const std::optional<CompactionReport>& pass = *compacted;
+    if (!pass) break;  // nothing is left to compact
+    if (first)
+      all = *pass;
+    else
+      add_pass(all, *pass);
+    if (options.dry_run || pass->cleaned_offset.value >= end) break;
+  }
+  all.dry_run = options.dry_run;
+  all.took = std::chrono::duration_cast<std::chrono::milliseconds>(
+      std::chrono::steady_clock::now() - begin);
+  lock.unlock();
+  tell_compacted(all);
+  return all;
+}
+
+Result<void> Cleaner::compact_when_due(Deadline& next, Pace pace) {
+  if (!core_.options.compaction || core_.failure.happened() || core_.closed.load()) return {};
+  std::unique_lock lock(mutex_, std::try_to_lock);
+  // Other logs wait for this thread, too.
+  const bool busy = lock && !std::unique_lock(core_.replacing_files, std::try_to_lock);
+  if (!lock || busy) {
+    be_called_in(next, std::chrono::seconds(1));
+    return {};
+  }
+  if (std::chrono::steady_clock::now() < next_pass_) {
+    be_called_at(next, next_pass_);
+    return {};
+  }
+  const Compaction& how = *core_.options.compaction;
+  const std::vector<SegmentMeta> sealed = structure_.sealed();
+  const auto list = core_.segments.list();  // not older, so that its active one comes after them
+  const std::int64_t log_ms = structure_.appender.end().append_time_ms;
+  const Due due_now = due(
+      how, {sealed, core_.cleaned.load(), now_ms(core_.options.environment.get(), Precision::exact),
+            [&](std::size_t i) { return first_append_ms(core_.segments, sealed[i]); },
+            [&](std::size_t i) {
+              return last_append_ms(core_.segments, sealed, list->active.get(), i, log_ms);
+            }});
+  if (due_now.next_in) be_called_in(next, *due_now.next_in);
+  if (!due_now.now) return {};
+  const std::uint64_t end = sealed[due_now.segments - 1].end_offset;
+  const Progress nobody;
+  auto pass = compact_once({how, end, pace, false, false, nobody});
+  if (!pass.has_value()) {
+    if (pass.error() == Errc::closed) return {};
+    if (is_busy(pass.error())) {
+      be_called_in(next, std::chrono::seconds(1));
+      return {};
+    }
+    next_pass_ = std::chrono::steady_clock::now() + back_off(failed_passes_++);
+    be_called_at(next, next_pass_);
+    lock.unlock();
+    core_.events.write_error(events::compaction_failed, pass.error());
+    return pass.error();
+  }
+  failed_passes_ = 0;
+  if (*pass && (**pass).cleaned_offset.value < end)
+    be_called_at(next, std::chrono::steady_clock::now());
+  lock.unlock();
+  if (*pass) tell_compacted(**pass);
+  return {};
+}
+
+void Cleaner::wait() {
+  if (!runs_here()) const std::lock_guard lock(mutex_);
+}
+
+void Cleaner::tell_compacted(const CompactionReport& report) const {
+  if (report.dry_run || (report.records_removed + report.tombstones_removed == 0 &&
+                         report.segments_after == report.segments_before))
+    return;
+  core_.tell([&](Observer& watching) { watching.on_compacted(report); });
+}
+
+// A pass, counted. Nullopt: there is nothing to compact. The caller holds mutex_.
+Result<std::optional<CompactionReport>> Cleaner::compact_once(const Goal& goal) {
+  const auto begin = std::chrono::steady_clock::now();
+  Counters& counters = core_.counters;
+  const Runner::Scope running(runner_);
+  std::vector<SegmentMeta> sealed = structure_.sealed();
+  std::erase_if(sealed, [&](const SegmentMeta& meta) { return meta.end_offset > goal.end; });
+  if (sealed.empty()) return std::optional<CompactionReport>();
+  auto pass = run_pass(goal, std::move(sealed));
+  if (!pass) {
+    if (pass.error() != Errc::closed && !is_busy(pass.error()))
+      counters.compactions_failed.fetch_add(1, std::memory_order_relaxed);
+    return pass.error();
+  }
+  CompactionReport& report = *pass;
+  if (goal.dry_run) return std::optional<CompactionReport>(report);
+  report.took = std::chrono::duration_cast<std::chrono::milliseconds>(
+      std::chrono::steady_clock::now() - begin);
+  counters.compactions.fetch_add(1, std::memory_order_relaxed);
+  counters.compaction_records.fetch_add(report.records_removed + report.tombstones_removed,
+                                        std::memory_order_relaxed);
+  if (report.bytes_after < report.bytes_before)
+    counters.compaction_bytes.fetch_add(report.bytes_before - report.bytes_after,
+                                        std::memory_order_relaxed);
+  counters.compaction_map_bytes.store(report.key_map_bytes, std::memory_order_relaxed);
+  counters.compaction_ms.store(static_cast<std::uint64_t>(report.took.count()),
+                               std::memory_order_relaxed);
+  return std::optional<CompactionReport>(report);
+}
+
+Result<CompactionReport> Cleaner::run_pass(const Goal& goal, std::vector<SegmentMeta> sealed) {
+  Compactor compactor(core_, std::move(sealed), {core_.cleaned.load(), left_alone_from_}, goal.how,
+                      goal.pace, goal.progress);
+  VARVE_TRY(compactor.plan());
+  CompactionReport report = compactor.report();
+  if (goal.dry_run) return report;
+  report.segments_after = report.segments_before;
+  report.bytes_after = report.bytes_before;
+  for (const Compactor::Group& group : compactor.groups()) {
+    std::size_t at_once = group.last - group.first;
+    for (std::size_t i = group.first; i < group.last;) {
+      const Compactor::Group part{i, std::min(i + at_once, group.last)};
+      if (compactor.is_forgotten(compactor.segment(i++))) continue;
+      VARVE_TRY_ASSIGN(const auto made, rewrite(compactor, part, goal.asked_for));
+      if (!made) {  // retention was faster, and would be again if there were as much to write
+        at_once = (at_once + 1) / 2;
+        continue;
+      }
+      i = part.last;
+      report.segments_after -= made->replaced.size() - 1;
+      report.bytes_after += made->meta.end_position;
+      for (const SegmentMeta& old : made->replaced) report.bytes_after -= old.end_position;
+    }
+  }
+  VARVE_TRY(note_done(compactor.done()));
+  return report;
+}
+
+// Replaces these segments by one. Nullopt: the log has forgotten the first of them meanwhile.
+Result<std::optional<Rewritten>> Cleaner::rewrite(Compactor& compactor,
+                                                  const Compactor::Group& group, bool asked_for) {
+  const SegmentMeta& first = compactor.segment(group.first);
+  // One that has not got its own name yet, durably, must not be written over.
+  if (first.is_compacted()) {
+    VARVE_TRY(take_name(*core_.storage, compact_name({first.base_offset}), core_.log, first));
+    VARVE_TRY(structure_.sync_names());
+  }
+  auto made = compactor.rewrite(group);
+  if (!made) {
+    const std::lock_guard lock(structure_.mutex);
+    discard_rewritten(first);
+    if (compactor.is_forgotten(first)) return std::optional<Rewritten>();
+    return made.error();
+  }
+  VARVE_TRY_ASSIGN(const bool replaced, replace(*made, asked_for));
+  return replaced ? std::optional<Rewritten>(*std::move(made)) : std::nullopt;
+}
+
+// Notes how far compaction has come. A damaged segment is not tried again until the log is opened
+// anew: it may be readable by then, and hold records that later tombstones delete.
+Result<void> Cleaner::note_done(const Compactor::Done& done) {
+  left_alone_from_ = done.left_alone_from;
+  const std::uint64_t known = std::min(done.cleaned, done.left_alone_from);
+  const std::lock_guard lock(structure_.mutex);
+  if (known != structure_.manifest->look([](const auto& now) { return now.cleaned_offset; })) {
+    if (core_.failure.happened()) return core_.failure.answer();
+    VARVE_TRY(
+        structure_.change_manifest([&](Manifest& manifest) { manifest.cleaned_offset = known; }));
+  }
+  core_.cleaned.store(done.cleaned);
+  return {};
+}
+
+// Nobody knows of the file. The caller holds the structure's lock.
+void Cleaner::discard_rewritten(const SegmentMeta& first) {
+  if (!structure_.retired) (void)core_.storage->remove(compact_name({first.base_offset}));
+}
+
+// Waits until no snapshot shares files that are to be replaced. That may take hours. Who closes the
+// log must not wait for it, nor, unless the host asked for this pass, the thread that compacts the
+// other logs, too: it comes again later, and the lock is not taken.
+std::unique_lock<std::mutex> Cleaner::lock_files(bool asked_for) {
+  constexpr int looks_unasked = 100;
+  std::unique_lock files(core_.replacing_files, std::defer_lock);
+  for (int looks = 0; !files.try_lock() && !core_.closed.load(); ++looks) {
+    if (!asked_for && looks == looks_unasked) break;
+    std::this_thread::sleep_for(std::chrono::milliseconds(10));
+  }
+  return files;
+}
+
+// Makes a rewritten segment part of the log, in place of those that it replaces. False: the log has
+// forgotten some of them.
+Result<bool> Cleaner::replace(const Rewritten& made, bool asked_for) {
+  const std::unique_lock files = lock_files(asked_for);
+  const std::lock_guard lock(structure_.mutex);
+  if (!files) {
+    discard_rewritten(made.meta);
+    if (core_.closed.load()) return Error(Errc::closed, "compaction was given up");
+    return Error(std::make_error_code(std::errc::device_or_resource_busy), "a snapshot is taken");
+  }
+  const auto is_old = [&](const SegmentMeta& meta) {
+    return std::any_of(made.replaced.begin(), made.replaced.end(),
+                       [&](const SegmentMeta& old) { return old.id == meta.id; });
+  };
+  const std::vector<SegmentMeta> now = structure_.sealed();
+  if (core_.failure.happened() || std::count_if(now.begin(), now.end(), is_old) !=
+                                      static_cast<std::ptrdiff_t>(made.replaced.size())) {
+    discard_rewritten(made.meta);
+    if (core_.failure.happened()) return core_.failure.answer();
+    return false;
+  }
+  // The manifest must not speak of a name that a loss of power could take.
+  VARVE_TRY(structure_.sync_names());
+  if (auto changed = structure_.change_manifest([&](Manifest& manifest) {
+        for (const SegmentMeta& old : made.replaced)
+          manifest.dropped.push_back({old.id, old.base_offset});
+        put_in_list(manifest.segments, made.meta);
+      });
+      !changed) {
+    if (!core_.failure.happened()) discard_rewritten(made.meta);
+    return changed.error();
+  }
+  // From here on it counts. Readers with the new list find it under either name, those with the old
+  // one look for a newer when they do not find theirs.
+  structure_.show_sealed();
+  core_.segments.forget(made.replaced);
+  VARVE_TRY(put_in_place(made));
+  return true;
+}
+
+Result<void> Cleaner::put_in_place(const Rewritten& made) {
+  const SegmentMeta& meta = made.meta;
+  VARVE_TRY_ASSIGN(const bool named,
+                   take_name(*core_.storage, compact_name({meta.base_offset}), core_.log, meta));
+  if (!named) return damage_error(compact_name({meta.base_offset}), "it is not there any more");
+  (void)store_index(*core_.storage, *made.index, {meta.base_offset},
+                    {core_.log, meta.id, meta.end_position});  // only a convenience
+  VARVE_TRY(structure_.sync_names());
+  // What cannot be removed now is tried again when the log is opened.
+  std::vector<DroppedSegment> old;
+  for (const SegmentMeta& one : made.replaced) old.push_back({one.id, one.base_offset});
+  return structure_.remove_files(old);
+}
+
+}  // namespace varve::inline v0::detail

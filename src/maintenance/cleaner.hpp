@@ -1,0 +1,67 @@
+// Cleaner: compacts a log when that is due or the host asks, and puts the segments that a Compactor
+// wrote in the places of those that they replace.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <mutex>
+#include <optional>
+#include <vector>
+
+#include "maintenance/compactor.hpp"
+#include "maintenance/log_structure.hpp"
+#include "varve/detail/base/runner.hpp"
+#include "varve/detail/segment/segment_meta.hpp"
+#include "varve/result.hpp"
+
+namespace varve::inline v0::detail {
+
+class Cleaner {
+ public:
+  explicit Cleaner(LogStructure& structure);
+
+  // Compacts all that is recorded as sealed.
+  Result<CompactionReport> compact(const CompactOptions& options);
+
+  // Runs a pass if one is due; `next` is set to when there may be another. At no Pace but
+  // Pace::free it may take very long; it ends soon after the log is closed.
+  Result<void> compact_when_due(Deadline& next, Pace pace);
+
+  // Returns when nobody compacts the log any more, which is closed, but for who calls this.
+  void wait();
+
+  // Whether this is called by what a pass calls.
+  bool runs_here() const noexcept { return runner_.runs_here(); }
+
+ private:
+  // What a pass is to do.
+  struct Goal {
+    const Compaction& how;
+    std::uint64_t end = 0;  // of the segments that may be compacted
+    Pace pace = Pace::free;
+    bool asked_for = false;  // the host waits for it
+    bool dry_run = false;
+    const Progress& progress;
+  };
+  Result<std::optional<CompactionReport>> compact_once(const Goal& goal);
+  Result<CompactionReport> run_pass(const Goal& goal, std::vector<SegmentMeta> sealed);
+  Result<std::optional<Rewritten>> rewrite(Compactor& compactor, const Compactor::Group& group,
+                                           bool asked_for);
+  Result<void> note_done(const Compactor::Done& done);
+  std::unique_lock<std::mutex> lock_files(bool asked_for);
+  Result<bool> replace(const Rewritten& made, bool asked_for);
+  Result<void> put_in_place(const Rewritten& made);
+  void discard_rewritten(const SegmentMeta& first);
+  void tell_compacted(const CompactionReport& report) const;
+
+  LogStructure& structure_;
+  LogCore& core_;
+  std::mutex mutex_;  // one pass at a time; before the structure's
+  Runner runner_{};   // of the pass
+  // Under mutex_:
+  std::uint64_t left_alone_from_ = Compactor::Done{}.left_alone_from;
+  std::uint64_t failed_passes_ = 0;  // in a row
+  std::chrono::steady_clock::time_point next_pass_{};
+};
+
+}  // namespace varve::inline v0::detail

@@ -1,0 +1,408 @@
+#include "maintenance/compactor.hpp"
+
+#include <algorithm>
+#include <limits>
+#include <string>
+#include <thread>
+#include <utility>
+
+#include "varve/detail/base/clock.hpp"
+#include "varve/detail/base/system_error.hpp"
+#include "varve/detail/base/try.hpp"
+#include "varve/detail/segment/frame_merger.hpp"
+#include "varve/detail/segment/segment.hpp"
+#include "varve/detail/segment/segment_output.hpp"
+#include "varve/detail/segment/segment_walk.hpp"
+#include "varve/detail/state/segment_times.hpp"
+#include "varve/detail/store/codec.hpp"
+#include "varve/detail/store/filename.hpp"
+#include "varve/detail/store/frame_records.hpp"
+#include "varve/detail/store/native_body.hpp"
+#include "varve/detail/store/store.hpp"
+
+namespace varve::inline v0::detail {
+namespace {
+
+std::int64_t add_time(std::int64_t time_ms, std::chrono::milliseconds more) noexcept {
+  constexpr auto most = std::numeric_limits<std::int64_t>::max();
+  return time_ms > most - more.count() ? most : time_ms + more.count();
+}
+
+}  // namespace
+
+Compactor::Compactor(LogCore& core, std::vector<SegmentMeta> sealed, const Done& done,
+                     const Compaction& how, Pace pace, const Progress& progress)
+    : core_(core),
+      sealed_(std::move(sealed)),
+      cleaned_(done.cleaned),
+      left_alone_from_(done.left_alone_from),
+      how_(how),
+      pace_(pace),
+      progress_(progress),
+      now_ms_(now_ms(core.options.environment.get(), Precision::exact)) {
+  if (!sealed_.empty() && sealed_.front().base_offset > left_alone_from_) {
+    // The log has forgotten it. Whether others after it were left alone, too, nobody remembers.
+    cleaned_ = 0;
+    left_alone_from_ = Done{}.left_alone_from;
+  }
+  for (const SegmentMeta& meta : sealed_) {
+    total_bytes_ += meta.end_position;
+    if (meta.end_offset > cleaned_) total_bytes_ += meta.end_position;
+  }
+}
+
+// ---- reading -----------------------------------------------------------------------------------
+
+// Where a pass may be given up, and where it waits so as not to be in anybody's way.
+Result<void> Compactor::spent(std::uint64_t bytes) {
+  constexpr std::chrono::milliseconds nap{20};
+  done_bytes_ += bytes;
+  if (progress_) progress_(std::min(done_bytes_, total_bytes_), total_bytes_);
+  for (;;) {
+    if (core_.closed.load()) return Error(Errc::closed, "compaction was given up");
+    if (core_.failure.happened()) return core_.failure.answer();
+    if (pace_ == Pace::free || how_.bytes_per_second == 0 || core_.compactions_waiting.load() > 0)
+      return {};
+    const std::chrono::duration<double> least(static_cast<double>(done_bytes_) /
+                                              static_cast<double>(how_.bytes_per_second));
+    const auto left = least - (std::chrono::steady_clock::now() - begin_);
+    if (left <= left.zero()) return {};
+    std::this_thread::sleep_for(std::min<std::chrono::duration<double>>(left, nap));
+  }
+}
+
+template <class Visit>
+Result<bool> Compactor::walk(const SegmentMeta& meta, Visit visit) {
+  constexpr std::uint64_t step_bytes = 256u << 10;
+  auto opened = open_listed(*core_.storage, meta, core_.log);
+  if (is_forgotten(meta)) return false;
+  if (!opened && (opened.error() == Errc::corrupt || opened.error() == Errc::unsupported_format))
+    return false;
+  if (!opened) return opened.error();
+  SegmentFile& file = **opened;
+  VARVE_TRY_ASSIGN(const std::uint64_t size, file.file->size());
+  if (size < meta.end_position) return false;
+  VARVE_TRY(file.map(meta.end_position, MapMode::read));
+  MappedSource source = file.source({meta.end_position});
+  SegmentWalk walk(FrameReader(source, file.header.salt), meta.start());
+  const Position end{meta.end_position};
+  Position told{};
+  while (walk.state().position < end) {
+    const auto frame = walk.read();
+    if (!frame && frame.error() == Errc::unsupported_format) return false;
+    if (!frame) return frame.error();
+    if (!frame->good() || control_kind(*frame) == ControlKind::gap) return false;
+    VARVE_TRY_ASSIGN(const bool more, visit(*frame));
+    if (!more) return true;
+    walk.accept(*frame);
+    if (walk.state().position - told >= step_bytes || walk.state().position >= end) {
+      VARVE_TRY(spent(walk.state().position - told));
+      told = walk.state().position;
+    }
+  }
+  if (file.mapping->faulted())
+    return Error(std::make_error_code(std::errc::io_error), file.name + ": the medium failed");
+  return walk.state().position == end && walk.state().next_offset == meta.end_offset &&
+         walk.state().next_sequence == meta.end_sequence;
+}
+
+// Notes the keys of a frame's records. False: what is in it cannot be known, or the map is full,
+// and `left_out` is the first record that found no room.
+Result<bool> Compactor::note_keys(const Frame& frame, const SegmentMeta& meta,
+                                  std::optional<std::uint64_t>& left_out) {
+  if (frame.header.is_control() || frame.end_offset() <= cleaned_) return true;
+  VARVE_TRY_ASSIGN(const auto held, records_of(frame, meta));
+  if (!held) return false;
+  Bytes left = held->records();
+  RecordView record;
+  for (std::uint32_t i = 0; i < frame.count; ++i) {
+    if (!decode_record(left, held->base_time_ms(), record)) return false;
+    const std::uint64_t offset = held->offset_of(i);
+    if (offset < cleaned_ || !record.key || map_->put(*record.key, offset)) continue;
+    left_out = offset;
+    return false;
+  }
+  return true;
+}
+
+// Notes the keys of what was not looked at yet, until all of it is noted or the map is full.
+Result<void> Compactor::fill_map() {
+  const std::uint64_t end = sealed_.empty() ? cleaned_ : sealed_.back().end_offset;
+  map_end_ = std::min(cleaned_, end);
+  std::uint64_t records = 0;
+  for (const SegmentMeta& meta : sealed_)
+    if (meta.end_offset > cleaned_)
+      records += meta.end_offset - std::max(cleaned_, meta.base_offset);
+  VARVE_TRY_ASSIGN(map_, KeyMap::make(how_.key_map_bytes, records,
+                                      random_bits(core_.options.environment.get())));
+  report_.key_map_bytes = map_->bytes();
+  for (const SegmentMeta& meta : sealed_) {
+    if (meta.end_offset <= cleaned_) continue;
+    std::optional<std::uint64_t> left_out;
+    VARVE_TRY_ASSIGN(const bool whole, walk(meta, [&](const Frame& frame) {
+                       return note_keys(frame, meta, left_out);
+                     }));
+    // The map lacks its keys, even if all of it can be read when it is looked at next.
+    if (!whole && !is_forgotten(meta))
+      left_alone_from_ = std::min(left_alone_from_, meta.base_offset);
+    map_end_ = left_out.value_or(meta.end_offset);
+    if (left_out) break;
+  }
+  report_.keys = map_->size();
+  report_.cleaned_offset = {map_end_};
+  return {};
+}
+
+// ---- deciding ----------------------------------------------------------------------------------
+
+Compactor::Verdict Compactor::verdict(const RecordView& record, std::int64_t horizon_ms,
+                                      bool tombstones_may_go) const {
+  const std::uint64_t offset = record.offset.value;
+  if (!record.key || offset >= map_end_) return Verdict::keep;
+  if (const auto latest = map_->find(*record.key); latest && *latest > offset)
+    return Verdict::superseded;
+  const bool over = !record.value && horizon_ms != no_time && now_ms_ >= horizon_ms;
+  return over && tombstones_may_go ? Verdict::expired : Verdict::keep;
+}
+
+// Nullopt: what is in the frame cannot be known. Not for want of a codec: a later pass, with it,
+// would take for granted that this one had compared the keys.
+Result<std::optional<FrameRecords>> Compactor::records_of(const Frame& frame,
+                                                          const SegmentMeta& meta) {
+  const auto native = native_body(frame, meta.name(), core_.options.codecs, unpacked_);
+  if (native) return FrameRecords::parse(frame, *native);
+  if (native.error() == Errc::corrupt) return std::optional<FrameRecords>();
+  return native.error();
+}
+
+// False: what is in the frame cannot be known. What is kept stays valid until the next frame is
+// judged.
+Result<bool> Compactor::judge(const Frame& frame, const SegmentMeta& meta, bool tombstones_may_go,
+                              JudgedFrame& judged) {
+  judged.kept.clear();
+  judged.bytes = judged.superseded = judged.expired = judged.tombstones = 0;
+  judged.newest_ms = judged.horizon_ms = no_time;
+  VARVE_TRY_ASSIGN(const auto records, records_of(frame, meta));
+  if (!records) return false;
+  judged.sequences = records->sequences();
+  judged.base_time_ms = records->base_time_ms();
+  Bytes left = records->records();
+  RecordView record;
+  bool all_seen = true;  // tombstones
+  for (std::uint32_t i = 0; i < frame.count; ++i) {
+    const Bytes before = left;
+    if (!decode_record(left, judged.base_time_ms, record)) return false;
+    record.offset = {records->offset_of(i)};
+    switch (verdict(record, records->horizon_ms(), tombstones_may_go)) {
+      case Verdict::superseded:
+        ++judged.superseded;
+        continue;
+      case Verdict::expired:
+        ++judged.expired;
+        continue;
+      case Verdict::keep:
+        break;
+    }
+    if (record.key && !record.value) {
+      ++judged.tombstones;
+      all_seen = all_seen && record.offset.value < map_end_;
+    }
+    judged.newest_ms = std::max(judged.newest_ms, record.timestamp.time_since_epoch().count());
+    judged.kept.push_back({record.offset.value, before.first(before.size() - left.size())});
+    judged.bytes += judged.kept.back().bytes.size();
+  }
+  if (judged.tombstones > 0) {
+    judged.horizon_ms = records->horizon_ms();
+    // Counted from the first pass that knows the key of each.
+    if (judged.horizon_ms == no_time && all_seen)
+      judged.horizon_ms = add_time(now_ms_, how_.delete_retention);
+  }
+  judged.changed = judged.superseded + judged.expired > 0 ||
+                   (judged.tombstones > 0 && judged.horizon_ms != records->horizon_ms());
+  return true;
+}
+
+Result<void> Compactor::plan() {
+  VARVE_TRY(fill_map());
+  plans_.resize(sealed_.size());
+  for (std::size_t i = 0; i < sealed_.size(); ++i) VARVE_TRY(plan_segment(i));
+  const auto left = std::find_if_not(sealed_.begin(), sealed_.end(),
+                                     [&](const SegmentMeta& meta) { return is_forgotten(meta); });
+  plans_.erase(plans_.begin(), plans_.begin() + (left - sealed_.begin()));
+  sealed_.erase(sealed_.begin(), left);
+  form_groups();
+  ++report_.passes;
+  report_.segments_before = report_.segments_after = sealed_.size();
+  for (std::size_t i = 0; i < sealed_.size(); ++i) {
+    report_.bytes_before += sealed_[i].end_position;
+    report_.records_before += plans_[i].records;
+    if (plans_[i].looked_at && !plans_[i].whole) ++report_.segments_left_alone;
+    report_.records_removed += plans_[i].records_removed;
+    report_.tombstones_removed += plans_[i].tombstones_removed;
+    report_.tombstones_kept += plans_[i].tombstones_kept;
+  }
+  report_.bytes_after = report_.bytes_before;
+  for (const Group& group : groups_) {
+    report_.segments_after -= group.last - group.first - 1;
+    report_.bytes_after -= (group.last - group.first - 1) * segment_header_bytes;
+    for (std::size_t i = group.first; i < group.last; ++i) {
+      total_bytes_ += sealed_[i].end_position;
+      report_.bytes_after -= sealed_[i].end_position;
+      report_.bytes_after += plans_[i].bytes;
+    }
+  }
+  return {};
+}
+
+Result<void> Compactor::plan_segment(std::size_t i) {
+  Plan plan;
+  // What was left alone, now or before, has not been compared with them.
+  plan.tombstones_may_go = sealed_[i].end_offset <= left_alone_from_;
+  if (sealed_[i].base_offset >= map_end_) {
+    plans_[i] = Plan{.looked_at = false, .whole = false, .bytes = sealed_[i].end_position};
+    return {};
+  }
+  JudgedFrame judged;
+  bool known = true;
+  VARVE_TRY_ASSIGN(
+      plan.whole, walk(sealed_[i], [&](const Frame& frame) -> Result<bool> {
+        if (frame.header.is_control()) {
+          plan.bytes += frame.header.frame_bytes();
+          return true;
+        }
+        VARVE_TRY_ASSIGN(known, judge(frame, sealed_[i], plan.tombstones_may_go, judged));
+        if (!known) return false;
+        plan.records += frame.count;
+        plan.records_removed += judged.superseded;
+        plan.tombstones_removed += judged.expired;
+        plan.tombstones_kept += judged.tombstones;
+        plan.changes = plan.changes || judged.changed;
+        if (!judged.changed) {
+          plan.bytes += frame.header.frame_bytes();
+        } else if (frame.header.is_compressed() && !judged.kept.empty()) {
+          // About: its records hardly get larger, but the table of their offsets compresses badly.
+          plan.bytes += frame.header.frame_bytes() + compacted_delta_bytes * judged.kept.size();
+        } else if (!judged.kept.empty()) {
+          constexpr std::uint64_t table_bytes = compacted_delta_bytes + 2;
+          plan.bytes += frame_header_bytes + align_frame(compacted_prefix_bytes + judged.bytes +
+                                                         table_bytes * judged.kept.size());
+        }
+        return true;
+      }));
+  plan.bytes += segment_header_bytes;
+  plan.whole = plan.whole && known;
+  if (!plan.whole && !is_forgotten(sealed_[i])) {
+    // What it supersedes stays superseded, but what may be superseded in it is still there.
+    left_alone_from_ = std::min(left_alone_from_, sealed_[i].base_offset);
+    plan = Plan{.whole = false, .bytes = sealed_[i].end_position};
+  }
+  plans_[i] = plan;
+  return {};
+}
+
+// Neighbours whose rests fit one segment become one.
+void Compactor::form_groups() {
+  const std::uint64_t most = core_.options.segment_bytes;
+  for (std::size_t first = 0; first < sealed_.size();) {
+    std::size_t last = first + 1;
+    bool changes = plans_[first].changes;
+    std::uint64_t bytes = plans_[first].bytes;
+    // Retention forgets whole segments: none may keep records much longer than they were to live.
+    const std::int64_t age_ms = core_.options.retention.age.count();
+    std::optional<std::int64_t> first_ms;
+    const auto too_young = [&](std::size_t i) {
+      if (age_ms == 0) return false;
+      if (!first_ms) first_ms = first_append_ms(core_.segments, sealed_[first]);
+      const auto last_ms = last_append_ms(core_.segments, sealed_, nullptr, i);
+      return !first_ms || !last_ms || *last_ms - *first_ms > age_ms;
+    };
+    const auto joins = [&](std::size_t i) {
+      const SegmentMeta& before = sealed_[i - 1];
+      const SegmentMeta& meta = sealed_[i];
+      return how_.join_segments && plans_[i - 1].whole && plans_[i].whole &&
+             bytes + plans_[i].bytes - segment_header_bytes <= most &&
+             before.end_offset == meta.base_offset && before.end_sequence == meta.base_sequence &&
+             before.next_position() == meta.base_position && !too_young(i);
+    };
+    for (; last < sealed_.size() && joins(last); ++last) {
+      bytes += plans_[last].bytes - segment_header_bytes;
+      changes = changes || plans_[last].changes;
+    }
+    if (changes || last - first > 1) groups_.push_back({first, last});
+    first = last;
+  }
+}
+
+// ---- writing -----------------------------------------------------------------------------------
+
+Result<Rewritten> Compactor::rewrite(const Group& group) {
+  const SegmentMeta& first = sealed_[group.first];
+  const SegmentMeta& last = sealed_[group.last - 1];
+  Environment* const environment = core_.options.environment.get();
+  SegmentHeader header;
+  header.log = core_.log;
+  header.id = compacted_id | random_bits(environment);
+  header.salt = random_bits(environment);
+  header.created_ms = now_ms_;
+
+  Rewritten made;
+  made.index = std::make_unique<GrowingIndex>(core_.options.index_interval_bytes);
+  VARVE_TRY_ASSIGN(const auto file,
+                   core_.storage->open(compact_name({first.base_offset}), OpenMode::create));
+  SegmentOutput output(*file, header, made.index.get());
+  FrameMerger merger(output, core_.options.codecs, core_.options.compression);
+  JudgedFrame judged;
+  bool known = true;
+  for (std::size_t i = group.first; i < group.last; ++i) {
+    made.replaced.push_back(sealed_[i]);
+    VARVE_TRY_ASSIGN(
+        const bool whole, walk(sealed_[i], [&](const Frame& frame) -> Result<bool> {
+          const FrameHeader& from = frame.header;
+          const bool ends = i + 1 == group.last && control_kind(frame) == ControlKind::segment_end;
+          if (!from.is_control()) {
+            VARVE_TRY_ASSIGN(known, judge(frame, sealed_[i], plans_[i].tombstones_may_go, judged));
+            if (!known) return false;
+            VARVE_TRY(merger.add(frame, judged));
+          } else if (from.is_entry() || ends) {
+            // An entry of a log that was replicated has a number of its own. The end says when the
+            // last record came; where there was none, nothing here does.
+            VARVE_TRY(merger.flush());
+            VARVE_TRY(output.append(FrameFields::like(from, from.flags), frame.body, 0,
+                                    sync_lag_unknown, no_time));
+          } else if (i == group.first && parse_begin(frame)) {
+            // It stands where it stood, so what it proves is as true as it was.
+            VARVE_TRY(output.append(FrameFields::like(from, flag_control), frame.body, 0,
+                                    from.sync_lag, no_time));
+          }
+          return true;
+        }));
+    if (!whole || !known) return damage_error(sealed_[i].name(), "it cannot be read any more");
+  }
+  VARVE_TRY(merger.flush());
+  VARVE_TRY(output.finish());
+
+  made.meta = first;
+  made.meta.id = header.id;
+  made.meta.end_offset = last.end_offset;
+  made.meta.end_sequence = last.end_sequence;
+  made.meta.newest_ms = output.newest_ms();
+  made.meta.end_position = static_cast<std::uint32_t>(output.position().value);
+  made.meta.replaced =
+      Replaced{last.next_position() - first.base_position, last.named_id(), last.named_end()};
+  return made;
+}
+
+Result<CompactionReport> preview_compaction(LogCore& core, const std::vector<SegmentMeta>& sealed,
+                                            const Progress& progress) {
+  const auto begin = std::chrono::steady_clock::now();
+  Compactor compactor(core, sealed, {.cleaned = core.cleaned.load()},
+                      core.options.compaction.value_or(Compaction{}), Pace::free, progress);
+  VARVE_TRY(compactor.plan());
+  CompactionReport report = compactor.report();
+  report.dry_run = true;
+  report.took = std::chrono::duration_cast<std::chrono::milliseconds>(
+      std::chrono::steady_clock::now() - begin);
+  return report;
+}
+
+}  // namespace varve::inline v0::detail

@@ -1,0 +1,226 @@
+#include "maintenance/trimmer.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "varve/detail/base/clock.hpp"
+#include "varve/detail/base/try.hpp"
+#include "varve/detail/manifest/dropped.hpp"
+#include "varve/detail/policy/retention.hpp"
+#include "varve/detail/state/segment_times.hpp"
+
+namespace varve::inline v0::detail {
+
+Trimmer::Trimmer(LogStructure& structure) : structure_(structure), core_(*structure.core) {
+  queue_removals();
+}
+
+Result<void> Trimmer::trim_when_due(Deadline& next) {
+  VARVE_TRY(trim_sealed());
+  const Retention& retention = core_.options.retention;
+  if (!forgets(retention)) return {};
+  const std::int64_t now = now_ms(core_.options.environment.get(), Precision::exact);
+  Forgotten forgotten;
+  std::optional<Held> held;
+  {
+    const auto pins_stay = core_.pins.lock();
+    const std::vector<SegmentMeta> sealed = structure_.sealed();
+    const auto list = core_.segments.list();  // not older, so that its active one comes after them
+    const LogEnd end = structure_.appender.end();
+    const Expiry expiry =
+        expire(retention, {sealed, end.next_position, now, [&](std::size_t i) {
+                             return last_append_ms(core_.segments, sealed, list->active.get(), i,
+                                                   end.append_time_ms);
+                           }});
+    if (expiry.next_in) be_called_in(next, *expiry.next_in);
+    if (expiry.segments == 0) return {};
+    std::uint64_t start = sealed[expiry.segments - 1].end_offset;
+    const auto pinned = core_.pins.lowest(retention, now);
+    auto lowest = pinned;
+    if (core_.replicated) {
+      const std::uint64_t needed = core_.needed_offset.load();
+      lowest = std::min(lowest.value_or(needed), needed);
+    }
+    if (lowest && *lowest < start) {
+      // Replicas soon agree on more, and on a full disk only that makes room for the next record.
+      const std::chrono::milliseconds again =
+          core_.replicated ? std::chrono::seconds(1) : std::chrono::minutes(1);
+      be_called_in(next, retention.age.count() > 0
+                             ? std::clamp<std::chrono::milliseconds>(retention.age,
+                                                                     std::chrono::seconds(1), again)
+                             : again);
+      if (pinned && *pinned < start) held = Held{*pinned, start};
+      start = 0;
+      for (const SegmentMeta& meta : sealed)
+        if (meta.end_offset <= *lowest) start = meta.end_offset;
+    }
+    const std::lock_guard lock(structure_.mutex);
+    VARVE_TRY_ASSIGN(forgotten, forget_below(start));
+  }
+  tell_forgotten(forgotten, "retention");
+  tell_held(held);
+  return {};
+}
+
+// Whether the first sealed segment holds nothing that the log still has: it was truncated while it
+// was written to.
+bool Trimmer::has_spent() const {
+  const auto list = core_.segments.list();
+  if (list->sealed.empty()) return false;
+  const SegmentMeta first = list->sealed.front();
+  return first.end_offset <= core_.marks.start.load(std::memory_order_acquire) &&
+         !(core_.replicated && first.end_sequence > core_.needed_entry.load());
+}
+
+Result<void> Trimmer::trim_sealed() {
+  if (!has_spent()) return {};
+  Forgotten forgotten;
+  {
+    const std::lock_guard lock(structure_.mutex);
+    VARVE_TRY_ASSIGN(forgotten, forget_below(0));
+  }
+  tell_forgotten(forgotten, "truncate_prefix");
+  return {};
+}
+
+// How far the start of a replicated log may move. Others go by the offset that its replicator still
+// needs. But a segment may end in entries without records, and these would be deleted with it.
+std::uint64_t Trimmer::spare_entries(std::uint64_t new_start) const {
+  const std::uint64_t needed = core_.needed_entry.load();
+  const SegmentTable segments = structure_.manifest->segments();
+  for (const SegmentMeta& meta : segments)
+    if (meta.end_sequence > needed && meta.end_offset <= new_start)
+      return std::max<std::uint64_t>(meta.end_offset, 1) - 1;
+  return new_start;
+}
+
+// Moves the log's start there, which is durable and recorded, if it is not there yet; the files of
+// what is wholly before may then be removed. The caller holds the structure's lock.
+Result<Trimmer::Forgotten> Trimmer::forget_below(std::uint64_t new_start) {
+  Watermarks& marks = core_.marks;
+  if (core_.failure.happened()) return core_.failure.answer();
+  const std::uint64_t old_start = marks.start.load(std::memory_order_acquire);
+  new_start = std::max(new_start, old_start);
+  if (core_.replicated) new_start = spare_entries(new_start);
+  Forgotten forgotten{old_start, std::max(new_start, old_start), {}};
+  std::vector<SegmentMeta>& gone = forgotten.segments;
+  if (new_start <= old_start) {
+    const SegmentTable recorded = structure_.manifest->segments();
+    if (recorded.empty() || !recorded.front().sealed || recorded.front().end_offset > new_start) {
+      if (has_spent()) structure_.show_sealed();  // memory may have run out when they went
+      return Forgotten{};
+    }
+  }
+  VARVE_TRY(structure_.free_by_manifest([&](Manifest& manifest) {
+    gone.clear();
+    manifest.start_offset = forgotten.start;
+    manifest.forget_epochs();
+    std::erase_if(manifest.segments, [&](const SegmentMeta& meta) {
+      if (!meta.sealed || meta.end_offset > new_start) return false;
+      gone.push_back(meta);
+      manifest.dropped.push_back({meta.id, meta.base_offset});
+      return true;
+    });
+  }));
+  marks.start.store(forgotten.start, std::memory_order_release);
+  structure_.show_sealed();
+  core_.segments.forget_below(new_start);
+  core_.counters.removed.fetch_add(gone.size(), std::memory_order_relaxed);
+  queue_removals();
+  return forgotten;
+}
+
+Result<void> Trimmer::trim_to(std::uint64_t new_start) {
+  Forgotten forgotten;
+  {
+    const std::lock_guard lock(structure_.mutex);
+    VARVE_TRY_ASSIGN(forgotten, forget_below(new_start));
+  }
+  tell_forgotten(forgotten, "truncate_prefix");
+  remove_all();
+  return {};
+}
+
+bool Trimmer::remove_all() {
+  const bool under_way = !std::unique_lock(removing_, std::try_to_lock);
+  const bool any = under_way || has_removals();
+  while (remove_some()) {  // which waits for whoever is at it
+  }
+  return any;
+}
+
+void Trimmer::tell_forgotten(const Forgotten& forgotten, std::string_view why) const {
+  if (forgotten.old_start != forgotten.start)
+    core_.events.write(events::records_forgotten, why, forgotten.old_start, forgotten.start,
+                       std::uint64_t{forgotten.segments.size()});
+  for (const SegmentMeta& meta : forgotten.segments)
+    core_.tell([&](Observer& watching) { watching.on_removed(meta.info()); });
+}
+
+// Once, however often retention is held.
+void Trimmer::tell_held(const std::optional<Held>& held) {
+  {
+    const std::lock_guard lock(mutex_);
+    if (std::exchange(told_held_, held) == held) return;
+  }
+  if (held) core_.events.write(events::retention_held, held->pinned, held->wanted);
+}
+
+// Everything that the manifest says is to go. Not what begins where the log's next segment might,
+// or where a compacted one stands or will: between looking at such a file and removing it, it could
+// become another. Compaction removes what it replaces, and opening what is left.
+void Trimmer::queue_removals() {
+  const std::uint64_t start = core_.marks.start.load(std::memory_order_acquire);
+  const Manifest manifest = structure_.manifest->snapshot();
+  std::vector<DroppedSegment> removals = manifest.dropped;
+  std::erase_if(removals, [&](const DroppedSegment& one) {
+    return one.base_offset >= start || manifest.lists(one.base_offset);
+  });
+  std::reverse(removals.begin(), removals.end());
+  const std::lock_guard lock(mutex_);
+  removals_ = std::move(removals);
+}
+
+bool Trimmer::has_removals() const {
+  const std::lock_guard lock(mutex_);
+  return !removals_.empty();
+}
+
+// Removes the next few files. Whether there are more. What cannot be removed is tried again when
+// more is forgotten, or the log is opened: the manifest remembers it.
+bool Trimmer::remove_some() {
+  const std::lock_guard removing(removing_);
+  std::vector<DroppedSegment> some;
+  {
+    const std::lock_guard lock(mutex_);
+    // Small ones come by the thousand, and each time takes a flush.
+    const std::size_t most = std::max(removals_max, removals_.size() / 8);
+    for (; !removals_.empty() && some.size() < most; removals_.pop_back())
+      some.push_back(removals_.back());
+  }
+  if (some.empty()) return false;
+  (void)structure_.remove_files(some);  // the log remembers a failure
+  return has_removals();
+}
+
+// Deletes files for no more than a quarter of the time, unless the log forgets segments faster than
+// that: then it would fill the disk.
+void Trimmer::remove_when_due(Deadline& next) {
+  const auto begin = std::chrono::steady_clock::now();
+  if (core_.options.background ==
+      Background::thread) {  // whose turns come whenever there is other work, too
+    const std::lock_guard lock(mutex_);
+    if (begin < next_removal_) {
+      if (!removals_.empty()) be_called_at(next, next_removal_);
+      return;
+    }
+  }
+  const bool more = remove_some();
+  const auto end = std::chrono::steady_clock::now();
+  const std::lock_guard lock(mutex_);
+  const bool behind = removals_.size() > removals_max;
+  next_removal_ = behind ? end : end + 3 * (end - begin);
+  if (more) be_called_at(next, next_removal_);
+}
+
+}  // namespace varve::inline v0::detail

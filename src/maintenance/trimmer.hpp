@@ -1,0 +1,76 @@
+// Trimmer: forgets a log's oldest records, when retention says so or the host does, and removes
+// their files in time.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <mutex>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "maintenance/log_structure.hpp"
+#include "varve/detail/segment/segment_meta.hpp"
+#include "varve/result.hpp"
+
+namespace varve::inline v0::detail {
+
+class Trimmer {
+ public:
+  explicit Trimmer(LogStructure& structure);
+
+  // Forgets what retention gives up, and the segments that were truncated before they were sealed;
+  // `next` is set to when there may be more.
+  Result<void> trim_when_due(Deadline& next);
+
+  // Forgets the records below `new_start`, which are durable, then removes the files of the
+  // segments that hold none besides.
+  Result<void> trim_to(std::uint64_t new_start);
+
+  // Whether there are sealed segments that trim_when_due() and trim_to() remove wherever the log
+  // starts.
+  bool has_spent() const;
+
+  // To be called when the manifest dropped segments otherwise: their files go in time, too.
+  void queue_removals();
+
+  // No files are removed while that is held. The caller holds the structure's lock.
+  std::unique_lock<std::mutex> pause_removals() { return std::unique_lock(removing_); }
+
+  // Removes all of these files now. Whether there were any.
+  bool remove_all();
+
+  // Whether there are files that remove_when_due() is to remove.
+  bool has_removals() const;
+  void remove_when_due(Deadline& next);
+
+ private:
+  // What the log has forgotten: the records of [old_start, start), and these segments.
+  struct Forgotten {
+    std::uint64_t old_start = 0;
+    std::uint64_t start = 0;
+    std::vector<SegmentMeta> segments{};
+  };
+  // What retention would have forgotten, but for a pin.
+  struct Held {
+    std::uint64_t pinned = 0;
+    std::uint64_t wanted = 0;
+    friend bool operator==(const Held&, const Held&) = default;
+  };
+  Result<void> trim_sealed();
+  std::uint64_t spare_entries(std::uint64_t new_start) const;
+  Result<Forgotten> forget_below(std::uint64_t new_start);
+  void tell_forgotten(const Forgotten& forgotten, std::string_view why) const;
+  void tell_held(const std::optional<Held>& held);
+  bool remove_some();
+
+  LogStructure& structure_;
+  LogCore& core_;
+  std::mutex removing_;       // held while files are removed; after the structure's
+  mutable std::mutex mutex_;  // taken after the structure's, never held while files are removed
+  std::vector<DroppedSegment> removals_{};  // the next one last
+  std::optional<Held> told_held_{};
+  std::chrono::steady_clock::time_point next_removal_{};
+};
+
+}  // namespace varve::inline v0::detail

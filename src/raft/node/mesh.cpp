@@ -1,0 +1,347 @@
+#include "raft/node/mesh.hpp"
+
+#include <sys/socket.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "net/address.hpp"
+#include "net/log_event.hpp"
+#include "raft/node/tls.hpp"
+
+namespace varve::inline v0::raft {
+namespace {
+
+constexpr std::chrono::milliseconds dial_again{50};
+constexpr std::chrono::milliseconds dial_max{1000};  // then anew: TCP itself would wait ever longer
+
+// Nodes come and go, and each may have several addresses: one that nobody has wanted for so long is
+// forgotten, with its connection and what trouble there was.
+constexpr std::chrono::minutes forgotten_after{1};
+
+// Whoever keeps connecting must not get hold of all descriptors that the host may have.
+constexpr std::size_t incoming_max = 256;
+constexpr std::chrono::milliseconds accept_again{100};
+constexpr std::size_t question_bytes_max = 64u << 10;  // from who is no node
+
+// Shaking hands by TLS takes time of the thread that sends heartbeats, and whoever connects can ask
+// for it: some may at once, and then one at a time.
+constexpr std::chrono::milliseconds admit_every{5};
+constexpr std::chrono::milliseconds admit_ahead = 16 * admit_every;
+
+std::string text_of(const asio::ip::tcp::endpoint& endpoint) {
+  const std::string host = endpoint.address().to_string();
+  return (endpoint.address().is_v6() ? "[" + host + "]" : host) + ":" +
+         std::to_string(endpoint.port());
+}
+
+}  // namespace
+
+Mesh::Mesh(asio::io_context& io, const NodeOptions& options, Heard heard)
+    : io_(io), options_(options), heard_(std::move(heard)), acceptor_(io), accept_again_(io) {}
+
+Result<void> Mesh::listen() {
+  auto tls = make_tls(options_.tls);
+  if (!tls) return tls.error();
+  tls_ = *std::move(tls);
+  asio::error_code error;
+  const Endpoints found = look_up(options_.listen, error);
+  if (error)
+    return Error(Errc::invalid_argument,
+                 "NodeOptions::listen, " + options_.listen + ": " + error.message());
+  const asio::ip::tcp::endpoint& endpoint = found.front();
+  if (!tls_ && !options_.insecure && !endpoint.address().is_loopback())
+    return Error(Errc::invalid_argument,
+                 "NodeOptions::listen is " + options_.listen +
+                     ", which others can reach: give NodeOptions::tls, or say insecure");
+  if (options_.address.empty() && endpoint.address().is_unspecified())
+    return Error(Errc::invalid_argument,
+                 "NodeOptions::listen is " + options_.listen +
+                     ", by which nobody can reach this node: say in NodeOptions::address what can");
+  acceptor_.open(endpoint.protocol(), error);
+  keep_from_programs(acceptor_.native_handle());
+  if (!error) acceptor_.set_option(asio::ip::tcp::acceptor::reuse_address(true), error);
+  if (!error) acceptor_.bind(endpoint, error);
+  if (!error) acceptor_.listen(asio::socket_base::max_listen_connections, error);
+  if (error) return to_error(error, "listen on " + options_.listen);
+  address_ = options_.address.empty() ? text_of(acceptor_.local_endpoint()) : options_.address;
+  accept();
+  return {};
+}
+
+void Mesh::close() {
+  closed_ = true;
+  // So that the port is free although a child that was forked has the socket, too.
+  ::shutdown(acceptor_.native_handle(), SHUT_RDWR);
+  asio::error_code ignored;
+  acceptor_.close(ignored);
+  accept_again_.cancel();
+  for (auto& [address, peer] : peers_)
+    if (const auto connection = std::exchange(peer.connection, nullptr)) connection->close("");
+  for (const auto& one : incoming_)
+    if (const auto connection = one.lock()) connection->close("");
+  waiting_.clear();
+}
+
+// ---- who comes ---------------------------------------------------------------------------------
+
+void Mesh::tick(std::chrono::steady_clock::time_point now) {
+  // Where memory runs out, asio forgets what it was to do.
+  if (!closed_ && accepting_.expired()) accept();
+  admit();
+  for (const std::string& address : names_.take_answered(now - forgotten_after))
+    connect_to(address);
+  std::erase_if(peers_, [&](const auto& one) {
+    const Peer& peer = one.second;
+    if (!peer.dialing.expired() || now - peer.wanted <= forgotten_after) return false;
+    if (peer.connection) peer.connection->close("");
+    return true;
+  });
+}
+
+void Mesh::accept() {
+  const auto accepting = std::make_shared<int>();
+  accepting_ = accepting;
+  acceptor_.async_accept(
+      [this, accepting](const asio::error_code& error, asio::ip::tcp::socket socket) {
+        if (closed_) return;
+        const auto connection =
+            error ? nullptr : std::make_shared<Connection>(std::move(socket), tls_.get());
+        if (error || !make_room(*connection)) {  // no descriptor is left, or will be soon
+          accept_again_.expires_after(accept_again);
+          accept_again_.async_wait([this, accepting](const asio::error_code& stopped) {
+            if (!stopped) accept();
+          });
+          return;
+        }
+        accept();
+        incoming_.push_back(connection);
+        waiting_.push_back(connection);
+        admit();
+      });
+}
+
+// Who is trusted least goes first, the oldest of them: neither strangers nor those who only ask
+// must keep out members.
+bool Mesh::make_room(const Connection& newcomer) {
+  std::erase_if(incoming_, [](const auto& one) { return one.expired(); });
+  if (incoming_.size() < incoming_max) return true;
+  const auto place = std::min_element(
+      incoming_.begin(), incoming_.end(),
+      [](const auto& a, const auto& b) { return a.lock()->bytes_max() < b.lock()->bytes_max(); });
+  const auto least = place->lock();
+  const bool all_members = least->bytes_max() == Connection::message_bytes_max;
+  tell_refused((all_members ? newcomer : *least).remote(), "there are too many connections");
+  if (all_members) return false;
+  std::erase(waiting_, least);
+  incoming_.erase(place);
+  least->close("");
+  return true;
+}
+
+// Who came last goes first: it is the likeliest to be there still.
+void Mesh::admit() {
+  const auto now = std::chrono::steady_clock::now();
+  while (!waiting_.empty() && (!tls_ || admitted_until_ < now + admit_ahead)) {
+    admitted_until_ = std::max(admitted_until_, now) + admit_every;
+    const auto connection = waiting_.back();
+    waiting_.pop_back();
+    connection->open(asio::ssl::stream_base::server, "",
+                     [this, connection, remote = connection->remote()](const std::string& why) {
+                       if (why.empty()) return greet(connection, remote);
+                       tell_refused(remote, why);
+                       connection->close(why);
+                     });
+  }
+}
+
+// Its first message must say who it is. Whatever else it says goes unheard if it is refused.
+void Mesh::greet(const std::shared_ptr<Connection>& connection, const std::string& remote) {
+  const auto peer = std::make_shared<std::optional<std::string>>();
+  const auto refused = std::make_shared<bool>(false);
+  connection->read(
+      [this, peer, refused, remote, weak = std::weak_ptr(connection)](Bytes envelope_bytes,
+                                                                      Bytes payload) {
+        if (*refused) return;
+        const auto from = weak.lock();
+        Envelope envelope;
+        Decoder decoder(envelope_bytes);
+        decoder(envelope);
+        if (!decoder.done()) return from->close("a message that makes no sense");
+        if (*peer) {
+          note_speaking(**peer);
+          return heard_(**peer, envelope, payload, from);
+        }
+        Hello hello;
+        Decoder greeting(payload);
+        greeting(hello);
+        std::string why = envelope.kind == Kind::hello && greeting.done()
+                              ? refuse(hello, *from)
+                              : std::string("it speaks another protocol");
+        if (why.empty()) {
+          *peer = hello.address;
+          note_speaking(hello.address);
+          return hello.address.empty() ? from->trust(question_bytes_max) : from->trust();
+        }
+        tell_refused(hello.address.empty() ? remote : hello.address, why);
+        from->write(encode(Envelope{Kind::refusal, {}, 0, 0}), encode(Refusal{why}));
+        *refused = true;  // it is closed by who was, once that has read why, or in a moment
+      },
+      [this, peer, refused, remote](const std::string& why) {
+        // Who hangs up without a word has looked whether somebody listens.
+        const bool told = *peer || *refused || why.empty() || why == Connection::hung_up;
+        if (!told) tell_refused(remote, why);
+      });
+}
+
+// Who was refused tries again at once, from another port, and a load balancer looks every few
+// seconds whether there is one: the same refusal is told once while it is remembered. Nor does the
+// logger hear of ever more reasons that somebody makes up.
+void Mesh::tell_refused(const std::string& peer, const std::string& why) {
+  constexpr std::size_t remembered_max = 32;
+  constexpr std::chrono::minutes remembered_for{1};
+  const std::string what = split_address(peer).host + ": " + why;
+  if (std::any_of(refused_.begin(), refused_.end(),
+                  [&](const auto& one) { return one.first == what; }))
+    return;
+  const auto now = std::chrono::steady_clock::now();
+  if (refused_.size() == remembered_max) {
+    if (now - refused_.front().second < remembered_for) return;
+    refused_.pop_front();
+  }
+  refused_.emplace_back(what, now);
+  log_event(options_.logger.get(), LogLevel::warn, "replication_peer_refused",
+            {{"node", std::string_view(address_)},
+             {"peer", std::string_view(peer)},
+             {"error", std::string_view(why)}});
+}
+
+// Why this is nobody to talk to; empty: it is.
+std::string Mesh::refuse(const Hello& hello, const Connection& connection) const {
+  if (hello.protocol != protocol_version)
+    return "it speaks version " + std::to_string(hello.protocol) + " of the protocol, " + address_ +
+           " speaks " + std::to_string(protocol_version);
+  if (hello.cluster != options_.cluster)
+    return "it is of the cluster '" + hello.cluster + "', " + address_ + " of '" +
+           options_.cluster + "'";
+  if (!hello.address.empty() && !connection.certificate_names(split_address(hello.address).host))
+    return "its certificate does not name " + split_address(hello.address).host;
+  return {};
+}
+
+// ---- whom to talk to ---------------------------------------------------------------------------
+
+bool Mesh::send(const std::string& address, Envelope envelope, std::vector<std::byte> payload,
+                const std::string& host) {
+  Peer& peer = peers_[address];
+  if (!peer.connection) {
+    connect_to(address, host);
+    return false;
+  }
+  peer.wanted = std::chrono::steady_clock::now();
+  return peer.connection->write(encode(std::move(envelope)), std::move(payload));
+}
+
+void Mesh::connect_to(const std::string& address, const std::string& host) {
+  Peer& peer = peers_[address];
+  peer.wanted = std::chrono::steady_clock::now();
+  if (peer.connection || !peer.dialing.expired() || closed_ || peer.wanted < peer.next_try) return;
+  step(address, [&] {
+    const Names::Name& name = names_.find(address);
+    if (name.is_looked_up()) return;  // tick() goes on
+    // Without name servers a peer is looked for where it was, if its certificate tells it from
+    // whoever may be there by now.
+    if (!name.error().empty() && (!tls_ || name.endpoints().empty()))
+      return lost(address, name.error());
+    const auto begun = std::make_shared<const Dial>(
+        Dial{address, host.empty() ? split_address(address).host : host});
+    peer.dialing = begun;
+    connect(begun, name.endpoints());
+  });
+}
+
+// Takes a step on the way to a peer. asio throws where it lacks memory or descriptors.
+void Mesh::step(const std::string& address, const auto& call) {
+  try {
+    call();
+  } catch (const std::exception& error) {
+    lost(address, error.what());
+  }
+}
+
+void Mesh::connect(const std::shared_ptr<const Dial>& dial, const Endpoints& endpoints) {
+  if (!tls_ && !options_.insecure)
+    if (const auto allowed = allow_plain_text(endpoints); !allowed)
+      return lost(dial->address, allowed.error().context());
+  reach(io_, endpoints, dial_max,
+        [this, dial](const asio::error_code& error, asio::ip::tcp::socket socket) {
+          if (closed_) return;
+          step(dial->address, [&] {
+            error ? lost(dial->address, error.message()) : secure(dial, std::move(socket));
+          });
+        });
+}
+
+void Mesh::secure(const std::shared_ptr<const Dial>& dial, asio::ip::tcp::socket socket) {
+  const auto connection = std::make_shared<Connection>(std::move(socket), tls_.get());
+  connection->open(asio::ssl::stream_base::client, dial->host,
+                   [this, dial, connection](const std::string& why) {
+                     if (closed_) return;
+                     step(dial->address, [&] {
+                       if (why.empty()) return greet_peer(dial->address, connection);
+                       connection->close(why);
+                       lost(dial->address, why);
+                     });
+                   });
+}
+
+void Mesh::greet_peer(const std::string& address, const std::shared_ptr<Connection>& connection) {
+  connection->trust();
+  Peer& peer = peers_[address];
+  peer.dialing.reset();
+  peer.connected = std::chrono::steady_clock::now();
+  peer.connection = connection;
+  connection->write(encode(Envelope{Kind::hello, {}, 0, 0}),
+                    encode(Hello{protocol_version, options_.cluster, address_}));
+  connection->read(
+      [address, weak = std::weak_ptr(connection)](Bytes, Bytes payload) {
+        // Nothing else comes this way.
+        Refusal refusal;
+        Decoder decoder(payload);
+        decoder(refusal);
+        if (const auto open = weak.lock()) open->close(address + " refuses: " + refusal.why);
+      },
+      [this, address](const std::string& ended) {
+        if (!ended.empty()) lost(address, ended);  // else it was closed here
+      });
+}
+
+void Mesh::note_speaking(const std::string& address) {
+  if (const auto peer = peers_.find(address); peer != peers_.end()) peer->second.speaks = true;
+}
+
+void Mesh::lost(const std::string& address, const std::string& why) {
+  Peer& peer = peers_[address];
+  // Who refuses a certificate lets its owner connect first, and for a process that hangs its system
+  // does: neither has been there meanwhile.
+  constexpr std::chrono::seconds lasting{1};
+  if (peer.connection && std::chrono::steady_clock::now() - peer.connected > lasting &&
+      std::exchange(peer.speaks, false))
+    peer.trouble.clear();
+  peer.connection.reset();
+  peer.dialing.reset();
+  peer.next_try = std::chrono::steady_clock::now() + dial_again;
+  if (std::exchange(peer.trouble, why) == why) return;
+  log_event(options_.logger.get(), LogLevel::warn, "replication_peer_lost",
+            {{"node", std::string_view(address_)},
+             {"peer", std::string_view(address)},
+             {"error", std::string_view(why)}});
+}
+
+std::vector<std::string> Mesh::addresses_of(const std::string& address) {
+  std::vector<std::string> all;
+  for (const auto& one : names_.find(address).endpoints()) all.push_back(text_of(one));
+  return all;
+}
+
+}  // namespace varve::inline v0::raft

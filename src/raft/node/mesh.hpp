@@ -1,0 +1,99 @@
+// Mesh: the connections of a node. It dials whom it has something to say to, and hears whoever
+// dials it: between any two nodes there is one connection each way. One thread.
+#pragma once
+
+#include <asio/io_context.hpp>
+#include <asio/ip/tcp.hpp>
+#include <asio/steady_timer.hpp>
+#include <chrono>
+#include <deque>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "raft/node/connection.hpp"
+#include "raft/node/names.hpp"
+#include "raft/protocol/envelope.hpp"
+#include "varve/raft/node.hpp"
+
+namespace varve::inline v0::raft {
+
+class Mesh {
+ public:
+  // A message from the node of that address; empty: from who only asks, and is answered by `reply`.
+  using Heard = std::function<void(const std::string& address, const Envelope& envelope,
+                                   Bytes payload, const std::shared_ptr<Connection>& reply)>;
+
+  Mesh(asio::io_context& io, const NodeOptions& options, Heard heard);
+  Mesh(const Mesh&) = delete;
+  Mesh& operator=(const Mesh&) = delete;
+
+  // Takes the port. Errors: the system's.
+  Result<void> listen();
+  const std::string& address() const noexcept { return address_; }
+
+  // Sends a message, or starts connecting and answers false. `host`: the name to expect in the
+  // certificate where it is not that of the address.
+  bool send(const std::string& address, Envelope envelope, std::vector<std::byte> payload,
+            const std::string& host = {});
+
+  // So that what is sent later need not wait for a connection.
+  void connect_to(const std::string& address, const std::string& host = {});
+
+  // All that HOST:PORT stands for, as far as that is known yet: ask again.
+  std::vector<std::string> addresses_of(const std::string& address);
+
+  void tick(std::chrono::steady_clock::time_point now = std::chrono::steady_clock::now());
+  void close();
+
+ private:
+  // On the way to a peer. Whatever is to happen next holds it: where memory runs out asio forgets
+  // that, and the peer can be dialed again.
+  struct Dial {
+    std::string address{};
+    std::string host{};  // to expect in the certificate
+  };
+  struct Peer {
+    std::shared_ptr<Connection> connection{};  // null: there is none
+    std::weak_ptr<const Dial> dialing{};
+    std::chrono::steady_clock::time_point wanted{};  // last
+    std::chrono::steady_clock::time_point next_try{};
+    std::chrono::steady_clock::time_point connected{};
+    bool speaks = false;    // it has said something since a connection to it was lost
+    std::string trouble{};  // that was told last
+  };
+
+  void accept();
+  bool make_room(const Connection& newcomer);
+  void admit();
+  void greet(const std::shared_ptr<Connection>& connection, const std::string& remote);
+  std::string refuse(const Hello& hello, const Connection& connection) const;
+  void tell_refused(const std::string& peer, const std::string& why);
+  void step(const std::string& address, const auto& call);
+  void connect(const std::shared_ptr<const Dial>& dial, const Endpoints& endpoints);
+  void secure(const std::shared_ptr<const Dial>& dial, asio::ip::tcp::socket socket);
+  void greet_peer(const std::string& address, const std::shared_ptr<Connection>& connection);
+  void note_speaking(const std::string& address);
+  void lost(const std::string& address, const std::string& why);
+
+  asio::io_context& io_;
+  const NodeOptions options_;
+  const Heard heard_;
+  std::unique_ptr<asio::ssl::context> tls_;
+  asio::ip::tcp::acceptor acceptor_;
+  asio::steady_timer accept_again_;
+  std::weak_ptr<int> accepting_{};  // gone: nobody waits for who comes
+  Names names_;
+  std::string address_;
+  std::map<std::string, Peer> peers_;
+  std::vector<std::weak_ptr<Connection>> incoming_;
+  std::vector<std::shared_ptr<Connection>> waiting_;  // of them, to be admitted
+  std::chrono::steady_clock::time_point admitted_until_{};
+  std::deque<std::pair<std::string, std::chrono::steady_clock::time_point>> refused_;  // and why
+  bool closed_ = false;
+};
+
+}  // namespace varve::inline v0::raft

@@ -1,0 +1,112 @@
+// Making a replica the only member of its log.
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "raft/consensus/members.hpp"
+#include "raft/consensus/replica.hpp"
+#include "raft/node/idle.hpp"
+#include "varve/log.hpp"
+#include "varve/raft/node.hpp"
+
+namespace varve::inline v0::raft {
+
+namespace {
+
+// Takes all that is there for committed. Returns where it ends.
+Result<ReplicaPoint> go_to_end(const ReplicaLog& log, PersistentState& state) {
+  ReplicaPoint at = state.point();
+  while (at != log.end()) {
+    const auto read = log.read(at, 1u << 20);
+    if (!read) return read.error();
+    if (read->entries.empty())
+      return Error(Errc::corrupt, "the log ends at entry " + std::to_string(log.end().index) +
+                                      ", this replica had all up to " + std::to_string(at.index));
+    for (const ReplicaEntry& entry : read->entries) {
+      state.index_term = entry.epoch.value;
+      if (auto members = entry.records == 0 ? decode_change(entry.body) : std::nullopt)
+        state.members = std::move(*members);
+    }
+    at = read->end;
+  }
+  return at;
+}
+
+// A replica that is to itself, and what it remembers.
+struct Stopped {
+  std::shared_ptr<Idle> idle;
+  Log log;
+  PersistentState state{};
+};
+
+Result<Stopped> open_stopped(const std::filesystem::path& directory) {
+  const auto refuse = [&](const char* why) {
+    return Error(Errc::invalid_argument, directory.string() + ": " + why);
+  };
+  Options options;
+  options.create = false;
+  // Whoever opens an empty log with a replicator makes a replica of it. Of others' replicas a
+  // reader can ask for no barrier.
+  options.access = Access::read_only;
+  if (const auto log = Log::open(directory, options); log && log->read_barrier({}))
+    return refuse("it is no replica");
+  auto idle = std::make_shared<Idle>();
+  options.access = Access::read_write;
+  options.replicator = idle;
+  auto log = Log::open(directory, options);
+  if (!log) return log.error();
+  Stopped stopped{std::move(idle), *std::move(log)};
+  Decoder decoder(stopped.idle->log().saved());
+  decoder(stopped.state);
+  if (!decoder.done()) return refuse("it belongs to no group yet");
+  if (stopped.state.begins)
+    return refuse("this replica lacked so much that it was about to begin anew");
+  return stopped;
+}
+
+Error in_directory(const std::filesystem::path& directory, const Error& error) {
+  return {error.code(), directory.string() + ": " + error.context()};
+}
+
+}  // namespace
+
+// All that is there counts as committed from now on, and nobody else as a member.
+Result<void> make_alone(ReplicaLog& log, PersistentState& state, const std::string& address) {
+  const auto end = go_to_end(log, state);
+  if (!end) return end.error();
+  const ReplicaPoint at = *end;
+  std::erase_if(state.members, [&](const Member& member) { return member.id != state.id; });
+  if (state.members.size() != 1)
+    return Error(Errc::invalid_argument, "this replica is no member of its group");
+  Member& self = state.members.front();
+  self.role = MemberRole::voter;
+  if (!address.empty()) self.address = address;
+  state.index = state.configuration_index = at.index;
+  state.offset = at.offset.value;
+  if (state.term == term_max)
+    return Error(Errc::invalid_argument, "the replica has had the last epoch that there is");
+  state.enter(state.term + 1);
+  state.group += state.id;  // another one: what is left of the old group is not to be heard here
+  return log.save(encode(state));
+}
+
+Result<LastEntry> last_entry(const std::filesystem::path& directory) {
+  auto stopped = open_stopped(directory);
+  if (!stopped) return stopped.error();
+  const auto end = go_to_end(stopped->idle->log(), stopped->state);
+  if (!end) return in_directory(directory, end.error());
+  if (const auto closed = stopped->log.close(); !closed) return closed.error();
+  return LastEntry{{static_cast<std::uint32_t>(stopped->state.index_term)}, end->index};
+}
+
+Result<void> recover_alone(const std::filesystem::path& directory) {
+  auto stopped = open_stopped(directory);
+  if (!stopped) return stopped.error();
+  ReplicaLog& log = stopped->idle->log();
+  if (const auto alone = make_alone(log, stopped->state); !alone)
+    return in_directory(directory, alone.error());
+  log.commit({stopped->state.offset});
+  return stopped->log.close();
+}
+
+}  // namespace varve::inline v0::raft

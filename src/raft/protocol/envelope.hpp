@@ -1,0 +1,138 @@
+// What nodes write around the messages of replicas, and what else they have to say.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "raft/protocol/messages.hpp"
+#include "varve/replicator.hpp"
+
+namespace varve::inline v0::raft {
+
+inline constexpr std::uint32_t protocol_version = 7;
+
+enum class Kind : std::uint8_t { hello, refusal, replica, meet, join, leader, ask, answer };
+
+// In front of every message.
+struct Envelope {
+  Kind kind{};
+  std::string log{};
+  std::uint64_t from = 0, to = 0;  // replicas, by their ids; 0: whoever has the log there
+  std::uint64_t group = 0;         // of the replica that it is from
+};
+void io(auto& archive, Envelope& envelope) {
+  archive(envelope.kind, envelope.log, envelope.from, envelope.to, envelope.group);
+}
+
+// The first message of a connection, from who made it.
+struct Hello {
+  std::uint32_t protocol = protocol_version;
+  std::string cluster{};
+  std::string address{};  // of the node; empty: somebody who only asks
+};
+void io(auto& archive, Hello& hello) { archive(hello.protocol, hello.cluster, hello.address); }
+
+// Why a connection is closed at once.
+struct Refusal {
+  std::string why{};
+};
+void io(auto& archive, Refusal& refusal) { archive(refusal.why); }
+
+// Founders tell each other who they are until one knows all.
+struct Meet {
+  std::uint64_t id = 0;
+  bool is_new = true;
+  bool founding = false;  // not new, and nothing but the founders is in its log
+  bool answer = true;     // wanted
+  Members members{};
+};
+void io(auto& archive, Meet& meet) {
+  archive(meet.id, meet.is_new, meet.founding, meet.answer, meet.members);
+}
+
+// Asks to be a member; answered with the leader's address by who is not.
+struct Join {
+  Member member{};
+  bool is_new = false;  // it belongs to no group yet
+};
+void io(auto& archive, Join& join) { archive(join.member, join.is_new); }
+struct Leader {
+  std::string address{};
+};
+void io(auto& archive, Leader& leader) { archive(leader.address); }
+
+// From those who look after the cluster.
+enum class Request : std::uint8_t { status, identify, add, remove, transfer };
+struct Ask {
+  Request request{};
+  Member member{};      // to add; the others are meant by its address
+  bool is_new = false;  // to add: it belongs to no group yet
+};
+void io(auto& archive, Ask& ask) { archive(ask.request, ask.member, ask.is_new); }
+
+struct Answer {
+  std::int32_t code = 0;  // an Errc; 0: done
+  std::string text{};
+  Replication status{};  // of a refusal: only who leads
+  Member self{};         // to identify: who answers,
+  bool is_new = false;   // and whether it waits to be added
+};
+
+template <class Archive, class T>
+void io_optional(Archive& archive, std::optional<T>& value) {
+  bool has = value.has_value();
+  archive(has);
+  if constexpr (Archive::reads) value = has ? std::optional<T>(T{}) : std::nullopt;
+  if (has) archive(*value);
+}
+
+void io(auto& archive, Replication::Member& member) {
+  std::int64_t contact = member.last_contact ? member.last_contact->count() : -1;
+  archive(member.id, member.address, member.votes, member.leads, contact, member.in_sync);
+  io_optional(archive, member.lag);
+  member.last_contact.reset();
+  if (contact >= 0) member.last_contact = std::chrono::milliseconds(contact);
+}
+
+// Errors of the system travel as negative numbers.
+inline std::int32_t number_of(const std::error_code& code) noexcept {
+  if (code.category() == error_category()) return code.value();
+  const bool of_system =
+      code.category() == std::generic_category() || code.category() == std::system_category();
+  return of_system ? -code.value() : static_cast<std::int32_t>(Errc::failed);
+}
+
+inline Error error_of(std::int32_t number, const std::string& text) {
+  constexpr std::int32_t greatest_error = 4095;
+  if (number < -greatest_error) return {Errc::failed, text};
+  if (number < 0) return {std::make_error_code(static_cast<std::errc>(-number)), text};
+  return {static_cast<Errc>(number), text};
+}
+
+inline Result<void> result_of(const Result<Answer>& answer) {
+  if (!answer) return answer.error();
+  if (answer->code == 0) return {};
+  return error_of(answer->code, answer->text);
+}
+
+template <class Archive>
+void io(Archive& archive, std::optional<Error>& error) {
+  std::int32_t number = error ? number_of(error->code()) : 0;
+  std::string text = error ? error->context() : "";
+  archive(number, text);
+  if constexpr (Archive::reads) {
+    error.reset();
+    if (number != 0) error = error_of(number, text);
+  }
+}
+
+void io(auto& archive, Answer& answer) {
+  Replication& status = answer.status;
+  archive(answer.code, answer.text, status.role, status.epoch.value, status.leader,
+          status.high_watermark.value, status.members, status.repaired, status.differences,
+          status.failure, answer.self, answer.is_new);
+}
+
+}  // namespace varve::inline v0::raft

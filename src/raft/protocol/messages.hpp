@@ -1,0 +1,199 @@
+// What replicas of one log say to each other, besides how it gets there.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "raft/protocol/archive.hpp"
+#include "varve/types.hpp"
+
+namespace varve::inline v0::raft {
+
+enum class MemberRole : std::uint8_t { standby = 0, voter = 1, spare = 2 };  // as libraft has them
+
+// An epoch has 32 bits, so no term has more.
+inline constexpr std::uint64_t term_max = 0xFFFFFFFF;
+
+struct Member {
+  std::uint64_t id = 0;
+  std::string address{};
+  MemberRole role = MemberRole::voter;
+  friend bool operator==(const Member&, const Member&) = default;
+};
+using Members = std::vector<Member>;
+void io(auto& archive, Member& member) { archive(member.id, member.address, member.role); }
+
+// An entry as libraft has it.
+struct WireEntry {
+  std::uint64_t term = 0;
+  std::uint8_t type = 0;
+  Bytes data{};
+};
+void io(auto& archive, WireEntry& entry) { archive(entry.term, entry.type, entry.data); }
+
+struct AppendEntries {
+  std::uint64_t term = 0, prev_index = 0, prev_term = 0, commit = 0;
+  std::vector<WireEntry> entries{};
+};
+void io(auto& archive, AppendEntries& message) {
+  archive(message.term, message.prev_index, message.prev_term, message.commit, message.entries);
+}
+
+struct AppendResult {
+  std::uint64_t term = 0, rejected = 0, last_index = 0;
+};
+void io(auto& archive, AppendResult& message) {
+  archive(message.term, message.rejected, message.last_index);
+}
+
+struct RequestVote {
+  std::uint64_t term = 0, last_index = 0, last_term = 0;
+  bool disrupt = false, pre_vote = false;
+};
+void io(auto& archive, RequestVote& message) {
+  archive(message.term, message.last_index, message.last_term, message.disrupt, message.pre_vote);
+}
+
+struct VoteResult {
+  std::uint64_t term = 0;
+  bool granted = false;
+  std::uint8_t pre_vote = 0;
+};
+void io(auto& archive, VoteResult& message) {
+  archive(message.term, message.granted, message.pre_vote);
+}
+
+// Everything up to that entry is committed, and too long ago to be sent by AppendEntries: the
+// follower fetches it.
+struct InstallSnapshot {
+  std::uint64_t term = 0, index = 0, index_term = 0, configuration_index = 0;
+  Members members{};
+};
+void io(auto& archive, InstallSnapshot& message) {
+  archive(message.term, message.index, message.index_term, message.configuration_index,
+          message.members);
+}
+
+struct TimeoutNow {
+  std::uint64_t term = 0, last_index = 0, last_term = 0;
+};
+void io(auto& archive, TimeoutNow& message) {
+  archive(message.term, message.last_index, message.last_term);
+}
+
+// Asks for entries after `index` that are committed.
+struct Fetch {
+  std::uint64_t index = 0, offset = 0;
+};
+void io(auto& archive, Fetch& message) { archive(message.index, message.offset); }
+
+struct FetchedEntry {
+  std::uint32_t epoch = 0, records = 0;
+  std::uint64_t check = 0;
+  Bytes body{};
+};
+void io(auto& archive, FetchedEntry& entry) {
+  archive(entry.epoch, entry.records, entry.check, entry.body);
+}
+
+// The answer: entries after the place that was asked for.
+struct Fetched {
+  std::uint64_t index = 0, offset = 0;
+  std::vector<FetchedEntry> entries{};
+};
+void io(auto& archive, Fetched& message) {
+  archive(message.index, message.offset, message.entries);
+}
+
+// Does the receiver still know of no later leader? Asked for reads that must not be stale.
+struct Confirm {
+  std::uint64_t term = 0, round = 0;
+};
+void io(auto& archive, Confirm& message) { archive(message.term, message.round); }
+
+struct Confirmed {
+  std::uint64_t term = 0, round = 0;
+};
+void io(auto& archive, Confirmed& message) { archive(message.term, message.round); }
+
+// A follower's sum of some entries, for the leader to compare with its own.
+struct Compare {
+  std::uint64_t index = 0, offset = 0, end = 0;  // of those after `index`, up to `end`
+  std::uint64_t sum = 0;
+};
+void io(auto& archive, Compare& message) {
+  archive(message.index, message.offset, message.end, message.sum);
+}
+
+// The answer if they differ.
+struct Differs {
+  std::uint64_t index = 0, end = 0;
+};
+void io(auto& archive, Differs& message) { archive(message.index, message.end); }
+
+// A leader's answer to who stands for election, and is no member.
+struct Removed {
+  std::uint64_t term = 0;
+};
+void io(auto& archive, Removed& message) { archive(message.term); }
+
+struct EntryHead {
+  std::uint32_t epoch = 0, records = 0;
+};
+void io(auto& archive, EntryHead& entry) { archive(entry.epoch, entry.records); }
+
+// The answer to a Fetch for entries that are forgotten: the log begins there by now.
+struct Forgotten {
+  std::uint64_t index = 0, offset = 0;
+  std::uint64_t epoch = 0;  // of the entry before that
+  std::uint64_t configuration_index = 0;
+  Members members{};              // now, and since that entry
+  std::int64_t time_ms = 0;       // of the log, there
+  std::vector<EntryHead> next{};  // the first entries after it
+};
+void io(auto& archive, Forgotten& message) {
+  archive(message.index, message.offset, message.epoch, message.configuration_index,
+          message.members, message.time_ms, message.next);
+}
+
+// A leader's answer to a Fetch for what comes after its last entry.
+struct Ended {
+  std::uint64_t term = 0, index = 0;
+};
+void io(auto& archive, Ended& message) { archive(message.term, message.index); }
+
+// The order is that of the bytes that stand for them: only ever add at the end.
+using Message =
+    std::variant<AppendEntries, AppendResult, RequestVote, VoteResult, InstallSnapshot, TimeoutNow,
+                 Fetch, Fetched, Confirm, Confirmed, Compare, Differs, Removed, Forgotten, Ended>;
+
+inline std::vector<std::byte> encode_message(Message message) {
+  std::vector<std::byte> out;
+  Encoder encoder(out);
+  auto kind = static_cast<std::uint8_t>(message.index());
+  encoder(kind);
+  std::visit([&](auto& one) { encoder(one); }, message);
+  return out;
+}
+
+// Nullopt if the bytes are no message. What it holds borrows from them.
+template <std::size_t Kind = 0>
+std::optional<Message> decode_message(Bytes bytes) {
+  if constexpr (Kind < std::variant_size_v<Message>) {
+    if (!bytes.empty() && static_cast<std::size_t>(bytes[0]) != Kind)
+      return decode_message<Kind + 1>(bytes);
+    if (bytes.empty()) return std::nullopt;
+    Message message(std::in_place_index<Kind>);
+    Decoder decoder(bytes.subspan(1));
+    decoder(std::get<Kind>(message));
+    if (!decoder.done()) return std::nullopt;
+    return message;
+  } else {
+    return std::nullopt;
+  }
+}
+
+}  // namespace varve::inline v0::raft

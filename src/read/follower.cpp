@@ -1,0 +1,385 @@
+#include "read/follower.hpp"
+
+#include <algorithm>
+#include <thread>
+#include <unordered_set>
+#include <utility>
+#include <vector>
+
+#include "runtime/doorbell.hpp"
+#include "varve/detail/base/system_error.hpp"
+#include "varve/detail/base/try.hpp"
+#include "varve/detail/manifest/replica_state.hpp"
+#include "varve/detail/store/filename.hpp"
+
+namespace varve::inline v0::detail {
+
+namespace {
+// How often the manifest is looked at while nothing appears: it says what the frames cannot, that
+// the log was truncated or recovered by another writer.
+constexpr std::chrono::milliseconds reload_interval{20};
+}  // namespace
+
+Epoch Follower::epoch() const {
+  const std::lock_guard lock(mutex_);
+  return {epoch_};
+}
+
+SegmentMeta Follower::active_meta() {
+  const std::lock_guard lock(mutex_);
+  SegmentMeta meta = meta_;
+  if (!walk_) return meta;
+  meta.end_offset = end_.next_offset;
+  meta.end_position = static_cast<std::uint32_t>(walk_->state().position.value);
+  if (growing_) (void)walk_->read();  // for the times of the records that it has got since
+  meta.newest_ms = walk_->newest_ms();
+  return meta;
+}
+
+Result<void> Follower::adopt(Recovered recovered) {
+  if (recovered.active) VARVE_TRY(map_whole(*recovered.active));
+  const Manifest& manifest = recovered.manifest;
+  // It counts as adopted when all of it is: where memory runs out on the way, the next look begins
+  // anew.
+  generation_ = 0;
+  file_.reset();
+  walk_.reset();
+  growing_.reset();
+  next_segment_id_ = manifest.next_segment_id;
+  epoch_ = std::max(manifest.epoch(), recovered.active ? recovered.active->scan.epoch : 0);
+  cutting_ = manifest.truncating;
+  end_ = recovered.end;
+  durable_position_ = std::max(durable_position_, end_.next_position);
+  const auto before = core_.segments.list();
+  auto list = std::make_shared<SegmentList>();
+  std::unordered_set<std::uint64_t> kept;
+  for (const SegmentMeta& meta : manifest.segments) {
+    kept.insert(meta.id);
+    if (meta.sealed) list->sealed.push_back(meta);
+  }
+  for (TailSegment& segment : recovered.sealed_tail) {
+    segment.meta.sealed = true;
+    list->sealed.push_back(segment.meta);
+  }
+  core_.replicated = manifest.replicated;
+  core_.marks.start.store(manifest.start_offset, std::memory_order_release);
+  core_.cleaned.store(manifest.cleaned_offset, std::memory_order_relaxed);
+  if (recovered.active) {
+    durable_position_ = recovered.active->meta.base_position;
+    follow(*std::move(recovered.active), std::move(list));
+  } else {
+    core_.segments.publish(std::move(list));
+  }
+  // Files that are gone take room for as long as they are open.
+  std::vector<SegmentMeta> gone;
+  for (const SegmentMeta& meta : before->sealed)
+    if (!kept.contains(meta.id)) gone.push_back(meta);
+  core_.segments.forget(gone);
+  // Another writer's recovery may have taken back what was never durable, but only replicas take
+  // back what was. What is found now is an estimate, but for what was truncated: that was durable.
+  const std::uint64_t known =
+      std::max(manifest.start_offset, core_.replicated ? 0 : core_.marks.durable.load());
+  core_.marks.end.store(end_.next_offset, std::memory_order_release);
+  core_.marks.durable.store(std::min(std::max(known, recovered.durable_offset), end_.next_offset),
+                            std::memory_order_release);
+  publish_marks();
+  generation_ = manifest.generation;
+  return {};
+}
+
+// Maps a segment as large as it may become.
+Result<void> Follower::map_whole(const TailSegment& segment) {
+  return segment.file->map(
+      std::max<std::uint64_t>(segment.file->header.capacity, segment.file_size), MapMode::read);
+}
+
+// Goes on with a mapped segment where its scan ended, and shows it after the sealed ones of
+// `list`.
+void Follower::follow(TailSegment segment, std::shared_ptr<SegmentList> list) {
+  // All memory first, so that it goes on there or stays where it was.
+  std::string name = segment.file->name;
+  list->active = std::make_shared<ActiveView>(
+      ActiveView{segment.file, segment.index, segment.meta.id, segment.meta.base_offset});
+  file_ = std::move(segment.file);
+  meta_ = segment.meta;
+  index_ = segment.index;
+  source_.emplace(*file_->mapping, Position{segment.file_size}, nullptr, std::move(name));
+  SegmentState state = segment.scan.far_end;
+  // An open frame may have grown since, or be sealed by now: read it again.
+  if (segment.scan.open_frame && state.next_offset == segment.scan.end.next_offset)
+    state = segment.scan.before_open;
+  walk_.emplace(FrameReader(*source_, file_->header.salt), state, segment.scan.far_ended);
+  core_.segments.publish(std::move(list));
+}
+
+Result<void> Follower::refresh() {
+  const std::lock_guard lock(mutex_);
+  return catch_up();
+}
+
+Result<void> Follower::refresh_structure() {
+  const std::lock_guard lock(mutex_);
+  reloaded_ = {};
+  return catch_up();
+}
+
+Deadline Follower::close_removed() {
+  const auto manifest = load_manifest(*core_.storage);
+  // One that cannot be read now, for want of a descriptor perhaps, says nothing. If there is none,
+  // or it is another log's, all of this one was removed.
+  const bool unknown = !manifest.has_value();
+  const bool ours = !unknown && *manifest && (*manifest)->log == core_.log;
+  std::unordered_set<std::uint64_t> listed;
+  if (ours)
+    for (const SegmentMeta& meta : (*manifest)->segments) listed.insert(meta.id);
+  return core_.segments.close_removed([&](std::uint64_t id) {
+    // The writer lists a segment some time after it has begun it, but for one that it made by
+    // compacting.
+    const bool begun = (id & compacted_id) == 0 && ours && id >= (*manifest)->next_segment_id;
+    return unknown || listed.contains(id) || begun;
+  });
+}
+
+namespace {
+// An empty log would be taken for what the replicas agreed on.
+Error unknown_watermark(const char* why) {
+  return damage_error(std::string(replica_name),
+                      std::string("it is not known up to where the replicas agreed: ") + why);
+}
+}  // namespace
+
+// What this replica's writer has shown of the replicas' agreement.
+Result<void> Follower::read_watermark() {
+  if (!core_.replicated) return {};
+  if (!replica_) {
+    auto opened = core_.storage->open(replica_name, OpenMode::read);
+    if (!opened && is_missing(opened.error())) return unknown_watermark("the file is missing");
+    VARVE_TRY_ASSIGN(replica_, std::move(opened));
+  }
+  VARVE_TRY_ASSIGN(auto shown, ReplicaState::read_shown(*replica_));
+  if (!shown && core_.marks.committed.load() > 0) return {};  // what was known stays true
+  // Nothing is known yet. Its writer may have been interrupted while it stored it.
+  for (; !shown && looks_left_ > 0; --looks_left_) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(1));
+    VARVE_TRY_ASSIGN(shown, ReplicaState::read_shown(*replica_));
+  }
+  if (!shown) return unknown_watermark("damaged, until the replica is opened again");
+  if (shown->cuts != cuts_) {
+    // The replicas agreed on what came instead of what was cut, and that may still be known here.
+    // Until the writer is done it is also in the files, and nothing new is agreed on; the manifest
+    // after that is another one.
+    reloaded_ = {};
+    VARVE_TRY(reload());
+    if (!cutting_) {
+      // One that was sealed again may be as long as before, and still have another index.
+      core_.segments.forget_below(~std::uint64_t{0});
+      cuts_ = shown->cuts;
+    }
+  }
+  core_.marks.committed.store(shown->high_watermark, std::memory_order_release);
+  return {};
+}
+
+void Follower::pause(std::uint64_t end, std::chrono::microseconds longest) {
+  std::unique_lock lock(mutex_);
+  if (core_.marks.end.load(std::memory_order_relaxed) != end) return;  // another reader saw to it
+  if (!growing_) {
+    lock.unlock();
+    return std::this_thread::sleep_for(longest);
+  }
+  const std::shared_ptr<SegmentFile> mapped = file_;
+  const std::byte* const frame = mapped->mapping->data() + walk_->state().position.value;
+  const std::uint32_t bytes = growing_->bytes();
+  lock.unlock();
+  Doorbell::wait(frame + word1_at, bytes, longest);
+}
+
+Result<void> Follower::catch_up() {
+  if (core_.closed.load()) return {};
+  VARVE_TRY(read_watermark());
+  // If that fails, walking says why.
+  if (walk_ && file_->mapping->faulted()) (void)map_again();
+  // Once through what is there, not until there is no more: a busy writer would keep us here for
+  // ever.
+  for (bool reloaded = false;;) {
+    if (walk_) {
+      // A file may have become shorter because there is another writer by now.
+      if (auto walked = walk(); !walked) {
+        reloaded_ = {};  // whenever it was looked at
+        VARVE_TRY_ASSIGN(reloaded, reload());
+        if (!reloaded) return walked;
+        continue;
+      }
+    }
+    bool entered = false;
+    if (!walk_ || walk_->ended()) {
+      VARVE_TRY_ASSIGN(entered, enter_successor());
+    }
+    if (entered) continue;
+    if (reloaded) return {};
+    VARVE_TRY_ASSIGN(reloaded, reload());
+    if (!reloaded) return {};
+  }
+}
+
+// Walks over what is complete and reads what is open.
+Result<void> Follower::walk() {
+  if (growing_) {
+    VARVE_TRY_ASSIGN(const bool grown, grow());
+    if (grown) return {};
+    growing_.reset();
+  }
+  VARVE_TRY_ASSIGN(const std::uint64_t size, file_->file->size());
+  source_->set_limit({std::min<std::uint64_t>(size, file_->mapping->size())});
+  while (!walk_->ended()) {
+    VARVE_TRY_ASSIGN(const Frame frame, walk_->read());
+    if (frame.good()) epoch_ = std::max(epoch_, frame.header.epoch);
+    // Anything else is the writer at work, or a tail that it left torn: it will be seen in time.
+    if (frame.state == FrameState::open) {
+      end_.next_offset = frame.header.base_offset + frame.count;
+      growing_.emplace(frame);
+      durability_ = frame.header.body_check;
+      note_durable(durable_proof_of_open(durability_, file_->header.salt, frame.position));
+      break;
+    }
+    if (frame.state != FrameState::sealed) break;
+    note_durable(durable_proof(frame.header.proven_lag(), frame.position));
+    if (!frame.header.is_control())
+      index_->add({frame.header.base_offset, frame.position.value, walk_->state().newest_ms});
+    walk_->accept(frame);
+    end_.next_offset = walk_->state().next_offset;
+    end_.next_sequence = walk_->state().next_sequence;
+    end_.append_time_ms = walk_->state().append_time_ms;
+  }
+  publish_marks();
+  return {};
+}
+
+// What faulted once stays unreadable in that mapping. If the medium is well again where the walk
+// stands, it goes on there in another one.
+Result<void> Follower::map_again() {
+  TailSegment same;
+  VARVE_TRY_ASSIGN(same.file, SegmentFile::open(*core_.storage, meta_.name(), OpenMode::read,
+                                                core_.log, meta_.id));
+  VARVE_TRY_ASSIGN(same.file_size, same.file->file->size());
+  VARVE_TRY(map_whole(same));
+  if (const Position at = walk_->state().position; !walk_->ended())
+    VARVE_TRY(same.file->mapping->populate(at, at + frame_header_bytes));
+  same.meta = meta_;
+  same.index = index_;
+  same.scan.far_end = walk_->state();
+  same.scan.far_ended = walk_->ended();
+  growing_.reset();
+  follow(std::move(same), std::make_shared<SegmentList>(*core_.segments.list()));
+  return {};
+}
+
+// Takes in what has changed in the open frame. False: it is to be read anew.
+Result<bool> Follower::grow() {
+  VARVE_TRY_ASSIGN(const auto growth, growing_->grow(*source_));
+  if (!growth) return false;
+  if (growth->count == 0 && growth->durability == durability_) return true;
+  end_.next_offset += growth->count;
+  durability_ = growth->durability;
+  note_durable(durable_proof_of_open(durability_, file_->header.salt, walk_->state().position));
+  publish_marks();
+  return true;
+}
+
+void Follower::note_durable(std::optional<std::int64_t> proof) noexcept {
+  if (!proof) return;
+  const auto base = static_cast<std::int64_t>(meta_.base_position);
+  durable_position_ = std::max(
+      durable_position_, static_cast<std::uint64_t>(std::max<std::int64_t>(base + *proof, 0)));
+}
+
+void Follower::publish_marks() noexcept {
+  Watermarks& marks = core_.marks;
+  // The end first: what is durable is never beyond it.
+  if (end_.next_offset > marks.end.load(std::memory_order_relaxed))
+    marks.end.store(end_.next_offset, std::memory_order_release);
+  if (walk_) {
+    const std::uint64_t position = meta_.base_position + walk_->state().position.value;
+    std::uint64_t durable = walk_->state().next_offset;  // of the frame at the walk's position
+    if (durable_position_ < position) {
+      const auto entry = durable_position_ > meta_.base_position
+                             ? index_->find(Position{durable_position_ - meta_.base_position})
+                             : std::nullopt;
+      durable = entry ? entry->offset : 0;
+    }
+    if (durable > marks.durable.load(std::memory_order_relaxed))
+      marks.durable.store(durable, std::memory_order_release);
+  }
+}
+
+// Whether a segment's first frame, if it is there yet, says that it comes after what was read so
+// far. After a loss of power another may have the name.
+Result<bool> Follower::continues(const TailSegment& segment) const {
+  MappedSource source(*segment.file->mapping, {segment.file_size}, nullptr, segment.file->name);
+  VARVE_TRY_ASSIGN(const Frame frame,
+                   FrameReader(source, segment.file->header.salt).read({segment_header_bytes}));
+  const auto begin = frame.good() ? parse_begin(frame) : std::nullopt;
+  if (!begin) return false;
+  const std::uint64_t id = walk_ ? meta_.id : end_.segment_id;
+  const std::uint64_t end = walk_ ? walk_->state().position.value : end_.segment_end;
+  return id == 0 || (begin->predecessor_id == id && begin->predecessor_end == end);
+}
+
+// The segment that was walked to its end has a successor named by the next offset.
+Result<bool> Follower::enter_successor() {
+  TailSegment next;
+  auto file = SegmentFile::open(*core_.storage, segment_name({end_.next_offset}), OpenMode::read,
+                                core_.log, std::nullopt);
+  if (!file) {
+    // Damage is no successor either, and told by whoever opens the log.
+    if (is_missing(file.error()) || file.error() == Errc::corrupt) return false;
+    return file.error();
+  }
+  next.file = *std::move(file);
+  if (next.file->header.id < next_segment_id_) return false;  // it was dropped, and is still there
+  VARVE_TRY_ASSIGN(next.file_size, next.file->file->size());
+  VARVE_TRY(map_whole(next));
+  VARVE_TRY_ASSIGN(const bool follows, continues(next));
+  if (!follows) return false;
+  if (!walk_) {  // it was empty, and may have become a replica since
+    reloaded_ = {};
+    VARVE_TRY_ASSIGN(const bool reloaded, reload());
+    if (reloaded) return true;
+  }
+  next.index = std::make_shared<GrowingIndex>(core_.options.index_interval_bytes);
+  next.meta.id = next.file->header.id;
+  next.meta.base_offset = end_.next_offset;
+  next.meta.base_sequence = end_.next_sequence;
+  next.meta.base_position = end_.next_position;
+  auto list = std::make_shared<SegmentList>(*core_.segments.list());
+  if (walk_) {
+    meta_.end_offset = end_.next_offset;
+    meta_.end_sequence = end_.next_sequence;
+    meta_.end_position = static_cast<std::uint32_t>(walk_->state().position.value);
+    meta_.newest_ms = walk_->state().newest_ms;
+    meta_.sealed = true;
+    next.meta.base_position = meta_.base_position + meta_.end_position;
+    list->sealed.push_back(meta_);
+  }
+  next.scan.far_end.next_offset = end_.next_offset;
+  next.scan.far_end.next_sequence = end_.next_sequence;
+  follow(std::move(next), std::move(list));
+  return true;
+}
+
+// Looks whether the manifest has changed, and if so takes the log's structure from it anew.
+Result<bool> Follower::reload() {
+  const auto now = std::chrono::steady_clock::now();
+  if (now - reloaded_ < reload_interval) return false;
+  reloaded_ = now;
+  VARVE_TRY_ASSIGN(const auto manifest, load_manifest(*core_.storage));
+  if (!manifest || manifest->log != core_.log)
+    return damage_error(std::string(manifest_name),
+                        manifest ? "it is another log's by now" : "missing");
+  if (manifest->generation == generation_) return false;
+  VARVE_TRY_ASSIGN(Recovered recovered, recover_for_reading(*core_.storage, core_.options));
+  VARVE_TRY(adopt(std::move(recovered)));
+  return true;
+}
+
+}  // namespace varve::inline v0::detail

@@ -1,0 +1,77 @@
+// Follower: how a log that is open for reading only sees what another process appends, without a
+// word between them: it walks the frames as they appear in the mapped file.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <mutex>
+#include <optional>
+
+#include "varve/detail/manifest/manifest.hpp"
+#include "varve/detail/recovery/recovery.hpp"
+#include "varve/detail/segment/segment.hpp"
+#include "varve/detail/segment/segment_walk.hpp"
+#include "varve/detail/state/log_core.hpp"
+#include "varve/detail/store/growing_frame.hpp"
+
+namespace varve::inline v0::detail {
+
+class Follower final : public Refresher {
+ public:
+  // `core` outlives the follower, which it owns.
+  explicit Follower(LogCore& core) : core_(core) {}
+
+  // Takes over what opening found: the list of segments, and where to go on. On an error nothing is
+  // taken over.
+  Result<void> adopt(Recovered recovered);
+
+  // Takes in what has appeared since the last call. Any thread.
+  Result<void> refresh() override;
+  Result<void> refresh_structure() override;
+  void pause(std::uint64_t end, std::chrono::microseconds longest) override;
+
+  // Closes the segments that the writer has removed since, but for those that somebody reads, even
+  // if nobody looks for news. Returns when to be called again. Any thread.
+  Deadline close_removed();
+
+  Epoch epoch() const;
+  SegmentMeta active_meta();  // of the growing segment; it ends after its last complete frame
+
+ private:
+  static Result<void> map_whole(const TailSegment& segment);
+  void follow(TailSegment segment, std::shared_ptr<SegmentList> list);
+  Result<void> catch_up();
+  Result<void> walk();
+  Result<bool> grow();
+  Result<void> map_again();
+  Result<bool> continues(const TailSegment& segment) const;
+  Result<bool> enter_successor();
+  Result<bool> reload();
+  void note_durable(std::optional<std::int64_t> proof) noexcept;
+  Result<void> read_watermark();
+  void publish_marks() noexcept;
+
+  LogCore& core_;
+  mutable std::mutex mutex_;
+  std::uint64_t generation_ = 0;       // of the manifest that was last read
+  std::uint64_t next_segment_id_ = 0;  // by that manifest
+  std::uint32_t epoch_ = 0;
+  LogEnd end_{};
+  std::uint64_t durable_position_ = 0;
+
+  std::unique_ptr<StorageFile> replica_{};  // of a replicated log: what says up to where to read
+  std::uint64_t cuts_ = 0;                  // what it said when the structure was read last
+  bool cutting_ = false;  // and whether the writer was about to take entries back then
+  int looks_left_ = 20;   // before it counts as damaged
+  std::shared_ptr<SegmentFile> file_{};  // of the segment that is growing; null: none yet
+  SegmentMeta meta_{};
+  std::shared_ptr<GrowingIndex> index_{};
+  std::optional<MappedSource> source_{};
+  std::optional<SegmentWalk> walk_{};
+  std::optional<GrowingFrame> growing_{};  // at the walk's position
+  std::uint64_t durability_ = 0;           // the last word of it
+  std::chrono::steady_clock::time_point reloaded_{};
+};
+
+}  // namespace varve::inline v0::detail

@@ -1,0 +1,25 @@
+#include "varve/pin.hpp"
+
+#include <cstdint>
+#include <utility>
+
+#include "read/pin_impl.hpp"
+
+namespace varve::inline v0 {
+
+Pin::Pin(std::unique_ptr<Impl> impl) noexcept : impl_(std::move(impl)) {}
+Pin::Pin(Pin&&) noexcept = default;
+Pin& Pin::operator=(Pin&&) noexcept = default;
+Pin::~Pin() = default;
+
+Offset Pin::offset() const noexcept {
+  if (!impl_->here()) return {impl_->place->offset};
+  return {impl_->core->pins.offset(impl_->place)};
+}
+
+void Pin::move_to(Offset offset) noexcept {
+  if (!impl_->here()) return;
+  impl_->core->pins.move(impl_->place, offset.value, impl_->now());
+}
+
+}  // namespace varve::inline v0

@@ -1,0 +1,573 @@
+#include "varve/reader.hpp"
+
+#include <algorithm>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "read/reader_impl.hpp"
+#include "varve/detail/base/log_error.hpp"
+#include "varve/detail/base/try.hpp"
+#include "varve/detail/manifest/dropped.hpp"
+#include "varve/detail/manifest/manifest.hpp"
+#include "varve/detail/segment/control_frame.hpp"
+#include "varve/detail/segment/segment_meta.hpp"
+#include "varve/detail/store/codec.hpp"
+
+namespace varve::inline v0 {
+
+using namespace detail;
+
+namespace {
+
+// Who opened the log since it was closed here may have replaced segments, or removed them: takes
+// those that hold what was known.
+Result<void> follow_successors(LogCore& core) {
+  VARVE_TRY_ASSIGN(const auto manifest, load_manifest(*core.storage));
+  if (!manifest || manifest->log != core.log) return {};
+  auto draft = core.segments.draft();
+  const std::vector<SegmentMeta> before = draft.list->sealed.all();
+  const std::uint64_t end = before.empty() ? 0 : before.back().end_offset;
+  std::vector<SegmentMeta> now;
+  for (const SegmentMeta& meta : manifest->segments)
+    if ((meta.sealed || manifest->clean) && meta.base_offset < end) now.push_back(meta);
+  // Of a log that was not closed the manifest knows only the first ones as sealed.
+  const std::uint64_t known_end = now.empty() ? 0 : now.back().end_offset;
+  for (const SegmentMeta& meta : before)
+    if (meta.base_offset >= known_end && meta.end_offset > manifest->start_offset)
+      now.push_back(meta);
+  const auto same = [](const SegmentMeta& a, const SegmentMeta& b) {
+    return a.id == b.id && a.end_position == b.end_position;  // replicas take entries back
+  };
+  if (std::equal(now.begin(), now.end(), before.begin(), before.end(), same)) return {};
+  if (manifest->start_offset > core.marks.start.load())
+    core.marks.start.store(manifest->start_offset, std::memory_order_release);
+  draft.list->sealed = SegmentTable(now);
+  core.segments.publish(std::move(draft));
+  return {};
+}
+
+// Looks for newer segments than those that are listed.
+Result<void> look_again(LogCore& core) {
+  if (core.closed.load()) return follow_successors(core);
+  return core.refresher ? core.refresher->refresh_structure() : Result<void>();
+}
+
+}  // namespace
+
+// ---- where to read -----------------------------------------------------------------------------
+
+// Updates what is visible, and the list of segments with it. Returns whether `next` can be read.
+Result<bool> Reader::Impl::see() {
+  Result<void> refreshed;
+  if (core_->refresher) refreshed = core_->refresher->refresh();
+  agreed_ = core_->marks.committed.load(std::memory_order_acquire);
+  // The list after the mark: it then holds the segment of every offset below the mark.
+  const std::uint64_t end = core_->visible_end(options_.visible);
+  if (core_->segments.version() != version_) {
+    version_ = core_->segments.version();
+    list_ = core_->segments.list();
+    // It may be sealed now, or end elsewhere, for replicas take entries back: look again.
+    if (in_segment_ && (in_active_ || core_->replicated)) leave_segment();
+  }
+  visible_ = options_.until ? std::min(end, options_.until->value) : end;
+  if (next < visible_) return true;
+  if (!refreshed) return refreshed.error();  // only now: what is known is readable all the same
+  const std::uint64_t log_end = core_->marks.end.load(std::memory_order_acquire);
+  if (next > log_end && (!options_.until || next < options_.until->value)) return out_of_range();
+  return false;
+}
+
+// Whether there is something to read. An error: it is not what was asked for.
+Result<bool> Reader::Impl::look() {
+  // What is in the segment that it holds can be read, whatever the log has forgotten since.
+  if (in_segment_ && next < visible_) return true;
+  VARVE_TRY_ASSIGN(const bool there, see());
+  if (next < core_->marks.start.load(std::memory_order_acquire)) return out_of_range();
+  return there;
+}
+
+Error Reader::Impl::out_of_range() const {
+  return {Errc::offset_out_of_range,
+          "offset " + std::to_string(next) + " is not in [" +
+              std::to_string(core_->marks.start.load(std::memory_order_acquire)) + ", " +
+              std::to_string(core_->marks.end.load(std::memory_order_acquire)) + ")"};
+}
+
+void Reader::Impl::leave_segment() noexcept { in_frame_ = in_segment_ = false; }
+
+// What faulted stays unreadable in that mapping, but its medium may be well again by the next call.
+// That one looks for the segment anew.
+void Reader::Impl::leave_faulted() noexcept {
+  if (!file_ || !file_->mapping->faulted()) return;
+  leave_segment();
+  visible_ = 0;
+}
+
+// Enters the segment that holds next, near it.
+Result<void> Reader::Impl::enter_segment() {
+  if (next < core_->marks.start.load(std::memory_order_acquire)) return out_of_range();
+  // Whoever seeks about often stays in the segment.
+  if (!frames_ || next < segment_base_ || next >= end_offset_ || entered_version_ != version_ ||
+      file_->mapping->faulted())
+    VARVE_TRY(open_segment());
+  const auto entry = in_active_ ? active_index_->find(Offset{next}) : sealed_.find(Offset{next});
+  if (in_active_) VARVE_TRY(update_file_size());
+  if (entry && entry->position >= segment_header_bytes && entry->position < end_position_.value &&
+      entry->position % frame_alignment == 0) {
+    position_ = {entry->position};
+    expected_ = entry->offset;
+    from_index_ = true;
+  } else {
+    start_of_segment();
+  }
+  in_segment_ = true;
+  in_frame_ = false;
+  return {};
+}
+
+// What the list names may have been replaced since it was made. Whether there is another by now;
+// then it is taken.
+Result<bool> Reader::Impl::renew_list(const Error& error) {
+  if (error != Errc::corrupt && !is_missing(error)) return false;
+  VARVE_TRY(look_again(*core_));
+  if (core_->segments.version() == version_) return false;
+  version_ = core_->segments.version();
+  list_ = core_->segments.list();
+  return true;
+}
+
+Result<void> Reader::Impl::open_segment() {
+  frames_.reset();  // until all else is there: memory may run out on the way
+  file_.reset();
+  sealed_ = {};
+  if (list_->active && next >= list_->active->base_offset) {
+    const ActiveView& active = *list_->active;
+    file_ = active.file;
+    end_position_ = {file_->mapping->size()};
+    end_offset_ = offset_max.value;
+    active_index_ = active.index;
+    segment_base_ = active.base_offset;
+    in_active_ = true;
+  } else {
+    const std::optional<SegmentMeta> meta = list_->find(next);
+    if (!meta) return lose_missing();
+    auto opened = core_->segments.open(*meta);
+    if (!opened) {
+      VARVE_TRY_ASSIGN(const bool renewed, renew_list(opened.error()));
+      if (next < core_->marks.start.load(std::memory_order_acquire)) return out_of_range();
+      if (renewed) return open_segment();
+      const Error error = missing_is_damage(opened.error(), meta->name());
+      if (error != Errc::corrupt) return error;
+      return lose(error.context(), next, meta->end_offset);
+    }
+    sealed_ = *std::move(opened);
+    file_ = sealed_.file;
+    end_position_ = {meta->end_position};
+    end_offset_ = meta->end_offset;
+    segment_base_ = meta->base_offset;
+    in_active_ = false;
+  }
+  source_.emplace(*file_->mapping, end_position_, in_active_ ? nullptr : file_->populated.get(),
+                  file_->name);
+  frames_.emplace(*source_, file_->header.salt);
+  entered_version_ = version_;
+  return {};
+}
+
+// Moves over offsets without records, as far as they are visible. Where a log was closed here its
+// segments may since have been compacted into one that reaches further than it did.
+void Reader::Impl::skip_to(std::uint64_t offset) noexcept {
+  next = std::max(next, std::min(offset, visible_));
+}
+
+void Reader::Impl::start_of_segment() noexcept {
+  position_ = {segment_header_bytes};
+  expected_ = segment_base_;
+  from_index_ = false;
+}
+
+// ---- frames ------------------------------------------------------------------------------------
+
+// Enters the frame at position_. False: there was nothing to read in it, and the caller goes on
+// from where the reader stands now.
+Result<bool> Reader::Impl::enter_frame() {
+  if (position_ >= end_position_) {
+    // The list of segments is no older than visible_: no other segment has what is missing here.
+    const std::uint64_t known_end = in_active_ ? visible_ : end_offset_;
+    leave_segment();
+    if (expected_ < known_end)
+      return lose(position_, position_, known_end, "records are missing at its end");
+    if (!in_active_) skip_to(end_offset_);  // its last offsets may have no records
+    return false;
+  }
+  VARVE_TRY_ASSIGN(Frame frame, frames_->read(position_));
+  if (!frame.good() && in_active_) {  // its file may have grown since it was last looked at
+    VARVE_TRY(update_file_size());
+    VARVE_TRY_ASSIGN(frame, frames_->read(position_));
+  }
+  const bool fleeting = is_fleeting();
+  if (frame.good() && frame.header.base_offset == expected_ && (!fleeting || copy_body(frame))) {
+    if (next < expected_) {  // what is before it has no records any more
+      skip_to(expected_);
+      if (next >= visible_) return false;
+    }
+    if (!in_active_ || frame.state == FrameState::sealed) return enter_whole_frame(frame);
+    if (next < expected_ + frame.count) return enter_growing_frame(frame);
+    frame.what = "records are missing from an open frame";
+  } else if (frame.good()) {
+    frame.what = "its offsets do not continue those of the frame before it";
+  }
+  // The zeros that stand for what a medium does not give are no damage.
+  VARVE_TRY(check_medium());
+  if (from_index_) {  // the index is only a hint: look for yourself
+    start_of_segment();
+    return false;
+  }
+  return fleeting ? taken_back() : pass_damage(frame);
+}
+
+// Whether the replicas had not agreed on what comes next when it was looked up. By now they may
+// have taken it back, and agreed on what they wrote over it.
+bool Reader::Impl::is_fleeting() const noexcept {
+  return core_->replicated && options_.visible == Visible::appended && expected_ >= agreed_;
+}
+
+// Whoever reads what may be written over gets a copy. False: it was already.
+bool Reader::Impl::copy_body(Frame& frame) {
+  copied_.assign(frame.body.begin(), frame.body.end());
+  frame.body = copied_;
+  return frame.state == FrameState::sealed && checksum(copied_) == frame.header.body_check;
+}
+
+// Where to go on is known when the log ends where it should.
+Error Reader::Impl::taken_back() {
+  leave_segment();
+  visible_ = 0;
+  return {Errc::offset_out_of_range,
+          "offset " + std::to_string(next) + ": the replicas took back what was there"};
+}
+
+// A frame that its writer may still be filling. What it holds now is verified, and stays.
+Result<bool> Reader::Impl::enter_growing_frame(const Frame& frame) {
+  from_index_ = false;
+  take_header(frame.header);
+  rest = frame.body;
+  frame_count_ = frame.count;
+  growing_.emplace(frame);
+  in_frame_ = true;
+  return true;
+}
+
+// Takes in what a growing frame has got since it was last looked at. There is more to see: if not
+// in this frame, then it was sealed, and others follow.
+Result<void> Reader::Impl::grow() {
+  VARVE_TRY_ASSIGN(const auto growth, growing_->grow(*source_));
+  if (growth && growth->count > 0) {
+    rest = growth->records;
+    frame_count_ += growth->count;
+    return {};
+  }
+  in_frame_ = false;  // look at it anew
+  position_ = frame_position_;
+  expected_ = frame_base_;
+  return {};
+}
+
+// The file of the active segment grows; a mapping of it is longer than that.
+Result<void> Reader::Impl::update_file_size() {
+  VARVE_TRY_ASSIGN(const std::uint64_t size, file_->file->size());
+  source_->set_limit(std::min(end_position_, Position{size}));
+  return {};
+}
+
+Result<bool> Reader::Impl::enter_whole_frame(const Frame& frame) {
+  from_index_ = false;
+  position_ = frame.end();
+  expected_ = frame.end_offset();
+  if (frame.header.is_control()) {
+    if (const auto gap = parse_gap(frame)) {
+      expected_ = gap->next_offset;
+      skip_to(expected_);
+    } else if (control_kind(frame) == ControlKind::segment_end) {
+      position_ = end_position_;  // nothing comes after it
+    }
+    return false;
+  }
+  take_header(frame.header);
+  frame_count_ = frame.count;
+  growing_.reset();
+  if (next >= expected_) return false;  // all before what is wanted
+  NativeBody native{frame.body, frame.header.append_time_ms};
+  if (frame.header.is_compressed()) [[unlikely]] {
+    VARVE_TRY_ASSIGN(native, unpack(frame));
+    base_time_ms_ = native.base_time_ms;
+  }
+  rest = native.bytes;
+  if (frame.state == FrameState::sealed) {
+    const auto body = FrameRecords::parse(frame, native);
+    if (!body) return damaged_record(frame.position);
+    if (!body->dense() && !enter_sparse_frame(frame, native)) return damaged_record(frame.position);
+    rest = body->records();
+    if (next > frame_base_) {
+      frame_index_ = body->first_from(next);
+      if (frame_index_ == frame_count_) return false;  // none is left from there on
+      const auto from = body->from(frame_index_);
+      if (!from) return damaged_record(frame.position);
+      rest = *from;
+    }
+  }
+  frame_position_ = frame.position;
+  in_frame_ = true;
+  return true;
+}
+
+// Enters a frame that lacks records for some of its offsets; false if it is damaged. It is parsed a
+// second time here, so that for all other frames what was parsed need not be stored in the Reader,
+// but stays in registers.
+bool Reader::Impl::enter_sparse_frame(const Frame& frame, const NativeBody& native) {
+  const auto records = FrameRecords::parse(frame, native);
+  if (frame.count > 0 && records->offset_of(frame.count - 1) >= expected_) return false;
+  sparse_ = records;
+  return true;
+}
+
+// The records of a compressed frame. What cannot be decompressed is lost like other damage; what
+// only cannot be now, for want of the codec or of memory, still comes next.
+Result<NativeBody> Reader::Impl::unpack(const Frame& frame) {
+  position_ = frame.position;
+  expected_ = frame_base_;
+  auto native = native_body(frame, file_->name, core_->options.codecs, unpacked_);
+  if (!native && native.error() != Errc::corrupt) return native;
+  position_ = frame.end();
+  expected_ = frame.end_offset();
+  if (native) return native;
+  VARVE_TRY(check_medium());
+  return lose(native.error().context(), std::max(next, frame_base_), expected_);
+}
+
+void Reader::Impl::take_header(const FrameHeader& header) noexcept {
+  frame_base_ = header.base_offset;
+  frame_index_ = 0;
+  sparse_.reset();
+  frame_position_ = position_;
+  record.epoch = {header.epoch};
+  record.append_time = Timestamp(std::chrono::milliseconds(header.append_time_ms));
+  base_time_ms_ = header.append_time_ms;
+}
+
+// The frame was good when it was begun; since then its medium may have failed, or the file been cut
+// short.
+Result<void> Reader::Impl::check_medium() const {
+  if (!file_->mapping->faulted()) return {};
+  return Error(std::make_error_code(std::errc::io_error), file_->name + ": its medium failed");
+}
+
+// Takes the next record of the frame. False if there is none left in it.
+Result<bool> Reader::Impl::take_record() {
+  if (frame_index_ == frame_count_) {
+    VARVE_TRY(check_medium());
+    if (growing_) {
+      VARVE_TRY(grow());
+    } else {
+      in_frame_ = false;
+    }
+    return false;
+  }
+  const std::uint64_t offset =
+      sparse_ ? sparse_->offset_of(frame_index_) : frame_base_ + frame_index_;
+  if (offset >= visible_) {  // it comes after offsets without records: is it to be seen, too?
+    next = std::max(next, visible_);
+    return false;
+  }
+  if (!decode_record(rest, base_time_ms_, record)) {
+    in_frame_ = false;
+    return damaged_record(frame_position_);
+  }
+  VARVE_TRY(check_medium());
+  record.offset = {offset};
+  ++frame_index_;
+  return true;
+}
+
+// ---- damage ------------------------------------------------------------------------------------
+
+// Tells of lost offsets and moves after them.
+Error Reader::Impl::lose(std::string text, std::uint64_t first, std::uint64_t resume_offset) {
+  text +=
+      "; offsets [" + std::to_string(first) + ", " + std::to_string(resume_offset) + ") are lost";
+  next = std::max(next, resume_offset);
+  return {Errc::corrupt, std::move(text)};
+}
+
+Error Reader::Impl::lose(Position begin, Position end, std::uint64_t resume_offset,
+                         const char* what) {
+  std::string text = file_->name + " at " + std::to_string(begin.value) + ": " + what;
+  if (end > begin) text += ", " + std::to_string(end - begin) + " bytes unreadable";
+  return lose(std::move(text), std::max(next, expected_), resume_offset);
+}
+
+// next is in the log, but in none of its segments.
+Error Reader::Impl::lose_missing() {
+  const SegmentTable& sealed = list_->sealed;
+  const std::size_t before =
+      sealed.count_before([&](const SegmentMeta& meta) { return meta.base_offset <= next; });
+  if (before < sealed.size()) {
+    const SegmentMeta after = sealed[before];
+    return lose(after.name() + ": records before it are missing", next, after.base_offset);
+  }
+  if (list_->active && list_->active->base_offset > next)
+    return lose(list_->active->file->name + ": records before it are missing", next,
+                list_->active->base_offset);
+  const std::uint64_t start = core_->marks.start.load(std::memory_order_acquire);
+  if (next >= start && next < visible_) {
+    const Offset base{sealed.empty() ? start : sealed[sealed.size() - 1].end_offset};
+    return lose(segment_name(base) + ": it is missing, or cannot be read", next, visible_);
+  }
+  return out_of_range();
+}
+
+Error Reader::Impl::damaged_record(Position frame) {
+  if (auto medium = check_medium(); !medium) return medium.error();
+  const std::uint64_t first = sparse_ && frame_index_ < frame_count_
+                                  ? sparse_->offset_of(frame_index_)
+                                  : frame_base_ + frame_index_;
+  return lose(
+      file_->name + " at " + std::to_string(frame.value) + ": a record in the frame is malformed",
+      first, expected_);
+}
+
+// Finds what comes after a frame that is not what it should be.
+Result<bool> Reader::Impl::pass_damage(const Frame& frame) {
+  const std::uint64_t known_end = in_active_ ? visible_ : end_offset_;
+  Position resume = end_position_;
+  std::uint64_t resume_offset = known_end;
+  if (frame.header_valid && frame.header.base_offset == expected_) {  // the body alone is damaged
+    resume = frame.end();
+    resume_offset = frame.end_offset();
+  } else {
+    // A good frame that begins later is itself what comes next.
+    const bool later = frame.good() && frame.header.base_offset > expected_;
+    const Position from = later ? position_ : position_ + frame_alignment;
+    VARVE_TRY_ASSIGN(const auto found, frames_->probe(from, end_position_));
+    if (found && found->header.base_offset >= expected_ && found->header.base_offset <= known_end) {
+      resume = found->position;
+      resume_offset = found->header.base_offset;
+    }
+  }
+  const Position begin = position_;
+  const bool wanted = resume_offset > next;
+  std::optional<Error> loss;
+  const char* what =
+      frame.state == FrameState::blank ? "zeros where a frame should be" : frame.what;
+  if (wanted) loss = lose(begin, resume, resume_offset, what);
+  position_ = resume;
+  expected_ = resume_offset;
+  if (resume == end_position_) leave_segment();
+  if (loss) return *std::move(loss);
+  return false;
+}
+
+// ---- the cursor --------------------------------------------------------------------------------
+
+Result<bool> Reader::Impl::step() {
+  if (stop != 0) {  // take() has gone on since
+    frame_index_ = static_cast<std::uint32_t>(next - frame_base_);
+    stop = 0;
+  }
+  for (;;) {
+    if (next >= visible_) {
+      if (in_frame_) VARVE_TRY(check_medium());  // under the records that were handed out last
+      VARVE_TRY_ASSIGN(const bool more, see());
+      if (!more) return false;
+    }
+    if (in_frame_) {
+      VARVE_TRY_ASSIGN(const bool taken, take_record());
+      if (!taken) continue;
+      if (record.offset.value < next) continue;  // before what was asked for
+      next = record.offset.value + 1;
+      // take() counts offsets, so that it serves frames with a record for each only, and leaves all
+      // but key and value as they are.
+      const bool plain =
+          record.headers.empty() && record.timestamp.time_since_epoch().count() == base_time_ms_;
+      stop = sparse_ || !plain ? 0 : std::min(frame_base_ + frame_count_, visible_);
+      return true;
+    }
+    if (!in_segment_) VARVE_TRY(enter_segment());
+    VARVE_TRY(enter_frame());
+  }
+}
+
+Reader::Reader(std::unique_ptr<Impl> impl) noexcept
+    : impl_(std::move(impl)), cursor_(impl_.get()) {}
+Reader::Reader(Reader&& other) noexcept
+    : impl_(std::move(other.impl_)), cursor_(std::exchange(other.cursor_, nullptr)) {}
+Reader& Reader::operator=(Reader&& other) noexcept {
+  impl_ = std::move(other.impl_);
+  cursor_ = std::exchange(other.cursor_, nullptr);
+  return *this;
+}
+Reader::~Reader() = default;
+
+namespace {
+// Takes a reader back unless it comes to answer: where memory runs out on the way, it has passed
+// damage that nobody has heard of.
+struct WayBack {
+  Reader& reader;
+  Offset to;
+  bool answered = false;
+  ~WayBack() {
+    if (!answered) reader.seek(to);
+  }
+};
+}  // namespace
+
+bool Reader::go_on() {
+  WayBack back{*this, next_offset()};
+  auto moved = impl_->step();
+  if (moved.has_value()) {
+    impl_->error_.reset();
+  } else {
+    impl_->error_ = in_log(*impl_->core_->storage, moved.error());
+    impl_->leave_faulted();
+  }
+  back.answered = true;
+  return moved.has_value() && *moved;
+}
+
+Result<std::optional<RecordView>> Reader::next() & {
+  const Offset from = next_offset();
+  if (advance()) return std::optional<RecordView>(impl_->record);
+  if (!impl_->error_) return std::optional<RecordView>();
+  WayBack back{*this, from};
+  Result<std::optional<RecordView>> lost = *impl_->error_;
+  back.answered = true;
+  return lost;
+}
+
+Result<void> Reader::status() const {
+  if (impl_->error_) return *impl_->error_;
+  return {};
+}
+
+void Reader::seek(Offset offset) noexcept {
+  impl_->next = offset.value;
+  impl_->stop = 0;
+  if (impl_->error_) impl_->error_.reset();
+  impl_->leave_segment();
+}
+
+Offset Reader::next_offset() const noexcept { return {impl_->next}; }
+
+Result<bool> Reader::wait(std::chrono::milliseconds timeout) {
+  Impl& reader = *impl_;
+  // After damage there may be more. All else still comes next.
+  if (reader.error_ && *reader.error_ != Errc::corrupt) return *reader.error_;
+  if (reader.options_.until && reader.next >= reader.options_.until->value) return false;
+  const auto there = reader.look();
+  if (!there.has_value()) return in_log(*reader.core_->storage, there.error());
+  if (*there) return true;
+  return wait_visible(*reader.core_, reader.next, reader.options_.visible, deadline_after(timeout));
+}
+
+}  // namespace varve::inline v0

@@ -1,0 +1,187 @@
+#include "varve/subscription.hpp"
+
+#include <algorithm>
+#include <string>
+#include <thread>
+#include <utility>
+
+#include "read/subscription_impl.hpp"
+#include "varve/detail/base/guard.hpp"
+#include "varve/detail/base/system_error.hpp"
+#include "varve/detail/base/try.hpp"
+
+namespace varve::inline v0 {
+
+using namespace detail;
+using std::chrono::milliseconds;
+using std::chrono::steady_clock;
+
+namespace {
+// How long a subscriber looks again and again before it sleeps and has to be woken.
+constexpr milliseconds awake_for{20};
+constexpr std::uint64_t pin_interval = 1024;  // records between two moves of the pin
+}  // namespace
+
+Subscription::Impl::Impl(std::shared_ptr<LogCore> of, Reader from, RecordHandler to,
+                         const SubscribeOptions& how, std::optional<Pin> kept)
+    : next(from.next_offset().value),
+      core_(std::move(of)),
+      reader_(std::move(from)),
+      handler_(std::move(to)),
+      options_(how),
+      pin_(std::move(kept)),
+      renew_every_(std::clamp<milliseconds>(core_->options.retention.pin_age / 2, milliseconds(1),
+                                            std::chrono::hours(1))) {}
+
+Subscription::Impl::~Impl() { stop(); }
+
+Result<void> Subscription::Impl::start() {
+  VARVE_TRY_ASSIGN(thread_, ServiceThread::start("varve-subscribe", [this] { run(); }));
+  return {};
+}
+
+void Subscription::Impl::stop() noexcept {
+  if (!here()) return;  // the copy that fork() made has no such thread
+  stopping_.store(true);
+  core_->marks.appended.notify_all();
+  core_->marks.synced.notify_all();
+  if (runner_.load() == std::this_thread::get_id()) return;  // it ends when the handler is back
+  const std::lock_guard lock(stop_mutex_);
+  thread_.reset();
+}
+
+Result<void> Subscription::Impl::status() const {
+  return failure_.happened() ? Result<void>(failure_.cause()) : Result<void>();
+}
+
+void Subscription::Impl::run() noexcept {
+  runner_.store(std::this_thread::get_id());
+  for (;;) {
+    Result<Step> step = Step::end;
+    const bool came_back = guarded([&] {
+      step = drain();
+      if (step && *step == Step::go_on) step = wait();
+    });
+    if (!came_back) {
+      const auto met = meet(std::make_error_code(std::errc::not_enough_memory));
+      step = met ? Result<Step>(Step::go_on) : met.error();
+    }
+    if (!step) failure_.set(step.error());
+    if (!step || *step == Step::end) break;
+  }
+  pin_.reset();
+  active.store(false);
+}
+
+// Hands over all there is.
+Result<Subscription::Impl::Step> Subscription::Impl::drain() {
+  for (;;) {
+    const std::uint64_t before = next.load();
+    while (!stopping_.load(std::memory_order_relaxed) && reader_.advance()) {
+      bool more = false;
+      if (!guarded([&] { more = handler_(reader_.record()); })) {
+        Error threw(std::make_error_code(std::errc::operation_canceled));
+        (void)guarded([&] {  // or without words: it is not to be called again
+          threw = {threw.code(), "the handler threw at offset " + std::to_string(next.load())};
+        });
+        return threw;
+      }
+      next.store(reader_.record().offset.value + 1, std::memory_order_release);
+      if (!more) return Step::end;
+      if (pin_) move_pin_if_due();
+    }
+    if (stopping_) return Step::end;
+    if (next.load() != before) last_record_ = steady_clock::now();
+    const auto status = reader_.status();
+    if (status) {
+      next.store(reader_.next_offset().value, std::memory_order_release);  // after a gap, too
+      return Step::go_on;
+    }
+    VARVE_TRY(meet(status.error()));
+  }
+}
+
+// Gives up what was handed over, now and then, and soon enough for the pin to count on.
+void Subscription::Impl::move_pin_if_due() noexcept {
+  const bool far = next.load(std::memory_order_relaxed) >= pin_->offset().value + pin_interval;
+  if (far || steady_clock::now() - renewed_ >= renew_every_) move_pin();
+}
+
+void Subscription::Impl::move_pin() noexcept {
+  pin_->move_to({next.load(std::memory_order_relaxed)});
+  renewed_ = steady_clock::now();
+}
+
+// Passes over what is lost, if that is wanted. A process that lacks descriptors or memory may have
+// some again in a moment.
+Result<void> Subscription::Impl::meet(const Error& error) {
+  // What replicas took back is followed by what they put in its place, now or later.
+  const bool taken_back = options_.skip_lost && core_->replicated && !core_->failure.happened() &&
+                          error == Errc::offset_out_of_range &&
+                          next.load() >= core_->marks.start.load(std::memory_order_acquire);
+  if ((is_transient(error) || taken_back) && !core_->closed.load()) {
+    if (pin_) move_pin();
+    std::this_thread::sleep_for(std::chrono::milliseconds(20));
+    reader_.seek({next.load()});
+    return {};
+  }
+  if (!options_.skip_lost) return error;
+  if (error == Errc::offset_out_of_range) {
+    reader_.seek({core_->marks.start.load(std::memory_order_acquire)});
+  } else if (error != Errc::corrupt) {
+    return error;
+  }
+  const std::uint64_t from = next.load();
+  const std::uint64_t to = reader_.next_offset().value;
+  if (to <= from) return error;  // it does not lead any further
+  skipped.fetch_add(to - from, std::memory_order_relaxed);
+  next.store(to, std::memory_order_release);
+  return {};
+}
+
+Result<Subscription::Impl::Step> Subscription::Impl::wait() {
+  if (pin_) move_pin();
+  if (!core_->closed.load() && steady_clock::now() - last_record_ < awake_for) {
+    std::this_thread::sleep_for(std::clamp<std::chrono::microseconds>(
+        options_.linger, std::chrono::microseconds(10), awake_for));
+    return Step::go_on;
+  }
+  Deadline deadline;
+  if (pin_ && core_->options.retention.pin_age.count() > 0) deadline = renewed_ + renew_every_;
+  if (auto seen =
+          wait_visible(*core_, reader_.next_offset().value, options_.visible, deadline, &stopping_);
+      !seen.has_value())
+    VARVE_TRY(meet(seen.error()));
+  return stopping_ ? Step::end : Step::go_on;
+}
+
+// ---- the handle --------------------------------------------------------------------------------
+
+Subscription::Subscription(std::unique_ptr<Impl> impl) noexcept : impl_(std::move(impl)) {}
+Subscription::Subscription(Subscription&&) noexcept = default;
+Subscription& Subscription::operator=(Subscription&& other) noexcept {
+  Subscription taken(std::move(other));
+  std::swap(impl_, taken.impl_);  // which ends what was here
+  return *this;
+}
+Subscription::~Subscription() {
+  // In a forked child it is left alone: what the parent's thread was about when it was copied
+  // nobody knows.
+  if (impl_ && !impl_->here()) (void)impl_.release();
+}
+
+void Subscription::stop() noexcept { impl_->stop(); }
+
+Offset Subscription::next_offset() const noexcept {
+  return {impl_->next.load(std::memory_order_acquire)};
+}
+
+std::uint64_t Subscription::skipped() const noexcept {
+  return impl_->skipped.load(std::memory_order_relaxed);
+}
+
+bool Subscription::active() const noexcept { return impl_->here() && impl_->active.load(); }
+
+Result<void> Subscription::status() const { return impl_->status(); }
+
+}  // namespace varve::inline v0

@@ -1,0 +1,16 @@
+# Errors, clocks, checksums and threads: what must be compiled or exist once.
+target_sources(
+  varve PRIVATE
+  background_thread.cpp
+  checksum.cpp
+  checksum_avx2.cpp
+  checksum_avx512.cpp
+  clock.cpp
+  doorbell.cpp
+  error.cpp
+  event_count.cpp
+  event_table.cpp
+  open_segments.cpp
+  process.cpp
+  result.cpp
+  service_thread.cpp)

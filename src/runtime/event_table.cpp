@@ -1,0 +1,57 @@
+#include "varve/detail/state/events.hpp"
+#include "varve/logger.hpp"
+
+namespace varve::inline v0 {
+
+namespace {
+
+template <std::size_t N>
+constexpr EventInfo info(const detail::events::Event<N>& event) {
+  return {event.name, event.level, event.help, event.fields};
+}
+
+namespace all = detail::events;
+
+constexpr EventInfo all_events[] = {
+    info(all::opened),
+    info(all::open_failed),
+    info(all::recovered),
+    info(all::torn_tail),
+    info(all::records_lost),
+    info(all::unknown_file),
+    info(all::synced),
+    info(all::segment_rolled),
+    info(all::segment_removed),
+    info(all::records_forgotten),
+    info(all::retention_held),
+    info(all::compacted),
+    info(all::compaction_failed),
+    info(all::no_space),
+    info(all::background_failed),
+    info(all::failed),
+    info(all::closed),
+    info(all::close_failed),
+    info(all::snapshot_taken),
+    info(all::snapshot_failed),
+    info(all::restored),
+    info(all::restore_failed),
+};
+
+}  // namespace
+
+std::string_view to_text(LogLevel level) noexcept {
+  switch (level) {
+    case LogLevel::debug:
+      return "debug";
+    case LogLevel::info:
+      return "info";
+    case LogLevel::warn:
+      return "warn";
+    default:
+      return "error";
+  }
+}
+
+std::span<const EventInfo> event_table() noexcept { return all_events; }
+
+}  // namespace varve::inline v0

@@ -1,0 +1,11 @@
+# The storage backends: files, memory, and the simulated disk for fault tests.
+target_sources(
+  varve PRIVATE
+  faulty_storage.cpp
+  file_storage.cpp
+  memory_storage.cpp
+  posix_file.cpp
+  sigbus_guard.cpp
+  simulated_disk.cpp
+  simulated_file.cpp
+  storage.cpp)

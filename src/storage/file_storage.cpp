@@ -1,0 +1,318 @@
+#include "varve/file_storage.hpp"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <atomic>
+#include <cerrno>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <system_error>
+#include <utility>
+#include <vector>
+
+#include "storage/posix_file.hpp"
+#include "storage/storage_name.hpp"
+#include "varve/detail/base/try.hpp"
+
+namespace varve::inline v0 {
+namespace {
+
+using namespace detail;
+
+constexpr mode_t directory_mode = 0700;
+
+// Makes the directory's own name durable.
+Result<void> sync_own_name(const Directory& directory) {
+  const Descriptor parent(retry(
+      [&] { return ::openat(directory.fd.get(), "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC); }));
+  if (!parent) return failure(directory.path, "open its parent to sync names");
+  if (retry([&] { return ::fsync(parent.get()); }) != 0)
+    return failure(directory.path, "sync names of its parent");
+  return {};
+}
+
+// Opening did not wait (O_NONBLOCK: a FIFO would have), so that it can be told what it is.
+Result<Descriptor> only_regular(Descriptor fd, const std::string& path) {
+  const auto status = status_of(fd, path);
+  if (!status) return status.error();
+  if (S_ISDIR(status->st_mode)) return system_error(EISDIR, path + ": open");
+  if (!S_ISREG(status->st_mode)) return system_error(ENOTSUP, path + ": open: not a regular file");
+  if (::fcntl(fd.get(), F_SETFL, 0) != 0) return failure(path, "open");
+  return fd;
+}
+
+Result<Descriptor> open_existing(const Directory& directory, const std::string& name, int flags) {
+  Descriptor fd = open_at(directory, name, flags);
+  if (!fd) return failure(directory.path_of(name), "open");
+  return only_regular(std::move(fd), directory.path_of(name));
+}
+
+// Whom new files belong to: what root does in somebody else's log must not lock him out.
+struct alignas(8) Owner {  // as one word, which is atomic everywhere
+  uid_t user = 0;
+  gid_t group = 0;
+};
+
+Result<Descriptor> open_or_create(const Directory& directory, const std::string& name,
+                                  const Owner& owner) {
+  const std::string path = directory.path_of(name);
+  // Another process may remove and make the name between the two calls, but hardly for ever.
+  for (int attempt = 0; attempt < 16; ++attempt) {
+    Descriptor fd = open_at(directory, name, O_RDWR | O_CREAT | O_EXCL);
+    if (fd) {
+      // Only gives back what the umask took, so a file system without modes (EPERM) loses nothing.
+      if (::fchmod(fd.get(), file_mode) != 0 && errno != EPERM) return failure(path, "chmod");
+      const bool anothers = ::geteuid() == 0 && (owner.user != 0 || owner.group != 0);
+      if (anothers && ::fchown(fd.get(), owner.user, owner.group) != 0) {
+        // The file system does not have owners, or root is nobody there.
+      }
+      return only_regular(std::move(fd), path);
+    }
+    if (errno != EEXIST) return failure(path, "create");
+    fd = open_at(directory, name, O_RDWR);
+    if (fd) return only_regular(std::move(fd), path);
+    if (errno != ENOENT) return failure(path, "open");
+  }
+  return system_error(EAGAIN, path + ": create");
+}
+
+class FileLock final : public StorageLock {
+ public:
+  explicit FileLock(Descriptor fd) noexcept : fd_(std::move(fd)) {}
+
+  // A child that was forked meanwhile shares the lock, so closing alone would leave it taken; and
+  // the child's own copy of this object must not take it from the parent.
+  ~FileLock() override {
+    struct flock nothing {};
+    nothing.l_type = F_UNLCK;
+    nothing.l_whence = SEEK_SET;
+    if (::getpid() == owner_) ::fcntl(fd_.get(), F_OFD_SETLK, &nothing);
+  }
+
+ private:
+  Descriptor fd_;
+  pid_t owner_ = ::getpid();
+};
+
+struct CloseDirectory {
+  void operator()(DIR* stream) const noexcept { ::closedir(stream); }
+};
+
+FileStatus to_status(const struct stat& status) {
+  if (S_ISREG(status.st_mode)) return {.size = static_cast<std::uint64_t>(status.st_size)};
+  if (S_ISDIR(status.st_mode)) return {.kind = FileKind::directory};
+  return {.kind = S_ISLNK(status.st_mode) ? FileKind::symlink : FileKind::other};
+}
+
+// What the listing of a folder says of it. Not all file systems do.
+std::optional<FileKind> listed_kind(const dirent& item) {
+  switch (item.d_type) {
+    case DT_REG:
+      return FileKind::file;
+    case DT_DIR:
+      return FileKind::directory;
+    case DT_LNK:
+      return FileKind::symlink;
+    case DT_UNKNOWN:
+      return std::nullopt;
+    default:
+      return FileKind::other;
+  }
+}
+
+class FileStorage final : public StorageBackend {
+ public:
+  // `own_name_synced`: or the first sync_names() sees to it.
+  FileStorage(Directory directory, bool own_name_synced)
+      : directory_(std::make_shared<const Directory>(std::move(directory))),
+        own_name_synced_(own_name_synced) {}
+
+  std::string describe() const override { return directory_->path; }
+
+  Result<std::vector<FileEntry>> list() const override;
+
+  Result<FileStatus> stat(std::string_view name) const override {
+    if (auto valid = check_name(name); !valid) return valid.error();
+    struct stat status {};
+    if (::fstatat(fd(), std::string(name).c_str(), &status, AT_SYMLINK_NOFOLLOW) != 0) {
+      return failure(directory_->path_of(name), "stat");
+    }
+    return to_status(status);
+  }
+
+  Result<std::unique_ptr<StorageFile>> open(std::string_view name, OpenMode mode) override {
+    if (auto valid = check_name(name); !valid) return valid.error();
+    // Now rather than when names are synced: then it would be too late to fail for want of a
+    // descriptor.
+    if (mode == OpenMode::create)
+      if (auto synced = sync_own_name_once(); !synced) return synced.error();
+    std::string owned(name);
+    auto fd = mode == OpenMode::create
+                  ? open_or_create(*directory_, owned, owner_.load())
+                  : open_existing(*directory_, owned, mode == OpenMode::read ? O_RDONLY : O_RDWR);
+    if (!fd) return fd.error();
+    if (mode == OpenMode::create && retry([&] { return ::ftruncate(fd->get(), 0); }) != 0) {
+      return failure(directory_->path_of(name), "empty");
+    }
+    return std::make_unique<PosixFile>(directory_, std::move(owned), *std::move(fd),
+                                       mode != OpenMode::read);
+  }
+
+  Result<void> rename(std::string_view from, std::string_view to) override {
+    if (auto valid = check_name(from); !valid) return valid;
+    if (auto valid = check_name(to); !valid) return valid;
+    if (::renameat(fd(), std::string(from).c_str(), fd(), std::string(to).c_str()) != 0) {
+      return failure(directory_->path_of(from), "rename to " + std::string(to));
+    }
+    return {};
+  }
+
+  const void* kind() const noexcept override { return &storage_kind<FileStorage>; }
+
+  Result<void> share(std::string_view name, StorageBackend& to) override {
+    if (auto valid = check_name(name); !valid) return valid;
+    if (to.kind() != kind()) return StorageBackend::share(name, to);
+    const auto& other = static_cast<const FileStorage&>(to);
+    const std::string owned(name);
+    if (::linkat(fd(), owned.c_str(), other.fd(), owned.c_str(), 0) != 0)
+      return failure(directory_->path_of(name), "link into " + other.directory_->path);
+    return {};
+  }
+
+  Result<void> remove(std::string_view name) override {
+    if (auto valid = check_name(name); !valid) return valid;
+    if (::unlinkat(fd(), std::string(name).c_str(), 0) != 0) {
+      return failure(directory_->path_of(name), "remove");
+    }
+    return {};
+  }
+
+  Result<void> sync_names() override {
+    if (auto synced = sync_own_name_once(); !synced) return synced;
+    if (retry([&] { return ::fsync(fd()); }) != 0) return failure(directory_->path, "sync names");
+    return {};
+  }
+
+  Result<std::unique_ptr<StorageLock>> lock() override {
+    struct stat status {};
+    Owner owner;
+    if (::fstat(fd(), &status) == 0) owner = {status.st_uid, status.st_gid};
+    auto file = open_or_create(*directory_, "LOCK", owner);
+    if (!file) return file.error();
+    if (::fstat(file->get(), &status) == 0) owner_.store({status.st_uid, status.st_gid});
+    struct flock whole {};
+    whole.l_type = F_WRLCK;
+    whole.l_whence = SEEK_SET;
+    if (retry([&] { return ::fcntl(file->get(), F_OFD_SETLK, &whole); }) != 0) {
+      const std::string path = directory_->path_of("LOCK");
+      if (errno == EAGAIN || errno == EACCES) return Error(Errc::locked, path);
+      return failure(path, "lock");
+    }
+    return std::make_unique<FileLock>(*std::move(file));
+  }
+
+ private:
+  // It was found, not made: an earlier crash may have left it unsynced, but hardly where even
+  // looking at the parent is forbidden, or where names do not change: a volume may be mounted on a
+  // directory of a read-only image, which cannot be synced either.
+  Result<void> sync_own_name_once() {
+    if (own_name_synced_.load()) return {};
+    auto synced = sync_own_name(*directory_);
+    const std::error_code refused = synced ? std::error_code() : synced.error().code();
+    if (!synced && refused != std::errc::permission_denied &&
+        refused != std::errc::invalid_argument && refused != std::errc::read_only_file_system)
+      return synced;
+    own_name_synced_.store(true);
+    return {};
+  }
+
+  int fd() const noexcept { return directory_->fd.get(); }
+  Result<void> check_name(std::string_view name) const {
+    return check_storage_name(directory_->path, name);
+  }
+
+  std::shared_ptr<const Directory> directory_;
+  std::atomic<bool> own_name_synced_;
+  static_assert(std::atomic<Owner>::is_always_lock_free);
+  std::atomic<Owner> owner_{};  // the lock's, which is the directory's if root made it
+};
+
+Result<std::vector<FileEntry>> FileStorage::list() const {
+  // A descriptor of its own, for the place in the listing belongs to it.
+  Descriptor own(retry([&] { return ::openat(fd(), ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC); }));
+  if (!own) return failure(directory_->path, "list");
+  const std::unique_ptr<DIR, CloseDirectory> stream(::fdopendir(own.get()));
+  if (!stream) return failure(directory_->path, "list");
+  own.release();
+
+  std::vector<FileEntry> entries;
+  for (;;) {
+    errno = 0;
+    const dirent* const item = ::readdir(stream.get());
+    if (item == nullptr && errno != 0) return failure(directory_->path, "list");
+    if (item == nullptr) return entries;
+    std::string name(item->d_name);
+    if (name == "." || name == "..") continue;
+    std::optional<FileKind> kind = listed_kind(*item);
+    if (!kind) {
+      const auto status = stat(name);
+      if (!status && is_missing(status.error())) continue;  // removed since it was listed
+      if (!status) return status.error();
+      kind = status->kind;
+    }
+    entries.push_back({std::move(name), *kind});
+  }
+}
+
+// Whether it was made: false if it was there.
+Result<bool> make_directory(const std::string& path) {
+  if (::mkdir(path.c_str(), directory_mode) != 0) {
+    if (errno == EEXIST) return false;
+    const bool no_parent = errno == ENOENT && !path.empty();
+    return failure(path, no_parent ? "create: its parent directory is missing" : "create");
+  }
+  if (::chmod(path.c_str(), directory_mode) != 0 && errno != EPERM) return failure(path, "chmod");
+  return true;
+}
+
+}  // namespace
+
+Result<std::shared_ptr<StorageBackend>> open_file_storage(const std::filesystem::path& directory,
+                                                          bool create) {
+  if (directory.native().find('\0') != std::string::npos) {
+    return Error(Errc::invalid_argument, "not a path: it contains a zero byte");
+  }
+  bool made = false;
+  if (create) {
+    VARVE_TRY_ASSIGN(made, make_directory(directory.native()));
+  }
+  Descriptor fd = above_standard(
+      retry([&] { return ::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC); }));
+  if (!fd) return failure(directory.native(), "open");
+
+  // Messages stay right when the host changes its working directory.
+  std::error_code unknown;
+  std::filesystem::path full = std::filesystem::absolute(directory, unknown);
+  if (unknown) full = directory;
+  if (!full.has_filename() && full.has_parent_path() && full != full.root_path()) {
+    full = full.parent_path();
+  }
+  Directory opened{std::move(fd), full.native()};
+  if (made) {
+    auto synced = sync_own_name(opened);
+    // Of a parent that may be written but not read, all of the file system will do.
+    if (!synced && synced.error().code() == std::errc::permission_denied &&
+        ::syncfs(opened.fd.get()) == 0)
+      synced = {};
+    if (!synced) return synced.error();
+  }
+  return std::shared_ptr<StorageBackend>(std::make_shared<FileStorage>(std::move(opened), made));
+}
+
+}  // namespace varve::inline v0

@@ -1,0 +1,92 @@
+// What files and their directory need of the system.
+#pragma once
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "varve/detail/base/system_error.hpp"
+#include "varve/result.hpp"
+
+namespace varve::inline v0::detail {
+
+static_assert(sizeof(off_t) == 8, "build with _FILE_OFFSET_BITS=64");
+
+template <class Call>
+auto retry(Call call) {
+  for (;;) {
+    const auto result = call();
+    if (result != -1 || errno != EINTR) return result;
+  }
+}
+
+// To be called before anything else may change errno.
+inline Error failure(const std::string& path, std::string_view action) {
+  const int cause = errno;
+  return system_error(cause, path + ": " + std::string(action));
+}
+
+class Descriptor {
+ public:
+  explicit Descriptor(int fd = -1) noexcept : fd_(fd) {}
+  Descriptor(Descriptor&& other) noexcept : fd_(std::exchange(other.fd_, -1)) {}
+  Descriptor& operator=(Descriptor&& other) noexcept {
+    std::swap(fd_, other.fd_);
+    return *this;
+  }
+  ~Descriptor() {
+    if (fd_ >= 0) ::close(fd_);
+  }
+
+  explicit operator bool() const noexcept { return fd_ >= 0; }
+  int get() const noexcept { return fd_; }
+  int release() noexcept { return std::exchange(fd_, -1); }
+
+ private:
+  int fd_;
+};
+
+struct Directory {
+  Descriptor fd;
+  std::string path;
+
+  std::string path_of(std::string_view name) const { return path + "/" + std::string(name); }
+};
+
+inline constexpr mode_t file_mode = 0600;
+
+// A host that closed its standard output may print all the same: never into a log. None: see errno.
+inline Descriptor above_standard(int fd) noexcept {
+  Descriptor given(fd);
+  if (!given || fd > STDERR_FILENO) return given;
+  return Descriptor(::fcntl(fd, F_DUPFD_CLOEXEC, STDERR_FILENO + 1));
+}
+
+// Does not wait for what a FIFO would have it wait for, but for a file server (NFS, Samba) to take
+// back what it leased to a client. None: see errno.
+inline Descriptor open_at(const Directory& directory, const std::string& name, int flags) {
+  const auto open = [&](int waiting) {
+    const int how = flags | waiting | O_NOFOLLOW | O_CLOEXEC | O_NOCTTY;
+    return retry([&] { return ::openat(directory.fd.get(), name.c_str(), how, file_mode); });
+  };
+  int fd = open(O_NONBLOCK);
+  struct stat status {};
+  if (fd < 0 && errno == EAGAIN &&
+      ::fstatat(directory.fd.get(), name.c_str(), &status, AT_SYMLINK_NOFOLLOW) == 0 &&
+      S_ISREG(status.st_mode))
+    fd = open(0);
+  return above_standard(fd);
+}
+
+inline Result<struct stat> status_of(const Descriptor& fd, const std::string& path) {
+  struct stat status {};
+  if (::fstat(fd.get(), &status) != 0) return failure(path, "stat");
+  return status;
+}
+
+}  // namespace varve::inline v0::detail

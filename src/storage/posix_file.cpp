@@ -1,0 +1,281 @@
+#include "storage/posix_file.hpp"
+
+#include <sched.h>
+#include <sys/mman.h>
+#include <sys/resource.h>
+#include <sys/uio.h>
+
+#include <algorithm>
+#include <array>
+#include <limits>
+#include <utility>
+
+#include "storage/sigbus_guard.hpp"
+#include "varve/detail/base/try.hpp"
+
+namespace varve::inline v0::detail {
+namespace {
+
+constexpr std::size_t direct_alignment = 4096;
+
+// Linux 5.14; older headers lack them.
+constexpr int advice_populate_read = 22;
+constexpr int advice_populate_write = 23;
+
+// Beyond RLIMIT_FSIZE the kernel sends SIGXFSZ, which ends a host that does not expect it.
+Result<void> check_limit(std::uint64_t end, const std::string& path, std::string_view action) {
+  struct rlimit limit {};
+  std::uint64_t bytes_max = static_cast<std::uint64_t>(std::numeric_limits<off_t>::max());
+  if (::getrlimit(RLIMIT_FSIZE, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY) {
+    bytes_max = std::min<std::uint64_t>(bytes_max, limit.rlim_cur);
+  }
+  if (end <= bytes_max) return {};
+  return system_error(EFBIG, path + ": " + std::string(action));
+}
+
+class Window {
+ public:
+  Window(void* address, std::size_t bytes) noexcept : address_(address), bytes_(bytes) {}
+  Window(Window&& other) noexcept
+      : address_(std::exchange(other.address_, nullptr)), bytes_(other.bytes_) {}
+  Window& operator=(Window&&) = delete;
+  ~Window() {
+    if (address_ != nullptr) ::munmap(address_, bytes_);
+  }
+
+  std::byte* data() const noexcept { return static_cast<std::byte*>(address_); }
+  std::size_t size() const noexcept { return bytes_; }
+
+ private:
+  void* address_;
+  std::size_t bytes_;
+};
+
+class FileMapping final : public StorageMapping {
+ public:
+  FileMapping(Window window, MapMode mode, std::string path)
+      : window_(std::move(window)),
+        guard_(window_.data(), window_.size()),
+        mode_(mode),
+        path_(std::move(path)) {}
+
+  std::byte* data() noexcept override { return window_.data(); }
+  std::size_t size() const noexcept override { return window_.size(); }
+  bool faulted() const noexcept override { return guard_.faulted(); }
+
+  // The pages come back when they are read; what was stored is the file's already. In pieces: where
+  // cores are few a thread that wakes up meanwhile may have to wait for one of them, but not for
+  // milliseconds.
+  void finish() noexcept override {
+    constexpr std::size_t piece = 256u << 10;
+    for (std::size_t at = 0; at < size(); at += piece) {
+      (void)::madvise(data() + at, std::min(piece, size() - at), MADV_DONTNEED);
+      sched_yield();
+    }
+  }
+
+  Result<void> populate(Position begin, Position end) override {
+    if (end < begin || end.value > size()) {
+      return Error(Errc::invalid_argument, path_ + ": populate beyond the mapping");
+    }
+    if (begin == end) return {};
+    const auto page_bytes = static_cast<std::size_t>(::sysconf(_SC_PAGESIZE));
+    const auto first = static_cast<std::size_t>(begin.value) / page_bytes * page_bytes;
+    const auto last =
+        (static_cast<std::size_t>(end.value) + page_bytes - 1) / page_bytes * page_bytes;
+    const int advice = mode_ == MapMode::read ? advice_populate_read : advice_populate_write;
+    const bool populated =
+        retry([&] { return ::madvise(data() + first, last - first, advice); }) == 0;
+    if (!populated && errno == EFAULT) return no_bytes();
+    if (!populated && errno != EINVAL) return failure(path_, "populate");
+    if (!populated) touch(first, last, page_bytes);
+    // On some virtual machines the host maps a page only when the process itself accesses it, which
+    // takes 4 us. Whoever stores before `begin` has done so. A flush undoes it, so it is in vain
+    // where only a little is wanted ahead.
+    constexpr std::uint64_t much = 512u << 10;
+    if (populated && mode_ == MapMode::read_write && end - begin >= much)
+      touch((static_cast<std::size_t>(begin.value) + page_bytes - 1) / page_bytes * page_bytes,
+            last, page_bytes);
+    if (faulted()) return no_bytes();
+    return {};
+  }
+
+ private:
+  // Does what MADV_POPULATE_* does, for kernels that do not know it. The guard catches what fails.
+  void touch(std::size_t first, std::size_t last, std::size_t page_bytes) noexcept {
+    for (std::size_t at = first; at < last; at += page_bytes) {
+      auto* const byte = reinterpret_cast<volatile unsigned char*>(data() + at);
+      unsigned char value = *byte;
+      if (mode_ == MapMode::read) continue;
+      // Stores what is there, unless another thread just stored something else. Compilers turn the
+      // simpler "or nothing" into a load.
+      __atomic_compare_exchange_n(byte, &value, value, false, __ATOMIC_RELAXED, __ATOMIC_RELAXED);
+    }
+  }
+
+  Error no_bytes() const {
+    return system_error(EIO, path_ + ": populate: the file is shorter, its medium failed, or no " +
+                                 "space is left for a hole in it");
+  }
+
+  Window window_;
+  SigbusGuard guard_;  // goes before the window
+  MapMode mode_;
+  std::string path_;
+};
+
+}  // namespace
+
+// A second descriptor, because O_DIRECT on the first would disturb its other readers. None is
+// returned where the file system refuses or the name stands for another file by now.
+Descriptor PosixFile::open_direct() const {
+  Descriptor direct = open_at(*directory_, name_, O_RDONLY | O_DIRECT);
+  if (!direct) return direct;
+  struct stat mine {};
+  struct stat theirs {};
+  const bool same = ::fstat(fd_.get(), &mine) == 0 && ::fstat(direct.get(), &theirs) == 0 &&
+                    mine.st_dev == theirs.st_dev && mine.st_ino == theirs.st_ino;
+  return same ? std::move(direct) : Descriptor();
+}
+
+Result<std::size_t> PosixFile::read_medium(Position position, std::span<std::byte> out) const {
+  const Descriptor direct = open_direct();
+  std::size_t done = 0;
+  while (direct && done < out.size()) {
+    const auto got = read_some(direct, position + done, out.subspan(done));
+    if (!got) {
+      if (errno == EINVAL) break;
+      return failure(path_, "read the medium at " + std::to_string(position.value + done));
+    }
+    done += *got;
+    if (*got != 0 && *got % direct_alignment == 0) continue;
+    // Only the end of the file excuses less than whole blocks.
+    const auto end = size();
+    if (!end) return end.error();
+    if (position.value + done >= *end) return done;
+    return system_error(EIO,
+                        path_ + ": read the medium at " + std::to_string(position.value + done));
+  }
+  if (done == out.size()) return done;
+  const int refused = ::posix_fadvise(fd_.get(), static_cast<off_t>(position.value),
+                                      static_cast<off_t>(out.size()), POSIX_FADV_DONTNEED);
+  if (refused != 0) return system_error(refused, path_ + ": drop the cache");
+  return read_at(position, out);
+}
+
+// File systems that cannot say what is cached refuse, which is as if nothing were.
+Result<std::size_t> PosixFile::read_cached(Position position, std::span<std::byte> out) const {
+  std::size_t done = 0;
+  while (done < out.size()) {
+    const iovec piece{out.data() + done, out.size() - done};
+    const ssize_t got = retry([&] {
+      return ::preadv2(fd_.get(), &piece, 1, static_cast<off_t>(position.value + done), RWF_NOWAIT);
+    });
+    if (got <= 0) break;
+    done += static_cast<std::size_t>(got);
+  }
+  return done;
+}
+
+Result<void> PosixFile::check_writable(std::string_view action) const {
+  if (writable_) return {};
+  return system_error(EBADF, path_ + ": " + std::string(action) + ": opened for reading only");
+}
+
+Result<void> PosixFile::write_at(Position position, Bytes data) {
+  if (auto writable = check_writable("write"); !writable) return writable;
+  if (data.empty()) return {};
+  const std::uint64_t end = position.value + data.size();
+  if (end < position.value) return system_error(EFBIG, path_ + ": write");
+  if (auto allowed = check_limit(end, path_, "write"); !allowed) return allowed;
+  while (!data.empty()) {
+    const ssize_t put = retry([&] {
+      return ::pwrite(fd_.get(), data.data(), data.size(), static_cast<off_t>(position.value));
+    });
+    if (put < 0) return failure(path_, "write at " + std::to_string(position.value));
+    position = position + static_cast<std::uint64_t>(put);
+    data = data.subspan(static_cast<std::size_t>(put));
+  }
+  return {};
+}
+
+Result<void> PosixFile::allocate(std::uint64_t size) {
+  if (auto writable = check_writable("allocate"); !writable) return writable;
+  if (size == 0) return {};
+  const auto before = this->size();
+  if (!before) return before.error();
+  if (size > *before) {
+    if (auto allowed = check_limit(size, path_, "allocate"); !allowed) return allowed;
+  }
+  // What is there already costs the kernel a look, so a repeated call needs no shortcut.
+  Result<void> done;
+  if (retry([&] { return ::fallocate(fd_.get(), 0, 0, static_cast<off_t>(size)); }) != 0) {
+    const bool unsupported = errno == EOPNOTSUPP || errno == ENOSYS;
+    done = unsupported ? fill({*before}, {size}, "allocate")
+                       : Result<void>(failure(path_, "allocate"));
+  }
+  // Half a reservation is of no use, but it would keep the room from everybody else.
+  if (!done && size > *before) {
+    static_cast<void>(retry([&] { return ::ftruncate(fd_.get(), static_cast<off_t>(*before)); }));
+  }
+  return done;
+}
+
+Result<void> PosixFile::write_zeros(Position begin, Position end) {
+  if (auto writable = check_writable("write"); !writable) return writable;
+  if (auto allowed = check_limit(end.value, path_, "write"); !allowed) return allowed;
+  return fill(begin, end, "write");
+}
+
+// One call for as much as the greatest page has: the kernel makes pages no larger than what it is
+// given at once.
+Result<void> PosixFile::fill(Position begin, Position end, std::string_view action) {
+  static constexpr std::array<std::byte, 16384> zeros{};
+  std::array<iovec, 128> pieces{};
+  pieces.fill({const_cast<std::byte*>(zeros.data()), zeros.size()});
+  while (begin < end) {
+    const std::uint64_t whole =
+        std::min<std::uint64_t>((end - begin) / zeros.size(), pieces.size());
+    const ssize_t put = retry([&] {
+      return whole == 0
+                 ? ::pwrite(fd_.get(), zeros.data(), end - begin, static_cast<off_t>(begin.value))
+                 : ::pwritev(fd_.get(), pieces.data(), static_cast<int>(whole),
+                             static_cast<off_t>(begin.value));
+    });
+    if (put < 0) return failure(path_, std::string(action) + " at " + std::to_string(begin.value));
+    begin = begin + static_cast<std::uint64_t>(put);
+  }
+  return {};
+}
+
+Result<void> PosixFile::resize(std::uint64_t size) {
+  if (auto writable = check_writable("resize"); !writable) return writable;
+  const auto before = this->size();
+  if (!before) return before.error();
+  if (size > *before) {
+    if (auto allowed = check_limit(size, path_, "resize"); !allowed) return allowed;
+  }
+  if (retry([&] { return ::ftruncate(fd_.get(), static_cast<off_t>(size)); }) != 0) {
+    return failure(path_, "resize");
+  }
+  return {};
+}
+
+Result<std::unique_ptr<StorageMapping>> PosixFile::map(std::size_t size, MapMode mode) {
+  if (size == 0) return Error(Errc::invalid_argument, path_ + ": map of no bytes");
+  const int protection = mode == MapMode::read ? PROT_READ : PROT_READ | PROT_WRITE;
+  void* const address = ::mmap(nullptr, size, protection, MAP_SHARED, fd_.get(), 0);
+  if (address == MAP_FAILED) return failure(path_, "map");
+  Window window(address, size);
+  if (mode == MapMode::read_write) {
+    // After what there is a page that is stored into would have the kernel read many, small ones,
+    // which whoever writes the file then has to fill one by one.
+    VARVE_TRY_ASSIGN(const std::uint64_t there, this->size());
+    const auto page_bytes = static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
+    const auto after = static_cast<std::size_t>((there + page_bytes - 1) / page_bytes * page_bytes);
+    if (after < size) (void)::madvise(window.data() + after, size - after, MADV_RANDOM);
+  }
+  return std::make_unique<FileMapping>(std::move(window), mode, path_);
+}
+
+}  // namespace varve::inline v0::detail

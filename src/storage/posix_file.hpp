@@ -1,0 +1,98 @@
+// PosixFile: a file of the operating system as a StorageFile.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "storage/posix.hpp"
+#include "varve/storage.hpp"
+
+namespace varve::inline v0::detail {
+
+class PosixFile final : public StorageFile {
+ public:
+  PosixFile(std::shared_ptr<const Directory> directory, std::string name, Descriptor fd,
+            bool writable)
+      : directory_(std::move(directory)),
+        name_(std::move(name)),
+        path_(directory_->path_of(name_)),
+        fd_(std::move(fd)),
+        writable_(writable) {}
+
+  Result<std::uint64_t> size() const override {
+    const auto status = status_of(fd_, path_);
+    if (!status) return status.error();
+    return static_cast<std::uint64_t>(status->st_size);
+  }
+
+  Result<std::size_t> read_at(Position position, std::span<std::byte> out) const override {
+    std::size_t done = 0;
+    while (done < out.size()) {
+      const auto got = read_some(fd_, position + done, out.subspan(done));
+      if (!got) return failure(path_, "read at " + std::to_string(position.value + done));
+      if (*got == 0) break;
+      done += *got;
+    }
+    return done;
+  }
+
+  Result<std::size_t> read_medium(Position position, std::span<std::byte> out) const override;
+  Result<std::size_t> read_cached(Position position, std::span<std::byte> out) const override;
+  Result<void> write_at(Position position, Bytes data) override;
+  Result<void> write_zeros(Position begin, Position end) override;
+  Result<void> allocate(std::uint64_t size) override;
+  Result<void> resize(std::uint64_t size) override;
+  Result<std::unique_ptr<StorageMapping>> map(std::size_t size, MapMode mode) override;
+
+  Result<void> sync() override {
+    if (retry([&] { return ::fdatasync(fd_.get()); }) != 0) return failure(path_, "sync");
+    return {};
+  }
+
+  void release(Position begin, Position end) noexcept override {
+    (void)::fallocate(fd_.get(), FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
+                      static_cast<off_t>(begin.value), static_cast<off_t>(end - begin));
+  }
+
+  void write_out() const noexcept override {
+    constexpr off_t step = 1 << 20;
+    constexpr unsigned wait_for_it =
+        SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
+    const auto size = this->size();
+    const off_t end = size ? static_cast<off_t>(*size) : 0;
+    for (off_t at = 0; at < end; at += step)
+      if (::sync_file_range(fd_.get(), at, step, wait_for_it) != 0) return;
+  }
+
+  void drop_cache() const noexcept override {
+    (void)::posix_fadvise(fd_.get(), 0, 0, POSIX_FADV_DONTNEED);
+  }
+
+ private:
+  // nullopt: see errno.
+  static std::optional<std::size_t> read_some(const Descriptor& fd, Position position,
+                                              std::span<std::byte> out) noexcept {
+    const ssize_t got = retry([&] {
+      return ::pread(fd.get(), out.data(), out.size(), static_cast<off_t>(position.value));
+    });
+    if (got < 0) return std::nullopt;
+    return static_cast<std::size_t>(got);
+  }
+
+  Descriptor open_direct() const;
+  Result<void> check_writable(std::string_view action) const;
+  Result<void> fill(Position begin, Position end, std::string_view action);
+
+  std::shared_ptr<const Directory> directory_;
+  std::string name_;
+  std::string path_;
+  Descriptor fd_;
+  bool writable_;
+};
+
+}  // namespace varve::inline v0::detail
