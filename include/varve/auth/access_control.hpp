@@ -1,0 +1,102 @@
+// AccessControl: a broker's users and ACLs, shared by all its gateways.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "varve/auth/acl.hpp"
+#include "varve/auth/credential.hpp"
+#include "varve/auth/principal.hpp"
+#include "varve/export.hpp"
+#include "varve/result.hpp"
+
+namespace varve::inline v0::stream {
+class Broker;
+}
+
+namespace varve::inline v0::auth {
+
+struct AccessOptions {
+  // If true, a request is denied unless an ACL allows it. If false, every request is allowed.
+  bool enforce_acls = false;
+  // Principals that ACLs do not apply to: "User:admin", or just "admin".
+  std::vector<std::string> super_users{};
+};
+
+// A user, without secrets.
+struct UserInfo {
+  struct Scram {
+    Mechanism mechanism = Mechanism::scram_sha_256;
+    std::uint32_t iterations = 0;
+  };
+  std::string name{};
+  std::vector<Scram> credentials{};
+};
+
+enum class PasswordCheck : std::uint8_t {
+  accepted,
+  rejected,  // a wrong password or an unknown user
+  busy,      // too many checks are waiting; the client should retry later
+};
+
+// Thread-safe. Queries use memory only, so a socket thread may call them. Changes block until they
+// are on disk and then apply to all connections; a change that fails has no effect.
+class VARVE_EXPORT AccessControl {
+ public:
+  // Loads the users and ACLs from the broker's metadata. Open one per broker. After the broker is
+  // closed, changes fail. Returns Errc::unsupported_format for data from a newer version.
+  static Result<std::shared_ptr<AccessControl>> open(stream::Broker& broker,
+                                                     AccessOptions options = {});
+  AccessControl(const AccessControl&) = delete;
+  AccessControl& operator=(const AccessControl&) = delete;
+  ~AccessControl();
+
+  // Creates the user or replaces its password, for all mechanisms. A name has 1 to 255 bytes and no
+  // control characters, and is not "*" or "ANONYMOUS"; others return Errc::invalid_argument.
+  Result<void> set_password(std::string_view user, std::string_view password);
+  // Removes and then sets credentials of one user, atomically. A user without credentials ceases
+  // to exist. Removing one that does not exist returns std::errc::no_such_file_or_directory.
+  Result<void> alter_user(std::string_view user, std::span<const Credential> set,
+                          std::span<const Mechanism> remove = {});
+  // Returns std::errc::no_such_file_or_directory for an unknown user. The user's ACLs remain.
+  Result<void> remove_user(std::string_view user);
+  std::vector<UserInfo> users() const;  // sorted by name
+
+  // Checks a password, for SASL PLAIN and HTTP Basic. One that was accepted before takes about a
+  // microsecond, and `done` is called before this returns. Otherwise the password is hashed, and
+  // `done` called, on a thread of this object; `host` is the client's address, by which clients
+  // share that thread fairly. `done` must not own this object.
+  void check_password(std::string_view user, std::string_view password, std::string_view host,
+                      std::function<void(PasswordCheck)> done);
+
+  // Adds all of them or none. Adding an existing ACL is not an error.
+  Result<void> add_acls(std::span<const Acl> acls);
+  // Returns the ACLs that it removed.
+  Result<std::vector<Acl>> remove_acls(const AclFilter& filter);
+  std::vector<Acl> acls(const AclFilter& filter = {}) const;
+  bool enforces_acls() const noexcept;
+
+  // Whether the principal may do this. A matching deny wins over any allow. An allow of read, write,
+  // remove or alter implies describe, and one of alter_configs implies describe_configs.
+  bool allows(const Principal& principal, Operation operation, ResourceType type,
+              std::string_view name) const;
+  // Whether it may do this to at least one resource of the type.
+  bool allows_any(const Principal& principal, Operation operation, ResourceType type) const;
+  // Kafka's "authorized operations": bit N is set if the operation with the value N is allowed.
+  std::uint32_t allowed_operations(const Principal& principal, ResourceType type,
+                                   std::string_view name) const;
+
+ private:
+  friend class SaslExchange;
+  struct Impl;
+  explicit AccessControl(std::unique_ptr<Impl> impl);
+
+  std::unique_ptr<Impl> impl_;
+};
+
+}  // namespace varve::inline v0::auth

@@ -1,0 +1,92 @@
+// Listener: accepts connections within limits and completes their TLS handshakes.
+#pragma once
+
+#include <asio/io_context.hpp>
+#include <asio/ip/tcp.hpp>
+#include <asio/steady_timer.hpp>
+#include <chrono>
+#include <cstddef>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "net/stream.hpp"
+#include "varve/result.hpp"
+
+namespace varve::inline v0::net {
+
+// When a limit is reached, the oldest of the least trusted connections that count towards it is
+// closed. If all of them are fully trusted, the new connection is refused.
+struct ListenerOptions {
+  std::size_t connections_max = 10'000;
+  std::size_t connections_per_host_max = 0;  // 0: no limit
+  std::size_t untrusted_max = 1'024;         // connections before Stream::trust()
+  // TLS handshakes run on the socket thread, and anybody can request one. After a burst, they start
+  // at this interval, newest connection first.
+  std::size_t handshake_burst = 64;
+  std::chrono::microseconds handshake_interval{1'000};
+  StreamOptions stream{};
+};
+
+// Resolves the HOST:PORT to listen on; the port may be 0. `what` names the setting in errors.
+// Pass `endpoint.address().is_loopback()` to auth::check_listener before listening.
+Result<asio::ip::tcp::endpoint> resolve_listen_address(std::string_view what,
+                                                       const std::string& address);
+
+// Call every member on the one thread that runs `io`, or while no thread does. To shut down, call
+// close() and let `io` run out of work, or stop it; only then destroy the Listener.
+class Listener {
+ public:
+  // Gets each connection after its handshake. It must call Stream::trust() within the login timeout.
+  using Accepted = std::function<void(const std::shared_ptr<Stream>& stream)>;
+  // Reports a failed handshake or a connection closed because of a limit.
+  using Refused = std::function<void(const std::string& peer, const std::string& why)>;
+
+  Listener(asio::io_context& io, const ListenerOptions& options, Accepted accepted,
+           Refused refused);
+  Listener(const Listener&) = delete;
+  Listener& operator=(const Listener&) = delete;
+
+  // Binds and starts accepting. `tls` is null for plain text; otherwise it comes from
+  // make_tls_context() and must outlive the Listener. Returns the system's errors.
+  Result<void> listen(const asio::ip::tcp::endpoint& endpoint, ssl_ctx_st* tls);
+  // The bound address, with the port that the system chose for port 0.
+  const asio::ip::tcp::endpoint& endpoint() const noexcept { return endpoint_; }
+
+  // Restarts operations that Asio dropped when memory ran out. Call it periodically, or after
+  // io_context::run() has thrown.
+  void resume();
+
+  // Releases the port and closes every accepted connection, with an empty reason.
+  void close();
+
+ private:
+  using Clock = std::chrono::steady_clock;
+  struct Entry {
+    std::weak_ptr<Stream> stream{};
+    asio::ip::address host{};
+  };
+
+  void accept();
+  bool make_room(const Stream& newcomer);
+  bool enforce(std::size_t limit, const std::function<bool(const Entry&)>& counts,
+               const Stream& newcomer, const char* why);
+  void start_handshakes();
+
+  const ListenerOptions options_;
+  const Accepted accepted_;
+  const Refused refused_;
+  ssl_ctx_st* tls_ = nullptr;
+  asio::ip::tcp::acceptor acceptor_;
+  asio::ip::tcp::endpoint endpoint_;
+  asio::steady_timer accept_timer_;
+  asio::steady_timer handshake_timer_;
+  std::weak_ptr<int> accepting_;                  // expired: no accept is pending
+  std::vector<Entry> connections_;                // oldest first
+  std::vector<std::shared_ptr<Stream>> waiting_;  // for their handshake to start
+  Clock::time_point handshakes_paid_until_{};
+  bool closed_ = false;
+};
+
+}  // namespace varve::inline v0::net

@@ -1,0 +1,31 @@
+// OpenSSL set-up for every listener and client. Includes no Asio: the contexts of standalone Asio
+// and Boost.Asio both adopt the result, as in `ssl::context(made.release())`.
+#pragma once
+
+#include <openssl/ssl.h>
+
+#include <memory>
+#include <optional>
+
+#include "varve/result.hpp"
+#include "varve/tls.hpp"
+
+namespace varve::inline v0::net {
+
+struct TlsSettings {
+  Tls files{};
+  // A context for outgoing connections needs `required`, which verifies the server.
+  ClientCertificates client_certificates = ClientCertificates::required;
+  TlsVersion version_min = TlsVersion::tls1_3;
+};
+
+using TlsContext = std::unique_ptr<SSL_CTX, decltype(&SSL_CTX_free)>;
+
+// Errors name the file at fault: a system error if it cannot be read, and Errc::invalid_argument
+// if its content is wrong.
+Result<TlsContext> make_tls_context(const TlsSettings& settings);
+
+// The names in the peer's certificate, or nothing if it presented no verified certificate.
+std::optional<CertificateIdentity> peer_identity(const SSL& session);
+
+}  // namespace varve::inline v0::net
