@@ -1,0 +1,78 @@
+// Broker: topics, consumer groups and transactions in a directory.
+#pragma once
+
+#include <filesystem>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "varve/export.hpp"
+#include "varve/result.hpp"
+#include "varve/stream/consumer.hpp"
+#include "varve/stream/error.hpp"
+#include "varve/stream/options.hpp"
+#include "varve/stream/producer.hpp"
+#include "varve/stream/types.hpp"
+#include "varve/stream/volume.hpp"
+
+namespace varve::inline v0::stream {
+
+class Service;  // the private interface of the gateways
+
+// A broker inside the application's process. It has no sockets; servers such as kafka::Server are
+// started on it. All members may be called from any thread. Changes are on disk when they return.
+// Except for open() and close(), errors have a stream::Errc.
+class VARVE_EXPORT Broker {
+ public:
+  // Opens the broker in `directory`, which is created if it is missing. Partitions are recovered in
+  // the background; a damaged one fails its own requests only.
+  //
+  // Errors: varve::Errc::locked (another broker has it open), varve::Errc::corrupt (the broker's
+  // metadata is damaged), varve::Errc::invalid_argument, varve::Errc::unsupported_format, or the
+  // system's.
+  static Result<Broker> open(const std::filesystem::path& directory, BrokerOptions options = {});
+  static Result<Broker> open(std::shared_ptr<Volume> volume, BrokerOptions options = {});
+
+  Broker(Broker&&) noexcept;
+  Broker& operator=(Broker&&) noexcept;
+  ~Broker();  // closes; call close() to see errors
+
+  // Ends waiting requests, makes all records durable and releases the directory. Later calls fail
+  // with Errc::broker_not_available.
+  Result<void> close();
+
+  // A name has 1 to 249 ASCII letters, digits, '.', '_' and '-'. Errors: Errc::invalid_topic,
+  // Errc::topic_already_exists, Errc::invalid_partitions, Errc::invalid_config.
+  Result<void> create_topic(std::string_view name, const TopicOptions& options = {});
+
+  // Replaces all settings of a topic, and adds partitions if it has fewer than
+  // `options.partitions`. Errors: Errc::unknown_topic_or_partition, Errc::invalid_config.
+  Result<void> alter_topic(std::string_view name, const TopicOptions& options);
+
+  // Deletes a topic with its records and committed offsets.
+  Result<void> remove_topic(std::string_view name);
+
+  // All topics and all groups, ordered by name.
+  Result<std::vector<TopicInfo>> topics() const;
+  Result<std::vector<GroupInfo>> groups() const;
+
+  // Deletes a group's offsets. Errors: Errc::non_empty_group, Errc::group_id_not_found.
+  Result<void> remove_group(std::string_view name);
+
+  Result<Producer> producer(ProducerOptions options = {});
+
+  // Errors: Errc::invalid_topic; Errc::unknown_topic_or_partition if a topic is missing and
+  // BrokerOptions::auto_create_topics is off.
+  Result<Consumer> consumer(std::vector<std::string> topics, ConsumerOptions options = {});
+
+  // For varve's gateways. Service is not part of the public interface.
+  const std::shared_ptr<Service>& service() const noexcept { return service_; }
+
+ private:
+  explicit Broker(std::shared_ptr<Service> service) noexcept;
+
+  std::shared_ptr<Service> service_;
+};
+
+}  // namespace varve::inline v0::stream

@@ -1,0 +1,92 @@
+// Settings of a broker and of its topics.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "varve/environment.hpp"
+#include "varve/logger.hpp"
+#include "varve/options.hpp"
+
+namespace varve::inline v0::stream {
+
+// Topic settings by Kafka's names, such as {"retention.ms", "86400000"}. docs/guide/streams.md
+// lists them. An unknown name or a bad value is Errc::invalid_config.
+using TopicConfig = std::map<std::string, std::string, std::less<>>;
+
+struct TopicOptions {
+  std::uint32_t partitions = 1;
+
+  // Per partition. Sets retention.bytes and retention.ms; a zero leaves the broker's default.
+  Retention retention{};
+
+  // Sets cleanup.policy, min.cleanable.dirty.ratio, delete.retention.ms and, unless they are zero,
+  // min.compaction.lag.ms and max.compaction.lag.ms. Every record then needs a key.
+  std::optional<Compaction> compaction{};
+
+  // Any other settings. They override the two fields above.
+  TopicConfig config{};
+};
+
+struct GroupLimits {
+  // How long the first rebalance of an empty group waits for more members.
+  std::chrono::milliseconds initial_rebalance_delay = std::chrono::seconds(3);
+  std::chrono::milliseconds session_timeout_min = std::chrono::seconds(6);
+  std::chrono::milliseconds session_timeout_max = std::chrono::minutes(30);
+
+  // Committed offsets are deleted when their group has had no members for this long.
+  std::chrono::milliseconds offset_retention = std::chrono::hours(7 * 24);
+  std::uint32_t offset_metadata_bytes_max = 4096;
+  std::uint32_t members_max = 10'000;  // of one group
+  std::uint32_t groups_max = 100'000;
+};
+
+struct TransactionLimits {
+  std::chrono::milliseconds timeout_max = std::chrono::minutes(15);
+
+  // An idle transactional id, and a partition's state of an idle producer, are deleted after this.
+  std::chrono::milliseconds id_expiration = std::chrono::hours(7 * 24);
+  std::chrono::milliseconds producer_expiration = std::chrono::hours(24);
+  std::uint32_t ids_max = 100'000;
+};
+
+struct BrokerOptions {
+  // Create a topic, with `default_partitions`, when a client first uses it.
+  bool auto_create_topics = true;
+  std::uint32_t default_partitions = 1;
+
+  // Settings of topics that do not set them. Without any, records are kept forever.
+  TopicConfig topic_defaults{};
+
+  // Of all topics together. A partition takes three file descriptors once it has records.
+  std::uint32_t partitions_max = 100'000;
+
+  // The largest size of a batch after decompression, and of the batches that one fetch returns.
+  std::uint32_t uncompressed_batch_bytes_max = 64u << 20;
+  std::uint32_t fetch_bytes_max = 16u << 20;
+
+  // Consumers see only records that are on disk. Records appended with Ack::os are flushed at once
+  // if a consumer waits for them, and otherwise after this time.
+  std::chrono::milliseconds flush_delay{50};
+
+  // Threads for disk work, at least 3. The broker has one more for timers.
+  std::uint32_t threads = 6;
+
+  GroupLimits groups{};
+  TransactionLimits transactions{};
+
+  // How often expired offsets, transactional ids and producer states are deleted.
+  std::chrono::milliseconds expiration_interval = std::chrono::minutes(1);
+
+  std::shared_ptr<Logger> logger{};  // receives the events of the broker and of all its logs
+
+  // Wall-clock time and random numbers; null: the system's. Timeouts use the steady clock.
+  std::shared_ptr<Environment> environment{};
+};
+
+}  // namespace varve::inline v0::stream

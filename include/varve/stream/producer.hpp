@@ -1,0 +1,99 @@
+// Producer and Transaction: write to topics.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "varve/compression.hpp"
+#include "varve/export.hpp"
+#include "varve/options.hpp"
+#include "varve/record.hpp"
+#include "varve/result.hpp"
+#include "varve/stream/consumer.hpp"
+#include "varve/stream/error.hpp"
+#include "varve/stream/partitioner.hpp"
+#include "varve/stream/types.hpp"
+
+namespace varve::inline v0::stream {
+
+struct ProducerOptions {
+  Partitioner partitioner{};  // empty: key_hash()
+  Ack ack = Ack::disk;        // transactions always wait for the disk
+  Compression compression{};  // a codec of varve::compress
+
+  // Enables transactions. A new producer with the same id aborts the open transaction of the old
+  // one, whose calls then fail with Errc::producer_fenced.
+  std::string transactional_id{};
+  std::chrono::milliseconds transaction_timeout = std::chrono::minutes(1);
+
+  // send() writes a partition's batch when it reaches this size.
+  std::uint32_t batch_bytes = 256u << 10;
+};
+
+class Transaction;
+
+// Appends records. One thread at a time. It may outlive its Broker; calls then fail with
+// Errc::broker_not_available.
+class VARVE_EXPORT Producer {
+ public:
+  Producer(Producer&&) noexcept;
+  Producer& operator=(Producer&&) noexcept;
+  ~Producer();  // flushes; call flush() to see errors
+
+  // Appends one record after all that were sent, and waits for ProducerOptions::ack.
+  //
+  // Errors: Errc::unknown_topic_or_partition, Errc::invalid_topic, Errc::message_too_large,
+  // Errc::invalid_record (no key in a compacted topic), Errc::storage_error, Errc::producer_fenced,
+  // Errc::invalid_txn_state (a transactional producer outside a transaction).
+  Result<Location> append(std::string_view topic, const Record& record);
+
+  // Copies the record into a batch, which is written when it is full or by flush(). There is no
+  // timer. An error in writing it is returned by the next flush().
+  Result<void> send(std::string_view topic, const Record& record);
+
+  // Writes all batches, waits for them, and returns the first error since the last flush().
+  Result<void> flush();
+
+  // Begins a transaction, which contains all records until it ends. Errors:
+  // Errc::invalid_txn_state if one is open or there is no ProducerOptions::transactional_id.
+  Result<Transaction> begin();
+
+  struct Impl;
+
+ private:
+  friend class Broker;
+  explicit Producer(std::shared_ptr<Impl> impl) noexcept;
+
+  std::shared_ptr<Impl> impl_;
+};
+
+// Records in any partitions, and a consumer's offsets, that take effect together or not at all.
+// Use it on its Producer's thread.
+class VARVE_EXPORT Transaction {
+ public:
+  Transaction(Transaction&&) noexcept;
+  Transaction& operator=(Transaction&&) = delete;
+  ~Transaction();  // aborts unless it has ended
+
+  // Flushes and commits. If a record could not be written, it aborts and returns that error. After
+  // Errc::coordinator_not_available or Errc::broker_not_available the outcome is unknown: create a
+  // new producer with the same id, and continue from the committed offsets.
+  Result<void> commit();
+
+  // The same, and commits the positions of `consumer` for its group in the transaction. If the
+  // transaction aborts, `consumer` returns to the group's committed offsets.
+  Result<void> commit(Consumer& consumer);
+
+  Result<void> abort();
+
+ private:
+  friend class Producer;
+  explicit Transaction(std::shared_ptr<Producer::Impl> producer) noexcept;
+
+  std::shared_ptr<Producer::Impl> producer_;  // null once it has ended
+};
+
+}  // namespace varve::inline v0::stream

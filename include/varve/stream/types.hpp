@@ -1,0 +1,55 @@
+// The vocabulary of topics and consumer groups.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "varve/record.hpp"
+#include "varve/stream/options.hpp"
+#include "varve/types.hpp"
+
+namespace varve::inline v0::stream {
+
+// The place of a record.
+struct Location {
+  std::string topic{};
+  std::uint32_t partition = 0;
+  Offset offset{};
+
+  friend bool operator==(const Location&, const Location&) = default;
+};
+
+// A record that a Consumer returned. It borrows from that Consumer.
+struct Message {
+  std::string_view topic{};
+  std::uint32_t partition = 0;
+  RecordView record{};
+};
+
+// Which records of transactions a consumer sees.
+enum class Isolation : std::uint8_t {
+  read_uncommitted,  // all, also those of open and aborted transactions
+  read_committed,    // those of committed transactions; an open one holds back later records
+};
+
+struct TopicInfo {
+  std::string name{};
+  std::vector<OffsetRange> partitions{};  // the offsets that can be read; empty if it is damaged
+  TopicConfig config{};                   // the settings that the topic itself sets
+};
+
+struct GroupPosition {
+  Location committed{};   // the next record that the group reads
+  std::uint64_t lag = 0;  // offsets between that and the end of the partition
+};
+
+struct GroupInfo {
+  std::string name{};
+  std::string state{};                 // Empty, PreparingRebalance, CompletingRebalance or Stable
+  std::vector<std::string> members{};  // their ids
+  std::vector<GroupPosition> positions{};
+};
+
+}  // namespace varve::inline v0::stream

@@ -1,0 +1,43 @@
+// Volume: where a broker keeps its logs.
+#pragma once
+
+#include <filesystem>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "varve/export.hpp"
+#include "varve/result.hpp"
+#include "varve/storage.hpp"
+
+namespace varve::inline v0::stream {
+
+// A flat set of named folders, each a StorageBackend. Implement it to run a broker on storage of
+// your own, or on FaultyStorage in tests. All members may be called from any thread.
+class Volume {
+ public:
+  Volume() = default;
+  Volume(const Volume&) = delete;
+  Volume& operator=(const Volume&) = delete;
+  virtual ~Volume() = default;
+
+  // The name of this place in messages, usually a path.
+  virtual std::string describe() const = 0;
+
+  // Opens a folder. A missing one is created durably if `create` is set; otherwise the error is
+  // std::errc::no_such_file_or_directory.
+  virtual Result<std::shared_ptr<StorageBackend>> open(std::string_view folder, bool create) = 0;
+
+  // Durably deletes a folder and its files. Succeeds if it does not exist.
+  virtual Result<void> remove(std::string_view folder) = 0;
+};
+
+// Folders are subdirectories of `directory`, which is created if it is missing (its parents are
+// not). Errors: the system's.
+VARVE_EXPORT Result<std::shared_ptr<Volume>> open_file_volume(
+    const std::filesystem::path& directory);
+
+// Folders in memory. They live as long as the returned object.
+VARVE_EXPORT std::shared_ptr<Volume> make_memory_volume();
+
+}  // namespace varve::inline v0::stream

@@ -1,0 +1,55 @@
+// Types that all requests of Service share. Numbers have Kafka's types, and -1 means "none".
+#pragma once
+
+#include <array>
+#include <chrono>
+#include <compare>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "varve/result.hpp"
+#include "varve/stream/error.hpp"
+
+namespace varve::inline v0::stream {
+
+using Buffer = std::vector<std::byte>;
+using Millis = std::chrono::milliseconds;
+using Uuid = std::array<std::uint8_t, 16>;  // all zero: none
+
+// A completion callback. See Service for its rules.
+template <class T>
+using Done = std::function<void(T)>;
+
+struct Status {
+  Errc code = Errc::none;
+  std::string message{};  // for people; may quote text from the request
+
+  bool ok() const noexcept { return code == Errc::none; }
+  Error error() const { return {make_error_code(code), message}; }
+  Result<void> result() const { return ok() ? Result<void>() : Result<void>(error()); }
+};
+
+// Keeps a stream::Errc. Any other error becomes Errc::storage_error.
+VARVE_EXPORT Status to_status(const Error& error);
+
+// 22 characters of URL-safe base64, as Kafka prints ids.
+VARVE_EXPORT std::string to_text(const Uuid& id);
+
+struct TopicPartition {
+  std::string topic{};
+  std::int32_t partition = 0;
+
+  friend auto operator<=>(const TopicPartition&, const TopicPartition&) = default;
+};
+
+struct ProducerId {
+  std::int64_t id = -1;
+  std::int16_t epoch = -1;
+
+  friend bool operator==(ProducerId, ProducerId) = default;
+};
+
+}  // namespace varve::inline v0::stream

@@ -1,0 +1,114 @@
+// Requests that read and write partitions.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "stream/api/common.hpp"
+#include "varve/options.hpp"
+#include "varve/stream/types.hpp"
+
+namespace varve::inline v0::stream {
+
+struct ProduceRequest {
+  TopicPartition to{};
+  Bytes batch{};                        // exactly one RecordBatch of magic 2; never modified
+  std::shared_ptr<const void> owner{};  // keeps `batch` alive; released before or with `done`
+  Ack ack = Ack::disk;                  // acks=0 and acks=1 are Ack::os
+  bool allow_zstd = true;               // false: Errc::unsupported_compression_type
+};
+
+struct RecordError {
+  std::int32_t index = 0;  // within the batch
+  std::string message{};
+};
+
+struct ProduceResult {
+  Status status{};
+  std::int64_t base_offset = -1;      // of the original, if the batch is a duplicate
+  std::int64_t log_append_time = -1;  // only with message.timestamp.type=LogAppendTime
+  std::int64_t log_start_offset = -1;
+  std::vector<RecordError> record_errors{};
+};
+
+struct FetchPartition {
+  TopicPartition from{};
+  std::int64_t offset = 0;
+  std::int32_t bytes_max = 1 << 20;
+  std::int32_t leader_epoch = -1;  // the one that the client believes is current
+};
+
+// Completes when `bytes_min` are available, a partition has an error, or `wait` is over. The first
+// partition with data returns at least one batch, whatever the limits.
+struct FetchRequest {
+  std::vector<FetchPartition> partitions{};
+  Isolation isolation = Isolation::read_uncommitted;
+  Millis wait{0};
+  std::int32_t bytes_min = 1;
+  std::int32_t bytes_max = 16 << 20;
+};
+
+struct AbortedTransaction {
+  std::int64_t producer_id = -1;
+  std::int64_t first_offset = -1;
+};
+
+struct FetchedPartition {
+  Status status{};
+  std::int64_t high_watermark = -1;
+  std::int64_t last_stable_offset = -1;
+  std::int64_t log_start_offset = -1;
+  std::vector<AbortedTransaction> aborted{};  // only with Isolation::read_committed
+  Buffer batches{};  // whole RecordBatches; the first may begin before the requested offset
+};
+using FetchResult = std::vector<FetchedPartition>;  // in the order of the request
+
+// Completes a waiting fetch now. Callable from any thread, at any time, more than once.
+using Cancel = std::function<void()>;
+
+struct ListOffsetRequest {
+  static constexpr std::int64_t latest = -1;
+  static constexpr std::int64_t earliest = -2;
+  static constexpr std::int64_t max_timestamp = -3;
+  static constexpr std::int64_t earliest_local = -4;  // lower values find nothing
+
+  TopicPartition of{};
+  std::int64_t timestamp = latest;  // or milliseconds: the first record at or after that time
+  Isolation isolation = Isolation::read_uncommitted;
+  std::int32_t leader_epoch = -1;
+};
+
+// Also the result of delete_records() and end_of_epoch(). Nothing found: success, with -1.
+struct OffsetResult {
+  Status status{};
+  std::int64_t offset = -1;
+  std::int64_t timestamp = -1;
+  std::int32_t leader_epoch = -1;
+};
+
+struct ProducerDescription {
+  ProducerId producer{};
+  std::int32_t last_sequence = -1;
+  std::int64_t last_timestamp = -1;
+  std::int32_t coordinator_epoch = -1;
+  std::int64_t transaction_first_offset = -1;
+};
+
+struct PartitionDescription {
+  TopicPartition id{};
+  Status status{};
+  std::int64_t log_start_offset = -1;
+  std::int64_t high_watermark = -1;
+  std::int64_t last_stable_offset = -1;
+  std::uint64_t size_bytes = 0;
+  std::string folder{};  // within the broker's directory
+  // Since the broker was opened.
+  std::uint64_t records_in = 0;
+  std::uint64_t bytes_in = 0;
+  std::uint64_t bytes_out = 0;
+  std::vector<ProducerDescription> producers{};  // only if requested
+};
+
+}  // namespace varve::inline v0::stream

@@ -1,0 +1,115 @@
+// Requests about topics, their settings, and the broker as a whole.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "stream/api/common.hpp"
+#include "varve/stream/options.hpp"
+
+namespace varve::inline v0::stream {
+
+// The id of a broker that is not part of a cluster.
+inline constexpr std::int32_t single_node_id = 1;
+
+struct PartitionMetadata {
+  std::int32_t leader = single_node_id;
+  std::int32_t leader_epoch = 0;
+  std::vector<std::int32_t> replicas{single_node_id};
+  std::vector<std::int32_t> in_sync{single_node_id};
+};
+
+// Immutable; a change of the topic makes a new one.
+struct TopicMetadata {
+  std::string name{};
+  Uuid id{};
+  std::vector<PartitionMetadata> partitions{};
+  TopicConfig config{};  // only what the topic itself sets
+};
+using TopicPtr = std::shared_ptr<const TopicMetadata>;
+
+struct TopicResult {
+  Status status{};
+  TopicPtr topic{};  // null after an error
+};
+
+// Errc::invalid_topic with the reason, or success.
+VARVE_EXPORT Status check_topic_name(std::string_view name);
+
+// The replication factor is the gateway's business: a single node has one replica.
+struct CreateTopicRequest {
+  std::string name{};
+  std::int32_t partitions = -1;  // -1: BrokerOptions::default_partitions
+  TopicConfig config{};
+  bool validate_only = false;
+};
+
+// With the numbers of Kafka's DescribeConfigs and IncrementalAlterConfigs.
+enum class ConfigSource : std::int8_t { topic = 1, broker = 4, built_in = 5 };
+enum class ConfigType : std::int8_t {
+  boolean = 1,
+  string = 2,
+  int32 = 3,
+  int64 = 5,
+  real = 6,
+  list = 7
+};
+enum class ConfigOp : std::int8_t { set = 0, remove = 1, append = 2, subtract = 3 };
+
+struct ConfigEntry {
+  std::string name{};
+  std::string value{};
+  ConfigSource source = ConfigSource::built_in;
+  std::string default_value{};  // the value if the topic did not set it
+  ConfigType type = ConfigType::string;
+  bool read_only = false;
+  std::string_view help{};  // static text
+};
+
+struct ConfigChange {
+  std::string name{};
+  ConfigOp op = ConfigOp::set;
+  std::string value{};
+};
+
+struct AlterConfigRequest {
+  std::string topic{};
+  std::vector<ConfigChange> changes{};
+  bool replace = false;  // first remove all that the topic sets, as AlterConfigs does
+  bool validate_only = false;
+};
+
+struct KeyValue {
+  std::string key{};
+  std::optional<std::string> value{};  // nullopt deletes the key
+};
+
+// Totals since the broker was opened, then current values.
+struct BrokerCounters {
+  std::uint64_t records_in = 0;
+  std::uint64_t batches_in = 0;
+  std::uint64_t bytes_in = 0;
+  std::uint64_t bytes_out = 0;
+  std::uint64_t batches_refused = 0;
+  std::uint64_t batches_duplicate = 0;
+  std::uint64_t fetches = 0;
+  std::uint64_t flushes = 0;
+  std::uint64_t storage_errors = 0;
+  std::uint64_t rebalances = 0;
+  std::uint64_t offset_commits = 0;
+  std::uint64_t transactions_committed = 0;
+  std::uint64_t transactions_aborted = 0;
+
+  std::uint64_t topics = 0;
+  std::uint64_t partitions = 0;
+  std::uint64_t partitions_offline = 0;
+  std::uint64_t groups = 0;
+  std::uint64_t transactions_open = 0;
+  std::uint64_t fetches_waiting = 0;
+};
+
+}  // namespace varve::inline v0::stream
