@@ -1,10 +1,11 @@
 # One program for each folder of *_test.cpp files; ctest lists every TEST_CASE of them.
+# Tests have their folder as a label. Those with the label `long` run in ./dev soak only.
 
 option(VARVE_TEST_PACKAGING "Also test what an installed varve is to its users" ON)
 set(VARVE_TEST_FOLDERS "" CACHE STRING "Which folders' tests to build; empty means all of them")
 set(VARVE_TEST_FILES "" CACHE STRING "Build only the *_test.cpp files that match this regex")
-set(VARVE_TEST_CRASH_STATES 100000 CACHE STRING "How many crashed states to recover")
-set(VARVE_TEST_SIM_SEEDS 2000 CACHE STRING "How many stories of replicated logs to simulate")
+set(VARVE_TEST_CRASH_STATES 8000 CACHE STRING "How many crashed states to recover")
+set(VARVE_TEST_SIM_SEEDS 100 CACHE STRING "How many stories of replicated logs to simulate")
 option(VARVE_BUILD_FUZZ "Build the fuzz targets to fuzz, with libFuzzer (needs clang)" OFF)
 option(VARVE_TEST_PCH "Precompile the headers that every test includes" ON)
 
@@ -20,7 +21,7 @@ if(CMAKE_VERIFY_INTERFACE_HEADER_SETS AND CMAKE_VERSION VERSION_GREATER_EQUAL 3.
   add_test(NAME "headers: each compiles alone"
            COMMAND ${CMAKE_COMMAND} --build "${PROJECT_BINARY_DIR}" --target
                    all_verify_interface_header_sets)
-  set_tests_properties("headers: each compiles alone" PROPERTIES PROCESSORS 2)
+  set_tests_properties("headers: each compiles alone" PROPERTIES PROCESSORS 2 LABELS long)
 endif()
 
 if(NOT CMAKE_CXX_FLAGS MATCHES "-fsanitize") # which a compiler's refusal has nothing to do with

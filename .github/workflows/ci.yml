@@ -5,11 +5,13 @@ on:
   pull_request:
 
 jobs:
-  all:
-    runs-on: ubuntu-latest
-    container: debian:12
-    timeout-minutes: 45
-    steps:
-      - run: apt-get update && apt-get install -y --no-install-recommends git ca-certificates
-      - uses: actions/checkout@v4
-      - run: .ci/run
+  ci:
+    strategy:
+      fail-fast: false
+      matrix:
+        stage: [test, format, lint, asan, tsan]
+    uses: ./.github/workflows/stage.yml
+    with:
+      tier: ci
+      stage: ${{ matrix.stage }}
+      minutes: 45

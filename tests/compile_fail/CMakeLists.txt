@@ -1,6 +1,7 @@
 # Mistakes that the types must turn into compile errors. Each file is compiled twice: without its bug,
 # to show that all else in it is fine, and with it.
 
+set_directory_properties(PROPERTIES LABELS compile_fail)
 file(GLOB sources CONFIGURE_DEPENDS *.cpp)
 foreach(source IN LISTS sources)
   cmake_path(GET source STEM name)

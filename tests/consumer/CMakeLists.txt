@@ -4,7 +4,7 @@
 set(prefix "${CMAKE_CURRENT_BINARY_DIR}/prefix")
 
 function(varve_consumer_test name)
-  cmake_parse_arguments(PARSE_ARGV 1 arg "INSTALLED" "SOURCE;RUN;REFUSED" "SETTINGS")
+  cmake_parse_arguments(PARSE_ARGV 1 arg "INSTALLED;LONG" "SOURCE;RUN;REFUSED" "SETTINGS")
   set(test "consumer: ${name}")
   string(MAKE_C_IDENTIFIER "${name}" folder)
   add_test(
@@ -23,6 +23,9 @@ function(varve_consumer_test name)
       "-DBUILD_SHARED_LIBS=${BUILD_SHARED_LIBS}" #
       ${arg_SETTINGS})
   set_tests_properties("${test}" PROPERTIES LABELS consumer TIMEOUT 600)
+  if(arg_LONG)
+    set_property(TEST "${test}" APPEND PROPERTY LABELS long)
+  endif()
   if(arg_INSTALLED)
     set_tests_properties("${test}" PROPERTIES FIXTURES_REQUIRED installed)
   endif()
@@ -74,10 +77,10 @@ if(TARGET varve_raft)
                          ENVIRONMENT "PKG_CONFIG_PATH=${CMAKE_CURRENT_SOURCE_DIR}/other_packages")
   endif()
 endif()
-varve_consumer_test("the examples alone" INSTALLED SOURCE "${PROJECT_SOURCE_DIR}/examples" RUN hello)
+varve_consumer_test("the examples alone" INSTALLED LONG SOURCE "${PROJECT_SOURCE_DIR}/examples" RUN hello)
 varve_consumer_test("a host's own dependencies are taken" SOURCE "${CMAKE_CURRENT_SOURCE_DIR}/own_targets")
 # Each file by itself, as hosts build it, which nothing else does here; once is enough.
-varve_consumer_test("add_subdirectory" SOURCE "${CMAKE_CURRENT_SOURCE_DIR}/add_subdirectory" RUN hello
+varve_consumer_test("add_subdirectory" LONG SOURCE "${CMAKE_CURRENT_SOURCE_DIR}/add_subdirectory" RUN hello
                     SETTINGS "-DCMAKE_UNITY_BUILD=${BUILD_SHARED_LIBS}")
 
 find_program(VARVE_PKG_CONFIG NAMES pkg-config pkgconf)

@@ -5,7 +5,11 @@ target_include_directories(varve_crash PRIVATE "${PROJECT_SOURCE_DIR}/tests")
 set_target_properties(varve_crash PROPERTIES CXX_EXTENSIONS OFF)
 varve_set_warnings(varve_crash)
 
-add_test(NAME "crash: every state of ${VARVE_TEST_CRASH_STATES} recovers to what was acknowledged"
-         COMMAND varve_crash --states ${VARVE_TEST_CRASH_STATES})
-set_tests_properties("crash: every state of ${VARVE_TEST_CRASH_STATES} recovers to what was acknowledged"
-                     PROPERTIES LABELS crash PROCESSORS 2)
+function(varve_crash_test states labels)
+  set(test "crash: every state of ${states} recovers to what was acknowledged")
+  add_test(NAME "${test}" COMMAND varve_crash --states ${states})
+  set_tests_properties("${test}" PROPERTIES LABELS "${labels}")
+endfunction()
+
+varve_crash_test(${VARVE_TEST_CRASH_STATES} crash)
+varve_crash_test(100000 "crash;long")

@@ -1,0 +1,17 @@
+name: soak
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+jobs:
+  soak:
+    strategy:
+      fail-fast: false
+      matrix:
+        stage: [long, asan, tsan, clang, noexcept, shared, analyze, sim, crash, fuzz, mutants]
+    uses: ./.github/workflows/stage.yml
+    with:
+      tier: soak
+      stage: ${{ matrix.stage }}
+      minutes: 360

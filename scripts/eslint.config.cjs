@@ -1,0 +1,9 @@
+// ESLint's recommended rules. Files under src/ run in a browser; all others run in Node.
+const js = require('@eslint/js');
+const globals = require('globals');
+
+module.exports = [
+  js.configs.recommended,
+  { files: ['src/**'], languageOptions: { globals: globals.browser } },
+  { ignores: ['src/**'], languageOptions: { globals: { ...globals.node, ...globals.browser } } },
+];

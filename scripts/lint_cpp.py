@@ -1,0 +1,117 @@
+"""Runs clang-tidy on chosen C++ files, in batches.
+
+Most of clang-tidy's time goes into third-party headers, so the files that the build compiles
+together are also checked together. A batch that passed is skipped until one of its inputs changes.
+"""
+
+import functools
+import hashlib
+import json
+import os
+import re
+import shlex
+import subprocess
+import tempfile
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parent.parent
+INCLUDE_DIRECTORIES = [ROOT / name for name in ("include", "src", "tests", "bench")]
+INCLUDE = re.compile(r'^\s*#\s*include\s*[<"]([^">]+)[">]', re.MULTILINE)
+PASSED = Path(os.environ.get("VARVE_TOOLS", Path.home() / ".cache/varve")) / "lint"
+
+
+@dataclass
+class Batch:
+    """Files that are checked as one translation unit, and the flags to compile them with."""
+
+    files: list[Path]
+    flags: list[str]
+
+
+@functools.cache
+def direct_includes(path: Path) -> list[Path]:
+    found = []
+    for name in INCLUDE.findall(path.read_text(encoding="utf-8")):
+        candidates = (folder / name for folder in (path.parent, *INCLUDE_DIRECTORIES))
+        found += [file.resolve() for file in candidates if file.is_file()][:1]
+    return found
+
+
+def reached(files: list[Path]) -> set[Path]:
+    """Returns the files and every project header that they include."""
+    seen, pending = set(files), list(files)
+    while pending:
+        new = set(direct_includes(pending.pop())) - seen
+        seen |= new
+        pending += new
+    return seen
+
+
+def compiled_units(build: Path) -> list[Batch]:
+    """Returns the translation units of a build, with unity files replaced by their sources."""
+    units = []
+    for entry in json.loads((build / "compile_commands.json").read_text(encoding="utf-8")):
+        file, words = Path(entry["file"]), shlex.split(entry["command"])
+        flags = [word for before, word in zip(words, words[1:])
+                 if word.startswith(("-I", "-D", "-std", "-isystem")) or before == "-isystem"]
+        if file.is_file():
+            units.append(Batch(direct_includes(file) if "Unity" in file.parts else [file], flags))
+    return units
+
+
+def plan(build: Path, chosen: set[Path]) -> list[Batch]:
+    """Returns batches that cover every chosen file."""
+    units = compiled_units(build)
+    batches = [Batch([file for file in unit.files if file in chosen], unit.flags) for unit in units]
+    left = chosen - reached([file for batch in batches for file in batch.files])
+    # Headers that only exempt sources include are checked with the flags of those sources.
+    for unit, batch in zip(units, batches):
+        batch.files += sorted(left & reached(unit.files))
+        left -= reached(batch.files)
+    # This build does not compile the rest, such as the benchmarks.
+    flags = ["-std=c++20", *(f"-I{folder}" for folder in INCLUDE_DIRECTORIES)]
+    for file in sorted(left, key=lambda path: (path.suffix, path)):
+        if file in left:
+            batches.append(Batch([file], flags))
+            left -= reached([file])
+    return [batch for batch in batches if batch.files]
+
+
+def check(batch: Batch, build: Path, chosen: set[Path], analyze: bool) -> str:
+    """Returns clang-tidy's findings in the chosen files of a batch."""
+    inputs = sorted(reached(batch.files))
+    reported = [{"name": str(file)} for file in inputs if file in chosen]
+    command = ["clang-tidy", "--quiet", f"--config-file={ROOT}/.clang-tidy", "--header-filter=.*",
+               f"--line-filter={json.dumps(reported)}",
+               *([] if analyze else ["--checks=-clang-analyzer-*"])]
+    key = str((command, batch.flags)).replace(str(build), "").replace(str(ROOT), "").encode()
+    contents = b"".join(file.read_bytes() for file in [ROOT / ".clang-tidy", *inputs])
+    stamp = PASSED / hashlib.sha256(key + contents).hexdigest()
+    if stamp.exists():
+        return ""
+    # The analyzer treats included sources as the main file only under this name. The file is in
+    # the tree because the naming check reads the .clang-tidy nearest to it.
+    with tempfile.NamedTemporaryFile("w", prefix="UnifiedSource", suffix=".cpp", dir=build) as unit:
+        unit.writelines(f'#include "{file}"\n' for file in batch.files)
+        unit.flush()
+        run = subprocess.run([*command, unit.name, "--", "-w", *batch.flags],
+                             capture_output=True, text=True, check=False)
+    if run.returncode != 0:
+        return run.stdout or run.stderr or f"clang-tidy failed on {batch.files[0]}\n"
+    PASSED.mkdir(parents=True, exist_ok=True)
+    stamp.touch()
+    return ""
+
+
+def lint(build: Path, files: list[Path], analyze: bool, jobs: int) -> bool:
+    """Prints the findings in `files` and returns whether there were none."""
+    chosen = set(files)
+    clean = True
+    with ThreadPoolExecutor(jobs) as pool:
+        for findings in pool.map(lambda batch: check(batch, build, chosen, analyze),
+                                 plan(build, chosen)):
+            print(findings, end="", flush=True)
+            clean = clean and not findings
+    return clean

@@ -1,0 +1,83 @@
+# shellcheck shell=bash disable=SC2034
+# What varve needs from Debian, conda-forge and npm, and the functions that install it.
+# ./dev and the integration suites source this file.
+
+build_packages=(g++ cmake ninja-build ccache pkg-config libfmt-dev libxxhash-dev libcli11-dev
+  nlohmann-json3-dev libhowardhinnant-date-dev libutfcpp-dev)
+module_packages=(libzstd-dev liblz4-dev libsnappy-dev zlib1g-dev libraft-dev libasio-dev libssl-dev
+  libisal-dev libspdlog-dev librdkafka-dev)
+test_packages=(catch2 iproute2 openssl python3 python3-xxhash kcat python3-confluent-kafka
+  python3-kafka python3-lz4 python3-snappy python3-zstandard)
+bench_packages=(libbenchmark-dev librocksdb-dev libleveldb-dev liblmdb-dev libsqlite3-dev python3)
+lint_packages=(clang clang-tidy flake8 git libbenchmark-dev mypy python3 shellcheck)
+
+# Programs from conda-forge and npm are installed here, outside the system's directories.
+export VARVE_TOOLS=${VARVE_TOOLS:-${XDG_CACHE_HOME:-$HOME/.cache}/varve}
+
+say() { printf '== %s\n' "$*"; }
+die() {
+  printf 'dev: %s\n' "$*" >&2
+  exit 1
+}
+
+# need PACKAGE..: installs those that are missing.
+need() {
+  command -v dpkg-query >/dev/null || return 0 # not a Debian: CMake will name what is missing
+  local missing=() package
+  for package in "$@"; do
+    [[ $(dpkg-query -W -f '${db:Status-Status}' "$package" 2>/dev/null) == installed ]] ||
+      missing+=("$package")
+  done
+  ((${#missing[@]})) || return 0
+
+  local as_root=()
+  if ((EUID != 0)); then
+    command -v sudo >/dev/null ||
+      die "these packages are missing, install them as root: apt-get install ${missing[*]}"
+    as_root=(sudo)
+  fi
+  local apt=("${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get -q -y)
+  say "installing ${missing[*]}"
+  for package in "${missing[@]}"; do
+    apt-cache show "$package" >/dev/null 2>&1 && continue
+    "${apt[@]}" update || die "apt-get update failed; are there package sources, and a network?"
+    break
+  done
+  # Lists may be there and out of date.
+  "${apt[@]}" install --no-install-recommends "${missing[@]}" ||
+    { "${apt[@]}" update && "${apt[@]}" install --no-install-recommends "${missing[@]}"; } ||
+    die "apt-get could not install: ${missing[*]}"
+}
+
+# need_conda PACKAGE..: installs programs from conda-forge and adds them to PATH.
+need_conda() {
+  local package prefix
+  for package in "$@"; do
+    prefix=$VARVE_TOOLS/conda/${package//=/-}
+    if [[ ! -f $prefix/installed ]]; then
+      command -v micromamba >/dev/null ||
+        die "$package comes from conda-forge; install micromamba and put it on PATH"
+      say "installing $package from conda-forge"
+      micromamba create -q -y -p "$prefix" -c conda-forge "$package" ||
+        die "micromamba could not install $package"
+      touch "$prefix/installed"
+    fi
+    PATH=$PATH:$prefix/bin
+  done
+}
+
+# need_npm PACKAGE@VERSION..: installs packages from npm and adds them to NODE_PATH and PATH.
+need_npm() {
+  command -v npm >/dev/null || need nodejs npm
+  local prefix
+  prefix=$VARVE_TOOLS/npm/$(printf '%s\n' "$@" | sha256sum | cut -c1-16)
+  if [[ ! -f $prefix/installed ]]; then
+    say "installing $* from npm"
+    mkdir -p "$prefix"
+    npm install --prefix "$prefix" --silent --no-audit --no-fund --ignore-scripts "$@" ||
+      die "npm could not install: $*"
+    touch "$prefix/installed"
+  fi
+  export NODE_PATH=$prefix/node_modules${NODE_PATH:+:$NODE_PATH}
+  PATH=$prefix/node_modules/.bin:$PATH
+}

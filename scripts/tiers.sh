@@ -1,0 +1,88 @@
+# shellcheck shell=bash
+# The stages of ./dev ci, ./dev soak and ./dev integration. Sourced by ./dev.
+# docs/internals/testing.md says which check belongs to which tier.
+
+ci_stages=(test format lint asan tsan)
+soak_stages=(long asan tsan clang noexcept shared analyze sim crash fuzz mutants)
+
+passed=0
+failed=0
+failures=
+
+# what_failed OUTPUT: prints the output of the failed tests, or the last lines if none failed.
+what_failed() {
+  grep -qE '\*\*\*(Failed|Timeout|Exception|Not Run)' "$1" || { tail -n 40 "$1" && return; }
+  awk '/\*\*\*(Failed|Timeout|Exception|Not Run)/ { lines = 80 }
+       /^ *[0-9]+\/[0-9]+ Test +#.* Passed / || /^ +Start +[0-9]+:/ { lines = 0 }
+       lines-- > 0' "$1"
+}
+
+# step COMMAND..: runs one check and counts its tests, or counts it as one test if it ran no ctest.
+step() {
+  local output status=0 all bad began=$SECONDS
+  say "$*"
+  output=$(mktemp)
+  "$@" 2>&1 | tee "$output" || status=1
+  # "98% tests passed, 2 tests failed out of 123"
+  read -r bad all < <(sed -nE 's/.*tests passed, ([0-9]+) tests failed out of ([0-9]+).*/\1 \2/p' "$output") ||
+    { bad=$status all=1; }
+  ((status == 0 || bad > 0)) || bad=1 all=$((all + 1))
+  ((bad == 0)) || failures+="$(say "failed: $*" && what_failed "$output")"$'\n'
+  rm -f "$output"
+  failed=$((failed + bad))
+  passed=$((passed + all - bad))
+  say "$* took $((SECONDS - began)) s"
+}
+
+ci_stage() {
+  case $1 in
+    test) step ./dev test ;;
+    format) step ./dev format --check ;;
+    lint) step ./dev lint ;;
+    asan | tsan) step ./dev check "$1-quick" ;;
+  esac
+}
+
+soak_stage() {
+  case $1 in
+    long) step ./dev check-long ;;
+    asan | tsan | clang | noexcept | shared) step ./dev check "$1" ;;
+    analyze) step ./dev lint --analyze ;;
+    sim) step ./dev sim --seed "$(date +%y%m%d)0000" --seeds 10000 ;;
+    crash) step ./dev crash --seed "$(date +%y%m%d)" --seconds 600 ;;
+    fuzz) step ./dev fuzz --seconds 900 ;;
+    mutants) step ./dev mutants ;;
+  esac
+}
+
+integration_stage() {
+  step "tests/integration/$1/run"
+}
+
+# run_tier TIER ALL [STAGE..]: runs the given stages, or every stage in the list ALL.
+run_tier() {
+  local tier=$1 all=$2 stage
+  shift 2
+  for stage in "$@"; do
+    [[ " $all " == *" $stage "* ]] || die "$tier has no stage '$stage'; choose from: $all"
+  done
+  local stages
+  read -r -a stages <<<"${*:-$all}"
+  for stage in "${stages[@]}"; do "${tier}_stage" "$stage"; done
+  printf '%s' "$failures"
+  say "$tier took $((SECONDS / 60)) min $((SECONDS % 60)) s"
+  printf '%d passed, %d failed\n' "$passed" "$failed"
+  ((failed == 0))
+}
+
+ci() { run_tier ci "${ci_stages[*]}" "$@"; }
+
+soak() { run_tier soak "${soak_stages[*]}" "$@"; }
+
+integration() {
+  local suites=(tests/integration/*/run)
+  suites=("${suites[@]%/run}")
+  build dev
+  export VARVE_BUILD=$PWD/build/dev VARVE=$PWD/build/dev/src/cli/varve
+  run_tier integration "${suites[*]##*/}" "$@"
+}
