@@ -66,6 +66,10 @@ class Codec {
   // Errors: Errc::corrupt, `in` is not what the codec makes; the system's, for want of memory.
   virtual Result<std::optional<std::size_t>> decompress(Bytes in,
                                                         std::span<std::byte> out) const = 0;
+
+  // False for a codec that only decodes the batches given to Log::submit. The log never calls its
+  // compress(): compaction stores the batches that it changes as Options::compression says.
+  virtual bool can_compress() const noexcept { return true; }
 };
 
 // How an append is to be compressed.

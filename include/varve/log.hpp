@@ -5,10 +5,12 @@
 #include <cstdint>
 #include <filesystem>
 #include <memory>
+#include <optional>
 #include <ratio>
 #include <span>
 #include <vector>
 
+#include "varve/batch_view.hpp"
 #include "varve/export.hpp"
 #include "varve/metrics.hpp"
 #include "varve/observer.hpp"
@@ -84,6 +86,22 @@ class VARVE_EXPORT Log {
   // the codec has no such level.
   Result<OffsetRange> append(std::span<const Record> records, AppendOptions options = {});
 
+  // Appends already encoded batches if the log ends at `expected_end`, without waiting for a flush.
+  // Each batch is atomic, and they get consecutive offsets. They are readable on return, and are
+  // borrowed only until then. The log does not decode them, so it does not check them for keys.
+  //
+  // If submit succeeds, `done` (which may be empty) is called exactly once, in the order of
+  // submission: with the offsets when they are as safe as `ack` asks for, or with Errc::failed. It
+  // runs on a background thread, in tick() with Background::manual, or in close(); never inside
+  // submit. It may submit again, but must not block, call tick(), or close or destroy the Log.
+  //
+  // If submit fails, `done` is not called. Errors: EAGAIN (the log ends elsewhere), ENOTSUP (the log
+  // is replicated), Errc::invalid_argument (a batch is malformed, or its codec is not among
+  // Options::codecs), Errc::batch_too_large: nothing was appended. After the other errors of
+  // append(), the first few batches may have been appended: see end_offset().
+  Result<void> submit(std::span<const EncodedBatch> batches, Offset expected_end, Ack ack,
+                      SubmitHandler done = {});
+
   // Makes every record appended before the call durable; in a replicated log, on this replica only.
   // Errors: Errc::failed, Errc::closed, Errc::read_only.
   Result<void> sync();
@@ -139,6 +157,12 @@ class VARVE_EXPORT Log {
   // replicated log this affects only this replica's copy, and keeps what replication still needs,
   // so start_offset() may stay below `new_start`.
   Result<void> truncate_prefix(Offset new_start);
+
+  // Replace Options::retention and Options::compaction until the log is closed. Retention::pin_age
+  // keeps the value that the log was opened with. A compaction pass that is running finishes with
+  // the old settings. Errors: Errc::invalid_argument (as for open), Errc::closed, Errc::read_only.
+  Result<void> set_retention(const Retention& retention);
+  Result<void> set_compaction(std::optional<Compaction> compaction);
 
   // Compacts all sealed segments now: for each key, only the latest record in them is kept, at its
   // offset. Tombstones are kept until their retention time is over. Uses the memory limit and the

@@ -3,10 +3,12 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <vector>
 
+#include "varve/batch_view.hpp"
 #include "varve/compression.hpp"
 #include "varve/environment.hpp"
 #include "varve/logger.hpp"
@@ -97,6 +99,19 @@ struct Compaction {
   // Retention::age allows it. To be turned off where these are not what the log is otherwise opened
   // with: retention forgets whole segments, so larger ones would keep more records, and longer.
   bool join_segments = true;
+
+  // The two hooks below run on the thread that compacts. They must not call compact(), tick() or
+  // close().
+
+  // Only segments that end at or before the returned offset are compacted, and only their records
+  // supersede others. Called before each pass, and every second while it holds segments back.
+  // Empty: no limit.
+  std::function<Offset()> limit{};
+
+  // Called with each batch that is stored with a codec and still has all its records, possibly
+  // several times. If it returns true, the whole batch is removed and its records supersede none.
+  // The result for a batch below `limit` must never change.
+  std::function<bool(const BatchView&)> discard{};
 };
 
 // How Log::compact goes about it.
@@ -195,6 +210,11 @@ struct Options {
   // Keeps this log and its replicas alike. Null: the log is on its own. A log is replicated from
   // its beginning or never, and one that is cannot be compacted, for its replicas would differ.
   std::shared_ptr<Replicator> replicator{};
+
+  // The disk space and memory that a new segment starts with, at least 16 KiB. The reservation
+  // doubles as the segment fills. Small values suit thousands of mostly idle logs, at the cost of a
+  // few more stalls in each new segment. Zero: 1 MiB, then steps of an eighth of a segment.
+  std::uint32_t reserve_bytes = 0;
 };
 
 struct AppendOptions {

@@ -7,6 +7,7 @@
 #include <memory>
 #include <optional>
 
+#include "varve/batch_view.hpp"
 #include "varve/detail/store/record_cursor.hpp"
 #include "varve/export.hpp"
 #include "varve/record.hpp"
@@ -44,6 +45,16 @@ class VARVE_EXPORT Reader {
   // Options::codecs; the Reader stays before it.
   Result<std::optional<RecordView>> next() &;
   Result<std::optional<RecordView>> next() && = delete;  // the record would go with the Reader
+
+  // Returns the next records that are stored together and moves past them, or nullopt when there
+  // are none yet. The result is valid until the next call. Errors: as next().
+  //
+  // A batch that is stored with the codec `verbatim` and still has all its records is returned as
+  // BatchView::encoded, and the codec is not needed. It is returned whole, even if next_offset(),
+  // ReadOptions::until or the log's start is inside it. All other records are returned decoded,
+  // from next_offset() on; several small appends may come as one batch.
+  Result<std::optional<BatchView>> next_batch(std::optional<CodecId> verbatim = std::nullopt) &;
+  Result<std::optional<BatchView>> next_batch(std::optional<CodecId> = std::nullopt) && = delete;
 
   // Moves to the next record and says whether there is one; see record() and status().
   bool advance() { return cursor_->take() || go_on(); }

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <filesystem>
+#include <optional>
 
 #include "varve/export.hpp"
 #include "varve/logger.hpp"
@@ -29,6 +30,11 @@ struct SnapshotOptions {
 
   // Hears how it went; borrowed during the call. Null: of a log that is open, Options::logger does.
   Logger* logger = nullptr;
+
+  // Takes only the segments that hold these offsets. The snapshot starts at `offsets->begin` and
+  // ends where the last of those segments ends. Errors: Errc::offset_out_of_range if the range is
+  // empty or the log does not hold all of it. nullopt: the whole log.
+  std::optional<OffsetRange> offsets{};
 };
 
 struct RestoreOptions {

@@ -133,6 +133,7 @@ class Snapshotter {
     for (const TailSegment& segment : found.sealed_tail)
       if (manifest_.replicated) manifest_.note_epoch(segment.scan.epoch);
     std::erase_if(found.sealed_tail, [&](const TailSegment& one) { return spent(one.meta); });
+    if (options_.offsets) VARVE_TRY(keep_only(*options_.offsets, found));
     for (const SegmentMeta& meta : segments) total_ += meta.end_position;
     for (const TailSegment& segment : found.sealed_tail) total_ += segment.meta.end_position;
 
@@ -148,7 +149,30 @@ class Snapshotter {
     if (now.cuts != shown.cuts)
       return overtaken(std::string(replica_name) +
                        ": entries were taken back while they were copied");
+    if (options_.offsets && manifest_.start_offset != options_.offsets->begin.value)
+      return Error(Errc::offset_out_of_range,
+                   "SnapshotOptions::offsets were deleted during the snapshot; pin them first");
     return commit(found.end);
+  }
+
+  // Leaves out the segments that hold none of `wanted`.
+  Result<void> keep_only(OffsetRange wanted, Recovered& found) {
+    const std::uint64_t begin = wanted.begin.value;
+    const std::uint64_t end = wanted.end.value;
+    if (begin >= end || begin < manifest_.start_offset || end > found.end.next_offset)
+      return Error(Errc::offset_out_of_range,
+                   "SnapshotOptions::offsets is [" + std::to_string(begin) + ", " +
+                       std::to_string(end) + "); pass a non-empty range within [" +
+                       std::to_string(manifest_.start_offset) + ", " +
+                       std::to_string(found.end.next_offset) + ")");
+    const auto outside = [&](const SegmentMeta& meta) {
+      return meta.end_offset <= begin || meta.base_offset >= end;
+    };
+    std::erase_if(manifest_.segments, outside);
+    std::erase_if(found.sealed_tail, [&](const TailSegment& one) { return outside(one.meta); });
+    manifest_.start_offset = begin;
+    manifest_.forget_epochs();
+    return {};
   }
 
   // From the newest segment to the oldest: truncation goes the other way, so what is there when it
@@ -379,7 +403,12 @@ class Snapshotter {
       manifest_.next_segment_id =
           next_id_after(manifest_.next_segment_id, manifest_.segments.back().id);
     // What the copy goes on with is not what the log does.
-    manifest_.begin_epoch(manifest_.epoch() + 1, manifest_.next_offset);
+    const std::uint32_t epoch = manifest_.epoch() + 1;
+    // With SnapshotOptions::offsets, the log may have gone further than the copy.
+    std::erase_if(manifest_.epochs,
+                  [&](const EpochStart& one) { return one.offset > manifest_.next_offset; });
+    manifest_.cleaned_offset = std::min(manifest_.cleaned_offset, manifest_.next_offset);
+    manifest_.begin_epoch(epoch, manifest_.next_offset);
     manifest_.replicated = manifest_.truncating = false;
     report_.offsets = {{manifest_.start_offset}, {manifest_.next_offset}};
     VARVE_TRY(to_.sync_names());

@@ -5,4 +5,5 @@ target_sources(
   appender_replicated.cpp
   appender_roll.cpp
   gathering.cpp
-  group_commit.cpp)
+  group_commit.cpp
+  native_encoding.cpp)

@@ -36,8 +36,6 @@ Appender::Appender(std::shared_ptr<LogCore> core, std::shared_ptr<ManifestKeeper
       epoch_(manifest_->look([](const ManifestFacts& now) { return now.epoch(); })),
       compression_(core_->options.compression.codec ? &core_->options.compression : nullptr),
       has_policy_(core_->options.sync.every_bytes != 0 || core_->options.sync.every.count() > 0),
-      rolls_by_age_(roll_age(core_->options).count() != 0),
-      needs_keys_(core_->options.compaction.has_value()),
       end_(end),
       active_(std::move(active)),
       as_closed_(manifest_->look([](const ManifestFacts& now) { return now.clean; })),
@@ -57,7 +55,7 @@ void Appender::on_work(std::function<void()> ahead, std::function<void()> chores
 Result<OffsetRange> Appender::append(std::span<const Record> records,
                                      const AppendOptions& options) {
   if (records.empty()) return Error(Errc::invalid_argument, "an append of no records");
-  if (needs_keys_) VARVE_TRY(check_keys(records));
+  if (core_->policies.compacts()) VARVE_TRY(check_keys(records));
   // Sizing happens outside the lock.
   if (records.size() == 1) {
     const RecordSize size = measure(records[0]);
@@ -173,12 +171,47 @@ Result<std::optional<OffsetRange>> Appender::append_frame(const BatchPacker& bat
   if (batch.is_plain() && now_ms_ != base_time_ms) return std::optional<OffsetRange>();
   tick_clock(ack);
   if (batch.is_plain()) now_ms_ = base_time_ms;
-  VARVE_TRY(make_room_for_frame(batch.body().size(), count));
+  FrameBody body{batch.body(), batch.check(), count, 0, batch.newest_ms()};
+  if (!batch.is_plain()) {
+    body.flags = flag_compressed;
+    body.native_bytes = batch.native_bytes();
+  }
+  VARVE_TRY_ASSIGN(const OffsetRange range, place_frame(body, bytes));
+  return std::optional<OffsetRange>(range);
+}
+
+Result<void> Appender::append_at(std::span<const FrameBody>& frames, Offset& end) {
+  Result<void> appended;
+  {
+    const std::lock_guard lock(mutex_);
+    VARVE_TRY(check_open());
+    const std::uint64_t actual = active_ ? active_->next_offset() : end_.next_offset;
+    if (actual != end.value)
+      return Error(std::make_error_code(std::errc::resource_unavailable_try_again),
+                   "expected_end is " + std::to_string(end.value) + " but the log ends at " +
+                       std::to_string(actual) + "; read the new records and submit again");
+    tick_clock(Ack::disk);
+    for (; !frames.empty(); frames = frames.subspan(1)) {
+      const auto placed = place_frame(frames.front(), frames.front().bytes.size());
+      if (!placed) {
+        appended = placed.error();
+        break;
+      }
+      end = placed->end;
+    }
+  }
+  core_->marks.appended.notify_all();
+  return appended;
+}
+
+// Stores a body as a sealed frame at the end. The caller holds mutex_.
+Result<OffsetRange> Appender::place_frame(const FrameBody& body, std::uint64_t counted_bytes) {
+  VARVE_TRY(make_room_for_frame(body.bytes.size(), body.records));
   if (!active_->has_records()) note_first_append();
   FrameFields frame = fields();
-  if (!batch.is_plain()) frame.flags = flag_compressed;
-  const OffsetRange range{{frame.base_offset}, {frame.base_offset + count}};
-  auto added = active_->append_frame(frame, batch.body(), batch.check(), count, batch.newest_ms(),
+  frame.flags = body.flags;
+  const OffsetRange range{{frame.base_offset}, {frame.base_offset + body.records}};
+  auto added = active_->append_frame(frame, body.bytes, body.check, body.records, body.newest_ms,
                                      sync_lag());
   open_frame();
   if (!added) {
@@ -186,13 +219,13 @@ Result<std::optional<OffsetRange>> Appender::append_frame(const BatchPacker& bat
     return added.error();
   }
   VARVE_TRY(check_stored());
-  show(range, bytes);
-  if (!batch.is_plain()) {
-    core_->counters.bytes_before_compression.add(batch.native_bytes());
-    core_->counters.bytes_after_compression.add(batch.body().size());
+  show(range, counted_bytes);
+  if (body.native_bytes > 0) {
+    core_->counters.bytes_before_compression.add(body.native_bytes);
+    core_->counters.bytes_after_compression.add(body.bytes.size());
   }
   notice_work();
-  return std::optional<OffsetRange>(range);
+  return range;
 }
 
 Result<void> Appender::check_compression(const Compression& how) const {
@@ -209,7 +242,7 @@ Result<void> Appender::check_compression(const Compression& how) const {
 // lock.
 void Appender::note_first_append() noexcept {
   first_append_ms_ = now_ms_;
-  if (rolls_by_age_ && call_chores_) call_chores_();
+  if (core_->policies.roll_age().count() != 0 && call_chores_) call_chores_();
 }
 
 // What has no key would never be superseded.
@@ -349,9 +382,11 @@ namespace {
 // How far ahead of the end pages are populated; more are when the end comes nearer than three
 // quarters of that. The next flush writes them as well, so they are in proportion to what it has to
 // write anyway.
-std::uint64_t ahead_bytes(const SegmentWriter& segment, std::uint64_t unsynced) {
+std::uint64_t ahead_bytes(SegmentWriter& segment, std::uint64_t unsynced) {
   const std::uint64_t most = std::min<std::uint64_t>(segment.capacity() / 4, 16u << 20);
-  const std::uint64_t least = std::min<std::uint64_t>(most, 128u << 10);
+  std::uint64_t least = std::min<std::uint64_t>(most, 128u << 10);
+  if (const std::uint64_t reserve = segment.space().reserve_bytes(); reserve != 0)
+    least = std::min(least, reserve / 2);
   return std::clamp(4 * unsynced, least, most);
 }
 }  // namespace

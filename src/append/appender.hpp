@@ -14,6 +14,7 @@
 #include <span>
 #include <vector>
 
+#include "append/encoded_frames.hpp"
 #include "append/gathering.hpp"
 #include "runtime/doorbell.hpp"
 #include "varve/detail/base/event_count.hpp"
@@ -72,6 +73,11 @@ class Appender {
            const LogEnd& end, std::shared_ptr<SegmentWriter> active);
 
   Result<OffsetRange> append(std::span<const Record> records, const AppendOptions& options);
+
+  // Appends each body as a frame if the log ends at `end`; EAGAIN otherwise. Advances `frames` and
+  // `end` past those that were appended, also when it fails. Does not flush.
+  Result<void> append_at(std::span<const FrameBody>& frames, Offset& end);
+  std::uint32_t body_bytes_max() const noexcept { return body_bytes_max_; }
 
   // Makes everything durable, the names of all files included.
   Result<void> sync();
@@ -158,6 +164,7 @@ class Appender {
   Result<std::optional<OffsetRange>> append_frame(const BatchPacker& batch, std::uint32_t count,
                                                   std::uint64_t bytes, std::int64_t base_time_ms,
                                                   Ack ack);
+  Result<OffsetRange> place_frame(const FrameBody& body, std::uint64_t counted_bytes);
   Result<void> check_stored();
   void show(const OffsetRange& range, std::uint64_t bytes) noexcept;
   Result<void> wait_disk(std::uint64_t end, std::chrono::steady_clock::time_point called);
@@ -206,8 +213,6 @@ class Appender {
   std::atomic<std::uint32_t> epoch_;      // stored under the lock
   const Compression* const compression_;  // what Options ask for; null: nothing
   const bool has_policy_;                 // SyncPolicy asks for a look at every append
-  const bool rolls_by_age_;
-  const bool needs_keys_;
 
   // The end of the log. The lock is held for the placing of records, and for a roll.
   mutable std::mutex mutex_;

@@ -77,7 +77,8 @@ Result<void> Appender::enlarge(std::uint64_t body_bytes) {
   spare_.reset();  // whose file this one takes
   spare_noticed_ = false;
   VARVE_TRY_ASSIGN(const auto file, SegmentWriter::prepare(*core_->storage, header,
-                                                           core_->options.index_interval_bytes));
+                                                           core_->options.index_interval_bytes,
+                                                           core_->options.reserve_bytes));
   auto copied = file->continue_from(*active_);
   if (!copied && is_transient(copied.error())) return copied.error();
   if (!copied) {
@@ -121,7 +122,8 @@ Result<void> Appender::ensure_spare(std::uint64_t body_bytes) {
   header.salt = random_bits(core_->options.environment.get());
   header.created_ms = now_ms(core_->options.environment.get(), Precision::exact);
   header.capacity = capacity;
-  auto spare = SegmentWriter::prepare(*core_->storage, header, core_->options.index_interval_bytes);
+  auto spare = SegmentWriter::prepare(*core_->storage, header, core_->options.index_interval_bytes,
+                                      core_->options.reserve_bytes);
   if (!spare) return spare.error();
   spare_ = *std::move(spare);
   ++next_segment_id_;

@@ -54,13 +54,14 @@ Result<OffsetRange> Log::Impl::settle_failed(Result<OffsetRange> failed,
                                              const AppendOptions& options) {
   if (failed.error() == Errc::no_space && chores->make_room())
     failed = appender->append(records, options);
-  if (!failed) {
-    core->counters.refused.fetch_add(1, std::memory_order_relaxed);
-    const std::uint64_t end = core->marks.end.load(std::memory_order_relaxed);
-    if (failed.error() == Errc::no_space && full_at.exchange(end) != end)
-      core->tell_trouble(failed.error());
-  }
+  if (!failed) note_refused(failed.error());
   return report_failure(std::move(failed));
+}
+
+void Log::Impl::note_refused(const Error& error) {
+  core->counters.refused.fetch_add(1, std::memory_order_relaxed);
+  const std::uint64_t end = core->marks.end.load(std::memory_order_relaxed);
+  if (error == Errc::no_space && full_at.exchange(end) != end) core->tell_trouble(error);
 }
 
 Result<void> Log::sync() {
@@ -175,6 +176,7 @@ Result<void> Log::Impl::prepare_snapshot() const {
 
 Result<void> Log::tick() {
   if (!impl_->appender || !impl_->here() || impl_->core->closed.load()) return {};
+  impl_->complete_submissions();
   Deadline ignored;
   auto prepared = impl_->chores->prepare();
   auto done = impl_->chores->run(ignored);
@@ -358,7 +360,7 @@ Metrics Log::metrics() const noexcept {
     metrics.segments = list->sealed.size() + (growing ? 1 : 0);
     metrics.bytes = growing ? growing->end_position : 0;
     for (const SegmentMeta& meta : list->sealed) metrics.bytes += meta.end_position;
-    if (!core.options.compaction && core.cleaned.load() == 0) return;  // nobody compacts it
+    if (!core.policies.compacts() && core.cleaned.load() == 0) return;  // nobody compacts it
     metrics.compaction_dirty_percent =
         static_cast<std::uint64_t>(100 * dirty_ratio(list->sealed.all(), core.cleaned.load()));
   });

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "append/appender.hpp"
+#include "append/submit_queue.hpp"
 #include "log/replica_writer.hpp"
 #include "maintenance/chores.hpp"
 #include "read/follower.hpp"
@@ -43,6 +44,11 @@ struct Log::Impl {
   Helper ahead{};     // prepares what appends will need
   Helper recorder{};  // records and flushes, which waits for the medium; see watch_removals(), too
   Helper compactor{};
+  Helper completer{};  // flushes for submit() and calls its handlers; started by the first call
+  detail::SubmitQueue submissions{};
+  // Held by submit() and by changes of the policies, which use and start helpers. Closing takes it
+  // once after it has set `closed`. Taken before the appender's lock.
+  std::mutex control{};
 
   // Open for reading only.
   std::shared_ptr<detail::Follower> follower{};
@@ -65,6 +71,7 @@ struct Log::Impl {
     recorder.place.reset();
     if (chores) chores->on_sealed(nullptr);
     compactor.place.reset();
+    completer.place.reset();
   }
 
   std::mutex closing;                         // several threads may close it
@@ -83,7 +90,7 @@ struct Log::Impl {
   bool works_here() const noexcept {
     for (const Helper* helper : {&ahead, &recorder, &compactor})
       if (helper->place && helper->place->runs_here()) return true;
-    return chores->compacts_here();
+    return chores->compacts_here() || submissions.runs_here();
   }
 
   // Whether this is the process that opened the log.
@@ -134,20 +141,31 @@ struct Log::Impl {
     auto range = appender->append(records, options);
     if (!range) [[unlikely]]
       range = settle_failed(std::move(range), records, options);
-    // Who records what rolls may lag, or there is nobody. What was appended is: nothing may throw.
+    help_record();
+    return range;
+  }
+
+  // Who records what rolls may lag, or there is nobody. What was appended is: nothing may throw.
+  void help_record() const noexcept {
     const std::size_t rolled_max = core->options.background == Background::manual
                                        ? detail::Chores::rolled_max
                                        : detail::Chores::rolled_lag_max;
     if (appender->rolled_count() >= rolled_max) [[unlikely]]
       (void)detail::guarded([&] { (void)report_failure(chores->record_rolled()); });
-    return range;
   }
+
+  void note_refused(const Error& error);
+  Result<void> submit(std::span<const detail::FrameBody> frames,
+                      detail::SubmitQueue::Submissions& submission);
+  Result<void> start_completer();
+  void complete_submissions() noexcept;
 
   static Result<std::unique_ptr<Impl>> open(std::shared_ptr<StorageBackend> storage,
                                             Options options);
   Result<void> open_writer(std::shared_ptr<StorageBackend> storage, Options options);
   Result<void> open_reader(std::shared_ptr<StorageBackend> storage, Options options);
   Result<void> start_background();
+  Result<void> start_compactor();
   bool watch_removals();
   Result<std::unique_ptr<detail::ReplicaState>> open_replica_state();
   Result<void> close();

@@ -49,6 +49,8 @@ Result<void> check(const Options& options) {
   }
   if (options.segment_bytes % 4096 != 0)
     return bad_option("Options::segment_bytes is no multiple of 4096");
+  if (options.reserve_bytes != 0 && options.reserve_bytes < segment_bytes_min)
+    return bad_option("Options::reserve_bytes must be 0 (the default) or at least 16384");
   if (options.index_interval_bytes < 1024)
     return bad_option("Options::index_interval_bytes is less than 1024");
   const std::uint32_t fits = body_bytes_max(options.segment_bytes);
@@ -136,8 +138,8 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
   list->sealed = SegmentTable(sealed);
   if (recovered.active) {
     TailSegment& tail = *recovered.active;
-    VARVE_TRY_ASSIGN(active,
-                     SegmentWriter::resume(tail.file, tail.meta, tail.scan.end, tail.index));
+    VARVE_TRY_ASSIGN(active, SegmentWriter::resume(tail.file, tail.meta, tail.scan.end, tail.index,
+                                                   core->options.reserve_bytes));
     list->active = std::make_shared<ActiveView>(
         ActiveView{active->shared_file(), tail.index, active->id(), active->base_offset(), active});
   }
@@ -184,22 +186,53 @@ Result<void> Log::Impl::start_background() {
       next = std::chrono::steady_clock::now() + retry_after;
     return next;
   });
-  if (core->options.compaction) {
-    VARVE_TRY_ASSIGN(compactor.thread, BackgroundThread::shared(BackgroundThread::Kind::compactor));
-    compactor.place = compactor.thread->add([this]() -> Deadline {
-      Deadline next;
-      if (!guarded([&] { (void)report_failure(chores->compact_when_due(next, Pace::limited)); }))
-        next = std::chrono::steady_clock::now() + retry_after;
-      return next;
-    });
-    chores->on_sealed([this] { compactor.place->notify(); });
-    compactor.place->notify();
-  }
+  if (core->options.compaction) VARVE_TRY(start_compactor());
   appender->on_work([this] { ahead.place->notify(); }, [this] { recorder.place->notify(); });
   // For what has grown old since the log was open last, and what it did not get to remove then.
   if (forgets(core->options.retention) || roll_age(core->options).count() != 0 ||
       chores->has_removals())
     recorder.place->notify();
+  return {};
+}
+
+Result<void> Log::Impl::start_compactor() {
+  if (compactor.place || core->options.background == Background::manual) return {};
+  VARVE_TRY_ASSIGN(compactor.thread, BackgroundThread::shared(BackgroundThread::Kind::compactor));
+  compactor.place = compactor.thread->add([this]() -> Deadline {
+    Deadline next;
+    if (!guarded([&] { (void)report_failure(chores->compact_when_due(next, Pace::limited)); }))
+      next = std::chrono::steady_clock::now() + retry_after;
+    return next;
+  });
+  chores->on_sealed([this] { compactor.place->notify(); });
+  compactor.place->notify();
+  return {};
+}
+
+Result<void> Log::set_retention(const Retention& retention) {
+  VARVE_TRY(impl_->check_writable());
+  Options changed;
+  changed.retention = retention;
+  VARVE_TRY(check(changed));
+  const std::lock_guard lock(impl_->control);
+  VARVE_TRY(impl_->check_open());
+  impl_->core->policies.set_retention(retention);
+  if (impl_->recorder.place) impl_->recorder.place->notify();
+  return {};
+}
+
+Result<void> Log::set_compaction(std::optional<Compaction> compaction) {
+  VARVE_TRY(impl_->check_writable());
+  Options changed;
+  changed.compaction = std::move(compaction);
+  changed.replicator = impl_->core->options.replicator;
+  VARVE_TRY(check(changed));
+  const std::lock_guard lock(impl_->control);
+  VARVE_TRY(impl_->check_open());
+  if (changed.compaction) VARVE_TRY(impl_->start_compactor());
+  impl_->core->policies.set_compaction(std::move(changed.compaction));
+  for (const Impl::Helper* helper : {&impl_->recorder, &impl_->compactor})
+    if (helper->place) helper->place->notify();
   return {};
 }
 
@@ -261,8 +294,10 @@ void Log::Impl::end() noexcept {
 Result<void> Log::Impl::close_writer() {
   if (replica && !core->closed.load()) core->options.replicator->stop();  // once, however often
   auto closed = appender->close();
+  { const std::lock_guard in_progress(control); }  // later calls see that the log is closed
   closed_within = works_here();
   stop_background();
+  complete_submissions();
   chores->wait_for_others();  // the files are about to be another's
   if (closed) closed = chores->record_rolled();
   auto retired = chores->retire(closed.has_value());

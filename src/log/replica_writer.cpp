@@ -322,7 +322,8 @@ Result<Appender::NewEnd> ReplicaWriter::truncate_after(std::uint64_t index, bool
   } else {
     VARVE_TRY_ASSIGN(auto reopened, SegmentFile::open(*core_->storage, last.name(), OpenMode::write,
                                                       core_->log, last.id));
-    VARVE_TRY_ASSIGN(next.active, SegmentWriter::resume(std::move(reopened), last, end, growing));
+    VARVE_TRY_ASSIGN(next.active, SegmentWriter::resume(std::move(reopened), last, end, growing,
+                                                        core_->options.reserve_bytes));
   }
   auto view = std::make_shared<ActiveView>(
       ActiveView{next.active->shared_file(), growing, last.id, last.base_offset, next.active});

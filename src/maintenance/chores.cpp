@@ -83,7 +83,7 @@ Result<void> Chores::sync_when_due(Deadline& next) {
 // Seals the active segment when it is old, so that retention can remove it even if little is
 // appended.
 Result<void> Chores::roll_when_old(Deadline& next) {
-  const auto limit = roll_age(core_.options);
+  const auto limit = core_.policies.roll_age();
   if (limit == limit.zero()) return {};
   const Filling filling = appender_.filling();
   if (!filling.segment) return {};

@@ -56,8 +56,9 @@ Result<CompactionReport> Cleaner::compact(const CompactOptions& options) {
   std::unique_lock lock(mutex_);
   --core_.compactions_waiting;
   const auto begin = std::chrono::steady_clock::now();
-  const Compaction how = core_.options.compaction.value_or(Compaction{});
-  const std::vector<SegmentMeta> sealed = structure_.sealed();
+  const Compaction how = core_.policies.compaction_or_defaults();
+  std::vector<SegmentMeta> sealed = structure_.sealed();
+  sealed.resize(below_limit(how, sealed).size());
   const std::uint64_t end = sealed.empty() ? 0 : sealed.back().end_offset;
   const Goal goal{how, end, Pace::free, true, options.dry_run, options.progress};
   CompactionReport all;
@@ -85,7 +86,8 @@ Result<CompactionReport> Cleaner::compact(const CompactOptions& options) {
 }
 
 Result<void> Cleaner::compact_when_due(Deadline& next, Pace pace) {
-  if (!core_.options.compaction || core_.failure.happened() || core_.closed.load()) return {};
+  const auto settings = core_.policies.compaction();
+  if (!settings || core_.failure.happened() || core_.closed.load()) return {};
   std::unique_lock lock(mutex_, std::try_to_lock);
   // Other logs wait for this thread, too.
   const bool busy = lock && !std::unique_lock(core_.replacing_files, std::try_to_lock);
@@ -97,16 +99,19 @@ Result<void> Cleaner::compact_when_due(Deadline& next, Pace pace) {
     be_called_at(next, next_pass_);
     return {};
   }
-  const Compaction& how = *core_.options.compaction;
+  const Compaction& how = *settings;
   const std::vector<SegmentMeta> sealed = structure_.sealed();
   const auto list = core_.segments.list();  // not older, so that its active one comes after them
   const std::int64_t log_ms = structure_.appender.end().append_time_ms;
-  const Due due_now = due(
-      how, {sealed, core_.cleaned.load(), now_ms(core_.options.environment.get(), Precision::exact),
-            [&](std::size_t i) { return first_append_ms(core_.segments, sealed[i]); },
-            [&](std::size_t i) {
-              return last_append_ms(core_.segments, sealed, list->active.get(), i, log_ms);
-            }});
+  const auto allowed = below_limit(how, sealed);
+  if (allowed.size() < sealed.size()) be_called_in(next, std::chrono::seconds(1));
+  const Due due_now =
+      due(how,
+          {allowed, core_.cleaned.load(), now_ms(core_.options.environment.get(), Precision::exact),
+           [&](std::size_t i) { return first_append_ms(core_.segments, sealed[i]); },
+           [&](std::size_t i) {
+             return last_append_ms(core_.segments, sealed, list->active.get(), i, log_ms);
+           }});
   if (due_now.next_in) be_called_in(next, *due_now.next_in);
   if (!due_now.now) return {};
   const std::uint64_t end = sealed[due_now.segments - 1].end_offset;

@@ -9,6 +9,7 @@
 #include "varve/detail/base/clock.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
+#include "varve/detail/policy/compaction.hpp"
 #include "varve/detail/segment/frame_merger.hpp"
 #include "varve/detail/segment/segment.hpp"
 #include "varve/detail/segment/segment_output.hpp"
@@ -111,6 +112,7 @@ Result<bool> Compactor::walk(const SegmentMeta& meta, Visit visit) {
 Result<bool> Compactor::note_keys(const Frame& frame, const SegmentMeta& meta,
                                   std::optional<std::uint64_t>& left_out) {
   if (frame.header.is_control() || frame.end_offset() <= cleaned_) return true;
+  if (is_discarded(frame)) return true;
   VARVE_TRY_ASSIGN(const auto held, records_of(frame, meta));
   if (!held) return false;
   Bytes left = held->records();
@@ -155,6 +157,20 @@ Result<void> Compactor::fill_map() {
 
 // ---- deciding ----------------------------------------------------------------------------------
 
+bool Compactor::is_discarded(const Frame& frame) const {
+  if (!how_.discard) return false;
+  const auto batch = encoded_batch(frame);
+  return batch && how_.discard(*batch);
+}
+
+// Whether a changed frame is compressed again with the codec that it has.
+bool Compactor::keeps_codec(const Frame& frame) const {
+  if (!frame.header.is_compressed()) return false;
+  const auto batch = encoded_batch(frame);
+  const Codec* codec = batch ? find_codec(core_.options.codecs, batch->encoded->codec) : nullptr;
+  return codec == nullptr || codec->can_compress();
+}
+
 Compactor::Verdict Compactor::verdict(const RecordView& record, std::int64_t horizon_ms,
                                       bool tombstones_may_go) const {
   const std::uint64_t offset = record.offset.value;
@@ -182,6 +198,12 @@ Result<bool> Compactor::judge(const Frame& frame, const SegmentMeta& meta, bool 
   judged.kept.clear();
   judged.bytes = judged.superseded = judged.expired = judged.tombstones = 0;
   judged.newest_ms = judged.horizon_ms = no_time;
+  if (is_discarded(frame)) {
+    judged.sequences = 1;
+    judged.superseded = frame.count;
+    judged.changed = true;
+    return true;
+  }
   VARVE_TRY_ASSIGN(const auto records, records_of(frame, meta));
   if (!records) return false;
   judged.sequences = records->sequences();
@@ -279,7 +301,7 @@ Result<void> Compactor::plan_segment(std::size_t i) {
         plan.changes = plan.changes || judged.changed;
         if (!judged.changed) {
           plan.bytes += frame.header.frame_bytes();
-        } else if (frame.header.is_compressed() && !judged.kept.empty()) {
+        } else if (keeps_codec(frame) && !judged.kept.empty()) {
           // About: its records hardly get larger, but the table of their offsets compresses badly.
           plan.bytes += frame.header.frame_bytes() + compacted_delta_bytes * judged.kept.size();
         } else if (!judged.kept.empty()) {
@@ -308,7 +330,7 @@ void Compactor::form_groups() {
     bool changes = plans_[first].changes;
     std::uint64_t bytes = plans_[first].bytes;
     // Retention forgets whole segments: none may keep records much longer than they were to live.
-    const std::int64_t age_ms = core_.options.retention.age.count();
+    const std::int64_t age_ms = core_.policies.retention().age.count();
     std::optional<std::int64_t> first_ms;
     const auto too_young = [&](std::size_t i) {
       if (age_ms == 0) return false;
@@ -395,8 +417,10 @@ Result<Rewritten> Compactor::rewrite(const Group& group) {
 Result<CompactionReport> preview_compaction(LogCore& core, const std::vector<SegmentMeta>& sealed,
                                             const Progress& progress) {
   const auto begin = std::chrono::steady_clock::now();
-  Compactor compactor(core, sealed, {.cleaned = core.cleaned.load()},
-                      core.options.compaction.value_or(Compaction{}), Pace::free, progress);
+  const Compaction how = core.policies.compaction_or_defaults();
+  const auto allowed = below_limit(how, sealed);
+  Compactor compactor(core, {allowed.begin(), allowed.end()}, {.cleaned = core.cleaned.load()}, how,
+                      Pace::free, progress);
   VARVE_TRY(compactor.plan());
   CompactionReport report = compactor.report();
   report.dry_run = true;

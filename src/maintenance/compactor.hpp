@@ -110,6 +110,8 @@ class Compactor {
   Result<std::optional<FrameRecords>> records_of(const Frame& frame, const SegmentMeta& meta);
   Result<bool> judge(const Frame& frame, const SegmentMeta& meta, bool tombstones_may_go,
                      JudgedFrame& judged);
+  bool is_discarded(const Frame& frame) const;
+  bool keeps_codec(const Frame& frame) const;
   Verdict verdict(const RecordView& record, std::int64_t horizon_ms, bool tombstones_may_go) const;
   Result<void> spent(std::uint64_t bytes);
 

@@ -17,7 +17,7 @@ Trimmer::Trimmer(LogStructure& structure) : structure_(structure), core_(*struct
 
 Result<void> Trimmer::trim_when_due(Deadline& next) {
   VARVE_TRY(trim_sealed());
-  const Retention& retention = core_.options.retention;
+  const Retention retention = core_.policies.retention();
   if (!forgets(retention)) return {};
   const std::int64_t now = now_ms(core_.options.environment.get(), Precision::exact);
   Forgotten forgotten;

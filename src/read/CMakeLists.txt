@@ -4,4 +4,5 @@ target_sources(
   follower.cpp
   pin.cpp
   reader.cpp
+  reader_batch.cpp
   subscription.cpp)

@@ -300,6 +300,8 @@ Result<bool> Reader::Impl::enter_whole_frame(const Frame& frame) {
   if (next >= expected_) return false;  // all before what is wanted
   NativeBody native{frame.body, frame.header.append_time_ms};
   if (frame.header.is_compressed()) [[unlikely]] {
+    encoded_ = encoded_batch(frame);
+    if (encoded_ && encoded_->encoded->codec == verbatim_) return false;
     VARVE_TRY_ASSIGN(native, unpack(frame));
     base_time_ms_ = native.base_time_ms;
   }
@@ -509,19 +511,6 @@ Reader& Reader::operator=(Reader&& other) noexcept {
 }
 Reader::~Reader() = default;
 
-namespace {
-// Takes a reader back unless it comes to answer: where memory runs out on the way, it has passed
-// damage that nobody has heard of.
-struct WayBack {
-  Reader& reader;
-  Offset to;
-  bool answered = false;
-  ~WayBack() {
-    if (!answered) reader.seek(to);
-  }
-};
-}  // namespace
-
 bool Reader::go_on() {
   WayBack back{*this, next_offset()};
   auto moved = impl_->step();
@@ -553,6 +542,7 @@ Result<void> Reader::status() const {
 void Reader::seek(Offset offset) noexcept {
   impl_->next = offset.value;
   impl_->stop = 0;
+  impl_->verbatim_.reset();  // if next_batch() threw
   if (impl_->error_) impl_->error_.reset();
   impl_->leave_segment();
 }

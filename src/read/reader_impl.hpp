@@ -19,6 +19,19 @@
 
 namespace varve::inline v0 {
 
+namespace detail {
+// Takes a reader back unless it comes to answer: where memory runs out on the way, it has passed
+// damage that nobody has heard of.
+struct WayBack {
+  Reader& reader;
+  Offset to;
+  bool answered = false;
+  ~WayBack() {
+    if (!answered) reader.seek(to);
+  }
+};
+}  // namespace detail
+
 struct Reader::Impl : detail::RecordCursor {
   Impl(std::shared_ptr<detail::LogCore> core, Offset from, ReadOptions options)
       : core_(std::move(core)), options_(options) {
@@ -26,6 +39,7 @@ struct Reader::Impl : detail::RecordCursor {
   }
 
   Result<bool> step();  // to the next record; false: there is none yet
+  Result<std::optional<BatchView>> step_batch(std::optional<CodecId> verbatim);
   Result<bool> look();
   void leave_segment() noexcept;
   void leave_faulted() noexcept;
@@ -33,6 +47,7 @@ struct Reader::Impl : detail::RecordCursor {
   std::shared_ptr<detail::LogCore> core_;
   ReadOptions options_;
   std::optional<Error> error_{};
+  std::optional<CodecId> verbatim_{};  // during next_batch(): frames of this codec stay encoded
 
  private:
   Result<bool> see();
@@ -55,6 +70,7 @@ struct Reader::Impl : detail::RecordCursor {
   void take_header(const detail::FrameHeader& header) noexcept;
   Result<void> check_medium() const;
   Result<bool> take_record();
+  Result<void> take_records();
   Result<bool> pass_damage(const detail::Frame& frame);
   Error lose(std::string text, std::uint64_t first, std::uint64_t resume_offset);
   Error lose_missing();
@@ -95,6 +111,10 @@ struct Reader::Impl : detail::RecordCursor {
 
   // What record points into in a frame that is compressed, or may be taken back.
   std::vector<std::byte> unpacked_{}, copied_{};
+
+  // For next_batch().
+  std::optional<BatchView> encoded_{};  // the last compressed frame that was entered
+  std::vector<RecordView> batch_records_{};
 };
 
 }  // namespace varve::inline v0

@@ -41,6 +41,16 @@ double dirty_ratio(std::span<const SegmentMeta> sealed, std::uint64_t cleaned) n
 // How long to wait after so many failures in a row.
 std::chrono::milliseconds back_off(std::uint64_t failures) noexcept;
 
+// Returns the first segments, as many as Compaction::limit allows to be compacted.
+inline std::span<const SegmentMeta> below_limit(const Compaction& compaction,
+                                                std::span<const SegmentMeta> sealed) {
+  if (!compaction.limit || sealed.empty()) return sealed;
+  const Offset limit = compaction.limit();
+  while (!sealed.empty() && sealed.back().end_offset > limit.value)
+    sealed = sealed.first(sealed.size() - 1);
+  return sealed;
+}
+
 inline double dirty_ratio(std::span<const SegmentMeta> sealed, std::uint64_t cleaned) noexcept {
   std::uint64_t all = 0;
   std::uint64_t dirty = 0;

@@ -51,7 +51,8 @@ class FrameMerger {
       VARVE_TRY(flush());
       VARVE_TRY(gather(frame, judged));
       const auto prefix = parse_compressed_prefix(frame.body, frame.count);
-      return flush(prefix && prefix->codec ? find_codec(codecs_, *prefix->codec) : nullptr);
+      const Codec* codec = prefix && prefix->codec ? find_codec(codecs_, *prefix->codec) : nullptr;
+      return flush(codec != nullptr && !codec->can_compress() ? how_.codec.get() : codec);
     }
     const bool small = !header.is_compressed() && judged.kept.size() <= few_records &&
                        frame.body.size() < frame_body_target / 2;

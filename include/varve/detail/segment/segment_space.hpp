@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <bit>
 #include <cstdint>
 #include <mutex>
 #include <utility>
@@ -24,17 +25,20 @@ inline constexpr std::uint64_t large_page_bytes = 2u << 20;
 // Any thread.
 class SegmentSpace {
  public:
-  // Of a file that is ready up to `end`, and outlives it.
-  SegmentSpace(const SegmentFile& file, Position end) : file_(file), ready_(end.value) {}
+  // Of a file that is ready up to `end`, and outlives it. See Options::reserve_bytes.
+  SegmentSpace(const SegmentFile& file, Position end, std::uint32_t reserve_bytes)
+      : file_(file), reserve_bytes_(reserve_bytes), ready_(end.value) {}
+
+  std::uint32_t reserve_bytes() const noexcept { return reserve_bytes_; }
 
   // Up to where bytes may be stored without waiting for anything.
   std::uint64_t ready() const noexcept { return ready_.load(std::memory_order_acquire); }
 
   // Reserves the first bytes of a new file, or fewer where the disk is nearly full. Returns how
   // many.
-  static Result<std::uint64_t> reserve_first(const SegmentFile& file) {
+  static Result<std::uint64_t> reserve_first(const SegmentFile& file, std::uint32_t reserve_bytes) {
     const std::uint64_t capacity = file.header.capacity;
-    return reserve(file, std::min(capacity, least_bytes), first_bytes(capacity));
+    return reserve(file, std::min(capacity, least_bytes), first_bytes(capacity, reserve_bytes));
   }
 
   // Populates what reserve_first() reserved.
@@ -45,7 +49,9 @@ class SegmentSpace {
   }
 
   // Whether there was as much room for a new file as it wanted.
-  bool has_first_room() const noexcept { return ready() >= first_bytes(capacity()); }
+  bool has_first_room() const noexcept {
+    return ready() >= first_bytes(capacity(), reserve_bytes_);
+  }
 
   // Reserves room for, and populates, the bytes up to `end` and some after it.
   Result<void> make_ready(std::uint64_t end) {
@@ -114,8 +120,10 @@ class SegmentSpace {
 
   std::uint64_t capacity() const noexcept { return file_.header.capacity; }
 
-  static constexpr std::uint64_t first_bytes(std::uint64_t capacity) noexcept {
-    return std::min(capacity, step_bytes_min);
+  static constexpr std::uint64_t first_bytes(std::uint64_t capacity,
+                                             std::uint32_t reserve_bytes) noexcept {
+    return std::min(capacity,
+                    reserve_bytes == 0 ? step_bytes_min : round_up(reserve_bytes, least_bytes));
   }
 
   // Reserves `wanted` bytes or, where the disk is nearly full, what is needed now. Returns which.
@@ -133,7 +141,9 @@ class SegmentSpace {
   // The caller holds mutex_, here and below.
   Result<void> reserve_to(std::uint64_t end) {
     if (end <= reserved_) return {};
-    const std::uint64_t step = std::clamp(capacity() / 8, step_bytes_min, step_bytes_max);
+    std::uint64_t step = std::clamp(capacity() / 8, step_bytes_min, step_bytes_max);
+    if (reserve_bytes_ != 0)
+      step = std::min(step, std::max(std::bit_ceil(end), first_bytes(capacity(), reserve_bytes_)));
     const std::uint64_t wanted = std::min(capacity(), round_up(end, step));
     const std::uint64_t least = std::min(capacity(), round_up(end, least_bytes));
     VARVE_TRY_ASSIGN(reserved_, reserve(file_, least, wanted));
@@ -167,6 +177,7 @@ class SegmentSpace {
   }
 
   const SegmentFile& file_;
+  const std::uint32_t reserve_bytes_;
   std::mutex mutex_;
   std::uint64_t reserved_ = 0;  // up to where there surely is room
   std::atomic<std::uint64_t> ready_;

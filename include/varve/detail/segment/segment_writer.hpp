@@ -29,18 +29,21 @@ class SegmentWriter {
   // reserved, mapped, populated. Nothing of it counts until it is given its name.
   static Result<std::shared_ptr<SegmentWriter>> prepare(StorageBackend& storage,
                                                         const SegmentHeader& header,
-                                                        std::uint32_t index_interval) {
+                                                        std::uint32_t index_interval,
+                                                        std::uint32_t reserve_bytes = 0) {
     auto file = std::make_shared<SegmentFile>();
     file->name = spare_name;
     file->header = header;
     VARVE_TRY_ASSIGN(file->file, storage.open(spare_name, OpenMode::create));
-    VARVE_TRY_ASSIGN(const std::uint64_t reserved, SegmentSpace::reserve_first(*file));
+    VARVE_TRY_ASSIGN(const std::uint64_t reserved,
+                     SegmentSpace::reserve_first(*file, reserve_bytes));
     std::array<std::byte, segment_header_bytes> block{};
     store_segment_header(block.data(), header);
     VARVE_TRY(file->file->write_at({0}, block));
     VARVE_TRY(file->map(header.capacity, MapMode::read_write));
-    auto writer = std::shared_ptr<SegmentWriter>(new SegmentWriter(
-        file, {segment_header_bytes}, std::make_shared<GrowingIndex>(index_interval)));
+    auto writer = std::shared_ptr<SegmentWriter>(
+        new SegmentWriter(file, {segment_header_bytes},
+                          std::make_shared<GrowingIndex>(index_interval), reserve_bytes));
     VARVE_TRY(writer->space_.make_first_ready(reserved));
     // With the zeros of the populated pages, so that the first flush of records has only those to
     // write.
@@ -52,11 +55,12 @@ class SegmentWriter {
   static Result<std::shared_ptr<SegmentWriter>> resume(std::shared_ptr<SegmentFile> file,
                                                        const SegmentMeta& meta,
                                                        const SegmentState& state,
-                                                       std::shared_ptr<GrowingIndex> index) {
+                                                       std::shared_ptr<GrowingIndex> index,
+                                                       std::uint32_t reserve_bytes = 0) {
     if (!can_go_on(file->header, state.position)) return damage_error(file->name, no_room_to_go_on);
     VARVE_TRY(file->map(file->header.capacity, MapMode::read_write));
     auto writer = std::shared_ptr<SegmentWriter>(
-        new SegmentWriter(std::move(file), state.position, std::move(index)));
+        new SegmentWriter(std::move(file), state.position, std::move(index), reserve_bytes));
     writer->continue_at(meta, state);
     return writer;
   }
@@ -65,8 +69,8 @@ class SegmentWriter {
   // nothing left to do.
   std::shared_ptr<SegmentWriter> rewind(const SegmentMeta& meta, const SegmentState& state,
                                         std::shared_ptr<GrowingIndex> index) {
-    auto writer =
-        std::shared_ptr<SegmentWriter>(new SegmentWriter(file_, state.position, std::move(index)));
+    auto writer = std::shared_ptr<SegmentWriter>(
+        new SegmentWriter(file_, state.position, std::move(index), space_.reserve_bytes()));
     writer->continue_at(meta, state);
     writer->space_.take_over(space_);
     return writer;
@@ -273,12 +277,12 @@ class SegmentWriter {
 
  private:
   SegmentWriter(std::shared_ptr<SegmentFile> file, Position end,
-                std::shared_ptr<GrowingIndex> index)
+                std::shared_ptr<GrowingIndex> index, std::uint32_t reserve_bytes)
       : file_(std::move(file)),
         store_(file_->mapping->data(), file_->header.salt, end),
         index_(std::move(index)),
         frames_end_(end.value),
-        space_(*file_, end) {}
+        space_(*file_, end, reserve_bytes) {}
 
   void continue_at(const SegmentMeta& meta, const SegmentState& state) noexcept {
     base_offset_ = meta.base_offset;

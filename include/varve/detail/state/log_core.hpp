@@ -18,6 +18,7 @@
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/policy/pins.hpp"
+#include "varve/detail/policy/policies.hpp"
 #include "varve/detail/state/counters.hpp"
 #include "varve/detail/state/event_log.hpp"
 #include "varve/detail/state/segment_set.hpp"
@@ -47,6 +48,7 @@ struct LogCore {
       : storage(backend),
         log(id),
         options(std::move(opened_with)),
+        policies(options),
         events(options.logger.get(), storage->describe()),
         segments(std::move(backend), id, options.index_interval_bytes, options.access) {
     if (options.observer) observers_[observer_count_++] = options.observer.get();
@@ -59,6 +61,7 @@ struct LogCore {
   std::shared_ptr<StorageBackend> storage;
   LogId log;
   Options options;
+  Policies policies;  // options.retention and options.compaction as they are now
   EventLog events;
   Watermarks marks;
   SegmentSet segments;

@@ -18,6 +18,7 @@
 #include <string>
 #include <vector>
 
+#include "varve/batch_view.hpp"
 #include "varve/compression.hpp"
 #include "varve/detail/base/endian.hpp"
 #include "varve/detail/base/try.hpp"
@@ -67,14 +68,32 @@ inline std::optional<CompressedPrefix> parse_compressed_prefix(Bytes body,
   return prefix;
 }
 
+// Returns a verified frame as an encoded batch, or nullopt if it has no codec or has lost records.
+inline std::optional<BatchView> encoded_batch(const Frame& frame) noexcept {
+  const FrameHeader& header = frame.header;
+  if (header.flags != flag_compressed || frame.state != FrameState::sealed) return std::nullopt;
+  const auto prefix = parse_compressed_prefix(frame.body, frame.count);
+  if (!prefix || !prefix->codec) return std::nullopt;
+  const auto time = [](std::int64_t ms) { return Timestamp(std::chrono::milliseconds(ms)); };
+  return BatchView{
+      {{header.base_offset}, {frame.end_offset()}},
+      {header.epoch},
+      time(header.append_time_ms),
+      EncodedBatch{*prefix->codec, frame.count, prefix->native_bytes, time(prefix->base_time_ms),
+                   time(prefix->newest_ms), frame.body.subspan(compressed_prefix_bytes)}};
+}
+
 inline const Codec* find_codec(Codecs codecs, CodecId id) noexcept {
   const auto found =
       std::find_if(codecs.begin(), codecs.end(), [&](const auto& one) { return one->id() == id; });
   return found == codecs.end() ? nullptr : found->get();
 }
 
-// Refuses a level that the codec does not have.
+// Refuses a codec that cannot compress, and a level that the codec does not have.
 inline Result<void> check_level(const Compression& compression) {
+  if (compression.codec && !compression.codec->can_compress())
+    return Error(Errc::invalid_argument,
+                 "Compression::codec only decodes; list it in Options::codecs instead");
   if (!compression.codec || !compression.level) return {};
   const Codec::Levels levels = compression.codec->levels();
   if (*compression.level >= levels.min && *compression.level <= levels.max) return {};

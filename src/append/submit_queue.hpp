@@ -1,0 +1,66 @@
+// SubmitQueue: the calls of Log::submit whose handlers have not run yet.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <list>
+#include <mutex>
+#include <utility>
+
+#include "varve/batch_view.hpp"
+#include "varve/detail/base/guard.hpp"
+#include "varve/detail/base/runner.hpp"
+
+namespace varve::inline v0::detail {
+
+// Thread-safe.
+class SubmitQueue {
+ public:
+  struct Submission {
+    OffsetRange offsets{};
+    bool needs_flush = false;
+    SubmitHandler done{};
+    std::chrono::steady_clock::time_point called{};
+    bool refused = false;  // only some batches were appended: flush them, but do not call `done`
+  };
+
+  // A list, so that the caller allocates before it appends and add() cannot fail.
+  using Submissions = std::list<Submission>;
+
+  void add(Submissions& more) noexcept {
+    const std::lock_guard lock(mutex_);
+    waiting_.splice(waiting_.end(), more);
+  }
+
+  // Completes all waiting submissions in order. make_durable(submission) returns Result<void>; the
+  // first call flushes the later submissions too. Does nothing when called from a handler.
+  template <class MakeDurable>
+  void complete(const MakeDurable& make_durable) {
+    if (runner_.runs_here()) return;
+    const std::lock_guard completing(completing_);
+    const Runner::Scope running(runner_);
+    Submissions taken;
+    {
+      const std::lock_guard lock(mutex_);
+      taken.swap(waiting_);
+    }
+    for (const Submission& one : taken) {
+      Result<OffsetRange> result = one.offsets;
+      const auto flush = [&] {
+        if (const Result<void> durable = make_durable(one); !durable) result = durable.error();
+      };
+      if (one.needs_flush && !guarded(flush)) result = Error(Errc::failed);
+      if (one.done && !one.refused) (void)guarded([&] { one.done(result); });
+    }
+  }
+
+  bool runs_here() const noexcept { return runner_.runs_here(); }
+
+ private:
+  std::mutex completing_;  // taken before mutex_
+  Runner runner_;
+  std::mutex mutex_;
+  Submissions waiting_;
+};
+
+}  // namespace varve::inline v0::detail

@@ -1,0 +1,70 @@
+// Log::submit: appends encoded batches and reports durability through a callback.
+#include <chrono>
+#include <mutex>
+#include <utility>
+
+#include "append/encoded_frames.hpp"
+#include "log/log_impl.hpp"
+#include "varve/detail/base/thread_buffer.hpp"
+
+namespace varve::inline v0 {
+
+using namespace detail;
+
+Result<void> Log::submit(std::span<const EncodedBatch> batches, Offset expected_end, Ack ack,
+                         SubmitHandler done) {
+  VARVE_TRY(impl_->check_writable());
+  if (impl_->replica)
+    return Error(std::make_error_code(std::errc::not_supported),
+                 "Log::submit is not supported on a replicated log; use Log::append");
+  SubmitQueue::Submissions submission;
+  submission.push_back({{expected_end, expected_end},
+                        ack != Ack::os,
+                        std::move(done),
+                        std::chrono::steady_clock::now()});
+  ThreadBuffer<EncodedFrames> buffer;
+  auto frames =
+      buffer->build(batches, impl_->core->options.codecs, impl_->appender->body_bytes_max());
+  Result<void> appended = frames ? impl_->submit(*frames, submission) : frames.error();
+  if (!appended) impl_->note_refused(appended.error());
+  impl_->help_record();
+  return impl_->report_failure(std::move(appended));
+}
+
+Result<void> Log::Impl::submit(std::span<const FrameBody> frames,
+                               SubmitQueue::Submissions& submission) {
+  const std::lock_guard submitting(control);
+  VARVE_TRY(check_open());
+  SubmitQueue::Submission& one = submission.front();
+  const bool queued = one.needs_flush || one.done;
+  if (queued) VARVE_TRY(start_completer());
+  auto appended = appender->append_at(frames, one.offsets.end);
+  if (!appended && appended.error() == Errc::no_space && chores->make_room())
+    appended = appender->append_at(frames, one.offsets.end);
+  if (!queued || one.offsets.empty()) return appended;
+  one.refused = !appended;
+  submissions.add(submission);
+  if (completer.place) completer.place->notify();
+  return appended;
+}
+
+// A task of its own, so that acknowledgements do not wait for retention or for a manifest update.
+Result<void> Log::Impl::start_completer() {
+  if (completer.place || core->options.background == Background::manual) return {};
+  VARVE_TRY_ASSIGN(completer.thread, BackgroundThread::shared(BackgroundThread::Kind::recorder));
+  completer.place = completer.thread->add([this]() -> Deadline {
+    complete_submissions();
+    return std::nullopt;
+  });
+  return {};
+}
+
+void Log::Impl::complete_submissions() noexcept {
+  submissions.complete([this](const SubmitQueue::Submission& one) -> Result<void> {
+    VARVE_TRY(report_failure(appender->wait_durable(one.offsets.end.value, std::nullopt)));
+    core->counters.durable_append_time.add(std::chrono::steady_clock::now() - one.called);
+    return {};
+  });
+}
+
+}  // namespace varve::inline v0
