@@ -54,8 +54,10 @@ class VarveConan(ConanFile):
         self.requires("xxhash/[>=0.8.1 <1]", headers=True, libs=False)
         if self.options.with_cli:
             self.requires("cli11/[>=2.1 <3]")
+            self.requires("date/[>=3.0.1 <4]")
             self.requires("fmt/[>=9 <12]")
             self.requires("nlohmann_json/[>=3.11 <4]")
+            self.requires("utfcpp/[>=3.2 <5]")
         if self.options.with_compress:
             self.requires("lz4/[>=1.9 <2]")
             self.requires("snappy/[>=1.1 <2]")
@@ -99,6 +101,7 @@ class VarveConan(ConanFile):
         core.requires = ["xxhash::xxhash"]
         if self.options.with_cli:
             core.requires += ["cli11::cli11", "fmt::fmt", "nlohmann_json::nlohmann_json"]
+            core.requires += ["date::date", "utfcpp::utfcpp"]
         if self.options.shared:
             core.defines = ["VARVE_SHARED"]
         if self.settings.os in ("Linux", "FreeBSD"):

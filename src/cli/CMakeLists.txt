@@ -1,17 +1,24 @@
 # The varve command. It uses the promised headers only, as any program would.
 
 find_package(CLI11 REQUIRED)
+find_package(date REQUIRED)
 find_package(nlohmann_json REQUIRED)
+find_package(utf8cpp REQUIRED)
 
 # All but main, so that tests can reach it.
 file(GLOB sources CONFIGURE_DEPENDS *.cpp *.hpp)
 list(FILTER sources EXCLUDE REGEX "/main\\.cpp$")
 if(NOT TARGET varve_raft)
-  list(FILTER sources EXCLUDE REGEX "/cluster\\.cpp$")
+  list(FILTER sources EXCLUDE REGEX "/cluster[a-z_]*\\.cpp$")
 endif()
 add_library(varve_cli_parts STATIC ${sources})
 target_link_libraries(
-  varve_cli_parts PUBLIC varve::core CLI11::CLI11 fmt::fmt nlohmann_json::nlohmann_json)
+  varve_cli_parts
+  PUBLIC varve::core fmt::fmt nlohmann_json::nlohmann_json
+  PRIVATE CLI11::CLI11 date::date $<IF:$<TARGET_EXISTS:utf8cpp::utf8cpp>,utf8cpp::utf8cpp,utf8cpp>)
+# These have heavy headers of their own and rarely change.
+set_source_files_properties(command_line.cpp parse_time.cpp record_json.cpp
+                            PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 if(TARGET varve_compress)
   target_link_libraries(varve_cli_parts PUBLIC varve::compress)
   target_compile_definitions(varve_cli_parts PUBLIC VARVE_CLI_COMPRESS)
@@ -20,6 +27,13 @@ if(TARGET varve_raft)
   target_link_libraries(varve_cli_parts PUBLIC varve::raft)
   target_compile_definitions(varve_cli_parts PUBLIC VARVE_CLI_RAFT)
 endif()
+
+# Each folder adds its sources to varve_cli_parts if the modules that it needs are built.
+foreach(folder IN ITEMS client serve)
+  if(EXISTS "${CMAKE_CURRENT_SOURCE_DIR}/${folder}/CMakeLists.txt")
+    add_subdirectory(${folder})
+  endif()
+endforeach()
 
 add_executable(varve_cli main.cpp)
 target_link_libraries(varve_cli PRIVATE varve_cli_parts)

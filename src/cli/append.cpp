@@ -1,11 +1,7 @@
 // varve append: a record a line from standard input, and the offset of each once it is safe.
-#include <poll.h>
 #include <unistd.h>
 
 #include <algorithm>
-#include <array>
-#include <cerrno>
-#include <chrono>
 #include <cstddef>
 #include <string>
 #include <string_view>
@@ -15,15 +11,12 @@
 #include <fmt/format.h>
 
 #include "commands.hpp"
-#include "json.hpp"
+#include "record_input.hpp"
 #include "terminal.hpp"
 #include "varve/log.hpp"
 
 namespace varve::cli {
 namespace {
-
-constexpr std::size_t read_bytes = 256 * 1024;
-constexpr std::size_t line_bytes_max = std::size_t{1} << 20;
 
 // Of lines that are compressed together. A segment must have room for them.
 std::size_t batch_bytes(const AppendCommand& command) {
@@ -38,19 +31,15 @@ std::size_t batch_bytes(const AppendCommand& command) {
 class Appender {
  public:
   Appender(Log& log, const AppendCommand& command)
-      : log_(log), command_(command), batch_bytes_(batch_bytes(command)) {}
+      : log_(log), command_(command), batch_bytes_(batch_bytes(command)), input_(command.input) {}
 
   Exit run();
 
  private:
-  enum class Input { some, end, stopped, failed };
-
-  Input read_some();
-  bool append_lines();
-  bool append_line(std::string_view line);
+  bool append_available();
+  bool add(const InputRecord& input);
   bool append_batch();
   bool acknowledge();
-  void complain_about_lines(std::size_t count, std::string_view what) const;
 
   Log& log_;
   const AppendCommand& command_;
@@ -58,24 +47,22 @@ class Appender {
   Output output_;
   StopSignals stop_;
   ProgressLine progress_{"appended", !is_terminal(STDIN_FILENO) && !is_terminal(STDOUT_FILENO)};
-  std::string input_{};  // what was read and is not appended yet: at most one incomplete line
-  std::vector<Record> batch_{};  // of lines of it, to be appended together
-  std::size_t taken_bytes_ = 0;  // which have so many bytes
-  std::uint64_t lines_ = 0;      // appended
+  RecordInput input_;
+  std::vector<Record> batch_{};   // to be appended together
+  std::size_t taken_bytes_ = 0;   // of batch_
+  std::uint64_t first_line_ = 0;  // of batch_
+  std::uint64_t last_line_ = 0;
+  std::uint64_t appended_ = 0;
   OffsetRange unacknowledged_{};
   Exit exit_ = Exit::ok;
 };
 
 Exit Appender::run() {
-  Input input = Input::some;
-  while (input == Input::some) {
-    input = read_some();
-    const bool appended = append_lines();
-    // The last line need not end; but one that was cut short by a signal or an error is no line.
-    const bool last = input == Input::end && appended && !input_.empty();
-    if (last && append_line(input_)) append_batch();
-    if (last) input_.clear();
-    if (!acknowledge() || exit_ != Exit::ok) break;
+  for (bool more = true; more;) {
+    const Result<RecordInput::State> state = input_.fill(stop_);
+    if (!state) exit_ = fail(state.error());
+    more = state && append_available() && *state == RecordInput::State::open;
+    if (!acknowledge()) break;
   }
   const Result<void> closed = log_.close();
   if (!closed) exit_ = worse(exit_, fail(closed.error()));
@@ -83,53 +70,29 @@ Exit Appender::run() {
   return exit_;
 }
 
-Appender::Input Appender::read_some() {
-  std::array<pollfd, 2> ready{{{STDIN_FILENO, POLLIN, 0}, {stop_.descriptor(), POLLIN, 0}}};
-  while (::poll(ready.data(), ready.size(), -1) < 0 && errno == EINTR) {
-  }
-  if (stop_.requested()) return Input::stopped;
-  const std::size_t before = input_.size();
-  input_.resize(before + read_bytes);
-  const ssize_t got = ::read(STDIN_FILENO, input_.data() + before, read_bytes);
-  const int error = errno;
-  input_.resize(before + (got > 0 ? static_cast<std::size_t>(got) : 0));
-  if (got > 0 || (got < 0 && (error == EINTR || error == EAGAIN))) return Input::some;
-  if (got == 0) return Input::end;
-  exit_ = fail(Error(std::error_code(error, std::generic_category()), "standard input"));
-  return Input::failed;
-}
-
-// Appends the complete lines of the input. False when one was refused: those before it stand.
-bool Appender::append_lines() {
-  std::string_view rest = input_;
-  bool good = true;
-  for (std::size_t end = 0; good && (end = rest.find('\n')) != std::string_view::npos;) {
-    good = append_line(rest.substr(0, end));
-    rest.remove_prefix(end + 1);
-  }
-  good = good && append_batch();
-  if (good && rest.size() > line_bytes_max) {
-    complain_about_lines(1, fmt::format("is longer than {} bytes", line_bytes_max));
-    exit_ = Exit::error;
-    good = false;
-  }
-  input_.erase(0, input_.size() - rest.size());
-  return good;
-}
-
-bool Appender::append_line(std::string_view line) {
-  Record record{.value = bytes(line)};
-  if (!command_.key_separator.empty()) {
-    const std::size_t at = line.find(command_.key_separator);
-    if (at != std::string_view::npos) {
-      record.key = bytes(line.substr(0, at));
-      record.value = bytes(line.substr(at + command_.key_separator.size()));
+// Appends the complete records of the input. False when one was refused: those before it stand.
+bool Appender::append_available() {
+  for (;;) {
+    const Result<std::optional<InputRecord>> next = input_.next();
+    if (next.has_value() && *next) {
+      if (!add(**next)) return false;
+      continue;
     }
+    if (!append_batch()) return false;
+    if (next.has_value()) return true;
+    complain(next.error().context());
+    exit_ = Exit::error;
+    return false;
   }
+}
+
+bool Appender::add(const InputRecord& input) {
   constexpr std::size_t record_bytes = 16;  // besides what is in it
-  const std::size_t takes = record_bytes + line.size();
+  const std::size_t takes = record_bytes + input.bytes;
   if (taken_bytes_ + takes > batch_bytes_ && !append_batch()) return false;
-  batch_.push_back(record);
+  if (batch_.empty()) first_line_ = input.line;
+  last_line_ = input.line;
+  batch_.push_back(input.record);
   taken_bytes_ += takes;
   return taken_bytes_ < batch_bytes_ || append_batch();
 }
@@ -139,10 +102,16 @@ bool Appender::append_batch() {
   if (batch_.empty()) return true;
   const Result<OffsetRange> offsets = log_.append(batch_, {.ack = Ack::os});
   if (!offsets) {
-    complain_about_lines(batch_.size(), offsets.error().message());
+    const std::string lines = first_line_ == last_line_
+                                  ? fmt::format("line {}", first_line_)
+                                  : fmt::format("lines {} to {}", first_line_, last_line_);
+    const char* const flag = command_.segment_bytes ? "--segment-bytes" : "--max-record-bytes";
+    complain(offsets.error() == Errc::batch_too_large
+                 ? fmt::format("{}: the record is too large; raise {}", lines, flag)
+                 : fmt::format("{}: {}", lines, explain(offsets.error())));
     exit_ = exit_for(offsets.error());
   } else {
-    lines_ += batch_.size();
+    appended_ += batch_.size();
     if (unacknowledged_.empty()) unacknowledged_.begin = offsets->begin;
     unacknowledged_.end = offsets->end;
   }
@@ -168,27 +137,42 @@ bool Appender::acknowledge() {
     if (output_.error()) {
       exit_ = worse(exit_, fail(*output_.error()));
     } else if (exit_ == Exit::ok && !stop_.requested()) {
-      complain(fmt::format("nobody reads the offsets any more: stopped after {} lines", lines_));
+      complain(
+          fmt::format("standard output was closed; stopped after {} records. To discard the "
+                      "offsets, redirect them to /dev/null",
+                      appended_));
       exit_ = Exit::error;
     }
     return false;
   }
-  progress_.update(lines_);
+  progress_.update(appended_);
   return true;
 }
 
-void Appender::complain_about_lines(std::size_t count, std::string_view what) const {
-  if (count == 1)
-    complain(fmt::format("line {}: {}", lines_ + 1, what));
-  else
-    complain(fmt::format("lines {} to {}: {}", lines_ + 1, lines_ + count, what));
+// Lets the log accept every record that the input accepts, unless --segment-bytes rules that out.
+Result<void> set_size_limits(const AppendCommand& command, Options& options) {
+  constexpr std::size_t page = 4096;
+  constexpr std::size_t encoding_bytes = page;  // lengths and times; a segment has a header, too
+  if (command.segment_bytes) options.segment_bytes = *command.segment_bytes;
+  const std::size_t batch =
+      std::max(command.input.record_limit() + encoding_bytes, batch_bytes(command));
+  const std::size_t segment = (batch / page + 3) * page;
+  if (segment > options.segment_bytes && command.segment_bytes) {
+    if (!command.input.max_record_bytes) return {};
+    return Error(Errc::invalid_argument,
+                 fmt::format("--max-record-bytes {} needs --segment-bytes {} or more",
+                             command.input.record_limit(), segment));
+  }
+  options.segment_bytes = std::max(options.segment_bytes, static_cast<std::uint32_t>(segment));
+  options.batch_bytes_max = static_cast<std::uint32_t>(batch);
+  return {};
 }
 
 }  // namespace
 
 Exit run(const AppendCommand& command) {
   Options options;
-  if (command.segment_bytes) options.segment_bytes = *command.segment_bytes;
+  if (const auto set = set_size_limits(command, options); !set) return fail(set.error());
   options.compression = command.compression;
   Result<Log> log = Log::open(command.directory, std::move(options));
   if (!log) return fail(log.error());

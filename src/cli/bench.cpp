@@ -178,7 +178,7 @@ Result<void> Bench::append() {
       workers_[i].goal = *command_.records / threads + (i < *command_.records % threads ? 1 : 0);
   const Clock::time_point begin = Clock::now();
   const Clock::time_point end =
-      command_.records ? Clock::time_point::max() : begin + std::chrono::seconds(command_.seconds);
+      command_.records ? Clock::time_point::max() : begin + command_.duration;
   {
     std::vector<std::jthread> running;
     running.reserve(threads);
@@ -229,8 +229,9 @@ Result<void> Bench::read_back() {
     const auto number = values_.number_of(record.value ? text(*record.value) : "");
     const std::size_t thread = number ? Values::thread_of(*number) : next.size();
     if (thread >= next.size() || *number != Values::number(thread, next[thread]++))
-      return Error(Errc::corrupt, fmt::format("the record at offset {} is not what was appended",
-                                              record.offset.value));
+      return Error(Errc::corrupt,
+                   fmt::format("the record at offset {} differs from what was appended",
+                               record.offset.value));
     if (++count % 65'536 != 0) continue;
     if (stop_.requested()) return {};
     progress.update(count);
@@ -306,7 +307,8 @@ Result<void> check_no_log(const std::filesystem::path& directory) {
   if (!log && log.error() == Errc::not_a_log) return {};
   if (!log && log.error() != Errc::corrupt) return log.error();
   return Error(Errc::invalid_argument,
-               fmt::format("{} is a log; give the directory that it is in", directory.string()));
+               fmt::format("{} is a log; give a directory that is not a log, such as its parent",
+                           directory.string()));
 }
 
 Result<Figures> measure(const std::filesystem::path& directory, const BenchCommand& command,
@@ -324,9 +326,11 @@ Result<Figures> measure(const std::filesystem::path& directory, const BenchComma
 Exit run(const BenchCommand& command) {
   constexpr std::size_t append_bytes_max = std::size_t{1} << 20;  // see Options::batch_bytes_max
   if (command.batch > append_bytes_max / command.record_bytes)
-    return fail({Errc::invalid_argument,
-                 fmt::format("--batch {} with --record-bytes {}: an append takes 1 MiB at most",
-                             command.batch, command.record_bytes)});
+    return fail(
+        {Errc::invalid_argument,
+         fmt::format(
+             "--batch {} with --record-bytes {}: one append is limited to 1 MiB; lower either flag",
+             command.batch, command.record_bytes)});
   if (const auto none = check_no_log(command.directory); !none) return fail(none.error());
   const StopSignals stop;
   auto directory = TemporaryDirectory::make(command.directory);

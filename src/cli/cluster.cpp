@@ -100,9 +100,9 @@ Exit run(const RecoverCommand& command) {
   const Result<raft::LastEntry> last = raft::last_entry(command.directory);
   if (!last) return fail(last.error());
   complain(fmt::format(
-      "{} has all up to epoch {}, entry {}; what the other replicas had agreed on after that would "
-      "be lost for good, and none of them may come back with its old copy; ask each that is left, "
-      "choose the greatest epoch, then the greatest entry, and say --yes there",
+      "{} ends at epoch {}, entry {}. Recovery makes it the only member: entries committed after "
+      "that are lost, and no other replica may restart with its old data. Run this command on each "
+      "surviving replica, choose the highest epoch and then the highest entry, and add --yes there",
       command.directory.string(), last->epoch.value, last->index));
   return Exit::usage;
 }

@@ -20,7 +20,8 @@ std::vector<std::shared_ptr<const Codec>> all_codecs() { return {}; }
 
 Result<Compression> parse_compression(std::string_view text) {
   if (text == "none") return Compression{};
-  return Error(Errc::invalid_argument, "this command was built without varve::compress");
+  return Error(Errc::invalid_argument,
+               "this build has no codecs; rebuild with -DVARVE_WITH_COMPRESS=ON");
 }
 
 #endif

@@ -8,15 +8,25 @@
 #include <optional>
 #include <string>
 
+#include "command_line.hpp"
 #include "exit.hpp"
 #include "parse.hpp"
+#include "record_input.hpp"
+#include "record_output.hpp"
 #include "varve/options.hpp"
 
 namespace varve::cli {
 
+// Each of these registers a group of commands; main.cpp calls them.
+void add_record_commands(Command& varve);
+void add_inspection_commands(Command& varve);
+void add_maintenance_commands(Command& varve);
+void add_bench_command(Command& varve);
+void add_cluster_commands(Command& varve);
+
 struct AppendCommand {
   std::filesystem::path directory{};
-  std::string key_separator{};  // empty: records have no key
+  InputFormat input{};
   Ack ack = Ack::disk;
   std::optional<std::uint32_t> segment_bytes{};
   Compression compression{};
@@ -28,8 +38,7 @@ struct ReadCommand {
   std::optional<Place> until{};
   std::optional<std::uint64_t> max{};
   bool follow = false;
-  bool json = false;
-  bool keys = false;
+  OutputFormat output{};
 };
 
 // What info, verify and dump have in common.
@@ -40,7 +49,7 @@ struct LookCommand {
 
 struct TrimCommand {
   std::filesystem::path directory{};
-  std::optional<Place> before{};              // an offset or a time; either this
+  std::optional<Place> before{};              // not Start or End; either this
   std::optional<std::uint64_t> keep_bytes{};  // or that
   bool dry_run = false;
   bool json = false;
@@ -75,7 +84,7 @@ struct BenchCommand {
   std::filesystem::path directory{};  // of which file system is measured
   std::size_t record_bytes = 100;
   std::optional<std::uint64_t> records{};
-  std::uint64_t seconds = 3;
+  std::chrono::milliseconds duration{3000};
   std::size_t threads = 1;
   std::size_t batch = 1;
   Ack ack = Ack::disk;

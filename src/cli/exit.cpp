@@ -1,15 +1,38 @@
 #include "exit.hpp"
 
+#include <unistd.h>
+
 #include <algorithm>
 #include <cstdio>
 #include <string>
 
 #include "json.hpp"
+#include "terminal.hpp"
 
 namespace varve::cli {
+namespace {
+
+std::string_view next_step(const Error& error) {
+  if (error == Errc::corrupt)
+    return "; run 'varve verify' on the log to list the damage, then restore a backup or run "
+           "'varve salvage'";
+  if (error == Errc::locked) return "; stop the process that is writing, then try again";
+  if (error == Errc::no_space) return "; free disk space or run 'varve trim', then try again";
+  if (error == Errc::not_a_log) return "; check the path";
+  if (error.code() == std::errc::permission_denied)
+    return "; check the owner and mode of the files, or run as their owner";
+  return {};
+}
+
+}  // namespace
 
 void complain(std::string_view message) {
-  const std::string line = "varve: " + std::string(message) + "\n";
+  std::string line = "varve: ";
+  if (is_terminal(STDERR_FILENO))
+    append_visible(line, message);
+  else
+    line += message;
+  line += '\n';
   std::fwrite(line.data(), 1, line.size(), stderr);  // unbuffered, so in one piece
 }
 
@@ -20,8 +43,15 @@ Exit exit_for(const Error& error) {
   return Exit::error;
 }
 
+std::string explain(const Error& error) {
+  std::string message = error.message();
+  // The library may have named the remedy already.
+  if (error.context().find("varve ") == std::string::npos) message += next_step(error);
+  return message;
+}
+
 Exit fail(const Error& error) {
-  complain(error.message());
+  complain(explain(error));
   return exit_for(error);
 }
 
@@ -33,7 +63,7 @@ Exit fail_if_lost(const RecoveryReport& report) {
 
 void complain_of_torn(const RecoveryReport& report) {
   for (const Damage& torn : report.torn)
-    complain("dropped an unfinished write of before: " + to_text(torn));
+    complain("dropped an unfinished write left by a crash: " + to_text(torn));
 }
 
 Exit worse(Exit a, Exit b) { return std::max(a, b); }

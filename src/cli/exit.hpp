@@ -1,6 +1,7 @@
 // How the command ends, and how it complains.
 #pragma once
 
+#include <string>
 #include <string_view>
 
 #include "varve/error.hpp"
@@ -21,6 +22,9 @@ enum class Exit : int {
 void complain(std::string_view message);
 
 Exit exit_for(const Error& error);
+
+// The message of the error, followed by what the user can do about it.
+std::string explain(const Error& error);
 
 // Complains about the error and says how to end because of it.
 Exit fail(const Error& error);

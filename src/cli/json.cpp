@@ -1,91 +1,13 @@
 #include "json.hpp"
 
-#include <algorithm>
-#include <cstddef>
-#include <cstdint>
-#include <utility>
+#include <chrono>
 
 #include <fmt/format.h>
 
-#include "parse.hpp"
-
 namespace varve::cli {
-namespace {
-
-// How many bytes the UTF-8 sequence at the front of `text` has; 0 if it is none (RFC 3629: no
-// overlong forms, no surrogates, nothing above U+10FFFF).
-std::size_t utf8_sequence(std::string_view text) {
-  const auto at = [&](std::size_t i) { return static_cast<unsigned char>(text[i]); };
-  const auto continues = [&](std::size_t i, unsigned low = 0x80, unsigned high = 0xBF) {
-    return i < text.size() && at(i) >= low && at(i) <= high;
-  };
-  const unsigned first = at(0);
-  if (first < 0x80) return 1;
-  if (first >= 0xC2 && first <= 0xDF) return continues(1) ? 2 : 0;
-  if (first >= 0xE0 && first <= 0xEF) {
-    const unsigned low = first == 0xE0 ? 0xA0 : 0x80;
-    const unsigned high = first == 0xED ? 0x9F : 0xBF;
-    return continues(1, low, high) && continues(2) ? 3 : 0;
-  }
-  if (first >= 0xF0 && first <= 0xF4) {
-    const unsigned low = first == 0xF0 ? 0x90 : 0x80;
-    const unsigned high = first == 0xF4 ? 0x8F : 0xBF;
-    return continues(1, low, high) && continues(2) && continues(3) ? 4 : 0;
-  }
-  return 0;
-}
-
-bool is_utf8(std::string_view text) {
-  while (!text.empty()) {
-    const std::size_t size = utf8_sequence(text);
-    if (size == 0) return false;
-    text.remove_prefix(size);
-  }
-  return true;
-}
-
-std::string base64(Bytes bytes) {
-  constexpr std::string_view digits =
-      "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-  std::string out;
-  out.reserve((bytes.size() + 2) / 3 * 4);
-  for (; !bytes.empty(); bytes = bytes.subspan(std::min<std::size_t>(3, bytes.size()))) {
-    std::uint32_t group = 0;
-    for (std::size_t i = 0; i < 3; ++i)
-      group = group << 8 | (i < bytes.size() ? static_cast<std::uint32_t>(bytes[i]) : 0);
-    for (std::size_t i = 0; i < 4; ++i)
-      out += i <= bytes.size() ? digits[group >> (18 - 6 * i) & 0x3F] : '=';
-  }
-  return out;
-}
-
-}  // namespace
-
-Json json_of(Bytes bytes) {
-  if (is_utf8(text(bytes))) return std::string(text(bytes));
-  return {{"base64", base64(bytes)}};
-}
-
-Json json_of(std::string_view text) { return json_of(bytes(text)); }
-
-Json json_of(const std::optional<Bytes>& bytes) { return bytes ? json_of(*bytes) : Json(); }
-
-Json json_of(Timestamp time) {
-  if (auto rfc3339 = format_rfc3339(time)) return *std::move(rfc3339);
-  return time.time_since_epoch().count();
-}
 
 Json json_of(OffsetRange offsets) {
   return {{"begin", offsets.begin.value}, {"end", offsets.end.value}};
-}
-
-Json json_of(const RecordView& record) {
-  Json headers = Json::array();
-  for (const Header& header : record.headers)
-    headers.push_back({{"name", json_of(bytes(header.name))}, {"value", json_of(header.value)}});
-  return {{"offset", record.offset.value},  {"timestamp", json_of(record.timestamp)},
-          {"epoch", record.epoch.value},    {"key", json_of(record.key)},
-          {"value", json_of(record.value)}, {"headers", std::move(headers)}};
 }
 
 Json json_of(const SegmentInfo& segment) {

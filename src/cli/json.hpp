@@ -8,6 +8,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "record_json.hpp"
 #include "varve/inspect.hpp"
 #include "varve/observer.hpp"
 #include "varve/record.hpp"
@@ -16,20 +17,7 @@
 
 namespace varve::cli {
 
-using Json = nlohmann::ordered_json;
-
-// A string, or {"base64": "..."} for bytes that are not valid UTF-8.
-Json json_of(Bytes bytes);
-Json json_of(std::string_view text);
-
-// null for nullopt.
-Json json_of(const std::optional<Bytes>& bytes);
-
-// RFC 3339, or milliseconds since 1970 as a number for a time that RFC 3339 cannot tell.
-Json json_of(Timestamp time);
-
 Json json_of(OffsetRange offsets);
-Json json_of(const RecordView& record);
 Json json_of(const SegmentInfo& segment);
 Json json_of(const Damage& damage);
 Json json_of(const RecoveryReport& report);

@@ -3,203 +3,220 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
-#include <chrono>
 #include <cstddef>
-#include <cstdint>
-#include <cstdio>
-#include <system_error>
+#include <initializer_list>
+
+#include <fmt/format.h>
 
 namespace varve::cli {
 namespace {
 
-namespace chrono = std::chrono;
+constexpr std::string_view decimal_digits = "0123456789";
 
-Error bad(std::string_view text, std::string_view why) {
-  return {Errc::invalid_argument, "'" + std::string(text) + "' " + std::string(why)};
-}
+// A decimal number. `whole` is empty if it exceeds 64 bits.
+struct Decimal {
+  std::optional<std::uint64_t> whole{};
+  std::string fraction{};
 
-bool is_digit(char c) { return c >= '0' && c <= '9'; }
-
-// Takes text off its front, piece by piece.
-class Scanner {
- public:
-  explicit Scanner(std::string_view text) : rest_(text) {}
-
-  bool done() const { return rest_.empty(); }
-
-  bool take(char expected) {
-    if (rest_.empty() || rest_.front() != expected) return false;
-    rest_.remove_prefix(1);
-    return true;
+  // The product, without its fraction; nullopt if it exceeds 64 bits.
+  std::optional<std::uint64_t> times(std::uint64_t factor) const {
+    std::uint64_t part = 0;
+    for (std::size_t i = fraction.size(); i-- > 0;)
+      part = (part + static_cast<std::uint64_t>(fraction[i] - '0') * factor) / 10;
+    if (!whole || *whole > (UINT64_MAX - part) / factor) return std::nullopt;
+    return *whole * factor + part;
   }
-
-  bool take_either(char a, char b) { return take(a) || take(b); }
-
-  // Exactly `digits` digits.
-  std::optional<unsigned> number(std::size_t digits) {
-    if (rest_.size() < digits) return std::nullopt;
-    unsigned value = 0;
-    for (const char c : rest_.substr(0, digits)) {
-      if (!is_digit(c)) return std::nullopt;
-      value = value * 10 + static_cast<unsigned>(c - '0');
-    }
-    rest_.remove_prefix(digits);
-    return value;
-  }
-
-  // One digit or more after a decimal point, in milliseconds, rounded up: up to 1000.
-  std::optional<chrono::milliseconds> fraction() {
-    unsigned milliseconds = 0;
-    bool more = false;
-    std::size_t digits = 0;
-    for (; !rest_.empty() && is_digit(rest_.front()); rest_.remove_prefix(1), ++digits) {
-      const auto digit = static_cast<unsigned>(rest_.front() - '0');
-      if (digits < 3)
-        milliseconds = milliseconds * 10 + digit;
-      else
-        more |= digit != 0;
-    }
-    if (digits == 0) return std::nullopt;
-    for (; digits < 3; ++digits) milliseconds *= 10;
-    return chrono::milliseconds(milliseconds + (more ? 1 : 0));
-  }
-
- private:
-  std::string_view rest_;
 };
 
-// "2024-02-29".
-std::optional<chrono::sys_days> take_date(Scanner& in) {
-  const auto year = in.number(4);
-  if (!year || !in.take('-')) return std::nullopt;
-  const auto month = in.number(2);
-  if (!month || !in.take('-')) return std::nullopt;
-  const auto day = in.number(2);
-  if (!day) return std::nullopt;
-  const chrono::year_month_day date(chrono::year(static_cast<int>(*year)), chrono::month(*month),
-                                    chrono::day(*day));
-  if (!date.ok()) return std::nullopt;
-  return chrono::sys_days(date);
+std::string_view take_any_of(std::string_view& rest, std::string_view characters) {
+  const std::string_view taken = rest.substr(0, rest.find_first_not_of(characters));
+  rest.remove_prefix(taken.size());
+  return taken;
 }
 
-struct TimeOfDay {
-  chrono::minutes minutes{};
-  chrono::seconds seconds{};  // up to 60
-  chrono::milliseconds fraction{};
-};
-
-// "12:30:00.250".
-std::optional<TimeOfDay> take_time(Scanner& in) {
-  const auto hour = in.number(2);
-  if (!hour || *hour > 23 || !in.take(':')) return std::nullopt;
-  const auto minute = in.number(2);
-  if (!minute || *minute > 59 || !in.take(':')) return std::nullopt;
-  const auto second = in.number(2);
-  if (!second || *second > 60) return std::nullopt;
-  TimeOfDay time{chrono::hours(*hour) + chrono::minutes(*minute), chrono::seconds(*second), {}};
-  if (in.take('.')) {
-    const auto fraction = in.fraction();
-    if (!fraction) return std::nullopt;
-    time.fraction = *fraction;
+std::optional<Decimal> take_decimal(std::string_view& rest) {
+  std::string digits(take_any_of(rest, decimal_digits));
+  // Separators count only between groups of three, so that the decimal comma of 1,5 is refused.
+  const bool grouped = !digits.empty() && digits.size() <= 3 && digits.front() != '0';
+  while (grouped && (rest.starts_with(',') || rest.starts_with('_'))) {
+    rest.remove_prefix(1);
+    const std::string_view group = take_any_of(rest, decimal_digits);
+    if (group.size() != 3) return std::nullopt;
+    digits += group;
   }
-  return time;
+  Decimal number;
+  if (rest.starts_with('.')) {
+    rest.remove_prefix(1);
+    number.fraction = take_any_of(rest, decimal_digits);
+    if (number.fraction.empty()) return std::nullopt;
+    digits.insert(0, "0");
+  }
+  if (digits.empty()) return std::nullopt;
+  std::uint64_t whole = 0;
+  if (std::from_chars(digits.data(), digits.data() + digits.size(), whole).ec == std::errc())
+    number.whole = whole;
+  take_any_of(rest, " ");
+  return number;
 }
 
-// "Z", "+01:00": how far local time is ahead of UTC.
-std::optional<chrono::minutes> take_zone(Scanner& in) {
-  if (in.take_either('Z', 'z')) return chrono::minutes(0);
-  const bool ahead = in.take('+');
-  if (!ahead && !in.take('-')) return std::nullopt;
-  const auto hours = in.number(2);
-  if (!hours || *hours > 23 || !in.take(':')) return std::nullopt;
-  const auto minutes = in.number(2);
-  if (!minutes || *minutes > 59) return std::nullopt;
-  const chrono::minutes zone = chrono::hours(*hours) + chrono::minutes(*minutes);
-  return ahead ? zone : -zone;
+bool is_one_of(std::string_view word, std::initializer_list<std::string_view> words) {
+  return std::find(words.begin(), words.end(), word) != words.end();
 }
 
-// Leap seconds end the last minute of a month in UTC.
-bool can_leap(chrono::sys_time<chrono::minutes> minute) {
-  const auto next = minute + chrono::minutes(1);
-  const auto day = chrono::floor<chrono::days>(next);
-  return next == day && chrono::year_month_day(day).day() == chrono::day(1);
+// These three return 0 for an unknown unit.
+std::uint64_t count_unit(std::string_view unit) {
+  if (unit.empty()) return 1;
+  if (unit == "k") return 1000;
+  if (unit == "m") return 1'000'000;
+  return unit == "g" ? 1'000'000'000 : 0;
+}
+
+std::uint64_t size_unit(std::string_view unit) {
+  if (is_one_of(unit, {"", "b", "byte", "bytes"})) return 1;
+  const std::size_t power = std::string_view("kmgtp").find(unit.front());
+  unit.remove_prefix(1);
+  if (power == std::string_view::npos || !is_one_of(unit, {"", "i", "ib", "b"})) return 0;
+  std::uint64_t factor = 1;
+  for (std::size_t i = 0; i <= power; ++i) factor *= unit == "b" ? 1000u : 1024u;
+  return factor;
+}
+
+std::uint64_t duration_unit(std::string_view unit) {
+  if (is_one_of(unit, {"ms", "msec", "millis", "millisecond", "milliseconds"})) return 1;
+  if (is_one_of(unit, {"s", "sec", "secs", "second", "seconds"})) return 1000;
+  if (is_one_of(unit, {"m", "min", "mins", "minute", "minutes"})) return 60'000;
+  if (is_one_of(unit, {"h", "hr", "hrs", "hour", "hours"})) return 3'600'000;
+  if (is_one_of(unit, {"d", "day", "days"})) return 86'400'000;
+  if (is_one_of(unit, {"w", "week", "weeks"})) return 604'800'000;
+  return is_one_of(unit, {"y", "year", "years"}) ? 31'536'000'000 : 0;
+}
+
+Result<std::uint64_t> parse_scaled(std::string_view text, std::uint64_t min, std::uint64_t max,
+                                   std::uint64_t (*unit_of)(std::string_view),
+                                   std::string_view expected) {
+  const std::string lower = normalized(text);
+  std::string_view rest = lower;
+  const std::optional<Decimal> number = take_decimal(rest);
+  const std::uint64_t unit = unit_of(rest);
+  if (!number || unit == 0 || (unit == 1 && !number->fraction.empty()))
+    return bad_value(text, fmt::format("is not {}", expected));
+  const std::optional<std::uint64_t> value = number->times(unit);
+  if (value && *value < min && max == UINT64_MAX)
+    return bad_value(text, fmt::format("is less than {}", min));
+  if (!value || *value < min || *value > max)
+    return bad_value(text, fmt::format("is not between {} and {}", min, max));
+  return *value;
+}
+
+// Takes one character, or one escape sequence, from a non-empty text.
+char take_unescaped(std::string_view& rest) {
+  constexpr std::array<std::pair<std::string_view, char>, 4> escapes{
+      {{"\\t", '\t'}, {"\\0", '\0'}, {"\\n", '\n'}, {"\\\\", '\\'}}};
+  std::size_t length = 1;
+  char character = rest.front();
+  for (const auto& [escape, meaning] : escapes) {
+    if (!rest.starts_with(escape)) continue;
+    length = escape.size();
+    character = meaning;
+  }
+  if (unsigned code = 0;
+      rest.starts_with("\\x") && rest.size() >= 4 &&
+      std::from_chars(rest.data() + 2, rest.data() + 4, code, 16).ptr == rest.data() + 4) {
+    length = 4;
+    character = static_cast<char>(code);
+  }
+  rest.remove_prefix(length);
+  return character;
 }
 
 }  // namespace
 
-Result<Timestamp> parse_rfc3339(std::string_view text) {
-  Scanner in(text);
-  const auto date = take_date(in);
-  if (!date) return bad(text, "does not begin with a date such as 2024-02-29");
-  if (in.done()) return Timestamp(*date);
-  if (!in.take_either('T', 't')) return bad(text, "has no T between date and time");
-  const auto time = take_time(in);
-  if (!time) return bad(text, "has no time such as 12:30:00 or 12:30:00.250 after its date");
-  const auto zone = take_zone(in);
-  if (!zone) return bad(text, "has no zone such as Z or +01:00 after its time");
-  if (!in.done()) return bad(text, "goes on after its zone");
-  const auto minute = *date + time->minutes - *zone;
-  if (time->seconds == chrono::seconds(60) && !can_leap(minute))
-    return bad(text, "has a 61st second in a minute without one");
-  return Timestamp(minute + time->seconds + time->fraction);
+std::string normalized(std::string_view text) {
+  constexpr std::string_view space = " \t\r\n";
+  take_any_of(text, space);
+  std::string lower(text.substr(0, text.find_last_not_of(space) + 1));
+  for (char& c : lower)
+    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
+  return lower;
 }
 
-std::optional<std::string> format_rfc3339(Timestamp time) {
-  using namespace std::chrono_literals;
-  constexpr Timestamp begin = chrono::sys_days(0y / 1 / 1);
-  constexpr Timestamp end = chrono::sys_days(10000y / 1 / 1);
-  if (time < begin || time >= end) return std::nullopt;
-  const auto day = chrono::floor<chrono::days>(time);
-  const chrono::year_month_day date(day);
-  const chrono::hh_mm_ss clock(time - day);
-  std::array<char, 64> out{};
-  const int length = std::snprintf(
-      out.data(), out.size(), "%04d-%02u-%02uT%02d:%02d:%02d.%03dZ", static_cast<int>(date.year()),
-      static_cast<unsigned>(date.month()), static_cast<unsigned>(date.day()),
-      static_cast<int>(clock.hours().count()), static_cast<int>(clock.minutes().count()),
-      static_cast<int>(clock.seconds().count()), static_cast<int>(clock.subseconds().count()));
-  return std::string(out.data(), static_cast<std::size_t>(length));
+Error bad_value(std::string_view text, std::string_view why) {
+  return {Errc::invalid_argument, fmt::format("'{}' {}", text, why)};
 }
 
 Result<std::uint64_t> parse_count(std::string_view text, std::uint64_t min, std::uint64_t max) {
-  if (text.empty() || !std::all_of(text.begin(), text.end(), is_digit))
-    return bad(text, "is not a number: decimal digits, as in 4711");
-  std::uint64_t value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc() || value < min || value > max)
-    return bad(text, "is not between " + std::to_string(min) + " and " + std::to_string(max));
-  return value;
+  return parse_scaled(text, min, max, count_unit, "a whole number such as 4711 or 10k");
 }
 
-Result<Ack> parse_ack(std::string_view text) {
-  if (text == "os") return Ack::os;
-  if (text == "disk") return Ack::disk;
-  return bad(text, "is neither os nor disk");
+Result<std::uint64_t> parse_size(std::string_view text, std::uint64_t min, std::uint64_t max) {
+  return parse_scaled(text, min, max, size_unit, "a size such as 4096, 64MiB or 1.5GB");
 }
 
 Result<Offset> parse_offset(std::string_view text) {
-  return parse_count(text, 0, offset_max.value).transform([](std::uint64_t value) {
-    return Offset{value};
-  });
+  const auto no_unit = [](std::string_view unit) -> std::uint64_t { return unit.empty() ? 1 : 0; };
+  return parse_scaled(text, 0, offset_max.value, no_unit, "an offset such as 4711")
+      .transform([](std::uint64_t value) { return Offset{value}; });
 }
 
-Result<Place> parse_until(std::string_view text) {
-  if (text.starts_with('@')) {
-    const Result<Timestamp> time = parse_rfc3339(text.substr(1));
-    if (!time) return time.error();
-    return Place(*time);
+Result<std::chrono::milliseconds> parse_duration(std::string_view text,
+                                                 std::chrono::milliseconds bare_unit) {
+  const std::uint64_t longest = 1000 * duration_unit("y");
+  const std::string lower = normalized(text);
+  if (lower == "0") return std::chrono::milliseconds(0);
+  std::string_view rest = lower;
+  std::uint64_t total = 0;
+  for (bool first = true; first || !rest.empty(); first = false) {
+    const std::optional<Decimal> number = take_decimal(rest);
+    const bool bare = first && rest.empty();
+    const std::uint64_t unit = bare
+                                   ? static_cast<std::uint64_t>(bare_unit.count())
+                                   : duration_unit(take_any_of(rest, "abcdefghijklmnopqrstuvwxyz"));
+    if (!number || unit == 0)
+      return bad_value(text, "is not a duration such as 500ms, 90s, 1h30m or 7d");
+    const std::optional<std::uint64_t> part = number->times(unit);
+    if (!part || *part > longest - total) return bad_value(text, "is longer than 1000 years");
+    total += *part;
+    take_any_of(rest, " ");
   }
-  if (text.empty() || !std::all_of(text.begin(), text.end(), is_digit))
-    return bad(text, "is neither an offset nor @ and a time, as in @2024-02-29T12:30:00Z");
-  const Result<Offset> offset = parse_offset(text);
-  if (!offset) return offset.error();
-  return Place(*offset);
+  return std::chrono::milliseconds(static_cast<std::int64_t>(total));
 }
 
-Result<Place> parse_from(std::string_view text) {
-  if (text == "start") return Place(Start{});
-  if (text == "end") return Place(End{});
-  return parse_until(text);
+Result<bool> parse_bool(std::string_view text) {
+  const std::string word = normalized(text);
+  if (is_one_of(word, {"true", "yes", "on", "1"})) return true;
+  if (is_one_of(word, {"false", "no", "off", "0"})) return false;
+  return bad_value(text, "is not true or false");
+}
+
+Result<std::uint32_t> parse_file_mode(std::string_view text) {
+  std::string digits = normalized(text);
+  if (digits.starts_with("0o")) digits.erase(0, 2);
+  std::uint32_t mode = 0;
+  const char* const end = digits.data() + digits.size();
+  const auto parsed = std::from_chars(digits.c_str(), end, mode, 8);
+  if (parsed.ec != std::errc() || parsed.ptr != end || mode > 0777)
+    return bad_value(text, "is not an octal file mode such as 640");
+  if ((mode & 0600u) != 0600u)
+    return bad_value(text, "does not let the owner read and write; use a mode such as 640");
+  if ((mode & 0111u) != 0) return bad_value(text, "has execute bits; use a mode such as 640");
+  return mode;
+}
+
+Result<std::string> parse_separator(std::string_view text) {
+  if (text.size() == 3 && normalized(text) == "tab") return std::string("\t");
+  std::string separator;
+  for (std::string_view rest = text; !rest.empty();) separator += take_unescaped(rest);
+  if (separator.empty()) return bad_value(text, "is empty; give a separator such as = or '\\t'");
+  if (separator.find('\n') != std::string::npos)
+    return Error(Errc::invalid_argument, "a separator cannot contain a line break");
+  return separator;
+}
+
+Result<Ack> parse_ack(std::string_view text) {
+  const std::string word = normalized(text);
+  if (word == "os") return Ack::os;
+  if (word == "disk") return Ack::disk;
+  return bad_value(text, "is not os or disk");
 }
 
 }  // namespace varve::cli

@@ -1,6 +1,8 @@
-// Text to values and back: what people write on the command line and read from it. Pure functions.
+// Parsers for values as people type them. All ignore letter case and surrounding spaces. They are
+// pure functions that fail with Errc::invalid_argument and a context that quotes the text.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -13,34 +15,80 @@
 
 namespace varve::cli {
 
-// A time as RFC 3339 has it, "2024-02-29T12:30:00.250+01:00", or a date alone, which is its
-// midnight in UTC. Strict: nothing missing, nothing besides, no day that the calendar lacks, a leap
-// second only where one can be. What is finer than a millisecond is rounded up, so that for times
-// of whole milliseconds `time >= parsed` holds exactly where it does for what was written.
-Result<Timestamp> parse_rfc3339(std::string_view text);
+// `text` in lower case (ASCII only) without surrounding white space.
+std::string normalized(std::string_view text);
 
-// The same in UTC with milliseconds, "2024-02-29T11:30:00.250Z"; nullopt outside the years 0 to
-// 9999, which RFC 3339 cannot tell.
-std::optional<std::string> format_rfc3339(Timestamp time);
+// The error of all parsers: "'TEXT' WHY".
+Error bad_value(std::string_view text, std::string_view why);
 
-// Decimal digits and nothing else, `min` to `max`.
+// A whole number from `min` to `max`: "4711", "1,000", "1_000", "10k", "1.5M" (powers of 1000).
 Result<std::uint64_t> parse_count(std::string_view text, std::uint64_t min, std::uint64_t max);
+
+// Bytes from `min` to `max`: "4096", "64MiB", "1.5 g". As in GNU coreutils, K, Ki and KiB are 1024
+// and KB is 1000; likewise M, G, T and P.
+Result<std::uint64_t> parse_size(std::string_view text, std::uint64_t min = 0,
+                                 std::uint64_t max = UINT64_MAX);
+
+// "500ms", "90s", "1.5h", "1h30m", "7 days", "2w"; at most 1,000 years. A number alone counts
+// `bare_unit`s. If that is zero, only "0" may lack a unit.
+Result<std::chrono::milliseconds> parse_duration(
+    std::string_view text, std::chrono::milliseconds bare_unit = std::chrono::seconds(1));
+
+// true, yes, on, 1, or false, no, off, 0.
+Result<bool> parse_bool(std::string_view text);
+
+// Octal permissions, "640" or "0640", that let the owner read and write and nobody execute.
+Result<std::uint32_t> parse_file_mode(std::string_view text);
+
+// A non-empty separator. Understands \t, \0, \xNN, \\ and the word "tab". Keeps case and spaces.
+Result<std::string> parse_separator(std::string_view text);
 
 // "os" or "disk".
 Result<Ack> parse_ack(std::string_view text);
 
-// An offset: decimal digits and nothing else, at most `offset_max`.
+// Digits, optionally grouped in threes; at most `offset_max`.
 Result<Offset> parse_offset(std::string_view text);
+
+// Parsers with bounds, for Command::option.
+inline auto count_between(std::uint64_t min, std::uint64_t max) {
+  return [=](std::string_view text) { return parse_count(text, min, max); };
+}
+inline auto size_between(std::uint64_t min, std::uint64_t max) {
+  return [=](std::string_view text) { return parse_size(text, min, max); };
+}
+inline auto duration_between(std::chrono::milliseconds min, std::chrono::milliseconds max) {
+  return [=](std::string_view text) -> Result<std::chrono::milliseconds> {
+    auto duration = parse_duration(text);
+    if (!duration || (*duration >= min && *duration <= max)) return duration;
+    return bad_value(text, "is not between " + std::to_string(min.count()) + "ms and " +
+                               std::to_string(max.count() / 1000) + "s");
+  };
+}
+
+struct ParsedTime {
+  Timestamp time{};
+  bool assumed_utc = false;  // the text names a time of day or "today", but no zone
+};
+
+// RFC 3339 and other common forms: "2024-02-29 12:30", "29 Feb 2024 1:30 pm +0100", the output of
+// date(1), Unix seconds or milliseconds, "now", "today", "yesterday", "2h ago", "-2h". A time
+// without a zone is UTC. Refuses dates such as 01/02/2024, which have two readings.
+Result<ParsedTime> parse_time(std::string_view text, Timestamp now);
 
 // Where to begin or to stop reading.
 struct Start {};
 struct End {};
-using Place = std::variant<Start, End, Offset, Timestamp>;
+struct Last {
+  std::uint64_t records = 0;  // before the end
+};
+using Place = std::variant<Start, End, Offset, Timestamp, Last>;
 
-// "start", "end", an offset, or "@" and a time.
-Result<Place> parse_from(std::string_view text);
+struct ParsedPlace {
+  Place place{};
+  bool assumed_utc = false;
+};
 
-// An offset, or "@" and a time.
-Result<Place> parse_until(std::string_view text);
+// "start", "end", an offset, "-N", or a time. A time that is only digits needs a leading "@".
+Result<ParsedPlace> parse_place(std::string_view text, Timestamp now);
 
 }  // namespace varve::cli

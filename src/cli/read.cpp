@@ -12,6 +12,7 @@
 #include "codecs.hpp"
 #include "commands.hpp"
 #include "json.hpp"
+#include "place.hpp"
 #include "terminal.hpp"
 #include "varve/log.hpp"
 
@@ -55,9 +56,9 @@ class Printer {
 std::optional<Offset> until_offset(const Log& log, Offset from, const ReadCommand& command) {
   std::optional<Offset> until;
   if (!command.follow && from <= log.end_offset()) until = log.end_offset();
-  if (command.until)
-    if (const auto* offset = std::get_if<Offset>(&*command.until))
-      until = until ? std::min(*until, *offset) : *offset;
+  // A time is compared record by record. No other position can fail to resolve.
+  if (command.until && !std::holds_alternative<Timestamp>(*command.until))
+    until = std::min(until.value_or(offset_max), *offset_of(log, *command.until));
   return until;
 }
 
@@ -93,13 +94,10 @@ Printer::Next Printer::print(const RecordView& record) {
   // Where none was there yet the reader began at the end, and what comes next may be earlier.
   if (from_time_ && record.timestamp < *from_time_) return Next::go_on;
   from_time_.reset();
-  if (command_.json) {
+  if (command_.output.json)
     line_ = json_of(record).dump();
-  } else {
-    line_.clear();
-    if (command_.keys) line_.append(text(record.key.value_or(Bytes{}))).append(1, '\t');
-    line_.append(text(record.value.value_or(Bytes{})));
-  }
+  else
+    format_record_line(command_.output, record.key, record.value, line_);
   if (!output_.line(line_)) return Next::stop;
   return ++printed_ == command_.max ? Next::stop : Next::go_on;
 }
@@ -110,7 +108,12 @@ Printer::Next Printer::meet(const Error& error) {
   if (damage == last_damage_) return Next::stop;  // there is no way past it
   last_damage_ = std::move(damage);
   output_.flush();
-  exit_ = worse(exit_, fail(error));
+  if (error == Errc::offset_out_of_range) {
+    complain(error.message() + "; give --from an offset in the log, start or end");
+    exit_ = worse(exit_, exit_for(error));
+  } else {
+    exit_ = worse(exit_, fail(error));
+  }
   return error == Errc::corrupt ? Next::go_on : Next::stop;
 }
 
@@ -126,14 +129,6 @@ Printer::Next Printer::wait_for_more() {
   if (!command_.follow || at_until() || !output_.flush() || !output_.open()) return Next::stop;
   const Result<bool> more = reader_.wait(look_up_interval);
   return more.has_value() ? Next::go_on : meet(more.error());
-}
-
-Result<Offset> offset_of(const Log& log, const Place& place) {
-  if (const auto* offset = std::get_if<Offset>(&place)) return *offset;
-  if (const auto* time = std::get_if<Timestamp>(&place)) return log.find(*time);
-  // What is after it in a replicated log may yet become something else.
-  if (std::holds_alternative<End>(place)) return log.high_watermark();
-  return log.start_offset();
 }
 
 // The first record of that time or a later one among those that can be read.

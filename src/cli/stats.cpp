@@ -42,10 +42,7 @@ void print_json(const Metrics& metrics, Output& output) {
 }
 
 void print_prometheus(const Metrics& metrics, const std::string& directory, Output& output) {
-  std::string text =
-      prometheus_text(std::vector<LogMetrics>{{directory, metrics}}, MetricKinds::gauges);
-  text.pop_back();  // the line's end
-  output.line(text);
+  output.lines(prometheus_text(std::vector<LogMetrics>{{directory, metrics}}, MetricKinds::gauges));
 }
 
 }  // namespace

@@ -4,6 +4,7 @@
 #include <poll.h>
 #include <signal.h>
 #include <unistd.h>
+#include <utf8.h>
 
 #include <algorithm>
 #include <array>
@@ -53,11 +54,52 @@ bool wait_for_room() {
   return ::poll(ready.data(), 1, patience_ms) > 0;
 }
 
+void append_visible_utf8(std::string& out, std::string_view text) {
+  for (const char* at = text.data(); at != text.data() + text.size();) {
+    const char* const begin = at;
+    const std::uint32_t code = utf8::unchecked::next(at);
+    const bool reorders = (code >= 0x202A && code <= 0x202E) || (code >= 0x2066 && code <= 0x2069);
+    if (code == '\n' || code == '\r')
+      out += code == '\n' ? "\\n" : "\\r";
+    else if (code < 0x20 && code != '\t')
+      out += fmt::format("\\x{:02x}", code);
+    else if ((code >= 0x7F && code <= 0x9F) || reorders)
+      out += fmt::format("\\u{:04x}", code);
+    else
+      out.append(begin, at);
+  }
+}
+
 }  // namespace
+
+void append_visible(std::string& out, std::string_view text) {
+  while (!text.empty()) {
+    const auto valid =
+        static_cast<std::size_t>(utf8::find_invalid(text.begin(), text.end()) - text.begin());
+    append_visible_utf8(out, text.substr(0, valid));
+    if (valid == text.size()) return;
+    out += fmt::format("\\x{:02x}", static_cast<unsigned char>(text[valid]));
+    text.remove_prefix(valid + 1);
+  }
+}
+
+Output::Output() : terminal_(is_terminal(STDOUT_FILENO)) {}
+
+bool Output::lines(std::string_view text) {
+  while (!text.empty()) {
+    const std::string_view first = text.substr(0, text.find('\n'));
+    if (!line(first)) return false;
+    text.remove_prefix(std::min(first.size() + 1, text.size()));
+  }
+  return open_;
+}
 
 bool Output::line(std::string_view text) {
   if (!open_) return false;
-  buffer_ += text;
+  if (terminal_)
+    append_visible(buffer_, text);
+  else
+    buffer_ += text;
   buffer_ += '\n';
   return buffer_.size() < output_buffer_bytes || flush();
 }

@@ -12,13 +12,24 @@
 
 namespace varve::cli {
 
+// Appends `text` so that a terminal displays all of it and interprets none of it. Control characters
+// other than tab, bidirectional overrides and invalid UTF-8 become escapes such as \x1b or \u009b.
+// JSON stays valid and keeps its meaning.
+void append_visible(std::string& out, std::string_view text);
+
 // Standard output, buffered here so that it is known what was delivered. A reader that went away
 // (EPIPE) is no error, but a reason to stop: what is written after it is dropped. So is one that
 // takes nothing for a second when one of the StopSignals has come.
 class Output {
  public:
+  Output();
+
   // Adds a line, and writes everything out when there is much of it. False once output has ended.
+  // A terminal gets the text through append_visible(); anything else gets the exact bytes.
   bool line(std::string_view text);
+
+  // Calls line() for each line of `text`.
+  bool lines(std::string_view text);
 
   // Writes out what there is. False once output has ended.
   bool flush();
@@ -34,6 +45,7 @@ class Output {
   Exit finish(Exit exit);
 
  private:
+  bool terminal_;
   std::string buffer_{};
   bool open_ = true;
   std::optional<Error> error_{};

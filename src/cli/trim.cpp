@@ -8,6 +8,7 @@
 #include "codecs.hpp"
 #include "commands.hpp"
 #include "json.hpp"
+#include "place.hpp"
 #include "segments.hpp"
 #include "terminal.hpp"
 #include "varve/log.hpp"
@@ -31,15 +32,16 @@ Offset start_keeping(const Log& log, std::uint64_t bytes) {
 
 Result<Offset> new_start(const Log& log, const TrimCommand& command) {
   if (command.keep_bytes) return start_keeping(log, *command.keep_bytes);
-  if (const auto* time = std::get_if<Timestamp>(&*command.before)) return log.find(*time);
-  return std::get<Offset>(*command.before);
+  return offset_of(log, *command.before);
 }
 
 // Opening refuses to write to a replica. Who only reads it is not told so, but by what asks others.
 Result<void> check_own(const Log& log) {
   const Result<Offset> asked = log.read_barrier({});
   if (asked || asked.error() != Errc::read_only) return {};
-  return Error(Errc::invalid_argument, "the log is a replica: only who replicates it can trim it");
+  return Error(Errc::invalid_argument,
+               "cannot trim a replicated log with this command; call Log::truncate_prefix in the "
+               "process that runs the replica");
 }
 
 struct Trimmed {
@@ -96,8 +98,9 @@ Exit run(const TrimCommand& command) {
   const Result<Offset> start = new_start(*log, command);
   if (!start) return fail(start.error());
   if (*start > log->end_offset())
-    return fail({Errc::offset_out_of_range, fmt::format("--before {}: the log ends at {}",
-                                                        start->value, log->end_offset().value)});
+    return fail({Errc::offset_out_of_range,
+                 fmt::format("--before {}: the log ends at {}; give an offset up to that",
+                             start->value, log->end_offset().value)});
   if (!log->recovery().lost.empty())  // of a dry run: the real one was refused
     return fail({Errc::corrupt, to_text(log->recovery().lost.front())});
   Trimmed trimmed = expected(*log, *start);

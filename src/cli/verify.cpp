@@ -48,8 +48,10 @@ Exit run_verify(const LookCommand& command) {
   else
     print_text(*report, output);
   if (report->intact()) return output.finish(Exit::ok);
-  complain(fmt::format("{} is damaged, in {} place(s)", command.directory.string(),
-                       report->damage.size()));
+  complain(
+      fmt::format("{0} is damaged in {1} place(s); restore a backup, or run 'varve salvage {0}' "
+                  "to continue without the damaged records",
+                  command.directory.string(), report->damage.size()));
   return output.finish(Exit::corrupt);
 }
 

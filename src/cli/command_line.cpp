@@ -1,0 +1,213 @@
+#include "command_line.hpp"
+
+#include <algorithm>
+#include <sstream>
+#include <string_view>
+
+#include <CLI/CLI.hpp>
+#include <fmt/format.h>
+
+#include "terminal.hpp"
+
+namespace varve::cli {
+namespace {
+
+constexpr std::size_t help_columns = 100;
+constexpr std::size_t help_description_column = 30;
+
+// Appends `text` to `line`, which has the prefix of the first line. Later lines are indented alike.
+std::string wrap_after(std::string line, const std::string& text) {
+  const std::size_t indent = line.size();
+  std::string wrapped;
+  std::istringstream words(text);
+  for (std::string word; words >> word;) {
+    if (line.size() > indent && line.size() + 1 + word.size() > help_columns) {
+      wrapped += line + '\n';
+      line.assign(indent, ' ');
+    }
+    line += line.size() > indent ? ' ' + word : word;
+  }
+  return wrapped + line + '\n';
+}
+
+std::string wrap_lines(const std::string& text) {
+  std::string wrapped;
+  std::istringstream lines(text);
+  for (std::string line; std::getline(lines, line);) {
+    const std::size_t indent = std::min(line.find_first_not_of(' '), help_description_column);
+    wrapped +=
+        line.size() <= help_columns ? line + '\n' : wrap_after(std::string(indent, ' '), line);
+  }
+  return wrapped;
+}
+
+std::string help_row(const std::string& name, const std::string& description, std::size_t column) {
+  const std::string head = "  " + name;
+  if (head.size() + 2 > column)
+    return head + '\n' + wrap_after(std::string(column, ' '), description);
+  return wrap_after(fmt::format("{:<{}}", head, column), description);
+}
+
+std::string flag_row(const CLI::Option& option) {
+  std::string name;
+  for (const std::string& letter : option.get_snames()) name += "-" + letter + ", ";
+  for (const std::string& word : option.get_lnames()) name += "--" + word + ", ";
+  name.resize(name.size() - 2);
+  if (option.get_expected_max() > 0) name += " " + option.get_type_name();
+  std::string description = option.get_description();
+  if (option.get_required()) description += " (required)";
+  if (!option.get_envname().empty()) description += " [variable: " + option.get_envname() + "]";
+  return help_row(name, description, help_description_column);
+}
+
+std::string help_of(const CLI::App& app, const std::string& path) {
+  std::string usage;
+  std::string arguments;
+  std::string flags;
+  std::string commands;
+  for (const CLI::Option* option : app.get_options()) {
+    if (option->get_group().empty()) continue;
+    if (option->nonpositional()) {
+      flags += flag_row(*option);
+      continue;
+    }
+    const std::string name = option->get_name(true) + (option->get_expected_max() > 1 ? "..." : "");
+    usage += option->get_required() ? " " + name : " [" + name + "]";
+    arguments += help_row(name, option->get_description(), help_description_column);
+  }
+  for (const CLI::App* command : app.get_subcommands({}))
+    commands += help_row(command->get_name(), command->get_description(), 14);
+  if (!commands.empty()) usage += " COMMAND";
+  std::string help = wrap_lines(app.get_description());
+  help += "\nUsage: " + path + usage + " [OPTIONS]\n";
+  if (!commands.empty()) help += "\nCommands:\n" + commands;
+  if (!arguments.empty()) help += "\nArguments:\n" + arguments;
+  help += "\nOptions:\n" + flags;
+  if (!app.get_footer().empty()) help += '\n' + wrap_lines(app.get_footer());
+  return help;
+}
+
+Exit print_help(const std::string& help) {
+  Output output;
+  output.lines(help);
+  return output.finish(Exit::ok);
+}
+
+template <class Target>
+Command::Setter assign_to(Target& target) {
+  return [&target](const std::string& text) -> Result<void> {
+    target = text;
+    return {};
+  };
+}
+
+}  // namespace
+
+Flag Flag::required() const { return Flag(option_->required()); }
+Flag Flag::optional() const { return Flag(option_->required(false)); }
+Flag Flag::hidden() const { return Flag(option_->group("")); }
+Flag Flag::excludes(Flag other) const { return Flag(option_->excludes(other.option_)); }
+Flag Flag::needs(Flag other) const { return Flag(option_->needs(other.option_)); }
+Flag Flag::variable(const std::string& name) const { return Flag(option_->envname(name)); }
+
+Flag Flag::repeatable() const {
+  if (option_->get_positional()) option_->expected(1, -1)->allow_extra_args();
+  return Flag(option_->take_all());
+}
+
+Command::Command(const std::string& name, const std::string& version, const std::string& summary)
+    : root_(std::make_unique<CLI::App>(summary, name)), app_(root_.get()), path_(name) {
+  app_->set_help_flag("-h,--help", "Print this help");
+  app_->set_version_flag("--version", version)->description("Print the version");
+}
+
+Command::Command(CLI::App* app, std::string path) : app_(app), path_(std::move(path)) {}
+
+Command::~Command() = default;
+
+Command& Command::add_command(const std::string& name, const std::string& summary) {
+  app_->require_subcommand(1);
+  CLI::App* const app = app_->add_subcommand(name, summary);
+  app->footer("");  // would be inherited
+  return *commands_.emplace_back(new Command(app, path_ + " " + name));
+}
+
+Flag Command::argument(const std::string& name, std::string& target, const std::string& help) {
+  return argument(name, assign_to(target), help);
+}
+
+Flag Command::argument(const std::string& name, std::filesystem::path& target,
+                       const std::string& help) {
+  return argument(name, assign_to(target), help);
+}
+
+Flag Command::argument(const std::string& name, Setter set, const std::string& help) {
+  return option(name, "", std::move(set), help).required();
+}
+
+Flag Command::flag(const std::string& names, bool& target, const std::string& help) {
+  return Flag(app_->add_flag(names, target, help));
+}
+
+Flag Command::option(const std::string& names, const std::string& form, Setter set,
+                     const std::string& help) {
+  const std::string name = names.substr(names.rfind(',') + 1);
+  const CLI::callback_t store = [name, set = std::move(set)](const CLI::results_t& values) {
+    for (const std::string& value : values)
+      if (const Result<void> stored = set(value); !stored)
+        throw CLI::ValidationError(name, stored.error().context());
+    return true;
+  };
+  return Flag(app_->add_option(names, store, help)->type_name(form));
+}
+
+Flag Command::option(const std::string& names, const std::string& form, std::string& target,
+                     const std::string& help) {
+  return option(names, form, assign_to(target), help);
+}
+
+Flag Command::option(const std::string& names, const std::string& form,
+                     std::filesystem::path& target, const std::string& help) {
+  return option(names, form, assign_to(target), help);
+}
+
+void Command::footer(const std::string& text) { app_->footer(text); }
+
+void Command::on_run(std::function<Exit()> run) { run_ = std::move(run); }
+
+const Command& Command::chosen() const {
+  for (const auto& command : commands_)
+    if (command->app_->parsed()) return command->chosen();
+  return *this;
+}
+
+std::string Command::usage_error(int code, const std::string& what) const {
+  const std::vector<std::string> rest = app_->remaining();
+  const auto kind = static_cast<CLI::ExitCodes>(code);
+  // CLI11 reports what is missing first, but a misspelled word is the likelier cause.
+  if (!rest.empty() &&
+      (kind == CLI::ExitCodes::RequiredError || kind == CLI::ExitCodes::ExtrasError)) {
+    if (rest.front().starts_with('-')) return "unknown flag '" + rest.front() + "'";
+    return (commands_.empty() ? "unexpected argument '" : "unknown command '") + rest.front() + "'";
+  }
+  if (!commands_.empty() && kind == CLI::ExitCodes::RequiredError) return "a command is required";
+  return what;
+}
+
+Exit Command::run(int argc, const char* const* argv) {
+  try {
+    app_->parse(argc, argv);
+  } catch (const CLI::CallForVersion& version) {
+    return print_help(version.what());
+  } catch (const CLI::Success&) {
+    return print_help(help_of(*chosen().app_, chosen().path_));
+  } catch (const CLI::ParseError& error) {
+    complain(fmt::format("{} (see '{} --help')",
+                         chosen().usage_error(error.get_exit_code(), error.what()),
+                         chosen().path_));
+    return Exit::usage;
+  }
+  return chosen().run_();
+}
+
+}  // namespace varve::cli

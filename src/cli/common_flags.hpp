@@ -1,0 +1,27 @@
+// Flags that several commands share, so that they have the same names, forms and help.
+#pragma once
+
+#include <filesystem>
+#include <string_view>
+
+#include "command_line.hpp"
+#include "parse.hpp"
+#include "record_input.hpp"
+#include "record_output.hpp"
+
+namespace varve::cli {
+
+void add_directory(Command& command, std::filesystem::path& directory);
+Flag add_json(Command& command, bool& json);
+void add_dry_run(Command& command, bool& dry_run);
+
+// --key-separator, --raw, --json and --max-record-bytes.
+void add_input_format(Command& command, InputFormat& format);
+
+// --json and --keys.
+void add_output_format(Command& command, OutputFormat& format);
+
+// parse_place() at the current time. Warns if it assumed UTC and the local zone is another.
+Result<Place> read_place(std::string_view text);
+
+}  // namespace varve::cli

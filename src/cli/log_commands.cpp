@@ -1,0 +1,211 @@
+// Flags and help of the commands that work on a log directory.
+#include <chrono>
+#include <cstdint>
+#include <string>
+
+#include "codecs.hpp"
+#include "command_line.hpp"
+#include "commands.hpp"
+#include "common_flags.hpp"
+
+namespace varve::cli {
+namespace {
+
+Result<std::uint32_t> parse_segment_bytes(std::string_view text) {
+  constexpr std::uint64_t page = 4096;
+  const Result<std::uint64_t> size = parse_size(text);
+  if (!size) return size.error();
+  if (*size < 16'000 || *size > 1u << 30) return bad_value(text, "is not between 16KiB and 1GiB");
+  return static_cast<std::uint32_t>((*size + page - 1) / page * page);
+}
+
+Result<Place> read_trim_place(std::string_view text) {
+  Result<Place> place = read_place(text);
+  if (place && (std::holds_alternative<Start>(*place) || std::holds_alternative<End>(*place)))
+    return bad_value(text, "is not accepted here; give an offset, -N or a time");
+  return place;
+}
+
+void add_append(Command& varve) {
+  Command& command = varve.add_command(
+      "append", "Append each line of standard input as a record, and print its offset");
+  auto& append = command.state<AppendCommand>();
+  command.argument("DIR", append.directory, "Directory of the log; created if it does not exist");
+  add_input_format(command, append.input);
+  command.option("--ack", "os|disk", append.ack, parse_ack,
+                 "When to print an offset. os: the record survives a crash of this process. disk: "
+                 "it also survives a power loss (default)");
+  command.option("--segment-bytes", "SIZE", append.segment_bytes, parse_segment_bytes,
+                 "Size of a segment file, 16KiB to 1GiB, rounded up to a multiple of 4KiB "
+                 "(default: 64MiB, or what --max-record-bytes needs)");
+  const Flag compress = command.option(
+      "--compress", "CODEC[:LEVEL]", append.compression,
+      [](std::string_view text) { return parse_compression(normalized(text)); },
+      "Compress lines that arrive together with zstd, lz4, snappy or gzip (default: none)");
+  if (all_codecs().empty()) compress.hidden();
+  command.on_run([&append] { return run(append); });
+}
+
+void add_read(Command& varve) {
+  Command& command = varve.add_command("read", "Print the value of each record on a line");
+  auto& read = command.state<ReadCommand>();
+  add_directory(command, read.directory);
+  command.option("--from", "POSITION", read.from, read_place,
+                 "First record to print (default: start)");
+  command.option("--until", "POSITION", read.until, read_place, "Stop before this record");
+  command.option("--max", "N", read.max, count_between(0, UINT64_MAX), "Stop after N records");
+  command.flag("-f,--follow", read.follow, "Wait for new records at the end, until interrupted");
+  add_output_format(command, read.output);
+  command.footer(
+      "POSITION is an offset, start, end, -N for the last N records, or a time such as "
+      "'2024-02-29 12:30' (UTC) or '2h ago'. A time means the first record at or after it.\n\n"
+      "A terminal shows control characters as text. Pipes and files get the exact bytes.");
+  command.on_run([&read] { return run(read); });
+}
+
+void add_look(Command& varve, const std::string& name, const std::string& summary,
+              Exit (*function)(const LookCommand&)) {
+  Command& command = varve.add_command(name, summary);
+  auto& look = command.state<LookCommand>();
+  add_directory(command, look.directory);
+  add_json(command, look.json);
+  command.on_run([&look, function] { return function(look); });
+}
+
+void add_stats(Command& varve) {
+  Command& command = varve.add_command("stats", "Show the size and the offsets of a log");
+  auto& stats = command.state<StatsCommand>();
+  add_directory(command, stats.directory);
+  const Flag json = add_json(command, stats.json);
+  command
+      .flag("--prometheus", stats.prometheus,
+            "Print the Prometheus text format, with DIR as the label 'log'")
+      .excludes(json);
+  command.on_run([&stats] { return run(stats); });
+}
+
+void add_salvage(Command& varve) {
+  Command& command = varve.add_command(
+      "salvage", "Make a damaged log writable again, and keep copies of the damaged files");
+  auto& salvage = command.state<SalvageCommand>();
+  add_directory(command, salvage.directory);
+  command.footer("Run 'varve verify DIR' first to see which records are lost.");
+  command.on_run([&salvage] { return run(salvage); });
+}
+
+void add_trim(Command& varve) {
+  Command& command = varve.add_command("trim", "Delete the oldest records and their segments");
+  auto& trim = command.state<TrimCommand>();
+  add_directory(command, trim.directory);
+  const Flag before =
+      command.option("--before", "POSITION", trim.before, read_trim_place,
+                     "Delete the records before this offset or time; -N keeps the last N records");
+  command
+      .option("--keep-bytes", "SIZE", trim.keep_bytes, size_between(1, UINT64_MAX),
+              "Delete the oldest segments, but keep at least this much data")
+      .excludes(before);
+  add_dry_run(command, trim.dry_run);
+  add_json(command, trim.json);
+  command.footer("Either --before or --keep-bytes is required.");
+  command.on_run([&trim] {
+    if (trim.before || trim.keep_bytes) return run(trim);
+    complain("--before or --keep-bytes is required (see 'varve trim --help')");
+    return Exit::usage;
+  });
+}
+
+void add_compact(Command& varve) {
+  Command& command = varve.add_command(
+      "compact", "Keep only the latest record of each key; offsets do not change");
+  auto& compact = command.state<CompactCommand>();
+  add_directory(command, compact.directory);
+  command.option("--key-map-bytes", "SIZE", compact.key_map_bytes, size_between(1, UINT64_MAX),
+                 "Memory for keys; with less, compaction takes more passes (default: 64MiB)");
+  command.option(
+      "--delete-retention", "DURATION", compact.delete_retention,
+      duration_between({}, std::chrono::seconds(1'000'000'000)),
+      "How long to keep a tombstone (a key without a value) after the first compaction that sees "
+      "it (default: 1d)");
+  command.option("--join", "SIZE", compact.join_bytes, parse_segment_bytes,
+                 "Merge adjacent segments up to this size. Retention deletes whole segments, so "
+                 "merged records stay longer (default: do not merge)");
+  add_dry_run(command, compact.dry_run);
+  add_json(command, compact.json);
+  command.on_run([&compact] { return run(compact); });
+}
+
+void add_copy_arguments(Command& command, CopyCommand& copy, const std::string& source) {
+  command.argument("DIR", copy.from, source);
+  command.argument("TO", copy.to, "Destination directory; must be new or empty");
+  add_json(command, copy.json);
+}
+
+void add_backup(Command& varve) {
+  Command& command = varve.add_command("backup", "Copy a log, even while a writer is running");
+  auto& copy = command.state<CopyCommand>();
+  add_copy_arguments(command, copy, "Directory of the log");
+  command.flag("--copy", copy.copy,
+               "Copy all files. By default, sealed segments are hard links where possible, and "
+               "share their data, owner and mode with the log");
+  command.flag("--full-speed", copy.full_speed,
+               "Disable throttling. By default, the backup pauses 75% of the time to protect "
+               "append latency");
+  command.footer("Linked segments are not read. Run 'varve verify TO' to check the backup.");
+  command.on_run([&copy] { return run_backup(copy); });
+}
+
+void add_restore(Command& varve) {
+  Command& command = varve.add_command("restore", "Verify a backup, copy it, and verify the copy");
+  auto& copy = command.state<CopyCommand>();
+  add_copy_arguments(command, copy, "Directory of the backup");
+  command.on_run([&copy] { return run_restore(copy); });
+}
+
+}  // namespace
+
+void add_record_commands(Command& varve) {
+  add_append(varve);
+  add_read(varve);
+}
+
+void add_inspection_commands(Command& varve) {
+  add_look(varve, "info", "Show offsets, segments and whether the log was closed cleanly",
+           run_info);
+  add_stats(varve);
+  add_look(varve, "verify", "Check every byte of a log and report all damage", run_verify);
+  add_look(varve, "dump", "Print the header of each frame, for debugging", run_dump);
+}
+
+void add_maintenance_commands(Command& varve) {
+  add_salvage(varve);
+  add_trim(varve);
+  add_compact(varve);
+  add_backup(varve);
+  add_restore(varve);
+}
+
+void add_bench_command(Command& varve) {
+  Command& command =
+      varve.add_command("bench", "Measure append and read speed with a temporary log");
+  auto& bench = command.state<BenchCommand>();
+  command.argument("DIR", bench.directory, "A directory on the disk to measure; not a log");
+  command.option("--record-bytes", "SIZE", bench.record_bytes, size_between(8, 1u << 19),
+                 "Size of each record, 8 to 512KiB (default: 100)");
+  const Flag records = command.option("--records", "N", bench.records,
+                                      count_between(1, std::uint64_t{1} << 40), "Append N records");
+  command
+      .option("--seconds", "DURATION", bench.duration,
+              duration_between(std::chrono::milliseconds(1), std::chrono::hours(24)),
+              "Append for this long; the disk needs space for all records (default: 3s)")
+      .excludes(records);
+  command.option("--threads", "N", bench.threads, count_between(1, 1024),
+                 "Number of appending threads (default: 1)");
+  command.option("--batch", "N", bench.batch, count_between(1, 10'000),
+                 "Records per append (default: 1)");
+  command.option("--ack", "os|disk", bench.ack, parse_ack,
+                 "Wait for the operating system or for the disk (default: disk)");
+  command.flag("--json", bench.json, "Print JSON, with times in seconds");
+  command.on_run([&bench] { return run(bench); });
+}
+
+}  // namespace varve::cli

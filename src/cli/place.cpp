@@ -1,0 +1,42 @@
+#include "place.hpp"
+
+#include <algorithm>
+#include <cstdint>
+
+namespace varve::cli {
+namespace {
+
+// Compaction and salvage leave offsets without records, so this counts records in a window that
+// doubles until it has enough of them.
+Offset offset_of_last(const Log& log, std::uint64_t records) {
+  const Offset start = log.start_offset();
+  const Offset end = std::max(start, log.high_watermark());
+  if (records == 0) return end;
+  if (records >= end - start) return start;
+  for (std::uint64_t window = records;; window = std::min(2 * window, end - start)) {
+    const Offset from{end.value - window};
+    Reader counter = log.reader(from, {.until = end});
+    std::uint64_t found = 0;
+    while (counter.advance()) ++found;
+    if (!counter.status()) return from;  // the caller's reader reports it
+    if (found < records && from > start) continue;
+    if (found <= records) return from;
+    Reader skipper = log.reader(from, {.until = end});
+    while (found-- > records && skipper.advance()) {
+    }
+    return skipper.next_offset();
+  }
+}
+
+}  // namespace
+
+Result<Offset> offset_of(const Log& log, const Place& place) {
+  if (const auto* offset = std::get_if<Offset>(&place)) return *offset;
+  if (const auto* time = std::get_if<Timestamp>(&place)) return log.find(*time);
+  if (const auto* last = std::get_if<Last>(&place)) return offset_of_last(log, last->records);
+  // In a replicated log, a new leader may still overwrite what follows the high watermark.
+  if (std::holds_alternative<End>(place)) return log.high_watermark();
+  return log.start_offset();
+}
+
+}  // namespace varve::cli

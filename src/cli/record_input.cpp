@@ -1,0 +1,200 @@
+#include "record_input.hpp"
+
+#include <poll.h>
+#include <unistd.h>
+#include <utf8.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+
+#include <fmt/format.h>
+
+namespace varve::cli {
+namespace {
+
+constexpr std::size_t input_read_bytes = 256 * 1024;
+constexpr std::string_view byte_order_mark = "\xEF\xBB\xBF";
+
+bool is_utf16(std::string_view start) {
+  return start.starts_with("\xFF\xFE") || start.starts_with("\xFE\xFF");
+}
+
+// Why a key is probably not the one that the user means; empty if it looks right.
+std::string_view key_oddity(std::string_view key) {
+  if (key.empty()) return {};
+  const auto padding = [](char c) { return c == ' ' || c == '\t'; };
+  if (padding(key.front()) || padding(key.back()) || key.starts_with("\xC2\xA0") ||
+      key.ends_with("\xC2\xA0"))
+    return "starts or ends with white space, which is stored as part of it";
+  if (key.front() == '"') return "starts with a quote, which is stored as part of it";
+  if (!utf8::is_valid(key.begin(), key.end())) return "is not valid UTF-8 and is stored as it is";
+  return {};
+}
+
+}  // namespace
+
+RecordInput::RecordInput(const InputFormat& format)
+    : format_(format), limits_{.record_bytes = format.record_limit()} {}
+
+Result<RecordInput::State> RecordInput::fill(const StopSignals& stop, int timeout_ms) {
+  parsed_.clear();
+  buffer_.erase(0, consumed_);
+  consumed_ = 0;
+  std::array<pollfd, 2> ready{{{STDIN_FILENO, POLLIN, 0}, {stop.descriptor(), POLLIN, 0}}};
+  const int events = ::poll(ready.data(), ready.size(), timeout_ms);
+  if (stop.requested()) return State::stopped;
+  if (events == 0 || (events < 0 && errno == EINTR)) return State::open;
+  const std::size_t before = buffer_.size();
+  buffer_.resize(before + input_read_bytes);
+  const ssize_t got = ::read(STDIN_FILENO, buffer_.data() + before, input_read_bytes);
+  const int error = errno;
+  buffer_.resize(before + (got > 0 ? static_cast<std::size_t>(got) : 0));
+  if (got < 0 && error != EINTR && error != EAGAIN)
+    return Error(std::error_code(error, std::generic_category()), "standard input");
+  ended_ = got == 0;
+  return ended_ ? State::ended : State::open;
+}
+
+Result<std::optional<InputRecord>> RecordInput::next() {
+  const bool is_text = format_.json || (!format_.key_separator.empty() && !format_.raw);
+  if (is_text && line_ == 1 && is_utf16(rest()))
+    return error_here(Errc::invalid_argument,
+                      "the input is UTF-16; convert it with 'iconv -f UTF-16 -t UTF-8'");
+  return format_.json ? next_json() : next_line();
+}
+
+Result<std::optional<InputRecord>> RecordInput::next_line() {
+  const std::size_t end = rest().find('\n', scanned_);
+  const std::string_view line = rest().substr(0, end);
+  // A line that a signal or an error cut short is never returned.
+  if (end == std::string_view::npos && (!ended_ || line.empty())) {
+    scanned_ = line.size();
+    const std::size_t not_stored = format_.key_separator.size() + byte_order_mark.size() + 1;
+    if (line.size() > limits_.record_bytes + not_stored) return too_large();
+    return std::optional<InputRecord>();
+  }
+  const InputRecord input{
+      format_.key_separator.empty() ? Record{.value = bytes(line)} : split_key(line), line_,
+      line.size()};
+  if (input.record.key.value_or(Bytes{}).size() + input.record.value.value_or(Bytes{}).size() >
+      limits_.record_bytes)
+    return too_large();
+  consumed_ += std::min(line.size() + 1, rest().size());
+  scanned_ = 0;
+  ++line_;
+  return std::optional(input);
+}
+
+Record RecordInput::split_key(std::string_view line) {
+  if (!format_.raw) {
+    if (line.starts_with(byte_order_mark)) line.remove_prefix(byte_order_mark.size());
+    if (line.ends_with('\r')) line.remove_suffix(1);
+    if (line.find('\r') != std::string_view::npos)
+      warn_once(warned_carriage_return_,
+                "a CR without LF does not end a line; to split there, use tr '\\r' '\\n'");
+  }
+  const std::size_t at = line.find(format_.key_separator);
+  if (at == std::string_view::npos) {
+    warn_once(warned_no_key_, "the --key-separator does not occur, so the record has no key");
+    return {.value = bytes(line)};
+  }
+  const std::string_view key = line.substr(0, at);
+  if (const std::string_view oddity = key_oddity(key); !oddity.empty() && !warned_odd_key_)
+    warn_once(warned_odd_key_, fmt::format("the key {}", oddity));
+  return {.key = bytes(key), .value = bytes(line.substr(at + format_.key_separator.size()))};
+}
+
+Result<std::optional<InputRecord>> RecordInput::next_json() {
+  if (scanned_ == 0 && !skip_to_json_record()) {
+    if (ended_ && in_array_)
+      return error_here(Errc::invalid_argument, "the input ends before the ] of its array");
+    return std::optional<InputRecord>();
+  }
+  const std::optional<std::size_t> end = find_json_end();
+  if (!end && !ended_) {
+    if (rest().size() > limits_.text_bytes()) return too_large();
+    return std::optional<InputRecord>();
+  }
+  const std::string_view text = rest().substr(0, end.value_or(std::string_view::npos));
+  Result<JsonRecord> record = parse_record_json(text, limits_);
+  if (!record && record.error() == Errc::batch_too_large) return too_large();
+  if (!record)
+    return error_here(
+        Errc::invalid_argument,
+        record.error().context() + " (--json expects the output of 'varve read --json')");
+  Parsed& parsed = parsed_.emplace_back();
+  parsed.owner = *std::move(record);
+  const InputRecord input{parsed.owner.view(parsed.headers), line_, text.size()};
+  consume(text.size());
+  return std::optional(input);
+}
+
+// Skips white space, byte order marks and the punctuation of an array of records.
+bool RecordInput::skip_to_json_record() {
+  while (!rest().empty()) {
+    const char c = rest().front();
+    if (rest().starts_with(byte_order_mark)) {
+      consume(byte_order_mark.size());
+    } else if (c == (in_array_ ? ']' : '[')) {
+      in_array_ = !in_array_;
+      consume(1);
+    } else if (c == ' ' || c == '\t' || c == '\r' || c == '\n' || c == ',') {
+      consume(1);
+    } else {
+      return ended_ || !byte_order_mark.starts_with(rest());
+    }
+  }
+  return false;
+}
+
+// Text that is not an object ends with its line, and an object that is cut short ends where the
+// next begins, so that the error does not wait for the end of the input.
+std::optional<std::size_t> RecordInput::find_json_end() {
+  const std::string_view text = rest();
+  for (; scanned_ < text.size(); ++scanned_) {
+    const char c = text[scanned_];
+    if (c == '\n' && (scan_.in_string || scan_.depth == 0)) return scanned_;
+    if (scan_.in_string) {
+      scan_.in_string = scan_.escaped || c != '"';
+      scan_.escaped = !scan_.escaped && c == '\\';
+    } else if (c == '"') {
+      scan_.in_string = true;
+    } else if (c == '{') {
+      // Inside an object, a brace is valid only after one of these.
+      if (scan_.depth > 0 && std::string_view(":[,").find(scan_.last) == std::string_view::npos)
+        return scanned_;
+      ++scan_.depth;
+    } else if (c == '}' && scan_.depth > 0 && --scan_.depth == 0) {
+      return scanned_ + 1;
+    }
+    if (c > ' ') scan_.last = c;
+  }
+  return std::nullopt;
+}
+
+void RecordInput::consume(std::size_t bytes) {
+  const std::string_view text = rest().substr(0, bytes);
+  line_ += static_cast<std::uint64_t>(std::count(text.begin(), text.end(), '\n'));
+  consumed_ += bytes;
+  scanned_ = 0;
+  scan_ = {};
+}
+
+void RecordInput::warn_once(bool& warned, std::string_view what) const {
+  if (warned || format_.raw) return;
+  warned = true;
+  complain(fmt::format("warning: line {}: {} (later lines are not reported)", line_, what));
+}
+
+Error RecordInput::error_here(Errc code, std::string_view what) const {
+  return {code, fmt::format("line {}: {}", line_, what)};
+}
+
+Error RecordInput::too_large() const {
+  return error_here(Errc::batch_too_large,
+                    fmt::format("the record is larger than {} bytes; raise --max-record-bytes",
+                                limits_.record_bytes));
+}
+
+}  // namespace varve::cli

@@ -1,0 +1,90 @@
+// Reads records from standard input for append and produce: lines, keyed lines or JSON.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "record_json.hpp"
+#include "terminal.hpp"
+#include "varve/record.hpp"
+#include "varve/result.hpp"
+
+namespace varve::cli {
+
+struct InputFormat {
+  static constexpr std::size_t max_record_bytes_default = std::size_t{1} << 20;
+  static constexpr std::size_t max_record_bytes_limit = std::size_t{1000} << 20;
+
+  std::string key_separator{};  // empty: records have no key
+  bool raw = false;
+  bool json = false;
+  std::optional<std::size_t> max_record_bytes{};
+
+  std::size_t record_limit() const { return max_record_bytes.value_or(max_record_bytes_default); }
+};
+
+struct InputRecord {
+  Record record{};
+  std::uint64_t line = 0;  // where it starts, from 1
+  std::size_t bytes = 0;   // of its text; at least those of its key, value and headers
+};
+
+class RecordInput {
+ public:
+  enum class State { open, ended, stopped };
+
+  explicit RecordInput(const InputFormat& format);
+
+  // Waits for input or a signal and reads what is there. Invalidates all records returned so far.
+  // A negative timeout is unlimited.
+  Result<State> fill(const StopSignals& stop, int timeout_ms = -1);
+
+  // The next complete record, or nullopt if fill() must be called first. The context of an error
+  // is a complete message that names the line. Nothing can be read after an error.
+  Result<std::optional<InputRecord>> next();
+
+ private:
+  // Finds the end of a JSON object that may span lines and reads.
+  struct JsonScan {
+    std::size_t depth = 0;
+    bool in_string = false;
+    bool escaped = false;
+    char last = 0;  // that is not white space
+  };
+  struct Parsed {
+    JsonRecord owner{};
+    std::vector<Header> headers{};
+  };
+
+  Result<std::optional<InputRecord>> next_line();
+  Result<std::optional<InputRecord>> next_json();
+  Record split_key(std::string_view line);
+  bool skip_to_json_record();
+  std::optional<std::size_t> find_json_end();
+  std::string_view rest() const { return std::string_view(buffer_).substr(consumed_); }
+  void consume(std::size_t bytes);
+  void warn_once(bool& warned, std::string_view what) const;
+  Error error_here(Errc code, std::string_view what) const;
+  Error too_large() const;
+
+  const InputFormat format_;
+  const RecordJsonLimits limits_;
+  std::string buffer_;
+  std::size_t consumed_ = 0;  // bytes of buffer_
+  std::size_t scanned_ = 0;   // bytes of rest() known not to end a record
+  std::uint64_t line_ = 1;    // of rest()
+  bool ended_ = false;
+  JsonScan scan_;
+  bool in_array_ = false;
+  std::deque<Parsed> parsed_;
+  bool warned_no_key_ = false;
+  bool warned_odd_key_ = false;
+  bool warned_carriage_return_ = false;
+};
+
+}  // namespace varve::cli

@@ -1,0 +1,370 @@
+#include "record_json.hpp"
+
+#include <date/date.h>
+#include <utf8.h>
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <locale>
+#include <set>
+#include <sstream>
+#include <utility>
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+namespace varve::cli {
+namespace {
+
+namespace chrono = std::chrono;
+
+constexpr std::string_view base64_digits =
+    "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+
+Error malformed(std::string why) { return {Errc::invalid_argument, std::move(why)}; }
+
+std::string to_base64(Bytes bytes) {
+  std::string out;
+  out.reserve((bytes.size() + 2) / 3 * 4);
+  for (; !bytes.empty(); bytes = bytes.subspan(std::min<std::size_t>(3, bytes.size()))) {
+    std::uint32_t group = 0;
+    for (std::size_t i = 0; i < 3; ++i)
+      group = group << 8 | (i < bytes.size() ? static_cast<std::uint32_t>(bytes[i]) : 0);
+    for (std::size_t i = 0; i < 4; ++i)
+      out += i <= bytes.size() ? base64_digits[group >> (18 - 6 * i) & 0x3F] : '=';
+  }
+  return out;
+}
+
+// Also accepts the URL-safe alphabet, missing padding, and the line breaks of base64(1).
+std::optional<std::string> from_base64(std::string_view text) {
+  text = text.substr(0, text.find_last_not_of("=\r\n") + 1);
+  std::string out;
+  std::uint32_t group = 0;
+  unsigned bits = 0;
+  for (const char c : text) {
+    if (c == '\r' || c == '\n') continue;
+    const std::size_t digit = base64_digits.find(c == '-' ? '+' : c == '_' ? '/' : c);
+    if (digit == std::string_view::npos) return std::nullopt;
+    group = group << 6 | static_cast<std::uint32_t>(digit);
+    bits += 6;
+    if (bits < 8) continue;
+    bits -= 8;
+    out += static_cast<char>(group >> bits & 0xFF);
+  }
+  if (bits == 6) return std::nullopt;
+  return out;
+}
+
+using DateFields = date::fields<chrono::seconds>;
+
+// Takes text that has exactly the given shape, in which 0 stands for any digit. The library alone
+// would also accept signs and missing digits.
+std::optional<DateFields> take_fields(std::string_view& rest, std::string_view shape,
+                                      const char* format) {
+  const auto fits = [](char wanted, char c) {
+    return wanted == '0' ? c >= '0' && c <= '9' : c == wanted;
+  };
+  const std::string_view text = rest.substr(0, shape.size());
+  if (!std::equal(shape.begin(), shape.end(), text.begin(), text.end(), fits)) return std::nullopt;
+  std::istringstream in{std::string(text)};
+  in.imbue(std::locale::classic());
+  DateFields fields{};
+  if (!date::from_stream(in, format, fields) || fields.tod.hours().count() > 23 ||
+      fields.tod.minutes().count() > 59 || fields.tod.seconds().count() > 60)
+    return std::nullopt;
+  rest.remove_prefix(shape.size());
+  return fields;
+}
+
+bool take_one_of(std::string_view& rest, std::string_view characters) {
+  if (rest.empty() || characters.find(rest.front()) == std::string_view::npos) return false;
+  rest.remove_prefix(1);
+  return true;
+}
+
+// ".250", rounded up, or nothing.
+std::optional<chrono::milliseconds> take_fraction(std::string_view& rest) {
+  if (!take_one_of(rest, ".")) return chrono::milliseconds(0);
+  const std::string_view digits = rest.substr(0, rest.find_first_not_of("0123456789"));
+  if (digits.empty()) return std::nullopt;
+  rest.remove_prefix(digits.size());
+  const int milliseconds = std::stoi(fmt::format("{:0<3}", digits.substr(0, 3)));
+  const bool more = digits.find_first_not_of('0', 3) != std::string_view::npos;
+  return chrono::milliseconds(milliseconds + (more ? 1 : 0));
+}
+
+// How far local time is ahead of UTC.
+std::optional<chrono::seconds> take_zone(std::string_view& rest) {
+  if (take_one_of(rest, "Zz")) return chrono::seconds(0);
+  const bool ahead = rest.starts_with('+');
+  if (!take_one_of(rest, "+-")) return std::nullopt;
+  const auto zone = take_fields(rest, "00:00", "%H:%M");
+  if (!zone) return std::nullopt;
+  return ahead ? zone->tod.to_duration() : -zone->tod.to_duration();
+}
+
+// A leap second runs into the first day of a month in UTC.
+bool starts_a_month(chrono::sys_seconds time) {
+  const auto day = chrono::floor<chrono::days>(time);
+  return time == day && chrono::year_month_day(day).day() == chrono::day(1);
+}
+
+template <class Headers>
+Json json_of_headers(const Headers& headers) {
+  Json array = Json::array();
+  for (const Header& header : headers)
+    array.push_back({{"name", json_of(header.name)}, {"value", json_of(header.value)}});
+  return array;
+}
+
+// Has sorted keys. Parsing into Json would take quadratic time in the number of keys.
+using ParsedJson = nlohmann::json;
+
+// The first pass over a text. It builds nothing, so the limits hold before memory is spent.
+class ShapeCheck final : public nlohmann::json_sax<ParsedJson> {
+ public:
+  explicit ShapeCheck(const RecordJsonLimits& limits)
+      : max_depth_(limits.depth), values_left_(8 * limits.headers + 64) {}
+
+  const std::string& problem() const { return problem_; }
+
+  bool null() override { return count(); }
+  bool boolean(bool) override { return count(); }
+  bool number_integer(number_integer_t) override { return count(); }
+  bool number_unsigned(number_unsigned_t) override { return count(); }
+  bool number_float(number_float_t, const string_t&) override { return count(); }
+  bool string(string_t&) override { return count(); }
+  bool binary(binary_t&) override { return count(); }
+  bool start_object(std::size_t) override { return enter(); }
+  bool start_array(std::size_t) override { return enter(); }
+  bool end_object() override { return leave(); }
+  bool end_array() override { return leave(); }
+
+  bool key(string_t& name) override {
+    return open_.back().insert(name).second ||
+           refuse(fmt::format("the field \"{}\" occurs twice", shortened(name)));
+  }
+
+  bool parse_error(std::size_t position, const std::string&,
+                   const ParsedJson::exception& error) override {
+    std::string_view why = error.what();
+    if (const std::size_t dash = why.find(" - "); dash != std::string_view::npos)
+      why.remove_prefix(dash + 3);
+    why = why.substr(0, std::min<std::size_t>(why.find("; last read"), 100));
+    return refuse(fmt::format("invalid JSON at byte {}: {}", position, why));
+  }
+
+  // The start of a name, for messages: one line of valid UTF-8.
+  static std::string shortened(const std::string& name) {
+    const std::string quoted =
+        ParsedJson(name.substr(0, 40)).dump(-1, ' ', false, ParsedJson::error_handler_t::ignore);
+    return quoted.substr(1, quoted.size() - 2);
+  }
+
+ private:
+  bool refuse(std::string problem) {
+    problem_ = std::move(problem);
+    return false;
+  }
+  bool count() { return values_left_-- > 0 || refuse("the JSON has too many values for a record"); }
+  bool enter() {
+    open_.emplace_back();
+    if (open_.size() <= max_depth_) return count();
+    return refuse(fmt::format("the JSON is nested more than {} levels deep", max_depth_));
+  }
+  bool leave() {
+    open_.pop_back();
+    return true;
+  }
+
+  std::size_t max_depth_;
+  std::size_t values_left_;
+  std::vector<std::set<std::string>> open_;  // the keys of each enclosing object
+  std::string problem_;
+};
+
+Result<std::optional<std::string>> take_json_bytes(ParsedJson& json, std::string_view field) {
+  using Optional = std::optional<std::string>;
+  if (json.is_null()) return Optional();
+  if (json.is_string()) return Optional(std::move(json.get_ref<std::string&>()));
+  if (!json.is_object() || json.size() != 1 || !json.contains("base64") ||
+      !json["base64"].is_string())
+    return malformed(fmt::format(R"({} must be a string, null or {{"base64": "..."}}; )"
+                                 "to store JSON, encode it as a string",
+                                 field));
+  Optional decoded = from_base64(json["base64"].get_ref<const std::string&>());
+  if (!decoded) return malformed(fmt::format("{} has invalid base64", field));
+  return decoded;
+}
+
+Result<void> add_json_header(JsonRecord& record, ParsedJson& name, ParsedJson& value) {
+  auto name_bytes = take_json_bytes(name, "a header name");
+  if (!name_bytes.has_value()) return name_bytes.error();
+  if (!name_bytes->has_value()) return malformed(R"(a header has no "name")");
+  auto value_bytes = take_json_bytes(value, "a header value");
+  if (!value_bytes.has_value()) return value_bytes.error();
+  record.headers.push_back({std::move(**name_bytes), std::move(*value_bytes)});
+  return {};
+}
+
+Result<void> read_json_headers(JsonRecord& record, ParsedJson& headers) {
+  const auto wrong = [] {
+    return malformed(R"("headers" must be an array of {"name": ..., "value": ...})");
+  };
+  if (headers.is_null()) return {};
+  if (!headers.is_structured()) return wrong();
+  for (const auto& item : headers.items()) {
+    ParsedJson& header = item.value();
+    Result<void> added;
+    if (headers.is_object()) {
+      ParsedJson name = item.key();
+      added = add_json_header(record, name, header);
+    } else if (header.is_object() && header.contains("name") &&
+               header.size() == 1 + header.count("value")) {
+      ParsedJson name = std::move(header["name"]);
+      added = add_json_header(record, name, header["value"]);
+    } else {
+      return wrong();
+    }
+    if (!added) return added;
+  }
+  return {};
+}
+
+Result<void> read_json_timestamp(JsonRecord& record, const ParsedJson& json) {
+  if (json.is_null()) return {};
+  if (json.is_string() && json.get_ref<const std::string&>().size() <= 64) {
+    const Result<Timestamp> time = parse_rfc3339(json.get_ref<const std::string&>());
+    if (time) record.timestamp = *time;
+  } else if (json.is_number_integer() &&
+             (!json.is_number_unsigned() || json.get<std::uint64_t>() <= INT64_MAX)) {
+    record.timestamp = Timestamp(chrono::milliseconds(json.get<std::int64_t>()));
+  }
+  if (record.timestamp) return {};
+  return malformed(R"("timestamp" must be RFC 3339, such as "2024-02-29T12:30:00Z", )"
+                   "or a whole number of milliseconds since 1970");
+}
+
+Result<void> read_json_field(JsonRecord& record, const std::string& name, ParsedJson& json) {
+  if (name == "key" || name == "value") {
+    auto bytes = take_json_bytes(json, '"' + name + '"');
+    if (!bytes.has_value()) return bytes.error();
+    (name == "key" ? record.key : record.value) = std::move(*bytes);
+    return {};
+  }
+  if (name == "headers") return read_json_headers(record, json);
+  if (name == "timestamp") return read_json_timestamp(record, json);
+  if (name == "offset" || name == "epoch" || name == "topic" || name == "partition") return {};
+  return malformed(
+      fmt::format("unknown field \"{}\"; a record has key, value, headers and timestamp",
+                  ShapeCheck::shortened(name)));
+}
+
+std::size_t decoded_bytes(const JsonRecord& record) {
+  const auto size = [](const std::optional<std::string>& text) { return text ? text->size() : 0; };
+  std::size_t total = size(record.key) + size(record.value);
+  for (const auto& header : record.headers) total += header.name.size() + size(header.value);
+  return total;
+}
+
+}  // namespace
+
+Result<Timestamp> parse_rfc3339(std::string_view text) {
+  const auto bad = [&](std::string_view why) {
+    return malformed(fmt::format("'{}' {}", text, why));
+  };
+  std::string_view rest = text;
+  const auto day = take_fields(rest, "0000-00-00", "%Y-%m-%d");
+  if (!day || !day->ymd.ok()) return bad("does not begin with a date such as 2024-02-29");
+  const chrono::sys_seconds midnight = date::sys_days(day->ymd);
+  if (rest.empty()) return Timestamp(midnight);
+  if (!take_one_of(rest, "Tt")) return bad("has no T between date and time");
+  const auto clock = take_fields(rest, "00:00:00", "%H:%M:%S");
+  const auto fraction = take_fraction(rest);
+  if (!clock || !fraction) return bad("has no time such as 12:30:00.250 after its date");
+  const auto zone = take_zone(rest);
+  if (!zone) return bad("has no zone such as Z or +01:00 after its time");
+  if (!rest.empty()) return bad("goes on after its zone");
+  const chrono::sys_seconds time = midnight + clock->tod.to_duration() - *zone;
+  if (clock->tod.seconds().count() == 60 && !starts_a_month(time))
+    return bad("has a 61st second in a minute without one");
+  return Timestamp(time + *fraction);
+}
+
+std::optional<std::string> format_rfc3339(Timestamp time) {
+  constexpr Timestamp begin = chrono::sys_days(chrono::year(0) / 1 / 1);
+  constexpr Timestamp end = chrono::sys_days(chrono::year(10000) / 1 / 1);
+  if (time < begin || time >= end) return std::nullopt;
+  const auto midnight = chrono::floor<chrono::days>(time);
+  const chrono::year_month_day day(midnight);
+  const chrono::hh_mm_ss clock(time - midnight);
+  return fmt::format("{:04}-{:02}-{:02}T{:02}:{:02}:{:02}.{:03}Z", static_cast<int>(day.year()),
+                     static_cast<unsigned>(day.month()), static_cast<unsigned>(day.day()),
+                     clock.hours().count(), clock.minutes().count(), clock.seconds().count(),
+                     clock.subseconds().count());
+}
+
+Json json_of(Bytes bytes) {
+  const std::string_view characters = text(bytes);
+  if (utf8::is_valid(characters.begin(), characters.end())) return std::string(characters);
+  return {{"base64", to_base64(bytes)}};
+}
+
+Json json_of(std::string_view text) { return json_of(bytes(text)); }
+
+Json json_of(const std::optional<Bytes>& bytes) { return bytes ? json_of(*bytes) : Json(); }
+
+Json json_of(Timestamp time) {
+  if (auto rfc3339 = format_rfc3339(time)) return *std::move(rfc3339);
+  return time.time_since_epoch().count();
+}
+
+Json json_of(const RecordView& record) {
+  return {{"offset", record.offset.value},  {"timestamp", json_of(record.timestamp)},
+          {"epoch", record.epoch.value},    {"key", json_of(record.key)},
+          {"value", json_of(record.value)}, {"headers", json_of_headers(record.headers)}};
+}
+
+Json json_of(const Record& record) {
+  return {{"timestamp", record.timestamp ? json_of(*record.timestamp) : Json()},
+          {"key", json_of(record.key)},
+          {"value", json_of(record.value)},
+          {"headers", json_of_headers(record.headers)}};
+}
+
+Record JsonRecord::view(std::vector<Header>& storage) const {
+  const auto borrow = [](const std::optional<std::string>& text) {
+    return text ? std::optional(bytes(*text)) : std::nullopt;
+  };
+  storage.clear();
+  for (const OwnedHeader& header : headers) storage.push_back({header.name, borrow(header.value)});
+  return {borrow(key), borrow(value), storage, timestamp};
+}
+
+Result<JsonRecord> parse_record_json(std::string_view text, const RecordJsonLimits& limits) {
+  const auto too_large = [&] {
+    return Error(Errc::batch_too_large,
+                 fmt::format("the record is larger than {} bytes", limits.record_bytes));
+  };
+  if (text.size() > limits.text_bytes()) return too_large();
+  // The parser takes a NUL byte for the end of its input.
+  if (const std::size_t nul = text.find('\0'); nul != std::string_view::npos)
+    return malformed(fmt::format("invalid JSON at byte {}: a NUL byte", nul + 1));
+  ShapeCheck check(limits);
+  if (!ParsedJson::sax_parse(text, &check)) return malformed(check.problem());
+  ParsedJson json = ParsedJson::parse(text, nullptr, false);
+  if (!json.is_object()) return malformed(R"(a record must be an object such as {"value": "a"})");
+  JsonRecord record;
+  for (const auto& field : json.items())
+    if (auto read = read_json_field(record, field.key(), field.value()); !read) return read.error();
+  if (!json.contains("value"))
+    return malformed(R"(the field "value" is missing; use "value": null for a tombstone)");
+  if (record.headers.size() > limits.headers)
+    return malformed(fmt::format("the record has more than {} headers", limits.headers));
+  if (decoded_bytes(record) > limits.record_bytes) return too_large();
+  return record;
+}
+
+}  // namespace varve::cli

@@ -1,0 +1,151 @@
+// Flags and input as people type and save them, and output on a terminal.
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <array>
+#include <cstdlib>
+#include <fstream>
+#include <string>
+
+#include "command.hpp"
+#include "log_dir.hpp"
+#include "support/catch.hpp"
+
+using namespace varve::test;
+using Catch::Contains;
+
+namespace {
+
+std::string numbered_lines(int first, int last) {
+  std::string lines;
+  for (int i = first; i <= last; ++i) lines += std::to_string(i) + "\n";
+  return lines;
+}
+
+// What a terminal receives on standard output and standard error.
+std::string run_on_terminal(const Arguments& arguments) {
+  const int master = posix_openpt(O_RDWR | O_NOCTTY | O_CLOEXEC);
+  REQUIRE((master >= 0 && grantpt(master) == 0 && unlockpt(master) == 0));
+  std::array<char, 4096> buffer{};
+  REQUIRE(ptsname_r(master, buffer.data(), buffer.size()) == 0);
+  const int screen = ::open(buffer.data(), O_RDWR | O_NOCTTY | O_CLOEXEC);
+  const pid_t process = start_varve(arguments, screen, screen, screen);
+  close(screen);
+  std::string shown;
+  for (ssize_t got = 0; (got = ::read(master, buffer.data(), buffer.size())) > 0;)
+    shown.append(buffer.data(), static_cast<std::size_t>(got));
+  wait_for(process);
+  close(master);
+  return shown;
+}
+
+}  // namespace
+
+TEST_CASE("cli: flags take units, any case and relative positions", "[cli]") {
+  const LogDir dir;
+  const std::string log = dir.path();
+  const std::string all = numbered_lines(1, 20);
+  REQUIRE(run_varve({"append", log, "--segment-bytes", "1MB", "--ack", "DISK"}, all).exit == ok);
+  CHECK(run_varve({"trim", log, "--dry-run", "--keep-bytes", "1g"}).exit == ok);
+  CHECK(run_varve({"compact", log, "--dry-run", "--delete-retention", "1h"}).exit == ok);
+  CHECK(run_varve({"read", log, "--from", "-10"}).out == numbered_lines(11, 20));
+  CHECK(run_varve({"read", log, "--from", "-100", "--until", "-18"}).out == "1\n2\n");
+  CHECK(run_varve({"read", log, "--from", "@2020-12-25 10:00"}).out == all);
+  CHECK(run_varve({"read", log, "--from", "-1d", "-f", "--until", "end"}).out == all);
+  CHECK(run_varve({"trim", log, "--before", "-2"}).exit == ok);
+  CHECK(run_varve({"read", log}).out == "19\n20\n");
+}
+
+TEST_CASE("cli: a usage error names the flag and the help", "[cli]") {
+  CHECK_THAT(run_varve({"read", "log", "--max", "lots"}).err,
+             Contains("--max: 'lots'") && Contains("'varve read --help'"));
+  CHECK_THAT(run_varve({"read", "--folow"}).err, Contains("unknown flag '--folow'"));
+  CHECK_THAT(run_varve({"raed", "log"}).err, Contains("unknown command 'raed'"));
+}
+
+TEST_CASE("cli: keyed input may come from Windows", "[cli][input]") {
+  const LogDir dir;
+  const std::string input = "\xEF\xBB\xBFk\tOslo\r\nl\tRome\r";
+  const Outcome append = run_varve({"append", dir.path(), "--key-separator", "\\t"}, input);
+  CHECK(append.err.empty());
+  CHECK(run_varve({"read", dir.path(), "--keys"}).out == "k\tOslo\nl\tRome\n");
+  run_varve({"append", dir.path(), "--key-separator", "\\t", "--raw"}, input);
+  CHECK(run_varve({"read", dir.path(), "--keys", "--from", "2"}).out == input + "\n");
+  const Outcome wide = run_varve({"append", dir.path(), "--key-separator", "="}, "\xFF\xFEk");
+  check_complaint(wide, error);
+  CHECK_THAT(wide.err, Contains("UTF-16"));
+}
+
+TEST_CASE("cli: a key that is probably wrong gets one warning", "[cli][input]") {
+  const LogDir dir;
+  for (const std::string line : {"k,v\n", "k = v\n", "\"k\"=v\n", "k=v\rl=w\n", "\xE9=v\n"}) {
+    const Outcome append =
+        run_varve({"append", dir.path(), "--key-separator", "="}, "a=b\n" + line + line);
+    check_complaint(append, ok);
+    CHECK_THAT(append.err, Contains("warning: line 2"));
+    CHECK(lines_of(append.out).size() == 3);
+  }
+}
+
+TEST_CASE("cli: append --json imports what read --json prints", "[cli][input]") {
+  const std::string exported =
+      R"({"offset":0,"timestamp":"2026-03-01T10:00:00.125Z","epoch":1,"key":"a",)"
+      R"("value":{"base64":"CgP/AHo="},"headers":[{"name":"type","value":"proto"}]})"
+      "\n"
+      R"({"offset":1,"timestamp":"2026-03-01T10:00:01.000Z","epoch":1,"key":"a\\\"}",)"
+      R"("value":null,"headers":[]})"
+      "\n";
+  auto records = nlohmann::json::array();
+  for (const std::string& line : lines_of(exported)) records.push_back(nlohmann::json::parse(line));
+  for (const std::string& input :
+       {exported, records.dump(), records.dump(0), records[0].dump(2) + "\n" + records[1].dump(2),
+        "\xEF\xBB\xBF" + records[0].dump() + "\r\n\r\n" + records[1].dump()}) {
+    const LogDir dir;
+    CAPTURE(input);
+    CHECK(run_varve({"append", dir.path(), "--json"}, input).out == "0\n1\n");
+    auto imported = nlohmann::json::array();
+    for (const std::string& line : lines_of(run_varve({"read", dir.path(), "--json"}).out)) {
+      imported.push_back(nlohmann::json::parse(line));
+      imported.back()["epoch"] = 1;
+    }
+    CHECK(imported == records);
+  }
+}
+
+TEST_CASE("cli: bad JSON stops the import at its line, without waiting for more", "[cli][input]") {
+  for (const std::string bad : {R"({"value":"b")", R"({"value":"b)", "text", R"({"msg":"b"})"}) {
+    const LogDir dir;
+    RunningVarve append({"append", dir.path(), "--json"});
+    append.write("{\"value\":\"a\"}\n\n" + bad + "\n{\"value\":\"c\"}\n");
+    CHECK(append.read_line() == "0");
+    CHECK(append.wait() == error);
+    CHECK_THAT(append.errors(), Contains("line 3: "));
+    CHECK(run_varve({"read", dir.path()}).out == "a\n");
+  }
+}
+
+TEST_CASE("cli: --max-record-bytes sets the size limit exactly", "[cli][input]") {
+  const LogDir dir;
+  const std::string line = std::string(2u << 20, 'x') + "\n";
+  CHECK_THAT(run_varve({"append", dir.path()}, line).err, Contains("--max-record-bytes"));
+  check_complaint(run_varve({"append", dir.path(), "--max-record-bytes", "2M"}, "x" + line), error);
+  CHECK(run_varve({"append", dir.path(), "--max-record-bytes", "2M"}, line).out == "0\n");
+  CHECK(run_varve({"append", dir.path(), "--max-record-bytes", "100M"}, line).out == "1\n");
+  CHECK((run_varve({"read", dir.path()}).out == line + line));
+  const Outcome small =
+      run_varve({"append", dir.path(), "--max-record-bytes", "2M", "--segment-bytes", "1M"});
+  check_complaint(small, usage);
+  CHECK_THAT(small.err, Contains("--segment-bytes"));
+}
+
+TEST_CASE("cli: a terminal shows control characters as text, a pipe gets the bytes", "[cli]") {
+  const LogDir dir;
+  const std::string line = "user \033[2J logged in\n";
+  run_varve({"append", dir.path()}, line);
+  std::ofstream(dir.path() + "/note\033[2J").put('x');
+  CHECK(run_varve({"read", dir.path()}).out == line);
+  for (const Arguments& command : {Arguments{"read", dir.path()}, Arguments{"verify", dir.path()},
+                                   Arguments{"info", dir.path()}, Arguments{"read", "no\033[2J"}})
+    CHECK_THAT(run_on_terminal(command), Contains("\\x1b[2J") && !Contains("\033[2J"));
+  CHECK_THAT(run_on_terminal({"--help"}), !Contains("\\n"));
+}

@@ -1,0 +1,91 @@
+// The JSON form of a record, in both directions.
+#include "cli/record_json.hpp"
+
+#include <random>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include <nlohmann/json.hpp>
+
+#include "support/catch.hpp"
+
+namespace cli = varve::cli;
+
+TEST_CASE("cli: any record survives JSON", "[cli][json]") {
+  std::mt19937 random(1);
+  const auto some_bytes = [&]() -> std::optional<std::string> {
+    if (random() % 5 == 0) return std::nullopt;
+    std::string text(random() % 9, '\0');
+    const unsigned range = random() % 2 == 0 ? 128 : 256;
+    for (char& c : text) c = static_cast<char>(random() % range);
+    return text;
+  };
+  for (int i = 0; i < 500; ++i) {
+    cli::JsonRecord record{some_bytes(), some_bytes()};
+    record.timestamp = varve::Timestamp(std::chrono::milliseconds(
+        (static_cast<std::int64_t>(random()) - INT32_MAX) * (i % 2 == 0 ? 999 : 999'999)));
+    while (random() % 2 == 0) record.headers.push_back({some_bytes().value_or(""), some_bytes()});
+    std::vector<varve::Header> storage;
+    const std::string text = cli::json_of(record.view(storage)).dump();
+    CAPTURE(text);
+    const cli::JsonRecord read = cli::parse_record_json(text).value();
+    REQUIRE((read.key == record.key && read.value == record.value));
+    REQUIRE((read.timestamp == record.timestamp));
+    REQUIRE(cli::json_of(read.view(storage)).dump() == text);
+  }
+}
+
+TEST_CASE("cli: a JSON record may be written by hand", "[cli][json]") {
+  const auto record =
+      cli::parse_record_json(R"({"value": {"base64": "_-8"}, "headers": {"a": "1"}})").value();
+  CHECK(record.value.value() == "\xFF\xEF");
+  CHECK((!record.key && !record.timestamp));
+  REQUIRE(record.headers.size() == 1);
+  CHECK(record.headers[0].name == "a");
+  CHECK(record.headers[0].value.value() == "1");
+}
+
+TEST_CASE("cli: JSON that would lose data is refused with the cause", "[cli][json]") {
+  const std::vector<std::pair<std::string, std::string>> cases{
+      {R"({"level": "info"})", "unknown field \"level\""},
+      {R"({"key": "a"})", "\"value\" is missing"},
+      {R"({"value": 1})", "must be a string"},
+      {R"({"value": {"a": "b"}})", "must be a string"},
+      {R"({"value": {"base64": "a"}})", "invalid base64"},
+      {R"({"value": {"base64": "a=b="}})", "invalid base64"},
+      {R"({"value": "a", "value": "b"})", "occurs twice"},
+      {R"({"value": "a", "timestamp": "2024-02-29T10:00:00"})", "RFC 3339"},
+      {R"({"value": "a", "timestamp": 1.5})", "RFC 3339"},
+      {R"({"value": "a", "timestamp": 9223372036854775808})", "RFC 3339"},
+      {R"({"value": "a", "headers": [{"name": "a", "val": "b"}]})", "\"headers\" must be"},
+      {R"({"value": "a", "headers": [{"name": null}]})", "no \"name\""},
+      {R"({"value": "a"} x)", "invalid JSON"},
+      {std::string("{\"value\": \"a\"}\0x", 16), "NUL"},
+      {"{\"value\": \"\xE9\"}", "UTF-8"},
+      {"\"text\"", "must be an object"},
+      {std::string(100'000, '['), "nested"}};
+  for (const auto& [text, cause] : cases) {
+    const auto record = cli::parse_record_json(text);
+    INFO(cause);
+    REQUIRE(!record);
+    CHECK(record.error() == varve::Errc::invalid_argument);
+    CHECK_THAT(record.error().context(), Catch::Contains(cause));
+  }
+}
+
+TEST_CASE("cli: JSON records have limits", "[cli][json]") {
+  const cli::RecordJsonLimits limits{.record_bytes = 4, .headers = 1};
+  CHECK(cli::parse_record_json(R"({"key":"\u0000\u0000","value":"ab"})", limits));
+  CHECK(cli::parse_record_json(R"({"key":"abc","value":"ab"})", limits).error() ==
+        varve::Errc::batch_too_large);
+  CHECK(cli::parse_record_json(std::string(limits.text_bytes() + 1, ' '), limits).error() ==
+        varve::Errc::batch_too_large);
+  CHECK_THAT(
+      cli::parse_record_json(R"({"value":"","headers":{"a":"","b":""}})", limits).error().context(),
+      Catch::Contains("more than 1 headers"));
+  std::string many = R"({"value":"","offset":[0)";
+  for (int i = 0; i < 100; ++i) many += ",0";
+  CHECK_THAT(cli::parse_record_json(many + "]}", limits).error().context(),
+             Catch::Contains("too many values"));
+}
