@@ -6,3 +6,9 @@ add_test(
     "${PROJECT_SOURCE_DIR}/README.md" "${PROJECT_SOURCE_DIR}/docs" -- #
     "${CMAKE_CXX_COMPILER}" -std=c++20 -fsyntax-only -Werror "-I${PROJECT_SOURCE_DIR}/include"
     "-I${CMAKE_CURRENT_SOURCE_DIR}")
+
+add_test(
+  NAME "docs: their links resolve"
+  COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/links.py" #
+          README.md CONTRIBUTING.md CHANGELOG.md docs tests
+  WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}")

@@ -11,8 +11,8 @@ import subprocess
 import sys
 from pathlib import Path
 
-BLOCK = re.compile(r"^```cpp\n(.*?)^```$", re.DOTALL | re.MULTILINE)
-INCLUDE = re.compile(r"^#include .*$", re.MULTILINE)
+BLOCK = re.compile(r"^ *```cpp\n(.*?)^ *```$", re.DOTALL | re.MULTILINE)
+INCLUDE = re.compile(r"^ *#include .*$", re.MULTILINE)
 
 
 def blocks(path):
@@ -25,7 +25,7 @@ def blocks(path):
 def main():
     split = sys.argv.index("--")
     places, compiler = [Path(place) for place in sys.argv[1:split]], sys.argv[split + 1 :]
-    files = [file for place in places for file in (sorted(place.glob("*.md")) if place.is_dir() else [place])]
+    files = [file for place in places for file in (sorted(place.rglob("*.md")) if place.is_dir() else [place])]
     includes, functions = ['#include "prelude.hpp"'], []
     for file in files:
         for line, code in blocks(file):

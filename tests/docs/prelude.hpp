@@ -20,5 +20,4 @@ extern varve::raft::Tls certificates;
 
 int fail(std::string_view why);
 void handle(const varve::RecordView& record);
-bool look_at(const varve::RecordView& record);
 void read_up_to(varve::Offset end);

@@ -1,0 +1,1 @@
+"""The parts of scripts/bench.py: targets, sampling and reports."""

@@ -1,0 +1,177 @@
+"""Takes samples of the benchmark programs in interleaved rounds.
+
+A sample counts if other programs used at most 8% of the machine while it ran. That load is the
+busy and stolen time in /proc/stat, minus the time of the sample's processes and of kernel threads.
+A noisier sample is repeated at most twice, and the quietest attempt counts.
+"""
+
+import json
+import math
+import os
+import shutil
+import subprocess
+import sys
+import threading
+import time
+from pathlib import Path
+
+from .figures import Figure, Figures
+from .targets import Suite
+
+OTHER_LOAD_MAX = 0.08  # of all cores
+REPEATS_MAX = 2
+REPEATING_S = 390  # no sample is repeated after this time, so that a busy machine finishes
+REPEATING_QUICK_S = 45
+SAMPLE_S_MAX = 120
+LONG_S = 5  # a sample that took longer is not repeated
+
+Metrics = dict[str, float]
+
+
+def say(text: str, end: str = "\n") -> None:
+    print(text, end=end, file=sys.stderr, flush=True)
+
+
+def busy_seconds() -> float:
+    """Returns the busy and stolen time of all cores since boot."""
+    tick = os.sysconf("SC_CLK_TCK")
+    fields = [int(field) for field in Path("/proc/stat").read_text().split("\n", 1)[0].split()[1:]]
+    user, nice, system, _idle, _iowait, _irq, _softirq, steal = fields[:8]
+    return (user + nice + system + steal) / tick
+
+
+def kernel_seconds() -> float:
+    """Returns the CPU time of kernel threads, which write and free the sample's pages."""
+    ticks = 0
+    for path in Path("/proc").glob("[0-9]*/stat"):
+        try:
+            fields = path.read_text().rsplit(")", 1)[1].split()
+        except OSError:
+            continue  # the process has exited
+        if fields[1] == "2" or path.parent.name == "2":
+            ticks += int(fields[11]) + int(fields[12])
+    return ticks / os.sysconf("SC_CLK_TCK")
+
+
+class Failure(Exception):
+    """A benchmark program did not produce a result."""
+
+
+class Sampler:
+    def __init__(self, suite: Suite, programs: Path, directory: Path, quick: bool) -> None:
+        self.suite = suite
+        self.programs = programs
+        self.directory = directory
+        self.environment = dict(os.environ, VARVE_BENCH_DIR=str(directory))
+        self.environment.pop("VARVE_BENCH_QUICK", None)
+        if quick:
+            self.environment["VARVE_BENCH_QUICK"] = "1"
+        self.repeat_until = time.monotonic() + (REPEATING_QUICK_S if quick else REPEATING_S)
+        self.discarded = 0
+        self.noisy = 0
+
+    def sample(self, contender: str, counted: bool) -> Metrics:
+        """Returns the quietest attempt. Other load does not affect a `counted` sample."""
+        best: Metrics = {}
+        least = math.inf
+        for attempt in range(1 + REPEATS_MAX):
+            metrics, other, wall = self.once(contender)
+            if other < least:
+                best, least = metrics, other
+            if least <= OTHER_LOAD_MAX or counted:
+                break
+            if attempt == REPEATS_MAX or time.monotonic() > self.repeat_until or wall > LONG_S:
+                self.noisy += 1
+                break
+            self.discarded += 1
+        return best
+
+    def once(self, contender: str) -> tuple[Metrics, float, float]:
+        """Returns the metrics, the share of the machine used by others, and the duration."""
+        first = contender.split("/")[0]
+        name = f"{contender}/iterations:1/manual_time"
+        command = [
+            str(self.programs / f"{self.suite.programs.get(first, first)}_bench"),
+            f"--benchmark_filter=^{name}$",
+            "--benchmark_format=json",
+        ]
+        os.sync()  # do not charge this sample for the previous one's writes
+        busy, kernel, begin = busy_seconds(), kernel_seconds(), time.monotonic()
+        output, own = self.run(command)
+        wall = time.monotonic() - begin
+        other = busy_seconds() - busy - (kernel_seconds() - kernel) - own
+        share = max(other, 0) / (wall * (os.cpu_count() or 1))
+        return self.metrics(contender, output), share, wall
+
+    def run(self, command: list[str]) -> tuple[str, float]:
+        """Returns the command's output and the CPU time of it and its children."""
+        with subprocess.Popen(
+            command, env=self.environment, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
+        ) as process:
+            assert process.stdout and process.stderr
+            clock = threading.Timer(SAMPLE_S_MAX, process.kill)
+            clock.start()
+            try:
+                output = process.stdout.read()
+                errors = process.stderr.read()
+                _, status, usage = os.wait4(process.pid, 0)
+            except BaseException:
+                process.kill()  # otherwise leaving the block would wait for it
+                raise
+            finally:
+                clock.cancel()
+            process.returncode = os.waitstatus_to_exitcode(status)
+        if process.returncode != 0:
+            self.remove_samples()
+            raise Failure(f"{' '.join(command)}: exit {process.returncode}\n{errors}")
+        return output, usage.ru_utime + usage.ru_stime
+
+    @staticmethod
+    def metrics(contender: str, output: str) -> Metrics:
+        try:
+            runs = json.loads(output)["benchmarks"]
+        except (ValueError, KeyError):
+            raise Failure(f"{contender}: there is no such benchmark") from None
+        if len(runs) != 1 or runs[0].get("error_occurred"):
+            raise Failure(f"{contender}: {runs[0].get('error_message') if runs else 'no result'}")
+        known = {"iterations", "real_time", "cpu_time", "family_index", "repetitions", "threads"}
+        return {
+            key: value
+            for key, value in runs[0].items()
+            if isinstance(value, (int, float))
+            and key not in known
+            and not key.startswith(("per_family", "repetition"))
+        }
+
+    def remove_samples(self) -> None:
+        for path in self.directory.glob("sample-*"):
+            shutil.rmtree(path, ignore_errors=True)
+
+    def remove_all(self) -> None:
+        self.remove_samples()
+        shutil.rmtree(self.directory / "fixtures", ignore_errors=True)
+
+
+def measure(works: list[str], rounds: int, sampler: Sampler) -> tuple[Figures, dict[str, str]]:
+    """Returns the figures of the works, and the error of each contender that failed."""
+    figures: Figures = {}
+    failures: dict[str, str] = {}
+    for name in works:
+        work = sampler.suite.works[name]
+        begin = time.monotonic()
+        for turn in range(rounds):
+            if turn >= work.rounds_min and time.monotonic() - begin > work.seconds_max:
+                break
+            say(f"\r{name}: round {turn + 1} of {rounds} ", end="")
+            first = turn % len(work.contenders)
+            for contender in work.contenders[first:] + work.contenders[:first]:
+                if contender in failures:
+                    continue
+                try:
+                    for metric, value in sampler.sample(contender, work.counted).items():
+                        figures.setdefault(f"{contender}:{metric}", Figure()).values.append(value)
+                except Failure as failure:
+                    failures[contender] = str(failure)
+                    say(f"\n{failure}")
+        say(f"took {time.monotonic() - begin:.0f} s")
+    return figures, failures

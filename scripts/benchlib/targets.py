@@ -1,0 +1,100 @@
+"""Loads bench/targets.toml and compares figures with its targets."""
+
+import math
+import re
+import tomllib
+from collections.abc import Collection, Iterator
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from .figures import Figures
+
+FIGURE = re.compile(r"[a-z_]+(?:/\w+)+:\w+")
+
+
+@dataclass(frozen=True)
+class Work:
+    """Contenders that are sampled in the same rounds. bench/targets.toml explains the fields."""
+
+    contenders: list[str]
+    full_only: bool = False
+    counted: bool = False
+    seconds_max: float = math.inf
+    rounds_min: int = 0
+
+
+@dataclass(frozen=True)
+class Target:
+    work: str
+    what: str
+    formula: str
+    comparison: str  # "<=", ">=", or empty if there is no limit
+    limit: float | None
+    unit: str
+
+
+@dataclass(frozen=True)
+class Suite:
+    works: dict[str, Work]
+    programs: dict[str, str]
+    targets: list[Target]
+
+
+@dataclass(frozen=True)
+class Outcome:
+    target: Target
+    value: float | None
+    verdict: str
+
+
+def load(path: Path) -> Suite:
+    data = tomllib.loads(path.read_text(encoding="utf-8"))
+    return Suite(
+        works={name: Work(**fields) for name, fields in data["work"].items()},
+        programs=data["programs"],
+        targets=[target for group in data["group"] for target in expand(group)],
+    )
+
+
+def expand(group: dict[str, Any]) -> Iterator[Target]:
+    for names in group.get("each", [{}]):
+        for entry in group["target"]:
+            yield Target(
+                work=group["work"],
+                what=entry["what"].format(**names),
+                formula=entry["formula"].format(**names),
+                comparison="<=" if "at_most" in entry else ">=" if "at_least" in entry else "",
+                limit=entry.get("at_most", entry.get("at_least")),
+                unit=entry.get("unit", "x"),
+            )
+
+
+def evaluate(formula: str, figures: Figures) -> float | None:
+    """Returns the formula's value, or None if one of its figures was not measured."""
+    if not set(FIGURE.findall(formula)) <= figures.keys():
+        return None
+    numbers = FIGURE.sub(lambda match: repr(figures[match.group()].median), formula)
+    try:
+        value: float = eval(numbers, {"__builtins__": {}})  # only numbers and + - * / ( )
+    except ZeroDivisionError:
+        return None
+    return value
+
+
+def verdict(target: Target, value: float | None) -> str:
+    if value is None:
+        return "not measured"
+    if target.limit is None:
+        return "shown"
+    met = value <= target.limit if target.comparison == "<=" else value >= target.limit
+    return "met" if met else "missed"
+
+
+def judge(suite: Suite, figures: Figures, works: Collection[str]) -> list[Outcome]:
+    outcomes = []
+    for target in suite.targets:
+        if target.work in works:
+            value = evaluate(target.formula, figures)
+            outcomes.append(Outcome(target, value, verdict(target, value)))
+    return outcomes
