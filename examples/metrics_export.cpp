@@ -1,7 +1,7 @@
 // Metrics: printed once as Prometheus reads them or, with a port, served to it on 127.0.0.1 while
 // the log is at work.
 //   metrics_export [DIR [PORT]]
-// docs/grafana.json is a dashboard for what it serves.
+// docs/reference/grafana.json is a dashboard for what it serves.
 #include <arpa/inet.h>
 #include <netinet/in.h>
 #include <poll.h>

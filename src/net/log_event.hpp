@@ -1,4 +1,4 @@
-// What replication has to say to the host's logger: see docs/logging.md for the events.
+// What replication has to say to the host's logger: see docs/reference/logging.md for the events.
 #pragma once
 
 #include <initializer_list>

@@ -458,7 +458,7 @@ TEST_CASE("logger: what it throws stops nothing", "[log][logger]") {
 }
 
 TEST_CASE("logger: the document has every event, as the table does", "[logger]") {
-  const std::string document = read_file(docs_dir / "logging.md");
+  const std::string document = read_file(docs_dir / "reference/logging.md");
   std::set<std::string_view> names;
   for (const EventInfo& info : event_table()) {
     CAPTURE(info.name);

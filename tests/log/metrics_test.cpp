@@ -190,7 +190,7 @@ TEST_CASE("metrics: how replicas fare, as Prometheus reads it", "[metrics][repli
         "varve_replication_member_in_sync{log=\"led\",member=\"c:1\"} 0\n"})
     CHECK(text.find(lines) != std::string::npos);
 
-  const std::string document = read_file(docs_dir / "metrics.md");
+  const std::string document = read_file(docs_dir / "reference/metrics.md");
   const std::regex head("# TYPE varve_([a-z_]+) gauge");
   for (std::sregex_iterator at(text.begin(), text.end(), head), end; at != end; ++at) {
     CAPTURE(at->str());
@@ -200,7 +200,7 @@ TEST_CASE("metrics: how replicas fare, as Prometheus reads it", "[metrics][repli
 
 TEST_CASE("metrics: the dashboard asks for what there is, and the document names all",
           "[metrics]") {
-  const std::string document = read_file(docs_dir / "metrics.md");
+  const std::string document = read_file(docs_dir / "reference/metrics.md");
   std::set<std::string> names;
   for (const MetricInfo& info : metric_table()) names.insert(std::string(info.name));
   for (const HistogramInfo& info : histogram_table()) {
@@ -213,7 +213,7 @@ TEST_CASE("metrics: the dashboard asks for what there is, and the document names
     CHECK(document.find("| `" + std::string(info.name) + "` | " +
                         (info.gauge ? "gauge |" : "counter |")) != std::string::npos);
 
-  const std::string dashboard = read_file(docs_dir / "grafana.json");
+  const std::string dashboard = read_file(docs_dir / "reference/grafana.json");
   const std::regex metric("varve_([a-z_]+)");
   std::size_t asked = 0;
   for (std::sregex_iterator at(dashboard.begin(), dashboard.end(), metric), end; at != end; ++at) {

@@ -1,4 +1,4 @@
-// The table of damage in docs/durability.md, row by row.
+// The table of damage in docs/reference/durability.md, row by row.
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>

@@ -8,7 +8,7 @@
 //   log.append({.value = varve::bytes("paid")});   // on the disks of a majority when it returns;
 //       // Errc::not_leader: another node takes appends, or none does until one was elected
 //
-// docs/replication.md says what is guaranteed, and what is not.
+// docs/guide/replication.md says what is guaranteed, and what is not.
 #pragma once
 
 #include <chrono>
@@ -54,7 +54,7 @@ struct NodeOptions {
   std::chrono::milliseconds election{100};
   std::chrono::milliseconds heartbeat{10};
 
-  // Hears of leaders, refused nodes, lost connections: docs/logging.md.
+  // Hears of leaders, refused nodes, lost connections: docs/reference/logging.md.
   std::shared_ptr<Logger> logger{};
 };
 

@@ -5,7 +5,7 @@
 //
 // libraft 0.15 loses acknowledged entries when left to itself. Everything that it says and hears
 // goes through here, and what would go wrong is held back, changed or dropped by the rules below;
-// docs/replication.md says what each one prevents.
+// docs/internals/raft.md says what each one prevents.
 #pragma once
 
 #include <array>

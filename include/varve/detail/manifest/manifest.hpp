@@ -217,8 +217,8 @@ class ManifestKeeper {
   ManifestFacts facts_;
 };
 
-// Layout (docs/format.md): a fixed part, then epochs, segments, dropped segments and what compacted
-// ones replaced, then the check.
+// Layout (docs/reference/format.md): a fixed part, then epochs, segments, dropped segments and what
+// compacted ones replaced, then the check.
 inline constexpr std::size_t manifest_fixed_bytes = 120;
 inline constexpr std::size_t manifest_epoch_bytes = 16;
 inline constexpr std::size_t manifest_segment_bytes = 64;

@@ -1,5 +1,6 @@
 // Recovery: the one way in which a log is opened. Finds its files, decides what of them is the log,
-// and says where appending goes on. docs/durability.md has the table of damage that it follows.
+// and says where appending goes on. docs/reference/durability.md has the table of damage that it
+// follows.
 #pragma once
 
 #include <algorithm>

@@ -1,4 +1,5 @@
-// Control frames: what a segment says of itself between its records. docs/format.md lists them.
+// Control frames: what a segment says of itself between its records. docs/reference/format.md lists
+// them.
 #pragma once
 
 #include <array>

@@ -24,69 +24,68 @@ constexpr Event<sizeof...(Fields) + 1> event(std::string_view name, LogLevel lev
   return {name, level, help, {"log", fields...}};
 }
 
-inline constexpr auto opened = event("opened", LogLevel::info, "the log is open", "access",
+inline constexpr auto opened = event("opened", LogLevel::info, "the log was opened", "access",
                                      "start_offset", "end_offset", "segments", "took_seconds");
 inline constexpr auto open_failed = event(
     "open_failed", LogLevel::error, "the log could not be opened", "category", "code", "error");
 inline constexpr auto recovered = event(
-    "recovered", LogLevel::info, "it had not been closed, so its end was read and verified",
+    "recovered", LogLevel::info, "the log had not been closed cleanly, so its tail was scanned",
     "segments_scanned", "records_scanned", "bytes_scanned", "frames_dropped", "bytes_dropped");
 inline constexpr auto torn_tail =
-    event("torn_tail", LogLevel::warn, "an unfinished write was cut off; nothing that was durable",
+    event("torn_tail", LogLevel::warn, "an incomplete write was dropped; no durable data was lost",
           "file", "begin_position", "end_position", "what");
-inline constexpr auto records_lost =
-    event("records_lost", LogLevel::error, "durable records are damaged; the others can be read",
-          "file", "begin_position", "end_position", "begin_offset", "end_offset", "what");
-inline constexpr auto unknown_file = event(
-    "unknown_file", LogLevel::warn, "a file that is not varve's was found, and left alone", "file");
+inline constexpr auto records_lost = event(
+    "records_lost", LogLevel::error, "durable records are damaged; the others remain readable",
+    "file", "begin_position", "end_position", "begin_offset", "end_offset", "what");
+inline constexpr auto unknown_file =
+    event("unknown_file", LogLevel::warn,
+          "a file that does not belong to varve was found and left in place", "file");
 inline constexpr auto synced =
-    event("synced", LogLevel::debug, "a flush is done", "durable_offset", "took_seconds");
+    event("synced", LogLevel::debug, "a sync completed", "durable_offset", "took_seconds");
 inline constexpr auto segment_rolled =
-    event("segment_rolled", LogLevel::info, "a segment is complete, and another one in its place",
-          "file", "begin_offset", "end_offset", "bytes");
-inline constexpr auto segment_removed =
-    event("segment_removed", LogLevel::info, "a segment is no longer in the log", "file",
+    event("segment_rolled", LogLevel::info, "a segment was sealed and the next one started", "file",
           "begin_offset", "end_offset", "bytes");
-inline constexpr auto records_forgotten =
-    event("records_forgotten", LogLevel::info,
-          "the log begins later now: by retention, or because truncate_prefix was called", "why",
-          "old_start_offset", "start_offset", "segments");
+inline constexpr auto segment_removed =
+    event("segment_removed", LogLevel::info, "a segment was removed from the log", "file",
+          "begin_offset", "end_offset", "bytes");
+inline constexpr auto records_forgotten = event(
+    "records_forgotten", LogLevel::info, "retention or truncate_prefix advanced the start offset",
+    "why", "old_start_offset", "start_offset", "segments");
 inline constexpr auto retention_held =
-    event("retention_held", LogLevel::info, "retention would forget more, but for a pin",
+    event("retention_held", LogLevel::info, "a pin prevents retention from deleting more",
           "pinned_offset", "wanted_start_offset");
 inline constexpr auto compacted =
-    event("compacted", LogLevel::info, "records were removed whose keys have later ones",
-          "cleaned_offset", "records_removed", "tombstones_removed", "bytes_before", "bytes_after",
-          "segments_before", "segments_after", "took_seconds");
+    event("compacted", LogLevel::info, "compaction removed superseded records", "cleaned_offset",
+          "records_removed", "tombstones_removed", "bytes_before", "bytes_after", "segments_before",
+          "segments_after", "took_seconds");
 inline constexpr auto compaction_failed =
-    event("compaction_failed", LogLevel::warn,
-          "a pass in the background failed, and is tried again", "category", "code", "error");
+    event("compaction_failed", LogLevel::warn, "a background pass failed and will be retried",
+          "category", "code", "error");
 inline constexpr auto no_space =
     event("no_space", LogLevel::warn,
           "the disk is full: an append was refused, or the next segment could not be prepared",
           "category", "code", "error");
 inline constexpr auto background_failed =
     event("background_failed", LogLevel::warn,
-          "what goes on in the background failed, and is tried again; appends may soon fail, too",
-          "category", "code", "error");
+          "background maintenance failed and will be retried; appends may fail soon", "category",
+          "code", "error");
 inline constexpr auto failed =
-    event("failed", LogLevel::error, "the log takes no more appends until it is opened anew",
-          "category", "code", "error");
+    event("failed", LogLevel::error, "the log accepts no appends until it is reopened", "category",
+          "code", "error");
 inline constexpr auto closed = event(
-    "closed", LogLevel::info, "the log was closed; what was appended is durable", "end_offset");
+    "closed", LogLevel::info, "the log was closed, and all records are durable", "end_offset");
 inline constexpr auto close_failed =
-    event("close_failed", LogLevel::error, "closing did not make everything durable", "category",
+    event("close_failed", LogLevel::error, "closing did not make all records durable", "category",
           "code", "error");
 inline constexpr auto snapshot_taken = event(
     "snapshot_taken", LogLevel::info, "a snapshot is complete and durable", "to", "begin_offset",
     "end_offset", "segments", "shared", "bytes", "bytes_copied", "took_seconds");
 inline constexpr auto snapshot_failed = event(
-    "snapshot_failed", LogLevel::error, "no snapshot was made", "to", "category", "code", "error");
+    "snapshot_failed", LogLevel::error, "a snapshot failed", "to", "category", "code", "error");
 inline constexpr auto restored =
-    event("restored", LogLevel::info, "a backup was restored, and verified", "backup",
+    event("restored", LogLevel::info, "a backup was restored and verified", "backup",
           "begin_offset", "end_offset", "segments", "bytes", "took_seconds");
-inline constexpr auto restore_failed =
-    event("restore_failed", LogLevel::error, "no backup was restored", "backup", "category", "code",
-          "error");
+inline constexpr auto restore_failed = event("restore_failed", LogLevel::error, "a restore failed",
+                                             "backup", "category", "code", "error");
 
 }  // namespace varve::inline v0::detail::events

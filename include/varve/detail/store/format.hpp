@@ -1,4 +1,5 @@
-// The on-disk format of segments: constants and the frame header. docs/format.md is its grammar.
+// The on-disk format of segments: constants and the frame header. docs/reference/format.md is its
+// grammar.
 #pragma once
 
 #include <cstddef>
