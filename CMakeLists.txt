@@ -70,8 +70,13 @@ endif()
 target_include_directories(
   varve SYSTEM PRIVATE $<TARGET_PROPERTY:xxHash::xxhash,INTERFACE_INCLUDE_DIRECTORIES>)
 
+# Not an option: the modules that open sockets need it.
+if(VARVE_WITH_RAFT OR VARVE_WITH_KAFKA OR VARVE_WITH_GRPC OR VARVE_WITH_HTTP)
+  set(VARVE_WITH_NET ON)
+endif()
+
 # The optional modules, each after those that it needs.
-set(varve_modules compress raft)
+set(varve_modules compress net raft)
 foreach(module IN LISTS varve_modules)
   string(TOUPPER "${module}" upper)
   if(VARVE_WITH_${upper})

@@ -2,10 +2,10 @@
 
 #include <charconv>
 
-namespace varve::inline v0::raft {
+namespace varve::inline v0::net {
 namespace {
 
-constexpr std::size_t name_bytes_max = 255;  // as of a host, which is a name's usual origin
+constexpr std::size_t name_bytes_max = 255;
 
 }  // namespace
 
@@ -33,11 +33,4 @@ Result<void> check_address(std::string_view what, const std::string& address, un
                    std::to_string(port_min) + " to " + std::to_string(port_max));
 }
 
-Result<void> check_name(std::string_view what, const std::string& name) {
-  if (!name.empty() && name.size() <= name_bytes_max) return {};
-  return Error(Errc::invalid_argument, std::string(what) + " has " + std::to_string(name.size()) +
-                                           " bytes: it must have 1 to " +
-                                           std::to_string(name_bytes_max));
-}
-
-}  // namespace varve::inline v0::raft
+}  // namespace varve::inline v0::net

@@ -1,4 +1,4 @@
-// How hosts name things: nodes by their addresses, HOST:PORT; logs and clusters as they like.
+// Parsing and validation of HOST:PORT addresses.
 #pragma once
 
 #include <string>
@@ -6,7 +6,7 @@
 
 #include "varve/result.hpp"
 
-namespace varve::inline v0::raft {
+namespace varve::inline v0::net {
 
 struct HostPort {
   std::string host{};  // without the brackets that IPv6 needs in an address
@@ -20,8 +20,4 @@ HostPort split_address(const std::string& address);
 Result<void> check_address(std::string_view what, const std::string& address,
                            unsigned port_min = 1);
 
-// Errc::invalid_argument unless a log or cluster may have that name: it is part of messages, and of
-// what a node says before it is trusted.
-Result<void> check_name(std::string_view what, const std::string& name);
-
-}  // namespace varve::inline v0::raft
+}  // namespace varve::inline v0::net

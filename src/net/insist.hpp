@@ -3,21 +3,13 @@
 
 #include <thread>
 
-namespace varve::inline v0::raft {
+#include "varve/detail/base/guard.hpp"
 
-// Whether it was done. What throws, which can only be for want of memory, may be half done.
-bool completes(const auto& call) noexcept {
-  try {
-    call();
-    return true;
-  } catch (...) {
-    return false;
-  }
-}
+namespace varve::inline v0::net {
 
 // Does what must be done. There will be memory for so little.
 void insist(const auto& call) noexcept {
-  while (!completes(call)) std::this_thread::yield();
+  while (!detail::guarded(call)) std::this_thread::yield();
 }
 
-}  // namespace varve::inline v0::raft
+}  // namespace varve::inline v0::net

@@ -17,11 +17,11 @@
 namespace varve::inline v0::net {
 
 // When a limit is reached, the oldest of the least trusted connections that count towards it is
-// closed. If all of them are fully trusted, the new connection is refused.
+// closed. If all of them are fully trusted, the new connection is refused. 0 means no limit.
 struct ListenerOptions {
   std::size_t connections_max = 10'000;
-  std::size_t connections_per_host_max = 0;  // 0: no limit
-  std::size_t untrusted_max = 1'024;         // connections before Stream::trust()
+  std::size_t connections_per_host_max = 0;
+  std::size_t untrusted_max = 1'024;  // connections before Stream::trust()
   // TLS handshakes run on the socket thread, and anybody can request one. After a burst, they start
   // at this interval, newest connection first.
   std::size_t handshake_burst = 64;
@@ -30,7 +30,7 @@ struct ListenerOptions {
 };
 
 // Resolves the HOST:PORT to listen on; the port may be 0. `what` names the setting in errors.
-// Pass `endpoint.address().is_loopback()` to auth::check_listener before listening.
+// Pass `endpoint.address().is_loopback()` to auth::ListenerSecurity::check before listening.
 Result<asio::ip::tcp::endpoint> resolve_listen_address(std::string_view what,
                                                        const std::string& address);
 
@@ -66,13 +66,17 @@ class Listener {
   struct Entry {
     std::weak_ptr<Stream> stream{};
     asio::ip::address host{};
+    bool started = false;  // its handshake
   };
 
   void accept();
-  bool make_room(const Stream& newcomer);
-  bool enforce(std::size_t limit, const std::function<bool(const Entry&)>& counts,
-               const Stream& newcomer, const char* why);
+  void accept_later(const std::shared_ptr<int>& accepting);
+  bool within_host_limit(const Stream& newcomer);
+  bool within_total_limits(const Stream& newcomer);
+  bool make_room(std::size_t limit, const std::function<bool(const Entry&)>& counts,
+                 const Stream& newcomer, const char* why);
   void start_handshakes();
+  void start_handshake(const std::shared_ptr<Stream>& stream);
 
   const ListenerOptions options_;
   const Accepted accepted_;

@@ -1,4 +1,4 @@
-// What replication has to say to the host's logger: see docs/reference/logging.md for the events.
+// Sends an event to the application's logger.
 #pragma once
 
 #include <initializer_list>
@@ -6,7 +6,7 @@
 
 #include "varve/logger.hpp"
 
-namespace varve::inline v0::raft {
+namespace varve::inline v0::net {
 
 inline void log_event(Logger* logger, LogLevel level, std::string_view name,
                       std::initializer_list<LogField> fields) noexcept {
@@ -17,4 +17,4 @@ inline void log_event(Logger* logger, LogLevel level, std::string_view name,
   }
 }
 
-}  // namespace varve::inline v0::raft
+}  // namespace varve::inline v0::net

@@ -13,7 +13,7 @@
 
 #include "varve/result.hpp"
 
-namespace varve::inline v0::raft {
+namespace varve::inline v0::net {
 
 template <class T>
 class Pending {
@@ -35,12 +35,12 @@ class Pending {
     state_->there.wait(lock, [this] { return state_->result.has_value(); });
     return *std::move(state_->result);
   }
-  Result<T> get(std::chrono::milliseconds timeout) const {
+  Result<T> get(std::chrono::milliseconds timeout, const char* timeout_context) const {
     constexpr std::chrono::hours longest{24 * 365};  // more would not fit a clock
     std::unique_lock lock(state_->mutex);
     if (!state_->there.wait_for(lock, std::min<std::chrono::milliseconds>(timeout, longest),
                                 [this] { return state_->result.has_value(); }))
-      return Error(Errc::timed_out, "a majority of the replicas did not answer");
+      return Error(Errc::timed_out, timeout_context);
     return *std::move(state_->result);
   }
 
@@ -68,4 +68,4 @@ class Pending {
   Error dropped_;
 };
 
-}  // namespace varve::inline v0::raft
+}  // namespace varve::inline v0::net

@@ -23,8 +23,11 @@ std::string to_text(const asio::ip::tcp::endpoint& endpoint);
 // Resolves HOST:PORT. Blocks for as long as the name servers take.
 Endpoints look_up(const std::string& address, asio::error_code& error);
 
-// Keeps the socket from child processes, which would hold its port, and moves it off descriptors
-// 0 to 2, so that an application that closed its standard output never prints to a peer.
+// Keeps the socket from programs that the application starts, which would hold its port.
+void close_on_exec(int socket) noexcept;
+
+// Also moves it off descriptors 0 to 2, so that an application that closed its standard output
+// never prints to a peer.
 void isolate(asio::ip::tcp::socket& socket);
 
 // Tries the endpoints in order, each for at most `timeout`, until one accepts.

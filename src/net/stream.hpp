@@ -93,7 +93,8 @@ class Stream : public std::enable_shared_from_this<Stream> {
 
   // Discards what is queued. Does nothing if already closed.
   void close(const std::string& why);
-  // Sends what is queued, then closes. Completed reads are no longer reported.
+  // Sends what is queued, then closes once the peer does, or after two seconds. Reads are no longer
+  // reported.
   void close_after_writes(std::string why);
   bool is_open() const noexcept { return open_; }
 
@@ -124,9 +125,12 @@ class Stream : public std::enable_shared_from_this<Stream> {
   void wait_until(Clock::time_point at);
   void check_deadlines();
   void write_soon();
-  void write_more() noexcept;
   void start_write();
   void finish_write(const asio::error_code& error, std::size_t size);
+  void dequeue(std::size_t size);
+  void close_if_throws(const auto& action);
+  void start_lingering();
+  void discard_input(const std::shared_ptr<std::vector<std::byte>>& scratch);
 
   asio::ip::tcp::socket socket_;
   ssl_ctx_st* const context_;
@@ -136,7 +140,7 @@ class Stream : public std::enable_shared_from_this<Stream> {
   asio::ip::tcp::endpoint local_;
   Trust trust_ = Trust::none;
   bool open_ = true;
-  std::optional<std::string> closing_;  // the reason given to close_after_writes()
+  std::optional<std::string> closing_;  // the reason, once closing has been requested
   Closed closed_;
   std::function<void()> written_;
 

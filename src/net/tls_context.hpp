@@ -19,7 +19,10 @@ struct TlsSettings {
   TlsVersion version_min = TlsVersion::tls1_3;
 };
 
-using TlsContext = std::unique_ptr<SSL_CTX, decltype(&SSL_CTX_free)>;
+struct FreeTlsContext {
+  void operator()(SSL_CTX* context) const noexcept { SSL_CTX_free(context); }
+};
+using TlsContext = std::unique_ptr<SSL_CTX, FreeTlsContext>;
 
 // Errors name the file at fault: a system error if it cannot be read, and Errc::invalid_argument
 // if its content is wrong.

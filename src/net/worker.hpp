@@ -4,17 +4,19 @@
 #include <condition_variable>
 #include <deque>
 #include <functional>
+#include <memory>
 #include <mutex>
-#include <thread>
 #include <utility>
 
-#include "net/thread.hpp"
+#include "varve/detail/base/service_thread.hpp"
 
-namespace varve::inline v0::raft {
+namespace varve::inline v0::net {
 
 class Worker {
  public:
-  Worker() : thread_(start_thread([this] { work(); })) {}
+  // Throws varve::Exception if the thread cannot be started.
+  explicit Worker(const char* name = "varve-worker")
+      : thread_(detail::ServiceThread::start(name, [this] { work(); }).value()) {}
   Worker(const Worker&) = delete;
   Worker& operator=(const Worker&) = delete;
   ~Worker() { stop(); }
@@ -42,7 +44,7 @@ class Worker {
       stopped_ = true;
     }
     more_.notify_one();
-    if (thread_.joinable()) thread_.join();
+    thread_.reset();
   }
 
  private:
@@ -73,7 +75,7 @@ class Worker {
   std::deque<Job> jobs_;
   const void* running_ = nullptr;  // whose job is under way
   bool stopped_ = false;
-  std::thread thread_;
+  std::unique_ptr<detail::ServiceThread> thread_;
 };
 
-}  // namespace varve::inline v0::raft
+}  // namespace varve::inline v0::net

@@ -2,11 +2,8 @@
 
 # The guard knows this engine's inside: another version needs another guard.
 find_package(raft 0.15 EXACT REQUIRED)
-find_package(asio REQUIRED)
-find_package(OpenSSL 3 REQUIRED)
 
 set(sources
-  ../net/address.cpp
   consensus/engine.cpp
   consensus/replica.cpp
   consensus/replica_install.cpp
@@ -16,11 +13,11 @@ set(sources
   consensus/replica_scrub.cpp
   consensus/state_keeper.cpp
   node/cluster.cpp
-  node/connection.cpp
   node/group.cpp
   node/group_origin.cpp
   node/mesh.cpp
   node/node.cpp
+  node/peer_connection.cpp
   node/recover.cpp
   node/replica_events.cpp)
 file(GLOB headers CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/include/varve/raft/*.hpp")
@@ -38,9 +35,8 @@ varve_add_component(
 target_link_libraries(
   varve_raft
   PUBLIC varve::core
-  PRIVATE raft::raft OpenSSL::SSL)
+  PRIVATE raft::raft)
+varve_use_net(varve_raft)
 # Headers only, which our sources alone include.
 target_include_directories(
-  varve_raft SYSTEM PRIVATE $<TARGET_PROPERTY:asio::asio,INTERFACE_INCLUDE_DIRECTORIES>
-                            $<TARGET_PROPERTY:xxHash::xxhash,INTERFACE_INCLUDE_DIRECTORIES>)
-target_compile_definitions(varve_raft PRIVATE ASIO_STANDALONE ASIO_NO_DEPRECATED)
+  varve_raft SYSTEM PRIVATE $<TARGET_PROPERTY:xxHash::xxhash,INTERFACE_INCLUDE_DIRECTORIES>)

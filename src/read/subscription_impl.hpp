@@ -10,8 +10,8 @@
 #include <thread>
 
 #include "runtime/process.hpp"
-#include "runtime/service_thread.hpp"
 #include "varve/detail/base/failure.hpp"
+#include "varve/detail/base/service_thread.hpp"
 #include "varve/detail/state/log_core.hpp"
 #include "varve/error.hpp"
 #include "varve/pin.hpp"

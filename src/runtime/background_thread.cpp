@@ -12,8 +12,8 @@
 #include <vector>
 
 #include "runtime/process.hpp"
-#include "runtime/service_thread.hpp"
 #include "varve/detail/base/guard.hpp"
+#include "varve/detail/base/service_thread.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::detail {

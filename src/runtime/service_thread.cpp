@@ -1,4 +1,4 @@
-#include "runtime/service_thread.hpp"
+#include "varve/detail/base/service_thread.hpp"
 
 #include <pthread.h>
 

@@ -1,6 +1,4 @@
 // What goes over a connection, and what it may cost.
-#include "raft/node/connection.hpp"
-
 #include <fcntl.h>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -18,10 +16,11 @@
 #include <utility>
 #include <vector>
 
-#include "certificates.hpp"
 #include "dialer.hpp"
-#include "raft/node/tls.hpp"
+#include "raft/node/peer_connection.hpp"
+#include "raft/node/peer_tls.hpp"
 #include "support/catch.hpp"
+#include "support/certificates.hpp"
 #include "support/comes_true.hpp"
 #include "told_events.hpp"
 
@@ -40,8 +39,8 @@ struct Ends {
   Ends() {
     asio::ip::tcp::acceptor acceptor(io, {asio::ip::address_v4::loopback(), 0});
     from.connect(acceptor.local_endpoint());
-    to = std::make_shared<raft::Connection>(acceptor.accept(), nullptr);
-    to->trust();
+    to = std::make_shared<raft::PeerConnection>(acceptor.accept(), nullptr);
+    to->stream().trust();
     to->read([this](Bytes, Bytes payload) { heard.assign(payload.begin(), payload.end()); },
              [](const std::string&) {});
   }
@@ -49,13 +48,13 @@ struct Ends {
 
   asio::io_context io{1};
   asio::ip::tcp::socket from{io};
-  std::shared_ptr<raft::Connection> to;
+  std::shared_ptr<raft::PeerConnection> to;
   std::vector<std::byte> heard;
 };
 
 TEST_CASE("raft: a message takes memory as it arrives, not as it is announced", "[raft][tls]") {
   Ends ends;
-  const std::array<std::uint32_t, 3> announced{16, raft::Connection::payload_bytes_max, 0};
+  const std::array<std::uint32_t, 3> announced{16, raft::PeerConnection::payload_bytes_max, 0};
   const std::size_t before = resident_bytes();
   asio::write(ends.from, asio::buffer(announced));
   REQUIRE(ends.io.run_one() == 1);  // it has been read
@@ -64,9 +63,9 @@ TEST_CASE("raft: a message takes memory as it arrives, not as it is announced", 
 
 TEST_CASE("raft: messages of any size arrive whole", "[raft][tls]") {
   Ends ends;
-  const auto from = std::make_shared<raft::Connection>(std::move(ends.from), nullptr);
+  const auto from = std::make_shared<raft::PeerConnection>(std::move(ends.from), nullptr);
   std::size_t size = 1;
-  for (; size <= raft::Connection::payload_bytes_max / 4; size = size * 9 + 1) {
+  for (; size <= raft::PeerConnection::payload_bytes_max / 4; size = size * 9 + 1) {
     std::vector<std::byte> said(size);
     for (std::size_t i = 0; i < size; i += 1000) said[i] = static_cast<std::byte>(i / 1000);
     REQUIRE(from->write(std::vector<std::byte>(20), said));
@@ -86,16 +85,17 @@ TEST_CASE("raft: who hangs up is told as that, by TLS, too", "[raft][tls]") {
   asio::ip::tcp::acceptor acceptor(io, {asio::ip::address_v4::loopback(), 0});
   asio::ip::tcp::socket socket(io);
   socket.connect(acceptor.local_endpoint());
-  const auto client = std::make_shared<raft::Connection>(std::move(socket), tls.get());
-  const auto server = std::make_shared<raft::Connection>(acceptor.accept(), tls.get());
+  const auto client = std::make_shared<raft::PeerConnection>(std::move(socket), tls.get());
+  const auto server = std::make_shared<raft::PeerConnection>(acceptor.accept(), tls.get());
   std::string ended;
-  client->open(asio::ssl::stream_base::client, "127.0.0.1", [&](const std::string& error) {
+  client->stream().handshake(net::Stream::Side::client, "127.0.0.1", [&](const std::string& error) {
     CHECK(error.empty());
     client->read([](Bytes, Bytes) {}, [&](const std::string& why) { ended = why; });
   });
-  server->open(asio::ssl::stream_base::server, "", [&](const std::string&) { server->close(""); });
+  server->stream().handshake(net::Stream::Side::server, "",
+                             [&](const std::string&) { server->close(""); });
   io.run();
-  CHECK(ended == raft::Connection::hung_up);
+  CHECK(ended == net::Stream::peer_closed);
 }
 
 // A host that has closed one may print or read there all the same.
@@ -106,22 +106,22 @@ TEST_CASE("raft: no connection takes the place of a standard stream", "[raft][no
   ::close(STDIN_FILENO);
   const auto is_free = [] { return ::fcntl(STDIN_FILENO, F_GETFD) == -1; };
   bool free_while_connecting = false;
-  std::shared_ptr<raft::Connection> from;
-  raft::reach(io, {acceptor.local_endpoint()}, std::chrono::seconds(20),
-              [&](const asio::error_code&, asio::ip::tcp::socket socket) {
-                free_while_connecting = is_free();
-                from = std::make_shared<raft::Connection>(std::move(socket), nullptr);
-              });
+  std::shared_ptr<raft::PeerConnection> from;
+  net::connect(io, {acceptor.local_endpoint()}, std::chrono::seconds(20),
+               [&](const asio::error_code&, asio::ip::tcp::socket socket) {
+                 free_while_connecting = is_free();
+                 from = std::make_shared<raft::PeerConnection>(std::move(socket), nullptr);
+               });
   io.run();
-  const auto to = std::make_shared<raft::Connection>(acceptor.accept(), nullptr);
+  const auto to = std::make_shared<raft::PeerConnection>(acceptor.accept(), nullptr);
   const bool free_when_accepted = is_free();
   ::dup2(input, STDIN_FILENO);
   ::close(input);
   CHECK(free_while_connecting);
   CHECK(free_when_accepted);
 
-  from->trust();
-  to->trust();
+  from->stream().trust();
+  to->stream().trust();
   CHECK(from->write({}, std::vector<std::byte>(9)));
   std::size_t heard = 0;
   to->read(
@@ -141,9 +141,10 @@ TEST_CASE("raft: who is connected to itself has found nobody", "[raft][node]") {
   asio::ip::tcp::socket socket(io, {asio::ip::address_v4::loopback(), 0});
   const auto own = socket.local_endpoint();
   socket.connect(own);
-  const auto connection = std::make_shared<raft::Connection>(std::move(socket), nullptr);
+  const auto connection = std::make_shared<raft::PeerConnection>(std::move(socket), nullptr);
   std::string why;
-  connection->open(asio::ssl::stream_base::client, "", [&](const auto& error) { why = error; });
+  connection->stream().handshake(net::Stream::Side::client, "",
+                                 [&](const auto& error) { why = error; });
   CHECK(why == "Connection refused");
   constexpr bool in_use_too = false;
   CHECK_NOTHROW(asio::ip::tcp::acceptor(io, own, in_use_too));

@@ -13,8 +13,8 @@
 #include <string>
 #include <thread>
 
-#include "certificates.hpp"
 #include "dialer.hpp"
+#include "support/certificates.hpp"
 #include "trio.hpp"
 
 namespace varve::test {

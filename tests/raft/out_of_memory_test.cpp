@@ -7,10 +7,10 @@
 #include <utility>
 #include <vector>
 
-#include "certificates.hpp"
 #include "net/pending.hpp"
 #include "raft/node/mesh.hpp"
 #include "script.hpp"
+#include "support/certificates.hpp"
 #include "support/shortage.hpp"
 #include "trio.hpp"
 
@@ -49,7 +49,7 @@ class EngineToo {
 };
 
 TEST_CASE("out of memory: whoever asked has an answer", "[raft][memory]") {
-  const Pending<int> pending;
+  const net::Pending<int> pending;
   { const auto dropped = pending.answer(); }
   CHECK(fails_with(pending.get(), std::errc::not_enough_memory));
 }

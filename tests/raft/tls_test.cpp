@@ -19,8 +19,8 @@
 #include <variant>
 #include <vector>
 
-#include "certificates.hpp"
 #include "raft/protocol/envelope.hpp"
+#include "support/certificates.hpp"
 #include "support/child.hpp"
 #include "told_events.hpp"
 #include "trio.hpp"
@@ -120,7 +120,7 @@ std::string answer_to(const std::string& address, Bytes says, const char* from =
   return hear_out(fd);
 }
 
-// As a Connection would send it.
+// As a PeerConnection would send it.
 std::vector<std::byte> frame_of(const std::vector<std::byte>& envelope,
                                 const std::vector<std::byte>& payload) {
   const std::uint64_t check = detail::checksum(payload, detail::checksum(envelope));

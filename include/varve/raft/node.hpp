@@ -22,17 +22,14 @@
 #include "varve/logger.hpp"
 #include "varve/replicator.hpp"
 #include "varve/result.hpp"
+#include "varve/tls.hpp"
 
 namespace varve::inline v0::raft {
 
 // Who this node is, and whom it believes: files in PEM format. Nodes speak TLS 1.3 and each shows a
 // certificate that the authority signed and that names the host of its address, as a DNS name or an
 // IP address.
-struct Tls {
-  std::filesystem::path certificate{};
-  std::filesystem::path key{};  // not encrypted
-  std::filesystem::path authority{};
-};
+using varve::Tls;
 
 struct NodeOptions {
   // Nodes of another cluster are refused. 1 to 255 bytes.

@@ -7,8 +7,9 @@
 #include <utility>
 
 #include "net/address.hpp"
-#include "raft/node/connection.hpp"
-#include "raft/node/tls.hpp"
+#include "net/socket.hpp"
+#include "raft/node/peer_connection.hpp"
+#include "raft/node/peer_tls.hpp"
 #include "raft/protocol/envelope.hpp"
 #include "varve/raft/node.hpp"
 
@@ -18,14 +19,14 @@ namespace {
 // One question to one node.
 class Question {
  public:
-  Question(const Cluster::Options& options, asio::ssl::context* tls)
-      : options_(options), tls_(tls) {}
+  Question(const Cluster::Options& options, SSL_CTX* tls) : options_(options), tls_(tls) {}
 
   Result<Answer> put(const std::string& address, const std::string& log, const Ask& ask) {
-    if (const auto valid = check_address("the node to ask", address); !valid) return valid.error();
+    if (const auto valid = net::check_address("the node to ask", address); !valid)
+      return valid.error();
     asio::error_code unknown;
-    const Endpoints endpoints = look_up(address, unknown);
-    if (unknown) return to_error(unknown, address);
+    const net::Endpoints endpoints = net::look_up(address, unknown);
+    if (unknown) return net::to_error(unknown, address);
     if (tls_ == nullptr && !options_.insecure)
       if (const auto allowed = allow_plain_text(endpoints); !allowed)
         return Error(Errc::invalid_argument, address + ": " + allowed.error().context());
@@ -35,20 +36,21 @@ class Question {
     timer.async_wait([&](const asio::error_code& error) {
       if (!error) end(silence(address));
     });
-    reach(io_, endpoints, timeout / static_cast<int>(endpoints.size()),
-          [&](const asio::error_code& error, asio::ip::tcp::socket socket) {
-            if (error)
-              return end(error == asio::error::timed_out ? silence(address)
-                                                         : to_error(error, address));
-            connection_ = std::make_shared<Connection>(std::move(socket), tls_);
-            connection_->trust();  // with time: `timer` says how long it may take
-            connection_->open(
-                asio::ssl::stream_base::client, split_address(address).host,
-                [&](const std::string& why) {
-                  if (why.empty()) return talk(address, log, ask);
-                  end(Error(std::make_error_code(std::errc::protocol_error), address + ": " + why));
-                });
-          });
+    net::connect(
+        io_, endpoints, timeout / static_cast<int>(endpoints.size()),
+        [&](const asio::error_code& error, asio::ip::tcp::socket socket) {
+          if (error)
+            return end(error == asio::error::timed_out ? silence(address)
+                                                       : net::to_error(error, address));
+          connection_ = std::make_shared<PeerConnection>(std::move(socket), tls_);
+          connection_->stream().trust();  // with time: `timer` says how long it may take
+          connection_->stream().handshake(
+              net::Stream::Side::client, net::split_address(address).host,
+              [&](const std::string& why) {
+                if (why.empty()) return talk(address, log, ask);
+                end(Error(std::make_error_code(std::errc::protocol_error), address + ": " + why));
+              });
+        });
     io_.run();
     return *std::move(answer_);
   }
@@ -63,7 +65,7 @@ class Question {
 
   void talk(const std::string& address, const std::string& log, const Ask& ask) {
     asked_ = ask.request != Request::status;
-    connection_->trust();
+    connection_->stream().trust();
     connection_->write(encode(Envelope{Kind::hello, {}, 0, 0}),
                        encode(Hello{protocol_version, options_.cluster, {}}));
     connection_->write(encode(Envelope{Kind::ask, log, 0, 0}), encode(ask));
@@ -99,19 +101,19 @@ class Question {
   }
 
   const Cluster::Options& options_;
-  asio::ssl::context* tls_;
+  SSL_CTX* tls_;
   asio::io_context io_{1};
-  std::shared_ptr<Connection> connection_;
+  std::shared_ptr<PeerConnection> connection_;
   bool asked_ = false;  // for something that may take a while
   std::optional<Result<Answer>> answer_;
 };
 
-Result<Answer> ask_node(const Cluster::Options& options, asio::ssl::context* tls,
-                        const std::string& address, const std::string& log, const Ask& ask) {
+Result<Answer> ask_node(const Cluster::Options& options, SSL_CTX* tls, const std::string& address,
+                        const std::string& log, const Ask& ask) {
   try {
     return Question(options, tls).put(address, log, ask);
   } catch (const std::system_error& error) {  // there are no more descriptors
-    return to_error(error.code(), address);
+    return net::to_error(error.code(), address);
   }
 }
 

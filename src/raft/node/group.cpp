@@ -10,6 +10,8 @@
 
 #include "net/address.hpp"
 #include "net/insist.hpp"
+#include "raft/node/check_name.hpp"
+#include "varve/detail/base/guard.hpp"
 
 namespace varve::inline v0::raft {
 namespace {
@@ -22,8 +24,8 @@ Error closed_error() { return {Errc::closed, "the replicated log is not open"}; 
 }  // namespace
 
 void Shared::call(const auto& what) noexcept {
-  insist([&] {
-    const Pending<void> done;
+  net::insist([&] {
+    const net::Pending<void> done;
     asio::post(io, [&what, answer = done.answer()] {
       what();
       answer({});
@@ -55,7 +57,7 @@ Result<void> Group::start(ReplicaLog& log) {
     if (auto told = check_told(); !told) return told;
   }
   try {
-    writer_ = std::make_unique<Worker>();
+    writer_ = std::make_unique<net::Worker>();
   } catch (const std::system_error& error) {
     return Error(error.code(), "start the thread that writes the log");
   }
@@ -85,9 +87,9 @@ Result<void> Group::start(ReplicaLog& log) {
 Result<void> Group::check_origin() const {
   if (auto valid = check_name("the replicated log's name", log_); !valid) return valid;
   for (const std::string& seed : origin_.seeds)
-    if (auto valid = check_address("Origin::seeds", seed); !valid) return valid;
+    if (auto valid = net::check_address("Origin::seeds", seed); !valid) return valid;
   for (auto founder = origin_.founders.begin(); founder != origin_.founders.end(); ++founder) {
-    if (auto valid = check_address("Origin::founders", *founder); !valid) return valid;
+    if (auto valid = net::check_address("Origin::founders", *founder); !valid) return valid;
     if (std::find(origin_.founders.begin(), founder, *founder) != founder)
       return Error(Errc::invalid_argument, "Origin::founders: '" + *founder + "' is there twice");
   }
@@ -130,12 +132,12 @@ void Group::stop() noexcept {
 
 Result<OffsetRange> Group::append(const ReplicaEntry& batch, Ack ack) {
   constexpr std::size_t envelope_bytes = 4096;  // what else a message has
-  if (batch.body.size() > Connection::payload_bytes_max - envelope_bytes)
+  if (batch.body.size() > PeerConnection::payload_bytes_max - envelope_bytes)
     return Error(Errc::batch_too_large,
                  "a batch of " + std::to_string(batch.body.size()) +
                      " bytes; what replicas send each other has at most " +
-                     std::to_string(Connection::payload_bytes_max - envelope_bytes));
-  const Pending<OffsetRange> range(
+                     std::to_string(PeerConnection::payload_bytes_max - envelope_bytes));
+  const net::Pending<OffsetRange> range(
       Error(Errc::indeterminate, "there was no memory to say what became of it"));
   Replica::Proposal proposal{EntryBuffer(batch), ack, range.answer()};
   {
@@ -163,12 +165,12 @@ void Group::take_proposals() {
 }
 
 Result<Offset> Group::read_barrier(std::chrono::milliseconds timeout) {
-  const Pending<Offset> end;
+  const net::Pending<Offset> end;
   shared_->call([this, answer = end.answer()] {
     if (replica_ && !founding_) return replica_->read_barrier(answer);
     answer(replica_ ? not_begun() : closed_error());
   });
-  return end.get(timeout);
+  return end.get(timeout, "a majority of the replicas did not answer");
 }
 
 Replication Group::status() const {
@@ -203,11 +205,11 @@ bool Group::send(const Member& to, std::vector<std::byte> message) {
 }
 
 void Group::run(std::function<void()> work, std::function<void()> done, bool aside) {
-  Worker& worker = aside ? shared_->reader : *writer_;
+  net::Worker& worker = aside ? shared_->reader : *writer_;
   worker.run(this, [this, work = std::move(work), done = std::move(done)] {
-    const bool worked = completes(work);
+    const bool worked = detail::guarded(work);
     // Posted before stop() goes on, so the replica is still there, and waits for this.
-    insist([&] {
+    net::insist([&] {
       asio::post(shared_->io, [this, worked, done] {
         if (replica_) worked ? drive(done) : replica_->lack_memory();
         tell_changes();
@@ -218,7 +220,7 @@ void Group::run(std::function<void()> work, std::function<void()> done, bool asi
 
 // Has the replica do something.
 void Group::drive(const auto& call) {
-  if (!completes(call)) replica_->lack_memory();
+  if (!detail::guarded(call)) replica_->lack_memory();
 }
 
 void Group::tick() {

@@ -28,7 +28,7 @@ namespace varve::inline v0::raft {
 struct Shared {
   asio::io_context& io;
   Mesh& mesh;
-  Worker& reader;  // reads for followers that lack much
+  net::Worker& reader;  // reads for followers that lack much
   const NodeOptions& options;
   std::map<std::string, class Group*>& groups;  // that are open, by their logs' names
   const pid_t process = ::getpid();             // whose threads do the work
@@ -91,7 +91,7 @@ class Group final : public Replicator, public ReplicaHost {
   bool open_ = false;
 
   std::unique_ptr<Replica> replica_;
-  std::unique_ptr<Worker> writer_;
+  std::unique_ptr<net::Worker> writer_;
   bool begun_ = false;    // the replica takes part
   bool joining_ = false;  // it must ask to be a member, or to vote
   // Set while the first entry is being written, when nobody else may use the replica: how it fared

@@ -8,6 +8,7 @@
 #include "net/insist.hpp"
 #include "net/log_event.hpp"
 #include "raft/node/group.hpp"
+#include "varve/detail/base/guard.hpp"
 
 namespace varve::inline v0::raft {
 
@@ -106,7 +107,8 @@ void Group::meet(const std::string& address, const Meet& message) {
 void Group::found(const Members& members, bool joins) {
   Replication before = replica_->status();
   const auto done = std::make_shared<Result<void>>(Errc::no_space);  // or memory
-  run([this, members, done] { (void)completes([&] { *done = replica_->bootstrap(members); }); },
+  run([this, members,
+       done] { (void)detail::guarded([&] { *done = replica_->bootstrap(members); }); },
       [this, done, joins] {
         founding_.reset();
         if (!*done && done->error() != Errc::no_space) replica_->fail(done->error());
@@ -130,7 +132,8 @@ Join Group::join() const { return {self(), replica_->is_new()}; }
 
 // What a replica holds already, of another log with that name, would contradict what is here.
 Result<void> Group::check_joins(const Member& member, bool is_new) const {
-  if (auto valid = check_address("a new member's address", member.address); !valid) return valid;
+  if (auto valid = net::check_address("a new member's address", member.address); !valid)
+    return valid;
   const Members members = replica_->members();
   if (is_new || std::any_of(members.begin(), members.end(),
                             [&](const Member& one) { return one.id == member.id; }))
@@ -149,10 +152,10 @@ void Group::note_refused(const Member& who, const Error& why, std::uint64_t pati
   std::uint64_t& since = refused_.emplace(who.id, now).first->second;
   if (since == 0 || now - since < patience_ms) return;
   since = 0;
-  log_event(shared_->options.logger.get(), LogLevel::error, "replication_join_refused",
-            {{"log", std::string_view(log_)},
-             {"peer", std::string_view(who.address)},
-             {"error", std::string_view(why.context())}});
+  net::log_event(shared_->options.logger.get(), LogLevel::error, "replication_join_refused",
+                 {{"log", std::string_view(log_)},
+                  {"peer", std::string_view(who.address)},
+                  {"error", std::string_view(why.context())}});
 }
 
 // It asks again until it is what it wants to be.
@@ -192,7 +195,7 @@ void Group::ask_to_join() {
   for (const std::string& seed : origin_.seeds) {
     ask(seed, {});
     for (const std::string& one : shared_->mesh.addresses_of(seed))
-      ask(one, split_address(seed).host);
+      ask(one, net::split_address(seed).host);
   }
 }
 

@@ -1,13 +1,11 @@
 #include "raft/node/mesh.hpp"
 
-#include <sys/socket.h>
-
 #include <algorithm>
 #include <utility>
 
 #include "net/address.hpp"
 #include "net/log_event.hpp"
-#include "raft/node/tls.hpp"
+#include "raft/node/peer_tls.hpp"
 
 namespace varve::inline v0::raft {
 namespace {
@@ -19,37 +17,33 @@ constexpr std::chrono::milliseconds dial_max{1000};  // then anew: TCP itself wo
 // forgotten, with its connection and what trouble there was.
 constexpr std::chrono::minutes forgotten_after{1};
 
-// Whoever keeps connecting must not get hold of all descriptors that the host may have.
-constexpr std::size_t incoming_max = 256;
-constexpr std::chrono::milliseconds accept_again{100};
-constexpr std::size_t question_bytes_max = 64u << 10;  // from who is no node
-
-// Shaking hands by TLS takes time of the thread that sends heartbeats, and whoever connects can ask
-// for it: some may at once, and then one at a time.
-constexpr std::chrono::milliseconds admit_every{5};
-constexpr std::chrono::milliseconds admit_ahead = 16 * admit_every;
-
-std::string text_of(const asio::ip::tcp::endpoint& endpoint) {
-  const std::string host = endpoint.address().to_string();
-  return (endpoint.address().is_v6() ? "[" + host + "]" : host) + ":" +
-         std::to_string(endpoint.port());
+net::ListenerOptions listener_options() {
+  return {.connections_max = 256,  // peers must not use up the application's descriptors
+          .connections_per_host_max = 0,
+          .untrusted_max = 0,
+          // Handshakes take time from the thread that sends heartbeats.
+          .handshake_burst = 16,
+          .handshake_interval = std::chrono::milliseconds(5),
+          .stream = PeerConnection::stream_options()};
 }
 
 }  // namespace
 
 Mesh::Mesh(asio::io_context& io, const NodeOptions& options, Heard heard)
-    : io_(io), options_(options), heard_(std::move(heard)), acceptor_(io), accept_again_(io) {}
+    : io_(io),
+      options_(options),
+      heard_(std::move(heard)),
+      listener_(
+          io, listener_options(), [this](const auto& stream) { greet(stream); },
+          [this](const auto& peer, const auto& why) { tell_refused(peer, why); }) {}
 
 Result<void> Mesh::listen() {
   auto tls = make_tls(options_.tls);
   if (!tls) return tls.error();
   tls_ = *std::move(tls);
-  asio::error_code error;
-  const Endpoints found = look_up(options_.listen, error);
-  if (error)
-    return Error(Errc::invalid_argument,
-                 "NodeOptions::listen, " + options_.listen + ": " + error.message());
-  const asio::ip::tcp::endpoint& endpoint = found.front();
+  const auto found = net::resolve_listen_address("NodeOptions::listen", options_.listen);
+  if (!found) return found.error();
+  const asio::ip::tcp::endpoint& endpoint = *found;
   if (!tls_ && !options_.insecure && !endpoint.address().is_loopback())
     return Error(Errc::invalid_argument,
                  "NodeOptions::listen is " + options_.listen +
@@ -58,37 +52,22 @@ Result<void> Mesh::listen() {
     return Error(Errc::invalid_argument,
                  "NodeOptions::listen is " + options_.listen +
                      ", by which nobody can reach this node: say in NodeOptions::address what can");
-  acceptor_.open(endpoint.protocol(), error);
-  keep_from_programs(acceptor_.native_handle());
-  if (!error) acceptor_.set_option(asio::ip::tcp::acceptor::reuse_address(true), error);
-  if (!error) acceptor_.bind(endpoint, error);
-  if (!error) acceptor_.listen(asio::socket_base::max_listen_connections, error);
-  if (error) return to_error(error, "listen on " + options_.listen);
-  address_ = options_.address.empty() ? text_of(acceptor_.local_endpoint()) : options_.address;
-  accept();
+  if (auto listening = listener_.listen(endpoint, tls_.get()); !listening) return listening;
+  address_ = options_.address.empty() ? net::to_text(listener_.endpoint()) : options_.address;
   return {};
 }
 
 void Mesh::close() {
   closed_ = true;
-  // So that the port is free although a child that was forked has the socket, too.
-  ::shutdown(acceptor_.native_handle(), SHUT_RDWR);
-  asio::error_code ignored;
-  acceptor_.close(ignored);
-  accept_again_.cancel();
+  listener_.close();
   for (auto& [address, peer] : peers_)
     if (const auto connection = std::exchange(peer.connection, nullptr)) connection->close("");
-  for (const auto& one : incoming_)
-    if (const auto connection = one.lock()) connection->close("");
-  waiting_.clear();
 }
 
 // ---- who comes ---------------------------------------------------------------------------------
 
 void Mesh::tick(std::chrono::steady_clock::time_point now) {
-  // Where memory runs out, asio forgets what it was to do.
-  if (!closed_ && accepting_.expired()) accept();
-  admit();
+  listener_.resume();
   for (const std::string& address : names_.take_answered(now - forgotten_after))
     connect_to(address);
   std::erase_if(peers_, [&](const auto& one) {
@@ -99,64 +78,10 @@ void Mesh::tick(std::chrono::steady_clock::time_point now) {
   });
 }
 
-void Mesh::accept() {
-  const auto accepting = std::make_shared<int>();
-  accepting_ = accepting;
-  acceptor_.async_accept(
-      [this, accepting](const asio::error_code& error, asio::ip::tcp::socket socket) {
-        if (closed_) return;
-        const auto connection =
-            error ? nullptr : std::make_shared<Connection>(std::move(socket), tls_.get());
-        if (error || !make_room(*connection)) {  // no descriptor is left, or will be soon
-          accept_again_.expires_after(accept_again);
-          accept_again_.async_wait([this, accepting](const asio::error_code& stopped) {
-            if (!stopped) accept();
-          });
-          return;
-        }
-        accept();
-        incoming_.push_back(connection);
-        waiting_.push_back(connection);
-        admit();
-      });
-}
-
-// Who is trusted least goes first, the oldest of them: neither strangers nor those who only ask
-// must keep out members.
-bool Mesh::make_room(const Connection& newcomer) {
-  std::erase_if(incoming_, [](const auto& one) { return one.expired(); });
-  if (incoming_.size() < incoming_max) return true;
-  const auto place = std::min_element(
-      incoming_.begin(), incoming_.end(),
-      [](const auto& a, const auto& b) { return a.lock()->bytes_max() < b.lock()->bytes_max(); });
-  const auto least = place->lock();
-  const bool all_members = least->bytes_max() == Connection::message_bytes_max;
-  tell_refused((all_members ? newcomer : *least).remote(), "there are too many connections");
-  if (all_members) return false;
-  std::erase(waiting_, least);
-  incoming_.erase(place);
-  least->close("");
-  return true;
-}
-
-// Who came last goes first: it is the likeliest to be there still.
-void Mesh::admit() {
-  const auto now = std::chrono::steady_clock::now();
-  while (!waiting_.empty() && (!tls_ || admitted_until_ < now + admit_ahead)) {
-    admitted_until_ = std::max(admitted_until_, now) + admit_every;
-    const auto connection = waiting_.back();
-    waiting_.pop_back();
-    connection->open(asio::ssl::stream_base::server, "",
-                     [this, connection, remote = connection->remote()](const std::string& why) {
-                       if (why.empty()) return greet(connection, remote);
-                       tell_refused(remote, why);
-                       connection->close(why);
-                     });
-  }
-}
-
 // Its first message must say who it is. Whatever else it says goes unheard if it is refused.
-void Mesh::greet(const std::shared_ptr<Connection>& connection, const std::string& remote) {
+void Mesh::greet(const std::shared_ptr<net::Stream>& stream) {
+  const auto connection = std::make_shared<PeerConnection>(stream);
+  const std::string remote = stream->remote();
   const auto peer = std::make_shared<std::optional<std::string>>();
   const auto refused = std::make_shared<bool>(false);
   connection->read(
@@ -181,7 +106,8 @@ void Mesh::greet(const std::shared_ptr<Connection>& connection, const std::strin
         if (why.empty()) {
           *peer = hello.address;
           note_speaking(hello.address);
-          return hello.address.empty() ? from->trust(question_bytes_max) : from->trust();
+          return from->stream().trust(hello.address.empty() ? net::Trust::limited
+                                                            : net::Trust::full);
         }
         tell_refused(hello.address.empty() ? remote : hello.address, why);
         from->write(encode(Envelope{Kind::refusal, {}, 0, 0}), encode(Refusal{why}));
@@ -189,7 +115,7 @@ void Mesh::greet(const std::shared_ptr<Connection>& connection, const std::strin
       },
       [this, peer, refused, remote](const std::string& why) {
         // Who hangs up without a word has looked whether somebody listens.
-        const bool told = *peer || *refused || why.empty() || why == Connection::hung_up;
+        const bool told = *peer || *refused || why.empty() || why == net::Stream::peer_closed;
         if (!told) tell_refused(remote, why);
       });
 }
@@ -200,7 +126,7 @@ void Mesh::greet(const std::shared_ptr<Connection>& connection, const std::strin
 void Mesh::tell_refused(const std::string& peer, const std::string& why) {
   constexpr std::size_t remembered_max = 32;
   constexpr std::chrono::minutes remembered_for{1};
-  const std::string what = split_address(peer).host + ": " + why;
+  const std::string what = net::split_address(peer).host + ": " + why;
   if (std::any_of(refused_.begin(), refused_.end(),
                   [&](const auto& one) { return one.first == what; }))
     return;
@@ -210,22 +136,23 @@ void Mesh::tell_refused(const std::string& peer, const std::string& why) {
     refused_.pop_front();
   }
   refused_.emplace_back(what, now);
-  log_event(options_.logger.get(), LogLevel::warn, "replication_peer_refused",
-            {{"node", std::string_view(address_)},
-             {"peer", std::string_view(peer)},
-             {"error", std::string_view(why)}});
+  net::log_event(options_.logger.get(), LogLevel::warn, "replication_peer_refused",
+                 {{"node", std::string_view(address_)},
+                  {"peer", std::string_view(peer)},
+                  {"error", std::string_view(why)}});
 }
 
 // Why this is nobody to talk to; empty: it is.
-std::string Mesh::refuse(const Hello& hello, const Connection& connection) const {
+std::string Mesh::refuse(const Hello& hello, const PeerConnection& connection) const {
   if (hello.protocol != protocol_version)
     return "it speaks version " + std::to_string(hello.protocol) + " of the protocol, " + address_ +
            " speaks " + std::to_string(protocol_version);
   if (hello.cluster != options_.cluster)
     return "it is of the cluster '" + hello.cluster + "', " + address_ + " of '" +
            options_.cluster + "'";
-  if (!hello.address.empty() && !connection.certificate_names(split_address(hello.address).host))
-    return "its certificate does not name " + split_address(hello.address).host;
+  if (!hello.address.empty() &&
+      !connection.stream().certificate_names(net::split_address(hello.address).host))
+    return "its certificate does not name " + net::split_address(hello.address).host;
   return {};
 }
 
@@ -247,14 +174,14 @@ void Mesh::connect_to(const std::string& address, const std::string& host) {
   peer.wanted = std::chrono::steady_clock::now();
   if (peer.connection || !peer.dialing.expired() || closed_ || peer.wanted < peer.next_try) return;
   step(address, [&] {
-    const Names::Name& name = names_.find(address);
+    const net::Names::Name& name = names_.find(address);
     if (name.is_looked_up()) return;  // tick() goes on
     // Without name servers a peer is looked for where it was, if its certificate tells it from
     // whoever may be there by now.
     if (!name.error().empty() && (!tls_ || name.endpoints().empty()))
       return lost(address, name.error());
     const auto begun = std::make_shared<const Dial>(
-        Dial{address, host.empty() ? split_address(address).host : host});
+        Dial{address, host.empty() ? net::split_address(address).host : host});
     peer.dialing = begun;
     connect(begun, name.endpoints());
   });
@@ -269,34 +196,35 @@ void Mesh::step(const std::string& address, const auto& call) {
   }
 }
 
-void Mesh::connect(const std::shared_ptr<const Dial>& dial, const Endpoints& endpoints) {
+void Mesh::connect(const std::shared_ptr<const Dial>& dial, const net::Endpoints& endpoints) {
   if (!tls_ && !options_.insecure)
     if (const auto allowed = allow_plain_text(endpoints); !allowed)
       return lost(dial->address, allowed.error().context());
-  reach(io_, endpoints, dial_max,
-        [this, dial](const asio::error_code& error, asio::ip::tcp::socket socket) {
-          if (closed_) return;
-          step(dial->address, [&] {
-            error ? lost(dial->address, error.message()) : secure(dial, std::move(socket));
-          });
-        });
+  net::connect(io_, endpoints, dial_max,
+               [this, dial](const asio::error_code& error, asio::ip::tcp::socket socket) {
+                 if (closed_) return;
+                 step(dial->address, [&] {
+                   error ? lost(dial->address, error.message()) : secure(dial, std::move(socket));
+                 });
+               });
 }
 
 void Mesh::secure(const std::shared_ptr<const Dial>& dial, asio::ip::tcp::socket socket) {
-  const auto connection = std::make_shared<Connection>(std::move(socket), tls_.get());
-  connection->open(asio::ssl::stream_base::client, dial->host,
-                   [this, dial, connection](const std::string& why) {
-                     if (closed_) return;
-                     step(dial->address, [&] {
-                       if (why.empty()) return greet_peer(dial->address, connection);
-                       connection->close(why);
-                       lost(dial->address, why);
-                     });
-                   });
+  const auto connection = std::make_shared<PeerConnection>(std::move(socket), tls_.get());
+  connection->stream().handshake(net::Stream::Side::client, dial->host,
+                                 [this, dial, connection](const std::string& why) {
+                                   if (closed_) return;
+                                   step(dial->address, [&] {
+                                     if (why.empty()) return greet_peer(dial->address, connection);
+                                     connection->close(why);
+                                     lost(dial->address, why);
+                                   });
+                                 });
 }
 
-void Mesh::greet_peer(const std::string& address, const std::shared_ptr<Connection>& connection) {
-  connection->trust();
+void Mesh::greet_peer(const std::string& address,
+                      const std::shared_ptr<PeerConnection>& connection) {
+  connection->stream().trust();
   Peer& peer = peers_[address];
   peer.dialing.reset();
   peer.connected = std::chrono::steady_clock::now();
@@ -332,15 +260,15 @@ void Mesh::lost(const std::string& address, const std::string& why) {
   peer.dialing.reset();
   peer.next_try = std::chrono::steady_clock::now() + dial_again;
   if (std::exchange(peer.trouble, why) == why) return;
-  log_event(options_.logger.get(), LogLevel::warn, "replication_peer_lost",
-            {{"node", std::string_view(address_)},
-             {"peer", std::string_view(address)},
-             {"error", std::string_view(why)}});
+  net::log_event(options_.logger.get(), LogLevel::warn, "replication_peer_lost",
+                 {{"node", std::string_view(address_)},
+                  {"peer", std::string_view(address)},
+                  {"error", std::string_view(why)}});
 }
 
 std::vector<std::string> Mesh::addresses_of(const std::string& address) {
   std::vector<std::string> all;
-  for (const auto& one : names_.find(address).endpoints()) all.push_back(text_of(one));
+  for (const auto& one : names_.find(address).endpoints()) all.push_back(net::to_text(one));
   return all;
 }
 

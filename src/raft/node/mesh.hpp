@@ -4,7 +4,6 @@
 
 #include <asio/io_context.hpp>
 #include <asio/ip/tcp.hpp>
-#include <asio/steady_timer.hpp>
 #include <chrono>
 #include <deque>
 #include <functional>
@@ -14,8 +13,10 @@
 #include <utility>
 #include <vector>
 
-#include "raft/node/connection.hpp"
-#include "raft/node/names.hpp"
+#include "net/listener.hpp"
+#include "net/names.hpp"
+#include "net/tls_context.hpp"
+#include "raft/node/peer_connection.hpp"
 #include "raft/protocol/envelope.hpp"
 #include "varve/raft/node.hpp"
 
@@ -25,7 +26,7 @@ class Mesh {
  public:
   // A message from the node of that address; empty: from who only asks, and is answered by `reply`.
   using Heard = std::function<void(const std::string& address, const Envelope& envelope,
-                                   Bytes payload, const std::shared_ptr<Connection>& reply)>;
+                                   Bytes payload, const std::shared_ptr<PeerConnection>& reply)>;
 
   Mesh(asio::io_context& io, const NodeOptions& options, Heard heard);
   Mesh(const Mesh&) = delete;
@@ -57,7 +58,7 @@ class Mesh {
     std::string host{};  // to expect in the certificate
   };
   struct Peer {
-    std::shared_ptr<Connection> connection{};  // null: there is none
+    std::shared_ptr<PeerConnection> connection{};  // null: there is none
     std::weak_ptr<const Dial> dialing{};
     std::chrono::steady_clock::time_point wanted{};  // last
     std::chrono::steady_clock::time_point next_try{};
@@ -66,32 +67,24 @@ class Mesh {
     std::string trouble{};  // that was told last
   };
 
-  void accept();
-  bool make_room(const Connection& newcomer);
-  void admit();
-  void greet(const std::shared_ptr<Connection>& connection, const std::string& remote);
-  std::string refuse(const Hello& hello, const Connection& connection) const;
+  void greet(const std::shared_ptr<net::Stream>& stream);
+  std::string refuse(const Hello& hello, const PeerConnection& connection) const;
   void tell_refused(const std::string& peer, const std::string& why);
   void step(const std::string& address, const auto& call);
-  void connect(const std::shared_ptr<const Dial>& dial, const Endpoints& endpoints);
+  void connect(const std::shared_ptr<const Dial>& dial, const net::Endpoints& endpoints);
   void secure(const std::shared_ptr<const Dial>& dial, asio::ip::tcp::socket socket);
-  void greet_peer(const std::string& address, const std::shared_ptr<Connection>& connection);
+  void greet_peer(const std::string& address, const std::shared_ptr<PeerConnection>& connection);
   void note_speaking(const std::string& address);
   void lost(const std::string& address, const std::string& why);
 
   asio::io_context& io_;
   const NodeOptions options_;
   const Heard heard_;
-  std::unique_ptr<asio::ssl::context> tls_;
-  asio::ip::tcp::acceptor acceptor_;
-  asio::steady_timer accept_again_;
-  std::weak_ptr<int> accepting_{};  // gone: nobody waits for who comes
-  Names names_;
+  net::TlsContext tls_;
+  net::Listener listener_;
+  net::Names names_;
   std::string address_;
   std::map<std::string, Peer> peers_;
-  std::vector<std::weak_ptr<Connection>> incoming_;
-  std::vector<std::shared_ptr<Connection>> waiting_;  // of them, to be admitted
-  std::chrono::steady_clock::time_point admitted_until_{};
   std::deque<std::pair<std::string, std::chrono::steady_clock::time_point>> refused_;  // and why
   bool closed_ = false;
 };

@@ -6,13 +6,13 @@
 #include <asio/post.hpp>
 #include <exception>
 #include <system_error>
-#include <thread>
 #include <utility>
 
 #include "net/address.hpp"
 #include "net/insist.hpp"
-#include "net/thread.hpp"
+#include "raft/node/check_name.hpp"
 #include "raft/node/group.hpp"
+#include "varve/detail/base/service_thread.hpp"
 
 namespace varve::inline v0::raft {
 
@@ -21,26 +21,26 @@ struct Node::Impl {
       : options(std::move(with)),
         mesh(io, options,
              [this](const std::string& address, const Envelope& envelope, Bytes payload,
-                    const std::shared_ptr<Connection>& reply) {
+                    const std::shared_ptr<PeerConnection>& reply) {
                handle(address, envelope, payload, reply);
              }),
         shared{io, mesh, reader, options, groups} {}
   Impl(const Impl&) = delete;
   Impl& operator=(const Impl&) = delete;
   ~Impl() {
-    if (!thread.joinable()) return;
-    insist([this] {
+    if (!thread) return;
+    net::insist([this] {
       asio::post(io, [this] {
         mesh.close();
         io.stop();  // whatever is still being waited for
       });
     });
-    thread.join();
+    thread.reset();
   }
 
   void start() {
     tick();
-    thread = start_thread([this] {
+    const auto run = [this] {
       for (;;) {
         try {
           io.run();
@@ -50,7 +50,8 @@ struct Node::Impl {
           // get lost, too.
         }
       }
-    });
+    };
+    thread = detail::ServiceThread::start("varve-raft", run).value();
   }
 
   void tick() {
@@ -65,7 +66,7 @@ struct Node::Impl {
   }
 
   void handle(const std::string& address, const Envelope& envelope, Bytes payload,
-              const std::shared_ptr<Connection>& reply) {
+              const std::shared_ptr<PeerConnection>& reply) {
     const auto group = groups.find(envelope.log);
     if (envelope.kind != Kind::ask) {
       if (group != groups.end() && !address.empty())
@@ -91,10 +92,10 @@ struct Node::Impl {
   asio::steady_timer ticker{io};
   std::chrono::steady_clock::time_point next_tick = std::chrono::steady_clock::now();
   std::map<std::string, Group*> groups;
-  Worker reader;
+  net::Worker reader;
   Mesh mesh;
   Shared shared;
-  std::thread thread;
+  std::unique_ptr<detail::ServiceThread> thread;
 };
 
 Result<Node> Node::start(NodeOptions options) {
@@ -105,10 +106,10 @@ Result<Node> Node::start(NodeOptions options) {
                  "NodeOptions::election must be twice NodeOptions::heartbeat at least");
   if (auto valid = check_name("NodeOptions::cluster", options.cluster); !valid)
     return valid.error();
-  if (auto valid = check_address("NodeOptions::listen", options.listen, 0); !valid)
+  if (auto valid = net::check_address("NodeOptions::listen", options.listen, 0); !valid)
     return valid.error();
   if (!options.address.empty())
-    if (auto valid = check_address("NodeOptions::address", options.address); !valid)
+    if (auto valid = net::check_address("NodeOptions::address", options.address); !valid)
       return valid.error();
   try {
     // Threads and connections are this process's. What a child of it has is a copy, and stays as it
@@ -120,7 +121,7 @@ Result<Node> Node::start(NodeOptions options) {
     impl->start();
     return Node(impl);
   } catch (const std::system_error& error) {  // there are no more threads, or descriptors
-    return to_error(error.code(), "start a node");
+    return net::to_error(error.code(), "start a node");
   }
 }
 

@@ -8,44 +8,44 @@ namespace varve::inline v0::raft {
 
 void ReplicaEvents::tell(Logger* logger, std::string_view log, const Replica& replica, bool begun) {
   if (const auto& failure = replica.failure(); failure && !std::exchange(failed_, true))
-    log_event(logger, LogLevel::error, "replication_failed",
-              {{"log", log}, {"error", std::string_view(failure->message())}});
+    net::log_event(logger, LogLevel::error, "replication_failed",
+                   {{"log", log}, {"error", std::string_view(failure->message())}});
   if (std::exchange(repaired_, replica.repaired()) < replica.repaired()) {
     damaged_.clear();
-    log_event(logger, LogLevel::info, "replication_repaired", {{"log", log}});
+    net::log_event(logger, LogLevel::info, "replication_repaired", {{"log", log}});
   }
   // What nobody can repair is found again and again.
   if (const auto& damage = replica.damage(); damage && damage->message() != damaged_) {
     damaged_ = damage->message();
-    log_event(logger, LogLevel::warn, "replication_damage",
-              {{"log", log}, {"error", std::string_view(damaged_)}});
+    net::log_event(logger, LogLevel::warn, "replication_damage",
+                   {{"log", log}, {"error", std::string_view(damaged_)}});
   }
   if (std::exchange(differences_, replica.differences()) < replica.differences())
-    log_event(logger, LogLevel::error, "replication_difference",
-              {{"log", log},
-               {"first_entry", static_cast<std::int64_t>(replica.difference().index + 1)},
-               {"last_entry", static_cast<std::int64_t>(replica.difference().end)}});
+    net::log_event(logger, LogLevel::error, "replication_difference",
+                   {{"log", log},
+                    {"first_entry", static_cast<std::int64_t>(replica.difference().index + 1)},
+                    {"last_entry", static_cast<std::int64_t>(replica.difference().end)}});
   constexpr std::size_t strangers_max = 64;
   if (strangers_.size() == strangers_max) strangers_.clear();
   const std::string& stranger = replica.stranger();
   if (!stranger.empty() && strangers_.insert(stranger).second) {
-    log_event(logger, LogLevel::error, "replication_stranger",
-              {{"log", log}, {"peer", std::string_view(stranger)}});
+    net::log_event(logger, LogLevel::error, "replication_stranger",
+                   {{"log", log}, {"peer", std::string_view(stranger)}});
   }
   if (const std::string& by = replica.removed_by(); by != removed_by_) {
     removed_by_ = by;
     if (!by.empty())
-      log_event(logger, LogLevel::error, "replication_removed",
-                {{"log", log}, {"leader", std::string_view(by)}});
+      net::log_event(logger, LogLevel::error, "replication_removed",
+                     {{"log", log}, {"leader", std::string_view(by)}});
   }
   if (logger == nullptr || !begun) return;
   std::string leader = replica.leader();
   if (leader == leader_) return;
   leader_ = std::move(leader);
-  log_event(logger, LogLevel::info, "replication_leader",
-            {{"log", log},
-             {"leader", std::string_view(leader_)},
-             {"epoch", static_cast<std::int64_t>(replica.term())}});
+  net::log_event(logger, LogLevel::info, "replication_leader",
+                 {{"log", log},
+                  {"leader", std::string_view(leader_)},
+                  {"epoch", static_cast<std::int64_t>(replica.term())}});
 }
 
 }  // namespace varve::inline v0::raft

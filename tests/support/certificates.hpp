@@ -6,7 +6,7 @@
 
 #include "support/catch.hpp"
 #include "support/temp_dir.hpp"
-#include "varve/raft/node.hpp"
+#include "varve/tls.hpp"
 
 namespace varve::test {
 
@@ -16,7 +16,7 @@ class Authority {
   Authority() { make("authority", ""); }
 
   // A certificate for who has that name or address, as in "IP:127.0.0.1" or "DNS:node.example".
-  raft::Tls issue(const std::string& whom) const {
+  Tls issue(const std::string& whom) const {
     make(whom, " -CA " + path("authority.pem") + " -CAkey " + path("authority.key") +
                    " -addext subjectAltName=" + whom);
     return {path(whom + ".pem"), path(whom + ".key"), path("authority.pem")};

@@ -7,19 +7,20 @@
 #include <cstdlib>
 #include <future>
 #include <map>
+#include <memory>
 #include <string>
-#include <system_error>
 #include <utility>
 #include <vector>
 
 #include "net/address.hpp"
-#include "net/thread.hpp"
-#include "raft/node/connection.hpp"
+#include "net/socket.hpp"
+#include "varve/detail/base/service_thread.hpp"
 
-namespace varve::inline v0::raft {
+namespace varve::inline v0::net {
 
 class Names {
   using Clock = std::chrono::steady_clock;
+  using Answer = std::pair<Endpoints, asio::error_code>;
 
  public:
   class Name {
@@ -30,7 +31,8 @@ class Names {
 
    private:
     friend class Names;
-    std::future<std::pair<Endpoints, asio::error_code>> answer_{};
+    std::future<Answer> answer_{};
+    std::unique_ptr<detail::ServiceThread> thread_{};
     Clock::time_point good_until_{};
     Endpoints endpoints_{};
     std::string error_{};
@@ -50,15 +52,17 @@ class Names {
       name.good_until_ = Clock::now() + good_for;
       return name;
     }
-    try {
-      const SignalsBlocked blocked;
-      name.answer_ = std::async(std::launch::async, [address] {
-        asio::error_code error;
-        Endpoints found = look_up(address, error);
-        return std::pair(std::move(found), error);
-      });
-    } catch (const std::system_error& error) {  // there are no more threads
-      name.error_ = error.what();
+    const auto task = std::make_shared<std::packaged_task<Answer()>>([address] {
+      asio::error_code error;
+      Endpoints found = look_up(address, error);
+      return Answer(std::move(found), error);
+    });
+    std::future<Answer> answer = task->get_future();
+    if (auto thread = detail::ServiceThread::start("varve-resolve", [task] { (*task)(); })) {
+      name.thread_ = *std::move(thread);
+      name.answer_ = std::move(answer);
+    } else {
+      name.error_ = thread.error().message();
       name.good_until_ = Clock::now() + good_for;
     }
     return name;
@@ -72,6 +76,7 @@ class Names {
       if (!name.is_looked_up() ||
           name.answer_.wait_for(std::chrono::seconds(0)) != std::future_status::ready)
         continue;
+      name.thread_.reset();
       auto [endpoints, error] = name.answer_.get();
       name.error_ = error ? error.message() : "";
       if (!error) name.endpoints_ = std::move(endpoints);
@@ -90,4 +95,4 @@ class Names {
   std::map<std::string, Name> names_;
 };
 
-}  // namespace varve::inline v0::raft
+}  // namespace varve::inline v0::net

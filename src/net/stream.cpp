@@ -1,0 +1,324 @@
+#include "net/stream.hpp"
+
+#include <netinet/tcp.h>
+#include <openssl/x509v3.h>
+#include <sys/socket.h>
+
+#include <algorithm>
+#include <array>
+#include <asio/post.hpp>
+#include <asio/ssl.hpp>
+#include <asio/write.hpp>
+#include <utility>
+
+#include "net/socket.hpp"
+#include "net/tls_context.hpp"
+#include "varve/detail/base/guard.hpp"
+
+namespace varve::inline v0::net {
+namespace {
+
+constexpr std::size_t parts_per_write = 64;  // Asio's limit for one system call
+constexpr std::size_t tls_write_bytes = std::size_t{64} << 10;
+constexpr std::size_t tls_buffer_kept_bytes = std::size_t{16} << 10;
+constexpr std::chrono::milliseconds linger_max{2000};
+
+// Explains why the certificate under verification is rejected.
+std::string describe(X509_STORE_CTX& checked, const std::string& host) {
+  std::array<char, 200> name{};
+  const X509* const certificate = X509_STORE_CTX_get_current_cert(&checked);
+  if (certificate != nullptr)
+    X509_NAME_oneline(X509_get_subject_name(certificate), name.data(), name.size());
+  const int reason = X509_STORE_CTX_get_error(&checked);
+  return "the certificate of '" + std::string(name.data()) + "': " +
+         (reason == X509_V_ERR_HOSTNAME_MISMATCH ? "it does not name " + host
+                                                 : X509_verify_cert_error_string(reason));
+}
+
+asio::ip::tcp::endpoint unmapped(const asio::ip::tcp::endpoint& endpoint) {
+  const asio::ip::address address = endpoint.address();
+  if (!address.is_v6() || !address.to_v6().is_v4_mapped()) return endpoint;
+  return {asio::ip::make_address_v4(asio::ip::v4_mapped, address.to_v6()), endpoint.port()};
+}
+
+void set_tcp_option(asio::ip::tcp::socket& socket, int option, std::int64_t value) {
+  const auto narrow = static_cast<int>(value);
+  if (value > 0) ::setsockopt(socket.native_handle(), IPPROTO_TCP, option, &narrow, sizeof narrow);
+}
+
+// Asio takes ownership of a context, so it gets a reference of its own.
+asio::ssl::context borrow(SSL_CTX* context) {
+  SSL_CTX_up_ref(context);
+  return asio::ssl::context(context);
+}
+
+}  // namespace
+
+struct Stream::Session {
+  Session(asio::ip::tcp::socket& socket, SSL_CTX* native)
+      : context(borrow(native)), stream(socket, context) {}
+
+  bool verify(bool good, asio::ssl::verify_context& checked, const std::string& host) {
+    if (good && !host.empty() && !asio::ssl::host_name_verification(host)(good, checked)) {
+      good = false;
+      // Otherwise the peer is told of an internal error, not of its certificate.
+      X509_STORE_CTX_set_error(checked.native_handle(), X509_V_ERR_HOSTNAME_MISMATCH);
+    }
+    if (!good) rejection = describe(*checked.native_handle(), host);
+    return good;
+  }
+
+  asio::ssl::context context;
+  asio::ssl::stream<asio::ip::tcp::socket&> stream;
+  std::string rejection{};          // why the peer's certificate was not accepted
+  std::vector<std::byte> joined{};  // small parts would otherwise become one TLS record each
+};
+
+Stream::Stream(asio::ip::tcp::socket socket, SSL_CTX* tls, const StreamOptions& options)
+    : socket_(std::move(socket)), context_(tls), options_(options), timer_(socket_.get_executor()) {
+  isolate(socket_);
+  asio::error_code ignored;
+  remote_ = unmapped(socket_.remote_endpoint(ignored));
+  local_ = unmapped(socket_.local_endpoint(ignored));
+  socket_.set_option(asio::ip::tcp::no_delay(true), ignored);
+  socket_.set_option(asio::socket_base::keep_alive(options.keepalive.count() > 0), ignored);
+  set_tcp_option(socket_, TCP_KEEPIDLE, options.keepalive.count());
+  set_tcp_option(socket_, TCP_USER_TIMEOUT, options.unacknowledged_timeout.count());
+}
+
+Stream::~Stream() = default;
+
+// ---- handshake and identity --------------------------------------------------------------------
+
+void Stream::handshake(Side side, const std::string& host,
+                       std::function<void(const std::string& error)> done) {
+  if (trust_ == Trust::none) arm(login_deadline_, options_.login_timeout, login_expired);
+  if (side == Side::client && local_ == remote_) {
+    // If nothing listens, the kernel may pick the target port as the source port and connect the
+    // socket to itself. A reset leaves no trace that would keep the port from its owner.
+    asio::error_code ignored;
+    socket_.set_option(asio::socket_base::linger(true, 0), ignored);
+    socket_.close(ignored);
+    return done(std::make_error_code(std::errc::connection_refused).message());
+  }
+  if (context_ == nullptr) return done("");
+  tls_ = std::make_unique<Session>(socket_, context_);
+  tls_->stream.set_verify_callback(
+      [session = tls_.get(), host](bool good, asio::ssl::verify_context& checked) {
+        // No exception may pass through OpenSSL.
+        return detail::guarded([&] { good = session->verify(good, checked, host); }) && good;
+      });
+  tls_->stream.async_handshake(
+      side == Side::client ? asio::ssl::stream_base::client : asio::ssl::stream_base::server,
+      [self = shared_from_this(), done = std::move(done)](const asio::error_code& error) {
+        if (!error) return done("");
+        if (error == asio::error::operation_aborted) return done("TLS: no answer");
+        done("TLS: " + (self->tls_->rejection.empty() ? error.message() : self->tls_->rejection));
+      });
+}
+
+void Stream::trust(Trust level) noexcept {
+  trust_ = level;
+  login_deadline_ = {};
+}
+
+std::optional<CertificateIdentity> Stream::peer_certificate() const {
+  return tls_ ? peer_identity(*tls_->stream.native_handle()) : std::nullopt;
+}
+
+bool Stream::certificate_names(const std::string& host) const {
+  if (!tls_) return true;
+  X509* const shown = SSL_get0_peer_certificate(tls_->stream.native_handle());
+  return shown != nullptr && (X509_check_host(shown, host.c_str(), host.size(), 0, nullptr) == 1 ||
+                              X509_check_ip_asc(shown, host.c_str(), 0) == 1);
+}
+
+std::string Stream::remote() const { return to_text(remote_); }
+
+// ---- deadlines ---------------------------------------------------------------------------------
+
+void Stream::set_deadline(std::chrono::milliseconds timeout, std::string_view why) {
+  if (!closing_) arm(caller_deadline_, timeout, why);
+}
+
+void Stream::clear_deadline() noexcept {
+  if (!closing_) caller_deadline_ = {};
+}
+
+// The timer is only ever moved forward in time by expiring, so extending a deadline costs nothing.
+void Stream::arm(Deadline& deadline, std::chrono::milliseconds timeout, std::string_view why) {
+  constexpr std::chrono::milliseconds longest = std::chrono::hours(24 * 365);  // fits the clock
+  deadline = {};
+  if (timeout.count() <= 0 || !open_) return;
+  deadline = {Clock::now() + std::min(timeout, longest), why};
+  if (deadline.at < timer_at_) wait_until(deadline.at);
+}
+
+void Stream::wait_until(Clock::time_point at) {
+  timer_at_ = Clock::time_point::max();
+  timer_.expires_at(at);
+  timer_.async_wait([weak = weak_from_this()](const asio::error_code& error) {
+    const auto self = weak.lock();
+    if (!error && self) self->close_if_throws([&] { self->check_deadlines(); });
+  });
+  timer_at_ = at;
+}
+
+void Stream::check_deadlines() {
+  timer_at_ = Clock::time_point::max();
+  const Deadline first = std::min({login_deadline_, write_deadline_, caller_deadline_},
+                                  [](const Deadline& a, const Deadline& b) { return a.at < b.at; });
+  if (!open_ || first.at == Clock::time_point::max()) return;
+  if (first.at <= Clock::now()) return close(std::string(first.why));
+  wait_until(first.at);
+}
+
+// ---- reading -----------------------------------------------------------------------------------
+
+void Stream::read(std::span<std::byte> into, std::function<void(std::size_t size)> done) {
+  if (!open_ || closing_) return;
+  auto completed = [self = shared_from_this(), done = std::move(done)](
+                       const asio::error_code& error, std::size_t size) {
+    self->close_if_throws([&] {
+      if (self->closing_) return;
+      // Few peers end TLS with an alert; every protocol here delimits its own messages.
+      if (error == asio::error::eof || error == asio::ssl::error::stream_truncated)
+        return self->close(std::string(peer_closed));
+      if (error) return self->close(error.message());
+      if (self->open_) done(size);
+    });
+  };
+  const auto buffer = asio::buffer(into.data(), into.size());
+  if (tls_) return tls_->stream.async_read_some(buffer, std::move(completed));
+  socket_.async_read_some(buffer, std::move(completed));
+}
+
+// ---- writing -----------------------------------------------------------------------------------
+
+bool Stream::write(std::vector<Bytes> parts, std::shared_ptr<const void> owner) {
+  if (!open_ || closing_ || queued_bytes_ > options_.queued_bytes_max) return false;
+  std::erase_if(parts, [](Bytes part) { return part.empty(); });
+  if (parts.empty()) return true;
+  if (!writing_) write_soon();
+  const Message& queued = queue_.emplace_back(Message{std::move(parts), std::move(owner)});
+  for (const Bytes part : queued.parts) queued_bytes_ += part.size();
+  return true;
+}
+
+bool Stream::write(std::string message) {
+  const auto owner = std::make_shared<const std::string>(std::move(message));
+  return write({std::as_bytes(std::span(*owner))}, owner);
+}
+
+void Stream::on_written(std::function<void()> written) {
+  if (open_) written_ = std::move(written);
+}
+
+void Stream::write_soon() {
+  asio::post(socket_.get_executor(),
+             [self = shared_from_this()] { self->close_if_throws([&] { self->start_write(); }); });
+  writing_ = true;
+}
+
+void Stream::start_write() {
+  writing_ = open_ && !queue_.empty();
+  if (!writing_) {
+    write_deadline_ = {};
+    if (open_ && closing_) start_lingering();
+    return;
+  }
+  arm(write_deadline_, options_.write_timeout, write_expired);
+  std::vector<asio::const_buffer> buffers;
+  std::size_t part = next_part_;
+  for (auto message = queue_.begin(); message != queue_.end() && buffers.size() < parts_per_write;
+       ++message, part = 0)
+    for (; part < message->parts.size() && buffers.size() < parts_per_write; ++part)
+      buffers.emplace_back(message->parts[part].data(), message->parts[part].size());
+  auto completed = [self = shared_from_this()](const asio::error_code& error, std::size_t size) {
+    self->close_if_throws([&] { self->finish_write(error, size); });
+  };
+  if (!tls_) return socket_.async_write_some(buffers, std::move(completed));
+  tls_->joined.resize(std::min(asio::buffer_size(buffers), tls_write_bytes));
+  asio::buffer_copy(asio::buffer(tls_->joined), buffers);
+  asio::async_write(tls_->stream, asio::buffer(tls_->joined), std::move(completed));
+}
+
+void Stream::finish_write(const asio::error_code& error, std::size_t size) {
+  if (error) return close(error.message());
+  if (!open_) return;
+  dequeue(size);
+  if (tls_ && queue_.empty() && tls_->joined.capacity() > tls_buffer_kept_bytes)
+    tls_->joined = std::vector<std::byte>();
+  // The callback may close the Stream, which must not destroy it while it runs.
+  if (auto written = std::exchange(written_, nullptr)) {
+    written();
+    if (open_ && !written_) written_ = std::move(written);
+  }
+  start_write();
+}
+
+void Stream::dequeue(std::size_t size) {
+  queued_bytes_ -= size;
+  while (size > 0) {
+    Bytes& part = queue_.front().parts[next_part_];
+    const std::size_t sent = std::min(size, part.size());
+    part = part.subspan(sent);
+    size -= sent;
+    if (!part.empty() || ++next_part_ < queue_.front().parts.size()) continue;
+    // Its owner's destructor may use the Stream, so the queue is consistent by then.
+    const Message done = std::move(queue_.front());
+    queue_.pop_front();
+    next_part_ = 0;
+  }
+}
+
+// ---- closing -----------------------------------------------------------------------------------
+
+void Stream::on_closed(Closed closed) {
+  if (!open_) return closed(closing_.value_or(std::string(peer_closed)));
+  closed_ = std::move(closed);
+}
+
+// After an exception nothing may be pending that would ever continue or end the connection.
+void Stream::close_if_throws(const auto& action) {
+  if (!detail::guarded(action)) close("out of memory");  // short enough not to allocate
+}
+
+void Stream::close_after_writes(std::string why) {
+  if (!open_ || closing_) return;
+  closing_ = std::move(why);
+  if (!writing_) write_soon();
+}
+
+// Closing a socket with unread input resets the connection, and the peer may then lose the last
+// reply. So input is discarded until the peer closes too.
+void Stream::start_lingering() {
+  asio::error_code ignored;
+  socket_.shutdown(asio::ip::tcp::socket::shutdown_send, ignored);
+  arm(caller_deadline_, linger_max, {});
+  discard_input(std::make_shared<std::vector<std::byte>>(tls_buffer_kept_bytes));
+}
+
+void Stream::discard_input(const std::shared_ptr<std::vector<std::byte>>& scratch) {
+  socket_.async_read_some(asio::buffer(*scratch), [self = shared_from_this(), scratch](
+                                                      const asio::error_code& error, std::size_t) {
+    self->close_if_throws([&] { error ? self->close("") : self->discard_input(scratch); });
+  });
+}
+
+void Stream::close(const std::string& why) {
+  if (!std::exchange(open_, false)) return;
+  const auto self = weak_from_this().lock();  // the callbacks may hold the last reference
+  asio::error_code ignored;
+  timer_.cancel();
+  socket_.shutdown(asio::ip::tcp::socket::shutdown_both, ignored);
+  socket_.close(ignored);
+  const Closed closed = std::exchange(closed_, nullptr);
+  const auto written = std::exchange(written_, nullptr);
+  queued_bytes_ = 0;
+  queue_.clear();
+  if (!closing_) detail::guarded([&] { closing_ = why; });
+  if (closed) closed(closing_ ? *closing_ : why);
+}
+
+}  // namespace varve::inline v0::net

@@ -1,0 +1,60 @@
+// PeerConnection: the framing of messages between two nodes, over a net::Stream. One thread.
+//
+//   message = u32 size of the envelope, u32 size of the payload, u32 low half of XXH3 over both, envelope, payload
+//
+// The checksum is for plain text: TCP's own lets a wrong bit through now and then.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "net/stream.hpp"
+#include "varve/types.hpp"
+
+namespace varve::inline v0::raft {
+
+class PeerConnection : public std::enable_shared_from_this<PeerConnection> {
+ public:
+  static constexpr std::uint32_t envelope_bytes_max = 64u << 10;
+  static constexpr std::uint32_t payload_bytes_max = 64u << 20;
+  static constexpr std::size_t message_bytes_max =
+      std::size_t{envelope_bytes_max} + payload_bytes_max;
+
+  using Received = std::function<void(Bytes envelope, Bytes payload)>;
+
+  // The timeouts and limits of every connection between nodes.
+  static net::StreamOptions stream_options() noexcept;
+
+  explicit PeerConnection(std::shared_ptr<net::Stream> stream) : stream_(std::move(stream)) {}
+  // `tls` is null for plain text.
+  PeerConnection(asio::ip::tcp::socket socket, ssl_ctx_st* tls);
+
+  // The stream's trust level sets the size limit of incoming messages: enough for a greeting, for
+  // an administrative request, or message_bytes_max.
+  net::Stream& stream() const noexcept { return *stream_; }
+
+  // Calls `received` with each message until the connection ends, and then `closed` once.
+  void read(Received received, net::Stream::Closed closed);
+
+  // Queues a message. Returns false if the queue is full or the connection is closed.
+  bool write(std::vector<std::byte> envelope, std::vector<std::byte> payload);
+
+  void close(const std::string& why) { stream_->close(why); }
+
+ private:
+  std::size_t bytes_max() const noexcept;
+  void read_more();
+  bool take_messages();
+
+  const std::shared_ptr<net::Stream> stream_;
+  Received received_;
+  std::vector<std::byte> in_;
+  std::size_t filled_ = 0;
+  std::size_t awaited_ = 0;  // size of the incomplete message at the start of `in_`, if known
+};
+
+}  // namespace varve::inline v0::raft

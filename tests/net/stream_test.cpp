@@ -1,0 +1,124 @@
+#include "net/stream.hpp"
+
+#include <chrono>
+#include <string>
+
+#include "site.hpp"
+#include "support/certificates.hpp"
+
+namespace varve::test {
+namespace {
+
+constexpr std::chrono::milliseconds brief{20};
+
+TEST_CASE("net: messages of many parts arrive whole and in order", "[net]") {
+  const bool encrypted = GENERATE(false, true);
+  const Authority authority;
+  const Tls files = authority.issue("IP:127.0.0.1");
+  const auto context = [&] {
+    return encrypted ? net::make_tls_context({files}).value() : net::TlsContext();
+  };
+  Site site({}, context());
+  Peer& client = site.connect(context().get());
+  Peer& server = *site.served.at(0);
+  server.stream->trust();
+  CHECK(server.stream->is_encrypted() == encrypted);
+
+  const auto text = std::make_shared<std::string>(6'000'000, ' ');
+  for (std::size_t i = 0; i < text->size(); i += 7) (*text)[i] = static_cast<char>(i % 251);
+  Bytes rest = std::as_bytes(std::span(*text));
+  for (std::size_t count = 1; !rest.empty(); count *= 2) {
+    std::vector<Bytes> parts;
+    for (std::size_t i = 0; i < count; ++i) {  // the first is empty
+      parts.push_back(rest.first(std::min(rest.size(), i * i)));
+      rest = rest.subspan(parts.back().size());
+    }
+    REQUIRE(server.stream->write(parts, text));
+  }
+  CHECK(server.stream->queued_bytes() == text->size());
+  client.read_all();
+  REQUIRE(site.run_until(
+      [&] { return client.received.size() == text->size() && text.use_count() == 1; }));
+  CHECK((client.received == *text));
+  CHECK(server.stream->queued_bytes() == 0);
+}
+
+TEST_CASE("net: the write queue is bounded and reports when it shrinks", "[net]") {
+  Site site({.stream = {.queued_bytes_max = 10}});
+  Peer& client = site.connect();
+  net::Stream& server = *site.served.at(0)->stream;
+  server.trust();
+  CHECK(server.write("0123456789"));
+  CHECK(server.write("a"));
+  CHECK_FALSE(server.write("refused"));
+  server.on_written([&] {
+    server.write("b");
+    server.close_after_writes("done");
+  });
+  client.read_all();
+  REQUIRE(site.run_until([&] { return site.served[0]->closed.has_value(); }));
+  CHECK(client.received == "0123456789ab");
+  CHECK(client.closed == net::Stream::peer_closed);
+  CHECK(site.served[0]->closed == "done");
+}
+
+TEST_CASE("net: the last reply arrives although input is unread", "[net]") {
+  Site site;
+  Peer& client = site.connect();
+  Peer& server = *site.served.at(0);
+  client.stream->write(std::string(10'000, 'x'));
+  server.stream->write("too large");
+  server.stream->close_after_writes("refused");
+  REQUIRE(site.run_until([&] { return client.stream->queued_bytes() == 0; }));
+  client.read_all();
+  REQUIRE(site.run_until([&] { return client.closed.has_value(); }));
+  CHECK(client.received == "too large");
+}
+
+TEST_CASE("net: each timeout closes the connection with its own reason", "[net]") {
+  SECTION("login") {
+    Site site({.stream = {.login_timeout = brief}});
+    site.connect();
+    site.served.at(0)->stream->set_deadline(std::chrono::hours(1), "does not replace it");
+    REQUIRE(site.run_until([&] { return site.served[0]->closed.has_value(); }));
+    CHECK(site.served[0]->closed == net::Stream::login_expired);
+  }
+  SECTION("write") {
+    Site site({.stream = {.login_timeout = {}, .write_timeout = brief}});
+    site.connect();
+    site.served.at(0)->stream->write(std::string(40'000'000, 'x'));
+    REQUIRE(site.run_until([&] { return site.served[0]->closed.has_value(); }));
+    CHECK(site.served[0]->closed == net::Stream::write_expired);
+  }
+  SECTION("the caller's") {
+    Site site({.stream = {.login_timeout = {}}});
+    site.connect();
+    site.connect();
+    site.served.at(0)->stream->set_deadline(brief, "cleared");
+    site.served[0]->stream->clear_deadline();
+    site.served.at(1)->stream->set_deadline(brief, "replaced");
+    site.served[1]->stream->set_deadline(3 * brief, "idle");
+    REQUIRE(site.run_until([&] { return site.served[1]->closed.has_value(); }));
+    CHECK(site.served[1]->closed == "idle");
+    CHECK(site.served[0]->stream->is_open());
+  }
+}
+
+TEST_CASE("net: closing releases callbacks and queued messages", "[net]") {
+  Site site;
+  site.connect();
+  net::Stream& server = *site.served.at(0)->stream;
+  const auto owner = std::make_shared<std::string>("text");
+  server.on_closed([owner](const std::string&) {});
+  server.on_written([owner] {});
+  server.write({std::as_bytes(std::span(*owner))}, owner);
+  server.close("why");
+  CHECK(owner.use_count() == 1);
+  CHECK_FALSE(server.write("late"));
+  std::string reason;
+  server.on_closed([&](const std::string& why) { reason = why; });
+  CHECK(reason == "why");
+}
+
+}  // namespace
+}  // namespace varve::test
