@@ -67,16 +67,17 @@ class VARVE_EXPORT AccessControl {
   Result<void> remove_user(std::string_view user);
   std::vector<UserInfo> users() const;  // sorted by name
 
-  // Checks a password, for SASL PLAIN and HTTP Basic. One that was accepted before takes about a
-  // microsecond, and `done` is called before this returns. Otherwise the password is hashed, and
+  // Checks a password, for SASL PLAIN and HTTP Basic. One that was accepted before takes a few
+  // microseconds, and `done` is called before this returns. Otherwise the password is hashed, and
   // `done` called, on a thread of this object; `host` is the client's address, by which clients
   // share that thread fairly. `done` must not own this object.
   void check_password(std::string_view user, std::string_view password, std::string_view host,
                       std::function<void(PasswordCheck)> done);
 
-  // Adds all of them or none. Adding an existing ACL is not an error.
+  // Adds all of them, up to 256 KiB, or none. Adding an existing ACL is not an error.
   Result<void> add_acls(std::span<const Acl> acls);
-  // Returns the ACLs that it removed.
+  // Returns the ACLs that it removed. Removing more than a thousand or so takes several writes, and
+  // an error may then leave some of them.
   Result<std::vector<Acl>> remove_acls(const AclFilter& filter);
   std::vector<Acl> acls(const AclFilter& filter = {}) const;
   bool enforces_acls() const noexcept;

@@ -1,0 +1,202 @@
+#include <algorithm>
+#include <array>
+#include <system_error>
+#include <utility>
+
+#include "auth/access_state.hpp"
+#include "auth/crypto.hpp"
+#include "auth/stored_format.hpp"
+#include "stream/service.hpp"
+#include "varve/detail/base/try.hpp"
+#include "varve/stream/broker.hpp"
+
+namespace varve::inline v0::auth {
+namespace {
+
+constexpr std::size_t users_max = 100'000;
+constexpr std::size_t acls_max = 100'000;
+constexpr std::size_t removal_bytes_max = std::size_t{128} << 10;  // of one atomic write
+
+Result<void> store(stream::Service& service, std::vector<stream::KeyValue> changes) {
+  const auto start = [&](auto done) {
+    service.write_values(std::string(stored::space), std::move(changes), std::move(done));
+  };
+  return stream::wait_for<stream::Status>(start).result();
+}
+
+Error not_found(std::string context) {
+  return {std::make_error_code(std::errc::no_such_file_or_directory), std::move(context)};
+}
+
+std::vector<Operation> operations_on(ResourceType type) {
+  using enum Operation;
+  if (type == ResourceType::topic)
+    return {read, write, create, remove, alter, describe, describe_configs, alter_configs};
+  if (type == ResourceType::group) return {read, remove, describe};
+  if (type == ResourceType::transactional_id) return {write, describe};
+  return {create,           alter,         describe,        cluster_action,
+          describe_configs, alter_configs, idempotent_write};
+}
+
+}  // namespace
+
+Result<std::shared_ptr<AccessControl>> AccessControl::open(stream::Broker& broker,
+                                                           AccessOptions options) {
+  auto impl = std::make_unique<Impl>();
+  impl->service = broker.service();
+  if (!impl->service) return Error(Errc::closed, "the Broker was moved from");
+  impl->enforce_acls = options.enforce_acls;
+  for (std::string& name : options.super_users) {
+    if (name.starts_with("User:")) name.erase(0, 5);
+    if (name.empty()) return Error(Errc::invalid_argument, "a super user has an empty name");
+    impl->super_users.insert(std::move(name));
+  }
+  impl->users.decoy_key = random_bytes(32);  // stored with the first user
+  for (const stream::KeyValue& entry : impl->service->values(stored::space))
+    VARVE_TRY(stored::load(entry.key, entry.value.value_or(""), impl->users, impl->acls));
+  return std::shared_ptr<AccessControl>(new AccessControl(std::move(impl)));
+}
+
+AccessControl::AccessControl(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
+AccessControl::~AccessControl() = default;
+
+// ---- users -------------------------------------------------------------------------------------
+
+Result<void> AccessControl::Impl::store_user(std::string_view user,
+                                             std::vector<Credential> credentials) {
+  const std::string name(user);
+  if (users.users.size() >= users_max && !users.users.contains(name))
+    return Error(Errc::invalid_argument, "there are already 100,000 users; delete some first");
+  std::vector<stream::KeyValue> changes{{stored::user_key(name), std::nullopt}};
+  if (!credentials.empty()) changes[0].value = stored::user_value(credentials);
+  if (users.users.empty())
+    changes.push_back(
+        {std::string(stored::decoy_key_name), stored::decoy_key_value(users.decoy_key)});
+  VARVE_TRY(store(*service, std::move(changes)));
+  {
+    const std::unique_lock lock(mutex);
+    if (credentials.empty()) {
+      users.users.erase(name);
+    } else {
+      users.users[name] = std::move(credentials);
+    }
+  }
+  passwords.invalidate(name);
+  return {};
+}
+
+Result<void> AccessControl::set_password(std::string_view user, std::string_view password) {
+  VARVE_TRY_ASSIGN(Credential sha_256, make_credential(Mechanism::scram_sha_256, password));
+  VARVE_TRY_ASSIGN(Credential sha_512, make_credential(Mechanism::scram_sha_512, password));
+  return alter_user(user, std::array{std::move(sha_256), std::move(sha_512)});
+}
+
+Result<void> AccessControl::alter_user(std::string_view user, std::span<const Credential> set,
+                                       std::span<const Mechanism> remove) {
+  VARVE_TRY(validate_user_name(user));
+  for (const Credential& credential : set) VARVE_TRY(validate(credential));
+  const std::lock_guard changing(impl_->change_mutex);
+  std::map<Mechanism, Credential> next;
+  if (const auto found = impl_->users.users.find(user); found != impl_->users.users.end())
+    for (const Credential& credential : found->second) next[credential.mechanism] = credential;
+  for (const Mechanism mechanism : remove)
+    if (next.erase(mechanism) == 0)
+      return not_found("the user '" + std::string(user) + "' has no " +
+                       std::string(to_text(mechanism)) + " credential");
+  for (const Credential& credential : set) next[credential.mechanism] = credential;
+  std::vector<Credential> credentials;
+  credentials.reserve(next.size());
+  for (auto& [mechanism, credential] : next) credentials.push_back(std::move(credential));
+  return impl_->store_user(user, std::move(credentials));
+}
+
+Result<void> AccessControl::remove_user(std::string_view user) {
+  const std::lock_guard changing(impl_->change_mutex);
+  if (!impl_->users.users.contains(user))
+    return not_found("there is no user '" + std::string(user) + "'");
+  return impl_->store_user(user, {});
+}
+
+std::vector<UserInfo> AccessControl::users() const {
+  const std::shared_lock lock(impl_->mutex);
+  std::vector<UserInfo> all;
+  for (const auto& [name, credentials] : impl_->users.users) {
+    UserInfo& info = all.emplace_back(UserInfo{name, {}});
+    for (const Credential& one : credentials)
+      info.credentials.push_back({one.mechanism, one.iterations});
+  }
+  return all;
+}
+
+void AccessControl::check_password(std::string_view user, std::string_view password,
+                                   std::string_view host, std::function<void(PasswordCheck)> done) {
+  impl_->passwords.check(user, password, host, std::move(done));
+}
+
+// ---- ACLs --------------------------------------------------------------------------------------
+
+Result<void> AccessControl::add_acls(std::span<const Acl> acls) {
+  for (const Acl& acl : acls) VARVE_TRY(validate(acl));
+  const std::lock_guard changing(impl_->change_mutex);
+  std::vector<stream::KeyValue> changes;
+  for (const Acl& acl : acls)
+    if (!impl_->acls.contains(acl)) changes.push_back({stored::acl_key(acl), stored::acl_value()});
+  if (changes.empty()) return {};
+  if (impl_->acls.size() + changes.size() > acls_max)
+    return Error(Errc::invalid_argument, "there would be more than 100,000 ACLs; use prefixes");
+  VARVE_TRY(store(*impl_->service, std::move(changes)));
+  const std::unique_lock lock(impl_->mutex);
+  for (const Acl& acl : acls) impl_->acls.insert(acl);
+  return {};
+}
+
+Result<std::vector<Acl>> AccessControl::remove_acls(const AclFilter& filter) {
+  VARVE_TRY(validate(filter));
+  const std::lock_guard changing(impl_->change_mutex);
+  std::vector<Acl> found = impl_->acls.select(filter);
+  // A large removal takes several writes. Denies go last, so that an interruption grants nothing.
+  std::stable_partition(found.begin(), found.end(),
+                        [](const Acl& acl) { return acl.permission == Permission::allow; });
+  for (std::size_t first = 0, last = 0; first < found.size(); first = last) {
+    std::vector<stream::KeyValue> changes;
+    for (std::size_t bytes = 0; last < found.size() && bytes < removal_bytes_max; ++last) {
+      changes.push_back({stored::acl_key(found[last]), std::nullopt});
+      bytes += changes.back().key.size() + 32;
+    }
+    VARVE_TRY(store(*impl_->service, std::move(changes)));
+    const std::unique_lock lock(impl_->mutex);
+    for (std::size_t i = first; i < last; ++i) impl_->acls.erase(found[i]);
+  }
+  return found;
+}
+
+std::vector<Acl> AccessControl::acls(const AclFilter& filter) const {
+  const std::shared_lock lock(impl_->mutex);
+  return impl_->acls.select(filter);
+}
+
+bool AccessControl::enforces_acls() const noexcept { return impl_->enforce_acls; }
+
+bool AccessControl::allows(const Principal& principal, Operation operation, ResourceType type,
+                           std::string_view name) const {
+  if (impl_->is_exempt(principal)) return true;
+  const std::shared_lock lock(impl_->mutex);
+  return impl_->acls.allows(principal, operation, type, name);
+}
+
+bool AccessControl::allows_any(const Principal& principal, Operation operation,
+                               ResourceType type) const {
+  if (impl_->is_exempt(principal)) return true;
+  const std::shared_lock lock(impl_->mutex);
+  return impl_->acls.allows_any(principal, operation, type);
+}
+
+std::uint32_t AccessControl::allowed_operations(const Principal& principal, ResourceType type,
+                                                std::string_view name) const {
+  std::uint32_t bits = 0;
+  for (const Operation operation : operations_on(type))
+    if (allows(principal, operation, type, name)) bits |= 1U << static_cast<unsigned>(operation);
+  return bits;
+}
+
+}  // namespace varve::inline v0::auth

@@ -1,0 +1,42 @@
+// The OpenSSL primitives that SCRAM needs. Strings hold raw bytes. If OpenSSL fails, a function
+// returns an empty string, which equal_secrets() never accepts.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "varve/auth/credential.hpp"
+
+namespace varve::inline v0::auth {
+
+inline constexpr std::size_t password_bytes_max = 1024;
+inline constexpr std::size_t salt_bytes_max = 1024;
+
+// The mechanism selects the hash function.
+std::size_t digest_size(Mechanism mechanism) noexcept;
+std::string digest(Mechanism mechanism, std::string_view data);
+std::string hmac(Mechanism mechanism, std::string_view key, std::string_view data);
+std::string salt_password(Mechanism mechanism, std::string_view password, std::string_view salt,
+                          std::uint32_t iterations);
+
+std::string random_bytes(std::size_t size);
+
+// Takes the same time wherever the strings differ.
+bool equal_secrets(std::string_view a, std::string_view b) noexcept;
+// Overwrites the string in a way that the compiler does not remove.
+void wipe(std::string& secret) noexcept;
+
+std::string to_base64(std::string_view bytes);
+// Accepts the canonical, padded form only.
+std::optional<std::string> from_base64(std::string_view text);
+
+// Hashes the password as the credential prescribes and compares the result.
+bool verify_password(const Credential& credential, std::string_view password);
+
+// Returns Errc::invalid_argument unless every field is in range.
+Result<void> validate(const Credential& credential);
+
+}  // namespace varve::inline v0::auth

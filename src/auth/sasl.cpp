@@ -1,0 +1,85 @@
+#include "varve/auth/sasl.hpp"
+
+#include <utility>
+
+#include "auth/access_state.hpp"
+#include "auth/crypto.hpp"
+#include "auth/scram.hpp"
+
+namespace varve::inline v0::auth {
+namespace {
+
+constexpr std::size_t sasl_message_bytes_max = 4096;
+constexpr std::string_view wrong_password = "invalid user name or password";
+constexpr std::string_view malformed = "malformed or unexpected SASL message";
+
+SaslStep failed(std::string_view why) {
+  return {SaslStep::Status::failure, {}, {}, "Authentication failed: " + std::string(why)};
+}
+
+SaslStep succeeded(std::string reply, std::string user, std::string host) {
+  return {SaslStep::Status::success,
+          std::move(reply),
+          {Principal::Kind::user, std::move(user), std::move(host)},
+          {}};
+}
+
+}  // namespace
+
+struct SaslExchange::Impl {
+  // RFC 4616: [authorization identity] NUL user NUL password.
+  void plain_step(std::string_view message, std::function<void(SaslStep)> done) const {
+    const std::size_t first = message.find('\0');
+    const std::size_t second = message.find('\0', first + 1);
+    if (second == std::string_view::npos || second != message.rfind('\0'))
+      return done(failed(malformed));
+    const std::string_view user = message.substr(first + 1, second - first - 1);
+    if (first > 0 && message.substr(0, first) != user)
+      return done(failed("the authorization identity must be empty or the user name"));
+    auto report = [done = std::move(done), name = std::string(user),
+                   from = host](PasswordCheck result) {
+      if (result == PasswordCheck::accepted) return done(succeeded({}, name, from));
+      if (result == PasswordCheck::rejected) return done(failed(wrong_password));
+      done({SaslStep::Status::busy, {}, {}, "too many logins are in progress"});
+    };
+    access->check_password(user, message.substr(second + 1), host, std::move(report));
+  }
+
+  SaslStep scram_step(std::string_view message) {
+    if (scram.has_started()) {
+      auto reply = scram.last(message);
+      return reply ? succeeded(*std::move(reply), scram.user(), host) : failed(wrong_password);
+    }
+    auto reply = scram.first(message);
+    if (!reply) return failed(malformed);
+    finished = false;
+    return {SaslStep::Status::more, *std::move(reply), {}, {}};
+  }
+
+  std::shared_ptr<AccessControl> access;
+  Mechanism mechanism;
+  std::string host;
+  ScramServer scram;
+  bool finished = false;
+};
+
+SaslExchange::SaslExchange(std::shared_ptr<AccessControl> access, Mechanism mechanism,
+                           std::string host) {
+  const auto lookup = [control = access.get(), mechanism](std::string_view user) {
+    return control->impl_->credential_for(user, mechanism);
+  };
+  const bool unusable = access == nullptr;
+  impl_ = std::make_unique<Impl>(Impl{std::move(access), mechanism, std::move(host),
+                                      ScramServer(lookup, to_base64(random_bytes(24))), unusable});
+}
+
+SaslExchange::~SaslExchange() = default;
+
+void SaslExchange::step(std::string_view message, std::function<void(SaslStep)> done) {
+  if (std::exchange(impl_->finished, true) || message.size() > sasl_message_bytes_max)
+    return done(failed(malformed));
+  if (impl_->mechanism == Mechanism::plain) return impl_->plain_step(message, std::move(done));
+  done(impl_->scram_step(message));
+}
+
+}  // namespace varve::inline v0::auth
