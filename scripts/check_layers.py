@@ -17,7 +17,7 @@ DETAIL = "include/varve/detail"
 # The core from the bottom up. A folder may include the folders before it.
 CORE = [
     *(f"{DETAIL}/{name}"
-      for name in "base store index segment manifest policy recovery state".split()),
+      for name in "base store index segment manifest policy recovery state append".split()),
     *(f"src/{name}" for name in "runtime storage append read maintenance admin log".split()),
 ]
 

@@ -2,8 +2,8 @@
 target_sources(
   varve PRIVATE
   appender.cpp
+  appender_background.cpp
+  appender_flush.cpp
   appender_replicated.cpp
   appender_roll.cpp
-  gathering.cpp
-  group_commit.cpp
   native_encoding.cpp)

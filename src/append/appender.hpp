@@ -1,5 +1,6 @@
-// Appender: the one place where records enter a log. Any number of threads append; a short lock
-// orders them; those who want durability share one flush (group commit).
+// Appender: places records at the end of a log and rolls its segments. Any number of threads
+// append, ordered by a short lock. BatchEncoder prepares their records, SegmentAllocator the files,
+// and GroupCommit lets them share a flush.
 #pragma once
 
 #include <algorithm>
@@ -14,16 +15,15 @@
 #include <span>
 #include <vector>
 
-#include "append/encoded_frames.hpp"
-#include "append/gathering.hpp"
 #include "runtime/doorbell.hpp"
-#include "varve/detail/base/event_count.hpp"
+#include "varve/detail/append/batch_encoder.hpp"
+#include "varve/detail/append/group_commit.hpp"
+#include "varve/detail/append/segment_allocator.hpp"
 #include "varve/detail/manifest/log_end.hpp"
 #include "varve/detail/manifest/manifest.hpp"
 #include "varve/detail/segment/segment.hpp"
 #include "varve/detail/segment/segment_writer.hpp"
 #include "varve/detail/state/log_core.hpp"
-#include "varve/detail/store/batch_packer.hpp"
 #include "varve/detail/store/store.hpp"
 #include "varve/options.hpp"
 #include "varve/record.hpp"
@@ -45,39 +45,21 @@ struct Filling {
   std::optional<std::int64_t> first_append_ms{};  // unless that was before the log was opened
 };
 
-// Two facts about the flush that is under way (or the last one, if none is), in one atomic word
-// because they change together: the offset below which it covers every record, and which of the two
-// `Watermarks::covered` the threads that wait for it sleep on.
-class Coverage {
- public:
-  bool covers(std::uint64_t end) const noexcept { return std::min(end, end_max) <= word_ >> 1; }
-  std::size_t turn() const noexcept { return word_ & 1; }
-  std::size_t next_turn() const noexcept { return turn() ^ 1; }
-  Coverage followed_by(std::uint64_t end) const noexcept {
-    Coverage next;
-    next.word_ = std::min(end, end_max) << 1 | next_turn();
-    return next;
-  }
-  bool operator==(const Coverage&) const = default;
-
- private:
-  static constexpr std::uint64_t end_max = ~std::uint64_t{0} >> 1;
-
-  std::uint64_t word_ = 0;
-};
-
 class Appender {
  public:
-  // `active`: the segment to go on with, after a clean close; null otherwise.
+  // `active`: the segment to go on with, after a clean close; null otherwise. `encoder` outlives it.
   Appender(std::shared_ptr<LogCore> core, std::shared_ptr<ManifestKeeper> manifest,
-           const LogEnd& end, std::shared_ptr<SegmentWriter> active);
+           const BatchEncoder& encoder, const LogEnd& end, std::shared_ptr<SegmentWriter> active);
 
-  Result<OffsetRange> append(std::span<const Record> records, const AppendOptions& options);
+  // Not for a replicated log: see append_entries().
+  Result<OffsetRange> append(const MeasuredBatch& batch, const AppendOptions& options);
 
   // Appends each body as a frame if the log ends at `end`; EAGAIN otherwise. Advances `frames` and
   // `end` past those that were appended, also when it fails. Does not flush.
   Result<void> append_at(std::span<const FrameBody>& frames, Offset& end);
-  std::uint32_t body_bytes_max() const noexcept { return body_bytes_max_; }
+
+  // Errc::failed or Errc::closed if the log accepts no more appends.
+  Result<void> check_open() const;
 
   // Makes everything durable, the names of all files included.
   Result<void> sync();
@@ -135,7 +117,7 @@ class Appender {
 
   Result<void> make_ready();     // pages ahead of the active segment's end
   Result<void> prepare_spare();  // the next segment's file, if the active one is half full
-  void discard_spare();
+  void discard_spare() { allocator_.discard(); }
   std::vector<RolledSegment> rolled() const;       // those not yet recorded, oldest first
   void forget_rolled(std::size_t count) noexcept;  // the first ones are
   std::size_t rolled_count() const noexcept {
@@ -150,27 +132,15 @@ class Appender {
   LogEnd end() const;
 
  private:
-  Result<OffsetRange> append(std::span<const Record> records, std::span<const RecordSize> sizes,
-                             std::uint64_t bytes, const AppendOptions& options);
-  Result<std::optional<OffsetRange>> append_packed(std::span<const Record> records,
-                                                   std::span<const RecordSize> sizes,
-                                                   std::uint64_t bytes, const Compression* how,
-                                                   Ack ack);
-  Result<OffsetRange> replicate(std::span<const Record> records, std::span<const RecordSize> sizes,
-                                std::uint64_t bytes, const Compression* how,
-                                std::optional<Ack> ack);
+  Result<std::optional<OffsetRange>> append_packed(const MeasuredBatch& batch,
+                                                   const Compression* how, Ack ack);
   Result<void> append_entry(const ReplicaEntry& entry);
-  Result<void> check_compression(const Compression& how) const;
-  Result<std::optional<OffsetRange>> append_frame(const BatchPacker& batch, std::uint32_t count,
-                                                  std::uint64_t bytes, std::int64_t base_time_ms,
-                                                  Ack ack);
+  Result<std::optional<OffsetRange>> append_frame(const FrameBody& body, std::uint64_t bytes,
+                                                  std::int64_t base_time_ms, Ack ack);
   Result<OffsetRange> place_frame(const FrameBody& body, std::uint64_t counted_bytes);
   Result<void> check_stored();
   void show(const OffsetRange& range, std::uint64_t bytes) noexcept;
   Result<void> wait_disk(std::uint64_t end, std::chrono::steady_clock::time_point called);
-  Result<void> check_keys(std::span<const Record> records) const;
-  Error too_large(std::size_t record, std::size_t records, std::uint64_t bytes);
-  Result<void> check_open() const;
   Result<void> check_offsets(std::uint64_t count) const;
   Result<void> make_room(std::uint64_t bytes, std::uint64_t count);
   Result<void> make_room_for_frame(std::uint64_t body_bytes, std::uint64_t count);
@@ -179,11 +149,14 @@ class Appender {
   Result<void> roll_if(bool needed, std::uint64_t body_bytes = 0);
   Result<void> roll(std::uint64_t body_bytes = 0);
   Result<void> enlarge(std::uint64_t body_bytes);
-  Result<void> ensure_spare(std::uint64_t body_bytes = 0);
+  void publish_active(std::shared_ptr<ActiveView> view, SegmentSet::Draft draft) noexcept;
   void install(std::shared_ptr<SegmentWriter> next, SegmentList& list) noexcept;
   void open_frame() noexcept { active_->open_frame(fields(), sync_lag()); }  // the next one
   void seal_and_open_frame() noexcept;
   FrameFields fields() const noexcept;
+  std::uint64_t next_offset() const noexcept {
+    return active_ ? active_->next_offset() : end_.next_offset;
+  }
   std::uint64_t end_position() const noexcept;  // where the open frame starts
   std::uint64_t unsynced_bytes() const noexcept;
   bool wants_large_pages() const noexcept;
@@ -194,10 +167,8 @@ class Appender {
   void notice_work() noexcept;
   void notice_flush(std::uint64_t bytes) noexcept;
   enum class Reach : std::uint8_t { all, rolled };  // of a flush
-  struct Lead;
-  void become_leader();
-  bool has_leader() const noexcept;
-  Result<std::optional<Synced>> lead_flush(Reach reach);
+  Result<void> flush_all(GroupCommit::Lead lead);
+  Result<std::optional<Synced>> lead_flush(GroupCommit::Lead lead, Reach reach);
   void prove_durable(bool leading) noexcept;
   struct Unsynced;
   Result<bool> take_unsynced(Reach reach, Unsynced& taken);
@@ -207,12 +178,9 @@ class Appender {
 
   const std::shared_ptr<LogCore> core_;
   const std::shared_ptr<ManifestKeeper> manifest_;
-  const std::uint32_t body_bytes_max_;
-  // Appends of so many are frames of their own, made before they are placed.
-  const std::uint64_t packed_bytes_;
-  std::atomic<std::uint32_t> epoch_;      // stored under the lock
-  const Compression* const compression_;  // what Options ask for; null: nothing
-  const bool has_policy_;                 // SyncPolicy asks for a look at every append
+  const BatchEncoder& encoder_;
+  std::atomic<std::uint32_t> epoch_;  // stored under the lock
+  const bool has_policy_;             // SyncPolicy asks for a look at every append
 
   // The end of the log. The lock is held for the placing of records, and for a roll.
   mutable std::mutex mutex_;
@@ -236,32 +204,12 @@ class Appender {
   // cost what a roll does.
   static constexpr int flushes_in_large_page_max = 4;
   int flushes_in_large_page_ = 0;
-  bool sync_noticed_ = false;         // since the last flush
-  std::atomic<Coverage> coverage_{};  // stored under the lock
+  bool sync_noticed_ = false;  // since the last flush
   std::function<void()> call_ahead_;
   std::function<void()> call_chores_;
 
-  std::mutex spare_mutex_;  // after mutex_, if both
-  std::shared_ptr<SegmentWriter> spare_;
-  std::uint64_t next_segment_id_;
-
-  std::atomic<bool> flushing_{false};     // whoever sets it leads the flush
-  std::atomic<std::uint32_t> claims_{0};  // how many wait to lead one of their own
-  Gathering gathering_;
-};
-
-// Held by the thread that leads a flush, that is, the one that set flushing_. However that ends, it
-// gives up the lead and wakes those who wait.
-struct Appender::Lead {
-  Appender& appender;
-  ~Lead() {
-    Watermarks& marks = appender.core_->marks;
-    const Coverage coverage = appender.coverage_.load();
-    appender.flushing_.store(false);
-    marks.covered[coverage.next_turn()].notify_one();
-    marks.covered[coverage.turn()].notify_all();
-    marks.synced.notify_all();
-  }
+  SegmentAllocator allocator_;  // its lock is taken after mutex_
+  GroupCommit commit_;
 };
 
 // A store that the medium could not take went nowhere, and nothing after it will be found. The

@@ -1,45 +1,15 @@
-// Appender, of a replicated log: batches go to the replicator and come back as entries, here as on
-// every replica; and who has entries that the others do not takes them back.
+// Appender: stores the entries of a replicated log, and moves the end when they are truncated.
 #include <algorithm>
-#include <chrono>
 #include <functional>
 #include <utility>
 
 #include "append/appender.hpp"
-#include "varve/detail/base/clock.hpp"
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/system_error.hpp"
-#include "varve/detail/base/thread_buffer.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/store/entry_frame.hpp"
 
 namespace varve::inline v0::detail {
-
-// Encodes the records, has the replicas agree on them, and waits as long as is asked for. They come
-// back as an entry, here as on every replica. What was encoded must be the same wherever and
-// whenever it is stored, so it says by itself what its records' times count from.
-Result<OffsetRange> Appender::replicate(std::span<const Record> records,
-                                        std::span<const RecordSize> sizes, std::uint64_t bytes,
-                                        const Compression* how, std::optional<Ack> ack) {
-  VARVE_TRY(check_open());  // the replicator may have another log by now
-  if (how != nullptr) VARVE_TRY(check_compression(*how));
-  const auto called = std::chrono::steady_clock::now();
-  // Another leader's clock, or this one's before it was set back, may have been ahead.
-  const std::int64_t time_ms =
-      std::max(now_ms(core_->options.environment.get(), Precision::exact), end().append_time_ms);
-  ThreadBuffer<BatchPacker> packer;
-  bool smaller = false;
-  if (how != nullptr && bytes >= BatchPacker::native_bytes_min) {
-    VARVE_TRY_ASSIGN(smaller, packer->pack(*how, records, sizes, bytes, time_ms));
-  }
-  if (!smaller) packer->pack_stored(records, sizes, bytes, time_ms);
-  const ReplicaEntry batch{
-      {}, static_cast<std::uint32_t>(records.size()), packer->check(), packer->body()};
-  auto range = core_->options.replicator->append(batch, ack.value_or(Ack::quorum));
-  if (range && ack != Ack::os)
-    core_->counters.durable_append_time.add(std::chrono::steady_clock::now() - called);
-  return range;
-}
 
 Result<void> Appender::append_entries(std::span<const ReplicaEntry> entries) {
   Result<void> added;
@@ -82,8 +52,7 @@ Result<void> Appender::append_entry(const ReplicaEntry& entry) {
 }
 
 Result<void> Appender::change_end(const std::function<Result<NewEnd>(bool& begun)>& change) {
-  become_leader();
-  const Lead lead{*this};
+  const GroupCommit::Lead lead = commit_.become_leader();
   bool begun = false;
   Result<NewEnd> changed = NewEnd{};
   // A change that was begun must not be forgotten, not even for want of memory to go on.
@@ -109,7 +78,7 @@ Result<void> Appender::change_end(const std::function<Result<NewEnd>(bool& begun
     flushes_in_large_page_ = 0;
     as_closed_ = false;
     writing_ = false;
-    coverage_.store(coverage_.load().followed_by(end_.next_offset));
+    commit_.cover(end_.next_offset);
     Watermarks& marks = core_->marks;
     marks.durable.store(end_.next_offset, std::memory_order_release);
     marks.end.store(end_.next_offset, std::memory_order_release);

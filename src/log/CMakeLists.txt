@@ -2,6 +2,9 @@
 target_sources(
   varve PRIVATE
   log.cpp
+  log_append.cpp
   log_open.cpp
   log_submit.cpp
+  replica_reader.cpp
+  replica_repair.cpp
   replica_writer.cpp)

@@ -5,15 +5,15 @@
 #include <string>
 #include <utility>
 
+#include "admin/log_status.hpp"
 #include "admin/snapshot.hpp"
 #include "log/log_impl.hpp"
-#include "maintenance/compactor.hpp"
+#include "maintenance/cleaner.hpp"
 #include "read/pin_impl.hpp"
 #include "read/reader_impl.hpp"
 #include "read/subscription_impl.hpp"
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/log_error.hpp"
-#include "varve/detail/policy/compaction.hpp"
 #include "varve/detail/segment/segment_meta.hpp"
 #include "varve/file_storage.hpp"
 
@@ -36,33 +36,7 @@ Result<void> in_time(const Result<bool>& came) {
 
 }  // namespace
 
-// ---- appending ---------------------------------------------------------------------------------
-
-Result<Offset> Log::append(const Record& record, AppendOptions options) {
-  const auto range = impl_->append({&record, 1}, options);
-  if (!range) [[unlikely]]
-    return range.error();
-  return range->begin;
-}
-
-Result<OffsetRange> Log::append(std::span<const Record> records, AppendOptions options) {
-  return impl_->append(records, options);
-}
-
-Result<OffsetRange> Log::Impl::settle_failed(Result<OffsetRange> failed,
-                                             std::span<const Record> records,
-                                             const AppendOptions& options) {
-  if (failed.error() == Errc::no_space && chores->make_room())
-    failed = appender->append(records, options);
-  if (!failed) note_refused(failed.error());
-  return report_failure(std::move(failed));
-}
-
-void Log::Impl::note_refused(const Error& error) {
-  core->counters.refused.fetch_add(1, std::memory_order_relaxed);
-  const std::uint64_t end = core->marks.end.load(std::memory_order_relaxed);
-  if (error == Errc::no_space && full_at.exchange(end) != end) core->tell_trouble(error);
-}
+// ---- durability and maintenance ----------------------------------------------------------------
 
 Result<void> Log::sync() {
   VARVE_TRY(impl_->check_writable());
@@ -100,26 +74,8 @@ Result<CompactionReport> Log::compact(const CompactOptions& options) {
   if (impl_->core->replicated)
     return Error(Errc::invalid_argument,
                  "a replicated log cannot be compacted: its replicas would differ");
-  if (!impl_->appender) return impl_->preview_compaction(options.progress);
+  if (!impl_->appender) return preview_compaction(*impl_->core, options.progress);
   return impl_->report_failure(impl_->chores->compact(options));
-}
-
-Result<CompactionReport> Log::Impl::preview_compaction(const Progress& progress) const {
-  VARVE_TRY(core->refresher->refresh());
-  for (int attempt = 1;; ++attempt) {
-    const std::vector<SegmentMeta> sealed = core->segments.list()->sealed.all();
-    auto found = detail::preview_compaction(*core, sealed, progress);
-    if (found && found->segments_left_alone == 0) return found;
-    // What the writer replaced or removed meanwhile looks like damage.
-    VARVE_TRY(core->refresher->refresh_structure());
-    const std::vector<SegmentMeta> now = core->segments.list()->sealed.all();
-    const bool all_there =
-        std::includes(now.begin(), now.end(), sealed.begin(), sealed.end(),
-                      [](const SegmentMeta& a, const SegmentMeta& b) {
-                        return std::pair(a.base_offset, a.id) < std::pair(b.base_offset, b.id);
-                      });
-    if (all_there || attempt == attempts_beside_writer) return found;
-  }
 }
 
 Result<Pin> Log::pin(Offset from) const {
@@ -234,7 +190,7 @@ Result<Offset> Log::Impl::find(const Log& log, Timestamp time) const {
   std::optional<IndexEntry> entry;
   std::uint64_t end = 0;  // what the index speaks of
   if (segment != list->sealed.end()) {
-    VARVE_TRY_ASSIGN(const OpenSegment open, core->segments.open(*segment));
+    VARVE_TRY_ASSIGN(const Segment open, core->segments.open(*segment));
     from = std::max(from, (*segment).base_offset);
     end = (*segment).end_offset;
     entry = open.find(time);
@@ -296,75 +252,14 @@ Result<Offset> Log::read_barrier(std::chrono::milliseconds timeout) const {
   return impl_->core->options.replicator->read_barrier(timeout);
 }
 
-std::optional<SegmentMeta> Log::Impl::growing_meta(const SegmentList& list, Offset end) const {
-  if (!list.active) return std::nullopt;
-  const ActiveView& active = *list.active;
-  SegmentMeta meta;
-  if (follower) meta = follower->active_meta();
-  if (meta.id != active.id) {  // it is another by now, or nobody was asked
-    meta = {};
-    meta.base_offset = active.base_offset;
-    meta.end_offset = std::max(end.value, active.base_offset);
-  }
-  if (active.writer) {
-    meta.end_position = static_cast<std::uint32_t>(active.writer->frames_end());
-    meta.newest_ms = active.writer->newest_ms();
-  }
-  meta.sealed = false;
-  return meta;
-}
-
 std::vector<SegmentInfo> Log::segments() const {
-  const LogCore& core = *impl_->core;
-  const Offset end = end_offset();
-  const auto list = core.segments.list();
-  std::vector<SegmentInfo> infos;
-  infos.reserve(list->sealed.size() + 1);
-  for (const SegmentMeta& meta : list->sealed) infos.push_back(meta.info());
-  if (const auto growing = impl_->growing_meta(*list, end)) infos.push_back(growing->info());
-  if (core.failure.happened()) {  // and the log's end went down with it
-    for (SegmentInfo& info : infos)
-      info.offsets.end = std::clamp(end, info.offsets.begin, info.offsets.end);
-  }
-  return infos;
+  refresh(*impl_->core);
+  return list_segments(*impl_->core, impl_->follower.get());
 }
 
 Metrics Log::metrics() const noexcept {
-  const LogCore& core = *impl_->core;
-  const Counters& counters = core.counters;
-  Metrics metrics;
-  metrics.records_appended = counters.records.get();
-  metrics.bytes_appended = counters.bytes.get();
-  metrics.batches_appended = counters.batches.get();
-  metrics.bytes_before_compression = counters.bytes_before_compression.get();
-  metrics.bytes_after_compression = counters.bytes_after_compression.get();
-  metrics.appends_refused = counters.refused.load(std::memory_order_relaxed);
-  metrics.sync_time = counters.sync_time.get();
-  metrics.durable_append_time = counters.durable_append_time.get();
-  metrics.segments_rolled = counters.rolled.get();
-  metrics.segments_removed = counters.removed.load(std::memory_order_relaxed);
-  metrics.segments_opened = core.segments.opened();
-  metrics.populate_stalls = counters.stalls.load(std::memory_order_relaxed);
-  metrics.compactions = counters.compactions.load(std::memory_order_relaxed);
-  metrics.compactions_failed = counters.compactions_failed.load(std::memory_order_relaxed);
-  metrics.compaction_records_removed = counters.compaction_records.load(std::memory_order_relaxed);
-  metrics.compaction_bytes_removed = counters.compaction_bytes.load(std::memory_order_relaxed);
-  metrics.compaction_key_map_bytes = counters.compaction_map_bytes.load(std::memory_order_relaxed);
-  metrics.compaction_milliseconds = counters.compaction_ms.load(std::memory_order_relaxed);
-  metrics.start_offset = start_offset().value;
-  metrics.durable_offset = core.marks.durable.load(std::memory_order_acquire);
-  metrics.end_offset = core.visible_end(Visible::appended);  // after it, so that it is no less
-  (void)guarded([&] {
-    const auto list = core.segments.list();
-    const auto growing = impl_->growing_meta(*list, {metrics.end_offset});
-    metrics.segments = list->sealed.size() + (growing ? 1 : 0);
-    metrics.bytes = growing ? growing->end_position : 0;
-    for (const SegmentMeta& meta : list->sealed) metrics.bytes += meta.end_position;
-    if (!core.policies.compacts() && core.cleaned.load() == 0) return;  // nobody compacts it
-    metrics.compaction_dirty_percent =
-        static_cast<std::uint64_t>(100 * dirty_ratio(list->sealed.all(), core.cleaned.load()));
-  });
-  return metrics;
+  refresh(*impl_->core);
+  return collect_metrics(*impl_->core, impl_->follower.get());
 }
 
 const RecoveryReport& Log::recovery() const noexcept { return impl_->report; }

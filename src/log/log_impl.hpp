@@ -11,12 +11,12 @@
 #include <utility>
 
 #include "append/appender.hpp"
-#include "append/submit_queue.hpp"
 #include "log/replica_writer.hpp"
 #include "maintenance/chores.hpp"
 #include "read/follower.hpp"
 #include "runtime/background_thread.hpp"
 #include "runtime/process.hpp"
+#include "varve/detail/append/submit_queue.hpp"
 #include "varve/detail/base/runner.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/manifest/manifest.hpp"
@@ -34,6 +34,7 @@ struct Log::Impl {
 
   // Open for writing.
   std::shared_ptr<detail::ManifestKeeper> manifest{};
+  std::optional<detail::BatchEncoder> encoder{};
   std::unique_ptr<detail::Appender> appender{};
   std::unique_ptr<detail::Chores> chores{};
   std::unique_ptr<detail::ReplicaWriter> replica{};  // null: the log is on its own
@@ -116,18 +117,6 @@ struct Log::Impl {
                                                 std::to_string(end) + "]");
   }
 
-  // Of the segment that is still growing, if there is one. `end` is the log's, looked at before the
-  // list was. Takes no lock that appends hold, for they may wait for the medium meanwhile.
-  std::optional<detail::SegmentMeta> growing_meta(const detail::SegmentList& list,
-                                                  Offset end) const;
-
-  Result<CompactionReport> preview_compaction(const Progress& progress) const;
-
-  // What to answer to an append that failed: it is tried once more if there was no room, and some
-  // could be made. If not, the host hears of it.
-  Result<OffsetRange> settle_failed(Result<OffsetRange> failed, std::span<const Record> records,
-                                    const AppendOptions& options);
-
   // Passes an answer on, once the observer has heard of the failure behind it.
   template <class Answer>
   Answer report_failure(Answer answer) const {
@@ -135,15 +124,11 @@ struct Log::Impl {
     return answer;
   }
 
-  Result<OffsetRange> append(std::span<const Record> records, const AppendOptions& options) {
-    if (!appender || !here()) [[unlikely]]
-      return check_writable().error();
-    auto range = appender->append(records, options);
-    if (!range) [[unlikely]]
-      range = settle_failed(std::move(range), records, options);
-    help_record();
-    return range;
-  }
+  Result<OffsetRange> append(std::span<const Record> records, const AppendOptions& options);
+  Result<OffsetRange> try_append(std::span<const Record> records, const AppendOptions& options);
+  Result<OffsetRange> replicate(const detail::MeasuredBatch& batch, const AppendOptions& options);
+  Result<OffsetRange> settle_failed(Result<OffsetRange> failed, std::span<const Record> records,
+                                    const AppendOptions& options);
 
   // Who records what rolls may lag, or there is nobody. What was appended is: nothing may throw.
   void help_record() const noexcept {

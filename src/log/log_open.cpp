@@ -150,7 +150,8 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
   core->cleaned.store(recovered.manifest.cleaned_offset);
 
   manifest = std::make_shared<ManifestKeeper>(*core->storage, std::move(recovered.manifest));
-  appender = std::make_unique<Appender>(core, manifest, recovered.end, std::move(active));
+  encoder.emplace(core->options);
+  appender = std::make_unique<Appender>(core, manifest, *encoder, recovered.end, std::move(active));
   chores = std::make_unique<Chores>(core, manifest, *appender);
   if (core->options.replicator) {
     core->replicated = true;

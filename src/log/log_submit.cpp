@@ -3,8 +3,8 @@
 #include <mutex>
 #include <utility>
 
-#include "append/encoded_frames.hpp"
 #include "log/log_impl.hpp"
+#include "varve/detail/append/encoded_frames.hpp"
 #include "varve/detail/base/thread_buffer.hpp"
 
 namespace varve::inline v0 {
@@ -23,8 +23,7 @@ Result<void> Log::submit(std::span<const EncodedBatch> batches, Offset expected_
                         std::move(done),
                         std::chrono::steady_clock::now()});
   ThreadBuffer<EncodedFrames> buffer;
-  auto frames =
-      buffer->build(batches, impl_->core->options.codecs, impl_->appender->body_bytes_max());
+  auto frames = impl_->encoder->wrap(*buffer, batches);
   Result<void> appended = frames ? impl_->submit(*frames, submission) : frames.error();
   if (!appended) impl_->note_refused(appended.error());
   impl_->help_record();

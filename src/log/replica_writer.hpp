@@ -7,13 +7,12 @@
 #include <vector>
 
 #include "append/appender.hpp"
+#include "log/replica_reader.hpp"
+#include "log/replica_repair.hpp"
 #include "maintenance/chores.hpp"
 #include "varve/detail/manifest/manifest.hpp"
 #include "varve/detail/manifest/replica_state.hpp"
-#include "varve/detail/segment/segment.hpp"
-#include "varve/detail/segment/segment_walk.hpp"
 #include "varve/detail/state/log_core.hpp"
-#include "varve/detail/store/store.hpp"
 #include "varve/replicator.hpp"
 
 namespace varve::inline v0::detail {
@@ -25,13 +24,15 @@ class ReplicaWriter final : public ReplicaLog {
   ReplicaWriter(const ReplicaWriter&) = delete;
   ReplicaWriter& operator=(const ReplicaWriter&) = delete;
 
-  Result<ReplicaPoint> start() const override;
-  ReplicaPoint end() const override;
+  Result<ReplicaPoint> start() const override { return reader_.start(); }
+  ReplicaPoint end() const override { return reader_.end(); }
   Result<void> append(std::span<const ReplicaEntry> entries) override;
   Result<void> sync() override { return answer(appender_.sync()); }
   Result<void> truncate(std::uint64_t index) override;
   Result<void> restart(const ReplicaPoint& start) override;
-  Result<ReplicaEntries> read(const ReplicaPoint& from, std::size_t bytes_max) const override;
+  Result<ReplicaEntries> read(const ReplicaPoint& from, std::size_t bytes_max) const override {
+    return reader_.read(from, bytes_max);
+  }
   Result<void> repair(const ReplicaPoint& from, std::span<const ReplicaEntry> entries) override;
   void commit(Offset high_watermark) noexcept override;
   Offset committed() const noexcept override { return {core_->visible_end(Visible::committed)}; }
@@ -40,24 +41,10 @@ class ReplicaWriter final : public ReplicaLog {
   Bytes saved() const noexcept override { return state_->state(); }
 
  private:
-  struct Held {  // the segment that an entry is in
-    SegmentMeta meta{};
-    std::shared_ptr<const SegmentFile> file{};
-    std::optional<IndexEntry> near{};  // where to begin to look
-  };
-  Result<Held> find(const ReplicaPoint& from) const;  // the entry after that
-  static Result<SegmentWalk> find(const Held& held, ByteSource& source, std::uint64_t index);
   Result<void> answer(const Result<void>& result) const;
-  std::shared_ptr<const void> leave(const Held& held) const;
   Result<Appender::NewEnd> truncate_after(std::uint64_t index, bool& begun);
   Result<Appender::NewEnd> begin_at(const ReplicaPoint& start, std::vector<SegmentMeta>& gone,
                                     bool& begun);
-  Result<void> write_over(const ReplicaPoint& from, std::span<const ReplicaEntry> entries);
-  Result<std::int64_t> time_before(std::span<const ReplicaEntry> entries, const FrameReader& frames,
-                                   const SegmentState& at, const SegmentMeta& meta) const;
-  Result<void> look_at_begin(const Held& held, SegmentWalk walk) const;
-  Result<void> repair_begin(StorageFile& file, const Held& held, const FrameReader& frames,
-                            const FrameFields& first) const;
   Result<void> cut(const std::function<void(Manifest&)>& change, bool& begun);
 
   const std::shared_ptr<LogCore> core_;
@@ -65,6 +52,8 @@ class ReplicaWriter final : public ReplicaLog {
   Appender& appender_;
   Chores& chores_;
   const std::unique_ptr<ReplicaState> state_;
+  const ReplicaReader reader_;
+  const ReplicaRepair repair_;
   bool lacks_room_ = false;  // since the last append
 };
 

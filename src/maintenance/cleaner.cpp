@@ -266,8 +266,10 @@ Result<bool> Cleaner::replace(const Rewritten& made, bool asked_for) {
   const std::lock_guard lock(structure_.mutex);
   if (!files) {
     discard_rewritten(made.meta);
-    if (core_.closed.load()) return Error(Errc::closed, "compaction was given up");
-    return Error(std::make_error_code(std::errc::device_or_resource_busy), "a snapshot is taken");
+    if (core_.closed.load())
+      return Error(Errc::closed, "compaction stopped because the log was closed");
+    return Error(std::make_error_code(std::errc::device_or_resource_busy),
+                 "a snapshot is in progress; compact again when it has finished");
   }
   const auto is_old = [&](const SegmentMeta& meta) {
     return std::any_of(made.replaced.begin(), made.replaced.end(),
@@ -303,7 +305,10 @@ Result<void> Cleaner::put_in_place(const Rewritten& made) {
   const SegmentMeta& meta = made.meta;
   VARVE_TRY_ASSIGN(const bool named,
                    take_name(*core_.storage, compact_name({meta.base_offset}), core_.log, meta));
-  if (!named) return damage_error(compact_name({meta.base_offset}), "it is not there any more");
+  if (!named)
+    return damage_error(
+        compact_name({meta.base_offset}),
+        "the compacted segment was deleted before it could be renamed; run `varve verify`");
   (void)store_index(*core_.storage, *made.index, {meta.base_offset},
                     {core_.log, meta.id, meta.end_position});  // only a convenience
   VARVE_TRY(structure_.sync_names());
@@ -311,6 +316,24 @@ Result<void> Cleaner::put_in_place(const Rewritten& made) {
   std::vector<DroppedSegment> old;
   for (const SegmentMeta& one : made.replaced) old.push_back({one.id, one.base_offset});
   return structure_.remove_files(old);
+}
+
+Result<CompactionReport> preview_compaction(LogCore& core, const Progress& progress) {
+  VARVE_TRY(core.refresher->refresh());
+  for (int attempt = 1;; ++attempt) {
+    const std::vector<SegmentMeta> sealed = core.segments.list()->sealed.all();
+    auto found = preview_compaction(core, sealed, progress);
+    if (found && found->segments_left_alone == 0) return found;
+    // What the writer replaced or removed meanwhile looks like damage.
+    VARVE_TRY(core.refresher->refresh_structure());
+    const std::vector<SegmentMeta> now = core.segments.list()->sealed.all();
+    const bool all_there =
+        std::includes(now.begin(), now.end(), sealed.begin(), sealed.end(),
+                      [](const SegmentMeta& a, const SegmentMeta& b) {
+                        return std::pair(a.base_offset, a.id) < std::pair(b.base_offset, b.id);
+                      });
+    if (all_there || attempt == attempts_beside_writer) return found;
+  }
 }
 
 }  // namespace varve::inline v0::detail

@@ -64,4 +64,7 @@ class Cleaner {
   std::chrono::steady_clock::time_point next_pass_{};
 };
 
+// Returns what compaction would do to a read-only log. Retries if the writer replaces segments.
+Result<CompactionReport> preview_compaction(LogCore& core, const Progress& progress);
+
 }  // namespace varve::inline v0::detail

@@ -60,7 +60,8 @@ Result<void> Compactor::spent(std::uint64_t bytes) {
   done_bytes_ += bytes;
   if (progress_) progress_(std::min(done_bytes_, total_bytes_), total_bytes_);
   for (;;) {
-    if (core_.closed.load()) return Error(Errc::closed, "compaction was given up");
+    if (core_.closed.load())
+      return Error(Errc::closed, "compaction stopped because the log was closed");
     if (core_.failure.happened()) return core_.failure.answer();
     if (pace_ == Pace::free || how_.bytes_per_second == 0 || core_.compactions_waiting.load() > 0)
       return {};
@@ -75,17 +76,14 @@ Result<void> Compactor::spent(std::uint64_t bytes) {
 template <class Visit>
 Result<bool> Compactor::walk(const SegmentMeta& meta, Visit visit) {
   constexpr std::uint64_t step_bytes = 256u << 10;
-  auto opened = open_listed(*core_.storage, meta, core_.log);
+  const auto opened = Segment::open_without_index(*core_.storage, meta, core_.log);
   if (is_forgotten(meta)) return false;
   if (!opened && (opened.error() == Errc::corrupt || opened.error() == Errc::unsupported_format))
     return false;
   if (!opened) return opened.error();
-  SegmentFile& file = **opened;
-  VARVE_TRY_ASSIGN(const std::uint64_t size, file.file->size());
-  if (size < meta.end_position) return false;
-  VARVE_TRY(file.map(meta.end_position, MapMode::read));
-  MappedSource source = file.source({meta.end_position});
-  SegmentWalk walk(FrameReader(source, file.header.salt), meta.start());
+  const SegmentFile& file = *opened->file();
+  const SegmentFrames frames = opened->frames();
+  SegmentWalk walk = frames.walk();
   const Position end{meta.end_position};
   Position told{};
   while (walk.state().position < end) {
@@ -102,7 +100,9 @@ Result<bool> Compactor::walk(const SegmentMeta& meta, Visit visit) {
     }
   }
   if (file.mapping->faulted())
-    return Error(std::make_error_code(std::errc::io_error), file.name + ": the medium failed");
+    return Error(
+        std::make_error_code(std::errc::io_error),
+        file.name + ": the file could not be read; check the disk, then run `varve verify`");
   return walk.state().position == end && walk.state().next_offset == meta.end_offset &&
          walk.state().next_sequence == meta.end_sequence;
 }
@@ -398,7 +398,9 @@ Result<Rewritten> Compactor::rewrite(const Group& group) {
           }
           return true;
         }));
-    if (!whole || !known) return damage_error(sealed_[i].name(), "it cannot be read any more");
+    if (!whole || !known)
+      return damage_error(sealed_[i].name(),
+                          "the segment became unreadable during compaction; run `varve verify`");
   }
   VARVE_TRY(merger.flush());
   VARVE_TRY(output.finish());

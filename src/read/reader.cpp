@@ -91,7 +91,8 @@ Error Reader::Impl::out_of_range() const {
   return {Errc::offset_out_of_range,
           "offset " + std::to_string(next) + " is not in [" +
               std::to_string(core_->marks.start.load(std::memory_order_acquire)) + ", " +
-              std::to_string(core_->marks.end.load(std::memory_order_acquire)) + ")"};
+              std::to_string(core_->marks.end.load(std::memory_order_acquire)) +
+              "); seek to an offset that the log holds"};
 }
 
 void Reader::Impl::leave_segment() noexcept { in_frame_ = in_segment_ = false; }
@@ -111,7 +112,7 @@ Result<void> Reader::Impl::enter_segment() {
   if (!frames_ || next < segment_base_ || next >= end_offset_ || entered_version_ != version_ ||
       file_->mapping->faulted())
     VARVE_TRY(open_segment());
-  const auto entry = in_active_ ? active_index_->find(Offset{next}) : sealed_.find(Offset{next});
+  const auto entry = index_.find(Offset{next});
   if (in_active_) VARVE_TRY(update_file_size());
   if (entry && entry->position >= segment_header_bytes && entry->position < end_position_.value &&
       entry->position % frame_alignment == 0) {
@@ -140,13 +141,13 @@ Result<bool> Reader::Impl::renew_list(const Error& error) {
 Result<void> Reader::Impl::open_segment() {
   frames_.reset();  // until all else is there: memory may run out on the way
   file_.reset();
-  sealed_ = {};
+  index_ = {};
   if (list_->active && next >= list_->active->base_offset) {
     const ActiveView& active = *list_->active;
     file_ = active.file;
     end_position_ = {file_->mapping->size()};
     end_offset_ = offset_max.value;
-    active_index_ = active.index;
+    index_ = Index(active.index);
     segment_base_ = active.base_offset;
     in_active_ = true;
   } else {
@@ -161,8 +162,8 @@ Result<void> Reader::Impl::open_segment() {
       if (error != Errc::corrupt) return error;
       return lose(error.context(), next, meta->end_offset);
     }
-    sealed_ = *std::move(opened);
-    file_ = sealed_.file;
+    file_ = opened->file();
+    index_ = opened->index();
     end_position_ = {meta->end_position};
     end_offset_ = meta->end_offset;
     segment_base_ = meta->base_offset;
@@ -245,7 +246,8 @@ Error Reader::Impl::taken_back() {
   leave_segment();
   visible_ = 0;
   return {Errc::offset_out_of_range,
-          "offset " + std::to_string(next) + ": the replicas took back what was there"};
+          "offset " + std::to_string(next) +
+              " was overwritten by a new leader; continue from high_watermark()"};
 }
 
 // A frame that its writer may still be filling. What it holds now is verified, and stays.
@@ -362,7 +364,9 @@ void Reader::Impl::take_header(const FrameHeader& header) noexcept {
 // short.
 Result<void> Reader::Impl::check_medium() const {
   if (!file_->mapping->faulted()) return {};
-  return Error(std::make_error_code(std::errc::io_error), file_->name + ": its medium failed");
+  return Error(
+      std::make_error_code(std::errc::io_error),
+      file_->name + ": the file could not be read; check the disk, then run `varve verify`");
 }
 
 // Takes the next record of the frame. False if there is none left in it.
@@ -396,8 +400,8 @@ Result<bool> Reader::Impl::take_record() {
 
 // Tells of lost offsets and moves after them.
 Error Reader::Impl::lose(std::string text, std::uint64_t first, std::uint64_t resume_offset) {
-  text +=
-      "; offsets [" + std::to_string(first) + ", " + std::to_string(resume_offset) + ") are lost";
+  text += "; offsets [" + std::to_string(first) + ", " + std::to_string(resume_offset) +
+          ") are lost; restore a backup or run `varve salvage`";
   next = std::max(next, resume_offset);
   return {Errc::corrupt, std::move(text)};
 }

@@ -87,8 +87,7 @@ struct Reader::Impl : detail::RecordCursor {
   bool in_active_ = false;                             // it is the one that grows
   std::uint64_t entered_version_ = 0;                  // of the list, when it was opened
   std::shared_ptr<const detail::SegmentFile> file_{};  // pins what record points into
-  std::shared_ptr<const detail::GrowingIndex> active_index_{};
-  detail::OpenSegment sealed_{};
+  detail::Index index_{};
   std::uint64_t segment_base_ = 0;
   std::uint64_t end_offset_ = 0;
   Position end_position_{};

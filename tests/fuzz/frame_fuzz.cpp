@@ -123,7 +123,7 @@ void check_rewriting(const Frame& frame, Bytes records) {
   const auto room_bytes = static_cast<std::size_t>(
       2 * std::uint64_t{frame_header_bytes} + align_frame(body_size(records.size(), frame.count)));
   Buffer room(room_bytes);
-  StoreWriter writer(room.data(), salt, {0});
+  Store writer(room.data(), salt, {0});
   writer.open({frame.header.base_offset, frame.header.sequence, frame.header.append_time_ms,
                frame.header.epoch, 0},
               sync_lag_unknown);
@@ -239,7 +239,7 @@ Buffer compressed_frame() {
   BatchPacker packer;
   must(packer.pack({test::run_codec()}, records, sizes, bytes, 42).value(), "it gets smaller");
   Buffer room(1024);
-  StoreWriter writer(room.data(), salt, {0});
+  Store writer(room.data(), salt, {0});
   writer.write({7, 3, 43, 1, flag_compressed}, packer.body(), 2, sync_lag_unknown);
   room.resize(static_cast<std::size_t>(writer.position().value));
   return room;

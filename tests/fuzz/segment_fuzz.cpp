@@ -75,12 +75,12 @@ std::optional<SegmentMeta> measure_segment(const Buffer& file, SegmentMeta meta)
   return meta;
 }
 
-struct Segment {
+struct SegmentImage {
   Offset base{};
   Buffer file{};
 };
 
-Manifest fit_manifest(const std::vector<Segment>& segments, bool closed) {
+Manifest fit_manifest(const std::vector<SegmentImage>& segments, bool closed) {
   Manifest manifest;
   manifest.clean = closed;
   for (const auto& [base, file] : segments) {
@@ -121,7 +121,7 @@ Manifest fit_manifest(const std::vector<Segment>& segments, bool closed) {
 }
 
 // Whether a segment's name is that of its frames. No rot renames a file.
-bool is_well_named(const Segment& segment) {
+bool is_well_named(const SegmentImage& segment) {
   const auto header = parse_segment_header(segment.file, "");
   if (!header) return true;
   test::BufferSource source(segment.file);
@@ -142,10 +142,10 @@ Image image_of(LogImage image) {
   Image made;
   made.trusted = (image.mode & (deep | fitting)) == 0;
   Files& files = made.files;
-  std::vector<Segment> segments;
+  std::vector<SegmentImage> segments;
   for (const Buffer& packed : image.segments) {
     if (packed.empty()) continue;
-    Segment segment{LogImage::base_offset(packed), LogImage::unpack_segment(packed)};
+    SegmentImage segment{LogImage::base_offset(packed), LogImage::unpack_segment(packed)};
     if ((image.mode & deep) != 0) reseal_segment(segment.file, (image.mode & renumber) != 0);
     made.trusted = made.trusted && is_well_named(segment) &&
                    (segments.empty() || segments.back().base < segment.base);

@@ -1,5 +1,5 @@
-#include "append/appender.hpp"
 #include "support/catch.hpp"
+#include "varve/detail/append/group_commit.hpp"
 
 namespace varve::detail {
 namespace {

@@ -1,4 +1,4 @@
-#include "append/gathering.hpp"
+#include "varve/detail/append/gathering.hpp"
 
 #include <algorithm>
 #include <chrono>

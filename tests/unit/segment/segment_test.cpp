@@ -273,7 +273,7 @@ TEST_CASE("segment: it knows that it ends in a large page, whoever else asked fo
 // A segment of frames written by hand.
 struct ByHand {
   std::vector<std::byte> bytes = std::vector<std::byte>(segment_bytes_min);
-  StoreWriter writer{bytes.data(), make_header().salt, {segment_header_bytes}};
+  Store writer{bytes.data(), make_header().salt, {segment_header_bytes}};
 
   void records(std::uint64_t offset, std::uint64_t sequence, std::uint64_t count,
                std::int64_t time = created_ms) {

@@ -84,18 +84,18 @@ TEST_CASE("segment set: opened segments are kept open, with their indexes", "[se
   const SegmentMeta& meta = bench.manifest.segments[0];
   const auto first = bench.set->open(meta);
   REQUIRE(first);
-  CHECK(first->index);
-  CHECK(first->file->mapping->size() == meta.end_position);
+  CHECK(first->index().is_mapped());
+  CHECK(first->file()->mapping->size() == meta.end_position);
   const std::uint64_t opens = bench.storage->calls(StorageOp::open);
   const auto second = bench.set->open(meta);
   REQUIRE(second);
-  CHECK(second->file == first->file);
+  CHECK(second->file() == first->file());
   CHECK(bench.storage->calls(StorageOp::open) == opens);
   bench.set->forget_below(meta.end_offset);
   const auto third = bench.set->open(meta);
   REQUIRE(third);
-  CHECK(third->file != first->file);
-  CHECK(first->file->mapping->data() != nullptr);  // still whole for who holds it
+  CHECK(third->file() != first->file());
+  CHECK(first->file()->mapping->data() != nullptr);  // still whole for who holds it
 }
 
 TEST_CASE("segment set: what is listed no more is not kept open", "[segment_set]") {
@@ -113,7 +113,7 @@ TEST_CASE("segment set: what is listed no more is not kept open", "[segment_set]
   const auto second = bench.set->open(meta);
   REQUIRE(first);
   REQUIRE(second);
-  CHECK(first->file != second->file);
+  CHECK(first->file() != second->file());
 }
 
 TEST_CASE("segment set: what another process removed is closed by who watches, not by readers",
@@ -126,7 +126,7 @@ TEST_CASE("segment set: what another process removed is closed by who watches, n
   int watches = 0;
   set.on_many([&] { return ++watches > 0; });
   std::vector<std::weak_ptr<const SegmentFile>> files;
-  for (std::size_t i = 0; i < 7; ++i) files.emplace_back(set.open(segments[i]).value().file);
+  for (std::size_t i = 0; i < 7; ++i) files.emplace_back(set.open(segments[i]).value().file());
   const auto open = [&] {
     return std::count_if(files.begin(), files.end(),
                          [](const auto& one) { return !one.expired(); });
@@ -153,9 +153,9 @@ TEST_CASE("segment set: without its index a segment finds things all the same", 
   const auto rebuilt = without.set->open(meta);
   REQUIRE(indexed);
   REQUIRE(rebuilt);
-  REQUIRE(indexed->index);
-  REQUIRE(!rebuilt->index);
-  CHECK(rebuilt->rebuilt->size() == indexed->index->size());
+  REQUIRE(indexed->index().is_mapped());
+  REQUIRE(!rebuilt->index().is_mapped());
+  CHECK(rebuilt->index().size() == indexed->index().size());
   for (std::uint64_t offset = 0; offset < meta.end_offset; ++offset)
     CHECK(indexed->find(Offset{offset})->position == rebuilt->find(Offset{offset})->position);
 }

@@ -18,7 +18,7 @@ constexpr Position start{segment_header_bytes};
 // A writer at its first open frame, and somebody who follows.
 struct Frames {
   std::vector<std::byte> bytes = std::vector<std::byte>(16u << 10);
-  StoreWriter writer{bytes.data(), salt, start};
+  Store writer{bytes.data(), salt, start};
   test::BufferSource source{bytes};
 
   Frames() { writer.open({}, sync_lag_unknown); }

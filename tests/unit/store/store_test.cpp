@@ -36,7 +36,7 @@ class Bench {
       : bytes_(size), writer_(bytes_.data(), salt, {segment_header_bytes}) {}
 
   std::vector<std::byte>& bytes() { return bytes_; }
-  StoreWriter& writer() { return writer_; }
+  Store& writer() { return writer_; }
   std::uint64_t next_offset() const { return next_offset_; }
 
   void open(std::uint32_t sync_lag = sync_lag_unknown) {
@@ -68,7 +68,7 @@ class Bench {
 
  private:
   std::vector<std::byte> bytes_;
-  StoreWriter writer_;
+  Store writer_;
   std::uint64_t next_offset_ = 0;
   std::uint64_t sequence_ = 0;
 };
@@ -346,7 +346,7 @@ TEST_CASE("store: probing crosses the windows of large files", "[store]") {
     std::vector<std::byte> bytes(size);
     test::scribble(bytes, 0, size, at);
     test::blank(bytes, at, at + 96);
-    StoreWriter writer(bytes.data(), salt, {at});
+    Store writer(bytes.data(), salt, {at});
     writer.write({5, 6, time_ms, 1, 0}, varve::bytes("12345678"), 0, 0);
     const auto storage = make_memory_storage();
     test::write_file(*storage, "a", bytes);

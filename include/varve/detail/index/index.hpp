@@ -11,6 +11,7 @@
 #include <new>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "varve/detail/base/endian.hpp"
@@ -245,6 +246,44 @@ class SealedIndex {
 
   std::unique_ptr<StorageMapping> mapping_;
   std::size_t size_ = 0;
+};
+
+// Lookups in the index of a segment, whether it is still growing, rebuilt in memory, or mapped from
+// its file. Copies share the entries. Thread-safe.
+class Index {
+ public:
+  Index() = default;  // has no entries, so every search starts at the segment's first frame
+  explicit Index(std::shared_ptr<const GrowingIndex> entries) : growing_(std::move(entries)) {}
+  explicit Index(std::shared_ptr<const SealedIndex> entries) : sealed_(std::move(entries)) {}
+
+  // Maps the index file of the segment that starts at `base`. Returns nullopt if the file is
+  // missing, damaged, or belongs to another segment.
+  static std::optional<Index> load(StorageBackend& storage, Offset base, const IndexIdentity& of) {
+    auto sealed = SealedIndex::load(storage, index_name(base), of);
+    if (!sealed) return std::nullopt;
+    return Index(std::move(sealed));
+  }
+
+  bool is_mapped() const noexcept { return sealed_ != nullptr; }
+  std::size_t size() const noexcept {
+    if (sealed_) return sealed_->size();
+    return growing_ ? growing_->size() : 0;
+  }
+
+  // Returns the frame at which to start searching for an offset, or for the first record at or
+  // after a time. Nullopt: start at the segment's first frame.
+  std::optional<IndexEntry> find(Offset offset) const { return look_up(offset); }
+  std::optional<IndexEntry> find(Timestamp time) const { return look_up(time); }
+
+ private:
+  template <class Key>
+  std::optional<IndexEntry> look_up(Key key) const {
+    if (sealed_) return sealed_->find(key);
+    return growing_ ? growing_->find(key) : std::nullopt;
+  }
+
+  std::shared_ptr<const GrowingIndex> growing_;
+  std::shared_ptr<const SealedIndex> sealed_;
 };
 
 }  // namespace varve::inline v0::detail

@@ -1,147 +1,100 @@
-// Segment: a Store and its Index with a base offset; the records of [base offset, end offset).
-// Here: how its file is opened. segment_meta.hpp has what there is to know of one, segment_walk.hpp
-// how its frames are gone through.
+// Segment: the frames of a range of offsets in one file, with their Index and metadata.
+// SegmentWriter is its append side.
 #pragma once
 
-#include <array>
 #include <cstdint>
 #include <memory>
 #include <optional>
-#include <string>
 #include <utility>
 
 #include "varve/detail/base/try.hpp"
+#include "varve/detail/index/index.hpp"
+#include "varve/detail/segment/segment_file.hpp"
 #include "varve/detail/segment/segment_meta.hpp"
-#include "varve/detail/store/byte_source.hpp"
-#include "varve/detail/store/filename.hpp"
-#include "varve/detail/store/format.hpp"
+#include "varve/detail/segment/segment_scan.hpp"
+#include "varve/detail/segment/segment_walk.hpp"
 #include "varve/result.hpp"
 #include "varve/storage.hpp"
 
 namespace varve::inline v0::detail {
 
-// "name: what", the form of all contexts that speak of a file.
-inline Error damage_error(const std::string& name, const std::string& what) {
-  return {Errc::corrupt, name + ": " + what};
-}
+// One thread's access to the frames of a mapped segment file. The file must outlive it, and it
+// must outlive the readers and walks that it returns.
+class SegmentFrames {
+ public:
+  SegmentFrames(const SegmentFile& file, Position end, const SegmentState& start = {})
+      : source_(file.source(end)), reader_(source_, file.header.salt), start_(start) {}
+  SegmentFrames(const SegmentFrames&) = delete;
+  SegmentFrames& operator=(const SegmentFrames&) = delete;
 
-// The `what` of such a context; all of it if a storage of somebody else's said something else.
-inline std::string without_name(const std::string& context, const std::string& name) {
-  return context.starts_with(name + ": ") ? context.substr(name.size() + 2) : context;
-}
+  // Reads and verifies one frame.
+  Result<Frame> read(Position position) const { return reader_.read(position); }
+  const FrameReader& reader() const noexcept { return reader_; }
 
-// What is wrong with a file that is shorter than what must be in it.
-inline std::string too_short(std::uint64_t size, std::uint64_t needed) {
-  return "the file has " + std::to_string(size) + " bytes, its records need " +
-         std::to_string(needed);
-}
+  // Starts at the first frame, and also checks that each frame continues the one before it.
+  SegmentWalk walk() const { return {reader_, start_}; }
 
-// Checks the format version, the u32 at byte 8, of a file that matches its check. Every version has
-// that in the same place, so that what is damaged is not taken for another one.
-inline Result<void> check_version(Bytes file, const std::string& name, const std::string& what) {
-  const auto version = load_le<std::uint32_t>(file.data() + 8);
-  if (version == format_version) return {};
-  return Error(Errc::unsupported_format, name + ": " + what + " version " +
-                                             std::to_string(version) + ", this varve reads " +
-                                             std::to_string(format_version));
-}
+ private:
+  MappedSource source_;
+  FrameReader reader_;
+  SegmentState start_;
+};
 
-// Reads a header block, which says what the rest of the file is.
-inline Result<SegmentHeader> parse_segment_header(Bytes block, const std::string& name) {
-  const std::byte* at = block.data();
-  if (block.size() < segment_header_bytes || load_le<std::uint64_t>(at) != segment_magic)
-    return damage_error(name, "not a segment (no header block at its start)");
-  if (checksum(block.first(segment_check_at)) != load_le<std::uint64_t>(at + segment_check_at))
-    return damage_error(name, "the segment's header block does not match its check");
-  VARVE_TRY(check_version(block, name, "segment format"));
-  return load_segment_header(at);
-}
+// A segment for reading, up to the end that its metadata gives. Copies share the mapping, which
+// stays readable after the log has deleted the file. Thread-safe.
+class Segment {
+ public:
+  // `file` is mapped at least up to the end of `meta`.
+  Segment(const SegmentMeta& meta, std::shared_ptr<const SegmentFile> file, Index index = {})
+      : meta_(meta), file_(std::move(file)), index_(std::move(index)) {}
 
-// Whether the file may have the room that a writer leaves after the frames: for a next frame's
-// place and for the segment's last frame.
-inline bool can_go_on(const SegmentHeader& header, Position end) noexcept {
-  return end.value + frame_header_bytes + end_frame_bytes <= header.capacity;
-}
-inline constexpr char no_room_to_go_on[] = "its frames leave no room for the segment's last one";
-
-// An open segment file. Shared by all who read it; what they read stays mapped as long as they hold
-// it.
-struct SegmentFile {
-  std::string name{};
-  std::unique_ptr<StorageFile> file{};
-  std::unique_ptr<StorageMapping> mapping{};     // null until map() is called
-  std::unique_ptr<PopulatedBlocks> populated{};  // of it, if it is for reading
-  SegmentHeader header{};
-
-  // Opens the file and checks that it is a segment of `log`, and the one called `id` if that is
-  // given.
-  static Result<std::shared_ptr<SegmentFile>> open(StorageBackend& storage, std::string name,
-                                                   OpenMode mode, LogId log,
-                                                   std::optional<std::uint64_t> id) {
-    auto segment = std::make_shared<SegmentFile>();
-    VARVE_TRY_ASSIGN(segment->file, storage.open(name, mode));
-    std::array<std::byte, segment_header_bytes> block{};
-    VARVE_TRY_ASSIGN(const std::size_t size, segment->file->read_at({0}, block));
-    VARVE_TRY_ASSIGN(segment->header, parse_segment_header(Bytes{block}.first(size), name));
-    if (segment->header.log != log) return damage_error(name, "a segment of another log");
-    if (id && segment->header.id != *id) {
-      return damage_error(name, "another segment stands in its place (id " +
-                                    std::to_string(segment->header.id) + ", expected " +
-                                    std::to_string(*id) + ")");
-    }
-    segment->name = std::move(name);
+  // Maps a sealed segment of `log` with its index, and keeps no descriptor. A missing or damaged
+  // index is rebuilt in memory, with an entry every `index_interval` bytes. Errors: Errc::corrupt
+  // (the file is too short, or is not that segment), Errc::unsupported_format, or the system's.
+  static Result<Segment> open(StorageBackend& storage, const SegmentMeta& meta, LogId log,
+                              std::uint32_t index_interval) {
+    VARVE_TRY_ASSIGN(Segment segment, open_without_index(storage, meta, log));
+    if (auto stored = Index::load(storage, {meta.base_offset}, {log, meta.id, meta.end_position}))
+      segment.index_ = *std::move(stored);
+    else
+      VARVE_TRY(segment.rebuild_index(index_interval));
     return segment;
   }
 
-  // That error of the file, which may have been opened under another name.
-  Error named(const Error& error) const {
-    const std::string& context = error.context();
-    if (context.find(name) != std::string::npos) return error;
-    return Error(error.code(), name + " (" + context + ")");
+  // The same for a caller that reads from the start.
+  static Result<Segment> open_without_index(StorageBackend& storage, const SegmentMeta& meta,
+                                            LogId log) {
+    VARVE_TRY_ASSIGN(auto file, map_listed(storage, meta, log));
+    file->file.reset();  // the mapping stays; descriptors are scarcer
+    return Segment(meta, std::move(file));
   }
 
-  // What map() has mapped, up to `end`.
-  MappedSource source(Position end) const { return {*mapping, end, populated.get(), name}; }
+  const SegmentMeta& meta() const noexcept { return meta_; }
+  const std::shared_ptr<const SegmentFile>& file() const noexcept { return file_; }
+  const Index& index() const noexcept { return index_; }
 
-  Result<void> map(std::uint64_t size, MapMode mode) {
-    VARVE_TRY_ASSIGN(mapping, file->map(static_cast<std::size_t>(size), mode));
-    if (mapping->size() < size)
-      return Error(std::make_error_code(std::errc::io_error), name + ": mapped too short");
-    if (mode == MapMode::read) populated = std::make_unique<PopulatedBlocks>(mapping->size());
+  // See Index::find. The result is a hint: verify the frame that it points to.
+  std::optional<IndexEntry> find(Offset offset) const { return index_.find(offset); }
+  std::optional<IndexEntry> find(Timestamp time) const { return index_.find(time); }
+
+  SegmentFrames frames() const { return {*file_, {meta_.end_position}, meta_.start()}; }
+
+ private:
+  // Indexes the frames up to the first damage. Readers find the later ones by walking.
+  Result<void> rebuild_index(std::uint32_t interval) {
+    auto rebuilt = std::make_shared<GrowingIndex>(interval);
+    MappedSource source = file_->source({meta_.end_position});
+    ScanOptions options;
+    options.stop = meta_.end_position;
+    options.index = rebuilt.get();
+    VARVE_TRY(scan_segment(source, *file_, meta_.end_position, meta_.start(), options));
+    index_ = Index(std::move(rebuilt));
     return {};
   }
+
+  SegmentMeta meta_;
+  std::shared_ptr<const SegmentFile> file_;
+  Index index_;
 };
-
-// Of a mapping that faulted while it was stored into.
-inline Error not_stored(const SegmentFile& file) {
-  return {std::make_error_code(std::errc::io_error),
-          file.name + ": its bytes could not be written (cut short, a failing medium, or a " +
-              "copy-on-write file system without room)"};
-}
-
-// Opens the file of a listed segment. A compacted one may still stand under the name that it was
-// written with.
-inline Result<std::shared_ptr<SegmentFile>> open_listed(StorageBackend& storage,
-                                                        const SegmentMeta& meta, LogId log) {
-  auto file = SegmentFile::open(storage, meta.name(), OpenMode::read, log, meta.id);
-  if (file || !meta.is_compacted()) return file;
-  auto other =
-      SegmentFile::open(storage, compact_name({meta.base_offset}), OpenMode::read, log, meta.id);
-  // After a failure for want of descriptors, say, nobody knows what is there.
-  const bool told = !other && (other.error() == Errc::corrupt ||
-                               other.error().code() == std::errc::no_such_file_or_directory);
-  if (!told) return other;
-  return SegmentFile::open(storage, meta.name(), OpenMode::read, log, meta.id);  // by now
-}
-
-// The same of a sealed one, and maps all of it.
-inline Result<std::shared_ptr<SegmentFile>> map_listed(StorageBackend& storage,
-                                                       const SegmentMeta& meta, LogId log) {
-  VARVE_TRY_ASSIGN(auto file, open_listed(storage, meta, log));
-  VARVE_TRY_ASSIGN(const std::uint64_t size, file->file->size());
-  if (size < meta.end_position) return damage_error(file->name, too_short(size, meta.end_position));
-  VARVE_TRY(file->map(meta.end_position, MapMode::read));
-  return file;
-}
 
 }  // namespace varve::inline v0::detail

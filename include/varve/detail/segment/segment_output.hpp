@@ -31,7 +31,9 @@ class SegmentOutput {
     const std::uint64_t frame_bytes = frame_header_bytes + align_frame(body.size());
     if (position_.value + frame_bytes > output_bytes_max) {
       return Error(std::make_error_code(std::errc::file_too_large),
-                   compact_name({fields.base_offset}) + ": what is left does not fit a segment");
+                   compact_name({fields.base_offset}) +
+                       ": the rewritten segment would exceed 2 GiB; lower Options::segment_bytes "
+                       "or set Options::compression");
     }
     put_frame(buffer_, fields, body, BodySum(body), count, sync_lag, header_.salt, position_);
     if (index_ != nullptr && (fields.flags & flag_control) == 0)

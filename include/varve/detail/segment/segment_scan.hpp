@@ -12,7 +12,7 @@
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/index/index.hpp"
 #include "varve/detail/segment/control_frame.hpp"
-#include "varve/detail/segment/segment.hpp"
+#include "varve/detail/segment/segment_file.hpp"
 #include "varve/detail/segment/segment_walk.hpp"
 #include "varve/detail/store/native_body.hpp"
 #include "varve/observer.hpp"

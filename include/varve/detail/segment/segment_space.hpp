@@ -11,7 +11,7 @@
 #include <utility>
 
 #include "varve/detail/base/try.hpp"
-#include "varve/detail/segment/segment.hpp"
+#include "varve/detail/segment/segment_file.hpp"
 #include "varve/detail/store/format.hpp"
 #include "varve/result.hpp"
 #include "varve/storage.hpp"

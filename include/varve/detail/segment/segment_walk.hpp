@@ -82,7 +82,7 @@ class SegmentWalk {
       return "the frame's time is before that of the frame before it";
     if (header.base_offset > offset_max.value ||
         frame.end_offset() - header.base_offset > offset_max.value - header.base_offset)
-      return "the frame's offsets exceed what an offset can be";
+      return "the frame's offsets exceed the greatest offset";
     if (header.is_control()) return check_control(frame);
     return check_records(frame);
   }

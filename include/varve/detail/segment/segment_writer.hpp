@@ -12,7 +12,7 @@
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/index/index.hpp"
 #include "varve/detail/segment/control_frame.hpp"
-#include "varve/detail/segment/segment.hpp"
+#include "varve/detail/segment/segment_file.hpp"
 #include "varve/detail/segment/segment_space.hpp"
 #include "varve/detail/store/store.hpp"
 
@@ -299,7 +299,7 @@ class SegmentWriter {
   }
 
   std::shared_ptr<SegmentFile> file_;
-  StoreWriter store_;
+  Store store_;
   std::shared_ptr<GrowingIndex> index_;
   std::uint64_t base_offset_ = 0;
   std::uint64_t base_position_ = 0;

@@ -21,7 +21,6 @@
 #include "varve/detail/index/index.hpp"
 #include "varve/detail/manifest/segment_table.hpp"
 #include "varve/detail/segment/segment.hpp"
-#include "varve/detail/segment/segment_scan.hpp"
 #include "varve/export.hpp"
 #include "varve/options.hpp"
 #include "varve/storage.hpp"
@@ -46,18 +45,6 @@ struct SegmentList {
 
   // The sealed segment that holds the offset.
   std::optional<SegmentMeta> find(std::uint64_t offset) const noexcept;
-};
-
-// A sealed segment, opened for reading.
-struct OpenSegment {
-  std::shared_ptr<const SegmentFile> file{};
-  std::shared_ptr<const SealedIndex> index{};
-  std::shared_ptr<const GrowingIndex> rebuilt{};  // in its place, if that is missing or damaged
-
-  template <class Key>
-  std::optional<IndexEntry> find(Key key) const {
-    return index ? index->find(key) : rebuilt->find(key);
-  }
 };
 
 class SegmentSet {
@@ -91,7 +78,7 @@ class SegmentSet {
   void publish(Draft draft) noexcept { publish(std::move(draft.list)); }
 
   // Opens a sealed segment, or finds it among those that were opened last.
-  Result<OpenSegment> open(const SegmentMeta& meta);
+  Result<Segment> open(const SegmentMeta& meta);
 
   // How many were opened so far.
   std::uint64_t opened() const noexcept { return opened_.load(std::memory_order_relaxed); }
@@ -112,7 +99,6 @@ class SegmentSet {
   Deadline close_removed(const std::function<bool(std::uint64_t id)>& is_listed);
 
  private:
-  Result<OpenSegment> open_file(const SegmentMeta& meta);
   // Under open_mutex_:
   std::size_t keep_max();
   void count_open() noexcept;  // after any change
@@ -136,7 +122,7 @@ class SegmentSet {
   struct OpenedSegment {
     std::uint64_t base_offset = 0;
     std::uint64_t used = 0;  // when: a later one is greater
-    OpenSegment segment{};
+    Segment segment;
   };
 
   std::shared_ptr<StorageBackend> storage_;
@@ -151,8 +137,7 @@ class SegmentSet {
   std::size_t open_counted_ = 0;
   std::function<bool()> watch_{};
   bool watched_;  // somebody closes what is removed: who writes the log here, or whom watch_ began
-  std::vector<OpenSegment>
-      removed_{};  // forgotten, and to be closed by who watches, not by readers
+  std::vector<Segment> removed_{};  // forgotten, and to be closed by who watches, not by readers
   std::uint64_t uses_ = 0;
   std::atomic<std::uint64_t> opened_{0};
 };
@@ -188,48 +173,28 @@ inline void SegmentSet::publish(std::shared_ptr<const SegmentList> list) noexcep
   version_.fetch_add(1, std::memory_order_release);
 }
 
-inline Result<OpenSegment> SegmentSet::open_file(const SegmentMeta& meta) {
-  VARVE_TRY_ASSIGN(auto file, map_listed(*storage_, meta, log_));
-  OpenSegment segment;
-  segment.index = SealedIndex::load(*storage_, index_name({meta.base_offset}),
-                                    {log_, meta.id, meta.end_position});
-  if (!segment.index) {
-    // As far as the frames are good; what comes after damage is found by walking.
-    auto rebuilt = std::make_shared<GrowingIndex>(index_interval_);
-    MappedSource source = file->source({meta.end_position});
-    ScanOptions options;
-    options.stop = meta.end_position;
-    options.index = rebuilt.get();
-    VARVE_TRY(scan_segment(source, *file, meta.end_position, meta.start(), options));
-    segment.rebuilt = std::move(rebuilt);
-  }
-  file->file.reset();  // the mapping stays; descriptors are scarcer
-  segment.file = std::move(file);
-  return segment;
-}
-
-inline Result<OpenSegment> SegmentSet::open(const SegmentMeta& meta) {
+inline Result<Segment> SegmentSet::open(const SegmentMeta& meta) {
   {
     const std::lock_guard lock(open_mutex_);
     const auto kept = open_.find(meta.id);
     if (kept != open_.end()) {
-      const StorageMapping& mapping = *kept->second.segment.file->mapping;
+      const StorageMapping& mapping = *kept->second.segment.file()->mapping;
       // Where replicas took entries back it may have ended elsewhere. What faulted stays unreadable
       // in that mapping, though its medium may be well again.
       if (mapping.size() == meta.end_position && !mapping.faulted()) {
         kept->second.used = ++uses_;
-        return kept->second.segment;
+        return Segment(meta, kept->second.segment.file(), kept->second.segment.index());
       }
     }
   }
-  auto opened = open_file(meta);
+  auto opened = Segment::open(*storage_, meta, log_, index_interval_);
   if (!opened && opened.error().code() == std::errc::not_enough_memory) {
     // The process has run out of mappings: those kept for a later use are the first to go.
     forget_below(std::numeric_limits<std::uint64_t>::max());
-    opened = open_file(meta);
+    opened = Segment::open(*storage_, meta, log_, index_interval_);
   }
   if (!opened) return opened;
-  OpenSegment segment = *std::move(opened);
+  Segment segment = *std::move(opened);
   opened_.fetch_add(1, std::memory_order_relaxed);
   const std::lock_guard lock(open_mutex_);
   // A reader may go by an older list. If the segment is not listed any more, forget() was already
@@ -291,7 +256,7 @@ inline void SegmentSet::on_many(std::function<bool()> watch) {
 }
 
 inline Deadline SegmentSet::close_removed(const std::function<bool(std::uint64_t id)>& is_listed) {
-  std::vector<OpenSegment> closing;  // without the lock
+  std::vector<Segment> closing;  // without the lock
   const std::lock_guard lock(open_mutex_);
   std::erase_if(open_, [&](auto& one) {
     if (is_listed(one.first)) return false;

@@ -35,8 +35,7 @@ std::optional<std::int64_t> last_append_ms(SegmentSet& segments,
 inline std::optional<std::int64_t> time_of_frame(const SegmentFile& file, Position end,
                                                  Position position,
                                                  std::optional<ControlKind> kind) {
-  MappedSource source = file.source(end);
-  const auto frame = FrameReader(source, file.header.salt).read(position);
+  const auto frame = SegmentFrames(file, end).read(position);
   if (!frame || !frame->good() || control_kind(*frame) != kind) return std::nullopt;
   return frame->header.append_time_ms;
 }
@@ -49,7 +48,7 @@ inline std::optional<std::int64_t> first_append_ms(SegmentSet& segments,
                                                    const SegmentMeta& sealed) {
   const auto opened = segments.open(sealed);
   if (!opened) return std::nullopt;
-  return time_of_frame(*opened->file, {sealed.end_position}, {segment_header_bytes},
+  return time_of_frame(*opened->file(), {sealed.end_position}, {segment_header_bytes},
                        ControlKind::segment_begin);
 }
 
@@ -60,7 +59,7 @@ inline std::optional<std::int64_t> last_append_ms(SegmentSet& segments,
   const auto open = [&](std::size_t which) -> std::shared_ptr<const SegmentFile> {
     if (which == sealed.size()) return active != nullptr ? active->file : nullptr;
     const auto opened = segments.open(sealed[which]);
-    return opened ? opened->file : nullptr;
+    return opened ? opened->file() : nullptr;
   };
   const Position end{sealed[i].end_position};
   if (end.value >= segment_header_bytes + end_frame_bytes) {

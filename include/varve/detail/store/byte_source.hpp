@@ -29,6 +29,21 @@ class ByteSource {
   virtual const std::string& name() const noexcept = 0;
 };
 
+// Bytes that are in memory and cannot fail.
+class MemorySource final : public ByteSource {
+ public:
+  void assign(Bytes bytes) noexcept { bytes_ = bytes; }
+
+  Result<Bytes> at(Position position, std::uint64_t) override {
+    return bytes_.subspan(std::min<std::size_t>(position.value, bytes_.size()));
+  }
+  const std::string& name() const noexcept override { return name_; }
+
+ private:
+  Bytes bytes_{};
+  std::string name_ = "memory";
+};
+
 // Which blocks of a mapping were populated, for all who read it: populating is a system call, and
 // what cannot be read is its error before it is touched.
 class PopulatedBlocks {
@@ -70,7 +85,9 @@ class MappedSource final : public ByteSource {
       VARVE_TRY(make_ready(position, end));
     if (mapping_->faulted())
       return Error(std::make_error_code(std::errc::io_error),
-                   name_ + ": its bytes can no longer be read (cut short, or a failing medium)");
+                   name_ +
+                       ": the file can no longer be read (it was truncated, or the disk is "
+                       "failing); run `varve verify`");
     return Bytes{mapping_->data() + position.value, static_cast<std::size_t>(limit_ - position)};
   }
   const std::string& name() const noexcept override { return name_; }

@@ -28,7 +28,7 @@ struct EntryFrame {
     const auto prefix = parse_compressed_prefix(entry.body, entry.records);
     if (frame.body.check != entry.check || !prefix)
       return Error(Errc::corrupt, "an entry of " + std::to_string(entry.records) +
-                                      " records from another replica does not match its check");
+                                      " records from another replica does not match its checksum");
     frame.flags = flag_compressed;
     frame.time_ms = std::max(now_ms, prefix->base_time_ms);
     frame.newest_ms = prefix->newest_ms;

@@ -141,7 +141,7 @@ class FrameReader {
     return Error(Errc::unsupported_format,
                  source_->name() + " at " + std::to_string(frame.position.value) +
                      ": a frame of version " + std::to_string(header.version) + " with flags " +
-                     std::to_string(header.flags));
+                     std::to_string(header.flags) + "; upgrade varve to read it");
   }
 
   Result<void> look_at(Frame& frame) const {
@@ -167,7 +167,7 @@ class FrameReader {
   Result<void> look_at_sealed(Frame& frame, Bytes bytes) const {
     const FrameHeader& header = frame.header;
     if (!valid_header(header, frame.position)) {
-      frame.what = "the frame header does not match its check";
+      frame.what = "the frame header does not match its checksum";
       return {};
     }
     VARVE_TRY(check_known(frame));
@@ -183,7 +183,7 @@ class FrameReader {
     }
     frame.body = bytes.subspan(frame_header_bytes, header.body_bytes);
     if (checksum(frame.body) != header.body_check) {
-      frame.what = "the frame body does not match its check";
+      frame.what = "the frame body does not match its checksum";
       return {};
     }
     frame.state = FrameState::sealed;
@@ -193,7 +193,7 @@ class FrameReader {
   Result<void> look_at_open(Frame& frame) const {
     const FrameHeader& header = frame.header;
     const std::uint64_t hash = open_header_hash(header, salt_, frame.position);
-    frame.what = "the open frame does not match its check";
+    frame.what = "the open frame does not match its checksum";
     if (low32(hash) != header.check) return {};
     VARVE_TRY(check_known(frame));
     VARVE_TRY_ASSIGN(

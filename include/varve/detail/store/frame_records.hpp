@@ -87,7 +87,7 @@ class FrameRecords {
                                  std::uint64_t sequences) noexcept {
     const bool possible = span > 0 && span <= compacted_span_max && count <= span &&
                           sequences <= span && (count == 0 || sequences > 0);
-    return possible ? nullptr : "the compacted frame covers what it cannot";
+    return possible ? nullptr : "the compacted frame has an impossible offset range";
   }
 
  private:

@@ -98,8 +98,8 @@ inline Result<void> check_level(const Compression& compression) {
   const Codec::Levels levels = compression.codec->levels();
   if (*compression.level >= levels.min && *compression.level <= levels.max) return {};
   return Error(Errc::invalid_argument,
-               "a compression level of " + std::to_string(*compression.level) + "; " +
-                   std::string(to_text(compression.codec->id())) + " has " +
+               "Compression::level is " + std::to_string(*compression.level) + ", but " +
+                   std::string(to_text(compression.codec->id())) + " has levels " +
                    std::to_string(levels.min) + " to " + std::to_string(levels.max));
 }
 
@@ -125,7 +125,7 @@ inline Result<NativeBody> decompress_body(const Frame& frame, const std::string&
                       std::to_string(frame.end_offset()) + ") are compressed with " +
                       std::string(to_text(*prefix->codec)) + " (codec " +
                       std::to_string(static_cast<unsigned>(*prefix->codec)) +
-                      "), which is not among Options::codecs"));
+                      "), which is not among Options::codecs; add the codec and reopen the log"));
   }
   if (scratch.size() < prefix->native_bytes) scratch.resize(prefix->native_bytes);
   const std::span<std::byte> native(scratch.data(), prefix->native_bytes);

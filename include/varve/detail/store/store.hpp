@@ -1,6 +1,5 @@
-// Store: an append-only run of checked, length-prefixed frames in one file. It knows bytes and
-// positions; what offsets mean is for the layers above. Here: how frames are written.
-// frame_reader.hpp has how they are read.
+// Store: an append-only run of checksummed, length-prefixed frames. It knows bytes and positions;
+// the layers above give offsets their meaning. FrameReader reads the frames.
 #pragma once
 
 #include <algorithm>
@@ -90,15 +89,23 @@ inline void put_frame(std::vector<std::byte>& buffer, const FrameFields& fields,
 // There is always an open frame at the end, as long as a header fits: records are added to it one
 // append at a time, and sealing it starts the next one. Space is never reused, so what lies after
 // the end is zero.
-class StoreWriter {
+class Store {
  public:
   // Continues at `end` in the mapping at `base`. The caller sees to it that there is room.
-  StoreWriter(std::byte* base, std::uint64_t salt, Position end)
+  Store(std::byte* base, std::uint64_t salt, Position end)
       : base_(base), salt_(salt), position_(end) {}
 
   Position position() const noexcept { return position_; }           // of the open frame
   std::uint64_t open_bytes() const noexcept { return open_bytes_; }  // records in it
   std::uint32_t open_count() const noexcept { return static_cast<std::uint32_t>(ends_.size()); }
+
+  // Returns a reader of the frames written so far, for the thread that writes. It must not outlive
+  // the Store. Other threads and processes read the file: see Segment::frames().
+  FrameReader frames() & noexcept {
+    const Position end = ends_.empty() ? position_ : position_ + frame_header_bytes + open_bytes_;
+    written_.assign({base_, static_cast<std::size_t>(end.value)});
+    return {written_, salt_};
+  }
 
   // How many records the open frame may get without an allocation.
   std::size_t open_count_max() const noexcept { return ends_.capacity(); }
@@ -221,6 +228,7 @@ class StoreWriter {
   std::uint64_t running_ = 0;
   std::uint64_t open_bytes_ = 0;
   std::vector<std::uint32_t> ends_;  // of the records in the open frame; kept for its capacity
+  MemorySource written_;
 };
 
 }  // namespace varve::inline v0::detail

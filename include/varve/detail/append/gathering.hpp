@@ -7,9 +7,11 @@
 // commit_siblings do the same; here the length of the delay, and how often it is tried, adapt.
 #pragma once
 
+#include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <cstdint>
+#include <thread>
 
 namespace varve::inline v0::detail {
 
@@ -39,5 +41,35 @@ class Gathering {
   std::uint32_t skips_ = 0;  // flushes to begin without waiting, after a wait in vain
   std::uint32_t skips_left_ = 0;
 };
+
+inline bool Gathering::wait() noexcept {
+  const auto missing = [this] {
+    return static_cast<std::int32_t>(wanted_ - arrived_.load(std::memory_order_relaxed)) > 0;
+  };
+  std::this_thread::yield();  // lets those about to append join, whoever they are
+  if (!missing()) return false;
+  if (skips_left_ > 0) {
+    --skips_left_;
+    return false;
+  }
+  const auto until = std::chrono::steady_clock::now() + patience_;
+  do std::this_thread::yield();
+  while (missing() && std::chrono::steady_clock::now() < until);
+  skips_ = missing() ? std::min(2 * skips_ + 1, skips_max) : skips_ / 2;
+  skips_left_ = skips_;
+  return true;
+}
+
+inline void Gathering::begin() noexcept {
+  const std::uint32_t arrived = arrived_.load(std::memory_order_relaxed);
+  served_ = arrived - begun_;
+  begun_ = arrived;
+}
+
+inline void Gathering::end(std::chrono::nanoseconds took) noexcept {
+  wanted_ = arrived_.load(std::memory_order_relaxed) + served_;
+  constexpr std::chrono::nanoseconds patience_max = std::chrono::milliseconds(1);
+  patience_ = std::min(took / 8, patience_max);  // a disk that hung once may not do so again
+}
 
 }  // namespace varve::inline v0::detail

@@ -22,6 +22,8 @@ struct FrameBody {
   std::uint8_t flags = 0;
   std::int64_t newest_ms = no_time;
   std::uint64_t native_bytes = 0;  // before compression; 0 if no codec was used
+
+  bool is_plain() const noexcept { return flags == 0; }
 };
 
 class EncodedFrames {

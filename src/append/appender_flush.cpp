@@ -1,5 +1,4 @@
-// The appender's durability: one flush at a time, led by one of those who wait, covers all that was
-// appended before it began.
+// Appender: what a flush covers and how it is made durable. GroupCommit chooses who runs it.
 #include <algorithm>
 #include <chrono>
 #include <string>
@@ -14,51 +13,20 @@
 namespace varve::inline v0::detail {
 
 Result<bool> Appender::wait_durable(std::uint64_t end, const Deadline& deadline) {
-  Watermarks& marks = core_->marks;
-  bool arrived = false;
-  for (;;) {
-    if (marks.durable.load(std::memory_order_acquire) >= end) return true;
-    if (core_->failure.happened()) return core_->failure.answer();
-    if (marks.end.load(std::memory_order_acquire) < end) {  // not yet appended
-      VARVE_TRY_ASSIGN(const bool there,
-                       wait_visible(*core_, end - 1, Visible::appended, deadline));
-      if (!there) return false;
-      continue;
-    }
-    if (!std::exchange(arrived, true)) gathering_.arrive();
-    // A thread in become_leader() needs a flush that begins after its call, so it goes first.
-    // Otherwise appends that were just woken would win the race every time.
-    if (claims_.load() == 0 && !flushing_.exchange(true)) {
-      // Replicators bring together what they append.
-      if (core_->options.replicator == nullptr) gathering_.wait();
-      VARVE_TRY_ASSIGN(const auto synced, lead_flush(Reach::all));
-      tell(synced);
-      continue;
-    }
-    const Coverage coverage = coverage_.load();
-    EventCount& turn = marks.covered[coverage.covers(end) ? coverage.turn() : coverage.next_turn()];
-    const std::uint32_t key = turn.prepare();
-    // If a flush has begun since, the two turns have changed roles: a thread that sleeps on the
-    // wrong one takes the wake-up that was meant for another.
-    if (marks.durable.load() >= end || core_->failure.happened() || !has_leader() ||
-        coverage_.load() != coverage) {
-      turn.cancel();
-    } else if (!turn.wait(key, deadline)) {  // and it was not this thread that was woken to lead
-      return marks.durable.load(std::memory_order_acquire) >= end;
-    }
-  }
+  return commit_.wait_durable(
+      end, deadline, [this](GroupCommit::Lead lead) { return flush_all(std::move(lead)); });
 }
 
-Result<void> Appender::sync() {
-  become_leader();
-  VARVE_TRY_ASSIGN(const auto synced, lead_flush(Reach::all));
+Result<void> Appender::sync() { return flush_all(commit_.become_leader()); }
+
+Result<void> Appender::flush_all(GroupCommit::Lead lead) {
+  VARVE_TRY_ASSIGN(const auto synced, lead_flush(std::move(lead), Reach::all));
   tell(synced);
   return {};
 }
 
 Result<std::optional<Appender::Synced>> Appender::sync_rolled() {
-  become_leader();
-  return lead_flush(Reach::rolled);
+  return lead_flush(commit_.become_leader(), Reach::rolled);
 }
 
 void Appender::tell(const std::optional<Synced>& synced) const noexcept {
@@ -66,36 +34,19 @@ void Appender::tell(const std::optional<Synced>& synced) const noexcept {
   core_->tell([&](Observer& watching) { watching.on_synced({synced->end_offset}, synced->took); });
 }
 
-// Waits until nobody flushes: there is one flush at a time, and ours must start after the call.
-void Appender::become_leader() {
-  Watermarks& marks = core_->marks;
-  claims_.fetch_add(1);
-  while (flushing_.exchange(true)) {
-    const std::uint32_t key = marks.synced.prepare();
-    if (flushing_.load())
-      marks.synced.wait(key, std::nullopt);
-    else
-      marks.synced.cancel();
-  }
-  claims_.fetch_sub(1);
-}
-
-// Whether somebody leads, or will: whoever sleeps meanwhile is woken.
-bool Appender::has_leader() const noexcept { return flushing_.load() || claims_.load() != 0; }
-
-// Flushes. The caller has set flushing_.
-Result<std::optional<Appender::Synced>> Appender::lead_flush(Reach reach) {
+// Flushes, and gives up the lead before it returns.
+Result<std::optional<Appender::Synced>> Appender::lead_flush(GroupCommit::Lead lead, Reach reach) {
   std::optional<Synced> synced;
   bool first = false;
   {
-    const Lead lead{*this};
+    const GroupCommit::Lead leading = std::move(lead);
     VARVE_TRY_ASSIGN(synced, flush(reach));
     if (!synced) return synced;
     constexpr std::uint32_t many = 6;
     // A replicated log may be cut as soon as nobody leads, and then there must be nothing after
     // its end.
-    first = core_->marks.covered[coverage_.load().turn()].waiters() >= many ||
-            core_->closed.load() || core_->options.replicator != nullptr;
+    first = commit_.covered_waiters() >= many || core_->closed.load() ||
+            core_->options.replicator != nullptr;
     if (first) prove_durable(true);
   }
   if (!first) prove_durable(false);
@@ -134,7 +85,7 @@ Result<bool> Appender::take_unsynced(Reach reach, Unsynced& taken) {
     taken.end_offset = active_->base_offset();
     taken.position = active_->base_position();
   } else {
-    taken.end_offset = active_ ? active_->next_offset() : end_.next_offset;
+    taken.end_offset = next_offset();
     taken.position = end_position();
   }
   const bool listed = !all || !list_active_;
@@ -143,10 +94,10 @@ Result<bool> Appender::take_unsynced(Reach reach, Unsynced& taken) {
   unsynced_.reserve(unsynced_.size() + 1);  // before anything is taken: it may throw
   if (active_ && all) unsynced_.push_back(active_->shared_file());
   taken.files = std::exchange(unsynced_, {});
-  coverage_.store(coverage_.load().followed_by(taken.end_offset));
+  commit_.cover(taken.end_offset);
   taken.names = std::exchange(names_unsynced_, false);
   if (all) {
-    gathering_.begin();
+    commit_.begin_full_flush();
     sync_noticed_ = false;
     taken.list_active = std::exchange(list_active_, false);
   }
@@ -185,7 +136,7 @@ Result<std::optional<Appender::Synced>> Appender::flush(Reach reach) {
     if (!core_->closed.load()) list_active_ = true;
   }
   core_->counters.sync_time.add(took);
-  if (all) gathering_.end(took);
+  if (all) commit_.end_full_flush(took);
   if (taken.end_offset > core_->marks.durable.load(std::memory_order_relaxed))
     core_->marks.durable.store(taken.end_offset, std::memory_order_release);
   return std::optional<Synced>({taken.end_offset, took});

@@ -1,0 +1,129 @@
+// SegmentAllocator: creates the files of new segments. It prepares the next one in advance as the
+// spare, so that a roll only has to rename it.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <utility>
+
+#include "varve/detail/base/clock.hpp"
+#include "varve/detail/base/system_error.hpp"
+#include "varve/detail/base/try.hpp"
+#include "varve/detail/segment/segment_writer.hpp"
+#include "varve/detail/state/log_core.hpp"
+#include "varve/detail/store/filename.hpp"
+
+namespace varve::inline v0::detail {
+
+// prepare() and has_spare() may be called from any thread. The other members are for the one thread
+// that rolls. If an error leaves the name of a segment in doubt, the log is marked as failed.
+class SegmentAllocator {
+ public:
+  SegmentAllocator(LogCore& core, std::uint64_t next_segment_id)
+      : core_(core), next_segment_id_(next_segment_id) {}
+
+  // Makes sure that there is a spare that can hold a frame of `body_bytes`.
+  Result<void> prepare(std::uint64_t body_bytes = 0) {
+    const std::lock_guard lock(mutex_);
+    VARVE_TRY_ASSIGN(const std::uint32_t capacity, capacity_for(body_bytes));
+    if (spare_ && spare_->capacity() >= capacity) return {};
+    spare_.reset();
+    SegmentHeader header;
+    header.log = core_.log;
+    header.id = next_segment_id_;
+    header.salt = random_bits(core_.options.environment.get());
+    header.created_ms = now_ms(core_.options.environment.get(), Precision::exact);
+    header.capacity = capacity;
+    VARVE_TRY_ASSIGN(spare_, create(header));
+    ++next_segment_id_;
+    return {};
+  }
+
+  // Whether a spare is ready and got all the disk space that it asked for. Does not wait.
+  bool has_spare() {
+    const std::unique_lock lock(mutex_, std::try_to_lock);
+    return lock && spare_ && spare_->space().has_first_room();
+  }
+
+  // Renames the spare to the segment that starts at `base` and returns it. prepare() must have
+  // succeeded. After an error the spare is still there. Allocates nothing after the rename.
+  Result<std::shared_ptr<SegmentWriter>> take(Offset base) {
+    const std::lock_guard lock(mutex_);
+    std::string name = segment_name(base);
+    if (auto taken = core_.storage->stat(name); taken)
+      return damage_error(name,
+                          "the next segment needs this name, but the file does not belong to the "
+                          "log; move it out of the directory");
+    else if (!is_missing(taken.error()))
+      return taken.error();
+    VARVE_TRY(give_name(*spare_, std::move(name)));
+    return std::move(spare_);
+  }
+
+  // Replaces the file of `full` with a larger copy that can hold a frame of `body_bytes` more, and
+  // returns its writer. Uses up the spare. Allocates nothing after the rename.
+  Result<std::shared_ptr<SegmentWriter>> enlarge(const SegmentWriter& full,
+                                                 std::uint64_t body_bytes) {
+    const std::lock_guard lock(mutex_);
+    SegmentHeader header = full.shared_file()->header;
+    const std::uint64_t doubled = std::min<std::uint64_t>(2 * header.capacity, segment_bytes_limit);
+    VARVE_TRY_ASSIGN(const std::uint32_t least, capacity_for(body_bytes, full.position().value));
+    header.capacity = std::max(static_cast<std::uint32_t>(doubled), least);
+    spare_.reset();  // the copy takes its file
+    VARVE_TRY_ASSIGN(const auto file, create(header));
+    auto copied = file->continue_from(full);
+    if (!copied && is_transient(copied.error())) return copied;
+    if (!copied) {
+      core_.fail(copied.error());
+      return core_.failure.answer();
+    }
+    VARVE_TRY(give_name(**copied, full.shared_file()->name));
+    return copied;
+  }
+
+  // Deletes the spare, if there is one.
+  void discard() {
+    const std::lock_guard lock(mutex_);
+    if (!spare_) return;
+    spare_.reset();
+    (void)core_.storage->remove(spare_name);  // scratch: the next open would overwrite it
+  }
+
+ private:
+  // The size of a segment in which a frame of `body_bytes` fits after `end`. It can exceed
+  // Options::segment_bytes: a replica stores entries from members that use larger segments.
+  Result<std::uint32_t> capacity_for(std::uint64_t body_bytes,
+                                     std::uint64_t end = segment_header_bytes) const {
+    const std::uint64_t least =
+        whole_pages(end - segment_header_bytes + align_frame(body_bytes) + around_body_bytes);
+    if (least <= segment_bytes_limit)
+      return std::max(core_.options.segment_bytes, static_cast<std::uint32_t>(least));
+    return Error(Errc::batch_too_large,
+                 "an entry of " + std::to_string(body_bytes) +
+                     " bytes does not fit the largest segment (1 GiB); append smaller batches");
+  }
+
+  Result<std::shared_ptr<SegmentWriter>> create(const SegmentHeader& header) const {
+    return SegmentWriter::prepare(*core_.storage, header, core_.options.index_interval_bytes,
+                                  core_.options.reserve_bytes);
+  }
+
+  Result<void> give_name(SegmentWriter& segment, std::string name) {
+    if (auto renamed = core_.storage->rename(spare_name, name); !renamed) {
+      if (!is_transient(renamed.error())) core_.fail(renamed.error());
+      return renamed;
+    }
+    segment.set_name(std::move(name));
+    return {};
+  }
+
+  LogCore& core_;
+  std::mutex mutex_;  // also guards the spare's file name
+  std::shared_ptr<SegmentWriter> spare_;
+  std::uint64_t next_segment_id_;
+};
+
+}  // namespace varve::inline v0::detail

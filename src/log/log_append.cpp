@@ -1,0 +1,77 @@
+// Log::append: encodes records and passes them to the Appender, or to the Replicator.
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "log/log_impl.hpp"
+#include "varve/detail/base/clock.hpp"
+#include "varve/detail/base/thread_buffer.hpp"
+
+namespace varve::inline v0 {
+
+using namespace detail;
+
+Result<OffsetRange> Log::Impl::try_append(std::span<const Record> records,
+                                          const AppendOptions& options) {
+  return encoder->with_measured(
+      records, core->policies.compacts(), [&](const MeasuredBatch& batch) {
+        return replica ? replicate(batch, options) : appender->append(batch, options);
+      });
+}
+
+Result<OffsetRange> Log::Impl::append(std::span<const Record> records,
+                                      const AppendOptions& options) {
+  if (!appender || !here()) [[unlikely]]
+    return check_writable().error();
+  auto range = try_append(records, options);
+  if (!range) [[unlikely]]
+    range = settle_failed(std::move(range), records, options);
+  help_record();
+  return range;
+}
+
+// The Replicator stores the entry through ReplicaWriter, on this replica as on the others.
+Result<OffsetRange> Log::Impl::replicate(const MeasuredBatch& batch, const AppendOptions& options) {
+  VARVE_TRY(appender->check_open());  // the replicator may have another log by now
+  const auto called = std::chrono::steady_clock::now();
+  // Another leader's clock, or this one's before it was set back, may have been ahead.
+  const std::int64_t time_ms = std::max(now_ms(core->options.environment.get(), Precision::exact),
+                                        appender->end().append_time_ms);
+  ThreadBuffer<BatchPacker> packer;
+  VARVE_TRY_ASSIGN(
+      const ReplicaEntry entry,
+      encoder->encode_entry(*packer, batch, encoder->compression_of(options), time_ms));
+  auto range = core->options.replicator->append(entry, options.ack.value_or(Ack::quorum));
+  if (range && options.ack != Ack::os)
+    core->counters.durable_append_time.add(std::chrono::steady_clock::now() - called);
+  return range;
+}
+
+Result<Offset> Log::append(const Record& record, AppendOptions options) {
+  const auto range = impl_->append({&record, 1}, options);
+  if (!range) [[unlikely]]
+    return range.error();
+  return range->begin;
+}
+
+Result<OffsetRange> Log::append(std::span<const Record> records, AppendOptions options) {
+  return impl_->append(records, options);
+}
+
+// Retries an append once if the disk was full and deleting files made room. Reports a lasting error.
+Result<OffsetRange> Log::Impl::settle_failed(Result<OffsetRange> failed,
+                                             std::span<const Record> records,
+                                             const AppendOptions& options) {
+  if (failed.error() == Errc::no_space && chores->make_room())
+    failed = try_append(records, options);
+  if (!failed) note_refused(failed.error());
+  return report_failure(std::move(failed));
+}
+
+void Log::Impl::note_refused(const Error& error) {
+  core->counters.refused.fetch_add(1, std::memory_order_relaxed);
+  const std::uint64_t end = core->marks.end.load(std::memory_order_relaxed);
+  if (error == Errc::no_space && full_at.exchange(end) != end) core->tell_trouble(error);
+}
+
+}  // namespace varve::inline v0
