@@ -8,8 +8,10 @@
 #include <optional>
 #include <ratio>
 #include <span>
+#include <string_view>
 #include <vector>
 
+#include "varve/batch.hpp"
 #include "varve/batch_view.hpp"
 #include "varve/export.hpp"
 #include "varve/metrics.hpp"
@@ -126,6 +128,11 @@ class VARVE_EXPORT Log {
   // of range.
   Reader reader(Offset from, ReadOptions options = {}) const;
 
+  // Returns a copy of the record at exactly `offset`. Use a Reader for consecutive records. Errors:
+  // Errc::offset_out_of_range if the offset is outside [start_offset(), high_watermark()) or has no
+  // record, for example after compaction; otherwise those of Reader::next().
+  Result<OwnedRecord> read(Offset offset) const;
+
   // Calls `handler` with every record from `from` on, existing and future ones: see
   // subscription.hpp. The Subscription may outlive the Log. Errors: Errc::offset_out_of_range,
   // Errc::closed, Errc::read_only (only with SubscribeOptions::pin), or the system's, if no thread
@@ -135,7 +142,8 @@ class VARVE_EXPORT Log {
 
   // The offset of the first record whose timestamp is at or after `time`; high_watermark() if there
   // is none. Timestamps need not be in order. It reads the records near that place, so its errors
-  // are those of Reader::next().
+  // are those of Reader::next(). A record that got its timestamp from a clock that was ahead matches
+  // a time up to the present only if the next record with a plausible timestamp does.
   Result<Offset> find(Timestamp time) const;
   template <class Duration>  // of the system's clock, say
   Result<Offset> find(std::chrono::sys_time<Duration> time) const {
@@ -151,12 +159,33 @@ class VARVE_EXPORT Log {
     }
   }
 
-  // Durably removes the records below `new_start`, and deletes the segments that hold no others;
-  // the one that is still written to goes when it is sealed. Removes no records if `new_start` is
+  // Durably removes the records below `new_start`, and deletes the segments that hold no others.
+  // The active segment is sealed for this once it holds about 1 MiB of removed records, or when the
+  // disk is full. Pins do not hold it back. Removes no records if `new_start` is
   // not above start_offset(). Errors: Errc::offset_out_of_range if it is above end_offset(). In a
   // replicated log this affects only this replica's copy, and keeps what replication still needs,
   // so start_offset() may stay below `new_start`.
   Result<void> truncate_prefix(Offset new_start);
+
+  // Durably removes the records from `new_end` on, also in the middle of a batch. The next append
+  // gets that offset and a higher epoch. After a crash either all of them are gone or none is. Pins
+  // above `new_end` move to it. A Reader or Subscription that is already past `new_end` fails with
+  // Errc::offset_out_of_range; a read-only Log notices within about 20 ms.
+  //
+  // Copies the kept part of one segment, so existing snapshots and RecordViews stay intact. Appends
+  // wait meanwhile. Waits for a running snapshot or compaction pass.
+  //
+  // Errors that leave the log unchanged: Errc::offset_out_of_range outside [start_offset(),
+  // end_offset()], Errc::invalid_argument (the log is replicated, or compacted beyond `new_end`),
+  // Errc::no_space, Errc::corrupt, Errc::unsupported_format (`new_end` splits a batch whose codec is
+  // missing), Errc::closed, Errc::read_only. After Errc::failed, reopen the log to see the outcome.
+  Result<void> truncate_suffix(Offset new_end);
+
+  // Seals the active segment if it has records, so that retention, compaction and snapshots can use
+  // it. Returns an offset below which all records are durable and in sealed segments, including all
+  // that were appended before the call. In a replicated log this affects only this replica. Errors:
+  // Errc::no_space, Errc::failed, Errc::closed, Errc::read_only.
+  Result<Offset> roll();
 
   // Replace Options::retention and Options::compaction until the log is closed. Retention::pin_age
   // keeps the value that the log was opened with. A compaction pass that is running finishes with
@@ -179,6 +208,26 @@ class VARVE_EXPORT Log {
   // Errors: Errc::offset_out_of_range outside [start_offset(), end_offset()]; Errc::read_only,
   // because only the writer applies retention.
   Result<Pin> pin(Offset from) const;
+
+  // Creates the named pin, or moves it in either direction. It protects the records from `offset` on
+  // against retention, also across restarts, and can serve as a consumer's stored position. On
+  // return the pin and all records below it are durable; this takes two syncs. Moving a pin needs no
+  // free disk space. Like a Pin it does not hold back truncate_prefix() or compaction. Snapshots
+  // include it. In a replicated log it belongs to this replica only.
+  //
+  // Errors: Errc::invalid_argument (the name is empty, longer than pin_name_bytes_max or has control
+  // characters, or there are named_pins_max pins), Errc::offset_out_of_range outside
+  // [start_offset(), high_watermark()], Errc::no_space, Errc::failed, Errc::closed, Errc::read_only.
+  Result<NamedPin> pin(std::string_view name, Offset offset, const PinOptions& options = {});
+
+  // Durably removes the named pin. Succeeds if there is none. Errors: Errc::failed, Errc::closed,
+  // Errc::read_only.
+  Result<void> unpin(std::string_view name);
+
+  // Return one named pin (nullopt if there is none), or all of them sorted by name. A read-only log
+  // reads them from disk on each call. Errors: Errc::closed, Errc::corrupt, or the system's.
+  Result<std::optional<NamedPin>> find_pin(std::string_view name) const;
+  Result<std::vector<NamedPin>> pins() const;
 
   // Writes a copy of this log, with every record appended before the call, to `directory`, which
   // must be empty and is created if it is missing. The copy is a log of its own. Makes those

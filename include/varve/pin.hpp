@@ -1,12 +1,40 @@
-// Pin: keeps records from being forgotten while somebody still needs them.
+// Pins hold back retention: Pin while an object lives, NamedPin across restarts.
 #pragma once
 
+#include <chrono>
+#include <cstddef>
 #include <memory>
+#include <optional>
+#include <string>
 
 #include "varve/export.hpp"
 #include "varve/types.hpp"
 
 namespace varve::inline v0 {
+
+inline constexpr std::size_t pin_name_bytes_max = 255;
+inline constexpr std::size_t named_pins_max = 4096;  // in one log
+
+// A durable pin as it is stored; see Log::pin(name, offset). This is a copy: destroying or changing
+// it does not affect the log.
+struct NamedPin {
+  std::string name{};
+  Offset offset{};                            // the first offset that retention keeps
+  Timestamp updated{};                        // when it was last created or moved
+  std::chrono::milliseconds expire_after{0};  // see PinOptions; zero: never
+
+  // Whether retention ignores the pin at that time.
+  VARVE_EXPORT bool expired_at(Timestamp now) const noexcept;
+
+  friend bool operator==(const NamedPin&, const NamedPin&) = default;
+};
+
+struct PinOptions {
+  // Retention ignores the pin once it has not been moved for this long. It stays stored, and moving
+  // it makes it effective again. Zero: never. nullopt: never for a new pin, unchanged for an
+  // existing one. Retention::pin_age does not apply to named pins.
+  std::optional<std::chrono::milliseconds> expire_after{};
+};
 
 // Protects the records from an offset on against the log's Retention, until the Pin is destroyed or
 // was not moved for Retention::pin_age. It does not outlive the process, and does not hold back

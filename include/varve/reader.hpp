@@ -40,7 +40,8 @@ class VARVE_EXPORT Reader {
   //
   // Errors: Errc::corrupt names the file, the position and the offsets that are lost. The Reader
   // then stands after the damage, so that the next call reads on with what is left.
-  // Errc::offset_out_of_range: the log no longer (or never) holds next_offset().
+  // Errc::offset_out_of_range: the log no longer (or never) holds next_offset(), or
+  // Log::truncate_suffix removed records below it; then the error repeats until seek().
   // Errc::unsupported_format: what comes next is compressed by a codec that is not among
   // Options::codecs; the Reader stays before it.
   Result<std::optional<RecordView>> next() &;
@@ -80,6 +81,7 @@ class VARVE_EXPORT Reader {
 
  private:
   friend class Log;
+  friend class Subscription;
   struct Impl;
   explicit Reader(std::unique_ptr<Impl> impl) noexcept;
   bool go_on();

@@ -28,7 +28,7 @@ struct Record {
   std::optional<Bytes> key{};
   std::optional<Bytes> value{};
   std::span<const Header> headers{};
-  std::optional<Timestamp> timestamp{};  // nullopt: the log's own time of append
+  std::optional<Timestamp> timestamp{};  // nullopt: the time of the append
 };
 
 // The headers of a record that was read: a forward range of Header, decoded while it is walked.

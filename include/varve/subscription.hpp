@@ -29,6 +29,8 @@ struct SubscribeOptions {
 
   // Pass over records that were truncated before they were handed over, or are damaged, instead of
   // ending. After what replicas took back (Visible::appended) it goes on with the next offset.
+  // If Log::truncate_suffix removes records that were delivered, it resumes at the new end, so
+  // offsets repeat with a higher epoch.
   bool skip_lost = false;
 
   // Keep Options::retention from what was not handed over yet, unless one call of the handler takes
@@ -62,7 +64,7 @@ class VARVE_EXPORT Subscription {
 
   // Why it ended: fine if the handler or stop() wanted so, or if it goes on; Errc::closed when all
   // was handed over of a log that was closed; otherwise what reading met, or ECANCELED if the
-  // handler threw.
+  // handler threw. Its context then contains the exception's message.
   Result<void> status() const;
 
  private:

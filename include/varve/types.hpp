@@ -5,6 +5,7 @@
 #include <compare>
 #include <cstddef>
 #include <cstdint>
+#include <iosfwd>
 #include <span>
 #include <string_view>
 
@@ -35,6 +36,10 @@ struct Offset {
   friend constexpr std::uint64_t operator-(Offset end, Offset begin) {
     return end.value - begin.value;
   }
+  // Stops at offset 0, so `log.end_offset() - 10` is valid for a short log too.
+  friend constexpr Offset operator-(Offset offset, std::uint64_t count) {
+    return {offset.value > count ? offset.value - count : 0};
+  }
 };
 
 // One past the greatest offset that a record can have. Offsets fit a signed 64-bit integer, because
@@ -51,6 +56,17 @@ struct OffsetRange {
   constexpr std::uint64_t size() const noexcept { return end - begin; }
 };
 
+// Print an offset as its number and a range as "[begin, end)". varve/fmt.hpp does the same for fmt.
+template <class Char, class Traits>
+std::basic_ostream<Char, Traits>& operator<<(std::basic_ostream<Char, Traits>& out, Offset offset) {
+  return out << offset.value;
+}
+template <class Char, class Traits>
+std::basic_ostream<Char, Traits>& operator<<(std::basic_ostream<Char, Traits>& out,
+                                             OffsetRange range) {
+  return out << '[' << range.begin.value << ", " << range.end.value << ')';
+}
+
 // A place in a file, in bytes from its start.
 struct Position {
   std::uint64_t value = 0;
@@ -65,8 +81,8 @@ struct Position {
 };
 
 // The reign in which a record was written. It rises when the log recovers from a crash (offsets
-// that were handed out but never became durable may then be handed out again) and when leadership
-// changes, so (epoch, offset) names a record for ever where offset alone might not. But a log that
+// that were handed out but never became durable may then be handed out again) when its suffix
+// is truncated, and when leadership changes, so (epoch, offset) names a record for ever where offset alone might not. But a log that
 // was restored from a backup may give new records names that the original gave to others since.
 struct Epoch {
   std::uint32_t value = 0;

@@ -1,6 +1,7 @@
 // All of varve's core.
 #pragma once
 
+#include "varve/batch.hpp"
 #include "varve/batch_view.hpp"
 #include "varve/compression.hpp"
 #include "varve/environment.hpp"

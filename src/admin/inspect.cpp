@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "maintenance/pin_file.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/index/index.hpp"
 #include "varve/detail/recovery/examination.hpp"
@@ -24,6 +25,8 @@ Result<VerifyReport> verify(StorageBackend& storage, const Progress& progress) {
   VARVE_TRY_ASSIGN(Examination found, examine(storage, options));
   VerifyReport report;
   report.damage = std::move(found.damage);
+  VARVE_TRY_ASSIGN(const auto pins_damage, check_pins(storage, found.manifest.log));
+  if (pins_damage) report.damage.push_back(*pins_damage);
   report.torn = std::move(found.torn);
   report.unknown_files = std::move(found.inventory.unknown);
   report.offsets.begin = {found.manifest.start_offset};

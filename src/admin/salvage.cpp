@@ -4,6 +4,7 @@
 #include <array>
 #include <utility>
 
+#include "maintenance/pin_file.hpp"
 #include "varve/detail/base/clock.hpp"
 #include "varve/detail/base/file_copy.hpp"
 #include "varve/detail/base/log_error.hpp"
@@ -61,6 +62,7 @@ class Salvager {
           return cut.error();
     }
     VARVE_TRY_ASSIGN(found_, examine(storage_, options_));
+    VARVE_TRY(set_aside_damaged_pins());
     if (found_.intact()) {
       for (const ExaminedSegment& segment : found_.segments)
         if (report_.needed)
@@ -68,11 +70,20 @@ class Salvager {
       return {};
     }
     report_.needed = true;
-    report_.lost = found_.damage;
+    report_.lost.insert(report_.lost.end(), found_.damage.begin(), found_.damage.end());
     next_id_ = found_.manifest.next_segment_id;
     for (const ExaminedSegment& segment : found_.segments)
       next_id_ = next_id_after(next_id_, segment.meta.id);
     return replace_damaged();
+  }
+
+  Result<void> set_aside_damaged_pins() {
+    VARVE_TRY_ASSIGN(const auto damage, check_pins(storage_, found_.manifest.log));
+    if (!damage) return {};
+    report_.needed = true;
+    report_.lost.push_back(*damage);
+    VARVE_TRY(move_aside(damage->file));
+    return storage_.sync_names();
   }
 
   Result<void> replace_damaged() {

@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "maintenance/pin_file.hpp"
 #include "varve/detail/base/clock.hpp"
 #include "varve/detail/base/file_copy.hpp"
 #include "varve/detail/base/guard.hpp"
@@ -411,6 +412,7 @@ class Snapshotter {
     manifest_.begin_epoch(epoch, manifest_.next_offset);
     manifest_.replicated = manifest_.truncating = false;
     report_.offsets = {{manifest_.start_offset}, {manifest_.next_offset}};
+    if (!options_.offsets) VARVE_TRY(copy_pins(from_, to_, manifest_.log, report_.offsets.end));
     VARVE_TRY(to_.sync_names());
     return store_manifest(to_, manifest_);
   }

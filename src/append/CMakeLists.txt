@@ -6,4 +6,5 @@ target_sources(
   appender_flush.cpp
   appender_replicated.cpp
   appender_roll.cpp
+  appender_tail.cpp
   native_encoding.cpp)

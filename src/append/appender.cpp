@@ -8,6 +8,7 @@
 #include "varve/detail/base/clock.hpp"
 #include "varve/detail/base/thread_buffer.hpp"
 #include "varve/detail/base/try.hpp"
+#include "varve/detail/policy/clock_skew.hpp"
 
 namespace varve::inline v0::detail {
 
@@ -63,7 +64,7 @@ Result<OffsetRange> Appender::append(const MeasuredBatch& batch, const AppendOpt
     }
 
     range = {{active_->next_offset()}, {active_->next_offset() + records.size()}};
-    const bool full = active_->append(records, sizes, bytes, now_ms_);
+    const bool full = active_->append(records, sizes, bytes, timestamp_ms_);
     if (full) seal_and_open_frame();
     VARVE_TRY(check_stored());
     show(range, bytes);
@@ -76,7 +77,7 @@ Result<OffsetRange> Appender::append(const MeasuredBatch& batch, const AppendOpt
 
 // For an append with Ack::disk that was called then.
 Result<void> Appender::wait_disk(std::uint64_t end, std::chrono::steady_clock::time_point called) {
-  VARVE_TRY(wait_durable(end, std::nullopt));
+  VARVE_TRY(wait_durable(end, std::nullopt, /*appended=*/true));
   core_->counters.durable_append_time.add(std::chrono::steady_clock::now() - called);
   return {};
 }
@@ -92,14 +93,17 @@ Result<std::optional<OffsetRange>> Appender::append_packed(const MeasuredBatch& 
   }
   const auto called = std::chrono::steady_clock::now();
   std::int64_t base_time_ms = 0;
+  std::int64_t timestamp_ms = 0;
   {
     const std::lock_guard lock(mutex_);
     VARVE_TRY(check_open());
     tick_clock(ack);
     base_time_ms = now_ms_;
+    timestamp_ms = timestamp_ms_;
   }
   ThreadBuffer<BatchPacker> packer;
-  VARVE_TRY_ASSIGN(const auto body, encoder_.encode_frame(*packer, batch, how, base_time_ms));
+  VARVE_TRY_ASSIGN(const auto body,
+                   encoder_.encode_frame(*packer, batch, how, base_time_ms, timestamp_ms));
   if (!body) return std::optional<OffsetRange>();
   VARVE_TRY_ASSIGN(const std::optional<OffsetRange> range,
                    append_frame(*body, batch.bytes, base_time_ms, ack));
@@ -191,7 +195,18 @@ void Appender::tick_clock(Ack ack) noexcept {
   const auto precision = ack == Ack::os ? Precision::tick : Precision::exact;
   const std::int64_t now = now_ms(core_->options.environment.get(), precision);
   now_ms_ = std::max(now_ms_, now);
+  timestamp_ms_ = now_ms_;
+  if (now < now_ms_) [[unlikely]]
+    note_clock_behind(now);
   if (active_) followers_.watch(active_->word1(), now);
+}
+
+void Appender::note_clock_behind(std::int64_t clock_ms) noexcept {
+  timestamp_ms_ = default_timestamp(now_ms_, clock_ms);
+  // Maintenance logs the warning, because no logger may be called under this lock.
+  if (timestamp_ms_ != now_ms_ && std::exchange(skew_noticed_ms_, now_ms_) != now_ms_ &&
+      call_chores_)
+    call_chores_();
 }
 
 Result<void> Appender::check_offsets(std::uint64_t count) const {

@@ -80,8 +80,21 @@ class Appender {
   Result<void> roll_if_active(const SegmentWriter& segment);
 
   // Waits until all below `end` is durable, leading flushes if need be. False when the time is
-  // over.
-  Result<bool> wait_durable(std::uint64_t end, const Deadline& deadline);
+  // over. `appended`: the log has reached `end`, so if it ends earlier now the records were synced
+  // and then truncated, and there is nothing to wait for.
+  Result<bool> wait_durable(std::uint64_t end, const Deadline& deadline, bool appended = false);
+
+  // The end of the log while replace_tail() blocks appends. All of it is durable.
+  struct Tail {
+    LogEnd end{};
+    std::uint32_t epoch = 0;
+    std::vector<RolledSegment> unrecorded{};  // the rolled segments, then the active one
+    bool replaced = false;
+  };
+
+  // Syncs, then calls `change` while appends wait. If it sets `replaced`, the next append starts a
+  // new segment with its `end` and `epoch`, and an error fails the log.
+  Result<void> replace_tail(const std::function<Result<void>(Tail&)>& change);
 
   // Refuses all appends from now on and makes the rest durable.
   Result<void> close();
@@ -115,6 +128,7 @@ class Appender {
   // or to flush. Neither must call back.
   void on_work(std::function<void()> ahead, std::function<void()> chores);
 
+  void wake_maintenance();
   Result<void> make_ready();     // pages ahead of the active segment's end
   Result<void> prepare_spare();  // the next segment's file, if the active one is half full
   void discard_spare() { allocator_.discard(); }
@@ -139,6 +153,10 @@ class Appender {
                                                   std::int64_t base_time_ms, Ack ack);
   Result<OffsetRange> place_frame(const FrameBody& body, std::uint64_t counted_bytes);
   Result<void> check_stored();
+  Result<void> sync_while_locked();
+  void continue_at(NewEnd next) noexcept;
+  LogEnd end_locked() const noexcept;
+  void note_clock_behind(std::int64_t clock_ms) noexcept;
   void show(const OffsetRange& range, std::uint64_t bytes) noexcept;
   Result<void> wait_disk(std::uint64_t end, std::chrono::steady_clock::time_point called);
   Result<void> check_offsets(std::uint64_t count) const;
@@ -190,6 +208,8 @@ class Appender {
   bool writing_ = false;                         // begin_writing() is done
   bool as_closed_;                               // nothing was written since the log was closed
   std::int64_t now_ms_;                          // the log's clock: never runs backwards
+  std::int64_t timestamp_ms_ = 0;                // for records without one; see default_timestamp()
+  std::int64_t skew_noticed_ms_ = no_time;       // now_ms_ when maintenance was last woken for skew
   Doorbell followers_{};                         // in other processes
   std::uint64_t durable_position_;               // of the durable end, counted through all segments
   std::vector<std::shared_ptr<SegmentFile>> unsynced_;  // rolled since the last flush

@@ -125,6 +125,10 @@ SegmentMeta Appender::unrecorded_after(std::size_t rolled) const {
 
 LogEnd Appender::end() const {
   const std::lock_guard lock(mutex_);
+  return end_locked();
+}
+
+LogEnd Appender::end_locked() const noexcept {
   if (!active_) return end_;
   return {active_->next_offset(), active_->next_sequence(), end_position(), now_ms_,
           active_->id(),          active_->position().value};

@@ -12,9 +12,10 @@
 
 namespace varve::inline v0::detail {
 
-Result<bool> Appender::wait_durable(std::uint64_t end, const Deadline& deadline) {
+Result<bool> Appender::wait_durable(std::uint64_t end, const Deadline& deadline, bool appended) {
   return commit_.wait_durable(
-      end, deadline, [this](GroupCommit::Lead lead) { return flush_all(std::move(lead)); });
+      end, deadline, [this](GroupCommit::Lead lead) { return flush_all(std::move(lead)); },
+      appended);
 }
 
 Result<void> Appender::sync() { return flush_all(commit_.become_leader()); }

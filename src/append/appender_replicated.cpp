@@ -65,23 +65,7 @@ Result<void> Appender::change_end(const std::function<Result<NewEnd>(bool& begun
       core_->fail(changed.error());
       return core_->failure.answer();
     }
-    end_ = changed->end;
-    active_ = std::move(changed->active);
-    rolled_.clear();
-    rolled_count_.store(0, std::memory_order_relaxed);
-    unsynced_.clear();
-    first_append_ms_.reset();
-    now_ms_ = std::max<std::int64_t>(end_.append_time_ms, 0);
-    durable_position_ = end_.next_position;
-    names_unsynced_ = list_active_ = spare_noticed_ = sync_noticed_ = false;
-    noticed_at_ = 0;
-    flushes_in_large_page_ = 0;
-    as_closed_ = false;
-    writing_ = false;
-    commit_.cover(end_.next_offset);
-    Watermarks& marks = core_->marks;
-    marks.durable.store(end_.next_offset, std::memory_order_release);
-    marks.end.store(end_.next_offset, std::memory_order_release);
+    continue_at(*std::move(changed));
   }
   mark_end();
   return {};

@@ -68,6 +68,21 @@ Result<void> Log::truncate_prefix(Offset new_start) {
   return impl_->report_failure(impl_->chores->truncate_prefix(new_start, allowed));
 }
 
+Result<void> Log::truncate_suffix(Offset new_end) {
+  VARVE_TRY(impl_->check_writable());
+  if (impl_->replica)
+    return Error(
+        Errc::invalid_argument,
+        "cannot truncate the suffix of a replicated log; its replicator decides where it ends");
+  auto truncated = impl_->report_failure(impl_->chores->truncate_suffix(new_end));
+  return truncated ? truncated : in_log(*impl_->core->storage, truncated.error());
+}
+
+Result<Offset> Log::roll() {
+  VARVE_TRY(impl_->check_writable());
+  return impl_->report_failure(impl_->chores->roll());
+}
+
 Result<CompactionReport> Log::compact(const CompactOptions& options) {
   VARVE_TRY(impl_->check_open());
   if (!options.dry_run) VARVE_TRY(impl_->check_writable());
@@ -162,53 +177,6 @@ Result<Subscription> Log::subscribe(Offset from, RecordHandler handler,
                                            std::move(handler), options, std::move(kept));
   VARVE_TRY(subscription->start());
   return Subscription(std::move(subscription));
-}
-
-Result<Offset> Log::find(Timestamp time) const {
-  LogCore& core = *impl_->core;
-  if (core.refresher) VARVE_TRY(core.refresher->refresh());
-  for (int attempt = 1;; ++attempt) {
-    const std::uint64_t version = core.segments.version();
-    const std::uint64_t start = core.marks.start.load(std::memory_order_acquire);
-    auto found = impl_->find(*this, time);
-    if (found) return found;
-    // What was looked at may have been truncated away meanwhile, if only a part of a segment, or
-    // replaced.
-    if (core.refresher) VARVE_TRY(core.refresher->refresh_structure());
-    const bool changed = core.segments.version() != version ||
-                         core.marks.start.load(std::memory_order_acquire) != start;
-    if (!changed || attempt == attempts_beside_writer) return in_log(*core.storage, found.error());
-  }
-}
-
-Result<Offset> Log::Impl::find(const Log& log, Timestamp time) const {
-  const std::int64_t wanted = time.time_since_epoch().count();
-  const auto list = core->segments.list();
-  std::uint64_t from = core->marks.start.load(std::memory_order_acquire);
-  SegmentTable::Iterator segment = list->sealed.begin();
-  while (segment != list->sealed.end() && (*segment).newest_ms < wanted) ++segment;
-  std::optional<IndexEntry> entry;
-  std::uint64_t end = 0;  // what the index speaks of
-  if (segment != list->sealed.end()) {
-    VARVE_TRY_ASSIGN(const Segment open, core->segments.open(*segment));
-    from = std::max(from, (*segment).base_offset);
-    end = (*segment).end_offset;
-    entry = open.find(time);
-  } else if (list->active) {
-    from = std::max(from, list->active->base_offset);
-    end = core->marks.end.load(std::memory_order_acquire);
-    entry = list->active->index->find(time);
-  } else if (!list->sealed.empty()) {
-    from = std::max(from, list->sealed.back().end_offset);  // none is as young as that
-  }
-  if (entry && entry->offset < end) from = std::max(from, entry->offset);
-  // Indexes know records that readers do not see yet.
-  from = std::min(from, core->visible_end(Visible::committed));
-  Reader reader = log.reader({from});
-  for (const RecordView& record : reader)
-    if (record.timestamp >= time) return record.offset;
-  VARVE_TRY(reader.status());
-  return reader.next_offset();
 }
 
 // ---- looking at it -----------------------------------------------------------------------------

@@ -6,6 +6,7 @@
 #include "log/log_impl.hpp"
 #include "varve/detail/base/clock.hpp"
 #include "varve/detail/base/thread_buffer.hpp"
+#include "varve/detail/policy/clock_skew.hpp"
 
 namespace varve::inline v0 {
 
@@ -35,8 +36,8 @@ Result<OffsetRange> Log::Impl::replicate(const MeasuredBatch& batch, const Appen
   VARVE_TRY(appender->check_open());  // the replicator may have another log by now
   const auto called = std::chrono::steady_clock::now();
   // Another leader's clock, or this one's before it was set back, may have been ahead.
-  const std::int64_t time_ms = std::max(now_ms(core->options.environment.get(), Precision::exact),
-                                        appender->end().append_time_ms);
+  const std::int64_t time_ms = default_timestamp(
+      appender->end().append_time_ms, now_ms(core->options.environment.get(), Precision::exact));
   ThreadBuffer<BatchPacker> packer;
   VARVE_TRY_ASSIGN(
       const ReplicaEntry entry,

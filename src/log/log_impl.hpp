@@ -157,7 +157,6 @@ struct Log::Impl {
   void end() noexcept;
   Result<void> close_writer();
   Result<void> prepare_snapshot() const;
-  Result<Offset> find(const Log& log, Timestamp time) const;
 };
 
 }  // namespace varve::inline v0

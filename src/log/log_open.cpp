@@ -153,6 +153,8 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
   encoder.emplace(core->options);
   appender = std::make_unique<Appender>(core, manifest, *encoder, recovered.end, std::move(active));
   chores = std::make_unique<Chores>(core, manifest, *appender);
+  VARVE_TRY(chores->named_pins().recover());
+  chores->warn_of_clock_skew();
   if (core->options.replicator) {
     core->replicated = true;
     VARVE_TRY_ASSIGN(auto state, open_replica_state());

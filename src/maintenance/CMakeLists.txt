@@ -2,8 +2,14 @@
 target_sources(
   varve PRIVATE
   chores.cpp
+  chores_commands.cpp
   cleaner.cpp
   compactor.cpp
   key_map.cpp
   log_structure.cpp
+  named_pins.cpp
+  pin_file.cpp
+  segment_ages.cpp
+  segment_prefix.cpp
+  tail_editor.cpp
   trimmer.cpp)

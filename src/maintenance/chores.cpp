@@ -8,6 +8,7 @@
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/index/index.hpp"
 #include "varve/detail/manifest/dropped.hpp"
+#include "varve/detail/policy/clock_skew.hpp"
 #include "varve/detail/policy/retention.hpp"
 #include "varve/detail/segment/segment.hpp"
 #include "varve/detail/state/segment_times.hpp"
@@ -20,7 +21,8 @@ Chores::Chores(std::shared_ptr<LogCore> core, std::shared_ptr<ManifestKeeper> ma
     : structure_(std::move(core), std::move(manifest), appender),
       core_(*structure_.core),
       appender_(appender),
-      trimmer_(structure_),
+      named_pins_(structure_),
+      trimmer_(structure_, named_pins_),
       cleaner_(structure_),
       cached_from_(appender.end().next_position) {}
 
@@ -30,6 +32,10 @@ Result<void> Chores::get_ready() {
   const std::lock_guard lock(preparing_);
   if (core_.closed.load()) return {};  // the files may be another process's by now
   if (core_.failure.happened()) return core_.failure.answer();
+  if (const Filling filling = appender_.filling(); filling.segment) {
+    reserve_manifest_space(filling);
+    if (outgrows_retention(filling)) appender_.wake_maintenance();
+  }
   auto ready = appender_.make_ready();
   auto spare = appender_.prepare_spare();
   return ready ? std::move(spare) : std::move(ready);
@@ -37,6 +43,7 @@ Result<void> Chores::get_ready() {
 
 Result<void> Chores::run(Deadline& next) {
   if (core_.failure.happened()) return core_.failure.answer();
+  warn_of_clock_skew();
   Result<void> done = roll_when_old(next);
   if (auto recorded = record_rolled(); !recorded) done = std::move(recorded);
   if (auto forgot = trimmer_.trim_when_due(next); !forgot) done = std::move(forgot);
@@ -84,20 +91,51 @@ Result<void> Chores::sync_when_due(Deadline& next) {
 // appended.
 Result<void> Chores::roll_when_old(Deadline& next) {
   const auto limit = core_.policies.roll_age();
-  if (limit == limit.zero()) return {};
   const Filling filling = appender_.filling();
   if (!filling.segment) return {};
+  if (outgrows_retention(filling)) return roll_or_seal(*filling.segment);
+  if (limit == limit.zero()) return {};
   auto first = filling.first_append_ms;
   const SegmentFile& file = *filling.segment->shared_file();
   if (!first) first = first_append_ms(file, filling.end);
   const std::int64_t now = now_ms(core_.options.environment.get(), Precision::exact);
-  const auto age = age_at(now, first.value_or(file.header.created_ms));
-  if (age >= limit) {
-    const std::lock_guard lock(structure_.mutex);
-    return appender_.roll_if_active(*filling.segment);
-  }
+  if (!first || is_future(*first, now)) first = file.header.created_ms;
+  const auto age = age_at(now, *first);
+  // A segment that was also created in the future would not age for as long as the clock was wrong.
+  if (age >= limit || is_future(*first, now)) return roll_or_seal(*filling.segment);
   be_called_in(next, limit - age);
   return {};
+}
+
+// Retention deletes whole segments. A volume that is larger than Retention::bytes but smaller than
+// a segment would otherwise fill up before the first one is sealed.
+bool Chores::outgrows_retention(const Filling& filling) const {
+  constexpr std::uint64_t segment_bytes_least = 4u << 20;
+  const std::uint64_t limit = core_.policies.retention().bytes;
+  return limit != 0 && filling.end.value >= std::max(limit, segment_bytes_least);
+}
+
+// Trimming a full disk needs space for a manifest, and gets it by deleting an index. A log with a
+// single segment has none, so it gets an empty one.
+void Chores::reserve_manifest_space(const Filling& filling) {
+  constexpr std::uint64_t worth_bytes = 256u << 10;
+  if (filling.end.value < worth_bytes || space_reserved_for_ == filling.segment->id()) return;
+  const std::unique_lock lock(structure_.mutex, std::try_to_lock);
+  if (!lock || structure_.retired || appender_.active() != filling.segment) return;
+  space_reserved_for_ = filling.segment->id();
+  const Offset base{filling.segment->base_offset()};
+  if (!core_.segments.list()->sealed.empty() || core_.storage->stat(index_name(base))) return;
+  (void)store_index(*core_.storage, GrowingIndex(core_.options.index_interval_bytes), base,
+                    {core_.log, filling.segment->id(), after_begin.value});
+}
+
+void Chores::warn_of_clock_skew() {
+  if (!core_.events.has_logger()) return;
+  const std::int64_t log_ms = appender_.end().append_time_ms;
+  const std::int64_t now = now_ms(core_.options.environment.get(), Precision::exact);
+  const bool skewed = is_future(log_ms, now);
+  if (!clock_skewed_.exchange(skewed) && skewed)
+    core_.events.write(events::clock_skew, age_at(log_ms, now));
 }
 
 void Chores::on_sealed(std::function<void()> call) {
@@ -145,13 +183,21 @@ Result<void> Chores::record_rolled() {
   lock.unlock();
   if (synced.has_value()) appender_.tell(*synced);
   if (!recorded) return recorded;
+  std::vector<SegmentMeta> sealed;
+  (void)guarded([&] {
+    for (const RolledSegment& one : rolled) sealed.push_back(one.meta);
+  });
+  tell_sealed(sealed);
+  return {};
+}
+
+void Chores::tell_sealed(const std::vector<SegmentMeta>& sealed) {
   {
     const std::lock_guard calling(sealed_mutex_);
     if (call_sealed_) call_sealed_();
   }
-  for (const RolledSegment& one : rolled)
-    core_.tell([&](Observer& watching) { watching.on_rolled(one.meta.info()); });
-  return {};
+  for (const SegmentMeta& meta : sealed)
+    core_.tell([&](Observer& watching) { watching.on_rolled(meta.info()); });
 }
 
 // Drops old segments from the page cache. Endless appending would otherwise fill the memory with
@@ -251,24 +297,6 @@ Result<void> Chores::exclusively(const std::function<Result<void>()>& change) {
     trimmer_.queue_removals();
     return {};
   }
-}
-
-Result<void> Chores::truncate_prefix(Offset new_start, Offset allowed) {
-  Watermarks& marks = core_.marks;
-  const std::uint64_t end = marks.end.load(std::memory_order_acquire);
-  if (new_start.value > end) {
-    return Error(Errc::offset_out_of_range, "cannot start at offset " +
-                                                std::to_string(new_start.value) +
-                                                ", the log ends at " + std::to_string(end));
-  }
-  new_start = std::min(new_start, allowed);
-  if (new_start.value <= marks.start.load(std::memory_order_acquire) && !trimmer_.has_spent())
-    return {};
-  // A start above a torn-off end would make no sense after a crash.
-  VARVE_TRY(appender_.wait_durable(new_start.value, std::nullopt));
-  VARVE_TRY(store_in_any_room(*core_.storage, structure_.manifest->snapshot(),
-                              [&] { return record_rolled(); }));
-  return trimmer_.trim_to(new_start.value);
 }
 
 Result<CompactionReport> Chores::compact(const CompactOptions& options) {

@@ -8,10 +8,14 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <shared_mutex>
+#include <string_view>
 
 #include "append/appender.hpp"
 #include "maintenance/cleaner.hpp"
 #include "maintenance/log_structure.hpp"
+#include "maintenance/named_pins.hpp"
+#include "maintenance/tail_editor.hpp"
 #include "maintenance/trimmer.hpp"
 #include "varve/detail/segment/segment_meta.hpp"
 #include "varve/result.hpp"
@@ -31,7 +35,7 @@ class Chores {
   Result<void> run(Deadline& next);
 
   // Removes what the log has forgotten at once, for want of room. Whether there was anything.
-  bool make_room() { return trimmer_.remove_all(); }
+  bool make_room();
 
   // Whether there are files that run() is to remove.
   bool has_removals() const { return trimmer_.has_removals() || trimmer_.has_spent(); }
@@ -48,6 +52,16 @@ class Chores {
   // Forgets the records below `new_start`, but none from `allowed` on, then removes the files of
   // the segments that hold none besides.
   Result<void> truncate_prefix(Offset new_start, Offset allowed);
+
+  // See the members of Log with the same names.
+  Result<void> truncate_suffix(Offset new_end);
+  Result<Offset> roll();
+  Result<NamedPin> pin(std::string_view name, Offset offset, const PinOptions& options);
+  Result<void> unpin(std::string_view name);
+  NamedPins& named_pins() noexcept { return named_pins_; }
+
+  // Logs a warning if the append time is in the future, once each time that this begins.
+  void warn_of_clock_skew();
 
   // Runs `change` while nothing else changes which segments there are, all are durable, and the
   // manifest has those that are sealed. What it dropped is removed in time.
@@ -79,6 +93,12 @@ class Chores {
   Result<void> get_ready();
   Result<void> sync_when_due(Deadline& next);
   Result<void> roll_when_old(Deadline& next);
+  bool outgrows_retention(const Filling& filling) const;
+  Result<void> roll_or_seal(const SegmentWriter& segment);
+  Result<void> seal_active();
+  bool is_worth_sealing(Offset new_start) const;
+  void reserve_manifest_space(const Filling& filling);
+  void tell_sealed(const std::vector<SegmentMeta>& sealed);
   void give_back_cache();
   Result<void> write_index(const SegmentWriter& writer, const SegmentMeta& meta);
   Result<void> trim_active(const SegmentWriter& writer);
@@ -86,8 +106,14 @@ class Chores {
   LogStructure structure_;
   LogCore& core_;
   Appender& appender_;
+  NamedPins named_pins_;
   Trimmer trimmer_;
   Cleaner cleaner_;
+  // Exclusive for truncate_suffix; shared by calls that rely on the log's end not going down. Taken
+  // after the locks of compaction and snapshots, and before Pins::lock().
+  std::shared_mutex end_stays_;
+  std::atomic<bool> clock_skewed_{false};
+  std::uint64_t space_reserved_for_ = 0;  // a segment id; under preparing_
   std::mutex preparing_;
   std::atomic<bool> cannot_prepare_{false};  // and the host was told so, likewise the next one
   std::atomic<bool> cannot_record_{false};

@@ -6,8 +6,8 @@
 
 #include "varve/detail/base/clock.hpp"
 #include "varve/detail/base/try.hpp"
-#include "varve/detail/index/index.hpp"
 #include "varve/detail/manifest/dropped.hpp"
+#include "varve/detail/policy/clock_skew.hpp"
 #include "varve/detail/policy/compaction.hpp"
 #include "varve/detail/segment/segment.hpp"
 #include "varve/detail/state/segment_times.hpp"
@@ -51,10 +51,15 @@ void put_in_list(std::vector<SegmentMeta>& segments, const SegmentMeta& made) {
 
 Cleaner::Cleaner(LogStructure& structure) : structure_(structure), core_(*structure.core) {}
 
-Result<CompactionReport> Cleaner::compact(const CompactOptions& options) {
+std::unique_lock<std::mutex> Cleaner::pause() {
   ++core_.compactions_waiting;
   std::unique_lock lock(mutex_);
   --core_.compactions_waiting;
+  return lock;
+}
+
+Result<CompactionReport> Cleaner::compact(const CompactOptions& options) {
+  std::unique_lock lock = pause();
   const auto begin = std::chrono::steady_clock::now();
   const Compaction how = core_.policies.compaction_or_defaults();
   std::vector<SegmentMeta> sealed = structure_.sealed();
@@ -102,16 +107,17 @@ Result<void> Cleaner::compact_when_due(Deadline& next, Pace pace) {
   const Compaction& how = *settings;
   const std::vector<SegmentMeta> sealed = structure_.sealed();
   const auto list = core_.segments.list();  // not older, so that its active one comes after them
-  const std::int64_t log_ms = structure_.appender.end().append_time_ms;
+  const SegmentAges::View log{sealed, list->active.get(), structure_.appender.end().append_time_ms,
+                              now_ms(core_.options.environment.get(), Precision::exact)};
+  const auto first_append = [&](std::size_t i) {
+    const auto first = first_append_ms(core_.segments, sealed[i]);
+    return first && is_future(*first, log.now_ms) ? std::nullopt : first;
+  };
   const auto allowed = below_limit(how, sealed);
   if (allowed.size() < sealed.size()) be_called_in(next, std::chrono::seconds(1));
   const Due due_now =
-      due(how,
-          {allowed, core_.cleaned.load(), now_ms(core_.options.environment.get(), Precision::exact),
-           [&](std::size_t i) { return first_append_ms(core_.segments, sealed[i]); },
-           [&](std::size_t i) {
-             return last_append_ms(core_.segments, sealed, list->active.get(), i, log_ms);
-           }});
+      due(how, {allowed, core_.cleaned.load(), log.now_ms, first_append,
+                [&](std::size_t i) { return structure_.ages.last_append(log, i); }});
   if (due_now.next_in) be_called_in(next, *due_now.next_in);
   if (!due_now.now) return {};
   const std::uint64_t end = sealed[due_now.segments - 1].end_offset;
@@ -297,25 +303,8 @@ Result<bool> Cleaner::replace(const Rewritten& made, bool asked_for) {
   // one look for a newer when they do not find theirs.
   structure_.show_sealed();
   core_.segments.forget(made.replaced);
-  VARVE_TRY(put_in_place(made));
+  VARVE_TRY(structure_.put_in_place(made));
   return true;
-}
-
-Result<void> Cleaner::put_in_place(const Rewritten& made) {
-  const SegmentMeta& meta = made.meta;
-  VARVE_TRY_ASSIGN(const bool named,
-                   take_name(*core_.storage, compact_name({meta.base_offset}), core_.log, meta));
-  if (!named)
-    return damage_error(
-        compact_name({meta.base_offset}),
-        "the compacted segment was deleted before it could be renamed; run `varve verify`");
-  (void)store_index(*core_.storage, *made.index, {meta.base_offset},
-                    {core_.log, meta.id, meta.end_position});  // only a convenience
-  VARVE_TRY(structure_.sync_names());
-  // What cannot be removed now is tried again when the log is opened.
-  std::vector<DroppedSegment> old;
-  for (const SegmentMeta& one : made.replaced) old.push_back({one.id, one.base_offset});
-  return structure_.remove_files(old);
 }
 
 Result<CompactionReport> preview_compaction(LogCore& core, const Progress& progress) {

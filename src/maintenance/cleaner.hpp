@@ -30,6 +30,10 @@ class Cleaner {
   // Returns when nobody compacts the log any more, which is closed, but for who calls this.
   void wait();
 
+  // Waits for the running pass, which then ignores its rate limit. None starts while the returned
+  // lock is held.
+  std::unique_lock<std::mutex> pause();
+
   // Whether this is called by what a pass calls.
   bool runs_here() const noexcept { return runner_.runs_here(); }
 
@@ -50,7 +54,6 @@ class Cleaner {
   Result<void> note_done(const Compactor::Done& done);
   std::unique_lock<std::mutex> lock_files(bool asked_for);
   Result<bool> replace(const Rewritten& made, bool asked_for);
-  Result<void> put_in_place(const Rewritten& made);
   void discard_rewritten(const SegmentMeta& first);
   void tell_compacted(const CompactionReport& report) const;
 

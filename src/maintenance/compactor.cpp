@@ -9,6 +9,7 @@
 #include "varve/detail/base/clock.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
+#include "varve/detail/policy/clock_skew.hpp"
 #include "varve/detail/policy/compaction.hpp"
 #include "varve/detail/segment/frame_merger.hpp"
 #include "varve/detail/segment/segment.hpp"
@@ -235,6 +236,10 @@ Result<bool> Compactor::judge(const Frame& frame, const SegmentMeta& meta, bool 
   }
   if (judged.tombstones > 0) {
     judged.horizon_ms = records->horizon_ms();
+    // A horizon that was set while the clock was ahead starts again.
+    if (is_future(judged.horizon_ms, add_time(now_ms_, how_.delete_retention)) &&
+        is_future(log_time_ms_, now_ms_))
+      judged.horizon_ms = no_time;
     // Counted from the first pass that knows the key of each.
     if (judged.horizon_ms == no_time && all_seen)
       judged.horizon_ms = add_time(now_ms_, how_.delete_retention);
@@ -245,6 +250,9 @@ Result<bool> Compactor::judge(const Frame& frame, const SegmentMeta& meta, bool 
 }
 
 Result<void> Compactor::plan() {
+  if (!sealed_.empty())
+    log_time_ms_ =
+        last_append_ms(core_.segments, sealed_, nullptr, sealed_.size() - 1).value_or(no_time);
   VARVE_TRY(fill_map());
   plans_.resize(sealed_.size());
   for (std::size_t i = 0; i < sealed_.size(); ++i) VARVE_TRY(plan_segment(i));
@@ -336,7 +344,7 @@ void Compactor::form_groups() {
       if (age_ms == 0) return false;
       if (!first_ms) first_ms = first_append_ms(core_.segments, sealed_[first]);
       const auto last_ms = last_append_ms(core_.segments, sealed_, nullptr, i);
-      return !first_ms || !last_ms || *last_ms - *first_ms > age_ms;
+      return !first_ms || !last_ms || is_future(*last_ms, now_ms_) || *last_ms - *first_ms > age_ms;
     };
     const auto joins = [&](std::size_t i) {
       const SegmentMeta& before = sealed_[i - 1];

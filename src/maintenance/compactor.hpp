@@ -123,6 +123,7 @@ class Compactor {
   const Pace pace_;
   const Progress& progress_;
   const std::int64_t now_ms_;
+  std::int64_t log_time_ms_ = no_time;  // the append time of the last of the segments
 
   std::optional<KeyMap> map_{};
   std::uint64_t map_end_ = 0;  // it knows the keys of [cleaned_, map_end_)

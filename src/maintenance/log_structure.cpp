@@ -2,7 +2,10 @@
 
 #include <utility>
 
+#include "maintenance/compactor.hpp"
 #include "varve/detail/base/system_error.hpp"
+#include "varve/detail/base/try.hpp"
+#include "varve/detail/index/index.hpp"
 #include "varve/detail/manifest/dropped.hpp"
 
 namespace varve::inline v0::detail {
@@ -51,6 +54,23 @@ Result<void> LogStructure::remove_files(const std::vector<DroppedSegment>& dropp
   }
   manifest->forget_dropped(*removed);
   return {};
+}
+
+Result<void> LogStructure::put_in_place(const Rewritten& made) {
+  const SegmentMeta& meta = made.meta;
+  VARVE_TRY_ASSIGN(const bool named,
+                   take_name(*core->storage, compact_name({meta.base_offset}), core->log, meta));
+  if (!named)
+    return damage_error(
+        compact_name({meta.base_offset}),
+        "the compacted segment was deleted before it could be renamed; run `varve verify`");
+  (void)store_index(*core->storage, *made.index, {meta.base_offset},
+                    {core->log, meta.id, meta.end_position});  // only a convenience
+  VARVE_TRY(sync_names());
+  // What cannot be removed now is tried again when the log is opened.
+  std::vector<DroppedSegment> old;
+  for (const SegmentMeta& one : made.replaced) old.push_back({one.id, one.base_offset});
+  return remove_files(old);
 }
 
 void LogStructure::show_sealed() {

@@ -8,12 +8,15 @@
 #include <vector>
 
 #include "append/appender.hpp"
+#include "maintenance/segment_ages.hpp"
 #include "varve/detail/manifest/manifest.hpp"
 #include "varve/detail/segment/segment_meta.hpp"
 #include "varve/detail/state/log_core.hpp"
 #include "varve/result.hpp"
 
 namespace varve::inline v0::detail {
+
+struct Rewritten;
 
 struct LogStructure {
   LogStructure(std::shared_ptr<LogCore> log_core, std::shared_ptr<ManifestKeeper> keeper,
@@ -34,6 +37,9 @@ struct LogStructure {
   // fails only where names cannot be synced, which ends the log's taking of appends, too.
   Result<void> remove_files(const std::vector<DroppedSegment>& dropped);
 
+  // Gives a rewritten segment that the manifest lists its name, and deletes those it replaces.
+  Result<void> put_in_place(const Rewritten& made);
+
   // Shows readers the sealed segments that the manifest has, and those that were rolled since. The
   // caller holds the lock, and has changed which these are. Where it ran out of memory the next
   // call makes up for it.
@@ -45,6 +51,7 @@ struct LogStructure {
   const std::shared_ptr<LogCore> core;
   const std::shared_ptr<ManifestKeeper> manifest;
   Appender& appender;
+  SegmentAges ages{core->segments};
   std::mutex mutex{};    // held by whoever changes it
   bool retired = false;  // it must not change any more; under the lock
 };

@@ -7,11 +7,11 @@
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/manifest/dropped.hpp"
 #include "varve/detail/policy/retention.hpp"
-#include "varve/detail/state/segment_times.hpp"
 
 namespace varve::inline v0::detail {
 
-Trimmer::Trimmer(LogStructure& structure) : structure_(structure), core_(*structure.core) {
+Trimmer::Trimmer(LogStructure& structure, const NamedPins& named_pins)
+    : structure_(structure), core_(*structure.core), named_pins_(named_pins) {
   queue_removals();
 }
 
@@ -27,15 +27,15 @@ Result<void> Trimmer::trim_when_due(Deadline& next) {
     const std::vector<SegmentMeta> sealed = structure_.sealed();
     const auto list = core_.segments.list();  // not older, so that its active one comes after them
     const LogEnd end = structure_.appender.end();
-    const Expiry expiry =
-        expire(retention, {sealed, end.next_position, now, [&](std::size_t i) {
-                             return last_append_ms(core_.segments, sealed, list->active.get(), i,
-                                                   end.append_time_ms);
-                           }});
+    const SegmentAges::View log{sealed, list->active.get(), end.append_time_ms, now};
+    const auto last_append = [&](std::size_t i) { return structure_.ages.last_append(log, i); };
+    const Expiry expiry = expire(retention, {sealed, end.next_position, now, last_append});
     if (expiry.next_in) be_called_in(next, *expiry.next_in);
     if (expiry.segments == 0) return {};
     std::uint64_t start = sealed[expiry.segments - 1].end_offset;
-    const auto pinned = core_.pins.lowest(retention, now);
+    auto pinned = core_.pins.lowest(retention, now);
+    if (const auto named = named_pins_.lowest(now))
+      pinned = std::min(pinned.value_or(*named), *named);
     auto lowest = pinned;
     if (core_.replicated) {
       const std::uint64_t needed = core_.needed_offset.load();
@@ -155,6 +155,11 @@ void Trimmer::tell_forgotten(const Forgotten& forgotten, std::string_view why) c
                        std::uint64_t{forgotten.segments.size()});
   for (const SegmentMeta& meta : forgotten.segments)
     core_.tell([&](Observer& watching) { watching.on_removed(meta.info()); });
+}
+
+bool Trimmer::is_held() const {
+  const std::lock_guard lock(mutex_);
+  return told_held_.has_value();
 }
 
 // Once, however often retention is held.

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "maintenance/log_structure.hpp"
+#include "maintenance/named_pins.hpp"
 #include "varve/detail/segment/segment_meta.hpp"
 #include "varve/result.hpp"
 
@@ -17,7 +18,7 @@ namespace varve::inline v0::detail {
 
 class Trimmer {
  public:
-  explicit Trimmer(LogStructure& structure);
+  Trimmer(LogStructure& structure, const NamedPins& named_pins);
 
   // Forgets what retention gives up, and the segments that were truncated before they were sealed;
   // `next` is set to when there may be more.
@@ -30,6 +31,9 @@ class Trimmer {
   // Whether there are sealed segments that trim_when_due() and trim_to() remove wherever the log
   // starts.
   bool has_spent() const;
+
+  // Whether a pin held back retention the last time that segments were due.
+  bool is_held() const;
 
   // To be called when the manifest dropped segments otherwise: their files go in time, too.
   void queue_removals();
@@ -66,6 +70,7 @@ class Trimmer {
 
   LogStructure& structure_;
   LogCore& core_;
+  const NamedPins& named_pins_;
   std::mutex removing_;       // held while files are removed; after the structure's
   mutable std::mutex mutex_;  // taken after the structure's, never held while files are removed
   std::vector<DroppedSegment> removals_{};  // the next one last

@@ -39,6 +39,7 @@ SegmentMeta Follower::active_meta() {
 Result<void> Follower::adopt(Recovered recovered) {
   if (recovered.active) VARVE_TRY(map_whole(*recovered.active));
   const Manifest& manifest = recovered.manifest;
+  const auto readers_wait = note_truncation(manifest);
   // It counts as adopted when all of it is: where memory runs out on the way, the next look begins
   // anew.
   generation_ = 0;
@@ -85,6 +86,20 @@ Result<void> Follower::adopt(Recovered recovered) {
   publish_marks();
   generation_ = manifest.generation;
   return {};
+}
+
+// The writer has truncated the suffix if a new epoch begins below the known end. Readers wait for
+// the returned lock before they look at the log again.
+std::unique_lock<std::mutex> Follower::note_truncation(const Manifest& manifest) {
+  const auto begun = std::find_if(manifest.epochs.begin(), manifest.epochs.end(),
+                                  [&](const EpochStart& one) { return one.epoch > epoch_; });
+  if (manifest.replicated || begun == manifest.epochs.end()) return {};
+  durable_position_ = 0;
+  Watermarks& marks = core_.marks;
+  if (begun->offset >= marks.end.load()) return {};
+  auto lock = core_.truncations.add(begun->offset);
+  marks.durable.store(std::min(marks.durable.load(), begun->offset));
+  return lock;
 }
 
 // Maps a segment as large as it may become.

@@ -41,6 +41,7 @@ class Follower final : public Refresher {
  private:
   static Result<void> map_whole(const TailSegment& segment);
   void follow(TailSegment segment, std::shared_ptr<SegmentList> list);
+  std::unique_lock<std::mutex> note_truncation(const Manifest& manifest);
   Result<void> catch_up();
   Result<void> walk();
   Result<bool> grow();

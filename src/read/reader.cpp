@@ -80,11 +80,31 @@ Result<bool> Reader::Impl::see() {
 
 // Whether there is something to read. An error: it is not what was asked for.
 Result<bool> Reader::Impl::look() {
+  VARVE_TRY(check_truncations());
   // What is in the segment that it holds can be read, whatever the log has forgotten since.
   if (in_segment_ && next < visible_) return true;
   VARVE_TRY_ASSIGN(const bool there, see());
   if (next < core_->marks.start.load(std::memory_order_acquire)) return out_of_range();
   return there;
+}
+
+// Discards what is cached about the log after its suffix was truncated. Returns where that was.
+std::uint64_t Reader::Impl::forget_truncated() noexcept {
+  leave_segment();
+  stop = visible_ = 0;
+  return core_->truncations.lowest_since(truncations_seen);
+}
+
+// Fails if the reader is past a truncation, because the records that follow would not continue those that it returned.
+Result<void> Reader::Impl::check_truncations() {
+  if (truncated()) {
+    const std::uint64_t end = forget_truncated();
+    if (end < next) truncated_at_ = std::min(end, truncated_at_.value_or(end));
+  }
+  if (!truncated_at_) return {};
+  return Error(Errc::offset_out_of_range,
+               "the log was truncated at offset " + std::to_string(*truncated_at_) +
+                   " while the reader was at " + std::to_string(next) + "; seek to continue");
 }
 
 Error Reader::Impl::out_of_range() const {
@@ -517,7 +537,7 @@ Reader::~Reader() = default;
 
 bool Reader::go_on() {
   WayBack back{*this, next_offset()};
-  auto moved = impl_->step();
+  auto moved = impl_->without_truncation([&] { return impl_->step(); });
   if (moved.has_value()) {
     impl_->error_.reset();
   } else {
@@ -544,6 +564,8 @@ Result<void> Reader::status() const {
 }
 
 void Reader::seek(Offset offset) noexcept {
+  if (impl_->truncated()) impl_->forget_truncated();
+  impl_->truncated_at_.reset();
   impl_->next = offset.value;
   impl_->stop = 0;
   impl_->verbatim_.reset();  // if next_batch() threw
@@ -561,7 +583,13 @@ Result<bool> Reader::wait(std::chrono::milliseconds timeout) {
   const auto there = reader.look();
   if (!there.has_value()) return in_log(*reader.core_->storage, there.error());
   if (*there) return true;
-  return wait_visible(*reader.core_, reader.next, reader.options_.visible, deadline_after(timeout));
+  const Deadline deadline = deadline_after(timeout);
+  for (;;) {
+    auto readable = wait_readable(*reader.core_, reader.next, reader.options_.visible,
+                                  reader.truncations_seen, deadline);
+    if (!reader.truncated()) return readable;
+    VARVE_TRY(reader.check_truncations());
+  }
 }
 
 }  // namespace varve::inline v0

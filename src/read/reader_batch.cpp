@@ -67,7 +67,7 @@ Result<std::optional<BatchView>> Reader::Impl::step_batch(std::optional<CodecId>
 
 Result<std::optional<BatchView>> Reader::next_batch(std::optional<CodecId> verbatim) & {
   detail::WayBack back{*this, next_offset()};
-  auto batch = impl_->step_batch(verbatim);
+  auto batch = impl_->without_truncation([&] { return impl_->step_batch(verbatim); });
   if (batch.has_value()) {
     impl_->error_.reset();
   } else {

@@ -36,17 +36,33 @@ struct Reader::Impl : detail::RecordCursor {
   Impl(std::shared_ptr<detail::LogCore> core, Offset from, ReadOptions options)
       : core_(std::move(core)), options_(options) {
     next = from.value;
+    truncations = &core_->truncations.count();
+    truncations_seen = truncations->load();
   }
 
   Result<bool> step();  // to the next record; false: there is none yet
   Result<std::optional<BatchView>> step_batch(std::optional<CodecId> verbatim);
   Result<bool> look();
+  Result<void> check_truncations();
+  std::uint64_t forget_truncated() noexcept;
+
+  // Calls `move`, and calls it again from the same offset if the suffix was truncated meanwhile.
+  template <class Move>
+  auto without_truncation(Move move) -> decltype(move()) {
+    for (const std::uint64_t from = next;; next = from) {
+      if (truncated() || truncated_at_) VARVE_TRY(check_truncations());
+      auto moved = move();
+      if (!truncated()) return moved;
+    }
+  }
+
   void leave_segment() noexcept;
   void leave_faulted() noexcept;
 
   std::shared_ptr<detail::LogCore> core_;
   ReadOptions options_;
   std::optional<Error> error_{};
+  std::optional<std::uint64_t> truncated_at_{};  // below `next`; an error until seek()
   std::optional<CodecId> verbatim_{};  // during next_batch(): frames of this codec stay encoded
 
  private:

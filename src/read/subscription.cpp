@@ -1,10 +1,12 @@
 #include "varve/subscription.hpp"
 
 #include <algorithm>
+#include <exception>
 #include <string>
 #include <thread>
 #include <utility>
 
+#include "read/reader_impl.hpp"
 #include "read/subscription_impl.hpp"
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/system_error.hpp"
@@ -73,19 +75,37 @@ void Subscription::Impl::run() noexcept {
   active.store(false);
 }
 
+Result<bool> Subscription::Impl::call_handler() {
+#if defined(__cpp_exceptions)
+  // Must not throw: the caller would take that for a lack of memory and call the handler again.
+  const auto threw = [&](const char* message) {
+    Error error(std::make_error_code(std::errc::operation_canceled));
+    (void)guarded([&] {
+      std::string context =
+          "the handler threw at offset " + std::to_string(reader_.record().offset.value);
+      if (message != nullptr) context.append(": ").append(message);
+      error = {error.code(), std::move(context)};
+    });
+    return error;
+  };
+  try {
+    return handler_(reader_.record());
+  } catch (const std::exception& exception) {
+    return threw(exception.what());
+  } catch (...) {
+    return threw(nullptr);
+  }
+#else
+  return handler_(reader_.record());
+#endif
+}
+
 // Hands over all there is.
 Result<Subscription::Impl::Step> Subscription::Impl::drain() {
   for (;;) {
     const std::uint64_t before = next.load();
     while (!stopping_.load(std::memory_order_relaxed) && reader_.advance()) {
-      bool more = false;
-      if (!guarded([&] { more = handler_(reader_.record()); })) {
-        Error threw(std::make_error_code(std::errc::operation_canceled));
-        (void)guarded([&] {  // or without words: it is not to be called again
-          threw = {threw.code(), "the handler threw at offset " + std::to_string(next.load())};
-        });
-        return threw;
-      }
+      VARVE_TRY_ASSIGN(const bool more, call_handler());
       next.store(reader_.record().offset.value + 1, std::memory_order_release);
       if (!more) return Step::end;
       if (pin_) move_pin_if_due();
@@ -115,6 +135,12 @@ void Subscription::Impl::move_pin() noexcept {
 // Passes over what is lost, if that is wanted. A process that lacks descriptors or memory may have
 // some again in a moment.
 Result<void> Subscription::Impl::meet(const Error& error) {
+  if (const auto end = cursor().truncated_at_) {
+    if (!options_.skip_lost) return error;
+    next.store(*end, std::memory_order_release);
+    reader_.seek({*end});
+    return {};
+  }
   // What replicas took back is followed by what they put in its place, now or later.
   const bool taken_back = options_.skip_lost && core_->replicated && !core_->failure.happened() &&
                           error == Errc::offset_out_of_range &&
@@ -148,8 +174,8 @@ Result<Subscription::Impl::Step> Subscription::Impl::wait() {
   }
   Deadline deadline;
   if (pin_ && core_->options.retention.pin_age.count() > 0) deadline = renewed_ + renew_every_;
-  if (auto seen =
-          wait_visible(*core_, reader_.next_offset().value, options_.visible, deadline, &stopping_);
+  if (auto seen = wait_readable(*core_, reader_.next_offset().value, options_.visible,
+                                cursor().truncations_seen, deadline, &stopping_);
       !seen.has_value())
     VARVE_TRY(meet(seen.error()));
   return stopping_ ? Step::end : Step::go_on;

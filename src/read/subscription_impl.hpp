@@ -44,6 +44,8 @@ struct Subscription::Impl {
   Result<Step> drain();
   Result<void> meet(const Error& error);
   Result<Step> wait();
+  Result<bool> call_handler();
+  const Reader::Impl& cursor() const noexcept { return *reader_.impl_; }
   void move_pin_if_due() noexcept;
   void move_pin() noexcept;
 

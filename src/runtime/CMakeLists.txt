@@ -2,6 +2,7 @@
 target_sources(
   varve PRIVATE
   background_thread.cpp
+  batch.cpp
   checksum.cpp
   checksum_avx2.cpp
   checksum_avx512.cpp

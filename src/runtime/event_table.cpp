@@ -24,6 +24,8 @@ constexpr EventInfo all_events[] = {
     info(all::segment_removed),
     info(all::records_forgotten),
     info(all::retention_held),
+    info(all::suffix_truncated),
+    info(all::clock_skew),
     info(all::compacted),
     info(all::compaction_failed),
     info(all::no_space),

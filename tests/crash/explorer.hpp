@@ -15,6 +15,7 @@
 #include <system_error>
 #include <utility>
 
+#include "pin_journal.hpp"
 #include "support/journal.hpp"
 #include "support/run_codec.hpp"
 #include "support/small_log.hpp"
@@ -55,6 +56,17 @@ class Explorer {
   std::uint64_t trace() const noexcept { return trace_; }
 
  private:
+  // What the log has acknowledged.
+  struct Expected {
+    Journal records;
+    PinJournal pins;
+
+    std::string check(const Log& log, Survived survived) {
+      std::string what = records.check(log, survived);
+      return what.empty() ? pins.check(log) : what;
+    }
+  };
+
   // Every second log is compacted.
   static bool compacts(std::uint64_t seed) noexcept { return split_mix(seed) % 2 == 0; }
 
@@ -112,8 +124,9 @@ class Explorer {
       wrong_ = "after opening again: " + what;
       return;
     }
+    if (wrong_ = pins_.check(*log); !wrong_.empty()) return;
     if (faults_) inject_fault();
-    for (std::uint64_t left = random_.between(5, 30); left > 0 && wrong_.empty(); --left) {
+    for (std::uint64_t left = random_.between(6, 38); left > 0 && wrong_.empty(); --left) {
       step(*log);
       at_rest();
     }
@@ -132,9 +145,17 @@ class Explorer {
 
   void step(Log& log) {
     if (compacts_ && random_.one_in(10)) return compact(log);
-    switch (random_.below(10)) {
+    switch (random_.below(14)) {
       case 0:
-        static_cast<void>(journal_.tick(log, retention_bytes_));
+        compacted_below_ = compacts_ ? log.end_offset() : Offset{};
+        static_cast<void>(journal_.tick(log, retention_bytes_, pins_.lowest()));
+        return;
+      case 4:
+      case 5:
+        change_pin(log);
+        return;
+      case 6:
+        random_.one_in(3) ? roll(log) : truncate_suffix(log);
         return;
       case 1:
         if (const Offset end = log.end_offset(); log.sync()) journal_.durable_below(end);
@@ -158,7 +179,38 @@ class Explorer {
     }
   }
 
+  template <class T>
+  void expect_success(const Result<T>& result, const char* what) {
+    note(result ? 3 : 4);
+    if (!result && !faults_) wrong_ = what + (" failed: " + result.error().message());
+  }
+
+  void change_pin(Log& log) {
+    const std::string name = "pin" + std::to_string(random_.below(3));
+    if (random_.one_in(3)) return expect_success(pins_.unpin(log, name), "unpin");
+    const Offset offset = std::max(log.start_offset(), log.end_offset() - random_.below(12));
+    const auto pinned = pins_.pin(log, name, offset);
+    if (pinned) journal_.durable_below(offset);
+    expect_success(pinned, "pin");
+  }
+
+  void roll(Log& log) {
+    const auto sealed = log.roll();
+    if (sealed) journal_.durable_below(*sealed);
+    expect_success(sealed, "roll");
+  }
+
+  // Stays above the records that may have superseded others.
+  void truncate_suffix(Log& log) {
+    const Offset end = log.end_offset() - random_.between(1, random_.one_in(3) ? 40 : 6);
+    const Offset new_end = std::max({end, log.start_offset(), compacted_below_});
+    if (new_end >= log.end_offset()) return;
+    expect_success(pins_.lower_to(new_end, [&] { return journal_.truncate_suffix(log, new_end); }),
+                   "truncate_suffix");
+  }
+
   void compact(Log& log) {
+    compacted_below_ = log.end_offset();
     const auto report = log.compact();
     note(report ? report->bytes_after : 2);
     if (!report && !faults_) wrong_ = "compacting failed: " + report.error().message();
@@ -172,7 +224,7 @@ class Explorer {
       return;
     }
     journal_.durable_below(end);
-    Journal journal = journal_;
+    Expected journal{journal_, pins_};
     const auto copy = Log::open(to, options_of(choices_.bits()));
     std::string what = copy ? journal.check(*copy, Survived::process_death)
                             : "opening failed: " + copy.error().message();
@@ -223,7 +275,8 @@ class Explorer {
     for (const auto& [name, content] : seen) {
       const auto old = durable.find(name);
       if (old != durable.end() && old->second == content) continue;
-      if (old == durable.end() || !same_file(old->second, content)) {
+      // The pins are overwritten in place, so their file does not keep its first bytes.
+      if (old == durable.end() || (name != detail::pins_name && !same_file(old->second, content))) {
         std::string from = name_before(content, durable, seen);
         if (from.empty()) {  // the log syncs a file's begin before it gives it a name that counts
           from = first_name_of(name);
@@ -245,6 +298,7 @@ class Explorer {
   // Under which name the log makes what is to have that one.
   static std::string first_name_of(const std::string& name) {
     if (name == detail::manifest_name) return std::string(detail::manifest_new_name);
+    if (name == detail::pins_name) return std::string(detail::pins_new_name);
     if (detail::parse_segment_name(name)) return std::string(detail::spare_name);
     return name;
   }
@@ -282,7 +336,7 @@ class Explorer {
 
   // Recovers a state, holds it to the journal, appends, and loses the power again.
   std::string check(std::shared_ptr<FaultyStorage> storage, Survived survived) {
-    Journal journal = journal_;
+    Expected journal{journal_, pins_};
     // While the first recovery is at work, one of the states that it leaves.
     std::shared_ptr<StorageBackend> interrupted;
     std::uint64_t until = choices_.below(24);
@@ -297,12 +351,12 @@ class Explorer {
     what = recover(medium_after(*storage, next_cut()), journal, Survived::power_loss, false);
     if (!what.empty()) return "after the power went again: " + what;
     if (!interrupted) return {};
-    Journal before = journal_;
+    Expected before{journal_, pins_};
     what = recover(std::move(interrupted), before, Survived::power_loss, false);
     return what.empty() ? what : "after the power went while recovering: " + what;
   }
 
-  std::string recover(std::shared_ptr<StorageBackend> storage, Journal& journal, Survived survived,
+  std::string recover(std::shared_ptr<StorageBackend> storage, Expected& journal, Survived survived,
                       bool append) {
     ++states_;
     auto log = Log::open(std::move(storage), options_of(choices_.bits()));
@@ -312,7 +366,7 @@ class Explorer {
     if (std::string what = journal.check(*log, survived); !what.empty()) return what;
     if (log->durable_offset() != log->end_offset()) return "what was recovered is not durable";
     if (!append) return {};
-    if (auto appended = journal.append(*log, 1, Ack::disk); !appended)
+    if (auto appended = journal.records.append(*log, 1, Ack::disk); !appended)
       return "appending failed: " + appended.error().message();
     return {};
   }
@@ -323,6 +377,8 @@ class Explorer {
   Random random_;                  // what the log lives through
   Random choices_;                 // which of the crashed states are looked at
   Journal journal_;
+  PinJournal pins_;
+  Offset compacted_below_{};
   const bool compacts_;
   const std::uint64_t retention_bytes_ = random_.one_in(2) ? 3 * small_segment : 0;
   std::shared_ptr<FaultyStorage> storage_ = std::make_shared<FaultyStorage>(make_memory_storage());

@@ -128,7 +128,7 @@ TEST_CASE("replica: records have the same times where a log began later", "[log]
     const auto record = reader.next();
     REQUIRE(record.has_value());
     CHECK((*record)->append_time == Timestamp(std::chrono::seconds(5000)));
-    CHECK((*record)->timestamp == (*record)->append_time);
+    CHECK((*record)->timestamp == Timestamp(std::chrono::seconds(2000)));
   }
 }
 

@@ -8,6 +8,7 @@
 #include <cstdlib>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -76,15 +77,34 @@ class Journal {
     return done;
   }
 
+  // Until it returns, and after Errc::failed, either all records from `end` on are gone or none is.
+  Result<void> truncate_suffix(Log& log, Offset end) {
+    if (truncating_) return log.truncate_suffix(end);  // the log has failed
+    truncating_ = Truncation{end.value};
+    for (const auto& [offset, entry] : acked_) {
+      if (offset + 1 == end.value) truncating_->last_kept = entry.number;
+      if (offset >= end.value) truncating_->numbers.push_back(entry.number);
+    }
+    auto done = log.truncate_suffix(end);
+    if (done) {
+      finish_truncation();
+      durable_below(end);
+    } else if (done.error() != Errc::failed) {
+      truncating_.reset();
+    }
+    return done;
+  }
+
   // The log's chores, of which one is that the oldest segments go while the others have so many
-  // bytes.
-  Result<void> tick(Log& log, std::uint64_t retention_bytes) {
+  // bytes, but none that reaches beyond `pinned`.
+  Result<void> tick(Log& log, std::uint64_t retention_bytes,
+                    std::optional<std::uint64_t> pinned = {}) {
     std::uint64_t start = start_;
     if (retention_bytes != 0) {
       const auto segments = log.segments();
       std::uint64_t after = 0;
       for (auto at = segments.rbegin(); at != segments.rend(); ++at) {
-        if (after >= retention_bytes) {
+        if (after >= retention_bytes && (!pinned || at->offsets.end.value <= *pinned)) {
           start = std::max(start, at->offsets.end.value);
           break;
         }
@@ -108,6 +128,8 @@ class Journal {
   // then on held to be durable: it was recovered.
   std::string check(const Log& log, Survived survived) {
     if (survived == Survived::power_loss) lost_power();
+    if (truncating_ && log.end_offset().value == truncating_->end) finish_truncation();
+    truncating_.reset();
     const std::uint64_t start = log.start_offset().value;
     if (start < start_) return "the log starts at " + std::to_string(start) + " again";
     if (start > start_asked_) return "the log starts at " + std::to_string(start);
@@ -142,6 +164,19 @@ class Journal {
     std::uint64_t begin = 0;
     std::uint64_t end = 0;
   };
+
+  struct Truncation {
+    std::uint64_t end = 0;
+    std::optional<std::uint64_t> last_kept{};  // the number of the record before `end`
+    std::vector<std::uint64_t> numbers{};      // of the records to remove
+  };
+
+  void finish_truncation() {
+    acked_.erase(acked_.lower_bound(truncating_->end), acked_.end());
+    truncated_.insert(truncating_->numbers.begin(), truncating_->numbers.end());
+    if (const auto last = truncating_->last_kept) batches_[*last].end = *last + 1;
+    truncating_.reset();
+  }
 
   // Whether a record that is not there could be compacted away: a later one of its key is there; or
   // none is, because a tombstone came and is gone as well, or it was one. Nothing that came before
@@ -190,6 +225,7 @@ class Journal {
       const std::uint64_t number = number_of(record);
       if (std::string what = difference(record, numbered(number)); !what.empty())
         return what + here;
+      if (truncated_.contains(number)) return "a truncated record is back" + here;
       if (before && number <= *before) return "a record came twice or out of order" + here;
       if (!hole && !follows(before, number)) return "a batch was torn" + here;
       found[offset++] = {number, Ack::disk};
@@ -220,6 +256,8 @@ class Journal {
   std::uint64_t start_asked_ = 0;
   std::map<std::uint64_t, Entry> acked_;   // by offset
   std::map<std::uint64_t, Span> batches_;  // by number
+  std::optional<Truncation> truncating_;
+  std::set<std::uint64_t> truncated_;  // numbers
 };
 
 }  // namespace varve::test

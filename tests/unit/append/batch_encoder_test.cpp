@@ -55,7 +55,7 @@ TEST_CASE("batch encoder: a batch is a frame if it is large or compresses", "[ap
   const BatchEncoder encoder(options);
   BatchPacker packer;
   with_value(encoder, std::string(1000, 'x'), [&](const MeasuredBatch& batch) {
-    const FrameBody body = encoder.encode_frame(packer, batch, &runs, 5).value().value();
+    const FrameBody body = encoder.encode_frame(packer, batch, &runs, 5, 5).value().value();
     CHECK(body.flags == flag_compressed);
     CHECK(body.check == checksum(body.bytes));
     CHECK(body.newest_ms == 5);
@@ -63,10 +63,10 @@ TEST_CASE("batch encoder: a batch is a frame if it is large or compresses", "[ap
   std::string mixed;
   while (mixed.size() < 5000) mixed += "ab";
   with_value(encoder, mixed, [&](const MeasuredBatch& batch) {
-    CHECK(encoder.encode_frame(packer, batch, &runs, 5).value().value().is_plain());
+    CHECK(encoder.encode_frame(packer, batch, &runs, 5, 5).value().value().is_plain());
   });
   with_value(encoder, mixed.substr(0, 1000), [&](const MeasuredBatch& batch) {
-    CHECK_FALSE(encoder.encode_frame(packer, batch, &runs, 5).value());
+    CHECK_FALSE(encoder.encode_frame(packer, batch, &runs, 5, 5).value());
     const ReplicaEntry entry = encoder.encode_entry(packer, batch, &runs, 5).value();
     CHECK(entry.is_whole());
     const CompressedPrefix prefix = parse_compressed_prefix(entry.body, entry.records).value();

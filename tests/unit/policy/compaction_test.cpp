@@ -34,6 +34,18 @@ struct Segments {
   std::vector<SegmentMeta> metas;
 };
 
+TEST_CASE("compaction: a segment of unknown age counts as younger than min_lag", "[compaction]") {
+  const Segments log({0, 10, 20});
+  const auto age_of_first = [](std::size_t i) {
+    return i == 0 ? std::optional<std::int64_t>(9) : std::nullopt;
+  };
+  const Compaction how{.min_dirty_ratio = 0, .min_lag = milliseconds(50)};
+  const Due found = due(how, {log.metas, 0, 1000, age_of_first, age_of_first});
+  CHECK(found.segments == 1);
+  CHECK(found.next_in == milliseconds(50));
+  CHECK(!due(how, {log.metas, 10, 1000, age_of_first, age_of_first}).now);
+}
+
 TEST_CASE("compaction: a pass is due when enough bytes are dirty", "[compaction]") {
   const Segments log({0, 10, 20, 30});
   CHECK(log.due_at(100, 0, {}).now);

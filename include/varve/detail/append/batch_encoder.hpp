@@ -73,15 +73,18 @@ class BatchEncoder {
 
   // Encodes the batch as a frame body that borrows from `packer`. `how` is null or has passed
   // check_compression(). Returns nullopt if the batch is not large and compression does not help.
+  // `base_time_ms` is the frame's append time; records without a timestamp get `timestamp_ms`.
   Result<std::optional<FrameBody>> encode_frame(BatchPacker& packer, const MeasuredBatch& batch,
-                                                const Compression* how,
-                                                std::int64_t base_time_ms) const {
+                                                const Compression* how, std::int64_t base_time_ms,
+                                                std::int64_t timestamp_ms) const {
     if (how == nullptr) {
-      packer.pack_plain(batch.records, batch.sizes, batch.bytes, base_time_ms);
+      packer.pack_plain(batch.records, batch.sizes, batch.bytes, base_time_ms, timestamp_ms);
     } else {
       VARVE_TRY_ASSIGN(const bool smaller,
-                       packer.pack(*how, batch.records, batch.sizes, batch.bytes, base_time_ms));
+                       packer.pack(*how, batch.records, batch.sizes, batch.bytes, timestamp_ms));
       if (!smaller && !is_large(batch)) return std::optional<FrameBody>();
+      if (!smaller && timestamp_ms != base_time_ms)
+        return encode_frame(packer, batch, nullptr, base_time_ms, timestamp_ms);
       if (!smaller) packer.stay_plain();
     }
     FrameBody body{packer.body(), packer.check(), batch.count(), 0, packer.newest_ms()};

@@ -53,15 +53,18 @@ class GroupCommit {
   GroupCommit(LogCore& core, bool delays) : core_(core), delays_(delays) {}
 
   // Waits until everything below `end` is durable; returns false at the deadline. Whenever this
-  // thread is to lead, calls flush(Lead), which returns Result<void>.
+  // thread is to lead, calls flush(Lead), which returns Result<void>. See
+  // Appender::wait_durable for `appended`.
   template <class Flush>
-  Result<bool> wait_durable(std::uint64_t end, const Deadline& deadline, const Flush& flush) {
+  Result<bool> wait_durable(std::uint64_t end, const Deadline& deadline, const Flush& flush,
+                            bool appended = false) {
     Watermarks& marks = core_.marks;
     bool arrived = false;
     for (;;) {
       if (marks.durable.load(std::memory_order_acquire) >= end) return true;
       if (core_.failure.happened()) return core_.failure.answer();
       if (marks.end.load(std::memory_order_acquire) < end) {  // not yet appended
+        if (appended) return true;
         VARVE_TRY_ASSIGN(const bool there,
                          wait_visible(core_, end - 1, Visible::appended, deadline));
         if (!there) return false;

@@ -1,4 +1,4 @@
-// Truncating a log's suffix, which only replicas do. What was taken back must never come back, so
+// Truncating a replica's suffix in place. What was taken back must never come back, so
 // it is overwritten with zeros, not just left after the end.
 //
 // The commit point is a manifest that has `truncating` set and ends where the log is to end.
@@ -25,7 +25,7 @@ namespace varve::inline v0::detail {
 // Blanks what stands after the end of the manifest's last segment, if that is unsealed, but for the
 // place of the next frame, and removes the files of all that it dropped after the log's end. Then
 // the manifest says that it is done, and is to be stored. Doing it again does no harm. The caller
-// holds the lock.
+// holds the lock, and has made the name of the manifest that asks for this durable.
 Result<void> truncate_files(StorageBackend& storage, Manifest& manifest);
 
 // The same, of a log that nobody has open, and stores the manifest.
@@ -67,7 +67,6 @@ inline Result<void> truncate_files(StorageBackend& storage, Manifest& manifest) 
     end_offset = last.end_offset;
   }
   manifest.truncating = false;
-  if (!manifest.dropped.empty()) VARVE_TRY(storage.sync_names());
   return remove_in_the_way(storage, manifest, end_offset);
 }
 

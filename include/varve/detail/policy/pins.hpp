@@ -43,6 +43,12 @@ class Pins {
     return place->offset;
   }
 
+  // Moves the pins above `end` to `end`.
+  void lower_to(std::uint64_t end) noexcept {
+    const std::lock_guard lock(mutex_);
+    for (One& one : pins_) one.offset = std::min(one.offset, end);
+  }
+
   // The lowest offset pinned by any that is not older than it may be.
   std::optional<std::uint64_t> lowest(const Retention& retention,
                                       std::int64_t now_ms) const noexcept {

@@ -54,6 +54,13 @@ inline constexpr auto records_forgotten = event(
 inline constexpr auto retention_held =
     event("retention_held", LogLevel::info, "a pin prevents retention from deleting more",
           "pinned_offset", "wanted_start_offset");
+inline constexpr auto suffix_truncated =
+    event("suffix_truncated", LogLevel::info, "truncate_suffix removed the newest records",
+          "old_end_offset", "end_offset", "segments");
+inline constexpr auto clock_skew =
+    event("clock_skew", LogLevel::warn,
+          "the log's append time is ahead of the clock: the clock was ahead, or is behind now",
+          "ahead_seconds");
 inline constexpr auto compacted =
     event("compacted", LogLevel::info, "compaction removed superseded records", "cleaned_offset",
           "records_removed", "tombstones_removed", "bytes_before", "bytes_after", "segments_before",

@@ -22,6 +22,7 @@
 #include "varve/detail/state/counters.hpp"
 #include "varve/detail/state/event_log.hpp"
 #include "varve/detail/state/segment_set.hpp"
+#include "varve/detail/state/truncations.hpp"
 #include "varve/detail/state/watermarks.hpp"
 #include "varve/error.hpp"
 #include "varve/options.hpp"
@@ -66,6 +67,7 @@ struct LogCore {
   Watermarks marks;
   SegmentSet segments;
   Pins pins;
+  Truncations truncations;
   Failure failure;
   Counters counters;
   std::atomic<bool> closed{false};
@@ -211,6 +213,16 @@ Result<bool> wait_until(LogCore& core, std::uint64_t offset, Visible visible, co
 inline Result<bool> wait_visible(LogCore& core, std::uint64_t offset, Visible visible,
                                  const Deadline& deadline, const std::atomic<bool>* given_up) {
   const auto reached = [&] { return core.visible_end(visible); };
+  return wait_until(core, offset, visible, reached, deadline, given_up);
+}
+
+// As wait_visible(), but also returns true once the suffix was truncated more than `seen` times.
+inline Result<bool> wait_readable(LogCore& core, std::uint64_t offset, Visible visible,
+                                  std::uint64_t seen, const Deadline& deadline,
+                                  const std::atomic<bool>* given_up = nullptr) {
+  const auto reached = [&] {
+    return core.truncations.count().load() == seen ? core.visible_end(visible) : ~std::uint64_t{0};
+  };
   return wait_until(core, offset, visible, reached, deadline, given_up);
 }
 

@@ -29,7 +29,7 @@ class BatchPacker {
   // what the codec met.
   Result<bool> pack(const Compression& how, std::span<const Record> records,
                     std::span<const RecordSize> sizes, std::uint64_t bytes, std::int64_t now_ms) {
-    const std::size_t native_bytes = encode(records, sizes, bytes, now_ms);
+    const std::size_t native_bytes = encode(records, sizes, bytes, now_ms, now_ms);
     plain_ = false;
     const Codec& codec = *how.codec;
     grow(body_, compressed_prefix_bytes + codec.compressed_bytes_max(native_bytes));
@@ -46,17 +46,17 @@ class BatchPacker {
     return true;
   }
 
-  // The same without compressing them.
+  // The same without compressing them, for a frame whose append time is `frame_ms`.
   void pack_plain(std::span<const Record> records, std::span<const RecordSize> sizes,
-                  std::uint64_t bytes, std::int64_t now_ms) {
-    native_bytes_ = encode(records, sizes, bytes, now_ms);
+                  std::uint64_t bytes, std::int64_t frame_ms, std::int64_t now_ms) {
+    native_bytes_ = encode(records, sizes, bytes, frame_ms, now_ms);
     stay_plain();
   }
 
   // The same with a prefix that says what the records' times count from, as pack() makes it.
   void pack_stored(std::span<const Record> records, std::span<const RecordSize> sizes,
                    std::uint64_t bytes, std::int64_t now_ms) {
-    native_bytes_ = encode(records, sizes, bytes, now_ms);
+    native_bytes_ = encode(records, sizes, bytes, now_ms, now_ms);
     size_ = compressed_prefix_bytes + native_bytes_;
     grow(body_, size_);
     store_compressed_prefix(body_.data(), {std::nullopt, static_cast<std::uint32_t>(native_bytes_),
@@ -86,7 +86,7 @@ class BatchPacker {
 
  private:
   std::size_t encode(std::span<const Record> records, std::span<const RecordSize> sizes,
-                     std::uint64_t bytes, std::int64_t now_ms) {
+                     std::uint64_t bytes, std::int64_t base_ms, std::int64_t now_ms) {
     grow(native_, static_cast<std::size_t>(bytes + std::uint64_t{4} * records.size()));
     ends_.clear();
     ends_.reserve(records.size());
@@ -94,7 +94,7 @@ class BatchPacker {
     std::byte* const begin = native_.data();
     std::byte* end = begin;
     for (std::size_t i = 0; i < records.size(); ++i) {
-      end = encode_record(end, records[i], sizes[i], now_ms, now_ms);
+      end = encode_record(end, records[i], sizes[i], base_ms, now_ms);
       ends_.push_back(static_cast<std::uint32_t>(end - begin));
       const auto& timestamp = records[i].timestamp;
       newest_ms_ = std::max<std::int64_t>(

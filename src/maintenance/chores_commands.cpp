@@ -1,0 +1,121 @@
+// Chores: the maintenance that the application asks for, as opposed to what runs when it is due.
+#include <algorithm>
+#include <string>
+
+#include "maintenance/chores.hpp"
+#include "varve/detail/base/try.hpp"
+
+namespace varve::inline v0::detail {
+
+Result<Offset> Chores::roll() {
+  if (core_.failure.happened()) return core_.failure.answer();
+  if (const Filling filling = appender_.filling(); filling.segment)
+    VARVE_TRY(roll_or_seal(*filling.segment));
+  VARVE_TRY(record_rolled());
+  appender_.wake_maintenance();
+  const std::vector<SegmentMeta> sealed = structure_.sealed();
+  return Offset{sealed.empty() ? core_.marks.start.load() : sealed.back().end_offset};
+}
+
+// A roll does not block appends for a sync, but needs disk space for the next segment.
+Result<void> Chores::roll_or_seal(const SegmentWriter& segment) {
+  {
+    const std::lock_guard lock(structure_.mutex);
+    auto rolled = appender_.roll_if_active(segment);
+    if (rolled || rolled.error() != Errc::no_space) return rolled;
+  }
+  return seal_active();
+}
+
+Result<void> Chores::seal_active() {
+  std::unique_lock lock(structure_.mutex);
+  VARVE_TRY_ASSIGN(const TailEditor::Changes changes, TailEditor(structure_, named_pins_).seal());
+  appender_.discard_spare();
+  lock.unlock();
+  tell_sealed(changes.sealed);
+  return {};
+}
+
+// Whether so much of the active segment is below `new_start` that deleting it is worth a new
+// segment. The threshold keeps a log that is trimmed after every record from rolling each time.
+bool Chores::is_worth_sealing(Offset new_start) const {
+  constexpr std::uint64_t worth_bytes = 1u << 20;
+  const Filling filling = appender_.filling();
+  if (!filling.segment || new_start.value <= filling.segment->base_offset()) return false;
+  const auto entry = filling.segment->index()->find(new_start);
+  return entry && entry->position >= worth_bytes;
+}
+
+bool Chores::make_room() {
+  const bool removed = trimmer_.remove_all();
+  const SegmentMeta active = appender_.active_meta();
+  const std::uint64_t start = core_.marks.start.load(std::memory_order_acquire);
+  const bool all_trimmed = active.base_offset < active.end_offset && active.end_offset <= start;
+  const std::shared_lock end_stays(end_stays_, std::try_to_lock);
+  return (all_trimmed && end_stays && seal_active() && trimmer_.trim_to(start)) || removed;
+}
+
+Result<void> Chores::truncate_prefix(Offset new_start, Offset allowed) {
+  const std::shared_lock end_stays(end_stays_);
+  Watermarks& marks = core_.marks;
+  const std::uint64_t end = marks.end.load(std::memory_order_acquire);
+  if (new_start.value > end) {
+    return Error(Errc::offset_out_of_range, "cannot start at offset " +
+                                                std::to_string(new_start.value) +
+                                                ", the log ends at " + std::to_string(end));
+  }
+  const Offset start{marks.start.load(std::memory_order_acquire)};
+  new_start = std::max(std::min(new_start, allowed), start);
+  if (is_worth_sealing(new_start)) {
+    VARVE_TRY(seal_active());
+  } else if (new_start == start && !trimmer_.has_spent()) {
+    return {};
+  }
+  // A start above a torn-off end would make no sense after a crash.
+  VARVE_TRY(appender_.wait_durable(new_start.value, std::nullopt));
+  VARVE_TRY(store_in_any_room(*core_.storage, structure_.manifest->snapshot(),
+                              [&] { return record_rolled(); }));
+  auto trimmed = trimmer_.trim_to(new_start.value);
+  if (trimmed || trimmed.error() != Errc::no_space) return trimmed;
+  // The manifest may not list the active segment yet, and then only sealing finds its index.
+  VARVE_TRY(seal_active());
+  return trimmer_.trim_to(new_start.value);
+}
+
+Result<void> Chores::truncate_suffix(Offset new_end) {
+  TailEditor::Changes changes;
+  {
+    const auto no_compaction = cleaner_.pause();
+    const std::lock_guard no_snapshot(core_.replacing_files);
+    const std::lock_guard end_moves(end_stays_);
+    const auto no_retention = core_.pins.lock();
+    const std::lock_guard lock(structure_.mutex);
+    const auto no_removals = trimmer_.pause_removals();
+    VARVE_TRY_ASSIGN(changes, TailEditor(structure_, named_pins_).truncate(new_end.value));
+    if (changes.old_end == new_end.value) return {};
+    appender_.discard_spare();
+    trimmer_.queue_removals();
+  }
+  trimmer_.remove_all();
+  core_.events.write(events::suffix_truncated, changes.old_end, new_end,
+                     std::uint64_t{changes.removed.size()});
+  tell_sealed(changes.sealed);
+  for (const SegmentMeta& meta : changes.removed)
+    core_.tell([&](Observer& watching) { watching.on_removed(meta.info()); });
+  return {};
+}
+
+Result<NamedPin> Chores::pin(std::string_view name, Offset offset, const PinOptions& options) {
+  const std::shared_lock end_stays(end_stays_);
+  auto stored = named_pins_.set(name, offset, options);
+  if (stored && trimmer_.is_held()) appender_.wake_maintenance();
+  return stored;
+}
+
+Result<void> Chores::unpin(std::string_view name) {
+  VARVE_TRY(named_pins_.remove(name));
+  if (trimmer_.is_held()) appender_.wake_maintenance();
+  return {};
+}
+
+}  // namespace varve::inline v0::detail

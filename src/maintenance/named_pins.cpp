@@ -1,0 +1,143 @@
+#include "maintenance/named_pins.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <string>
+#include <utility>
+
+#include "varve/detail/base/clock.hpp"
+#include "varve/detail/base/system_error.hpp"
+#include "varve/detail/base/try.hpp"
+#include "varve/detail/policy/retention.hpp"
+
+namespace varve::inline v0 {
+
+bool NamedPin::expired_at(Timestamp now) const noexcept {
+  return expire_after > expire_after.zero() &&
+         detail::age_at(now.time_since_epoch().count(), updated.time_since_epoch().count()) >=
+             expire_after;
+}
+
+namespace detail {
+namespace {
+
+template <class List>
+auto pin_position(List& pins, std::string_view name) {
+  return std::partition_point(pins.begin(), pins.end(),
+                              [&](const NamedPin& pin) { return pin.name < name; });
+}
+
+Result<void> check_pin_arguments(std::string_view name, const PinOptions& options) {
+  if (name.empty() || name.size() > pin_name_bytes_max)
+    return Error(Errc::invalid_argument, "a pin name must have 1 to " +
+                                             std::to_string(pin_name_bytes_max) + " bytes, not " +
+                                             std::to_string(name.size()));
+  const auto is_control = [](unsigned char c) { return c < 0x20 || c == 0x7F; };
+  if (std::any_of(name.begin(), name.end(), is_control))
+    return Error(Errc::invalid_argument, "a pin name must not contain control characters");
+  if (options.expire_after && options.expire_after->count() < 0)
+    return Error(Errc::invalid_argument, "PinOptions::expire_after is negative; use 0 for never");
+  return {};
+}
+
+}  // namespace
+
+std::optional<NamedPin> find_named_pin(const PinList& pins, std::string_view name) {
+  const auto found = pin_position(pins, name);
+  if (found == pins.end() || found->name != name) return std::nullopt;
+  return *found;
+}
+
+Result<void> NamedPins::recover() {
+  VARVE_TRY_ASSIGN(pins_, file_.recover());
+  // A replica gets its committed records back, so its pins stay valid beyond its end.
+  if (core_.options.replicator) return {};
+  // Completes an interrupted truncate_suffix, and follows a salvage that shortened the log.
+  return lower_to({core_.marks.end.load()});
+}
+
+Result<void> NamedPins::check_offset(std::string_view name, Offset offset) const {
+  const std::uint64_t start = core_.marks.start.load(std::memory_order_acquire);
+  const std::uint64_t end = std::max(start, core_.visible_end(Visible::committed));
+  if (offset.value >= start && offset.value <= end) return {};
+  // The high watermark of a restarted replica can lag behind its stored pins.
+  if (const auto old = find(name); old && offset.value > end && offset <= old->offset) return {};
+  return Error(Errc::offset_out_of_range, "cannot pin offset " + std::to_string(offset.value) +
+                                              "; choose one from " + std::to_string(start) +
+                                              " to " + std::to_string(end) +
+                                              (core_.replicated ? ", the high watermark" : ""));
+}
+
+Result<NamedPin> NamedPins::set(std::string_view name, Offset offset, const PinOptions& options) {
+  VARVE_TRY(check_pin_arguments(name, options));
+  VARVE_TRY(check_offset(name, offset));
+  // After a power loss, a pin above the durable end would skip the records that reuse its offsets.
+  VARVE_TRY(structure_.appender.wait_durable(std::min(offset.value, core_.marks.end.load()),
+                                             std::nullopt, /*appended=*/true));
+  const auto retention_waits = core_.pins.lock();
+  const std::lock_guard lock(structure_.mutex);
+  VARVE_TRY(check_offset(name, offset));
+  PinList pins = list();
+  auto pin = pin_position(pins, name);
+  if (pin == pins.end() || pin->name != name) {
+    if (pins.size() >= named_pins_max)
+      return Error(Errc::invalid_argument, "the log has " + std::to_string(named_pins_max) +
+                                               " named pins, which is the limit; remove one");
+    pin = pins.insert(pin, NamedPin{std::string(name)});
+  }
+  pin->offset = offset;
+  pin->updated = Timestamp(
+      std::chrono::milliseconds(now_ms(core_.options.environment.get(), Precision::exact)));
+  pin->expire_after = options.expire_after.value_or(pin->expire_after);
+  NamedPin stored = *pin;
+  VARVE_TRY(store(std::move(pins)));
+  return stored;
+}
+
+Result<void> NamedPins::remove(std::string_view name) {
+  const auto retention_waits = core_.pins.lock();
+  const std::lock_guard lock(structure_.mutex);
+  PinList pins = list();
+  if (std::erase_if(pins, [&](const NamedPin& pin) { return pin.name == name; }) == 0) return {};
+  return store(std::move(pins));
+}
+
+Result<void> NamedPins::lower_to(Offset end) {
+  PinList pins = list();
+  return lower_pins(pins, end) ? store(std::move(pins)) : Result<void>();
+}
+
+Result<void> NamedPins::store(PinList pins) {
+  if (structure_.retired) return Errc::closed;
+  if (core_.failure.happened()) return core_.failure.answer();
+  if (auto stored = file_.store(pins); !stored) {
+    if (is_transient(stored.error())) return stored;
+    core_.fail(stored.error());
+    return core_.failure.answer();
+  }
+  const std::lock_guard lock(mutex_);
+  pins_ = std::move(pins);
+  return {};
+}
+
+PinList NamedPins::list() const {
+  const std::lock_guard lock(mutex_);
+  return pins_;
+}
+
+std::optional<NamedPin> NamedPins::find(std::string_view name) const {
+  const std::lock_guard lock(mutex_);
+  return find_named_pin(pins_, name);
+}
+
+std::optional<std::uint64_t> NamedPins::lowest(std::int64_t now_ms) const {
+  const Timestamp now{std::chrono::milliseconds(now_ms)};
+  const std::lock_guard lock(mutex_);
+  std::optional<std::uint64_t> found;
+  for (const NamedPin& pin : pins_)
+    if (!pin.expired_at(now)) found = std::min(found.value_or(pin.offset.value), pin.offset.value);
+  return found;
+}
+
+}  // namespace detail
+}  // namespace varve::inline v0

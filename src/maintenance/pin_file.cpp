@@ -1,0 +1,241 @@
+#include "maintenance/pin_file.hpp"
+
+#include <algorithm>
+#include <array>
+#include <chrono>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "varve/detail/base/checksum.hpp"
+#include "varve/detail/base/endian.hpp"
+#include "varve/detail/base/system_error.hpp"
+#include "varve/detail/base/try.hpp"
+#include "varve/detail/manifest/manifest.hpp"
+#include "varve/detail/recovery/damage.hpp"
+#include "varve/detail/segment/segment.hpp"
+#include "varve/detail/store/byte_source.hpp"
+#include "varve/detail/store/codec.hpp"
+#include "varve/detail/store/filename.hpp"
+
+namespace varve::inline v0::detail {
+namespace {
+
+constexpr std::uint64_t pins_magic = 0x4E49504556524156;  // "VARVEPIN"
+constexpr std::size_t pins_header_bytes = 48;
+constexpr std::size_t pin_fixed_bytes = 25;
+constexpr std::size_t pins_checksum_bytes = 8;
+constexpr std::uint64_t pins_file_bytes_max = 8u << 20;
+
+struct PinCopy {
+  std::uint64_t generation = 0;
+  PinList pins{};
+};
+
+struct PinCopies {
+  PinCopy latest{};
+  std::size_t slot = 0;  // of `latest`
+  bool both_current = false;
+};
+
+Error damaged_pins(const std::string& what) {
+  return damage_error(
+      std::string(pins_name),
+      what + "; after a salvage, or after deleting the file, create the pins again");
+}
+
+std::vector<std::byte> encode_pins(const PinList& pins, LogId log, std::uint64_t generation) {
+  std::size_t size = pins_header_bytes + pins_checksum_bytes;
+  for (const NamedPin& pin : pins) size += pin_fixed_bytes + pin.name.size();
+  std::vector<std::byte> copy(size);
+  std::byte* at = copy.data();
+  store_le(at, pins_magic);
+  store_le<std::uint32_t>(at + 8, format_version);
+  store_le(at + 12, static_cast<std::uint32_t>(size));
+  store_le(at + 16, log.low);
+  store_le(at + 24, log.high);
+  store_le(at + 32, generation);
+  store_le(at + 40, static_cast<std::uint32_t>(pins.size()));
+  at += pins_header_bytes;
+  for (const NamedPin& pin : pins) {
+    store_le(at, pin.offset.value);
+    store_le<std::int64_t>(at + 8, pin.updated.time_since_epoch().count());
+    store_le<std::int64_t>(at + 16, pin.expire_after.count());
+    store_le(at + 24, static_cast<std::uint8_t>(pin.name.size()));
+    at = put_bytes(at + pin_fixed_bytes, bytes(pin.name));
+  }
+  store_le(at, checksum(Bytes(copy).first(size - pins_checksum_bytes)));
+  return copy;
+}
+
+std::optional<PinList> decode_pin_entries(Bytes entries, std::uint32_t count) {
+  using std::chrono::milliseconds;
+  PinList pins;
+  while (pins.size() < count) {
+    const auto fixed = take_bytes(entries, pin_fixed_bytes);
+    if (!fixed) return std::nullopt;
+    const std::byte* at = fixed->data();
+    const auto name = take_bytes(entries, load_le<std::uint8_t>(at + 24));
+    if (!name || (!pins.empty() && pins.back().name >= text(*name))) return std::nullopt;
+    pins.push_back({std::string(text(*name)),
+                    {load_le<std::uint64_t>(at)},
+                    Timestamp(milliseconds(load_le<std::int64_t>(at + 8))),
+                    milliseconds(load_le<std::int64_t>(at + 16))});
+  }
+  if (!entries.empty()) return std::nullopt;
+  return pins;
+}
+
+// Returns nullopt if the copy at the start of `slot` is torn or damaged.
+Result<std::optional<PinCopy>> decode_pin_copy(Bytes slot, LogId log) {
+  constexpr std::size_t least = pins_header_bytes + pins_checksum_bytes;
+  const std::optional<PinCopy> none;
+  const std::byte* at = slot.data();
+  if (slot.size() < least || load_le<std::uint64_t>(at) != pins_magic) return none;
+  const auto size = load_le<std::uint32_t>(at + 12);
+  if (size < least || size > slot.size()) return none;
+  const Bytes checked = slot.first(size - pins_checksum_bytes);
+  if (checksum(checked) != load_le<std::uint64_t>(at + checked.size())) return none;
+  VARVE_TRY(check_version(checked, std::string(pins_name), "format"));
+  if (LogId{load_le<std::uint64_t>(at + 16), load_le<std::uint64_t>(at + 24)} != log)
+    return damaged_pins("the file belongs to another log");
+  auto pins =
+      decode_pin_entries(checked.subspan(pins_header_bytes), load_le<std::uint32_t>(at + 40));
+  if (!pins) return none;
+  return std::optional<PinCopy>({load_le<std::uint64_t>(at + 32), *std::move(pins)});
+}
+
+Result<PinCopies> decode_pin_file(Bytes file, LogId log) {
+  VARVE_TRY_ASSIGN(auto first, decode_pin_copy(file, log));
+  VARVE_TRY_ASSIGN(auto second, decode_pin_copy(file.subspan(file.size() / 2), log));
+  if (!first && !second) return damaged_pins("both copies of the named pins are damaged");
+  if (!first || (second && second->generation > first->generation))
+    return PinCopies{*std::move(second), 1, false};
+  const bool both_current = second && second->generation == first->generation;
+  return PinCopies{*std::move(first), 0, both_current};
+}
+
+// Returns null if there is no such file.
+Result<std::unique_ptr<StorageFile>> open_pin_file(StorageBackend& storage, OpenMode mode) {
+  auto file = storage.open(pins_name, mode);
+  if (!file && is_missing(file.error())) return std::unique_ptr<StorageFile>();
+  return file;
+}
+
+Result<std::size_t> pin_file_size(const StorageFile& file) {
+  VARVE_TRY_ASSIGN(const std::uint64_t size, file.size());
+  if (size == 0 || size > pins_file_bytes_max) return damaged_pins("the file has a wrong size");
+  return static_cast<std::size_t>(size);
+}
+
+// A failed sync must never look transient: a later one could succeed without writing the data.
+template <class Sync>
+Result<void> sync_pins(Sync sync) {
+  return keep_failure([&]() -> Result<void> {
+    auto synced = sync();
+    if (synced || !is_transient(synced.error())) return synced;
+    return Error(std::make_error_code(std::errc::io_error),
+                 std::string(pins_name) + ": sync failed (" + synced.error().message() + ")");
+  });
+}
+
+}  // namespace
+
+Result<PinList> PinFile::recover() {
+  VARVE_TRY_ASSIGN(const auto file, open_pin_file(*storage_, OpenMode::write));
+  if (!file) return PinList();
+  // Retention acts on the result, so it must not be a state that a power loss can undo.
+  VARVE_TRY(file->sync());
+  VARVE_TRY(storage_->sync_names());
+  VARVE_TRY_ASSIGN(const std::size_t size, pin_file_size(*file));
+  MediumSource disk(*file, std::string(pins_name), size);
+  VARVE_TRY_ASSIGN(const Bytes content, disk.at({0}, size));
+  VARVE_TRY_ASSIGN(PinCopies found, decode_pin_file(content.first(size), log_));
+  generation_ = found.latest.generation;
+  valid_slot_ = found.slot;
+  slot_bytes_ = size == 2 * whole_pages(size / 2) ? size / 2 : 0;
+  if (!found.both_current) {
+    auto repaired = store(found.latest.pins);
+    if (!repaired && !is_transient(repaired.error())) return repaired.error();
+  }
+  return std::move(found.latest.pins);
+}
+
+Result<void> PinFile::store(const PinList& pins) {
+  const std::vector<std::byte> copy = encode_pins(pins, log_, ++generation_);
+  if (copy.size() <= slot_bytes_) {
+    VARVE_TRY_ASSIGN(const auto file, open_pin_file(*storage_, OpenMode::write));
+    if (file) return overwrite(*file, copy);
+  }
+  return replace(copy);
+}
+
+Result<void> PinFile::overwrite(StorageFile& file, Bytes copy) {
+  for (const std::size_t slot : std::array{1 - valid_slot_, valid_slot_}) {
+    VARVE_TRY(file.write_at({slot * slot_bytes_}, copy));
+    VARVE_TRY(sync_pins([&] { return file.sync(); }));
+    valid_slot_ = slot;
+  }
+  return {};
+}
+
+Result<void> PinFile::replace(Bytes copy) {
+  const auto slot_bytes = static_cast<std::size_t>(whole_pages(2 * copy.size()));
+  std::vector<std::byte> content(2 * slot_bytes);
+  put_bytes(content.data(), copy);
+  put_bytes(content.data() + slot_bytes, copy);
+  VARVE_TRY_ASSIGN(auto file, storage_->open(pins_new_name, OpenMode::create));
+  auto written = file->write_at({0}, content);
+  if (written) written = file->sync();
+  file.reset();
+  if (written) written = storage_->rename(pins_new_name, pins_name);
+  if (!written) {
+    (void)storage_->remove(pins_new_name);
+    return written;
+  }
+  slot_bytes_ = slot_bytes;
+  return sync_pins([&] { return storage_->sync_names(); });
+}
+
+Result<PinList> read_pins(StorageBackend& storage, LogId log) {
+  // One read can overlap the writes of both copies, so damage counts only if it persists.
+  for (int attempt = 1;; ++attempt) {
+    VARVE_TRY_ASSIGN(const auto file, open_pin_file(storage, OpenMode::read));
+    if (!file) return PinList();
+    VARVE_TRY_ASSIGN(const std::size_t size, pin_file_size(*file));
+    std::vector<std::byte> content(size);
+    VARVE_TRY_ASSIGN(const std::size_t read, file->read_at({0}, content));
+    auto found = decode_pin_file(Bytes(content).first(read), log);
+    if (found) return std::move(found->latest.pins);
+    if (attempt == attempts_beside_writer) return found.error();
+  }
+}
+
+Result<std::optional<Damage>> check_pins(StorageBackend& storage, LogId log) {
+  // The inventory reports a link or directory under this name.
+  const auto status = storage.stat(pins_name);
+  if (status && status->kind != FileKind::file) return std::optional<Damage>();
+  const auto pins = read_pins(storage, log);
+  if (pins) return std::optional<Damage>();
+  if (pins.error() != Errc::corrupt) return pins.error();
+  const std::string name(pins_name);
+  return std::optional(file_damage(name, without_name(pins.error().context(), name)));
+}
+
+bool lower_pins(PinList& pins, Offset end) noexcept {
+  bool any = false;
+  for (NamedPin& pin : pins) {
+    any = any || pin.offset > end;
+    pin.offset = std::min(pin.offset, end);
+  }
+  return any;
+}
+
+Result<void> copy_pins(StorageBackend& from, StorageBackend& to, LogId log, Offset end) {
+  VARVE_TRY_ASSIGN(PinList pins, read_pins(from, log));
+  if (pins.empty()) return {};
+  lower_pins(pins, end);
+  return PinFile(to, log).store(pins);
+}
+
+}  // namespace varve::inline v0::detail
