@@ -132,6 +132,19 @@ Command& Command::add_command(const std::string& name, const std::string& summar
   return *commands_.emplace_back(new Command(app, path_ + " " + name));
 }
 
+void Command::add_unavailable_command(const std::string& name, const std::string& summary,
+                                      const std::string& cmake_options) {
+  Command& command = add_command(name, summary + " (not in this build)");
+  const std::string remedy =
+      fmt::format("this build has no '{}'; rebuild with {}", command.path_, cmake_options);
+  command.app_->prefix_command();
+  command.footer(remedy);
+  command.on_run([remedy] {
+    complain(remedy);
+    return Exit::usage;
+  });
+}
+
 Flag Command::argument(const std::string& name, std::string& target, const std::string& help) {
   return argument(name, assign_to(target), help);
 }

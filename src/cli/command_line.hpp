@@ -61,6 +61,10 @@ class Command {
   // A command that has subcommands requires one of them.
   Command& add_command(const std::string& name, const std::string& summary);
 
+  // A command that this build lacks. With any arguments, it fails and names the CMake options.
+  void add_unavailable_command(const std::string& name, const std::string& summary,
+                               const std::string& cmake_options);
+
   // A default-constructed T that lives as long as this command.
   template <class T>
   T& state() {

@@ -22,6 +22,7 @@ void add_record_commands(Command& varve);
 void add_inspection_commands(Command& varve);
 void add_maintenance_commands(Command& varve);
 void add_bench_command(Command& varve);
+void add_serve_command(Command& varve);
 void add_cluster_commands(Command& varve);
 
 struct AppendCommand {

@@ -36,6 +36,7 @@ void add_commands(Command& varve) {
   add_inspection_commands(varve);
   add_maintenance_commands(varve);
   add_bench_command(varve);
+  add_serve_command(varve);
 #ifdef VARVE_CLI_RAFT
   add_cluster_commands(varve);
 #endif

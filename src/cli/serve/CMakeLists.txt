@@ -1,0 +1,22 @@
+# `varve serve`.
+
+if(NOT TARGET varve_kafka)
+  target_sources(varve_cli_parts PRIVATE unavailable.cpp)
+  return()
+endif()
+
+find_package(spdlog REQUIRED)
+target_sources(
+  varve_cli_parts
+  PRIVATE config_file.cpp
+          configuration.cpp
+          kafka_listener.cpp
+          security_settings.cpp
+          serve.cpp
+          server_log.cpp
+          settings.cpp)
+target_link_libraries(
+  varve_cli_parts
+  PUBLIC varve::kafka
+  PRIVATE spdlog::spdlog)
+target_compile_definitions(varve_cli_parts PUBLIC VARVE_CLI_SERVE)

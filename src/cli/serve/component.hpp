@@ -1,0 +1,54 @@
+// Component: a listener or other optional part of `serve`. To add one, write a file like
+// kafka_listener.cpp, and name it in CMakeLists.txt and in make_components().
+#pragma once
+
+#include <cstddef>
+#include <memory>
+#include <vector>
+
+#include "settings.hpp"
+#include "varve/auth/listener_security.hpp"
+#include "varve/logger.hpp"
+#include "varve/stream/broker.hpp"
+
+namespace varve::cli::serve {
+
+// What all components share.
+struct Runtime {
+  stream::Broker& broker;
+  auth::ListenerSecurity security;
+  std::shared_ptr<Logger> logger;
+  // The file descriptors left for connections. A listener subtracts what it may use.
+  std::size_t connection_budget;
+};
+
+class Component {
+ public:
+  Component() = default;
+  Component(const Component&) = delete;
+  Component& operator=(const Component&) = delete;
+  virtual ~Component() = default;
+
+  // Adds the component's keys and flags to the table.
+  virtual void declare(Settings& settings) = 0;
+
+  // Called when the settings are final, before the broker is opened.
+  virtual Result<void> prepare(stream::BrokerOptions& /*options*/) { return {}; }
+
+  // Does nothing if the settings turn the component off. A listener logs `listening`.
+  virtual Result<void> start(Runtime& runtime) = 0;
+
+  // Called in reverse order before the broker is closed, also if start() failed or was not called.
+  virtual void stop() noexcept = 0;
+};
+
+std::unique_ptr<Component> make_kafka_listener();
+
+// The components of this build, in the order in which they start.
+inline std::vector<std::unique_ptr<Component>> make_components() {
+  std::vector<std::unique_ptr<Component>> all;
+  all.push_back(make_kafka_listener());
+  return all;
+}
+
+}  // namespace varve::cli::serve

@@ -1,0 +1,108 @@
+#include "configuration.hpp"
+
+#include "config_file.hpp"
+
+namespace varve::cli::serve {
+namespace {
+
+// Topic settings have Kafka's names and values. Sizes and times may also have units.
+Result<std::string> topic_setting_text(const std::string& name, const std::string& given) {
+  const std::string text = normalized(given);
+  if (text.find_first_not_of("-0123456789") == std::string::npos) return text;
+  if (name.ends_with(".ms"))
+    return parse_duration(text, std::chrono::milliseconds(1)).transform([](auto duration) {
+      return std::to_string(duration.count());
+    });
+  if (name.ends_with(".bytes"))
+    return parse_size(text).transform([](auto bytes) { return std::to_string(bytes); });
+  return given;
+}
+
+void declare_topics(Settings& settings, stream::BrokerOptions& broker) {
+  settings.add_bool("topics.auto_create", broker.auto_create_topics);
+  settings.add_count("topics.default_partitions", broker.default_partitions, 1, INT32_MAX);
+  settings.add_count("topics.partitions_max", broker.partitions_max, 1, INT32_MAX);
+  const auto set_default = [&broker](const Value& value) -> Result<void> {
+    const std::string name = normalized(value.name);
+    auto text = topic_setting_text(name, *value.text);
+    if (!text) return text.error();
+    broker.topic_defaults[name] = *std::move(text);
+    return {};
+  };
+  const auto get_defaults = [&broker] {
+    auto all = nlohmann::json::object();
+    for (const auto& [name, text] : broker.topic_defaults) all[name] = text;
+    return all;
+  };
+  settings.add({"topics.defaults", set_default, get_defaults, Setting::Shape::map, '.'});
+}
+
+void declare_coordinators(Settings& settings, stream::BrokerOptions& broker) {
+  stream::GroupLimits& groups = broker.groups;
+  settings.add_duration("groups.initial_rebalance_delay", groups.initial_rebalance_delay, {});
+  settings.add_duration("groups.session_timeout_min", groups.session_timeout_min);
+  settings.add_duration("groups.session_timeout_max", groups.session_timeout_max);
+  settings.add_duration("groups.offset_retention", groups.offset_retention);
+  settings.add_size("groups.offset_metadata_bytes_max", groups.offset_metadata_bytes_max, 0,
+                    INT16_MAX);
+  settings.add_count("groups.members_max", groups.members_max, 1);
+  settings.add_count("groups.groups_max", groups.groups_max, 1);
+  stream::TransactionLimits& transactions = broker.transactions;
+  settings.add_duration("transactions.timeout_max", transactions.timeout_max);
+  settings.add_duration("transactions.id_expiration", transactions.id_expiration);
+  settings.add_duration("transactions.producer_expiration", transactions.producer_expiration);
+  settings.add_count("transactions.ids_max", transactions.ids_max, 1);
+}
+
+void declare_broker(Settings& settings, stream::BrokerOptions& broker) {
+  settings.add_count("broker.threads", broker.threads, 3, 1024);
+  settings.add_duration("broker.flush_delay", broker.flush_delay, {});
+  settings.add_size("broker.uncompressed_batch_bytes_max", broker.uncompressed_batch_bytes_max,
+                    1024, 1U << 30);
+  settings.add_size("broker.fetch_bytes_max", broker.fetch_bytes_max, 1024, 1U << 30);
+  settings.add_duration("broker.expiration_interval", broker.expiration_interval);
+}
+
+}  // namespace
+
+Configuration::Configuration() {
+  for (const auto& component : components) component->declare(settings);
+  security.declare(settings);
+  declare_topics(settings, broker);
+  declare_coordinators(settings, broker);
+  declare_broker(settings, broker);
+  settings
+      .add_choice("log.format", log_format, {{"text", LogFormat::text}, {"json", LogFormat::json}})
+      .add_flag("--log-format", "FORMAT", "Log to standard error as text (the default) or json");
+  settings
+      .add_choice("log.level", log_level,
+                  {{"debug", LogLevel::debug},
+                   {"info", LogLevel::info},
+                   {"warn", LogLevel::warn},
+                   {"warning", LogLevel::warn},
+                   {"error", LogLevel::error}})
+      .add_flag("--log-level", "LEVEL", "debug, info (the default), warn or error");
+}
+
+Result<void> Configuration::load(const Sources& sources) {
+  if (!sources.file.empty())
+    if (auto applied = apply_config_file(settings, sources.file); !applied) return applied;
+  auto unknown = settings.apply_variables(sources.environment);
+  if (!unknown) return unknown.error();
+  unknown_variables = *std::move(unknown);
+  for (const Sources::Flag& flag : sources.flags)
+    if (auto applied = settings.apply(flag.key, {.text = flag.text}); !applied)
+      return Error(Errc::invalid_argument, flag.name + ": " + applied.error().context());
+  if (auto resolved = security.resolve(); !resolved) return resolved;
+  for (const auto& component : components)
+    if (auto prepared = component->prepare(broker); !prepared) return prepared;
+  return {};
+}
+
+std::string Configuration::to_json() const {
+  nlohmann::ordered_json all;
+  for (const Setting& setting : settings.all()) all[setting.key] = setting.get();
+  return all.dump(2, ' ', false, nlohmann::json::error_handler_t::replace);
+}
+
+}  // namespace varve::cli::serve

@@ -1,0 +1,75 @@
+// The Kafka listener of `serve`.
+#include <algorithm>
+#include <optional>
+#include <system_error>
+
+#include "component.hpp"
+#include "server_log.hpp"
+#include "varve/kafka/server.hpp"
+
+namespace varve::cli::serve {
+namespace {
+
+class KafkaListener final : public Component {
+ public:
+  void declare(Settings& settings) override {
+    constexpr std::uint64_t kib = 1024;
+    kafka::Limits& limits = options_.limits;
+    settings.add_address("kafka.listen", options_.listen)
+        .add_flag("--kafka", "HOST:PORT",
+                  "Serve Kafka clients here (default 127.0.0.1:9092); port 0 picks a free port");
+    settings.add_text("kafka.advertise", options_.advertise)
+        .add_flag("--advertise", "HOST[:PORT]",
+                  "The address that Kafka clients are told to use, behind NAT or a port mapping");
+    settings.add_count("kafka.connections_max", limits.connections_max, 1);
+    settings.add_count("kafka.connections_per_host_max", limits.connections_per_host_max, 0);
+    settings.add_size("kafka.request_bytes_max", limits.request_bytes_max, 8 * kib,
+                      kib * kib * kib);
+    settings.add_size("kafka.request_memory_bytes", limits.request_memory_bytes, 8 * kib);
+    settings.add_size("kafka.response_memory_bytes", limits.response_memory_bytes, 8 * kib);
+    settings.add_count("kafka.requests_per_second_max", limits.requests_per_second_max, 0);
+    settings.add_size("kafka.bytes_per_second_max", limits.bytes_per_second_max, 0);
+    settings.add_duration("kafka.login_timeout", limits.login_timeout);
+    settings.add_duration("kafka.transfer_timeout", limits.transfer_timeout);
+    settings.add_duration("kafka.idle_timeout", limits.idle_timeout);
+    settings.add_count("kafka.replication_factor_max", limits.replication_factor_max, 1);
+  }
+
+  Result<void> start(Runtime& runtime) override {
+    if (options_.listen.empty()) return {};
+    options_.security = runtime.security;
+    options_.logger = runtime.logger;
+    std::size_t& connections = options_.limits.connections_max;
+    connections = std::clamp<std::size_t>(runtime.connection_budget, 1, connections);
+    runtime.connection_budget -= std::min(runtime.connection_budget, connections);
+
+    auto server = kafka::Server::start(runtime.broker, options_);
+    options_.security = {};
+    if (!server) return with_remedy(server.error());
+    server_.emplace(*std::move(server));
+    report(*runtime.logger, LogLevel::info, "listening",
+           {{"listener", "kafka"},
+            {"address", server_->address()},
+            {"connections_max", static_cast<std::int64_t>(connections)}});
+    return {};
+  }
+
+  void stop() noexcept override { server_.reset(); }
+
+ private:
+  static Error with_remedy(const Error& error) {
+    if (error.code() != std::errc::address_in_use &&
+        error.code() != std::errc::address_not_available)
+      return error;
+    return {error.code(), error.context() + "; choose another address with --kafka HOST:PORT"};
+  }
+
+  kafka::ServerOptions options_;
+  std::optional<kafka::Server> server_;
+};
+
+}  // namespace
+
+std::unique_ptr<Component> make_kafka_listener() { return std::make_unique<KafkaListener>(); }
+
+}  // namespace varve::cli::serve

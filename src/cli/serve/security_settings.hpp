@@ -1,0 +1,40 @@
+// The TLS and authentication settings that all listeners of `serve` share.
+#pragma once
+
+#include <filesystem>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "settings.hpp"
+#include "varve/auth/listener_security.hpp"
+#include "varve/logger.hpp"
+
+namespace varve::cli::serve {
+
+class SecuritySettings {
+ public:
+  void declare(Settings& settings);
+
+  // Call once the settings are final. Reads the password file and fills in dependent defaults.
+  Result<void> resolve();
+
+  // Loads the broker's users and ACLs, and stores the configured passwords.
+  Result<auth::ListenerSecurity> open(stream::Broker& broker, Logger& logger) const;
+
+ private:
+  void declare_users(Settings& settings);
+
+  auth::ListenerSecurity listener_;
+  Tls tls_;
+  std::optional<std::vector<auth::Mechanism>> mechanisms_;
+  std::optional<bool> acls_;
+  std::vector<std::string> super_users_;
+  std::map<std::string, std::string> passwords_;  // by user
+  std::string admin_ = "admin";
+  std::string admin_password_;
+  std::filesystem::path admin_password_file_;
+};
+
+}  // namespace varve::cli::serve

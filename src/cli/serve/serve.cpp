@@ -1,0 +1,175 @@
+// `varve serve`: reads the configuration, opens a broker and runs its listeners until a signal.
+#include <poll.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <deque>
+#include <system_error>
+
+#include <fmt/format.h>
+
+#include "../commands.hpp"
+#include "../terminal.hpp"
+#include "configuration.hpp"
+#include "varve/version.hpp"
+
+namespace varve::cli {
+namespace serve {
+namespace {
+
+constexpr const char* serve_footer =
+    R"(Settings come from the file, then from VARVE_* variables, then from flags. The key kafka.listen is
+{"kafka": {"listen": ...}} in the file and VARVE_KAFKA_LISTEN in the environment. --print-config
+lists every key. SIGTERM or SIGINT stops the server cleanly.
+
+Examples:
+  varve serve data
+  varve serve data --kafka 127.0.0.1:0 --set topics.default_partitions=4
+  varve serve data --config varve.json --log-format json)";
+
+struct ServeCommand {
+  std::filesystem::path directory{};
+  bool print_config = false;
+  Sources sources{};
+  std::deque<std::pair<const Setting*, bool>> switches{};
+  Configuration configuration{};
+};
+
+// Raises the soft limit to the hard one and returns it.
+Result<std::size_t> raise_descriptor_limit() {
+  constexpr rlim_t least = 128;
+  constexpr rlim_t most = rlim_t{1} << 20;  // Linux's default ceiling
+  rlimit limit{};
+  ::getrlimit(RLIMIT_NOFILE, &limit);
+  const rlimit raised{std::min(limit.rlim_max, most), limit.rlim_max};
+  if (raised.rlim_cur > limit.rlim_cur && ::setrlimit(RLIMIT_NOFILE, &raised) == 0) limit = raised;
+  if (limit.rlim_cur >= least) return static_cast<std::size_t>(std::min(limit.rlim_cur, most));
+  return Error(
+      std::make_error_code(std::errc::too_many_files_open),
+      fmt::format("the limit of open files is {}; raise it to at least {} with 'ulimit -n'",
+                  limit.rlim_cur, least));
+}
+
+// Connections get half of the descriptors, so that they cannot starve the storage.
+void check_storage_descriptors(const stream::Broker& broker, std::size_t limit, Logger& logger) {
+  constexpr std::size_t per_partition = 3;
+  std::size_t storage = 32;  // the broker's own logs
+  if (const auto topics = broker.topics())
+    for (const auto& topic : *topics) storage += per_partition * topic.partitions.size();
+  if (2 * storage <= limit) return;
+  report(logger, LogLevel::warn, "descriptor_limit_low",
+         {{"limit", static_cast<std::int64_t>(limit)},
+          {"needed", static_cast<std::int64_t>(2 * storage)}});
+}
+
+Result<void> run_components(Configuration& configuration, stream::Broker& broker,
+                            std::size_t descriptors, const StopSignals& signals) {
+  Logger& logger = *configuration.broker.logger;
+  auto security = configuration.security.open(broker, logger);
+  if (!security) return security.error();
+  Runtime runtime{broker, *std::move(security), configuration.broker.logger, descriptors / 2};
+  for (const auto& component : configuration.components)
+    if (auto started = component->start(runtime); !started) return started;
+  report(logger, LogLevel::info, "ready");
+  check_storage_descriptors(broker, descriptors, logger);
+
+  pollfd signal{signals.descriptor(), POLLIN, 0};
+  while (!signals.requested()) ::poll(&signal, 1, -1);
+  report(logger, LogLevel::info, "stopping", {{"signal", std::int64_t{signals.signal()}}});
+  return {};
+}
+
+Result<void> run_server(const std::filesystem::path& directory, Configuration& configuration) {
+  Logger& logger = *configuration.broker.logger;
+  const auto descriptors = raise_descriptor_limit();
+  if (!descriptors) return descriptors.error();
+  const StopSignals signals;
+  report(logger, LogLevel::info, "starting",
+         {{"version", VARVE_VERSION_STRING},
+          {"directory", directory.native()},
+          {"pid", std::int64_t{::getpid()}},
+          {"descriptor_limit", static_cast<std::int64_t>(*descriptors)}});
+  for (const std::string& name : configuration.unknown_variables)
+    report(logger, LogLevel::warn, "unknown_variable", {{"name", name}});
+
+  auto broker = stream::Broker::open(directory, configuration.broker);
+  if (!broker) return broker.error();
+  Result<void> ran = run_components(configuration, *broker, *descriptors, signals);
+  std::for_each(configuration.components.rbegin(), configuration.components.rend(),
+                [](const auto& component) { component->stop(); });
+  Result<void> closed = broker->close();
+  if (!ran) return ran;
+  if (closed) report(logger, LogLevel::info, "stopped");
+  return closed;
+}
+
+Exit run_serve(ServeCommand& command) {
+  for (char** entry = environ; *entry != nullptr; ++entry)
+    command.sources.environment.emplace_back(*entry);
+  for (const auto& [setting, given] : command.switches)
+    if (given) command.sources.flags.push_back({setting->flag, setting->key, "true"});
+  Configuration& configuration = command.configuration;
+  if (const auto loaded = configuration.load(command.sources); !loaded) {
+    complain(loaded.error().context());
+    return Exit::usage;
+  }
+  if (command.print_config) {
+    Output output;
+    output.lines(configuration.to_json());
+    return output.finish(Exit::ok);
+  }
+  const auto logger = make_server_logger(configuration.log_format, configuration.log_level);
+  configuration.broker.logger = logger;
+  const Result<void> served = run_server(command.directory, configuration);
+  if (served) return Exit::ok;
+  const Error& error = served.error();
+  const std::string message = explain(error);
+  if (configuration.log_format == LogFormat::json) {
+    report(*logger, LogLevel::error, "failed", {{"error", message}});
+  } else {
+    complain(message);
+  }
+  return error == stream::Errc::invalid_config ? Exit::usage : exit_for(error);
+}
+
+void add_setting_flags(Command& serve, ServeCommand& command) {
+  auto& flags = command.sources.flags;
+  for (const Setting& setting : command.configuration.settings.all()) {
+    if (setting.flag.empty()) continue;
+    if (setting.flag_form.empty()) {
+      serve.flag(setting.flag, command.switches.emplace_back(&setting, false).second,
+                 setting.flag_help);
+      continue;
+    }
+    const auto record = [&flags, &setting](const std::string& text) {
+      flags.push_back({setting.flag, setting.key, text});
+      return Result<void>();
+    };
+    serve.option(setting.flag, setting.flag_form, record, setting.flag_help);
+  }
+  const auto record = [&flags](const std::string& text) -> Result<void> {
+    const std::size_t equals = text.find('=');
+    if (equals == std::string::npos) return Error(Errc::invalid_argument, "expected KEY=VALUE");
+    flags.push_back({"--set", text.substr(0, equals), text.substr(equals + 1)});
+    return {};
+  };
+  serve.option("--set", "KEY=VALUE", record, "Set any key; may be repeated").repeatable();
+}
+
+}  // namespace
+}  // namespace serve
+
+void add_serve_command(Command& varve) {
+  Command& serve = varve.add_command("serve", "Run a broker for Kafka clients");
+  auto& command = serve.state<serve::ServeCommand>();
+  serve.argument("DIR", command.directory, "The broker's directory; created if it is missing");
+  serve.option("--config", "FILE", command.sources.file, "Read settings from a JSON file")
+      .variable("VARVE_CONFIG");
+  serve::add_setting_flags(serve, command);
+  serve.flag("--print-config", command.print_config, "Print the resulting settings and exit");
+  serve.footer(serve::serve_footer);
+  serve.on_run([&command] { return serve::run_serve(command); });
+}
+
+}  // namespace varve::cli
