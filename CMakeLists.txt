@@ -20,6 +20,7 @@ option(VARVE_INSTALL "Generate install rules" ${PROJECT_IS_TOP_LEVEL})
 option(VARVE_WITH_COMPRESS "Build varve::compress (needs zstd, lz4, Snappy and zlib)" OFF)
 option(VARVE_WITH_RAFT "Build varve::raft (needs libraft)" OFF)
 option(VARVE_WITH_AUTH "Build varve::auth (needs VARVE_WITH_STREAM and OpenSSL)" OFF)
+option(VARVE_WITH_KAFKA "Build varve::kafka (needs VARVE_WITH_AUTH and Asio)" OFF)
 option(VARVE_WERROR "Treat warnings as errors" OFF)
 
 list(PREPEND CMAKE_MODULE_PATH "${PROJECT_SOURCE_DIR}/cmake") # before modules of a host's that are called the same
@@ -77,7 +78,7 @@ if(VARVE_WITH_RAFT OR VARVE_WITH_KAFKA OR VARVE_WITH_GRPC OR VARVE_WITH_HTTP)
 endif()
 
 # The optional modules, each after those that it needs.
-set(varve_modules compress net raft auth)
+set(varve_modules compress net raft auth kafka)
 foreach(module IN LISTS varve_modules)
   string(TOUPPER "${module}" upper)
   if(VARVE_WITH_${upper})

@@ -1,0 +1,48 @@
+# varve::kafka: serves a broker to Kafka clients.
+
+if(NOT TARGET varve_auth)
+  message(FATAL_ERROR "VARVE_WITH_KAFKA needs VARVE_WITH_STREAM and VARVE_WITH_AUTH")
+endif()
+if(NOT TARGET fmt::fmt)
+  find_package(fmt 9 REQUIRED)
+endif()
+
+set(sources
+    handlers/acls.cpp
+    handlers/cluster.cpp
+    handlers/configs.cpp
+    handlers/fetch.cpp
+    handlers/groups.cpp
+    handlers/login.cpp
+    handlers/metadata.cpp
+    handlers/offsets.cpp
+    handlers/partitions.cpp
+    handlers/produce.cpp
+    handlers/topics.cpp
+    handlers/transactions.cpp
+    handlers/users.cpp
+    api_table.cpp
+    call.cpp
+    connection.cpp
+    connection_set.cpp
+    frame_reader.cpp
+    reporter.cpp
+    server.cpp
+    settings.cpp
+    wire/codec.cpp)
+file(GLOB headers CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/include/varve/kafka/*.hpp")
+
+varve_add_component(
+  kafka
+  TARGET varve_kafka
+  DESCRIPTION "A server of the Kafka protocol for varve's broker"
+  SOURCES ${sources}
+  HEADERS ${headers}
+  REQUIRES auth
+  FIND_STATIC_DEPENDENCIES "OpenSSL 3" "fmt 9"
+  PKG_CONFIG_STATIC_REQUIRES "libssl" "libcrypto" "fmt")
+target_link_libraries(
+  varve_kafka
+  PUBLIC varve::stream varve::auth
+  PRIVATE fmt::fmt)
+varve_use_net(varve_kafka)

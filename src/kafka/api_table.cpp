@@ -1,0 +1,97 @@
+#include "kafka/api_table.hpp"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "kafka/handlers/handlers.hpp"
+#include "kafka/wire/apis.hpp"
+
+namespace varve::inline v0::kafka {
+namespace {
+
+template <class Request>
+class TypedCall final : public Call {
+ public:
+  using Call::Call;
+
+  bool decode(Bytes rest) override {
+    // Only ApiVersions gets here with an unknown version. Its handler needs no body then.
+    if (!Request::api.serves(version())) return true;
+    std::size_t elements = 0;
+    if (!wire::decode_request(rest, version(), request_, &elements)) return false;
+    charge_elements(elements);
+    return true;
+  }
+
+  wire::Encoder encode([[maybe_unused]] std::int32_t throttle_ms) override {
+    if constexpr (requires { response_.throttle_ms; }) response_.throttle_ms = throttle_ms;
+    const int served = Request::api.serves(version()) ? version() : 0;
+    wire::Encoder encoder = wire::begin_response(Request::api, served, header().correlation_id);
+    encoder(response_);
+    return encoder;
+  }
+
+ private:
+  void handle() override { kafka::handle(*this, request_, response_); }
+
+  Request request_;
+  typename Request::Response response_;
+};
+
+class TokenCall final : public Call {
+ public:
+  using Call::Call;
+
+  bool decode(Bytes rest) override {
+    request_.token.data = text(rest);
+    return true;
+  }
+
+  wire::Encoder encode(std::int32_t /*throttle_ms*/) override {
+    // This form has no error field: a failed login only closes the connection.
+    outcome.respond = response_.error == wire::Code::none;
+    wire::Encoder encoder(0, false);
+    encoder.raw(bytes(response_.token.data));
+    return encoder;
+  }
+
+ private:
+  void handle() override { kafka::handle(*this, request_, response_); }
+
+  wire::SaslAuthenticateRequest request_;
+  wire::SaslAuthenticateResponse response_;
+};
+
+template <class Made>
+std::shared_ptr<Call> make_call_of(Call::Setup setup) {
+  // Not make_shared: its control block is another class to compile for each API.
+  Call* const call = new Made(std::move(setup));
+  return std::shared_ptr<Call>(call);  // NOLINT(modernize-make-shared)
+}
+
+}  // namespace
+
+std::span<const ApiEntry> api_table() {
+  static const std::vector<ApiEntry> table = [] {
+    std::vector<ApiEntry> entries;
+    wire::Requests::for_each([&]<class Request>(std::type_identity<Request>) {
+      entries.push_back({Request::api, make_call_of<TypedCall<Request>>});
+    });
+    return entries;
+  }();
+  return table;
+}
+
+const ApiEntry* find_api(int key) {
+  const auto table = api_table();
+  const auto found = std::find_if(table.begin(), table.end(),
+                                  [&](const ApiEntry& entry) { return entry.api.key == key; });
+  return found == table.end() ? nullptr : &*found;
+}
+
+std::shared_ptr<Call> make_token_call(Call::Setup setup) {
+  return make_call_of<TokenCall>(std::move(setup));
+}
+
+}  // namespace varve::inline v0::kafka

@@ -1,0 +1,46 @@
+// What the requests of one server share, and what those of one connection share.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+
+#include "kafka/mailbox.hpp"
+#include "kafka/memory_pool.hpp"
+#include "kafka/reporter.hpp"
+#include "net/worker.hpp"
+#include "stream/service.hpp"
+#include "varve/auth/sasl.hpp"
+#include "varve/kafka/server.hpp"
+
+namespace varve::inline v0::kafka {
+
+// Owned by the server. Callbacks never own it: the broker must not be destroyed on its own thread.
+struct Context {
+  Reporter reporter;
+  std::shared_ptr<stream::Service> service{};
+  ServerOptions options{};
+  std::shared_ptr<Mailbox> mailbox{};
+  std::shared_ptr<MemoryPool> request_memory{};
+  std::shared_ptr<MemoryPool> response_memory{};
+  std::unique_ptr<net::Worker> worker{};  // for changes of users and ACLs, which block
+};
+
+struct Session {
+  enum class Login : std::uint8_t {
+    none,      // no handshake yet
+    tokens,    // after handshake v0: frames are bare SASL messages
+    requests,  // after handshake v1: SaslAuthenticate requests
+    done,
+  };
+
+  auth::Principal principal{};
+  Login login = Login::none;
+  std::unique_ptr<auth::SaslExchange> exchange{};
+
+  // The broker's address for this client.
+  std::string advertised_host{};
+  std::int32_t advertised_port = 0;
+};
+
+}  // namespace varve::inline v0::kafka

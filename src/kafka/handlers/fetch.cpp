@@ -1,0 +1,113 @@
+// Fetch. There are no fetch sessions: every request names all its partitions.
+#include <algorithm>
+#include <chrono>
+
+#include "kafka/handlers/support.hpp"
+
+namespace varve::inline v0::kafka {
+namespace {
+
+using FetchAnswer = wire::FetchResponse::Partition;
+
+constexpr std::chrono::milliseconds fetch_retry_pause{100};
+
+struct Fetched {
+  stream::FetchResult partitions{};
+  bool withheld = false;  // the records did not fit the response memory
+};
+
+// Returns the error of all the topic's partitions, and sets the name if the request has an ID.
+Code resolve_fetch_topic(const Call& call, wire::FetchTopic<wire::FetchRequest::Partition>& topic) {
+  if (call.version() >= 13) {
+    const stream::TopicPtr found = call.service().topic(topic.id);
+    if (!found) return Code::unknown_topic_id;
+    topic.name = found->name;
+  }
+  return authorize_topic(call, Operation::read, topic.name);
+}
+
+// Runs on the broker's thread. One append can complete thousands of long polls, so their memory is
+// counted, or freed, before the next one is read.
+Fetched admit_fetched(stream::FetchResult partitions, const MemoryPool& pool, Lease& lease) {
+  std::size_t size = 0;
+  for (const auto& partition : partitions) size += partition.batches.size();
+  const bool withheld = size > connection_allowance_bytes && pool.exhausted();
+  if (!withheld) lease.add(size);
+  if (withheld) {
+    for (auto& partition : partitions) {
+      partition.batches = stream::Buffer();
+      partition.aborted.clear();
+    }
+  }
+  return {std::move(partitions), withheld};
+}
+
+void set_fetched(const Call& call, FetchAnswer& answer, stream::FetchedPartition& fetched,
+                 bool read_committed) {
+  answer.error = partition_error(fetched.status.code, call.version() >= 6);
+  answer.high_watermark = fetched.high_watermark;
+  answer.last_stable_offset = fetched.last_stable_offset;
+  answer.start_offset = fetched.log_start_offset;
+  if (read_committed) {
+    answer.aborted.emplace();
+    for (const auto& aborted : fetched.aborted)
+      answer.aborted->push_back({aborted.producer_id, aborted.first_offset});
+  }
+  if (fetched.batches.empty()) return;
+  const auto owner = std::make_shared<const stream::Buffer>(std::move(fetched.batches));
+  answer.records = {*owner, owner};
+}
+
+void start_fetch(Call& call, stream::FetchRequest fetch, std::vector<FetchAnswer*> answers) {
+  const auto& pool = call.context().response_memory;
+  if (pool->exhausted())
+    fetch.bytes_max = std::min<std::int32_t>(fetch.bytes_max, connection_allowance_bytes);
+  const bool read_committed = fetch.isolation == stream::Isolation::read_committed;
+  auto done =
+      call.then<Fetched>([&call, answers = std::move(answers), read_committed](Fetched fetched) {
+        for (std::size_t i = 0; i < answers.size(); ++i)
+          set_fetched(call, *answers[i], fetched.partitions.at(i), read_committed);
+        if (fetched.withheld) call.outcome.pause = fetch_retry_pause;
+      });
+  call.on_interrupt(call.service().fetch(
+      std::move(fetch),
+      [pool, &lease = call.response_lease(), done = std::move(done)](stream::FetchResult result) {
+        done(admit_fetched(std::move(result), *pool, lease));
+      }));
+}
+
+}  // namespace
+
+void handle(Call& call, wire::FetchRequest& request, wire::FetchResponse& response) {
+  if (request.session_epoch > 0) {  // incremental
+    response.error = wire::code::fetch_session_id_not_found;
+    return;
+  }
+  stream::FetchRequest fetch{.isolation = to_isolation(request.isolation),
+                             .wait = std::clamp(stream::Millis(request.wait_ms), stream::Millis(0),
+                                                call.context().options.limits.idle_timeout),
+                             .bytes_min = std::max(request.bytes_min, 0),
+                             .bytes_max = std::max(request.bytes_max, 0)};
+  std::vector<FetchAnswer*> answers;
+  response.topics.reserve(request.topics.size());
+  for (auto& topic : request.topics) {
+    const Code refused = resolve_fetch_topic(call, topic);
+    if (refused != Code::none) fetch.wait = {};
+    auto& entry = response.topics.emplace_back();
+    entry.name = topic.name;
+    entry.id = topic.id;
+    entry.partitions.reserve(topic.partitions.size());
+    for (const auto& partition : topic.partitions) {
+      entry.partitions.push_back({.index = partition.index, .error = refused});
+      if (refused != Code::none) continue;
+      answers.push_back(&entry.partitions.back());
+      fetch.partitions.push_back({{topic.name, partition.index},
+                                  partition.offset,
+                                  std::max(partition.bytes_max, 0),
+                                  partition.leader_epoch});
+    }
+  }
+  if (!answers.empty()) start_fetch(call, std::move(fetch), std::move(answers));
+}
+
+}  // namespace varve::inline v0::kafka

@@ -1,0 +1,164 @@
+// Requests of the classic group protocol, and the administration of groups.
+#include <strings.h>
+
+#include <algorithm>
+
+#include "kafka/handlers/support.hpp"
+
+namespace varve::inline v0::kafka {
+namespace {
+
+constexpr std::string_view group_type = "classic";
+
+// An empty filter selects everything. Kafka ignores case here.
+bool filter_selects(const std::vector<std::string>& filter, std::string_view name) {
+  return filter.empty() || std::any_of(filter.begin(), filter.end(), [&](const std::string& one) {
+           return one.size() == name.size() &&
+                  ::strncasecmp(one.data(), name.data(), name.size()) == 0;
+         });
+}
+
+void set_joined(wire::JoinGroupResponse& response, stream::JoinResult result) {
+  response.error = coordinator_error(result.error);
+  response.generation = result.generation;
+  if (!result.protocol_type.empty()) response.protocol_type = std::move(result.protocol_type);
+  response.protocol = std::move(result.protocol);
+  response.leader = std::move(result.leader);
+  response.skip_assignment = result.skip_assignment;
+  response.member = std::move(result.member_id);
+  for (stream::JoinedMember& member : result.members)
+    response.members.push_back(
+        {std::move(member.member_id), std::move(member.instance_id), {std::move(member.metadata)}});
+}
+
+void describe_group(const Call& call, wire::DescribeGroupsResponse::Group& answer) {
+  stream::GroupDescription group = call.service().describe_group(answer.id);
+  answer.error = coordinator_error(group.error);
+  // Before version 6, an unknown group is a dead one without an error.
+  if (answer.error == Code::group_id_not_found) answer.error = Code::none;
+  if (answer.error == Code::none && group.state == stream::GroupState::dead && call.version() >= 6)
+    set_status(answer, {Code::group_id_not_found, "the group does not exist"});
+  answer.state = to_text(group.state);
+  answer.protocol_type = std::move(group.protocol_type);
+  answer.protocol = std::move(group.protocol);
+  for (stream::MemberDescription& member : group.members)
+    answer.members.push_back({std::move(member.member_id),
+                              std::move(member.instance_id),
+                              std::move(member.client_id),
+                              std::move(member.client_host),
+                              {std::move(member.metadata)},
+                              {std::move(member.assignment)}});
+}
+
+}  // namespace
+
+void handle(Call& call, wire::JoinGroupRequest& request, wire::JoinGroupResponse& response) {
+  response.error = authorize_group(call, Operation::read, request.group);
+  if (response.error != Code::none) return;
+  stream::JoinRequest join{
+      .member = {request.group, -1, request.member, request.instance},
+      .client_id = call.header().client_id.value_or(""),
+      .client_host = "/" + call.session().principal.host,  // as Java prints an address
+      .session_timeout = stream::Millis(request.session_timeout_ms),
+      .rebalance_timeout = stream::Millis(call.version() >= 1 ? request.rebalance_timeout_ms
+                                                              : request.session_timeout_ms),
+      .protocol_type = request.protocol_type,
+      .require_member_id = call.version() >= 4,
+      .can_skip_assignment = call.version() >= 9};
+  for (auto& protocol : std::exchange(request.protocols, {}))
+    join.protocols.push_back({std::move(protocol.name), std::move(protocol.metadata.data)});
+  call.release_buffer();
+  call.service().join_group(
+      std::move(join), call.then<stream::JoinResult>(
+                           [&response](auto result) { set_joined(response, std::move(result)); }));
+}
+
+void handle(Call& call, wire::SyncGroupRequest& request, wire::SyncGroupResponse& response) {
+  response.error = authorize_group(call, Operation::read, request.group);
+  if (response.error != Code::none) return;
+  stream::SyncRequest sync{
+      .member = {request.group, request.generation, request.member, request.instance},
+      .protocol_type = request.protocol_type,
+      .protocol = request.protocol};
+  for (auto& one : std::exchange(request.assignments, {}))
+    sync.assignments.push_back({std::move(one.member), std::move(one.assignment.data)});
+  call.release_buffer();
+  call.service().sync_group(std::move(sync),
+                            call.then<stream::SyncResult>([&response](auto result) {
+                              response.error = coordinator_error(result.error);
+                              if (response.error != Code::none) return;
+                              response.protocol_type = std::move(result.protocol_type);
+                              response.protocol = std::move(result.protocol);
+                              response.assignment.data = std::move(result.assignment);
+                            }));
+}
+
+void handle(Call& call, wire::HeartbeatRequest& request, wire::HeartbeatResponse& response) {
+  response.error = authorize_group(call, Operation::read, request.group);
+  if (response.error != Code::none) return;
+  response.error = coordinator_error(call.service().heartbeat(
+      {request.group, request.generation, request.member, request.instance}));
+}
+
+void handle(Call& call, wire::LeaveGroupRequest& request, wire::LeaveGroupResponse& response) {
+  response.error = authorize_group(call, Operation::read, request.group);
+  if (response.error != Code::none) return;
+  if (call.version() < 3) request.members.push_back({.id = request.member});
+  std::vector<stream::LeavingMember> leaving;
+  for (const auto& member : request.members) {
+    leaving.push_back({member.id, member.instance});
+    response.members.push_back({member.id, member.instance});
+  }
+  call.service().leave_group(
+      request.group, std::move(leaving),
+      call.then<stream::ItemErrors>([&call, &response](const stream::ItemErrors& result) {
+        response.error = coordinator_error(result.error);
+        if (response.error != Code::none) return response.members.clear();
+        for (std::size_t i = 0; i < response.members.size(); ++i)
+          response.members[i].error = coordinator_error(result.items.at(i));
+        if (call.version() < 3) response.error = response.members.front().error;
+      }));
+}
+
+void handle(Call& call, wire::DescribeGroupsRequest& request,
+            wire::DescribeGroupsResponse& response) {
+  Seen seen;
+  for (const std::string& id : request.groups) {
+    if (!seen.first(id)) continue;
+    auto& answer = response.groups.emplace_back();
+    answer.id = id;
+    answer.error = authorize_group(call, Operation::describe, id);
+    if (answer.error != Code::none) continue;
+    describe_group(call, answer);
+    if (request.operations) answer.operations = call.operations(ResourceType::group, id);
+  }
+}
+
+void handle(Call& call, wire::ListGroupsRequest& request, wire::ListGroupsResponse& response) {
+  if (!filter_selects(request.types, group_type)) return;
+  std::set<stream::GroupState> states;
+  for (const auto state : {stream::GroupState::empty, stream::GroupState::preparing_rebalance,
+                           stream::GroupState::completing_rebalance, stream::GroupState::stable})
+    if (filter_selects(request.states, to_text(state))) states.insert(state);
+  const bool sees_all = call.allows(Operation::describe, ResourceType::cluster, auth::cluster_name);
+  for (stream::GroupDescription& group : call.service().list_groups()) {
+    if (!states.contains(group.state) ||
+        !(sees_all || call.allows(Operation::describe, ResourceType::group, group.group)))
+      continue;
+    response.groups.push_back({std::move(group.group), std::move(group.protocol_type),
+                               std::string(to_text(group.state)), std::string(group_type)});
+  }
+}
+
+void handle(Call& call, wire::DeleteGroupsRequest& request, wire::DeleteGroupsResponse& response) {
+  for (std::string& id : request.groups) response.groups.push_back({.id = std::move(id)});
+  for (auto& answer : response.groups) {
+    answer.error = authorize_group(call, Operation::remove, answer.id);
+    if (answer.error != Code::none) continue;
+    call.service().delete_group(answer.id, call.then<Code>([&answer](Code code) {
+      answer.error = coordinator_error(code);
+    }));
+  }
+}
+
+}  // namespace varve::inline v0::kafka

@@ -1,0 +1,101 @@
+// One handler per API. Each checks authorization and translates to calls of stream::Service.
+// A handler may move data out of its request.
+#pragma once
+
+#include "kafka/call.hpp"
+#include "kafka/wire/apis.hpp"
+
+namespace varve::inline v0::kafka {
+
+// produce.cpp
+void handle(Call& call, wire::ProduceRequest& request, wire::ProduceResponse& response);
+
+// fetch.cpp
+void handle(Call& call, wire::FetchRequest& request, wire::FetchResponse& response);
+
+// partitions.cpp
+void handle(Call& call, wire::ListOffsetsRequest& request, wire::ListOffsetsResponse& response);
+void handle(Call& call, wire::OffsetForLeaderEpochRequest& request,
+            wire::OffsetForLeaderEpochResponse& response);
+void handle(Call& call, wire::DeleteRecordsRequest& request, wire::DeleteRecordsResponse& response);
+void handle(Call& call, wire::DescribeLogDirsRequest& request,
+            wire::DescribeLogDirsResponse& response);
+void handle(Call& call, wire::DescribeProducersRequest& request,
+            wire::DescribeProducersResponse& response);
+
+// metadata.cpp
+void handle(Call& call, wire::ApiVersionsRequest& request, wire::ApiVersionsResponse& response);
+void handle(Call& call, wire::MetadataRequest& request, wire::MetadataResponse& response);
+void handle(Call& call, wire::DescribeTopicPartitionsRequest& request,
+            wire::DescribeTopicPartitionsResponse& response);
+
+// cluster.cpp
+void handle(Call& call, wire::FindCoordinatorRequest& request,
+            wire::FindCoordinatorResponse& response);
+void handle(Call& call, wire::DescribeClusterRequest& request,
+            wire::DescribeClusterResponse& response);
+void handle(Call& call, wire::ElectLeadersRequest& request, wire::ElectLeadersResponse& response);
+void handle(Call& call, wire::AlterPartitionReassignmentsRequest& request,
+            wire::AlterPartitionReassignmentsResponse& response);
+void handle(Call& call, wire::ListPartitionReassignmentsRequest& request,
+            wire::ListPartitionReassignmentsResponse& response);
+
+// topics.cpp
+void handle(Call& call, wire::CreateTopicsRequest& request, wire::CreateTopicsResponse& response);
+void handle(Call& call, wire::DeleteTopicsRequest& request, wire::DeleteTopicsResponse& response);
+void handle(Call& call, wire::CreatePartitionsRequest& request,
+            wire::CreatePartitionsResponse& response);
+
+// configs.cpp
+void handle(Call& call, wire::DescribeConfigsRequest& request,
+            wire::DescribeConfigsResponse& response);
+void handle(Call& call, wire::AlterConfigsRequest& request, wire::AlterConfigsResponse& response);
+void handle(Call& call, wire::IncrementalAlterConfigsRequest& request,
+            wire::AlterConfigsResponse& response);
+
+// groups.cpp
+void handle(Call& call, wire::JoinGroupRequest& request, wire::JoinGroupResponse& response);
+void handle(Call& call, wire::SyncGroupRequest& request, wire::SyncGroupResponse& response);
+void handle(Call& call, wire::HeartbeatRequest& request, wire::HeartbeatResponse& response);
+void handle(Call& call, wire::LeaveGroupRequest& request, wire::LeaveGroupResponse& response);
+void handle(Call& call, wire::DescribeGroupsRequest& request,
+            wire::DescribeGroupsResponse& response);
+void handle(Call& call, wire::ListGroupsRequest& request, wire::ListGroupsResponse& response);
+void handle(Call& call, wire::DeleteGroupsRequest& request, wire::DeleteGroupsResponse& response);
+
+// offsets.cpp
+void handle(Call& call, wire::OffsetCommitRequest& request, wire::OffsetCommitResponse& response);
+void handle(Call& call, wire::TxnOffsetCommitRequest& request,
+            wire::PartitionErrorsResponse& response);
+void handle(Call& call, wire::OffsetFetchRequest& request, wire::OffsetFetchResponse& response);
+void handle(Call& call, wire::OffsetDeleteRequest& request, wire::OffsetDeleteResponse& response);
+
+// transactions.cpp
+void handle(Call& call, wire::InitProducerIdRequest& request,
+            wire::InitProducerIdResponse& response);
+void handle(Call& call, wire::AddPartitionsToTxnRequest& request,
+            wire::PartitionErrorsResponse& response);
+void handle(Call& call, wire::AddOffsetsToTxnRequest& request, wire::ErrorResponse& response);
+void handle(Call& call, wire::EndTxnRequest& request, wire::ErrorResponse& response);
+void handle(Call& call, wire::DescribeTransactionsRequest& request,
+            wire::DescribeTransactionsResponse& response);
+void handle(Call& call, wire::ListTransactionsRequest& request,
+            wire::ListTransactionsResponse& response);
+
+// login.cpp
+void handle(Call& call, wire::SaslHandshakeRequest& request, wire::SaslHandshakeResponse& response);
+void handle(Call& call, wire::SaslAuthenticateRequest& request,
+            wire::SaslAuthenticateResponse& response);
+
+// acls.cpp
+void handle(Call& call, wire::DescribeAclsRequest& request, wire::DescribeAclsResponse& response);
+void handle(Call& call, wire::CreateAclsRequest& request, wire::CreateAclsResponse& response);
+void handle(Call& call, wire::DeleteAclsRequest& request, wire::DeleteAclsResponse& response);
+
+// users.cpp
+void handle(Call& call, wire::DescribeUserScramCredentialsRequest& request,
+            wire::DescribeUserScramCredentialsResponse& response);
+void handle(Call& call, wire::AlterUserScramCredentialsRequest& request,
+            wire::AlterUserScramCredentialsResponse& response);
+
+}  // namespace varve::inline v0::kafka

@@ -1,0 +1,131 @@
+// Requests about the committed offsets of groups.
+#include "kafka/handlers/support.hpp"
+
+namespace varve::inline v0::kafka {
+namespace {
+
+using FetchedOffsets = std::vector<wire::Topic<wire::OffsetFetchResponse::Partition>>;
+
+template <class Partition>
+void commit_offsets(Call& call, stream::CommitRequest commit, Code refused,
+                    std::vector<wire::Topic<Partition>>& topics,
+                    std::vector<wire::Topic<wire::PartitionError>>& answers) {
+  std::vector<Code*> errors;
+  for_each_partition(topics, answers, topic_check(call, Operation::read, refused),
+                     [&](const std::string& topic, Partition& partition, auto& answer) {
+                       commit.offsets.push_back({{topic, partition.index},
+                                                 partition.offset,
+                                                 partition.leader_epoch,
+                                                 std::move(partition.metadata).value_or("")});
+                       errors.push_back(&answer.error);
+                     });
+  if (errors.empty()) return;
+  call.service().commit_offsets(
+      std::move(commit), then_set_errors(call, std::move(errors), Code::invalid_producer_epoch));
+}
+
+void set_offset(wire::OffsetFetchResponse::Partition& answer, stream::CommittedOffset& offset) {
+  answer = {offset.partition.partition, offset.offset, offset.leader_epoch,
+            std::move(offset.metadata), coordinator_error(offset.error)};
+}
+
+void fetch_all_offsets(Call& call, stream::FetchOffsetsRequest fetch, FetchedOffsets& topics,
+                       Code& error) {
+  call.service().fetch_offsets(
+      std::move(fetch),
+      call.then<stream::FetchOffsetsResult>([&call, &topics, &error](auto result) {
+        error = coordinator_error(result.error);
+        for (stream::CommittedOffset& offset : result.offsets)
+          if (call.allows(Operation::describe, ResourceType::topic, offset.partition.topic))
+            set_offset(partitions_of(topics, offset.partition.topic).emplace_back(), offset);
+      }));
+}
+
+void fetch_offsets(Call& call, const std::string& group,
+                   wire::NullableArray<wire::Topic<std::int32_t>>& asked, bool require_stable,
+                   FetchedOffsets& topics, Code& error) {
+  error = authorize_group(call, Operation::describe, group);
+  // Version 1 has no error field for the group: the partitions carry it.
+  if (error != Code::none && (call.version() >= 2 || !asked)) return;
+  stream::FetchOffsetsRequest fetch{.group = group, .require_stable = require_stable};
+  if (!asked) return fetch_all_offsets(call, std::move(fetch), topics, error);
+
+  Seen seen;
+  for (auto& topic : *asked)
+    std::erase_if(topic.partitions,
+                  [&](std::int32_t index) { return !seen.first(topic.name, index); });
+  auto& partitions = fetch.partitions.emplace();
+  std::vector<wire::OffsetFetchResponse::Partition*> answers;
+  for_each_partition(*asked, topics, topic_check(call, Operation::describe, error),
+                     [&](const std::string& topic, std::int32_t index, auto& answer) {
+                       partitions.push_back({topic, index});
+                       answers.push_back(&answer);
+                     });
+  if (answers.empty()) return;
+  call.service().fetch_offsets(
+      std::move(fetch), call.then<stream::FetchOffsetsResult>([answers, &error](auto result) {
+        error = coordinator_error(result.error);
+        for (std::size_t i = 0; i < answers.size(); ++i) {
+          if (error == Code::none) set_offset(*answers[i], result.offsets.at(i));
+          if (error != Code::none) answers[i]->error = error;
+        }
+      }));
+}
+
+}  // namespace
+
+void handle(Call& call, wire::OffsetCommitRequest& request, wire::OffsetCommitResponse& response) {
+  commit_offsets(
+      call, {.member = {request.group, request.generation, request.member, request.instance}},
+      authorize_group(call, Operation::read, request.group), request.topics, response.topics);
+}
+
+void handle(Call& call, wire::TxnOffsetCommitRequest& request,
+            wire::PartitionErrorsResponse& response) {
+  Code refused = authorize_transaction(call, request.transactional_id);
+  if (refused == Code::none) refused = authorize_group(call, Operation::read, request.group);
+  // The broker would take an empty ID for an ordinary commit.
+  if (refused == Code::none && request.transactional_id.empty()) refused = Code::invalid_request;
+  commit_offsets(call,
+                 {.member = {request.group, request.generation, request.member, request.instance},
+                  .transactional_id = request.transactional_id,
+                  .producer = {request.producer_id, request.epoch}},
+                 refused, request.topics, response.topics);
+}
+
+void handle(Call& call, wire::OffsetFetchRequest& request, wire::OffsetFetchResponse& response) {
+  if (call.version() < 8)
+    return fetch_offsets(call, request.group, request.topics, request.require_stable,
+                         response.topics, response.error);
+  Seen seen;
+  response.groups.reserve(request.groups.size());
+  for (auto& group : request.groups) {
+    if (!seen.first(group.id)) continue;
+    auto& answer = response.groups.emplace_back();
+    answer.id = group.id;
+    fetch_offsets(call, group.id, group.topics, request.require_stable, answer.topics,
+                  answer.error);
+  }
+}
+
+void handle(Call& call, wire::OffsetDeleteRequest& request, wire::OffsetDeleteResponse& response) {
+  response.error = authorize_group(call, Operation::remove, request.group);
+  if (response.error != Code::none) return;
+  std::vector<stream::TopicPartition> partitions;
+  std::vector<Code*> errors;
+  for_each_partition(request.topics, response.topics, topic_check(call, Operation::read),
+                     [&](const std::string& topic, std::int32_t index, auto& answer) {
+                       partitions.push_back({topic, index});
+                       errors.push_back(&answer.error);
+                     });
+  call.service().delete_offsets(
+      request.group, std::move(partitions),
+      call.then<stream::ItemErrors>([&response, errors](const stream::ItemErrors& result) {
+        response.error = coordinator_error(result.error);
+        if (response.error != Code::none) return response.topics.clear();
+        for (std::size_t i = 0; i < errors.size(); ++i)
+          *errors[i] = coordinator_error(result.items.at(i));
+      }));
+}
+
+}  // namespace varve::inline v0::kafka

@@ -1,0 +1,120 @@
+// Requests about the offsets, sizes and producers of partitions.
+#include "kafka/handlers/support.hpp"
+
+namespace varve::inline v0::kafka {
+namespace {
+
+using Descriptions = std::vector<stream::PartitionDescription>;
+
+// Returns whether this is the request's first mention of the partition, and refuses it otherwise.
+template <class Answer>
+bool accept_once(Seen& seen, const std::string& topic, Answer& answer) {
+  if (!seen.first(topic, answer.index)) answer.error = Code::invalid_request;
+  return answer.error == Code::none;
+}
+
+std::vector<stream::TopicPartition> partitions_of_log_dir(
+    const Call& call, const wire::DescribeLogDirsRequest& request) {
+  std::vector<stream::TopicPartition> partitions;
+  if (!request.topics) {
+    for (const stream::TopicPtr& topic : call.service().topics())
+      for (std::size_t index = 0; index < topic->partitions.size(); ++index)
+        partitions.push_back({topic->name, static_cast<std::int32_t>(index)});
+    return partitions;
+  }
+  Seen seen;
+  for (const auto& topic : *request.topics) {
+    if (!call.service().topic(topic.name)) continue;
+    for (const std::int32_t index : topic.partitions)
+      if (seen.first(topic.name, index)) partitions.push_back({topic.name, index});
+  }
+  return partitions;
+}
+
+}  // namespace
+
+void handle(Call& call, wire::ListOffsetsRequest& request, wire::ListOffsetsResponse& response) {
+  Seen seen;
+  const auto list = [&](const std::string& topic, const auto& partition, auto& answer) {
+    if (!accept_once(seen, topic, answer)) return;
+    call.service().list_offset({.of = {topic, partition.index},
+                                .timestamp = partition.timestamp,
+                                .isolation = to_isolation(request.isolation),
+                                .leader_epoch = partition.leader_epoch},
+                               call.then<stream::OffsetResult>([&answer](const auto& result) {
+                                 answer.error = partition_error(result.status.code);
+                                 answer.timestamp = result.timestamp;
+                                 answer.offset = result.offset;
+                                 answer.leader_epoch = result.leader_epoch;
+                               }));
+  };
+  for_each_partition(request.topics, response.topics, topic_check(call, Operation::describe), list);
+}
+
+void handle(Call& call, wire::OffsetForLeaderEpochRequest& request,
+            wire::OffsetForLeaderEpochResponse& response) {
+  const auto find = [&](const std::string& topic, const auto& partition, auto& answer) {
+    call.service().end_of_epoch({topic, partition.index}, partition.leader_epoch,
+                                partition.current_epoch,
+                                call.then<stream::OffsetResult>([&answer](const auto& result) {
+                                  answer.error = partition_error(result.status.code);
+                                  answer.leader_epoch = result.leader_epoch;
+                                  answer.end_offset = result.offset;
+                                }));
+  };
+  for_each_partition(request.topics, response.topics, topic_check(call, Operation::describe), find);
+}
+
+void handle(Call& call, wire::DeleteRecordsRequest& request,
+            wire::DeleteRecordsResponse& response) {
+  const auto trim = [&](const std::string& topic, const auto& partition, auto& answer) {
+    call.service().delete_records({topic, partition.index}, partition.offset,
+                                  call.then<stream::OffsetResult>([&answer](const auto& result) {
+                                    answer.error = partition_error(result.status.code);
+                                    answer.start_offset = result.offset;
+                                  }));
+  };
+  for_each_partition(request.topics, response.topics, topic_check(call, Operation::remove), trim);
+}
+
+void handle(Call& call, wire::DescribeLogDirsRequest& request,
+            wire::DescribeLogDirsResponse& response) {
+  response.error = call.authorize_cluster(Operation::describe);
+  if (response.error != Code::none) return;
+  auto& directory = response.directories.emplace_back();
+  directory.path = call.service().location();
+  call.service().describe_partitions(
+      partitions_of_log_dir(call, request), false,
+      call.then<Descriptions>([&directory](const Descriptions& partitions) {
+        for (const stream::PartitionDescription& partition : partitions) {
+          if (!partition.status.ok()) continue;
+          partitions_of(directory.topics, partition.id.topic)
+              .push_back({partition.id.partition, static_cast<std::int64_t>(partition.size_bytes)});
+        }
+      }));
+}
+
+void handle(Call& call, wire::DescribeProducersRequest& request,
+            wire::DescribeProducersResponse& response) {
+  Seen seen;
+  std::vector<stream::TopicPartition> partitions;
+  std::vector<wire::DescribeProducersResponse::Partition*> answers;
+  for_each_partition(request.topics, response.topics, topic_check(call, Operation::read),
+                     [&](const std::string& topic, std::int32_t index, auto& answer) {
+                       if (!accept_once(seen, topic, answer)) return;
+                       partitions.push_back({topic, index});
+                       answers.push_back(&answer);
+                     });
+  call.service().describe_partitions(
+      std::move(partitions), true, call.then<Descriptions>([answers](Descriptions described) {
+        for (std::size_t i = 0; i < answers.size(); ++i) {
+          set_status(*answers[i], std::move(described.at(i).status));
+          for (const stream::ProducerDescription& one : described[i].producers)
+            answers[i]->producers.push_back({one.producer.id, one.producer.epoch, one.last_sequence,
+                                             one.last_timestamp, one.coordinator_epoch,
+                                             one.transaction_first_offset});
+        }
+      }));
+}
+
+}  // namespace varve::inline v0::kafka

@@ -1,0 +1,150 @@
+// Requests of idempotent and transactional producers.
+#include <algorithm>
+#include <chrono>
+
+#include "kafka/handlers/support.hpp"
+#include "varve/environment.hpp"
+
+namespace varve::inline v0::kafka {
+namespace {
+
+// The code of a stale epoch. Versions before `first_version` do not know producer_fenced.
+Code fenced_code(const Call& call, int first_version = 2) {
+  return call.version() >= first_version ? Code::producer_fenced : Code::invalid_producer_epoch;
+}
+
+Code transaction_error(Code code, Code fenced) {
+  return code == Code::producer_fenced ? fenced : coordinator_error(code);
+}
+
+stream::Done<Code> then_set_transaction_error(Call& call, wire::ErrorResponse& response) {
+  return call.then<Code>([&response, fenced = fenced_code(call)](Code code) {
+    response.error = transaction_error(code, fenced);
+  });
+}
+
+template <class Request>
+stream::TransactionRef transaction_of(const Request& request) {
+  return {request.transactional_id, {request.producer_id, request.epoch}};
+}
+
+Code authorize_idempotence(const Call& call) {
+  const auto& access = call.context().options.security.access;
+  if (access && access->allows_any(call.session().principal, Operation::write, ResourceType::topic))
+    return Code::none;
+  return call.authorize_cluster(Operation::idempotent_write);
+}
+
+// The states that the request selects. Names that are not states go to the response.
+std::set<stream::TransactionState> selected_states(const wire::ListTransactionsRequest& request,
+                                                   wire::ListTransactionsResponse& response) {
+  using enum stream::TransactionState;
+  const std::set all{empty,         ongoing,         prepare_commit,
+                     prepare_abort, complete_commit, complete_abort};
+  if (request.states.empty()) return all;
+  std::set<stream::TransactionState> selected;
+  for (const std::string& name : request.states) {
+    const auto found =
+        std::find_if(all.begin(), all.end(), [&](auto state) { return to_text(state) == name; });
+    if (found != all.end()) selected.insert(*found);
+    if (found == all.end()) response.unknown_states.push_back(name);
+  }
+  return selected;
+}
+
+}  // namespace
+
+void handle(Call& call, wire::InitProducerIdRequest& request,
+            wire::InitProducerIdResponse& response) {
+  response.error = request.transactional_id ? authorize_transaction(call, *request.transactional_id)
+                                            : authorize_idempotence(call);
+  if (response.error != Code::none) return;
+  call.service().init_producer(
+      {request.transactional_id,
+       stream::Millis(request.timeout_ms),
+       {request.producer_id, request.epoch}},
+      call.then<stream::InitProducerResult>([&call, &response](const auto& result) {
+        response.error = transaction_error(result.status.code, fenced_code(call, 4));
+        response.producer_id = result.producer.id;
+        response.epoch = result.producer.epoch;
+      }));
+}
+
+void handle(Call& call, wire::AddPartitionsToTxnRequest& request,
+            wire::PartitionErrorsResponse& response) {
+  const auto check =
+      topic_check(call, Operation::write, authorize_transaction(call, request.transactional_id));
+  std::vector<stream::TopicPartition> partitions;
+  std::vector<Code*> errors;
+  for_each_partition(request.topics, response.topics, check,
+                     [&](const std::string& topic, std::int32_t index, auto& answer) {
+                       partitions.push_back({topic, index});
+                       errors.push_back(&answer.error);
+                       answer.error = Code::operation_not_attempted;
+                     });
+  // All partitions are added, or none.
+  std::size_t count = 0;
+  for (const auto& topic : request.topics) count += topic.partitions.size();
+  if (partitions.empty() || partitions.size() != count) return;
+  call.service().add_partitions_to_transaction(
+      transaction_of(request), std::move(partitions),
+      then_set_errors(call, std::move(errors), fenced_code(call)));
+}
+
+void handle(Call& call, wire::AddOffsetsToTxnRequest& request, wire::ErrorResponse& response) {
+  response.error = authorize_transaction(call, request.transactional_id);
+  if (response.error == Code::none)
+    response.error = authorize_group(call, Operation::read, request.group);
+  if (response.error != Code::none) return;
+  call.service().add_offsets_to_transaction(transaction_of(request), request.group,
+                                            then_set_transaction_error(call, response));
+}
+
+void handle(Call& call, wire::EndTxnRequest& request, wire::ErrorResponse& response) {
+  response.error = authorize_transaction(call, request.transactional_id);
+  if (response.error != Code::none) return;
+  call.service().end_transaction(transaction_of(request), request.commit,
+                                 then_set_transaction_error(call, response));
+}
+
+void handle(Call& call, wire::DescribeTransactionsRequest& request,
+            wire::DescribeTransactionsResponse& response) {
+  Seen seen;
+  for (const std::string& id : request.ids) {
+    if (!seen.first(id)) continue;
+    auto& answer = response.transactions.emplace_back();
+    answer.id = id;
+    answer.error = call.authorize(Operation::describe, ResourceType::transactional_id, id);
+    if (answer.error != Code::none) continue;
+    const stream::TransactionDescription transaction = call.service().describe_transaction(id);
+    answer.error = coordinator_error(transaction.error);
+    if (answer.error != Code::none) continue;
+    answer.state = to_text(transaction.state);
+    answer.timeout_ms = static_cast<std::int32_t>(transaction.timeout.count());
+    answer.start_time_ms = transaction.start_time;
+    answer.producer_id = transaction.producer.id;
+    answer.epoch = transaction.producer.epoch;
+    for (const auto& [topic, partition] : transaction.partitions)
+      if (call.allows(Operation::describe, ResourceType::topic, topic))
+        partitions_of(answer.topics, topic).push_back(partition);
+  }
+}
+
+void handle(Call& call, wire::ListTransactionsRequest& request,
+            wire::ListTransactionsResponse& response) {
+  const auto states = selected_states(request, response);
+  const std::set producers(request.producer_ids.begin(), request.producer_ids.end());
+  const auto now = std::chrono::duration_cast<stream::Millis>(
+      call.service().options().environment->now().time_since_epoch());
+  for (const stream::TransactionDescription& one : call.service().list_transactions()) {
+    if (!states.contains(one.state) ||
+        (!producers.empty() && !producers.contains(one.producer.id)) ||
+        (request.duration_ms >= 0 && now.count() - one.start_time <= request.duration_ms) ||
+        !call.allows(Operation::describe, ResourceType::transactional_id, one.transactional_id))
+      continue;
+    response.transactions.push_back(
+        {one.transactional_id, one.producer.id, std::string(to_text(one.state))});
+  }
+}
+
+}  // namespace varve::inline v0::kafka

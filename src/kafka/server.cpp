@@ -1,0 +1,171 @@
+#include "varve/kafka/server.hpp"
+
+#include <asio/executor_work_guard.hpp>
+#include <asio/io_context.hpp>
+#include <asio/post.hpp>
+#include <asio/steady_timer.hpp>
+#include <mutex>
+#include <utility>
+
+#include "kafka/connection_set.hpp"
+#include "kafka/context.hpp"
+#include "kafka/settings.hpp"
+#include "net/listener.hpp"
+#include "net/socket.hpp"
+#include "net/tls_context.hpp"
+#include "varve/detail/base/service_thread.hpp"
+#include "varve/detail/base/try.hpp"
+
+namespace varve::inline v0::kafka {
+namespace {
+
+constexpr std::chrono::seconds drain_timeout{5};
+
+net::ListenerOptions listener_options(const Limits& limits) {
+  net::ListenerOptions options;
+  options.connections_max = limits.connections_max;
+  options.connections_per_host_max = limits.connections_per_host_max;
+  options.stream.login_timeout = limits.login_timeout;
+  options.stream.write_timeout = limits.transfer_timeout;
+  return options;
+}
+
+}  // namespace
+
+class Server::Impl {
+ public:
+  Impl(const std::shared_ptr<stream::Service>& service, ServerOptions options)
+      : context_{.reporter = Reporter(options.logger ? options.logger : service->options().logger),
+                 .service = service,
+                 .options = std::move(options)},
+        connections_(io_, context_),
+        listener_(
+            io_, listener_options(context_.options.limits),
+            [this](const auto& stream) { accept(stream); },
+            [this](const auto& peer, const auto& why) { context_.reporter.refused(peer, why); }) {
+    context_.mailbox =
+        std::make_shared<Mailbox>([this] { asio::post(io_, [this] { run_mail(); }); });
+    context_.request_memory = std::make_shared<MemoryPool>(
+        context_.options.limits.request_memory_bytes, [this, mailbox = context_.mailbox] {
+          mailbox->post([this] { connections_.wake_starved(); });
+        });
+    context_.response_memory =
+        std::make_shared<MemoryPool>(context_.options.limits.response_memory_bytes);
+  }
+  Impl(const Impl&) = delete;
+  Impl& operator=(const Impl&) = delete;
+  ~Impl() { stop(); }
+
+  Result<void> listen() {
+    const ServerOptions& options = context_.options;
+    const auth::ListenerSecurity& security = options.security;
+    VARVE_TRY(check_limits(options.limits));
+    VARVE_TRY_ASSIGN(const auto endpoint, net::resolve_listen_address("listen", options.listen));
+    VARVE_TRY_ASSIGN(advertised_, advertised_address(options, endpoint.address().is_unspecified()));
+    VARVE_TRY(security.check(options.listen, endpoint.address().is_loopback()));
+    if (security.tls) {
+      VARVE_TRY_ASSIGN(tls_, net::make_tls_context({*security.tls, security.client_certificates,
+                                                    security.tls_version_min}));
+    }
+    VARVE_TRY(listener_.listen(endpoint, tls_.get()));
+    address_ = net::to_text(listener_.endpoint());
+    if (security.access) context_.worker = std::make_unique<net::Worker>("varve-kafka-acl");
+    VARVE_TRY_ASSIGN(thread_, detail::ServiceThread::start("varve-kafka", [this] { run(); }));
+    return {};
+  }
+
+  void stop() noexcept {
+    const std::lock_guard lock(stop_mutex_);
+    if (std::exchange(stopped_, true)) return;
+    try {
+      if (thread_) asio::post(io_, [this] { drain(); });
+    } catch (...) {  // out of memory
+      io_.stop();
+    }
+    thread_ = nullptr;
+    context_.mailbox->close();
+    if (context_.worker) context_.worker->stop();
+    listener_.close();
+  }
+
+  const std::string& address() const noexcept { return address_; }
+
+  Statistics statistics() const {
+    Statistics statistics = context_.reporter.statistics();
+    statistics.request_memory_bytes = context_.request_memory->used();
+    statistics.response_memory_bytes = context_.response_memory->used();
+    return statistics;
+  }
+
+ private:
+  void run() noexcept {
+    const auto work = asio::make_work_guard(io_);
+    for (bool failed = false; !io_.stopped();) {
+      try {
+        if (std::exchange(failed, false)) listener_.resume();
+        io_.run();
+      } catch (...) {  // out of memory; the other connections continue
+        failed = true;
+      }
+    }
+  }
+
+  void run_mail() {
+    for (Mailbox::Job& job : context_.mailbox->take()) std::exchange(job, nullptr)();
+  }
+
+  void accept(const std::shared_ptr<net::Stream>& stream) {
+    Session session;
+    session.principal = context_.options.security.identify(
+        stream->remote_endpoint().address().to_string(), stream->peer_certificate());
+    session.advertised_host = advertised_.host.empty()
+                                  ? stream->local_endpoint().address().to_string()
+                                  : advertised_.host;
+    session.advertised_port = advertised_.port.value_or(listener_.endpoint().port());
+    connections_.add(stream, std::move(session));
+  }
+
+  void drain() {
+    drain_timer_.expires_after(drain_timeout);
+    drain_timer_.async_wait([this](const asio::error_code&) { io_.stop(); });
+    connections_.drain([this] { io_.stop(); });
+  }
+
+  Context context_;
+  net::TlsContext tls_;
+  asio::io_context io_{1};
+  ConnectionSet connections_;
+  net::Listener listener_;
+  asio::steady_timer drain_timer_{io_};
+  AdvertisedAddress advertised_;
+  std::string address_;
+  std::mutex stop_mutex_;
+  bool stopped_ = false;
+  std::unique_ptr<detail::ServiceThread> thread_;
+};
+
+Result<Server> Server::start(stream::Broker& broker, ServerOptions options) {
+  if (!broker.service()) return Error(Errc::invalid_argument, "the broker was moved from");
+  try {
+    auto impl = std::make_unique<Impl>(broker.service(), std::move(options));
+    VARVE_TRY(impl->listen());
+    return Server(std::move(impl));
+  } catch (const std::system_error& error) {  // no descriptor or thread is left
+    return net::to_error(error.code(), "start the Kafka server");
+  }
+}
+
+Server::Server(std::unique_ptr<Impl> impl) noexcept : impl_(std::move(impl)) {}
+Server::Server(Server&&) noexcept = default;
+Server& Server::operator=(Server&&) noexcept = default;
+Server::~Server() = default;
+
+void Server::stop() noexcept {
+  if (impl_) impl_->stop();
+}
+
+const std::string& Server::address() const noexcept { return impl_->address(); }
+
+Statistics Server::statistics() const { return impl_->statistics(); }
+
+}  // namespace varve::inline v0::kafka

@@ -1,0 +1,39 @@
+// The list of all requests that are served, ordered by API key.
+#pragma once
+
+#include <type_traits>
+
+#include "kafka/wire/cluster.hpp"
+#include "kafka/wire/groups.hpp"
+#include "kafka/wire/records.hpp"
+#include "kafka/wire/security.hpp"
+#include "kafka/wire/topics.hpp"
+#include "kafka/wire/transactions.hpp"
+
+namespace varve::inline v0::kafka::wire {
+
+template <class... Request>
+struct RequestList {
+  // Calls `visit(std::type_identity<Request>)` for each request.
+  template <class Visit>
+  static void for_each(Visit visit) {
+    (visit(std::type_identity<Request>{}), ...);
+  }
+};
+
+using Requests = RequestList<
+    ProduceRequest, FetchRequest, ListOffsetsRequest, MetadataRequest, OffsetCommitRequest,
+    OffsetFetchRequest, FindCoordinatorRequest, JoinGroupRequest, HeartbeatRequest,
+    LeaveGroupRequest, SyncGroupRequest, DescribeGroupsRequest, ListGroupsRequest,
+    SaslHandshakeRequest, ApiVersionsRequest, CreateTopicsRequest, DeleteTopicsRequest,
+    DeleteRecordsRequest, InitProducerIdRequest, OffsetForLeaderEpochRequest,
+    AddPartitionsToTxnRequest, AddOffsetsToTxnRequest, EndTxnRequest, TxnOffsetCommitRequest,
+    DescribeAclsRequest, CreateAclsRequest, DeleteAclsRequest, DescribeConfigsRequest,
+    AlterConfigsRequest, DescribeLogDirsRequest, SaslAuthenticateRequest, CreatePartitionsRequest,
+    DeleteGroupsRequest, ElectLeadersRequest, IncrementalAlterConfigsRequest,
+    AlterPartitionReassignmentsRequest, ListPartitionReassignmentsRequest, OffsetDeleteRequest,
+    DescribeUserScramCredentialsRequest, AlterUserScramCredentialsRequest, DescribeClusterRequest,
+    DescribeProducersRequest, DescribeTransactionsRequest, ListTransactionsRequest,
+    DescribeTopicPartitionsRequest>;
+
+}  // namespace varve::inline v0::kafka::wire

@@ -1,0 +1,73 @@
+// Error codes and parts that several messages share.
+#pragma once
+
+#include "kafka/wire/codec.hpp"
+#include "varve/stream/error.hpp"
+
+namespace varve::inline v0::kafka::wire {
+
+// The broker's codes have Kafka's numbers.
+using Code = stream::Errc;
+
+// The codes that only the gateway returns.
+namespace code {
+inline constexpr Code topic_authorization_failed{29};
+inline constexpr Code group_authorization_failed{30};
+inline constexpr Code cluster_authorization_failed{31};
+inline constexpr Code unsupported_sasl_mechanism{33};
+inline constexpr Code illegal_sasl_state{34};
+inline constexpr Code unsupported_version{35};
+inline constexpr Code invalid_replica_assignment{39};
+inline constexpr Code transactional_id_authorization_failed{53};
+inline constexpr Code security_disabled{54};
+inline constexpr Code sasl_authentication_failed{58};
+inline constexpr Code fetch_session_id_not_found{70};
+inline constexpr Code election_not_needed{84};
+inline constexpr Code no_reassignment_in_progress{85};
+inline constexpr Code resource_not_found{91};
+inline constexpr Code duplicate_resource{92};
+inline constexpr Code unacceptable_credential{93};
+inline constexpr Code mismatched_endpoint_type{114};
+}  // namespace code
+
+// The value of an "authorized operations" field that was not requested.
+inline constexpr Int32 operations_omitted = std::numeric_limits<Int32>::min();
+
+template <class Partition>
+struct Topic {
+  String name{};
+  Array<Partition> partitions{};
+  template <class A>
+  void io(A& a) {
+    a(name), a(partitions);
+  }
+};
+
+struct PartitionError {
+  Int32 index = 0;
+  Code error = Code::none;
+  template <class A>
+  void io(A& a) {
+    a(index), a(error);
+  }
+};
+
+struct Named {
+  String name{};
+  template <class A>
+  void io(A& a) {
+    a(name);
+  }
+};
+
+struct NamedOutcome {
+  String name{};
+  Code error = Code::none;
+  NullableString message{};
+  template <class A>
+  void io(A& a) {
+    a(name), a(error), a(message);
+  }
+};
+
+}  // namespace varve::inline v0::kafka::wire

@@ -1,0 +1,225 @@
+// Messages of idempotent and transactional producers.
+#pragma once
+
+#include "kafka/wire/common.hpp"
+
+namespace varve::inline v0::kafka::wire {
+
+struct InitProducerIdResponse {
+  Int32 throttle_ms = 0;
+  Code error = Code::none;
+  Int64 producer_id = -1;
+  Int16 epoch = -1;
+  template <class A>
+  void io(A& a) {
+    a(throttle_ms), a(error), a(producer_id), a(epoch);
+  }
+};
+
+struct InitProducerIdRequest {
+  static constexpr Api api{22, "InitProducerId", 0, 5, 2};
+  using Response = InitProducerIdResponse;
+  NullableString transactional_id{};
+  Int32 timeout_ms = 0;
+  Int64 producer_id = -1;
+  Int16 epoch = -1;
+  template <class A>
+  void io(A& a) {
+    a(transactional_id), a(timeout_ms), a(producer_id, 3), a(epoch, 3);
+  }
+};
+
+struct PartitionErrorsResponse {
+  Int32 throttle_ms = 0;
+  Array<Topic<PartitionError>> topics{};
+  template <class A>
+  void io(A& a) {
+    a(throttle_ms), a(topics);
+  }
+};
+
+struct ErrorResponse {
+  Int32 throttle_ms = 0;
+  Code error = Code::none;
+  template <class A>
+  void io(A& a) {
+    a(throttle_ms), a(error);
+  }
+};
+
+struct AddPartitionsToTxnRequest {
+  static constexpr Api api{24, "AddPartitionsToTxn", 0, 3, 3};
+  using Response = PartitionErrorsResponse;
+  String transactional_id{};
+  Int64 producer_id = 0;
+  Int16 epoch = 0;
+  Array<Topic<Int32>> topics{};
+  template <class A>
+  void io(A& a) {
+    a(transactional_id), a(producer_id), a(epoch), a(topics);
+  }
+};
+
+struct AddOffsetsToTxnRequest {
+  static constexpr Api api{25, "AddOffsetsToTxn", 0, 4, 3};
+  using Response = ErrorResponse;
+  String transactional_id{};
+  Int64 producer_id = 0;
+  Int16 epoch = 0;
+  String group{};
+  template <class A>
+  void io(A& a) {
+    a(transactional_id), a(producer_id), a(epoch), a(group);
+  }
+};
+
+struct EndTxnRequest {
+  static constexpr Api api{26, "EndTxn", 0, 4, 3};
+  using Response = ErrorResponse;
+  String transactional_id{};
+  Int64 producer_id = 0;
+  Int16 epoch = 0;
+  bool commit = false;
+  template <class A>
+  void io(A& a) {
+    a(transactional_id), a(producer_id), a(epoch), a(commit);
+  }
+};
+
+struct TxnOffsetCommitRequest {
+  static constexpr Api api{28, "TxnOffsetCommit", 0, 4, 3};
+  using Response = PartitionErrorsResponse;
+  struct Partition {
+    Int32 index = 0;
+    Int64 offset = 0;
+    Int32 leader_epoch = -1;
+    NullableString metadata{};
+    template <class A>
+    void io(A& a) {
+      a(index), a(offset), a(leader_epoch, 2), a(metadata);
+    }
+  };
+  String transactional_id{};
+  String group{};
+  Int64 producer_id = 0;
+  Int16 epoch = 0;
+  Int32 generation = -1;
+  String member{};
+  NullableString instance{};
+  Array<Topic<Partition>> topics{};
+  template <class A>
+  void io(A& a) {
+    a(transactional_id), a(group), a(producer_id), a(epoch), a(generation, 3), a(member, 3),
+        a(instance, 3), a(topics);
+  }
+};
+
+struct DescribeProducersResponse {
+  struct Producer {
+    Int64 id = 0;
+    Int32 epoch = 0;
+    Int32 last_sequence = -1;
+    Int64 last_timestamp = -1;
+    Int32 coordinator_epoch = -1;
+    Int64 transaction_offset = -1;
+    template <class A>
+    void io(A& a) {
+      a(id), a(epoch), a(last_sequence), a(last_timestamp), a(coordinator_epoch),
+          a(transaction_offset);
+    }
+  };
+  struct Partition {
+    Int32 index = 0;
+    Code error = Code::none;
+    NullableString message{};
+    Array<Producer> producers{};
+    template <class A>
+    void io(A& a) {
+      a(index), a(error), a(message), a(producers);
+    }
+  };
+  Int32 throttle_ms = 0;
+  Array<Topic<Partition>> topics{};
+  template <class A>
+  void io(A& a) {
+    a(throttle_ms), a(topics);
+  }
+};
+
+struct DescribeProducersRequest {
+  static constexpr Api api{61, "DescribeProducers", 0, 0, 0};
+  using Response = DescribeProducersResponse;
+  Array<Topic<Int32>> topics{};
+  template <class A>
+  void io(A& a) {
+    a(topics);
+  }
+};
+
+struct DescribeTransactionsResponse {
+  struct Transaction {
+    Code error = Code::none;
+    String id{};
+    String state{};
+    Int32 timeout_ms = 0;
+    Int64 start_time_ms = -1;
+    Int64 producer_id = -1;
+    Int16 epoch = -1;
+    Array<Topic<Int32>> topics{};
+    template <class A>
+    void io(A& a) {
+      a(error), a(id), a(state), a(timeout_ms), a(start_time_ms), a(producer_id), a(epoch),
+          a(topics);
+    }
+  };
+  Int32 throttle_ms = 0;
+  Array<Transaction> transactions{};
+  template <class A>
+  void io(A& a) {
+    a(throttle_ms), a(transactions);
+  }
+};
+
+struct DescribeTransactionsRequest {
+  static constexpr Api api{65, "DescribeTransactions", 0, 0, 0};
+  using Response = DescribeTransactionsResponse;
+  Array<String> ids{};
+  template <class A>
+  void io(A& a) {
+    a(ids);
+  }
+};
+
+struct ListTransactionsResponse {
+  struct Transaction {
+    String id{};
+    Int64 producer_id = -1;
+    String state{};
+    template <class A>
+    void io(A& a) {
+      a(id), a(producer_id), a(state);
+    }
+  };
+  Int32 throttle_ms = 0;
+  Code error = Code::none;
+  Array<String> unknown_states{};
+  Array<Transaction> transactions{};
+  template <class A>
+  void io(A& a) {
+    a(throttle_ms), a(error), a(unknown_states), a(transactions);
+  }
+};
+
+struct ListTransactionsRequest {
+  static constexpr Api api{66, "ListTransactions", 0, 1, 0};
+  using Response = ListTransactionsResponse;
+  Array<String> states{};
+  Array<Int64> producer_ids{};
+  Int64 duration_ms = -1;
+  template <class A>
+  void io(A& a) {
+    a(states), a(producer_ids), a(duration_ms, 1);
+  }
+};
+
+}  // namespace varve::inline v0::kafka::wire
