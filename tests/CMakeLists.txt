@@ -35,6 +35,10 @@ if(TARGET varve_cli AND (NOT VARVE_TEST_FOLDERS OR "independent" IN_LIST VARVE_T
   add_subdirectory(independent)
 endif()
 
+if(TARGET example_lsm_store AND (NOT VARVE_TEST_FOLDERS OR "examples" IN_LIST VARVE_TEST_FOLDERS))
+  add_subdirectory(examples)
+endif()
+
 # Catch2 needs exceptions. Without them a smoke test has to do.
 if(CMAKE_CXX_FLAGS MATCHES "-fno-exceptions")
   add_subdirectory(noexcept)

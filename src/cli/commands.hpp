@@ -21,6 +21,7 @@ namespace varve::cli {
 void add_record_commands(Command& varve);
 void add_inspection_commands(Command& varve);
 void add_maintenance_commands(Command& varve);
+void add_pin_commands(Command& varve);
 void add_bench_command(Command& varve);
 void add_serve_command(Command& varve);
 void add_cluster_commands(Command& varve);
@@ -52,6 +53,7 @@ struct TrimCommand {
   std::filesystem::path directory{};
   std::optional<Place> before{};              // not Start or End; either this
   std::optional<std::uint64_t> keep_bytes{};  // or that
+  bool ignore_pins = false;
   bool dry_run = false;
   bool json = false;
 };

@@ -1,12 +1,14 @@
 // varve info: what a log holds and what its last opening would find, without changing it.
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include <fmt/format.h>
 
 #include "codecs.hpp"
 #include "commands.hpp"
 #include "json.hpp"
+#include "pin.hpp"
 #include "segments.hpp"
 #include "terminal.hpp"
 #include "varve/log.hpp"
@@ -14,7 +16,10 @@
 namespace varve::cli {
 namespace {
 
-void print_json(const Log& log, const std::string& directory, Output& output) {
+void print_json(const Log& log, const std::vector<NamedPin>& pins, const std::string& directory,
+                Output& output) {
+  Json pins_json = Json::array();
+  for (const NamedPin& pin : pins) pins_json.push_back(json_of(pin, log));
   const std::vector<SegmentInfo> segments = log.segments();
   const Json json = {{"directory", json_of(directory)},
                      {"start_offset", log.start_offset().value},
@@ -24,7 +29,8 @@ void print_json(const Log& log, const std::string& directory, Output& output) {
                      {"bytes", bytes_of(segments)},
                      {"epoch", log.epoch().value},
                      {"segments", json_of(segments)},
-                     {"recovery", json_of(log.recovery())}};
+                     {"recovery", json_of(log.recovery())},
+                     {"pins", pins_json}};
   output.line(json.dump());
 }
 
@@ -44,7 +50,7 @@ void print_recovery(const RecoveryReport& report, Output& output) {
   for (const std::string& file : report.unknown_files) output.line("unknown   " + file);
 }
 
-void print_text(const Log& log, Output& output) {
+void print_text(const Log& log, const std::vector<NamedPin>& pins, Output& output) {
   const std::vector<SegmentInfo> segments = log.segments();
   // Of which some may have no record: compaction and salvage leave gaps. Verifying counts records.
   output.line(fmt::format("offsets   [{}, {}), {} of them", log.start_offset().value,
@@ -53,6 +59,7 @@ void print_text(const Log& log, Output& output) {
   output.line(fmt::format("bytes     {}", bytes_of(segments)));
   output.line(fmt::format("epoch     {}", log.epoch().value));
   print_recovery(log.recovery(), output);
+  for (const NamedPin& pin : pins) output.line("pin       " + to_text(pin, log));
   for (const SegmentInfo& segment : segments)
     output.line(fmt::format("segment   {} [{}, {}) {} bytes, newest {}, {}", segment.file,
                             segment.offsets.begin.value, segment.offsets.end.value, segment.bytes,
@@ -65,11 +72,14 @@ void print_text(const Log& log, Output& output) {
 Exit run_info(const LookCommand& command) {
   const Result<Log> log = Log::open(command.directory, looking());
   if (!log) return fail(log.error());
+  const auto pins = log->pins();
+  const std::vector<NamedPin> shown = pins.value_or(std::vector<NamedPin>());
   Output output;
   if (command.json)
-    print_json(*log, command.directory.string(), output);
+    print_json(*log, shown, command.directory.string(), output);
   else
-    print_text(*log, output);
+    print_text(*log, shown, output);
+  if (!pins) return output.finish(fail(pins.error()));
   return output.finish(log->recovery().lost.empty() ? Exit::ok : Exit::corrupt);
 }
 

@@ -104,6 +104,7 @@ void add_trim(Command& varve) {
       .option("--keep-bytes", "SIZE", trim.keep_bytes, size_between(1, UINT64_MAX),
               "Delete the oldest segments, but keep at least this much data")
       .excludes(before);
+  command.flag("--ignore-pins", trim.ignore_pins, "Also delete records that a named pin protects");
   add_dry_run(command, trim.dry_run);
   add_json(command, trim.json);
   command.footer("Either --before or --keep-bytes is required.");

@@ -35,6 +35,7 @@ void add_commands(Command& varve) {
   add_record_commands(varve);
   add_inspection_commands(varve);
   add_maintenance_commands(varve);
+  add_pin_commands(varve);
   add_bench_command(varve);
   add_serve_command(varve);
 #ifdef VARVE_CLI_RAFT

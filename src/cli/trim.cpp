@@ -8,6 +8,7 @@
 #include "codecs.hpp"
 #include "commands.hpp"
 #include "json.hpp"
+#include "pin.hpp"
 #include "place.hpp"
 #include "segments.hpp"
 #include "terminal.hpp"
@@ -44,16 +45,32 @@ Result<void> check_own(const Log& log) {
                "process that runs the replica");
 }
 
+Result<void> check_pins_allow(const Log& log, Offset start) {
+  const auto pins = log.pins();
+  if (!pins) return pins.error();
+  for (const NamedPin& pin : *pins) {
+    if (std::max(pin.offset, log.start_offset()) >= start || has_expired(pin)) continue;
+    return Error(Errc::invalid_argument,
+                 fmt::format("pin '{}' protects the records from offset {}; move or remove it with "
+                             "'varve pin', or pass --ignore-pins",
+                             pin.name, pin.offset.value));
+  }
+  return {};
+}
+
 struct Trimmed {
   OffsetRange offsets{};
   std::vector<SegmentInfo> segments{};  // that go
 };
 
-Trimmed expected(const Log& log, Offset start) {
+Trimmed expected(const Log& log, Offset start, bool dry_run) {
+  // An estimate for a dry run; a real run checks afterwards whether the active segment was deleted.
+  const std::uint64_t active_bytes_min = dry_run ? 1u << 20 : 0;
   Trimmed trimmed;
   trimmed.offsets = {log.start_offset(), std::max(start, log.start_offset())};
   for (const SegmentInfo& segment : log.segments()) {
-    if (segment.sealed && segment.offsets.end <= trimmed.offsets.end)
+    const bool deletable = segment.sealed || segment.bytes >= active_bytes_min;
+    if (deletable && segment.offsets.end <= trimmed.offsets.end)
       trimmed.segments.push_back(segment);
   }
   return trimmed;
@@ -103,7 +120,9 @@ Exit run(const TrimCommand& command) {
                              start->value, log->end_offset().value)});
   if (!log->recovery().lost.empty())  // of a dry run: the real one was refused
     return fail({Errc::corrupt, to_text(log->recovery().lost.front())});
-  Trimmed trimmed = expected(*log, *start);
+  if (!command.ignore_pins)
+    if (const auto allowed = check_pins_allow(*log, *start); !allowed) return fail(allowed.error());
+  Trimmed trimmed = expected(*log, *start, command.dry_run);
   if (!command.dry_run) {
     const auto done = log->truncate_prefix(*start);
     if (!done) return fail(done.error());

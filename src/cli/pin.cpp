@@ -1,0 +1,150 @@
+// varve pin: lists, creates, moves and removes named pins.
+#include "pin.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <filesystem>
+#include <utility>
+#include <vector>
+
+#include <fmt/format.h>
+
+#include "codecs.hpp"
+#include "commands.hpp"
+#include "common_flags.hpp"
+#include "json.hpp"
+#include "place.hpp"
+#include "terminal.hpp"
+
+namespace varve::cli {
+namespace {
+
+struct PinSettings {
+  std::filesystem::path directory{};
+  std::string name{};
+  Place position = Start{};
+  PinOptions options{};
+  bool json = false;
+};
+
+std::uint64_t lag_of(const NamedPin& pin, const Log& log) {
+  return std::max(log.high_watermark(), pin.offset) - pin.offset;
+}
+
+Exit list_pins(const PinSettings& settings) {
+  const Result<Log> log = Log::open(settings.directory, looking());
+  if (!log) return fail(log.error());
+  const auto pins = log->pins();
+  if (!pins) return fail(pins.error());
+  Output output;
+  for (const NamedPin& pin : *pins)
+    output.line(settings.json ? json_of(pin, *log).dump() : to_text(pin, *log));
+  return output.finish(Exit::ok);
+}
+
+// Opens the log for a change of the pin. A mistyped name must not pass for a success.
+Result<Log> open_for_pin(const PinSettings& settings, bool must_exist) {
+  Options options = looking();
+  options.access = Access::read_write;
+  Result<Log> log = Log::open(settings.directory, options);
+  if (!log) return log;
+  complain_of_torn(log->recovery());
+  const auto pin = log->find_pin(settings.name);
+  if (!pin.has_value()) return pin.error();
+  if (must_exist && !*pin)
+    return Error(Errc::invalid_argument,
+                 fmt::format("there is no pin named '{}'; see 'varve pin list'", settings.name));
+  return log;
+}
+
+Exit set_pin(const PinSettings& settings, bool must_exist) {
+  Result<Log> log = open_for_pin(settings, must_exist);
+  if (!log) return fail(log.error());
+  const Result<Offset> offset = offset_of(*log, settings.position);
+  if (!offset) return fail(offset.error());
+  const auto pin = log->pin(settings.name, *offset, settings.options);
+  if (!pin) return fail(pin.error());
+  if (const auto closed = log->close(); !closed) return fail(closed.error());
+  Output output;
+  output.line(settings.json ? json_of(*pin, *log).dump() : to_text(*pin, *log));
+  return output.finish(Exit::ok);
+}
+
+Exit remove_pin(const PinSettings& settings) {
+  Result<Log> log = open_for_pin(settings, /*must_exist=*/true);
+  if (!log) return fail(log.error());
+  if (const auto removed = log->unpin(settings.name); !removed) return fail(removed.error());
+  const auto closed = log->close();
+  return closed ? Exit::ok : fail(closed.error());
+}
+
+void add_set_pin(Command& command, bool must_exist) {
+  auto& settings = command.state<PinSettings>();
+  add_directory(command, settings.directory);
+  command.argument("NAME", settings.name, "Name of the pin");
+  const auto set_position = [&settings](const std::string& text) -> Result<void> {
+    const Result<Place> place = read_place(text);
+    if (!place) return place.error();
+    settings.position = *place;
+    return {};
+  };
+  command.argument("POSITION", set_position,
+                   "First record to keep: start, end, an offset or a time");
+  command.option(
+      "--expire-after", "DURATION", settings.options.expire_after,
+      [](std::string_view text) { return parse_duration(text); },
+      "Let retention ignore the pin if it is not moved for this long; 0 means never");
+  add_json(command, settings.json);
+  command.on_run([&settings, must_exist] { return set_pin(settings, must_exist); });
+}
+
+}  // namespace
+
+bool has_expired(const NamedPin& pin) {
+  return pin.expired_at(
+      std::chrono::floor<std::chrono::milliseconds>(std::chrono::system_clock::now()));
+}
+
+Json json_of(const NamedPin& pin, const Log& log) {
+  return {{"name", json_of(std::string_view(pin.name))},
+          {"offset", pin.offset.value},
+          {"lag", lag_of(pin, log)},
+          {"updated", json_of(pin.updated)},
+          {"expire_after_ms", pin.expire_after.count()},
+          {"expired", has_expired(pin)}};
+}
+
+std::string to_text(const NamedPin& pin, const Log& log) {
+  std::string text = fmt::format("{} at {}, lag {}, updated {}", pin.name, pin.offset.value,
+                                 lag_of(pin, log), to_text(pin.updated));
+  if (has_expired(pin))
+    text += ", expired";
+  else if (pin.expire_after.count() > 0)
+    text += fmt::format(", expires after {} s",
+                        std::chrono::duration<double>(pin.expire_after).count());
+  if (pin.offset < log.start_offset())
+    text += fmt::format(", records below {} were deleted", log.start_offset().value);
+  return text;
+}
+
+void add_pin_commands(Command& varve) {
+  Command& pin = varve.add_command("pin", "Manage the named pins that hold back retention");
+  pin.footer("Only 'list' works on a replica or while a writer is running.");
+
+  Command& list = pin.add_command("list", "Print each pin with its offset and lag");
+  auto& listing = list.state<PinSettings>();
+  add_directory(list, listing.directory);
+  add_json(list, listing.json);
+  list.on_run([&listing] { return list_pins(listing); });
+
+  add_set_pin(pin.add_command("set", "Create a pin, or move it if it exists"), false);
+  add_set_pin(pin.add_command("move", "Move an existing pin forward or back"), true);
+
+  Command& remove = pin.add_command("remove", "Remove a pin");
+  auto& removal = remove.state<PinSettings>();
+  add_directory(remove, removal.directory);
+  remove.argument("NAME", removal.name, "Name of the pin");
+  remove.on_run([&removal] { return remove_pin(removal); });
+}
+
+}  // namespace varve::cli
