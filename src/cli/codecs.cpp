@@ -3,12 +3,21 @@
 #ifdef VARVE_CLI_COMPRESS
 #include "varve/compress/codecs.hpp"
 #endif
+#ifdef VARVE_CLI_STREAM
+#include "varve/stream/codec.hpp"
+#endif
 
 namespace varve::cli {
 
 #ifdef VARVE_CLI_COMPRESS
 
-std::vector<std::shared_ptr<const Codec>> all_codecs() { return compress::all_codecs(); }
+std::vector<std::shared_ptr<const Codec>> all_codecs() {
+  auto codecs = compress::all_codecs();
+#ifdef VARVE_CLI_STREAM
+  codecs.push_back(stream::batch_codec());
+#endif
+  return codecs;
+}
 
 Result<Compression> parse_compression(std::string_view text) {
   return compress::parse_compression(text);

@@ -34,6 +34,7 @@ class VARVE_EXPORT Service {
 
   // The broker.
   virtual Result<void> close() = 0;
+  virtual bool is_closed() const = 0;
   virtual const BrokerOptions& options() const = 0;  // `environment` is never null
   virtual std::string cluster_id() const = 0;
   virtual std::string location() const = 0;  // the directory

@@ -83,11 +83,14 @@ class VARVE_EXPORT Transaction {
   // new producer with the same id, and continue from the committed offsets.
   Result<void> commit();
 
-  // The same, and commits the positions of `consumer` for its group in the transaction. If the
-  // transaction aborts, `consumer` returns to the group's committed offsets.
+  // The same, and commits the positions of `consumer` for its group in the transaction. It aborts
+  // with Errc::rebalance_in_progress, Errc::illegal_generation or Errc::unknown_member_id if the group
+  // has rebalanced meanwhile. After any error, `consumer` returns to the group's committed offsets.
   Result<void> commit(Consumer& consumer);
 
+  // Discards the transaction's records. `consumer` returns to the group's committed offsets.
   Result<void> abort();
+  Result<void> abort(Consumer& consumer);
 
  private:
   friend class Producer;

@@ -47,6 +47,7 @@ struct JoinRequest {
   std::vector<GroupProtocol> protocols{};
   bool require_member_id = false;    // JoinGroup v4+: a new member gets Errc::member_id_required
   bool can_skip_assignment = false;  // JoinGroup v9+
+  bool in_process = false;           // the member cannot outlive the broker
 };
 
 struct JoinedMember {

@@ -1,0 +1,56 @@
+# varve::stream: topics, consumer groups and transactions.
+
+if(NOT TARGET varve_compress)
+  message(FATAL_ERROR "VARVE_WITH_STREAM needs VARVE_WITH_COMPRESS=ON")
+endif()
+find_package(isal MODULE REQUIRED)
+if(NOT TARGET fmt::fmt)
+  find_package(fmt 9 REQUIRED)
+endif()
+
+set(sources
+    base/error.cpp
+    base/executor.cpp
+    base/table.cpp
+    base/volume.cpp
+    format/batch.cpp
+    format/stored_batch.cpp
+    records.cpp
+    partition/fetch.cpp
+    partition/partition.cpp
+    partition/partition_log.cpp
+    partition/partition_open.cpp
+    partition/partition_reader.cpp
+    partition/producer_snapshots.cpp
+    partition/producer_state.cpp
+    partition/topic_settings.cpp
+    group/consumer_protocol.cpp
+    group/group.cpp
+    group/group_coordinator.cpp
+    group/group_offsets.cpp
+    transaction/producer_ids.cpp
+    transaction/transaction_coordinator.cpp
+    transaction/transaction_record.cpp
+    catalog.cpp
+    local_service.cpp
+    client/broker.cpp
+    client/consumer.cpp
+    client/membership.cpp
+    client/partitioner.cpp
+    client/producer.cpp)
+file(GLOB headers CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/include/varve/stream/*.hpp")
+
+varve_add_component(
+  stream
+  TARGET varve_stream
+  DESCRIPTION "Topics, consumer groups and transactions on varve's logs"
+  SOURCES ${sources}
+  HEADERS ${headers}
+  REQUIRES core compress
+  FIND_STATIC_DEPENDENCIES "isal MODULE" "fmt 9"
+  FIND_MODULES Findisal.cmake
+  PKG_CONFIG_STATIC_REQUIRES "libisal" "fmt")
+target_link_libraries(
+  varve_stream
+  PUBLIC varve::core varve::compress
+  PRIVATE isal::isal fmt::fmt)

@@ -1,0 +1,68 @@
+// Context: what all parts of one broker share.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <cstring>
+#include <initializer_list>
+#include <memory>
+#include <string_view>
+
+#include "stream/api/common.hpp"
+#include "stream/base/executor.hpp"
+#include "varve/detail/base/guard.hpp"
+#include "varve/stream/options.hpp"
+#include "varve/stream/volume.hpp"
+
+namespace varve::inline v0::stream {
+
+struct Counters {
+  using Counter = std::atomic<std::uint64_t>;
+  Counter records_in{0};
+  Counter batches_in{0};
+  Counter bytes_in{0};
+  Counter bytes_out{0};
+  Counter batches_refused{0};
+  Counter batches_duplicate{0};
+  Counter fetches{0};
+  Counter flushes{0};
+  Counter storage_errors{0};
+  Counter rebalances{0};
+  Counter offset_commits{0};
+  Counter transactions_committed{0};
+  Counter transactions_aborted{0};
+  Counter partitions_offline{0};
+  Counter fetches_waiting{0};
+};
+
+inline Status closed_status() { return {Errc::broker_not_available, "the broker is closed"}; }
+
+struct Context {
+  BrokerOptions options;
+  std::shared_ptr<Volume> volume;
+  Counters counters;
+  std::atomic<bool> closed{false};
+  Executor executor;
+
+  std::int64_t now_ms() const { return options.environment->now().time_since_epoch().count(); }
+
+  // A version 4 UUID whose text does not begin with '-', which would look like a flag.
+  Uuid random_uuid() const {
+    const std::uint64_t bits[] = {options.environment->random(), options.environment->random()};
+    Uuid id{};
+    std::memcpy(id.data(), bits, id.size());
+    id[0] &= 0x7F;
+    id[6] = static_cast<std::uint8_t>((id[6] & 0x0F) | 0x40);
+    id[8] = static_cast<std::uint8_t>((id[8] & 0x3F) | 0x80);
+    return id;
+  }
+
+  void log(LogLevel level, std::string_view event, std::initializer_list<LogField> fields) const {
+    if (!options.logger || level < options.logger->level()) return;
+    (void)detail::guarded([&] {
+      options.logger->log({level, event, {fields.begin(), fields.size()}});
+    });
+  }
+};
+
+}  // namespace varve::inline v0::stream

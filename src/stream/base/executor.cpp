@@ -1,0 +1,151 @@
+#include "stream/base/executor.hpp"
+
+#include "varve/detail/base/guard.hpp"
+#include "varve/detail/base/try.hpp"
+
+namespace varve::inline v0::stream {
+
+Deferred::~Deferred() {
+  for (const Task& task : tasks_) (void)detail::guarded(task);
+}
+
+Result<void> Executor::start(std::uint32_t threads) {
+  flushing_max_ = threads - 2;
+  stopped_ = false;
+  for (std::uint32_t i = 0; i < threads; ++i) {
+    VARVE_TRY_ASSIGN(auto worker, detail::ServiceThread::start("varve-stream", [this] { work(); }));
+    workers_.push_back(std::move(worker));
+  }
+  VARVE_TRY_ASSIGN(timer_thread_,
+                   detail::ServiceThread::start("varve-timer", [this] { run_timers(); }));
+  return {};
+}
+
+void Executor::stop() {
+  std::map<Timer, Task> dropped;
+  {
+    const std::lock_guard lock(timer_mutex_);
+    timers_stopped_ = true;
+    dropped.swap(timers_);
+  }
+  timers_changed_.notify_all();
+  timer_thread_.reset();
+  {
+    const std::lock_guard lock(mutex_);
+    stopping_ = true;
+  }
+  has_work_.notify_all();
+  workers_.clear();
+}
+
+void Executor::enqueue(std::deque<Task>& queue, Task task) {
+  std::unique_lock lock(mutex_);
+  if (stopped_) {
+    lock.unlock();
+    return task();
+  }
+  queue.push_back(std::move(task));
+  lock.unlock();
+  has_work_.notify_one();
+}
+
+void Executor::work() {
+  std::unique_lock lock(mutex_);
+  while (!stopped_) {
+    const bool flush = !flushes_.empty() && flushing_ < flushing_max_;
+    if (!flush && tasks_.empty()) {
+      if (stopping_ && running_ == 0) {
+        stopped_ = true;
+        has_work_.notify_all();
+      } else {
+        has_work_.wait(lock);
+      }
+      continue;
+    }
+    std::deque<Task>& queue = flush ? flushes_ : tasks_;
+    Task task = std::move(queue.front());
+    queue.pop_front();
+    ++running_;
+    flushing_ += flush ? 1 : 0;
+    lock.unlock();
+    (void)detail::guarded(task);
+    task = nullptr;
+    lock.lock();
+    --running_;
+    flushing_ -= flush ? 1 : 0;
+  }
+}
+
+Executor::Timer Executor::at(Clock::time_point when, Task task) {
+  const std::lock_guard lock(timer_mutex_);
+  const Timer timer{when, ++timer_count_};
+  if (timers_stopped_) return timer;
+  timers_.emplace(timer, std::move(task));
+  if (when < wakes_at_) timers_changed_.notify_one();
+  return timer;
+}
+
+void Executor::cancel(const Timer& timer) {
+  decltype(timers_)::node_type removed;
+  const std::lock_guard lock(timer_mutex_);
+  removed = timers_.extract(timer);
+}
+
+void Executor::run_timers() {
+  std::unique_lock lock(timer_mutex_);
+  while (!timers_stopped_) {
+    wakes_at_ = timers_.empty() ? Clock::time_point::max() : timers_.begin()->first.first;
+    if (timers_.empty()) {
+      timers_changed_.wait(lock);
+    } else if (const Clock::time_point due = wakes_at_; due > Clock::now()) {
+      timers_changed_.wait_until(lock, due);
+    } else {
+      auto timer = timers_.extract(timers_.begin());
+      lock.unlock();
+      (void)detail::guarded(timer.mapped());
+      timer = {};
+      lock.lock();
+    }
+  }
+}
+
+struct Strand::Queue {
+  Executor* executor = nullptr;
+  std::mutex mutex;
+  std::vector<Task> tasks;
+  bool scheduled = false;
+};
+
+Strand::Strand(Executor& executor) : queue_(std::make_shared<Queue>()) {
+  queue_->executor = &executor;
+}
+
+void Strand::post(Task task) const {
+  {
+    const std::lock_guard lock(queue_->mutex);
+    queue_->tasks.push_back(std::move(task));
+    if (std::exchange(queue_->scheduled, true)) return;
+  }
+  queue_->executor->post([queue = queue_] { drain(queue); });
+}
+
+// Runs what is queued now, then goes to the back of the pool's queue so that others get a turn.
+void Strand::drain(const std::shared_ptr<Queue>& queue) {
+  std::vector<Task> tasks;
+  {
+    const std::lock_guard lock(queue->mutex);
+    tasks.swap(queue->tasks);
+  }
+  for (Task& task : tasks) {
+    (void)detail::guarded(task);
+    task = nullptr;
+  }
+  {
+    const std::lock_guard lock(queue->mutex);
+    queue->scheduled = !queue->tasks.empty();
+    if (!queue->scheduled) return;
+  }
+  queue->executor->post([queue] { drain(queue); });
+}
+
+}  // namespace varve::inline v0::stream

@@ -1,0 +1,225 @@
+#include "stream/base/table.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "varve/detail/base/system_error.hpp"
+#include "varve/detail/base/try.hpp"
+
+namespace varve::inline v0::stream {
+namespace {
+
+constexpr std::uint32_t table_segment_bytes = 8u << 20;
+constexpr std::uint64_t table_rewrite_bytes_min = 1u << 20;
+constexpr std::uint64_t table_chunk_bytes = 256u << 10;
+
+std::uint64_t entry_bytes(std::string_view key, std::size_t value_bytes) {
+  constexpr std::uint64_t overhead = 16;
+  return overhead + key.size() + value_bytes;
+}
+
+std::uint64_t change_bytes(const KeyValue& change) {
+  return entry_bytes(change.key, change.value ? change.value->size() : 0);
+}
+
+}  // namespace
+
+Result<void> Table::open(bool create) {
+  const std::lock_guard lock(io_mutex_);
+  auto opened = open_log(create);
+  if (opened && log_) opened = replay();
+  if (opened || opened.error() != varve::Errc::corrupt) return opened;
+  return Error(varve::Errc::corrupt, opened.error().context() + "; restore " + folder_ +
+                                         " from a backup, or run `varve salvage` on it");
+}
+
+Result<void> Table::open_log(bool create) {
+  auto storage = context_.volume->open(folder_, create);
+  if (!storage) {
+    if (!create && detail::is_missing(storage.error())) return {};
+    return storage.error();
+  }
+  Options options;
+  options.segment_bytes = table_segment_bytes;
+  options.batch_bytes_max = table_segment_bytes - 8192;
+  options.reserve_bytes = 64u << 10;
+  options.logger = context_.options.logger;
+  options.environment = context_.options.environment;
+  VARVE_TRY_ASSIGN(log_, Log::open(*std::move(storage), std::move(options)));
+  // After a kill, the last records may be in the page cache only.
+  return log_->sync();
+}
+
+Result<void> Table::replay() {
+  Reader reader = log_->reader(log_->start_offset());
+  const std::lock_guard lock(mutex_);
+  for (const RecordView& record : reader) {
+    if (!record.key) return undecodable();
+    KeyValue change{std::string(text(*record.key))};
+    if (record.value) change.value = text(*record.value);
+    log_bytes_ += change_bytes(change);
+    apply(change);
+  }
+  return reader.status();
+}
+
+Result<void> Table::close() {
+  const std::lock_guard lock(io_mutex_);
+  closed_ = true;
+  auto log = std::exchange(log_, std::nullopt);
+  return log ? log->close() : Result<void>();
+}
+
+Error Table::undecodable() const {
+  return {varve::Errc::unsupported_format,
+          context_.volume->describe() + "/" + folder_ +
+              " has an entry that this version of varve cannot read; use a newer version"};
+}
+
+std::optional<std::string> Table::get(std::string_view key) const {
+  const std::lock_guard lock(mutex_);
+  const auto found = values_.find(key);
+  return found == values_.end() ? std::nullopt : std::optional(found->second);
+}
+
+Table::Changes Table::scan(std::string_view prefix) const {
+  Changes found;
+  const std::lock_guard lock(mutex_);
+  for (auto at = values_.lower_bound(prefix); at != values_.end() && at->first.starts_with(prefix);
+       ++at)
+    found.push_back({at->first, at->second});
+  return found;
+}
+
+void Table::enqueue(Changes changes, Done<Status> done) {
+  const std::lock_guard lock(mutex_);
+  queue_.push_back({std::move(changes), std::move(done)});
+}
+
+void Table::kick() {
+  {
+    const std::lock_guard lock(mutex_);
+    if (queue_.empty() || std::exchange(draining_, true)) return;
+  }
+  context_.executor.post_flush([this] { drain(); });
+}
+
+void Table::write(Changes changes, Done<Status> done) {
+  enqueue(std::move(changes), std::move(done));
+  kick();
+}
+
+Status Table::write_now(Changes changes) {
+  Write one{std::move(changes), nullptr};
+  commit({&one, 1});
+  return one.status;
+}
+
+void Table::drain() {
+  std::vector<Write> writes;
+  {
+    const std::lock_guard lock(mutex_);
+    writes.swap(queue_);
+  }
+  if (!detail::guarded([&] { commit(writes); })) {
+    const std::lock_guard lock(io_mutex_);
+    failed_ = true;
+    for (Write& one : writes) one.status.code = Errc::storage_error;
+  }
+  for (Write& one : writes)
+    if (one.done) (void)detail::guarded([&] { one.done(std::move(one.status)); });
+  {
+    const std::lock_guard lock(mutex_);
+    draining_ = false;
+  }
+  kick();
+}
+
+void Table::commit(std::span<Write> writes) {
+  const std::lock_guard io(io_mutex_);
+  bool appended = false;
+  std::optional<Error> unsynced;
+  for (Write& one : writes) {
+    if (one.changes.empty()) continue;
+    // Reopening would discard the writes that are appended but not applied yet.
+    auto written = appended ? Result<void>() : make_writable();
+    if (written) written = append(one.changes);
+    if (!written) one.status = to_status(written.error());
+    appended = appended || written.has_value();
+  }
+  if (auto synced = appended ? log_->sync() : Result<void>(); !synced) {
+    failed_ = true;
+    unsynced = synced.error();
+  }
+  for (Write& one : writes) {
+    if (unsynced && !one.changes.empty()) one.status = to_status(*unsynced);
+    if (one.status.code == Errc::storage_error) ++context_.counters.storage_errors;
+    if (!one.status.ok()) continue;
+    const std::lock_guard lock(mutex_);
+    for (const KeyValue& change : one.changes) apply(change);
+  }
+  // A failure loses nothing, and the next write tries again.
+  if (appended && !failed_ && log_bytes_ > std::max(4 * live_bytes_, table_rewrite_bytes_min))
+    (void)rewrite();
+}
+
+// A failed write may have reached the disk. Rewriting the table from memory undoes it.
+Result<void> Table::make_writable() {
+  if (closed_) return closed_status().error();
+  if (failed_) log_.reset();
+  if (!log_) VARVE_TRY(open_log(true));
+  if (failed_) VARVE_TRY(rewrite());
+  failed_ = false;
+  return {};
+}
+
+Result<void> Table::append(std::span<const KeyValue> changes) {
+  std::vector<Record> records;
+  std::uint64_t size = 0;
+  for (const KeyValue& change : changes) {
+    records.push_back({bytes(change.key)});
+    if (change.value) records.back().value = bytes(*change.value);
+    size += change_bytes(change);
+  }
+  auto appended = log_->append(records, {.ack = Ack::os});
+  if (appended) {
+    log_bytes_ += size;
+    return {};
+  }
+  if (appended.error() == varve::Errc::batch_too_large)
+    return Error(Errc::message_too_large, "one change of the broker's state is limited to 8 MiB");
+  failed_ = failed_ || !detail::is_transient(appended.error());
+  return appended.error();
+}
+
+Result<void> Table::rewrite() {
+  const Offset begin = log_->end_offset();
+  Changes chunk;
+  std::uint64_t size = 0;
+  for (const auto& [key, value] : values_) {
+    const std::uint64_t more = entry_bytes(key, value.size());
+    if (!chunk.empty() && size + more > table_chunk_bytes) {
+      VARVE_TRY(append(std::exchange(chunk, {})));
+      size = 0;
+    }
+    chunk.push_back({key, value});
+    size += more;
+  }
+  if (!chunk.empty()) VARVE_TRY(append(chunk));
+  VARVE_TRY(log_->sync());
+  VARVE_TRY(log_->truncate_prefix(begin));
+  log_bytes_ = live_bytes_;
+  return {};
+}
+
+void Table::apply(const KeyValue& change) {
+  if (const auto old = values_.find(change.key); old != values_.end()) {
+    live_bytes_ -= entry_bytes(old->first, old->second.size());
+    values_.erase(old);
+  }
+  if (!change.value) return;
+  values_.emplace(change.key, *change.value);
+  live_bytes_ += change_bytes(change);
+}
+
+}  // namespace varve::inline v0::stream

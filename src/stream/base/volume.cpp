@@ -1,0 +1,83 @@
+#include "varve/stream/volume.hpp"
+
+#include <map>
+#include <mutex>
+#include <utility>
+
+#include "varve/detail/base/system_error.hpp"
+#include "varve/detail/base/try.hpp"
+#include "varve/file_storage.hpp"
+#include "varve/memory_storage.hpp"
+
+namespace varve::inline v0::stream {
+namespace {
+
+class FileVolume final : public Volume {
+ public:
+  explicit FileVolume(std::shared_ptr<StorageBackend> root)
+      : root_(std::move(root)), path_(root_->describe()) {}
+
+  std::string describe() const override { return path_.string(); }
+
+  Result<std::shared_ptr<StorageBackend>> open(std::string_view folder, bool create) override {
+    VARVE_TRY(check(folder));
+    return open_file_storage(path_ / folder, create);
+  }
+
+  Result<void> remove(std::string_view folder) override {
+    VARVE_TRY(check(folder));
+    std::error_code error;
+    if (std::filesystem::remove_all(path_ / folder, error) == 0) return {};
+    if (error) return Error(error, "deleting " + (path_ / folder).string());
+    return root_->sync_names();
+  }
+
+ private:
+  static Result<void> check(std::string_view folder) {
+    if (folder.empty() || folder == "." || folder == ".." ||
+        folder.find_first_of(std::string_view("/\0", 2)) != std::string_view::npos)
+      return Error(varve::Errc::invalid_argument, "not a folder name: " + std::string(folder));
+    return {};
+  }
+
+  std::shared_ptr<StorageBackend> root_;
+  std::filesystem::path path_;
+};
+
+class MemoryVolume final : public Volume {
+ public:
+  std::string describe() const override { return "memory"; }
+
+  Result<std::shared_ptr<StorageBackend>> open(std::string_view folder, bool create) override {
+    const std::lock_guard lock(mutex_);
+    const auto found = folders_.find(std::string(folder));
+    if (found != folders_.end()) return found->second;
+    if (!create) return detail::system_error(ENOENT, std::string(folder));
+    return folders_[std::string(folder)] = make_memory_storage();
+  }
+
+  Result<void> remove(std::string_view folder) override {
+    const std::lock_guard lock(mutex_);
+    folders_.erase(std::string(folder));
+    return {};
+  }
+
+ private:
+  std::mutex mutex_;
+  std::map<std::string, std::shared_ptr<StorageBackend>> folders_;
+};
+
+}  // namespace
+
+Result<std::shared_ptr<Volume>> open_file_volume(const std::filesystem::path& directory) {
+  VARVE_TRY_ASSIGN(auto root, open_file_storage(directory, true));
+  if (root->stat("MANIFEST")) {
+    return Error(varve::Errc::invalid_argument,
+                 root->describe() + " holds a single log; a broker needs a directory of its own");
+  }
+  return std::shared_ptr<Volume>(std::make_shared<FileVolume>(std::move(root)));
+}
+
+std::shared_ptr<Volume> make_memory_volume() { return std::make_shared<MemoryVolume>(); }
+
+}  // namespace varve::inline v0::stream

@@ -1,0 +1,151 @@
+#include "varve/stream/broker.hpp"
+
+#include <algorithm>
+#include <limits>
+#include <utility>
+
+#include "stream/base/context.hpp"
+#include "stream/client/consumer_impl.hpp"
+#include "stream/client/producer_impl.hpp"
+#include "stream/local_service.hpp"
+#include "stream/partition/topic_settings.hpp"
+#include "varve/detail/base/try.hpp"
+
+namespace varve::inline v0::stream {
+namespace {
+
+std::int32_t partition_count_of(const TopicOptions& options) {
+  constexpr std::uint32_t count_max = std::numeric_limits<std::int32_t>::max();
+  return static_cast<std::int32_t>(std::min(options.partitions, count_max));
+}
+
+Offset public_offset(std::int64_t offset) {
+  return {static_cast<std::uint64_t>(std::max<std::int64_t>(offset, 0))};
+}
+
+}  // namespace
+
+Result<Broker> Broker::open(const std::filesystem::path& directory, BrokerOptions options) {
+  VARVE_TRY_ASSIGN(auto volume, open_file_volume(directory));
+  return open(std::move(volume), std::move(options));
+}
+
+Result<Broker> Broker::open(std::shared_ptr<Volume> volume, BrokerOptions options) {
+  VARVE_TRY_ASSIGN(auto service, open_local_service(std::move(volume), std::move(options)));
+  return Broker(std::move(service));
+}
+
+Broker::Broker(std::shared_ptr<Service> service) noexcept : service_(std::move(service)) {}
+Broker::Broker(Broker&&) noexcept = default;
+
+Broker& Broker::operator=(Broker&& other) noexcept {
+  if (this != &other) {
+    const Broker replaced(std::move(*this));
+    service_ = std::move(other.service_);
+  }
+  return *this;
+}
+
+Broker::~Broker() {
+  if (service_) (void)detail::guarded([&] { (void)close(); });
+}
+
+Result<void> Broker::close() { return service_->close(); }
+
+Result<void> Broker::create_topic(std::string_view name, const TopicOptions& options) {
+  CreateTopicRequest request{std::string(name), partition_count_of(options), to_config(options)};
+  const auto created = wait_for<TopicResult>(
+      [&](auto done) { service_->create_topic(std::move(request), std::move(done)); });
+  return created.status.result();
+}
+
+Result<void> Broker::alter_topic(std::string_view name, const TopicOptions& options) {
+  const TopicPtr topic = service_->topic(name);
+  const std::int32_t total = partition_count_of(options);
+  const auto grow = [&](bool validate_only) -> Result<void> {
+    if (!topic || total <= std::ssize(topic->partitions)) return {};
+    const auto status = wait_for<Status>([&](auto done) {
+      service_->add_partitions(topic->name, total, validate_only, std::move(done));
+    });
+    return status.result();
+  };
+  VARVE_TRY(grow(true));
+  AlterConfigRequest request{std::string(name), {}, true};
+  for (const auto& [key, value] : to_config(options))
+    request.changes.push_back({key, ConfigOp::set, value});
+  const auto altered = wait_for<Status>(
+      [&](auto done) { service_->alter_config(std::move(request), std::move(done)); });
+  VARVE_TRY(altered.result());
+  return grow(false);
+}
+
+Result<void> Broker::remove_topic(std::string_view name) {
+  const auto status = wait_for<Status>(
+      [&](auto done) { service_->delete_topic(std::string(name), std::move(done)); });
+  return status.result();
+}
+
+Result<std::vector<TopicInfo>> Broker::topics() const {
+  if (service_->is_closed()) return closed_status().error();
+  std::vector<TopicInfo> all;
+  for (const TopicPtr& topic : service_->topics()) {
+    std::vector<TopicPartition> ids;
+    for (std::int32_t i = 0; i < std::ssize(topic->partitions); ++i)
+      ids.push_back({topic->name, i});
+    const auto described = wait_for<std::vector<PartitionDescription>>(
+        [&](auto done) { service_->describe_partitions(std::move(ids), false, std::move(done)); });
+    TopicInfo& info = all.emplace_back(TopicInfo{topic->name, {}, topic->config});
+    for (const PartitionDescription& one : described)
+      info.partitions.push_back(
+          {public_offset(one.log_start_offset), public_offset(one.high_watermark)});
+  }
+  return all;
+}
+
+Result<std::vector<GroupInfo>> Broker::groups() const {
+  if (service_->is_closed()) return closed_status().error();
+  std::vector<GroupInfo> all;
+  for (const GroupDescription& listed : service_->list_groups()) {
+    const GroupDescription group = service_->describe_group(listed.group);
+    if (group.state == GroupState::dead) continue;
+    GroupInfo& info = all.emplace_back(GroupInfo{group.group, std::string(to_text(group.state))});
+    for (const MemberDescription& member : group.members) info.members.push_back(member.member_id);
+    const auto lags = wait_for<std::vector<PartitionLag>>(
+        [&](auto done) { service_->group_lag(group.group, std::move(done)); });
+    for (const PartitionLag& one : lags) {
+      const auto partition = static_cast<std::uint32_t>(one.partition.partition);
+      info.positions.push_back({{one.partition.topic, partition, public_offset(one.committed)},
+                                static_cast<std::uint64_t>(one.lag)});
+    }
+  }
+  return all;
+}
+
+Result<void> Broker::remove_group(std::string_view name) {
+  if (service_->is_closed()) return closed_status().error();
+  const auto error = wait_for<Errc>(
+      [&](auto done) { service_->delete_group(std::string(name), std::move(done)); });
+  return Status{error, "group '" + std::string(name) + "'"}.result();
+}
+
+Result<Producer> Broker::producer(ProducerOptions options) {
+  auto impl = std::make_shared<Producer::Impl>(service_, std::move(options));
+  VARVE_TRY(impl->init());
+  return Producer(std::move(impl));
+}
+
+Result<Consumer> Broker::consumer(std::vector<std::string> topics, ConsumerOptions options) {
+  if (service_->is_closed()) return closed_status().error();
+  if (topics.empty()) return Error(Errc::invalid_request, "a consumer needs at least one topic");
+  for (const std::string& name : topics) {
+    const auto resolved = wait_for<TopicResult>(
+        [&](auto done) { service_->resolve_topic(name, true, std::move(done)); });
+    VARVE_TRY(resolved.status.result());
+  }
+  auto impl = std::make_unique<Consumer::Impl>(service_, std::move(topics), std::move(options));
+  // This fixes Start::latest now. next() reports a damaged partition.
+  if (impl->group().empty()) (void)impl->assign_all();
+  return Consumer(std::move(impl));
+}
+
+}  // namespace varve::inline v0::stream

@@ -1,0 +1,241 @@
+#include <algorithm>
+#include <thread>
+#include <utility>
+
+#include "stream/base/context.hpp"
+#include "stream/client/consumer_impl.hpp"
+#include "varve/detail/base/try.hpp"
+
+namespace varve::inline v0::stream {
+namespace {
+
+// How soon a consumer notices a rebalance or a new partition.
+constexpr Millis heartbeat_interval{100};
+constexpr Millis pause_after_error{1000};
+
+Error partition_error(const TopicPartition& partition, const Status& status) {
+  return {status.code,
+          partition.topic + "-" + std::to_string(partition.partition) + ": " + status.message};
+}
+
+}  // namespace
+
+Consumer::Impl::Impl(std::shared_ptr<Service> service, std::vector<std::string> topics,
+                     ConsumerOptions options)
+    : service_(std::move(service)), topics_(std::move(topics)), options_(std::move(options)) {
+  if (!options_.group.empty()) membership_.emplace(*service_, topics_, options_);
+}
+
+Result<void> Consumer::Impl::assign_all() {
+  const bool first = cursors_.empty() && fetches_ == 0;
+  for (const std::string& name : topics_) {
+    const TopicPtr topic = service_->topic(name);
+    for (std::int32_t i = 0; topic && i < std::ssize(topic->partitions); ++i) {
+      // All records of a partition that appears later are new.
+      const auto position = first ? std::nullopt : std::optional<std::int64_t>(0);
+      cursors_.try_emplace({name, i}, Cursor{topic->id, position});
+    }
+  }
+  return look_up_positions();
+}
+
+// False while the group has not assigned partitions.
+Result<bool> Consumer::Impl::follow_assignment(Clock::time_point deadline) {
+  if (service_->is_closed()) return closed_status().error();
+  // A deleted topic's positions mean nothing in a new one with its name.
+  const auto deleted = std::erase_if(
+      cursors_, [&](const auto& cursor) { return !service_->topic(cursor.second.topic_id); });
+  if (deleted != 0) fetched_.clear();
+  if (!membership_) {
+    VARVE_TRY(assign_all());
+    return true;
+  }
+  if (!membership_->is_current()) {
+    interrupted_ = uncommitted_;
+    cursors_.clear();
+    fetched_.clear();
+    VARVE_TRY_ASSIGN(const bool joined, membership_->join(deadline));
+    if (!joined) return false;
+  }
+  for (const TopicPartition& partition : membership_->assignment()) {
+    if (const TopicPtr topic = service_->topic(partition.topic))
+      cursors_.try_emplace(partition, Cursor{topic->id});
+  }
+  VARVE_TRY(look_up_positions());
+  return true;
+}
+
+// A partition with offsets in an open transaction stays without a position until that has ended.
+Result<void> Consumer::Impl::look_up_positions() {
+  std::vector<TopicPartition> missing;
+  for (const auto& [partition, cursor] : cursors_)
+    if (!cursor.position && cursor.paused_until <= Clock::now()) missing.push_back(partition);
+  if (missing.empty()) return {};
+  FetchOffsetsResult committed;
+  if (membership_) {
+    committed = wait_for<FetchOffsetsResult>([&](auto done) {
+      service_->fetch_offsets({options_.group, missing, true}, std::move(done));
+    });
+    if (committed.error != Errc::none) return Error(committed.error, "reading the group's offsets");
+  }
+  committed.offsets.resize(missing.size());
+  Result<void> result;
+  for (std::size_t i = 0; i < missing.size(); ++i) {
+    Cursor& cursor = cursors_.at(missing[i]);
+    if (committed.offsets[i].error != Errc::none) continue;
+    if (committed.offsets[i].offset >= 0)
+      cursor.position = committed.offsets[i].offset;
+    else if (auto found = reset(missing[i], cursor); !found)
+      result = std::move(found);
+  }
+  return result;
+}
+
+Result<void> Consumer::Impl::reset(const TopicPartition& partition, Cursor& cursor) {
+  const std::int64_t where =
+      options_.start == Start::earliest ? ListOffsetRequest::earliest : ListOffsetRequest::latest;
+  const auto found = wait_for<OffsetResult>([&](auto done) {
+    service_->list_offset({partition, where, options_.isolation}, std::move(done));
+  });
+  if (found.status.ok()) {
+    cursor.position = found.offset;
+    return {};
+  }
+  cursor.paused_until = Clock::now() + pause_after_error;
+  return partition_error(partition, found.status);
+}
+
+Result<void> Consumer::Impl::fetch(Clock::time_point deadline) {
+  FetchRequest request;
+  request.isolation = options_.isolation;
+  request.wait =
+      std::clamp(std::chrono::ceil<Millis>(deadline - Clock::now()), Millis(0), heartbeat_interval);
+  request.bytes_max = 4 << 20;
+  for (const auto& [partition, cursor] : cursors_) {
+    if (cursor.position && cursor.paused_until <= Clock::now())
+      request.partitions.push_back({partition, *cursor.position});
+  }
+  auto& wanted = request.partitions;
+  if (wanted.empty()) {
+    std::this_thread::sleep_for(request.wait);
+    return {};
+  }
+  // The first partition is served first, so they take turns.
+  std::rotate(wanted.begin(),
+              wanted.begin() + static_cast<std::ptrdiff_t>(fetches_++ % wanted.size()),
+              wanted.end());
+  auto results =
+      wait_for<FetchResult>([&](auto done) { service_->fetch(request, std::move(done)); });
+  for (std::size_t i = 0; i < results.size(); ++i) {
+    const TopicPartition& partition = wanted[i].from;
+    const Status status = results[i].status;
+    std::optional<Error> error;
+    if (status.code == Errc::offset_out_of_range) {
+      if (auto found = reset(partition, cursors_.at(partition)); !found) error = found.error();
+    } else if (!status.ok()) {
+      cursors_.at(partition).paused_until = Clock::now() + pause_after_error;
+      if (status.code != Errc::unknown_topic_or_partition)
+        error = partition_error(partition, status);
+    }
+    if (error || !results[i].batches.empty())
+      fetched_.push_back({partition, {std::move(results[i]), wanted[i].offset}, std::move(error)});
+  }
+  return {};
+}
+
+Result<std::optional<Message>> Consumer::Impl::take() {
+  for (; !fetched_.empty(); fetched_.pop_front()) {
+    Fetched& front = fetched_.front();
+    auto record =
+        front.error ? Result<std::optional<RecordView>>(*front.error) : front.records.next();
+    if (!record.has_value()) {
+      fetched_.pop_front();
+      return record.error();
+    }
+    cursors_.at(front.partition).position = front.records.next_offset();
+    if (*record) {
+      uncommitted_ = true;
+      return std::optional(Message{
+          front.partition.topic, static_cast<std::uint32_t>(front.partition.partition), **record});
+    }
+  }
+  return std::optional<Message>();
+}
+
+Result<std::optional<Message>> Consumer::Impl::next(Millis timeout) {
+  Clock::time_point now = Clock::now();
+  const auto deadline = now + std::clamp<Millis>(timeout, Millis(0), std::chrono::hours(24 * 365));
+  for (bool fetched = false;; fetched = true, now = Clock::now()) {
+    if (now >= check_at_) {
+      VARVE_TRY_ASSIGN(const bool assigned, follow_assignment(deadline));
+      if (!assigned) return std::optional<Message>();
+      check_at_ = now + heartbeat_interval;
+    }
+    auto message = take();
+    if (!message.has_value() || *message || (fetched && now >= deadline)) return message;
+    VARVE_TRY(fetch(deadline));
+  }
+}
+
+Result<void> Consumer::Impl::seek(const Location& to) {
+  const TopicPartition partition{to.topic, static_cast<std::int32_t>(to.partition)};
+  const auto cursor = cursors_.find(partition);
+  if (cursor == cursors_.end()) {
+    return partition_error(
+        partition, {Errc::unknown_topic_or_partition, "it is not assigned to this consumer"});
+  }
+  cursor->second.position = static_cast<std::int64_t>(to.offset.value);
+  cursor->second.paused_until = {};
+  std::erase_if(fetched_, [&](const Fetched& one) { return one.partition == partition; });
+  return {};
+}
+
+std::vector<Location> Consumer::Impl::positions() const {
+  std::vector<Location> all;
+  for (const auto& [partition, cursor] : cursors_) {
+    if (!cursor.position) continue;
+    all.push_back({partition.topic,
+                   static_cast<std::uint32_t>(partition.partition),
+                   {static_cast<std::uint64_t>(*cursor.position)}});
+  }
+  return all;
+}
+
+Result<void> Consumer::Impl::commit(const TransactionRef& transaction) {
+  if (!membership_) return Error(Errc::invalid_group_id, "set ConsumerOptions::group to commit");
+  if (service_->is_closed()) return closed_status().error();
+  // The transaction may hold the results of records that will be delivered again.
+  if (interrupted_ && !transaction.transactional_id.empty())
+    return Error(Errc::rebalance_in_progress, "the group has rebalanced during the transaction");
+  uncommitted_ = interrupted_ = false;
+  CommitRequest request{
+      membership_->member(), {}, transaction.transactional_id, transaction.producer};
+  for (const auto& [partition, cursor] : cursors_)
+    if (cursor.position) request.offsets.push_back({partition, *cursor.position});
+  if (request.offsets.empty()) return {};
+  const auto result = wait_for<ItemErrors>(
+      [&](auto done) { service_->commit_offsets(std::move(request), std::move(done)); });
+  if (result.error == Errc::none) return {};
+  check_at_ = {};
+  return Error(result.error, "committing the offsets of group '" + options_.group + "'");
+}
+
+void Consumer::Impl::rewind() {
+  if (!membership_) return;
+  uncommitted_ = interrupted_ = false;
+  fetched_.clear();
+  for (auto& [partition, cursor] : cursors_) cursor.position.reset();
+  check_at_ = {};
+}
+
+Consumer::Consumer(std::unique_ptr<Impl> impl) noexcept : impl_(std::move(impl)) {}
+Consumer::Consumer(Consumer&&) noexcept = default;
+Consumer& Consumer::operator=(Consumer&&) noexcept = default;
+Consumer::~Consumer() = default;
+
+Result<std::optional<Message>> Consumer::next(Millis timeout) & { return impl_->next(timeout); }
+Result<void> Consumer::seek(const Location& to) { return impl_->seek(to); }
+Result<void> Consumer::commit() { return impl_->commit({}); }
+std::vector<Location> Consumer::positions() const { return impl_->positions(); }
+
+}  // namespace varve::inline v0::stream

@@ -1,0 +1,65 @@
+// The state of a Consumer.
+#pragma once
+
+#include <deque>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "stream/client/membership.hpp"
+#include "stream/records.hpp"
+#include "varve/stream/consumer.hpp"
+
+namespace varve::inline v0::stream {
+
+struct Consumer::Impl {
+  Impl(std::shared_ptr<Service> service, std::vector<std::string> topics, ConsumerOptions options);
+
+  // Takes over the partitions of the topics. Without a group only.
+  Result<void> assign_all();
+
+  Result<std::optional<Message>> next(Millis timeout);
+  Result<void> seek(const Location& to);
+  std::vector<Location> positions() const;
+
+  // Stores the positions, in the transaction if one is given.
+  Result<void> commit(const TransactionRef& transaction);
+  // Continues at the group's committed offsets.
+  void rewind();
+
+  const std::shared_ptr<Service>& service() const { return service_; }
+  const std::string& group() const { return options_.group; }
+
+ private:
+  struct Cursor {
+    Uuid topic_id{};
+    std::optional<std::int64_t> position{};  // nullopt: not looked up yet
+    Clock::time_point paused_until{};        // after an error
+  };
+  struct Fetched {
+    TopicPartition partition;
+    FetchedRecords records;
+    std::optional<Error> error;
+  };
+
+  Result<bool> follow_assignment(Clock::time_point deadline);
+  Result<void> look_up_positions();
+  Result<void> reset(const TopicPartition& partition, Cursor& cursor);
+  Result<void> fetch(Clock::time_point deadline);
+  Result<std::optional<Message>> take();
+
+  const std::shared_ptr<Service> service_;
+  const std::vector<std::string> topics_;
+  const ConsumerOptions options_;
+  std::optional<Membership> membership_;
+  std::map<TopicPartition, Cursor> cursors_;
+  std::deque<Fetched> fetched_;
+  Clock::time_point check_at_{};  // when to send the next heartbeat
+  std::size_t fetches_ = 0;
+  bool uncommitted_ = false;  // next() has returned a record since the last commit
+  bool interrupted_ = false;  // and a rebalance has discarded the positions since
+};
+
+}  // namespace varve::inline v0::stream

@@ -1,0 +1,132 @@
+#include "stream/client/membership.hpp"
+
+#include <algorithm>
+#include <tuple>
+#include <utility>
+
+#include "varve/detail/base/try.hpp"
+
+namespace varve::inline v0::stream {
+namespace {
+
+template <class T>
+Done<T> complete_future(std::future<T>& future) {
+  auto promise = std::make_shared<std::promise<T>>();
+  future = promise->get_future();
+  return [promise](T value) { promise->set_value(std::move(value)); };
+}
+
+}  // namespace
+
+std::vector<std::vector<TopicPartition>> assign_partitions(
+    std::string_view protocol, const std::map<std::string, std::size_t>& counts,
+    const std::vector<std::vector<std::string>>& topics) {
+  std::vector<std::vector<TopicPartition>> assignments(topics.size());
+  std::size_t turn = 0;
+  for (const auto& [topic, count] : counts) {
+    std::vector<std::size_t> readers;
+    for (std::size_t member = 0; member < topics.size(); ++member) {
+      if (std::find(topics[member].begin(), topics[member].end(), topic) != topics[member].end())
+        readers.push_back(member);
+    }
+    for (std::size_t i = 0; i < count && !readers.empty(); ++i) {
+      const std::size_t reader =
+          protocol == "range" ? i * readers.size() / count : turn++ % readers.size();
+      assignments[readers[reader]].push_back({topic, static_cast<std::int32_t>(i)});
+    }
+  }
+  return assignments;
+}
+
+Membership::Membership(Service& service, std::vector<std::string> topics,
+                       const ConsumerOptions& options)
+    : service_(service), member_{options.group} {
+  const std::string subscription = encode_subscription(topics);
+  request_.client_id = options.client_id;
+  request_.client_host = "in-process";
+  request_.session_timeout = request_.rebalance_timeout = options.session_timeout;
+  request_.protocol_type = "consumer";
+  request_.protocols = {{"range", subscription}, {"roundrobin", subscription}};
+  request_.require_member_id = true;  // so that it can leave while its join is waiting
+  request_.in_process = true;
+}
+
+Membership::~Membership() {
+  if (member_.member_id.empty()) return;
+  service_.leave_group(member_.group, {{member_.member_id}}, [](const ItemErrors&) {});
+}
+
+std::size_t Membership::partition_count(const std::string& topic) const {
+  const TopicPtr found = service_.topic(topic);
+  return found ? found->partitions.size() : 0;
+}
+
+bool Membership::is_current() {
+  current_ = current_ && service_.heartbeat(member_) == Errc::none &&
+             std::all_of(assigned_counts_.begin(), assigned_counts_.end(), [&](const auto& topic) {
+               return partition_count(topic.first) == topic.second;
+             });
+  return current_;
+}
+
+Result<bool> Membership::join(Clock::time_point deadline) {
+  for (;;) {
+    if (!joining_.valid() && !syncing_.valid()) send_join();
+    if (joining_.valid()) {
+      if (joining_.wait_until(deadline) != std::future_status::ready) return false;
+      const JoinResult joined = joining_.get();
+      member_.member_id = joined.member_id;
+      VARVE_TRY(handle(joined.error));
+      if (joined.error != Errc::none) continue;
+      member_.generation = joined.generation;
+      send_sync(joined);
+    }
+    if (syncing_.wait_until(deadline) != std::future_status::ready) return false;
+    const SyncResult synced = syncing_.get();
+    VARVE_TRY(handle(synced.error));
+    if (synced.error != Errc::none) continue;
+    auto assignment = decode_assignment(synced.assignment);
+    if (!assignment)
+      return Error(Errc::inconsistent_group_protocol, "the leader's assignment is malformed");
+    assignment_ = *std::move(assignment);
+    return current_ = true;
+  }
+}
+
+// Succeeds if joining again is the remedy.
+Result<void> Membership::handle(Errc error) {
+  if (error == Errc::unknown_member_id) member_.member_id.clear();
+  if (error == Errc::none || error == Errc::unknown_member_id ||
+      error == Errc::member_id_required || error == Errc::rebalance_in_progress ||
+      error == Errc::illegal_generation)
+    return {};
+  return Error(service_.is_closed() ? Errc::broker_not_available : error,
+               "joining group '" + member_.group + "'");
+}
+
+void Membership::send_join() {
+  request_.member = member_;
+  service_.join_group(request_, complete_future(joining_));
+}
+
+void Membership::send_sync(const JoinResult& joined) {
+  std::vector<JoinedMember> members = joined.members;
+  // Static members keep their place, as with Kafka's assignors.
+  std::sort(members.begin(), members.end(), [](const JoinedMember& a, const JoinedMember& b) {
+    return std::tie(a.instance_id, a.member_id) < std::tie(b.instance_id, b.member_id);
+  });
+  std::vector<std::vector<std::string>> topics;
+  assigned_counts_.clear();
+  for (const JoinedMember& member : members) {
+    topics.push_back(decode_subscription(member.metadata).value_or(std::vector<std::string>()));
+    for (const std::string& topic : topics.back()) assigned_counts_[topic] = partition_count(topic);
+  }
+  auto assignments = assign_partitions(joined.protocol, assigned_counts_, topics);
+  SyncRequest request{member_};
+  for (std::size_t i = 0; i < members.size(); ++i)
+    request.assignments.push_back(
+        {members[i].member_id, encode_assignment(std::move(assignments[i]))});
+  service_.sync_group(std::move(request), complete_future(syncing_));
+}
+
+}  // namespace varve::inline v0::stream

@@ -1,0 +1,300 @@
+#include <algorithm>
+#include <utility>
+
+#include "stream/base/context.hpp"
+#include "stream/client/consumer_impl.hpp"
+#include "stream/client/producer_impl.hpp"
+#include "stream/partition/topic_settings.hpp"
+#include "varve/detail/base/try.hpp"
+
+namespace varve::inline v0::stream {
+namespace {
+
+// send() waits beyond these.
+constexpr std::size_t buffered_bytes_max = 16u << 20;
+constexpr std::size_t in_flight_bytes_max = 16u << 20;
+
+Error transaction_ended() { return {Errc::invalid_txn_state, "the transaction has ended"}; }
+
+}  // namespace
+
+Producer::Impl::Impl(std::shared_ptr<Service> service, ProducerOptions options)
+    : service_(std::move(service)),
+      options_(std::move(options)),
+      transaction_{options_.transactional_id} {
+  if (!options_.partitioner) options_.partitioner = key_hash();
+}
+
+Producer::Impl::~Impl() {
+  (void)detail::guarded([&] { (void)flush(); });
+}
+
+Error Producer::Impl::error_of(Errc code, std::string context) const {
+  if (service_->is_closed()) return closed_status().error();
+  if (code != Errc::invalid_producer_epoch && code != Errc::producer_fenced)
+    return {code, std::move(context)};
+  return {Errc::producer_fenced, "the transaction timed out, or a newer producer has the id '" +
+                                     options_.transactional_id + "'"};
+}
+
+Result<void> Producer::Impl::init() {
+  if (service_->is_closed()) return closed_status().error();
+  if (options_.transactional_id.empty()) return {};
+  const auto result = wait_for<InitProducerResult>([&](auto done) {
+    service_->init_producer(
+        {options_.transactional_id, options_.transaction_timeout, transaction_.producer},
+        std::move(done));
+  });
+  if (!result.status.ok()) return error_of(result.status.code, result.status.message);
+  transaction_.producer = result.producer;
+  sequences_.clear();
+  needs_init_ = false;
+  return {};
+}
+
+Result<std::pair<Producer::Impl::Topic*, std::int32_t>> Producer::Impl::route(
+    std::string_view name, const Record& record) {
+  if (service_->is_closed()) return closed_status().error();
+  if (!options_.transactional_id.empty() && !in_transaction_)
+    return Error(Errc::invalid_txn_state, "call begin() first: the producer is transactional");
+  TopicPtr metadata = service_->topic(name);
+  if (!metadata) {
+    const auto resolved = wait_for<TopicResult>(
+        [&](auto done) { service_->resolve_topic(std::string(name), true, std::move(done)); });
+    VARVE_TRY(resolved.status.result());
+    metadata = resolved.topic;
+  }
+  Topic& topic = topics_[metadata->name];
+  if (topic.metadata != metadata) {
+    VARVE_TRY_ASSIGN(const auto settings, resolve_settings(metadata->config, service_->options()));
+    // Compression may also make a batch larger.
+    const std::size_t fits =
+        std::min(settings.rules.bytes_max, settings.rules.uncompressed_bytes_max) / 4 * 3;
+    topic.batch_bytes =
+        std::min<std::size_t>(options_.batch_bytes, fits - std::min(fits, BatchHeader::bytes));
+    topic.needs_keys = settings.rules.needs_keys;
+    topic.metadata = std::move(metadata);
+  }
+  if (topic.needs_keys && !record.key)
+    return Error(Errc::invalid_record, "a record of a compacted topic needs a key");
+  const auto count = static_cast<std::uint32_t>(topic.metadata->partitions.size());
+  const std::uint32_t partition = options_.partitioner(record, count);
+  if (partition >= count) {
+    return Error(Errc::unknown_topic_or_partition, "the partitioner chose partition " +
+                                                       std::to_string(partition) + " of " +
+                                                       std::to_string(count));
+  }
+  return std::pair(&topic, static_cast<std::int32_t>(partition));
+}
+
+// Adds the partitions to the transaction, unless they are part of it.
+Result<void> Producer::Impl::enlist(std::vector<TopicPartition> partitions) {
+  if (!in_transaction_) return {};
+  std::erase_if(partitions, [&](const TopicPartition& one) { return enlisted_.contains(one); });
+  if (partitions.empty()) return {};
+  const auto result = wait_for<ItemErrors>([&](auto done) {
+    service_->add_partitions_to_transaction(transaction_, partitions, std::move(done));
+  });
+  for (const Errc error : result.items) {
+    if (error != Errc::none && error != Errc::operation_not_attempted)
+      return error_of(error, "adding partitions to the transaction");
+  }
+  begun_ = true;
+  enlisted_.insert(partitions.begin(), partitions.end());
+  return {};
+}
+
+// Leaves `builder` empty.
+Result<ProduceRequest> Producer::Impl::seal(TopicPartition to, BatchBuilder& builder) {
+  BatchBuilder taken = std::exchange(builder, {});
+  BatchOptions options{options_.compression};
+  if (in_transaction_) {
+    VARVE_TRY(enlist({to}));
+    std::uint32_t& sequence = sequences_[{topics_.at(to.topic).metadata->id, to.partition}];
+    options = {options_.compression, transaction_.producer,
+               static_cast<std::int32_t>(sequence & 0x7FFF'FFFF), true};
+    sequence += static_cast<std::uint32_t>(taken.count());
+  }
+  VARVE_TRY_ASSIGN(Buffer batch, taken.finish(options));
+  return make_produce_request(std::move(to), std::move(batch), options_.ack);
+}
+
+void Producer::Impl::note_error(const Error& error) {
+  const std::lock_guard lock(in_flight_->mutex);
+  if (!in_flight_->error) in_flight_->error = error;
+}
+
+void Producer::Impl::write(TopicPartition to, BatchBuilder& builder) {
+  if (builder.count() == 0) return;
+  buffered_bytes_ -= builder.size_bytes();
+  auto request = seal(std::move(to), builder);
+  if (!request) return note_error(request.error());
+  const std::size_t size = request->batch.size();
+  {
+    std::unique_lock lock(in_flight_->mutex);
+    in_flight_->changed.wait(lock, [&] { return in_flight_->bytes < in_flight_bytes_max; });
+    in_flight_->bytes += size;
+  }
+  service_->produce(*std::move(request), [state = in_flight_, size](const ProduceResult& result) {
+    const std::lock_guard lock(state->mutex);
+    if (!result.status.ok() && !state->error) state->error = result.status.error();
+    state->bytes -= size;
+    state->changed.notify_one();
+  });
+}
+
+void Producer::Impl::write_all() {
+  if (buffered_bytes_ == 0) return;
+  std::vector<TopicPartition> partitions;
+  for (const auto& [name, topic] : topics_) {
+    for (const auto& [partition, builder] : topic.batches)
+      if (builder.count() != 0) partitions.push_back({name, partition});
+  }
+  (void)enlist(partitions);  // in one step; seal() reports an error
+  for (const TopicPartition& to : partitions) write(to, topics_.at(to.topic).batches[to.partition]);
+}
+
+Result<void> Producer::Impl::send(std::string_view name, const Record& record) {
+  VARVE_TRY_ASSIGN(const auto target, route(name, record));
+  Topic& topic = *target.first;
+  BatchBuilder& builder = topic.batches[target.second];
+  if (builder.size_bytes() + BatchBuilder::bytes_max(record) > topic.batch_bytes)
+    write({topic.metadata->name, target.second}, builder);
+  const std::size_t before = builder.size_bytes();
+  builder.add(record, now());
+  buffered_bytes_ += builder.size_bytes() - before;
+  if (buffered_bytes_ > buffered_bytes_max) write_all();
+  return {};
+}
+
+Result<Location> Producer::Impl::append(std::string_view name, const Record& record) {
+  VARVE_TRY_ASSIGN(const auto target, route(name, record));
+  write_all();
+  BatchBuilder builder;
+  builder.add(record, now());
+  auto request = seal({std::string(name), target.second}, builder);
+  const auto result = !request ? ProduceResult{to_status(request.error())}
+                               : wait_for<ProduceResult>([&](auto done) {
+                                   service_->produce(*std::move(request), std::move(done));
+                                 });
+  if (result.status.ok()) {
+    return Location{std::string(name),
+                    static_cast<std::uint32_t>(target.second),
+                    {static_cast<std::uint64_t>(result.base_offset)}};
+  }
+  Error error = error_of(result.status.code, result.status.message);
+  if (in_transaction_ && !failure_) failure_ = error;
+  return error;
+}
+
+Result<void> Producer::Impl::flush() {
+  write_all();
+  std::unique_lock lock(in_flight_->mutex);
+  in_flight_->changed.wait(lock, [&] { return in_flight_->bytes == 0; });
+  const auto first = std::exchange(in_flight_->error, std::nullopt);
+  if (!first) return {};
+  const Status status = to_status(*first);
+  Error error = error_of(status.code, status.message);
+  if (in_transaction_ && !failure_) failure_ = error;
+  return error;
+}
+
+Result<void> Producer::Impl::begin() {
+  if (options_.transactional_id.empty())
+    return Error(Errc::invalid_txn_state, "set ProducerOptions::transactional_id");
+  if (in_transaction_) return Error(Errc::invalid_txn_state, "a transaction is already open");
+  if (needs_init_ || service_->is_closed()) VARVE_TRY(init());
+  in_transaction_ = true;
+  return {};
+}
+
+Result<void> Producer::Impl::commit_offsets(Consumer::Impl& consumer) {
+  if (consumer.service() != service_ || consumer.group().empty())
+    return Error(Errc::invalid_group_id, "the consumer needs a group of the producer's broker");
+  const auto added = wait_for<Errc>([&](auto done) {
+    service_->add_offsets_to_transaction(transaction_, consumer.group(), std::move(done));
+  });
+  if (added != Errc::none) return error_of(added, "adding offsets to the transaction");
+  begun_ = true;
+  const auto committed = consumer.commit(transaction_);
+  if (committed) return {};
+  const Status status = to_status(committed.error());
+  return error_of(status.code, status.message);
+}
+
+Result<void> Producer::Impl::commit(Consumer::Impl* consumer) {
+  (void)flush();
+  auto result = failure_ ? Result<void>(*failure_) : Result<void>();
+  if (result && consumer != nullptr) result = commit_offsets(*consumer);
+  if (!result) {
+    (void)abort(consumer);
+    return result;
+  }
+  result = end(true);
+  if (!result && consumer != nullptr) consumer->rewind();
+  return result;
+}
+
+Result<void> Producer::Impl::abort(Consumer::Impl* consumer) {
+  for (auto& [name, topic] : topics_) topic.batches.clear();
+  buffered_bytes_ = 0;
+  (void)flush();
+  if (consumer != nullptr) consumer->rewind();
+  return end(false);
+}
+
+Result<void> Producer::Impl::end(bool commit) {
+  Errc error = Errc::none;
+  if (std::exchange(begun_, false)) {
+    error = wait_for<Errc>(
+        [&](auto done) { service_->end_transaction(transaction_, commit, std::move(done)); });
+  }
+  needs_init_ = failure_ || error != Errc::none;
+  failure_.reset();
+  enlisted_.clear();
+  in_transaction_ = false;
+  if (error != Errc::none) return error_of(error, "ending the transaction");
+  return {};
+}
+
+Producer::Producer(std::shared_ptr<Impl> impl) noexcept : impl_(std::move(impl)) {}
+Producer::Producer(Producer&&) noexcept = default;
+Producer& Producer::operator=(Producer&&) noexcept = default;
+Producer::~Producer() = default;
+
+Result<Location> Producer::append(std::string_view topic, const Record& record) {
+  return impl_->append(topic, record);
+}
+Result<void> Producer::send(std::string_view topic, const Record& record) {
+  return impl_->send(topic, record);
+}
+Result<void> Producer::flush() { return impl_->flush(); }
+
+Result<Transaction> Producer::begin() {
+  VARVE_TRY(impl_->begin());
+  return Transaction(impl_);
+}
+
+Transaction::Transaction(std::shared_ptr<Producer::Impl> producer) noexcept
+    : producer_(std::move(producer)) {}
+Transaction::Transaction(Transaction&&) noexcept = default;
+Transaction::~Transaction() {
+  if (producer_) (void)detail::guarded([&] { (void)abort(); });
+}
+
+Result<void> Transaction::commit() {
+  return producer_ ? std::exchange(producer_, nullptr)->commit(nullptr) : transaction_ended();
+}
+Result<void> Transaction::commit(Consumer& consumer) {
+  return producer_ ? std::exchange(producer_, nullptr)->commit(consumer.impl_.get())
+                   : transaction_ended();
+}
+Result<void> Transaction::abort() {
+  return producer_ ? std::exchange(producer_, nullptr)->abort(nullptr) : transaction_ended();
+}
+Result<void> Transaction::abort(Consumer& consumer) {
+  return producer_ ? std::exchange(producer_, nullptr)->abort(consumer.impl_.get())
+                   : transaction_ended();
+}
+
+}  // namespace varve::inline v0::stream

@@ -1,0 +1,78 @@
+// The state of a Producer and of its transaction.
+#pragma once
+
+#include <condition_variable>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "stream/records.hpp"
+#include "stream/service.hpp"
+#include "varve/stream/producer.hpp"
+
+namespace varve::inline v0::stream {
+
+// A request in the broker's process is never repeated, so only transactions need sequences.
+struct Producer::Impl {
+  Impl(std::shared_ptr<Service> service, ProducerOptions options);
+  Impl(const Impl&) = delete;
+  Impl& operator=(const Impl&) = delete;
+  ~Impl();
+
+  // Gets the next epoch of the transactional id, if there is one.
+  Result<void> init();
+
+  Result<Location> append(std::string_view topic, const Record& record);
+  Result<void> send(std::string_view topic, const Record& record);
+  Result<void> flush();
+
+  Result<void> begin();
+  Result<void> commit(Consumer::Impl* consumer);
+  Result<void> abort(Consumer::Impl* consumer);
+
+ private:
+  struct Topic {
+    TopicPtr metadata{};
+    std::size_t batch_bytes = 0;  // of records
+    bool needs_keys = false;
+    std::map<std::int32_t, BatchBuilder> batches{};
+  };
+  // Shared with the broker's threads.
+  struct InFlight {
+    std::mutex mutex;
+    std::condition_variable changed;
+    std::size_t bytes = 0;
+    std::optional<Error> error;  // the first
+  };
+
+  Result<std::pair<Topic*, std::int32_t>> route(std::string_view name, const Record& record);
+  Result<void> enlist(std::vector<TopicPartition> partitions);
+  Result<ProduceRequest> seal(TopicPartition to, BatchBuilder& builder);
+  void write(TopicPartition to, BatchBuilder& builder);
+  void write_all();
+  void note_error(const Error& error);
+  Result<void> commit_offsets(Consumer::Impl& consumer);
+  Result<void> end(bool commit);
+  Error error_of(Errc code, std::string context) const;
+  Timestamp now() const { return service_->options().environment->now(); }
+
+  const std::shared_ptr<Service> service_;
+  ProducerOptions options_;
+  std::map<std::string, Topic, std::less<>> topics_;
+  std::size_t buffered_bytes_ = 0;
+  const std::shared_ptr<InFlight> in_flight_ = std::make_shared<InFlight>();
+
+  TransactionRef transaction_;
+  bool in_transaction_ = false;
+  bool begun_ = false;            // the coordinator knows of the transaction
+  bool needs_init_ = false;       // after an error, the sequences are unknown
+  std::optional<Error> failure_;  // of a record of the transaction
+  std::set<TopicPartition> enlisted_;
+  std::map<std::pair<Uuid, std::int32_t>, std::uint32_t> sequences_;
+};
+
+}  // namespace varve::inline v0::stream

@@ -1,0 +1,397 @@
+#include "stream/group/group_coordinator.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "stream/format/wire.hpp"
+
+namespace varve::inline v0::stream {
+namespace {
+
+constexpr std::size_t group_name_bytes_max = 4096;
+constexpr std::size_t protocols_max = 64;
+
+ItemErrors all_items(Errc error, std::size_t count) { return {error, std::vector(count, error)}; }
+
+// Clients retry a coordinator that is not available.
+Errc coordinator_error(const Status& status) {
+  if (status.ok()) return Errc::none;
+  return status.code == Errc::message_too_large ? Errc::invalid_request
+                                                : Errc::coordinator_not_available;
+}
+
+Done<Status> reply_items(ItemErrors result, Done<ItemErrors> done) {
+  return [result = std::move(result), done = std::move(done)](const Status& status) {
+    done(status.ok() ? result : all_items(coordinator_error(status), result.items.size()));
+  };
+}
+
+std::string membership_key(const std::string& group) {
+  return GroupKey{GroupKey::Kind::membership, group}.encode();
+}
+
+}  // namespace
+
+Result<void> GroupCoordinator::load() {
+  Deferred after;
+  const std::lock_guard lock(mutex_);
+  for (const KeyValue& stored : table_.scan("")) {
+    const auto key = GroupKey::decode(stored.key);
+    if (!key) return table_.undecodable();
+    Entry& entry =
+        entries_.try_emplace(key->group, Entry{Group(context_.options.groups)}).first->second;
+    if (key->kind == GroupKey::Kind::membership) {
+      WireReader in = WireReader::versioned(*stored.value);
+      entry.changed_ms = in.i64();
+      const std::string group = in.string();
+      if (!in.done() || !entry.group.decode(group, {Clock::now(), after}))
+        return table_.undecodable();
+    } else if (!StoredOffset::decode(*stored.value)) {
+      return table_.undecodable();
+    } else if (!apply_offset(entry, *key, stored.value)) {
+      table_.enqueue({{stored.key}}, nullptr);
+    }
+  }
+  for (auto entry = entries_.begin(); entry != entries_.end(); ++entry) changed(entry, after);
+  after.add([this] { table_.kick(); });
+  return {};
+}
+
+void GroupCoordinator::close() {
+  Deferred after;
+  const std::lock_guard lock(mutex_);
+  for (auto& [name, entry] : entries_) entry.group.fail_waiting(Errc::not_coordinator, after);
+}
+
+Errc GroupCoordinator::check_name(std::string_view group) const {
+  if (context_.closed) return Errc::coordinator_not_available;
+  return group.size() > group_name_bytes_max ? Errc::invalid_group_id : Errc::none;
+}
+
+// Returns end() if there are too many groups.
+GroupCoordinator::Iterator GroupCoordinator::find_or_add(const std::string& group) {
+  const auto found = entries_.find(group);
+  if (found != entries_.end() || entries_.size() >= context_.options.groups.groups_max)
+    return found;
+  return entries_.emplace(group, Entry{Group(context_.options.groups)}).first;
+}
+
+// Stores the group if it has changed, and sets its timer.
+void GroupCoordinator::changed(Iterator entry, Deferred& after) {
+  auto& [name, state] = *entry;
+  if (state.group.take_change()) {
+    state.changed_ms = context_.now_ms();
+    if (state.group.state() == GroupState::stable) ++context_.counters.rebalances;
+    std::string value =
+        WireWriter::versioned().i64(state.changed_ms).string(state.group.encode()).take();
+    write(entry, {{membership_key(name), std::move(value)}}, nullptr, after);
+    after.add([this, group = name, now = state.group.state(),
+               generation = state.group.generation()] {
+      context_.log(
+          LogLevel::info, "group_changed",
+          {{"group", group}, {"state", to_text(now)}, {"generation", std::int64_t{generation}}});
+    });
+  }
+  const auto deadline = state.group.next_deadline();
+  if (!deadline || (state.timer && state.timer->first <= *deadline)) return;
+  if (state.timer) context_.executor.cancel(*state.timer);
+  state.timer = context_.executor.at(*deadline, [this, group = name] {
+    Deferred replies;
+    const std::lock_guard lock(mutex_);
+    const auto found = entries_.find(group);
+    if (found == entries_.end()) return;
+    if (found->second.timer) context_.executor.cancel(*found->second.timer);
+    found->second.timer.reset();
+    found->second.group.advance({Clock::now(), replies});
+    changed(found, replies);
+  });
+}
+
+// The entry is not erased while it has writes.
+void GroupCoordinator::write(Iterator entry, Table::Changes changes, Done<Status> done,
+                             Deferred& after) {
+  ++entry->second.writes;
+  auto apply = [this, entry, changes, done = std::move(done)](Status status) {
+    {
+      const std::lock_guard lock(mutex_);
+      --entry->second.writes;
+      for (const KeyValue& change : changes) {
+        const auto key = GroupKey::decode(change.key);
+        if (status.ok() && key->kind != GroupKey::Kind::membership)
+          apply_offset(entry->second, *key, change.value);
+      }
+    }
+    if (done) done(std::move(status));
+  };
+  table_.enqueue(std::move(changes), std::move(apply));
+  after.add([this] { table_.kick(); });
+}
+
+// Returns false if the offset was deleted, or belongs to a deleted topic.
+bool GroupCoordinator::apply_offset(Entry& entry, const GroupKey& key,
+                                    const std::optional<std::string>& value) {
+  auto stored = value ? StoredOffset::decode(*value) : std::nullopt;
+  if (stored && ports_.topic_id(key.partition) != stored->topic_id) stored.reset();
+  entry.offsets.apply(key, stored);
+  return stored.has_value();
+}
+
+void GroupCoordinator::after_writes(const std::string& group, Task task) {
+  std::unique_lock lock(mutex_);
+  const auto found = entries_.find(group);
+  const bool writing = found != entries_.end() && found->second.writes != 0;
+  lock.unlock();
+  if (!writing) return task();
+  table_.write({}, [task = std::move(task)](const Status&) { task(); });
+}
+
+void GroupCoordinator::join(JoinRequest request, Done<JoinResult> done) {
+  const GroupLimits& limits = context_.options.groups;
+  const MemberRef& who = request.member;
+  std::string new_id = who.instance_id.value_or(request.client_id).substr(0, 255) + "-" +
+                       to_text(context_.random_uuid());
+  if (request.rebalance_timeout <= Millis(0)) request.rebalance_timeout = request.session_timeout;
+  Deferred after;
+  const std::lock_guard lock(mutex_);
+  const auto refuse = [&](Errc error) {
+    after.reply(done, JoinResult{.error = error, .member_id = who.member_id});
+  };
+  if (const Errc error = check_name(who.group); error != Errc::none) return refuse(error);
+  if (who.group.empty()) return refuse(Errc::invalid_group_id);
+  if (request.session_timeout < limits.session_timeout_min ||
+      request.session_timeout > limits.session_timeout_max)
+    return refuse(Errc::invalid_session_timeout);
+  if (request.protocols.size() > protocols_max) return refuse(Errc::inconsistent_group_protocol);
+  const bool is_new = who.member_id.empty();
+  const auto entry = is_new ? find_or_add(who.group) : entries_.find(who.group);
+  if (entry == entries_.end())
+    return refuse(is_new ? Errc::policy_violation : Errc::unknown_member_id);
+  entry->second.group.join(std::move(request), std::move(new_id), std::move(done),
+                           {Clock::now(), after});
+  changed(entry, after);
+}
+
+void GroupCoordinator::sync(SyncRequest request, Done<SyncResult> done) {
+  Deferred after;
+  const std::lock_guard lock(mutex_);
+  const auto entry = entries_.find(request.member.group);
+  Errc error = check_name(request.member.group);
+  if (error == Errc::none && entry == entries_.end()) error = Errc::unknown_member_id;
+  if (error != Errc::none) return after.reply(done, SyncResult{error});
+  entry->second.group.sync(std::move(request), std::move(done), {Clock::now(), after});
+  changed(entry, after);
+}
+
+Errc GroupCoordinator::heartbeat(const MemberRef& member) {
+  const std::lock_guard lock(mutex_);
+  if (const Errc error = check_name(member.group); error != Errc::none) return error;
+  const auto entry = entries_.find(member.group);
+  if (entry == entries_.end()) return Errc::unknown_member_id;
+  return entry->second.group.heartbeat(member, Clock::now());
+}
+
+ItemErrors GroupCoordinator::leave(const std::string& group,
+                                   const std::vector<LeavingMember>& members) {
+  Deferred after;
+  const std::lock_guard lock(mutex_);
+  if (const Errc error = check_name(group); error != Errc::none)
+    return all_items(error, members.size());
+  const auto entry = entries_.find(group);
+  if (entry == entries_.end())
+    return {Errc::none, std::vector(members.size(), Errc::unknown_member_id)};
+  ItemErrors result;
+  for (const LeavingMember& member : members)
+    result.items.push_back(entry->second.group.leave(member, {Clock::now(), after}));
+  changed(entry, after);
+  return result;
+}
+
+std::vector<GroupDescription> GroupCoordinator::list() const {
+  std::vector<GroupDescription> all;
+  const std::lock_guard lock(mutex_);
+  for (const auto& [name, entry] : entries_)
+    all.emplace_back(entry.group.describe(false)).group = name;
+  return all;
+}
+
+GroupDescription GroupCoordinator::describe(std::string_view group) const {
+  const std::lock_guard lock(mutex_);
+  const auto entry = entries_.find(group);
+  GroupDescription description;
+  if (entry != entries_.end()) description = entry->second.group.describe(true);
+  description.group = group;
+  description.error = check_name(group);
+  return description;
+}
+
+std::size_t GroupCoordinator::size() const {
+  const std::lock_guard lock(mutex_);
+  return entries_.size();
+}
+
+// Erases an entry that holds nothing any more.
+void GroupCoordinator::erase(Iterator entry, Deferred& after) {
+  const Entry& state = entry->second;
+  if (!state.group.is_unused() || !state.offsets.empty() || state.writes != 0) return;
+  if (state.timer) context_.executor.cancel(*state.timer);
+  if (std::string key = membership_key(entry->first); table_.get(key)) {
+    table_.enqueue({{std::move(key)}}, nullptr);
+    after.add([this] { table_.kick(); });
+  }
+  entries_.erase(entry);
+}
+
+void GroupCoordinator::remove(const std::string& group, Done<Errc> done) {
+  auto finish = [this, group, done](const Status& status) {
+    Deferred after;
+    const std::lock_guard lock(mutex_);
+    const auto entry = entries_.find(group);
+    if (status.ok() && entry != entries_.end()) erase(entry, after);
+    after.add([done, status] { done(coordinator_error(status)); });
+  };
+  after_writes(group, [this, group, done = std::move(done), finish = std::move(finish)]() mutable {
+    Deferred after;
+    const std::lock_guard lock(mutex_);
+    if (const Errc error = check_name(group); error != Errc::none) return after.reply(done, error);
+    const auto entry = entries_.find(group);
+    if (entry == entries_.end()) return after.reply(done, Errc::group_id_not_found);
+    if (entry->second.group.state() != GroupState::empty || entry->second.offsets.has_pending())
+      return after.reply(done, Errc::non_empty_group);
+    auto changes =
+        entry->second.offsets.erase(group, [](const auto&, const auto&) { return true; });
+    changes.push_back({membership_key(group)});
+    write(entry, std::move(changes), finish, after);
+  });
+}
+
+void GroupCoordinator::commit(CommitRequest request, Done<ItemErrors> done) {
+  const MemberRef& who = request.member;
+  const bool transactional = request.producer.id >= 0 || !request.transactional_id.empty();
+  Deferred after;
+  const std::lock_guard lock(mutex_);
+  const auto refuse = [&](Errc error) {
+    after.reply(done, all_items(error, request.offsets.size()));
+  };
+  Errc error = check_name(who.group);
+  // Under the lock, so that the transaction cannot end between this check and the write.
+  if (error == Errc::none && transactional)
+    error = ports_.check_transaction({request.transactional_id, request.producer}, who.group);
+  if (error != Errc::none) return refuse(error);
+  const auto entry = who.generation < 0 ? find_or_add(who.group) : entries_.find(who.group);
+  if (entry == entries_.end())
+    return refuse(who.generation < 0 ? Errc::policy_violation : Errc::illegal_generation);
+  error = entry->second.group.check_commit(who, transactional, Clock::now());
+  if (error != Errc::none) return refuse(error);
+
+  ItemErrors result;
+  Table::Changes changes;
+  const auto kind = transactional ? GroupKey::Kind::pending_offset : GroupKey::Kind::offset;
+  for (const CommittedOffset& one : request.offsets) {
+    const auto topic_id = ports_.topic_id(one.partition);
+    Errc& item =
+        result.items.emplace_back(topic_id ? Errc::none : Errc::unknown_topic_or_partition);
+    if (one.metadata.size() > context_.options.groups.offset_metadata_bytes_max)
+      item = Errc::offset_metadata_too_large;
+    if (item != Errc::none) continue;
+    const StoredOffset stored{*topic_id, one.offset, one.leader_epoch, context_.now_ms(),
+                              one.metadata};
+    changes.push_back(
+        {GroupKey{kind, who.group, one.partition, request.producer.id}.encode(), stored.encode()});
+  }
+  ++context_.counters.offset_commits;
+  write(entry, std::move(changes), reply_items(std::move(result), std::move(done)), after);
+}
+
+// It waits for commits in progress: a partition's next owner must see those of the previous one.
+void GroupCoordinator::fetch(FetchOffsetsRequest request, Done<FetchOffsetsResult> done) {
+  const std::string group = request.group;
+  after_writes(group, [this, request = std::move(request), done = std::move(done)]() mutable {
+    Deferred after;
+    const std::lock_guard lock(mutex_);
+    const auto entry = entries_.find(request.group);
+    const Errc error = check_name(request.group);
+    FetchOffsetsResult result = entry != entries_.end() && error == Errc::none
+                                    ? entry->second.offsets.fetch(request)
+                                    : GroupOffsets().fetch(request);
+    result.error = error;
+    if (error != Errc::none)
+      for (CommittedOffset& one : result.offsets) one.error = error;
+    after.reply(done, std::move(result));
+  });
+}
+
+void GroupCoordinator::remove_offsets(const std::string& group,
+                                      const std::vector<TopicPartition>& partitions,
+                                      Done<ItemErrors> done) {
+  Deferred after;
+  const std::lock_guard lock(mutex_);
+  const auto refuse = [&](Errc error) { after.reply(done, all_items(error, partitions.size())); };
+  if (const Errc error = check_name(group); error != Errc::none) return refuse(error);
+  const auto entry = entries_.find(group);
+  if (entry == entries_.end()) return refuse(Errc::group_id_not_found);
+  const auto subscribed = entry->second.group.subscribed_topics();
+  if (!subscribed) return refuse(Errc::non_empty_group);
+  ItemErrors result;
+  Table::Changes changes;
+  for (const TopicPartition& partition : partitions) {
+    Errc& item = result.items.emplace_back(Errc::none);
+    if (!ports_.topic_id(partition))
+      item = Errc::unknown_topic_or_partition;
+    else if (subscribed->contains(partition.topic))
+      item = Errc::group_subscribed_to_topic;
+    else
+      changes.push_back({GroupKey{GroupKey::Kind::offset, group, partition}.encode()});
+  }
+  write(entry, std::move(changes), reply_items(std::move(result), std::move(done)), after);
+}
+
+void GroupCoordinator::complete_transaction(std::string group, std::int64_t producer_id,
+                                            bool commit, Done<Status> done) {
+  after_writes(group, [this, group, producer_id, commit, done = std::move(done)]() mutable {
+    Deferred after;
+    const std::lock_guard lock(mutex_);
+    const auto entry = entries_.find(group);
+    if (entry == entries_.end()) return after.reply(done, Status());
+    write(entry, entry->second.offsets.complete(group, producer_id, commit), std::move(done),
+          after);
+  });
+}
+
+void GroupCoordinator::drop_topic(const Uuid& topic_id) {
+  Deferred after;
+  const std::lock_guard lock(mutex_);
+  for (auto entry = entries_.begin(); entry != entries_.end(); ++entry) {
+    auto changes = entry->second.offsets.drop_topic(entry->first, topic_id);
+    if (!changes.empty()) write(entry, std::move(changes), nullptr, after);
+  }
+}
+
+// As in Kafka: the offsets of an empty group, and those of topics that no member reads.
+Table::Changes GroupCoordinator::expired_offsets(Iterator entry) const {
+  const Entry& state = entry->second;
+  const bool empty = state.group.state() == GroupState::empty;
+  if (state.writes != 0 || (!empty && state.group.state() != GroupState::stable)) return {};
+  const auto subscribed = state.group.subscribed_topics();
+  if (!subscribed) return {};
+  const std::int64_t before = context_.now_ms() - context_.options.groups.offset_retention.count();
+  return state.offsets.erase(entry->first, [&](const auto& partition, const auto& stored) {
+    return stored.commit_time_ms <= before && (!empty || state.changed_ms <= before) &&
+           !subscribed->contains(partition.topic) && !state.offsets.has_pending(partition);
+  });
+}
+
+void GroupCoordinator::expire() {
+  // Kafka lists a group without offsets for up to ten minutes after its last member has left.
+  const Millis linger =
+      std::min<Millis>(context_.options.groups.offset_retention, std::chrono::minutes(10));
+  Deferred after;
+  const std::lock_guard lock(mutex_);
+  for (auto next = entries_.begin(); next != entries_.end();) {
+    const auto entry = next++;
+    if (auto changes = expired_offsets(entry); !changes.empty())
+      write(entry, std::move(changes), nullptr, after);
+    if (entry->second.changed_ms <= context_.now_ms() - linger.count()) erase(entry, after);
+  }
+}
+
+}  // namespace varve::inline v0::stream

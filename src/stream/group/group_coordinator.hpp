@@ -1,0 +1,86 @@
+// GroupCoordinator: all groups of a broker, with their timers and their table.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "stream/api/transactions.hpp"
+#include "stream/base/table.hpp"
+#include "stream/group/group.hpp"
+#include "stream/group/group_offsets.hpp"
+
+namespace varve::inline v0::stream {
+
+// Any thread; no member but load() blocks. Offsets are on disk before they are acknowledged or
+// visible. Membership is stored in the background, so groups still form on a full disk.
+class GroupCoordinator {
+ public:
+  // Called under the coordinator's lock.
+  struct Ports {
+    std::function<std::optional<Uuid>(const TopicPartition&)> topic_id;
+    // Errc::none if the transaction is ongoing and includes the group.
+    std::function<Errc(const TransactionRef&, const std::string& group)> check_transaction;
+  };
+
+  GroupCoordinator(Context& context, Table& table, Ports ports)
+      : context_(context), table_(table), ports_(std::move(ports)) {}
+
+  Result<void> load();
+  void close();  // Context::closed is set
+
+  void join(JoinRequest request, Done<JoinResult> done);
+  void sync(SyncRequest request, Done<SyncResult> done);
+  Errc heartbeat(const MemberRef& member);
+  ItemErrors leave(const std::string& group, const std::vector<LeavingMember>& members);
+  std::vector<GroupDescription> list() const;
+  GroupDescription describe(std::string_view group) const;
+  std::size_t size() const;
+  void remove(const std::string& group, Done<Errc> done);
+
+  void commit(CommitRequest request, Done<ItemErrors> done);
+  void fetch(FetchOffsetsRequest request, Done<FetchOffsetsResult> done);
+  void remove_offsets(const std::string& group, const std::vector<TopicPartition>& partitions,
+                      Done<ItemErrors> done);
+  void complete_transaction(std::string group, std::int64_t producer_id, bool commit,
+                            Done<Status> done);
+
+  void drop_topic(const Uuid& topic_id);
+  void expire();
+
+ private:
+  struct Entry {
+    Group group;
+    GroupOffsets offsets{};
+    std::int64_t changed_ms = 0;  // when it last became stable or empty
+    std::uint32_t writes = 0;     // that are not applied yet
+    std::optional<Executor::Timer> timer{};
+  };
+  using Entries = std::map<std::string, Entry, std::less<>>;
+  using Iterator = Entries::iterator;
+
+  // These require the lock.
+  Errc check_name(std::string_view group) const;
+  Iterator find_or_add(const std::string& group);
+  void changed(Iterator entry, Deferred& after);
+  void write(Iterator entry, Table::Changes changes, Done<Status> done, Deferred& after);
+  void erase(Iterator entry, Deferred& after);
+  Table::Changes expired_offsets(Iterator entry) const;
+  bool apply_offset(Entry& entry, const GroupKey& key, const std::optional<std::string>& value);
+
+  // Runs `task` without the lock, when the group's writes so far are applied.
+  void after_writes(const std::string& group, Task task);
+
+  Context& context_;
+  Table& table_;
+  const Ports ports_;
+
+  mutable std::mutex mutex_;
+  Entries entries_;
+};
+
+}  // namespace varve::inline v0::stream

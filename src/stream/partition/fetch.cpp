@@ -1,0 +1,159 @@
+#include "stream/partition/fetch.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace varve::inline v0::stream {
+namespace {
+
+// A fetch that waits no longer than this still gets the records that were appended before it.
+constexpr Millis short_fetch_wait{100};
+
+// Reads in passes, one at a time. Each pass continues where the previous one stopped.
+class Fetch final : public Watcher, public std::enable_shared_from_this<Fetch> {
+ public:
+  Fetch(Context& context, FetchRequest request, std::vector<std::shared_ptr<Partition>> partitions,
+        Done<FetchResult> done)
+      : context_(context),
+        request_(std::move(request)),
+        partitions_(std::move(partitions)),
+        done_(std::move(done)),
+        deadline_(Clock::now() + std::min<Millis>(request_.wait, std::chrono::hours(24))),
+        results_(partitions_.size()) {
+    for (const FetchPartition& one : request_.partitions) offsets_.push_back(one.offset);
+  }
+
+  void start() {
+    std::vector<Partition*> unsettled;
+    for (std::size_t i = 0; i < partitions_.size(); ++i) {
+      const auto offset =
+          request_.wait <= short_fetch_wait ? std::optional(offsets_[i]) : std::nullopt;
+      if (partitions_[i] && partitions_[i]->is_unsettled(offset))
+        unsettled.push_back(partitions_[i].get());
+    }
+    const Gather<Status> settled(unsettled.size(),
+                                 [self = shared_from_this()](const auto&) { self->wake(); });
+    for (std::size_t i = 0; i < unsettled.size(); ++i) unsettled[i]->settle(settled.slot(i));
+  }
+
+  void wake() override {
+    {
+      const std::lock_guard lock(mutex_);
+      woken_ = true;
+      if (std::exchange(running_, true)) return;
+    }
+    context_.executor.post([self = shared_from_this()] { self->run(); });
+  }
+
+  void cancel() {
+    cancelled_ = true;
+    wake();
+  }
+
+ private:
+  // `running_` stays set when the fetch has finished.
+  void run() {
+    for (;;) {
+      {
+        const std::lock_guard lock(mutex_);
+        running_ = std::exchange(woken_, false);
+        if (!running_) return;
+      }
+      bool complete = true;
+      if (!detail::guarded([&] { complete = pass(); }))
+        results_.assign(results_.size(), {{Errc::storage_error}});
+      if (complete || cancelled_ || context_.closed || Clock::now() >= deadline_) return finish();
+      if (!timer_) begin_waiting();
+    }
+  }
+
+  // Returns whether there is no reason to wait.
+  bool pass() {
+    const std::size_t total_max =
+        std::min<std::size_t>(size_from(request_.bytes_max), context_.options.fetch_bytes_max);
+    bool complete = partitions_.empty();
+    for (std::size_t i = 0; i < partitions_.size(); ++i) {
+      FetchedPartition& result = results_[i];
+      const FetchPartition& wanted = request_.partitions[i];
+      const PartitionView view =
+          partitions_[i] ? partitions_[i]->view()
+                         : PartitionView{{Errc::unknown_topic_or_partition, wanted.from.topic}};
+      ReadProgress progress{view.check(wanted.leader_epoch)};
+      if (progress.status.ok()) {
+        const std::size_t before = result.batches.size();
+        const ReadLimits limits{
+            view.visible_end(request_.isolation),
+            std::min(size_from(wanted.bytes_max), before + total_max - std::min(total_max, total_)),
+            total_ == 0};
+        progress = read_batches(view, offsets_[i], limits, result.batches);
+        total_ += result.batches.size() - before;
+        result.high_watermark = view.high_watermark;
+        result.last_stable_offset = view.stable;
+        result.log_start_offset = view.start;
+      }
+      complete = complete || progress.full || !progress.status.ok();
+      if (result.batches.empty()) result.status = std::move(progress.status);
+    }
+    return complete || total_ >= size_from(request_.bytes_min);
+  }
+
+  void begin_waiting() {
+    const auto self = shared_from_this();
+    ++context_.counters.fetches_waiting;
+    timer_ = context_.executor.at(deadline_, [self] { self->wake(); });
+    for (const auto& partition : partitions_) partition->watch(self);
+    wake();  // for what arrived since the pass
+  }
+
+  void finish() {
+    const std::shared_ptr<Watcher> self = shared_from_this();
+    if (timer_) {
+      context_.executor.cancel(*timer_);
+      for (const auto& partition : partitions_) partition->unwatch(self);
+      --context_.counters.fetches_waiting;
+    }
+    for (std::size_t i = 0; i < partitions_.size(); ++i) {
+      FetchedPartition& result = results_[i];
+      if (result.batches.empty()) continue;
+      partitions_[i]->count_read(result.batches.size());
+      if (request_.isolation == Isolation::read_committed)
+        result.aborted = partitions_[i]->aborted(request_.partitions[i].offset, offsets_[i]);
+    }
+    ++context_.counters.fetches;
+    context_.counters.bytes_out += total_;
+    std::exchange(done_, nullptr)(std::move(results_));
+  }
+
+  static std::size_t size_from(std::int32_t value) {
+    return static_cast<std::size_t>(std::max(value, 0));
+  }
+
+  Context& context_;
+  const FetchRequest request_;
+  const std::vector<std::shared_ptr<Partition>> partitions_;
+  Done<FetchResult> done_;
+  const Clock::time_point deadline_;
+  FetchResult results_;
+  std::vector<std::int64_t> offsets_;  // where each partition continues
+  std::size_t total_ = 0;
+  std::optional<Executor::Timer> timer_;
+  std::atomic<bool> cancelled_{false};
+
+  std::mutex mutex_;
+  bool running_ = false;
+  bool woken_ = false;
+};
+
+}  // namespace
+
+Cancel start_fetch(Context& context, FetchRequest request,
+                   std::vector<std::shared_ptr<Partition>> partitions, Done<FetchResult> done) {
+  const auto fetch =
+      std::make_shared<Fetch>(context, std::move(request), std::move(partitions), std::move(done));
+  fetch->start();
+  return [weak = std::weak_ptr(fetch)] {
+    if (const auto waiting = weak.lock()) waiting->cancel();
+  };
+}
+
+}  // namespace varve::inline v0::stream

@@ -1,0 +1,137 @@
+#include "stream/partition/partition_reader.hpp"
+
+#include <algorithm>
+#include <limits>
+
+#include <fmt/core.h>
+
+#include "stream/format/stored_batch.hpp"
+#include "stream/records.hpp"
+#include "varve/detail/base/try.hpp"
+
+namespace varve::inline v0::stream {
+namespace {
+
+Status out_of_range(const PartitionView& view, std::int64_t offset) {
+  return {Errc::offset_out_of_range,
+          fmt::format("offset {} is outside [{}, {}]", offset, view.start, view.high_watermark)};
+}
+
+// Makes room for the rest of a fetch at once, judging by the size of its first batch.
+void reserve_fetch(const BatchView& first, const ReadLimits& limits, Buffer& out) {
+  if (!first.encoded || out.capacity() != 0) return;
+  const std::uint64_t offsets = static_cast<std::uint64_t>(limits.end) - first.offsets.begin.value;
+  const std::uint64_t batches = offsets / first.offsets.size() + 1;
+  const std::size_t size = first.encoded->bytes.size();
+  out.reserve(batches > limits.bytes_max / size ? limits.bytes_max : batches * size);
+}
+
+// Calls `visit` with each record in [begin, end) until it returns false. Markers are skipped.
+template <class Visit>
+Result<void> visit_records(const PartitionView& view, std::int64_t begin, std::int64_t end,
+                           Visit visit) {
+  if (begin >= end) return {};
+  return view.log->read(begin, end, [&](const BatchView& batch) -> Result<bool> {
+    FetchedPartition one;
+    VARVE_TRY(append_as_kafka(batch, view.leader_epoch, one.batches));
+    FetchedRecords records(std::move(one), begin);
+    for (;;) {
+      VARVE_TRY_ASSIGN(const auto record, records.next());
+      if (!record) return true;
+      if (record->offset.value >= static_cast<std::uint64_t>(end) || !visit(*record)) return false;
+    }
+  });
+}
+
+OffsetResult offset_of(const PartitionView& view, const RecordView& record) {
+  return {{},
+          static_cast<std::int64_t>(record.offset.value),
+          record.timestamp.time_since_epoch().count(),
+          view.leader_epoch};
+}
+
+Result<OffsetResult> find_by_time(const PartitionView& view, Timestamp time, std::int64_t end) {
+  OffsetResult found;
+  VARVE_TRY_ASSIGN(const std::int64_t begin, view.log->find(time));
+  VARVE_TRY(visit_records(view, begin, end, [&](const RecordView& record) {
+    if (record.timestamp >= time) found = offset_of(view, record);
+    return found.offset < 0;
+  }));
+  return found;
+}
+
+Result<OffsetResult> find_newest(const PartitionView& view, std::int64_t end) {
+  const auto newest = view.log->max_timestamp();
+  if (!newest) return OffsetResult();
+  VARVE_TRY_ASSIGN(OffsetResult found, find_by_time(view, *newest, end));
+  if (found.offset >= 0) return found;
+  // That time belongs to a marker, or to a record that is deleted or not visible.
+  VARVE_TRY(visit_records(view, view.start, end, [&](const RecordView& record) {
+    const OffsetResult one = offset_of(view, record);
+    if (found.offset < 0 || one.timestamp > found.timestamp) found = one;
+    return true;
+  }));
+  return found;
+}
+
+}  // namespace
+
+Status PartitionView::check(std::int32_t client_epoch) const {
+  if (!status.ok() || client_epoch < 0 || client_epoch == leader_epoch) return status;
+  return {client_epoch < leader_epoch ? Errc::fenced_leader_epoch : Errc::unknown_leader_epoch,
+          fmt::format("the leader epoch is {}", leader_epoch)};
+}
+
+ReadProgress read_batches(const PartitionView& view, std::int64_t& offset, const ReadLimits& limits,
+                          Buffer& out) {
+  if (offset < view.start || offset > view.end)
+    return {out.empty() ? out_of_range(view, offset) : Status()};
+  if (offset >= limits.end) return {};
+  const bool unlimited = limits.at_least_one && out.empty();
+  if (!unlimited && out.size() + BatchHeader::bytes > limits.bytes_max) return {{}, true};
+
+  bool full = false;
+  const auto read = view.log->read(offset, limits.end, [&](const BatchView& batch) -> Result<bool> {
+    const std::size_t before = out.size();
+    const bool must = limits.at_least_one && before == 0;
+    full = !must && batch.encoded &&
+           before + batch.encoded->bytes.size() > limits.bytes_max + stored_prefix_bytes;
+    if (full) return false;
+    reserve_fetch(batch, limits, out);
+    VARVE_TRY(append_as_kafka(batch, view.leader_epoch, out));
+    full = out.size() > limits.bytes_max;
+    if (full && !must)
+      out.resize(before);
+    else
+      offset = static_cast<std::int64_t>(batch.offsets.end.value);
+    return !full;
+  });
+  if (read) {
+    if (!full && out.empty()) {  // compaction has removed all records up to the end
+      append_gap(offset = std::min(offset, limits.end - 1), limits.end, view.leader_epoch, out);
+      offset = parse_batch_header(out)->end_offset();
+    }
+    return {{}, full};
+  }
+  // A closed log is being reopened, or its partition is about to report why not.
+  if (read.error() == varve::Errc::closed) return {};
+  if (!out.empty()) return {{}, true};
+  if (read.error() == varve::Errc::offset_out_of_range) return {out_of_range(view, offset)};
+  return {to_status(read.error())};
+}
+
+OffsetResult find_offset(const PartitionView& view, const ListOffsetRequest& request) {
+  if (Status status = view.check(request.leader_epoch); !status.ok()) return {std::move(status)};
+  const std::int64_t end = view.visible_end(request.isolation);
+  const std::int64_t time = request.timestamp;
+  if (time == ListOffsetRequest::latest) return {{}, end, -1, view.leader_epoch};
+  if (time == ListOffsetRequest::earliest || time == ListOffsetRequest::earliest_local)
+    return {{}, view.start, -1, view.leader_epoch};
+  if (!view.log || time < ListOffsetRequest::max_timestamp) return {};
+  auto found = time == ListOffsetRequest::max_timestamp
+                   ? find_newest(view, end)
+                   : find_by_time(view, Timestamp(Millis(time)), end);
+  return found ? *std::move(found) : OffsetResult{to_status(found.error())};
+}
+
+}  // namespace varve::inline v0::stream

@@ -1,0 +1,48 @@
+// Reads of a partition. They run on any worker, beside appends.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+
+#include "stream/api/partitions.hpp"
+#include "stream/partition/partition_log.hpp"
+
+namespace varve::inline v0::stream {
+
+// What a partition shows its readers at one moment.
+struct PartitionView {
+  Status status{};
+  std::shared_ptr<PartitionLog> log{};  // null until the partition has had a batch
+  std::int64_t start = 0;
+  std::int64_t stable = 0;
+  std::int64_t high_watermark = 0;
+  std::int64_t end = 0;
+  std::int32_t leader_epoch = 0;
+
+  std::int64_t visible_end(Isolation isolation) const {
+    return isolation == Isolation::read_committed ? stable : high_watermark;
+  }
+  // `status`, or the error for a client that believes in another leader epoch.
+  Status check(std::int32_t client_epoch) const;
+};
+
+struct ReadLimits {
+  std::int64_t end = 0;       // an offset
+  std::size_t bytes_max = 0;  // of `out`, including what it already holds
+  bool at_least_one = false;  // an empty `out` takes one batch of any size
+};
+
+struct ReadProgress {
+  Status status{};
+  bool full = false;  // it stopped at ReadLimits::bytes_max
+};
+
+// Appends whole RecordBatches to `out`, and moves `offset` past them. Damage is reported only if
+// `out` is empty, so that the batches before it are delivered first.
+ReadProgress read_batches(const PartitionView& view, std::int64_t& offset, const ReadLimits& limits,
+                          Buffer& out);
+
+OffsetResult find_offset(const PartitionView& view, const ListOffsetRequest& request);
+
+}  // namespace varve::inline v0::stream

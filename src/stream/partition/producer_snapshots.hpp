@@ -1,0 +1,29 @@
+// Snapshots of ProducerState, one file for each partition, and recovery from them.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "stream/partition/partition_log.hpp"
+#include "stream/partition/producer_state.hpp"
+
+namespace varve::inline v0::stream {
+
+struct RecoveredProducers {
+  ProducerState state{};
+  std::int64_t snapshot_offset = 0;  // the log's start if no snapshot was usable
+};
+
+// Loads the snapshot named `name` and replays the batches after it. A snapshot is only a cache: if
+// it is missing, damaged or outside the log, all of the log is replayed.
+Result<RecoveredProducers> recover_producers(Volume& volume, const std::string& name,
+                                             const PartitionLog& log);
+
+// Atomically replaces the snapshot. It must describe committed batches only.
+Result<void> store_producer_snapshot(Volume& volume, const std::string& name,
+                                     std::string_view snapshot);
+
+Result<void> remove_producer_snapshot(Volume& volume, const std::string& name);
+
+}  // namespace varve::inline v0::stream

@@ -1,0 +1,170 @@
+#include "stream/partition/producer_state.hpp"
+
+#include <algorithm>
+
+#include <fmt/core.h>
+
+#include "stream/format/wire.hpp"
+#include "varve/detail/base/checksum.hpp"
+
+namespace varve::inline v0::stream {
+namespace {
+
+constexpr std::size_t batches_remembered = 5;
+
+// Sequences wrap to 0 after the greatest 32-bit signed number.
+std::int32_t sequence_after(std::int32_t sequence, std::int32_t count) {
+  return static_cast<std::int32_t>((std::int64_t{sequence} + count) & 0x7FFF'FFFF);
+}
+
+}  // namespace
+
+ProducerState::Verdict ProducerState::check(const BatchHeader& batch) const {
+  const auto found = producers_.find(batch.producer.id);
+  if (found == producers_.end()) return {};
+  const Entry& entry = found->second;
+  if (batch.producer.epoch < entry.epoch) {
+    return {{Errc::invalid_producer_epoch,
+             fmt::format("producer {} has epoch {}, not {}", batch.producer.id, entry.epoch,
+                         batch.producer.epoch)}};
+  }
+  const bool same_epoch = batch.producer.epoch == entry.epoch;
+  for (const Batch& known : entry.batches) {
+    if (same_epoch && known.first_sequence == batch.base_sequence && known.count == batch.count)
+      return {{}, known.base_offset};
+  }
+  const std::int32_t expected = same_epoch ? entry.next_sequence : 0;
+  if (expected >= 0 && batch.base_sequence != expected) {
+    return {{Errc::out_of_order_sequence_number,
+             fmt::format("producer {} sent sequence {}, but {} is next", batch.producer.id,
+                         batch.base_sequence, expected)}};
+  }
+  if (entry.transaction_first_offset >= 0 && !batch.transactional())
+    return {{Errc::invalid_txn_state, "a write outside the producer's open transaction"}};
+  return {};
+}
+
+ProducerState::Entry& ProducerState::entry_at_epoch(ProducerId producer, std::int64_t now_ms) {
+  Entry& entry = producers_[producer.id];
+  if (producer.epoch > entry.epoch) {
+    entry.next_sequence = entry.epoch < 0 ? -1 : 0;
+    entry.epoch = producer.epoch;
+    entry.batches.clear();
+  }
+  entry.last_write_ms = now_ms;
+  return entry;
+}
+
+void ProducerState::add_batch(const BatchHeader& batch, std::int64_t now_ms) {
+  if (batch.producer.id < 0) return;
+  Entry& entry = entry_at_epoch(batch.producer, now_ms);
+  if (entry.batches.size() == batches_remembered) entry.batches.erase(entry.batches.begin());
+  entry.batches.push_back({batch.base_sequence, batch.count, batch.base_offset});
+  entry.next_sequence = sequence_after(batch.base_sequence, batch.count);
+  if (batch.transactional() && entry.transaction_first_offset < 0) {
+    entry.transaction_first_offset = batch.base_offset;
+    open_[batch.base_offset] = batch.producer.id;
+  }
+}
+
+void ProducerState::add_marker(const BatchHeader& marker, bool commit, std::int64_t now_ms) {
+  Entry& entry = entry_at_epoch(marker.producer, now_ms);
+  const std::int64_t first = std::exchange(entry.transaction_first_offset, -1);
+  if (first < 0) return;
+  open_.erase(first);
+  if (commit) return;
+  aborted_.push_back(
+      {{marker.producer.id, first}, marker.base_offset, stable_offset(marker.base_offset + 1)});
+}
+
+void ProducerState::add_failure(const BatchHeader& batch, std::int64_t now_ms) {
+  if (batch.producer.id < 0) return;
+  entry_at_epoch(batch.producer, now_ms).next_sequence = batch.base_sequence;
+}
+
+void ProducerState::reset_sequences() {
+  for (auto& [id, entry] : producers_) entry.next_sequence = -1;
+}
+
+void ProducerState::expire(std::int64_t idle_since_ms, std::int64_t log_start) {
+  std::erase_if(producers_, [&](const auto& item) {
+    return item.second.transaction_first_offset < 0 && item.second.last_write_ms <= idle_since_ms;
+  });
+  while (!aborted_.empty() && aborted_.front().marker_offset < log_start) aborted_.pop_front();
+}
+
+std::int64_t ProducerState::stable_offset(std::int64_t limit) const {
+  return open_.empty() ? limit : std::min(limit, open_.begin()->first);
+}
+
+std::vector<AbortedTransaction> ProducerState::aborted(std::int64_t begin, std::int64_t end) const {
+  std::vector<AbortedTransaction> found;
+  auto at = std::partition_point(aborted_.begin(), aborted_.end(),
+                                 [&](const Aborted& one) { return one.marker_offset < begin; });
+  for (; at != aborted_.end(); ++at) {
+    if (at->transaction.first_offset < end) found.push_back(at->transaction);
+    if (at->stable_offset >= end) break;
+  }
+  return found;
+}
+
+bool ProducerState::is_aborted(std::int64_t producer_id, std::int64_t offset) const {
+  const auto overlapping = aborted(offset, offset + 1);
+  return std::any_of(overlapping.begin(), overlapping.end(),
+                     [&](const AbortedTransaction& one) { return one.producer_id == producer_id; });
+}
+
+std::vector<ProducerDescription> ProducerState::describe() const {
+  std::vector<ProducerDescription> all;
+  for (const auto& [id, entry] : producers_) {
+    const std::int32_t last =
+        entry.batches.empty()
+            ? -1
+            : sequence_after(entry.batches.back().first_sequence, entry.batches.back().count - 1);
+    all.push_back(
+        {{id, entry.epoch}, last, entry.last_write_ms, 0, entry.transaction_first_offset});
+  }
+  return all;
+}
+
+std::string ProducerState::encode(std::int64_t end_offset) const {
+  WireWriter out = WireWriter::versioned();
+  out.i64(end_offset).count(producers_.size());
+  for (const auto& [id, entry] : producers_) {
+    out.i64(id).i16(entry.epoch).i32(entry.next_sequence).i64(entry.last_write_ms);
+    out.i64(entry.transaction_first_offset).count(entry.batches.size());
+    for (const Batch& batch : entry.batches)
+      out.i32(batch.first_sequence).i32(batch.count).i64(batch.base_offset);
+  }
+  out.count(aborted_.size());
+  for (const Aborted& one : aborted_) {
+    out.i64(one.transaction.producer_id).i64(one.transaction.first_offset);
+    out.i64(one.marker_offset).i64(one.stable_offset);
+  }
+  const std::string body = out.take();
+  return body + WireWriter().i64(static_cast<std::int64_t>(detail::checksum(bytes(body)))).take();
+}
+
+std::optional<ProducerState> ProducerState::decode(std::string_view snapshot,
+                                                   std::int64_t& end_offset) {
+  if (snapshot.size() < sizeof(std::uint64_t)) return std::nullopt;
+  const std::string_view body = snapshot.substr(0, snapshot.size() - sizeof(std::uint64_t));
+  if (load_be<std::uint64_t>(bytes(snapshot).data() + body.size()) != detail::checksum(bytes(body)))
+    return std::nullopt;
+  WireReader in = WireReader::versioned(body);
+  ProducerState state;
+  end_offset = in.i64();
+  for (std::size_t left = in.count(); left > 0 && in.ok(); --left) {
+    const std::int64_t id = in.i64();
+    Entry& entry = state.producers_[id] = {in.i16(), in.i32(), in.i64(), in.i64()};
+    for (std::size_t batches = in.count(); batches > 0 && in.ok(); --batches)
+      entry.batches.push_back({in.i32(), in.i32(), in.i64()});
+    if (entry.transaction_first_offset >= 0) state.open_[entry.transaction_first_offset] = id;
+  }
+  for (std::size_t left = in.count(); left > 0 && in.ok(); --left)
+    state.aborted_.push_back({{in.i64(), in.i64()}, in.i64(), in.i64()});
+  if (!in.done()) return std::nullopt;
+  return state;
+}
+
+}  // namespace varve::inline v0::stream

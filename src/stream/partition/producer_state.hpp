@@ -1,0 +1,81 @@
+// ProducerState: a partition's view of idempotent producers and their transactions. No I/O.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "stream/api/partitions.hpp"
+#include "stream/format/batch.hpp"
+
+namespace varve::inline v0::stream {
+
+// It is a function of the batch headers in the log, so it can be rebuilt from them.
+class ProducerState {
+ public:
+  struct Verdict {
+    Status status{};
+    std::optional<std::int64_t> duplicate_of{};  // the base offset of the original
+  };
+
+  // Whether a client's batch may be appended.
+  Verdict check(const BatchHeader& batch) const;
+
+  // Records a batch or a transaction marker that is in the log at its base offset.
+  void add_batch(const BatchHeader& batch, std::int64_t now_ms);
+  void add_marker(const BatchHeader& marker, bool commit, std::int64_t now_ms);
+
+  // A valid batch could not be stored. The producer's later batches must wait for its retry.
+  void add_failure(const BatchHeader& batch, std::int64_t now_ms);
+
+  // For a replay that meets damage, or batches that lost their header in compaction.
+  void reset_sequences();
+
+  // Deletes producers without a write since `idle_since_ms`, and transactions that ended before
+  // `log_start`.
+  void expire(std::int64_t idle_since_ms, std::int64_t log_start);
+
+  // The first offset of the oldest open transaction, or `limit` if that is less.
+  std::int64_t stable_offset(std::int64_t limit) const;
+
+  // The aborted transactions that overlap [begin, end).
+  std::vector<AbortedTransaction> aborted(std::int64_t begin, std::int64_t end) const;
+  bool is_aborted(std::int64_t producer_id, std::int64_t offset) const;
+
+  std::vector<ProducerDescription> describe() const;
+
+  // A snapshot of the state after all batches below `end_offset`, with a checksum.
+  std::string encode(std::int64_t end_offset) const;
+  static std::optional<ProducerState> decode(std::string_view snapshot, std::int64_t& end_offset);
+
+ private:
+  struct Batch {
+    std::int32_t first_sequence = 0;
+    std::int32_t count = 0;
+    std::int64_t base_offset = 0;
+  };
+  struct Entry {
+    std::int16_t epoch = -1;
+    std::int32_t next_sequence = -1;  // -1: any
+    std::int64_t last_write_ms = 0;
+    std::int64_t transaction_first_offset = -1;
+    std::vector<Batch> batches{};  // the latest five
+  };
+  struct Aborted {
+    AbortedTransaction transaction{};
+    std::int64_t marker_offset = 0;
+    std::int64_t stable_offset = 0;  // no transaction with a later marker begins below it
+  };
+
+  Entry& entry_at_epoch(ProducerId producer, std::int64_t now_ms);
+
+  std::map<std::int64_t, Entry> producers_;
+  std::map<std::int64_t, std::int64_t> open_;  // first offset -> producer id
+  std::deque<Aborted> aborted_;                // ordered by marker offset
+};
+
+}  // namespace varve::inline v0::stream

@@ -1,0 +1,39 @@
+// Topic settings: Kafka's names, their validation, and what they mean for a partition.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "stream/api/topics.hpp"
+#include "stream/format/stored_batch.hpp"
+#include "varve/options.hpp"
+
+namespace varve::inline v0::stream {
+
+struct TopicSettings {
+  // Room in a segment for its header and for the frames around a batch.
+  static constexpr std::uint32_t segment_overhead_bytes = 8192;
+
+  BatchRules rules{};
+  bool deletes = true;  // cleanup.policy has "delete"
+  Retention retention{};
+  std::optional<Compaction> compaction{};
+  std::uint32_t segment_bytes = 0;
+  Millis segment_age{0};
+};
+
+// The effective settings of a topic that sets `config`. Errors: Errc::invalid_config.
+Result<TopicSettings> resolve_settings(const TopicConfig& config, const BrokerOptions& broker);
+
+// `config` after `request`. The result is not validated. Errors: Errc::invalid_config,
+// Errc::invalid_request.
+Result<TopicConfig> apply_changes(TopicConfig config, const AlterConfigRequest& request,
+                                  const BrokerOptions& broker);
+
+TopicConfig to_config(const TopicOptions& options);
+
+std::vector<ConfigEntry> describe_settings(const TopicConfig& config, const BrokerOptions& broker);
+std::vector<ConfigEntry> describe_broker_settings(const BrokerOptions& broker);
+
+}  // namespace varve::inline v0::stream

@@ -1,0 +1,46 @@
+#include "stream/transaction/producer_ids.hpp"
+
+#include <utility>
+
+#include "stream/format/wire.hpp"
+
+namespace varve::inline v0::stream {
+namespace {
+
+constexpr const char* producer_ids_key = "producer_ids";
+constexpr std::int64_t producer_id_block = 1000;
+
+}  // namespace
+
+Result<void> ProducerIds::load() {
+  const auto stored = metadata_.get(producer_ids_key);
+  if (!stored) return {};
+  WireReader in = WireReader::versioned(*stored);
+  next_ = end_ = in.i64();
+  if (!in.done()) return metadata_.undecodable();
+  return {};
+}
+
+std::optional<std::int64_t> ProducerIds::take() {
+  const std::lock_guard lock(mutex_);
+  if (next_ == end_) return std::nullopt;
+  return next_++;
+}
+
+void ProducerIds::reserve(Done<Status> done) {
+  std::unique_lock lock(mutex_);
+  waiting_.push_back(std::move(done));
+  if (waiting_.size() > 1) return;
+  const std::int64_t end = end_ + producer_id_block;
+  lock.unlock();
+  metadata_.write({{producer_ids_key, WireWriter::versioned().i64(end).take()}},
+                  [this, end](const Status& status) {
+                    Deferred after;
+                    const std::lock_guard applying(mutex_);
+                    if (status.ok()) end_ = end;
+                    for (Done<Status>& waiter : waiting_) after.reply(waiter, status);
+                    waiting_.clear();
+                  });
+}
+
+}  // namespace varve::inline v0::stream

@@ -1,0 +1,32 @@
+// ProducerIds: hands out ids that are never used twice, also across restarts.
+#pragma once
+
+#include <cstdint>
+#include <mutex>
+#include <optional>
+#include <vector>
+
+#include "stream/base/table.hpp"
+
+namespace varve::inline v0::stream {
+
+// Ids are reserved in blocks in the metadata table. Any thread.
+class ProducerIds {
+ public:
+  explicit ProducerIds(Table& metadata) : metadata_(metadata) {}
+
+  Result<void> load();
+
+  // Nullopt: call reserve(), then try again.
+  std::optional<std::int64_t> take();
+  void reserve(Done<Status> done);
+
+ private:
+  Table& metadata_;
+  std::mutex mutex_;
+  std::int64_t next_ = 0;
+  std::int64_t end_ = 0;
+  std::vector<Done<Status>> waiting_;
+};
+
+}  // namespace varve::inline v0::stream

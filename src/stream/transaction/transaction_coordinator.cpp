@@ -1,0 +1,379 @@
+#include "stream/transaction/transaction_coordinator.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/core.h>
+
+namespace varve::inline v0::stream {
+namespace {
+
+constexpr std::size_t transactional_id_bytes_max = 4096;
+constexpr Millis transaction_retry{500};
+
+TransactionDescription describe_record(const std::string& id, const TransactionRecord& record) {
+  return {id,
+          Errc::none,
+          record.state,
+          record.producer,
+          record.timeout,
+          record.start_ms,
+          {record.partitions.begin(), record.partitions.end()}};
+}
+
+Status check_init(const InitProducerRequest& request, const TransactionLimits& limits) {
+  if (request.transactional_id->empty() ||
+      request.transactional_id->size() > transactional_id_bytes_max)
+    return {Errc::invalid_request, "a transactional id must have 1 to 4096 bytes"};
+  if ((request.current.id < 0) != (request.current.epoch < 0))
+    return {Errc::invalid_request, "send both the producer id and its epoch, or neither"};
+  if (request.transaction_timeout <= Millis(0) ||
+      request.transaction_timeout > limits.timeout_max) {
+    return {Errc::invalid_transaction_timeout,
+            fmt::format("the timeout must be 1 to {} ms", limits.timeout_max.count())};
+  }
+  return {};
+}
+
+}  // namespace
+
+Result<void> TransactionCoordinator::load() {
+  const std::lock_guard lock(mutex_);
+  for (const KeyValue& stored : table_.scan("")) {
+    auto record = TransactionRecord::decode(*stored.value);
+    if (!record) return table_.undecodable();
+    adopt(entries_.try_emplace(stored.key).first, *std::move(record));
+  }
+  return {};
+}
+
+void TransactionCoordinator::start() {
+  Deferred after;
+  const std::lock_guard lock(mutex_);
+  for (auto entry = entries_.begin(); entry != entries_.end(); ++entry) {
+    if (entry->second.record.is_decided()) {
+      entry->second.busy = true;
+      after.add([this, entry] { write_markers(entry, nullptr); });
+    } else {
+      release(entry, after);
+    }
+  }
+}
+
+void TransactionCoordinator::when_idle(const std::string& id, const Action& action) {
+  Deferred after;
+  const std::lock_guard lock(mutex_);
+  const auto entry = entries_.find(id);
+  if (entry == entries_.end() || !entry->second.busy) return action(entry, after);
+  entry->second.waiting.emplace_back([this, id, action] { when_idle(id, action); });
+}
+
+// Makes a stored record the current one.
+void TransactionCoordinator::adopt(Iterator entry, TransactionRecord record) {
+  Entry& state = entry->second;
+  if (record.state == TransactionState::ongoing && state.record.state != record.state) {
+    // The wall clock may have been changed since the transaction began.
+    const Millis passed(context_.now_ms() - record.start_ms);
+    state.deadline = Clock::now() + record.timeout - std::clamp(passed, Millis(0), record.timeout);
+  }
+  if (record.is_decided()) state.unwritten = record;
+  by_producer_.erase(state.record.producer.id);
+  state.record = std::move(record);
+  by_producer_[state.record.producer.id] = &state.record;
+}
+
+// Ends the busy state. Erases an entry that has no producer.
+void TransactionCoordinator::release(Iterator entry, Deferred& after) {
+  Entry& state = entry->second;
+  state.busy = false;
+  for (Task& task : std::exchange(state.waiting, {})) after.add(std::move(task));
+  const Clock::time_point retry = Clock::now() + transaction_retry;
+  if (state.record.is_decided())
+    set_timer(entry, retry);
+  else if (state.record.state == TransactionState::ongoing)
+    set_timer(entry, state.deadline > Clock::now() ? state.deadline : retry);
+  else
+    set_timer(entry, std::nullopt);
+  if (state.record.producer.id < 0) entries_.erase(entry);
+}
+
+void TransactionCoordinator::set_timer(Iterator entry, std::optional<Clock::time_point> when) {
+  auto& timer = entry->second.timer;
+  if (timer) context_.executor.cancel(*timer);
+  timer.reset();
+  if (when) timer = context_.executor.at(*when, [this, id = entry->first] { on_timer(id); });
+}
+
+void TransactionCoordinator::on_timer(const std::string& id) {
+  when_idle(id, [this](Iterator entry, Deferred& after) {
+    if (entry == entries_.end() || context_.closed) return;
+    Entry& state = entry->second;
+    if (state.record.is_decided()) {
+      state.busy = true;
+      after.add([this, entry] { write_markers(entry, nullptr); });
+    } else if (state.record.state == TransactionState::ongoing && Clock::now() >= state.deadline) {
+      after.add([this, name = entry->first] {
+        context_.log(LogLevel::warn, "transaction_timed_out", {{"transactional_id", name}});
+      });
+      store(entry, state.record.fenced({}), nullptr, after);
+    }
+  });
+}
+
+// A busy entry is not erased. After a decision it stays busy while the markers are written.
+void TransactionCoordinator::store(Iterator entry, TransactionRecord next, Done<Errc> done,
+                                   Deferred& after) {
+  entry->second.busy = true;
+  next.update_ms = context_.now_ms();
+  Table::Changes changes{{entry->first, next.encode()}};
+  table_.enqueue(std::move(changes), [this, entry, next = std::move(next),
+                                      done = std::move(done)](const Status& status) mutable {
+    Deferred replies;
+    const std::lock_guard lock(mutex_);
+    if (status.ok()) adopt(entry, std::move(next));
+    if (status.ok() && entry->second.record.is_decided()) {
+      const bool commit = entry->second.record.state == TransactionState::prepare_commit;
+      ++(commit ? context_.counters.transactions_committed
+                : context_.counters.transactions_aborted);
+      return replies.add([this, entry, done] { write_markers(entry, done); });
+    }
+    if (done) replies.reply(done, status.ok() ? Errc::none : Errc::coordinator_not_available);
+    release(entry, replies);
+  });
+  after.add([this] { table_.kick(); });
+}
+
+// The entry is busy, so its record does not change. `done` gets success in any case, because the
+// decision is stored.
+void TransactionCoordinator::write_markers(Iterator entry, Done<Errc> done) {
+  const TransactionRecord todo = entry->second.unwritten;
+  const bool commit = todo.state == TransactionState::prepare_commit;
+  auto finish = [this, entry, todo, done = std::move(done)](const std::vector<Status>& results) {
+    Deferred after;
+    const std::lock_guard lock(mutex_);
+    TransactionRecord& left = entry->second.unwritten;
+    auto result = results.begin();
+    for (const TopicPartition& partition : todo.partitions)
+      if ((result++)->ok()) left.partitions.erase(partition);
+    for (const std::string& group : todo.groups)
+      if ((result++)->ok()) left.groups.erase(group);
+    if (done) after.add([done] { done(Errc::none); });
+    if (left.partitions.empty() && left.groups.empty())
+      store(entry, entry->second.record.completed(), nullptr, after);
+    else
+      release(entry, after);
+  };
+  const Gather<Status> written(todo.partitions.size() + todo.groups.size(), std::move(finish));
+  std::size_t slot = 0;
+  for (const TopicPartition& partition : todo.partitions)
+    ports_.write_marker(partition, todo.producer, commit, written.slot(slot++));
+  for (const std::string& group : todo.groups)
+    ports_.end_offsets(group, todo.producer, commit, written.slot(slot++));
+}
+
+void TransactionCoordinator::init(const InitProducerRequest& request,
+                                  Done<InitProducerResult> done) {
+  if (context_.closed) return done({{Errc::coordinator_not_available, closed_status().message}});
+  if (!request.transactional_id) return init_idempotent(done);
+  if (Status status = check_init(request, context_.options.transactions); !status.ok())
+    return done({std::move(status)});
+  when_idle(*request.transactional_id,
+            [this, request, done = std::move(done)](Iterator entry, Deferred& after) {
+              init_entry(entry, request, done, after);
+            });
+}
+
+void TransactionCoordinator::init_idempotent(const Done<InitProducerResult>& done) {
+  if (const auto id = ids_.take()) return done({{}, {*id, 0}});
+  ids_.reserve([this, done](const Status& status) {
+    if (status.ok()) return init_idempotent(done);
+    done({{Errc::coordinator_not_available, status.message}});
+  });
+}
+
+void TransactionCoordinator::init_entry(Iterator entry, const InitProducerRequest& request,
+                                        Done<InitProducerResult> done, Deferred& after) {
+  const auto refuse = [&](Errc error, const char* why) { after.reply(done, {{error, why}}); };
+  const auto again = [this, request, done](Errc error) {
+    if (error == Errc::none) return init(request, done);
+    done({{Errc::coordinator_not_available, "the transaction's state could not be stored"}});
+  };
+  const bool known = entry != entries_.end();
+  if (!known && entries_.size() >= context_.options.transactions.ids_max)
+    return refuse(Errc::policy_violation, "the broker has too many transactional ids");
+  const TransactionRecord record = known ? entry->second.record : TransactionRecord();
+  const bool retries = known && request.current.id >= 0 && request.current == record.previous;
+  if (known && request.current.id >= 0 && !retries && request.current != record.producer)
+    return refuse(Errc::producer_fenced, "a newer producer has this transactional id");
+  if (record.is_decided())
+    return refuse(Errc::concurrent_transactions, "the previous transaction is still ending");
+  if (record.state == TransactionState::ongoing)
+    return store(entry, record.fenced(request.current), again, after);
+  if (retries && record.producer.epoch <= TransactionRecord::epoch_max)
+    return after.reply(done, {{}, record.producer});
+
+  TransactionRecord next{record.producer, request.current, TransactionState::empty,
+                         request.transaction_timeout};
+  if (known && record.producer.epoch < TransactionRecord::epoch_max) {
+    ++next.producer.epoch;
+  } else if (const auto id = ids_.take()) {
+    next.producer = {*id, 0};
+  } else {
+    return after.add(
+        [this, again] { ids_.reserve([again](const Status& status) { again(status.code); }); });
+  }
+  auto reply = [done, again, producer = next.producer](Errc error) {
+    if (error != Errc::none) return again(error);
+    done({{}, producer});
+  };
+  store(entries_.try_emplace(*request.transactional_id).first, std::move(next), reply, after);
+}
+
+// Begins the transaction if necessary, and stores it after `edit`.
+void TransactionCoordinator::change(const TransactionRef& transaction,
+                                    std::function<void(TransactionRecord&)> edit, Done<Errc> done) {
+  if (context_.closed) return done(Errc::coordinator_not_available);
+  when_idle(transaction.transactional_id,
+            [this, caller = transaction.producer, edit = std::move(edit), done = std::move(done)](
+                Iterator entry, Deferred& after) mutable {
+              if (entry == entries_.end())
+                return after.reply(done, Errc::invalid_producer_id_mapping);
+              const TransactionRecord& record = entry->second.record;
+              if (const Errc error = record.check(caller); error != Errc::none)
+                return after.reply(done, error);
+              TransactionRecord next = record.ongoing(context_.now_ms());
+              edit(next);
+              if (next.state == record.state && next.partitions == record.partitions &&
+                  next.groups == record.groups)
+                return after.reply(done, Errc::none);
+              store(entry, std::move(next), std::move(done), after);
+            });
+}
+
+void TransactionCoordinator::add_partitions(const TransactionRef& transaction,
+                                            std::vector<TopicPartition> partitions,
+                                            Done<ItemErrors> done) {
+  ItemErrors refused;
+  for (const TopicPartition& partition : partitions) {
+    refused.items.push_back(ports_.has_partition(partition) ? Errc::operation_not_attempted
+                                                            : Errc::unknown_topic_or_partition);
+  }
+  if (std::count(refused.items.begin(), refused.items.end(), Errc::unknown_topic_or_partition) != 0)
+    return done(std::move(refused));
+  change(
+      transaction,
+      [added = std::move(partitions)](TransactionRecord& next) {
+        next.partitions.insert(added.begin(), added.end());
+      },
+      [count = refused.items.size(), done = std::move(done)](Errc error) {
+        done({error, std::vector(count, error)});
+      });
+}
+
+void TransactionCoordinator::add_group(const TransactionRef& transaction, const std::string& group,
+                                       Done<Errc> done) {
+  change(
+      transaction, [group](TransactionRecord& next) { next.groups.insert(group); },
+      std::move(done));
+}
+
+void TransactionCoordinator::end(const TransactionRef& transaction, bool commit, Done<Errc> done) {
+  if (context_.closed) return done(Errc::coordinator_not_available);
+  when_idle(transaction.transactional_id,
+            [this, caller = transaction.producer, commit, done = std::move(done)](
+                Iterator entry, Deferred& after) mutable {
+              if (entry == entries_.end())
+                return after.reply(done, Errc::invalid_producer_id_mapping);
+              const TransactionRecord& record = entry->second.record;
+              const auto decided =
+                  commit ? TransactionState::prepare_commit : TransactionState::prepare_abort;
+              const auto ended =
+                  commit ? TransactionState::complete_commit : TransactionState::complete_abort;
+              const Errc error = record.check(caller);
+              if (error != Errc::none && error != Errc::concurrent_transactions)
+                return after.reply(done, error);
+              if (record.state == decided || record.state == ended)
+                return after.reply(done, Errc::none);
+              if (record.state != TransactionState::ongoing)
+                return after.reply(done, Errc::invalid_txn_state);
+              TransactionRecord next = record;
+              next.state = decided;
+              store(entry, std::move(next), std::move(done), after);
+            });
+}
+
+void TransactionCoordinator::expire() {
+  const std::int64_t before =
+      context_.now_ms() - context_.options.transactions.id_expiration.count();
+  Deferred after;
+  const std::lock_guard lock(mutex_);
+  for (auto entry = entries_.begin(); entry != entries_.end(); ++entry) {
+    Entry& state = entry->second;
+    if (state.busy || state.record.is_open() || state.record.update_ms > before) continue;
+    state.busy = true;
+    table_.enqueue({{entry->first}}, [this, entry](const Status& status) {
+      Deferred replies;
+      const std::lock_guard erasing(mutex_);
+      if (status.ok()) by_producer_.erase(std::exchange(entry->second.record, {}).producer.id);
+      release(entry, replies);
+    });
+  }
+  after.add([this] { table_.kick(); });
+}
+
+Errc TransactionCoordinator::check_write(ProducerId producer,
+                                         const TopicPartition& partition) const {
+  const std::lock_guard lock(mutex_);
+  const auto found = by_producer_.find(producer.id);
+  if (found == by_producer_.end()) return Errc::invalid_producer_id_mapping;
+  const TransactionRecord& record = *found->second;
+  if (producer.epoch != record.producer.epoch) return Errc::invalid_producer_epoch;
+  const bool included =
+      record.state == TransactionState::ongoing && record.partitions.contains(partition);
+  return included ? Errc::none : Errc::invalid_txn_state;
+}
+
+Errc TransactionCoordinator::check_offsets(const TransactionRef& transaction,
+                                           const std::string& group) const {
+  const std::lock_guard lock(mutex_);
+  const auto entry = entries_.find(transaction.transactional_id);
+  if (entry == entries_.end()) return Errc::invalid_producer_id_mapping;
+  const TransactionRecord& record = entry->second.record;
+  const Errc error = record.check(transaction.producer);
+  if (error == Errc::producer_fenced) return Errc::invalid_producer_epoch;  // as Kafka replies
+  if (error == Errc::invalid_producer_id_mapping) return error;
+  const bool included = record.state == TransactionState::ongoing && record.groups.contains(group);
+  return included ? Errc::none : Errc::invalid_txn_state;
+}
+
+bool TransactionCoordinator::owes_marker(std::int64_t producer_id,
+                                         const TopicPartition& partition) const {
+  const std::lock_guard lock(mutex_);
+  const auto found = by_producer_.find(producer_id);
+  return found != by_producer_.end() && found->second->partitions.contains(partition);
+}
+
+std::vector<TransactionDescription> TransactionCoordinator::list() const {
+  std::vector<TransactionDescription> all;
+  const std::lock_guard lock(mutex_);
+  for (const auto& [id, entry] : entries_)
+    if (entry.record.producer.id >= 0) all.push_back(describe_record(id, entry.record));
+  return all;
+}
+
+TransactionDescription TransactionCoordinator::describe(std::string_view id) const {
+  const std::lock_guard lock(mutex_);
+  const auto entry = entries_.find(id);
+  if (entry == entries_.end() || entry->second.record.producer.id < 0)
+    return {std::string(id), Errc::transactional_id_not_found};
+  return describe_record(entry->first, entry->second.record);
+}
+
+std::size_t TransactionCoordinator::open_count() const {
+  const std::lock_guard lock(mutex_);
+  return static_cast<std::size_t>(
+      std::count_if(entries_.begin(), entries_.end(),
+                    [](const auto& item) { return item.second.record.is_open(); }));
+}
+
+}  // namespace varve::inline v0::stream

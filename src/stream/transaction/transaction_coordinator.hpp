@@ -1,0 +1,93 @@
+// TransactionCoordinator: two-phase commit across partitions and groups.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <vector>
+
+#include "stream/api/groups.hpp"
+#include "stream/base/table.hpp"
+#include "stream/transaction/producer_ids.hpp"
+#include "stream/transaction/transaction_record.hpp"
+
+namespace varve::inline v0::stream {
+
+// Any thread; no member but load() blocks. A state takes effect once it is on disk. The decision is
+// stored before any marker is written, and markers are written again until all are on disk.
+class TransactionCoordinator {
+ public:
+  // Called without the coordinator's lock. The last two must be idempotent.
+  struct Ports {
+    std::function<bool(const TopicPartition&)> has_partition;
+    std::function<void(const TopicPartition&, ProducerId, bool commit, Done<Status>)> write_marker;
+    std::function<void(const std::string& group, ProducerId, bool commit, Done<Status>)>
+        end_offsets;
+  };
+
+  TransactionCoordinator(Context& context, Table& table, ProducerIds& ids, Ports ports)
+      : context_(context), table_(table), ids_(ids), ports_(std::move(ports)) {}
+
+  Result<void> load();
+  // Completes the decided transactions, and starts the timeouts of the ongoing ones.
+  void start();
+
+  void init(const InitProducerRequest& request, Done<InitProducerResult> done);
+  void add_partitions(const TransactionRef& transaction, std::vector<TopicPartition> partitions,
+                      Done<ItemErrors> done);
+  void add_group(const TransactionRef& transaction, const std::string& group, Done<Errc> done);
+  void end(const TransactionRef& transaction, bool commit, Done<Errc> done);
+  void expire();
+
+  Errc check_write(ProducerId producer, const TopicPartition& partition) const;
+  Errc check_offsets(const TransactionRef& transaction, const std::string& group) const;
+  bool owes_marker(std::int64_t producer_id, const TopicPartition& partition) const;
+
+  std::vector<TransactionDescription> list() const;
+  TransactionDescription describe(std::string_view id) const;
+  std::size_t open_count() const;
+
+ private:
+  struct Entry {
+    TransactionRecord record{};   // without a producer until its first write is on disk
+    bool busy = false;            // a write or the markers are in progress
+    std::vector<Task> waiting{};  // requests that arrived meanwhile
+    std::optional<Executor::Timer> timer{};
+    Clock::time_point deadline{};   // of an ongoing transaction
+    TransactionRecord unwritten{};  // the partitions and groups that lack their marker
+  };
+  using Entries = std::map<std::string, Entry, std::less<>>;
+  using Iterator = Entries::iterator;
+  // Called under the lock, with end() if the id is unknown.
+  using Action = std::function<void(Iterator, Deferred&)>;
+
+  void when_idle(const std::string& id, const Action& action);
+  void change(const TransactionRef& transaction, std::function<void(TransactionRecord&)> edit,
+              Done<Errc> done);
+  void write_markers(Iterator entry, Done<Errc> done);
+  void on_timer(const std::string& id);
+  void init_idempotent(const Done<InitProducerResult>& done);
+
+  // These require the lock.
+  void init_entry(Iterator entry, const InitProducerRequest& request, Done<InitProducerResult> done,
+                  Deferred& after);
+  void store(Iterator entry, TransactionRecord next, Done<Errc> done, Deferred& after);
+  void adopt(Iterator entry, TransactionRecord record);
+  void release(Iterator entry, Deferred& after);
+  void set_timer(Iterator entry, std::optional<Clock::time_point> when);
+
+  Context& context_;
+  Table& table_;
+  ProducerIds& ids_;
+  const Ports ports_;
+
+  mutable std::mutex mutex_;
+  Entries entries_;
+  std::unordered_map<std::int64_t, const TransactionRecord*> by_producer_;
+};
+
+}  // namespace varve::inline v0::stream

@@ -1,0 +1,68 @@
+#include "stream/transaction/transaction_record.hpp"
+
+#include "stream/format/wire.hpp"
+
+namespace varve::inline v0::stream {
+
+std::string_view to_text(TransactionState state) noexcept {
+  constexpr std::string_view names[] = {"Empty",        "Ongoing",        "PrepareCommit",
+                                        "PrepareAbort", "CompleteCommit", "CompleteAbort"};
+  return names[static_cast<std::size_t>(state)];
+}
+
+Errc TransactionRecord::check(ProducerId caller) const {
+  if (caller.id < 0 || caller.id != producer.id) return Errc::invalid_producer_id_mapping;
+  if (caller.epoch != producer.epoch || caller.epoch > epoch_max) return Errc::producer_fenced;
+  return is_decided() ? Errc::concurrent_transactions : Errc::none;
+}
+
+TransactionRecord TransactionRecord::ongoing(std::int64_t now_ms) const {
+  TransactionRecord next = *this;
+  if (state != TransactionState::ongoing) next.start_ms = now_ms;
+  next.state = TransactionState::ongoing;
+  next.previous = {};
+  return next;
+}
+
+TransactionRecord TransactionRecord::fenced(ProducerId requester) const {
+  TransactionRecord next = *this;
+  next.state = TransactionState::prepare_abort;
+  next.previous = requester;
+  ++next.producer.epoch;
+  return next;
+}
+
+TransactionRecord TransactionRecord::completed() const {
+  const bool commit = state == TransactionState::prepare_commit;
+  return {producer, previous,
+          commit ? TransactionState::complete_commit : TransactionState::complete_abort, timeout,
+          start_ms};
+}
+
+std::string TransactionRecord::encode() const {
+  WireWriter out = WireWriter::versioned();
+  out.i64(producer.id).i16(producer.epoch).i64(previous.id).i16(previous.epoch);
+  out.i8(static_cast<std::int8_t>(state)).i64(timeout.count()).i64(start_ms).i64(update_ms);
+  out.count(partitions.size());
+  for (const TopicPartition& one : partitions) out.string(one.topic).i32(one.partition);
+  out.count(groups.size());
+  for (const std::string& group : groups) out.string(group);
+  return out.take();
+}
+
+std::optional<TransactionRecord> TransactionRecord::decode(std::string_view value) {
+  WireReader in = WireReader::versioned(value);
+  TransactionRecord record{{in.i64(), in.i16()},
+                           {in.i64(), in.i16()},
+                           static_cast<TransactionState>(in.i8()),
+                           Millis(in.i64()),
+                           in.i64(),
+                           in.i64()};
+  for (std::size_t left = in.count(); left > 0; --left)
+    record.partitions.insert(TopicPartition{in.string(), in.i32()});
+  for (std::size_t left = in.count(); left > 0; --left) record.groups.insert(in.string());
+  if (!in.done() || record.state > TransactionState::complete_abort) return std::nullopt;
+  return record;
+}
+
+}  // namespace varve::inline v0::stream

@@ -1,0 +1,44 @@
+// TransactionRecord: the stored state of one transactional id, and its transitions. No I/O.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+
+#include "stream/api/transactions.hpp"
+
+namespace varve::inline v0::stream {
+
+struct TransactionRecord {
+  // The last epoch that a producer gets. One more is left to fence it.
+  static constexpr std::int16_t epoch_max = 32766;
+
+  ProducerId producer{};
+  ProducerId previous{};  // of a producer that asked for the current epoch, so that it can retry
+  TransactionState state = TransactionState::empty;
+  Millis timeout{0};
+  std::int64_t start_ms = -1;
+  std::int64_t update_ms = 0;
+  std::set<TopicPartition> partitions{};
+  std::set<std::string> groups{};
+
+  bool is_decided() const {
+    return state == TransactionState::prepare_commit || state == TransactionState::prepare_abort;
+  }
+  bool is_open() const { return state == TransactionState::ongoing || is_decided(); }
+
+  // Whether `caller` may change the transaction now.
+  Errc check(ProducerId caller) const;
+
+  // The record in the next state.
+  TransactionRecord ongoing(std::int64_t now_ms) const;
+  TransactionRecord fenced(ProducerId requester) const;  // aborts, with the next epoch
+  TransactionRecord completed() const;
+
+  std::string encode() const;
+  static std::optional<TransactionRecord> decode(std::string_view value);
+};
+
+}  // namespace varve::inline v0::stream
