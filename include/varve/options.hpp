@@ -161,7 +161,7 @@ struct Options {
 
   // Size of a segment: 16 KiB to 1 GiB, a multiple of 4096. A record never spans two segments. A
   // segment may be sealed before it is full: see docs/internals/architecture.md. Disk space is
-  // freed by whole segments, and never from the active one, so a volume needs room for several.
+  // freed by whole segments, so they are made smaller if this exceeds a quarter of the free space.
   // About 1 MiB of the active segment, or all of a smaller one, is kept ready on disk and in
   // memory: choose a smaller size if you have thousands of logs.
   std::uint32_t segment_bytes = 64u << 20;

@@ -9,6 +9,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -187,6 +188,10 @@ class StorageBackend {
   virtual Result<void> share(std::string_view name, StorageBackend& /*to*/) {
     return Error(std::make_error_code(std::errc::operation_not_supported), std::string(name));
   }
+
+  // How many more bytes can be stored, or nullopt if that is unknown. Where little is left, the log
+  // uses smaller segments, so that trimming a part of it frees space.
+  virtual std::optional<std::uint64_t> available_bytes() const noexcept { return std::nullopt; }
 
   // Returns once all names created, renamed and removed so far would survive a loss of power.
   virtual Result<void> sync_names() = 0;

@@ -32,10 +32,7 @@ Result<void> Chores::get_ready() {
   const std::lock_guard lock(preparing_);
   if (core_.closed.load()) return {};  // the files may be another process's by now
   if (core_.failure.happened()) return core_.failure.answer();
-  if (const Filling filling = appender_.filling(); filling.segment) {
-    reserve_manifest_space(filling);
-    if (outgrows_retention(filling)) appender_.wake_maintenance();
-  }
+  reserve_manifest_space();
   auto ready = appender_.make_ready();
   auto spare = appender_.prepare_spare();
   return ready ? std::move(spare) : std::move(ready);
@@ -91,10 +88,9 @@ Result<void> Chores::sync_when_due(Deadline& next) {
 // appended.
 Result<void> Chores::roll_when_old(Deadline& next) {
   const auto limit = core_.policies.roll_age();
+  if (limit == limit.zero()) return {};
   const Filling filling = appender_.filling();
   if (!filling.segment) return {};
-  if (outgrows_retention(filling)) return roll_or_seal(*filling.segment);
-  if (limit == limit.zero()) return {};
   auto first = filling.first_append_ms;
   const SegmentFile& file = *filling.segment->shared_file();
   if (!first) first = first_append_ms(file, filling.end);
@@ -107,18 +103,11 @@ Result<void> Chores::roll_when_old(Deadline& next) {
   return {};
 }
 
-// Retention deletes whole segments. A volume that is larger than Retention::bytes but smaller than
-// a segment would otherwise fill up before the first one is sealed.
-bool Chores::outgrows_retention(const Filling& filling) const {
-  constexpr std::uint64_t segment_bytes_least = 4u << 20;
-  const std::uint64_t limit = core_.policies.retention().bytes;
-  return limit != 0 && filling.end.value >= std::max(limit, segment_bytes_least);
-}
-
 // Trimming a full disk needs space for a manifest, and gets it by deleting an index. A log with a
 // single segment has none, so it gets an empty one.
-void Chores::reserve_manifest_space(const Filling& filling) {
+void Chores::reserve_manifest_space() {
   constexpr std::uint64_t worth_bytes = 256u << 10;
+  const Filling filling = appender_.filling();
   if (filling.end.value < worth_bytes || space_reserved_for_ == filling.segment->id()) return;
   const std::unique_lock lock(structure_.mutex, std::try_to_lock);
   if (!lock || structure_.retired || appender_.active() != filling.segment) return;
@@ -183,21 +172,16 @@ Result<void> Chores::record_rolled() {
   lock.unlock();
   if (synced.has_value()) appender_.tell(*synced);
   if (!recorded) return recorded;
-  std::vector<SegmentMeta> sealed;
-  (void)guarded([&] {
-    for (const RolledSegment& one : rolled) sealed.push_back(one.meta);
-  });
-  tell_sealed(sealed);
+  for (const RolledSegment& one : rolled) tell_sealed(one.meta);
   return {};
 }
 
-void Chores::tell_sealed(const std::vector<SegmentMeta>& sealed) {
+void Chores::tell_sealed(const SegmentMeta& meta) {
   {
     const std::lock_guard calling(sealed_mutex_);
     if (call_sealed_) call_sealed_();
   }
-  for (const SegmentMeta& meta : sealed)
-    core_.tell([&](Observer& watching) { watching.on_rolled(meta.info()); });
+  core_.tell([&](Observer& watching) { watching.on_rolled(meta.info()); });
 }
 
 // Drops old segments from the page cache. Endless appending would otherwise fill the memory with

@@ -93,12 +93,11 @@ class Chores {
   Result<void> get_ready();
   Result<void> sync_when_due(Deadline& next);
   Result<void> roll_when_old(Deadline& next);
-  bool outgrows_retention(const Filling& filling) const;
   Result<void> roll_or_seal(const SegmentWriter& segment);
   Result<void> seal_active();
   bool is_worth_sealing(Offset new_start) const;
-  void reserve_manifest_space(const Filling& filling);
-  void tell_sealed(const std::vector<SegmentMeta>& sealed);
+  void reserve_manifest_space();
+  void tell_sealed(const SegmentMeta& meta);
   void give_back_cache();
   Result<void> write_index(const SegmentWriter& writer, const SegmentMeta& meta);
   Result<void> trim_active(const SegmentWriter& writer);

@@ -32,7 +32,7 @@ Result<void> Chores::seal_active() {
   VARVE_TRY_ASSIGN(const TailEditor::Changes changes, TailEditor(structure_, named_pins_).seal());
   appender_.discard_spare();
   lock.unlock();
-  tell_sealed(changes.sealed);
+  for (const SegmentMeta& meta : changes.sealed) tell_sealed(meta);
   return {};
 }
 
@@ -99,7 +99,7 @@ Result<void> Chores::truncate_suffix(Offset new_end) {
   trimmer_.remove_all();
   core_.events.write(events::suffix_truncated, changes.old_end, new_end,
                      std::uint64_t{changes.removed.size()});
-  tell_sealed(changes.sealed);
+  for (const SegmentMeta& meta : changes.sealed) tell_sealed(meta);
   for (const SegmentMeta& meta : changes.removed)
     core_.tell([&](Observer& watching) { watching.on_removed(meta.info()); });
   return {};

@@ -3,6 +3,7 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include <atomic>
@@ -191,6 +192,13 @@ class FileStorage final : public StorageBackend {
       return failure(directory_->path_of(name), "remove");
     }
     return {};
+  }
+
+  std::optional<std::uint64_t> available_bytes() const noexcept override {
+    struct statvfs status {};
+    // A tmpfs without a limit reports no blocks at all.
+    if (::fstatvfs(fd(), &status) != 0 || status.f_blocks == 0) return std::nullopt;
+    return std::uint64_t{status.f_bavail} * status.f_frsize;
   }
 
   Result<void> sync_names() override {

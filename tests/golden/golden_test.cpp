@@ -61,9 +61,9 @@ Options golden_options() {
   return options;
 }
 
-OwnedRecord golden_record(std::uint64_t offset) {
+test::OwnedRecord golden_record(std::uint64_t offset) {
   const std::string number = std::to_string(offset);
-  OwnedRecord record;
+  test::OwnedRecord record;
   switch (offset % 9) {
     case 0:
       record.value = "value " + number;
@@ -95,8 +95,8 @@ OwnedRecord golden_record(std::uint64_t offset) {
   return record;
 }
 
-std::vector<OwnedRecord> golden_records() {
-  std::vector<OwnedRecord> records(first);
+std::vector<test::OwnedRecord> golden_records() {
+  std::vector<test::OwnedRecord> records(first);
   for (std::uint64_t offset = first; offset < closed_end; ++offset)
     records.push_back(golden_record(offset));
   return records;
@@ -106,8 +106,9 @@ void append_golden(Log& log, std::uint64_t end, Ack ack) {
   const auto records = golden_records();
   for (std::uint64_t next = log.end_offset().value; next < end;) {
     const std::uint64_t count = std::min<std::uint64_t>(1 + next % 4, end - next);
-    const std::span<const OwnedRecord> all(records);
-    const Batch batch(all.subspan(static_cast<std::size_t>(next), static_cast<std::size_t>(count)));
+    const std::span<const test::OwnedRecord> all(records);
+    const test::Batch batch(
+        all.subspan(static_cast<std::size_t>(next), static_cast<std::size_t>(count)));
     const auto range = log.append(batch.records(), {next % 5 == 0 ? ack : Ack::os});
     REQUIRE(range);
     next = range->end.value;
@@ -140,8 +141,8 @@ Files make_crashed() {
 }
 
 // Records of few keys, whose sealed segments were compacted once and grew on.
-OwnedRecord keyed_record(std::uint64_t offset) {
-  OwnedRecord record = golden_record(offset);
+test::OwnedRecord keyed_record(std::uint64_t offset) {
+  test::OwnedRecord record = golden_record(offset);
   record.key = "key " + std::to_string(offset * 7 % 40);
   return record;
 }
@@ -150,8 +151,8 @@ Files make_compacted() {
   const auto storage = make_memory_storage();
   Log log = open_log(storage, golden_options());
   for (std::uint64_t offset = first; offset < closed_end; ++offset) {
-    const OwnedRecord record = keyed_record(offset);
-    REQUIRE(log.append(Batch(record).front(), {offset % 5 == 0 ? Ack::disk : Ack::os}));
+    const test::OwnedRecord record = keyed_record(offset);
+    REQUIRE(log.append(test::Batch(record).front(), {offset % 5 == 0 ? Ack::disk : Ack::os}));
     if (offset == first + 400) REQUIRE(log.compact());
   }
   REQUIRE(log.tick());

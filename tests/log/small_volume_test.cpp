@@ -86,12 +86,23 @@ TEST_CASE("small volume: retention by age frees it", "[log][no_space]") {
 }
 
 TEST_CASE("small volume: retention by size keeps it from filling up", "[log][no_space]") {
-  Options options = large_segments();
-  options.retention.bytes = 1u << 20;
-  Log log = open_log(make_memory_storage(), options);
-  REQUIRE(append_kilobytes(log, 12'000) == 12'000);
-  CHECK(log.metrics().bytes < 6u << 20);
-  CHECK(log.metrics().bytes >= 1u << 20);
+  on_volume("12m", [](const std::filesystem::path& volume) {
+    Options options = large_segments();
+    options.retention.bytes = 2u << 20;
+    Log log = Log::open(volume / "log", options).value();
+    return append_kilobytes(log, 30'000) == 30'000;
+  });
+}
+
+TEST_CASE("small volume: trimming a part of the log frees space", "[log][no_space]") {
+  on_volume("12m", [](const std::filesystem::path& volume) {
+    Log log = Log::open(volume / "log", large_segments()).value();
+    for (int round = 0; round < 3; ++round) {
+      if (append_kilobytes(log, 30'000) < 5000) return false;
+      log.truncate_prefix(log.end_offset() - 1000).value();
+    }
+    return append_text(log, std::string(1'000'000, 'x')).has_value();
+  });
 }
 
 TEST_CASE("small volume: a consumer that lags and trims bounds the log", "[log][truncate]") {

@@ -65,8 +65,8 @@ std::vector<std::uint64_t> bits_of(const std::vector<std::byte>& content) {
   return bits;
 }
 
-std::vector<OwnedRecord> known_records(std::uint64_t end) {
-  std::vector<OwnedRecord> known;
+std::vector<test::OwnedRecord> known_records(std::uint64_t end) {
+  std::vector<test::OwnedRecord> known;
   for (std::uint64_t offset = 0; offset < end; ++offset) known.push_back(known_record(offset));
   return known;
 }
@@ -77,7 +77,7 @@ bool names_a_file(const std::string& message) {
 }
 
 // Nullptr, or what is wrong with what came of a flip.
-const char* judge_reading(const Log& log, const std::vector<OwnedRecord>& known,
+const char* judge_reading(const Log& log, const std::vector<test::OwnedRecord>& known,
                           bool must_be_exact) {
   const ReadBack read = read_back(log, &known);
   if (!read.wrong.empty()) return "wrong bytes";

@@ -253,7 +253,7 @@ TEST_CASE("recovery: dropped bytes never come back", "[recovery][torn_tail]") {
   blank(bench.bytes(), hole.position.value, hole.end.value);
   auto storage = memory_with(bench.log.files);
   const std::uint64_t end = hole.header.base_offset;
-  std::vector<OwnedRecord> known;
+  std::vector<test::OwnedRecord> known;
   for (std::uint64_t offset = 0; offset < end; ++offset) known.push_back(known_record(offset));
   std::uint32_t epoch = 0;
   for (int crash = 0; crash < 4; ++crash) {
@@ -265,9 +265,9 @@ TEST_CASE("recovery: dropped bytes never come back", "[recovery][torn_tail]") {
       REQUIRE(log.end_offset().value == known.size());
       CHECK(read_back(log, &known).exact());
       // Other records than those that once had these offsets.
-      OwnedRecord owned;
+      test::OwnedRecord owned;
       owned.value = "life " + std::to_string(crash);
-      REQUIRE(log.append(Batch(owned).front()));
+      REQUIRE(log.append(test::Batch(owned).front()));
       known.push_back(owned);
       files = copy_files(*storage);
       for (const std::string& name : segment_names(files))

@@ -28,15 +28,15 @@ class SegmentAllocator {
   // Makes sure that there is a spare that can hold a frame of `body_bytes`.
   Result<void> prepare(std::uint64_t body_bytes = 0) {
     const std::lock_guard lock(mutex_);
-    VARVE_TRY_ASSIGN(const std::uint32_t capacity, capacity_for(body_bytes));
-    if (spare_ && spare_->capacity() >= capacity) return {};
+    VARVE_TRY_ASSIGN(const std::uint32_t least, capacity_for(body_bytes));
+    if (spare_ && spare_->capacity() >= least) return {};
     spare_.reset();
     SegmentHeader header;
     header.log = core_.log;
     header.id = next_segment_id_;
     header.salt = random_bits(core_.options.environment.get());
     header.created_ms = now_ms(core_.options.environment.get(), Precision::exact);
-    header.capacity = capacity;
+    header.capacity = std::max(least, usual_capacity());
     VARVE_TRY_ASSIGN(spare_, create(header));
     ++next_segment_id_;
     return {};
@@ -71,7 +71,7 @@ class SegmentAllocator {
     SegmentHeader header = full.shared_file()->header;
     const std::uint64_t doubled = std::min<std::uint64_t>(2 * header.capacity, segment_bytes_limit);
     VARVE_TRY_ASSIGN(const std::uint32_t least, capacity_for(body_bytes, full.position().value));
-    header.capacity = std::max(static_cast<std::uint32_t>(doubled), least);
+    header.capacity = std::max({static_cast<std::uint32_t>(doubled), least, usual_capacity()});
     spare_.reset();  // the copy takes its file
     VARVE_TRY_ASSIGN(const auto file, create(header));
     auto copied = file->continue_from(full);
@@ -93,14 +93,26 @@ class SegmentAllocator {
   }
 
  private:
-  // The size of a segment in which a frame of `body_bytes` fits after `end`. It can exceed
+  // Options::segment_bytes, or a quarter of the free space if that is less. Space is freed in whole
+  // segments, so a small volume must hold several. The largest batch always fits.
+  std::uint32_t usual_capacity() const noexcept {
+    constexpr std::uint64_t small_bytes = 2u << 20;
+    const Options& options = core_.options;
+    if (options.segment_bytes <= small_bytes) return options.segment_bytes;
+    const auto available = core_.storage->available_bytes();
+    if (!available) return options.segment_bytes;
+    const std::uint64_t for_batch = 2 * std::uint64_t{options.batch_bytes_max.value_or(0)};
+    const std::uint64_t wanted = whole_pages(std::max({*available / 4, small_bytes, for_batch}));
+    return static_cast<std::uint32_t>(std::min<std::uint64_t>(wanted, options.segment_bytes));
+  }
+
+  // The least size of a segment in which a frame of `body_bytes` fits after `end`. It can exceed
   // Options::segment_bytes: a replica stores entries from members that use larger segments.
   Result<std::uint32_t> capacity_for(std::uint64_t body_bytes,
                                      std::uint64_t end = segment_header_bytes) const {
     const std::uint64_t least =
         whole_pages(end - segment_header_bytes + align_frame(body_bytes) + around_body_bytes);
-    if (least <= segment_bytes_limit)
-      return std::max(core_.options.segment_bytes, static_cast<std::uint32_t>(least));
+    if (least <= segment_bytes_limit) return static_cast<std::uint32_t>(least);
     return Error(Errc::batch_too_large,
                  "an entry of " + std::to_string(body_bytes) +
                      " bytes does not fit the largest segment (1 GiB); append smaller batches");
