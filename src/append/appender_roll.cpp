@@ -20,7 +20,7 @@ Result<void> Appender::roll(std::uint64_t body_bytes) {
   unsynced_.reserve(unsynced_.size() + 1);
   auto view = std::make_shared<ActiveView>();
   auto draft = core_->segments.draft();
-  VARVE_TRY_ASSIGN(auto next, allocator_.take({next_offset()}));
+  VARVE_TRY_ASSIGN(auto next, allocator_.take({next_offset()}, body_bytes));
   install(std::move(next), *draft.list);
   publish_active(std::move(view), std::move(draft));
   if (call_chores_) call_chores_();

@@ -28,18 +28,7 @@ class SegmentAllocator {
   // Makes sure that there is a spare that can hold a frame of `body_bytes`.
   Result<void> prepare(std::uint64_t body_bytes = 0) {
     const std::lock_guard lock(mutex_);
-    VARVE_TRY_ASSIGN(const std::uint32_t least, capacity_for(body_bytes));
-    if (spare_ && spare_->capacity() >= least) return {};
-    spare_.reset();
-    SegmentHeader header;
-    header.log = core_.log;
-    header.id = next_segment_id_;
-    header.salt = random_bits(core_.options.environment.get());
-    header.created_ms = now_ms(core_.options.environment.get(), Precision::exact);
-    header.capacity = std::max(least, usual_capacity());
-    VARVE_TRY_ASSIGN(spare_, create(header));
-    ++next_segment_id_;
-    return {};
+    return prepare_locked(body_bytes);
   }
 
   // Whether a spare is ready and got all the disk space that it asked for. Does not wait.
@@ -48,10 +37,11 @@ class SegmentAllocator {
     return lock && spare_ && spare_->space().has_first_room();
   }
 
-  // Renames the spare to the segment that starts at `base` and returns it. prepare() must have
-  // succeeded. After an error the spare is still there. Allocates nothing after the rename.
-  Result<std::shared_ptr<SegmentWriter>> take(Offset base) {
+  // Renames the spare to the segment that starts at `base` and returns it. It prepares one again
+  // if another thread discarded it. After an error the spare is still there. Allocates nothing after the rename.
+  Result<std::shared_ptr<SegmentWriter>> take(Offset base, std::uint64_t body_bytes = 0) {
     const std::lock_guard lock(mutex_);
+    VARVE_TRY(prepare_locked(body_bytes));
     std::string name = segment_name(base);
     if (auto taken = core_.storage->stat(name); taken)
       return damage_error(name,
@@ -93,6 +83,21 @@ class SegmentAllocator {
   }
 
  private:
+  Result<void> prepare_locked(std::uint64_t body_bytes) {
+    VARVE_TRY_ASSIGN(const std::uint32_t least, capacity_for(body_bytes));
+    if (spare_ && spare_->capacity() >= least) return {};
+    spare_.reset();
+    SegmentHeader header;
+    header.log = core_.log;
+    header.id = next_segment_id_;
+    header.salt = random_bits(core_.options.environment.get());
+    header.created_ms = now_ms(core_.options.environment.get(), Precision::exact);
+    header.capacity = std::max(least, usual_capacity());
+    VARVE_TRY_ASSIGN(spare_, create(header));
+    ++next_segment_id_;
+    return {};
+  }
+
   // Options::segment_bytes, or a quarter of the free space if that is less. Space is freed in whole
   // segments, so a small volume must hold several. The largest batch always fits.
   std::uint32_t usual_capacity() const noexcept {
