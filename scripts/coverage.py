@@ -15,10 +15,18 @@ ROOT = Path(__file__).resolve().parent.parent
 LEAST = 90.0  # per cent of the branches of each part
 
 PARTS = {
-    "log": ["src/log/log.cpp", "include/varve/detail/state/log_core.hpp"],
+    "log": [
+        "src/log/log.cpp",
+        "src/log/log_append.cpp",
+        "src/admin/log_status.cpp",
+        "include/varve/detail/state/log_core.hpp",
+    ],
     "appender": [
         "src/append/appender.cpp",
-        "src/append/group_commit.cpp",
+        "src/append/appender_background.cpp",
+        "src/append/appender_flush.cpp",
+        "include/varve/detail/append/batch_encoder.hpp",
+        "include/varve/detail/append/group_commit.hpp",
         "include/varve/detail/segment/segment_space.hpp",
         "include/varve/detail/segment/segment_writer.hpp",
         "src/maintenance/chores.cpp",

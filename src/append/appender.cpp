@@ -184,6 +184,11 @@ void Appender::note_first_append() noexcept {
   if (core_->policies.roll_age().count() != 0 && call_chores_) call_chores_();
 }
 
+Error Appender::fail_not_stored() {
+  core_->fail(not_stored(*active_->shared_file()));
+  return core_->failure.answer();
+}
+
 Result<void> Appender::check_open() const {
   if (core_->failure.happened()) return core_->failure.answer();
   if (core_->closed.load(std::memory_order_relaxed)) return Errc::closed;

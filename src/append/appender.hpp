@@ -157,6 +157,7 @@ class Appender {
   void continue_at(NewEnd next) noexcept;
   LogEnd end_locked() const noexcept;
   void note_clock_behind(std::int64_t clock_ms) noexcept;
+  [[gnu::cold]] Error fail_not_stored();
   void show(const OffsetRange& range, std::uint64_t bytes) noexcept;
   Result<void> wait_disk(std::uint64_t end, std::chrono::steady_clock::time_point called);
   Result<void> check_offsets(std::uint64_t count) const;
@@ -234,15 +235,15 @@ class Appender {
 
 // A store that the medium could not take went nowhere, and nothing after it will be found. The
 // caller holds mutex_.
-inline Result<void> Appender::check_stored() {
+[[gnu::always_inline]] inline Result<void> Appender::check_stored() {
   if (!active_->shared_file()->mapping->faulted()) [[likely]]
     return {};
-  core_->fail(not_stored(*active_->shared_file()));
-  return core_->failure.answer();
+  return fail_not_stored();
 }
 
 // Lets readers see what was appended, and counts it. The caller holds mutex_.
-inline void Appender::show(const OffsetRange& range, std::uint64_t bytes) noexcept {
+[[gnu::always_inline]] inline void Appender::show(const OffsetRange& range,
+                                                  std::uint64_t bytes) noexcept {
   core_->marks.end.store(range.end.value, std::memory_order_release);
   followers_.ring();
   core_->counters.records.add(range.end - range.begin);
