@@ -4,7 +4,6 @@ target_sources(
   chores.cpp
   chores_commands.cpp
   cleaner.cpp
-  compactor.cpp
   key_map.cpp
   log_structure.cpp
   named_pins.cpp

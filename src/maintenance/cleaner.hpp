@@ -8,9 +8,9 @@
 #include <optional>
 #include <vector>
 
-#include "maintenance/compactor.hpp"
 #include "maintenance/log_structure.hpp"
 #include "varve/detail/base/runner.hpp"
+#include "varve/detail/compaction/compactor.hpp"
 #include "varve/detail/segment/segment_meta.hpp"
 #include "varve/result.hpp"
 

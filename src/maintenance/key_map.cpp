@@ -1,5 +1,5 @@
 #define XXH_INLINE_ALL  // no link dependency
-#include "maintenance/key_map.hpp"
+#include "varve/detail/compaction/key_map.hpp"
 
 #include <algorithm>
 #include <new>

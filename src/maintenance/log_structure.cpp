@@ -2,9 +2,9 @@
 
 #include <utility>
 
-#include "maintenance/compactor.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
+#include "varve/detail/compaction/compactor.hpp"
 #include "varve/detail/index/index.hpp"
 #include "varve/detail/manifest/dropped.hpp"
 

@@ -3,7 +3,7 @@
 
 #include <cstdint>
 
-#include "maintenance/compactor.hpp"
+#include "varve/detail/compaction/compactor.hpp"
 #include "varve/detail/segment/segment_meta.hpp"
 #include "varve/detail/state/log_core.hpp"
 #include "varve/result.hpp"

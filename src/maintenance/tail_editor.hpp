@@ -6,9 +6,9 @@
 #include <optional>
 #include <vector>
 
-#include "maintenance/compactor.hpp"
 #include "maintenance/log_structure.hpp"
 #include "maintenance/named_pins.hpp"
+#include "varve/detail/compaction/compactor.hpp"
 
 namespace varve::inline v0::detail {
 

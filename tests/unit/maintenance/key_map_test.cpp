@@ -1,4 +1,4 @@
-#include "maintenance/key_map.hpp"
+#include "varve/detail/compaction/key_map.hpp"
 
 #include <cstdint>
 #include <map>

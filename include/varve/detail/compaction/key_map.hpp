@@ -6,6 +6,7 @@
 #include <memory>
 #include <optional>
 
+#include "varve/export.hpp"
 #include "varve/result.hpp"
 #include "varve/types.hpp"
 
@@ -14,7 +15,7 @@ namespace varve::inline v0::detail {
 // Remembers 128-bit hashes for keys: two of n keys are taken for one with a chance of about n^2 /
 // 2^129, whatever keys they are, for the seed is nobody's to know. Open addressing, at most three
 // quarters full.
-class KeyMap {
+class VARVE_EXPORT KeyMap {
  public:
   static constexpr std::size_t slot_bytes = 24;
 

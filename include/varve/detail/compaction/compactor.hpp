@@ -1,39 +1,143 @@
-#include "maintenance/compactor.hpp"
+// Compactor: one pass of key compaction over a log's sealed segments. It reads them, decides what
+// of them is still needed, and writes that into new ones; what becomes of those is for Cleaner.
+#pragma once
 
 #include <algorithm>
-#include <limits>
-#include <string>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
 #include <thread>
 #include <utility>
+#include <vector>
 
 #include "varve/detail/base/clock.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
+#include "varve/detail/compaction/frame_judge.hpp"
 #include "varve/detail/policy/clock_skew.hpp"
 #include "varve/detail/policy/compaction.hpp"
 #include "varve/detail/segment/frame_merger.hpp"
 #include "varve/detail/segment/segment.hpp"
 #include "varve/detail/segment/segment_output.hpp"
-#include "varve/detail/segment/segment_walk.hpp"
+#include "varve/detail/state/log_core.hpp"
 #include "varve/detail/state/segment_times.hpp"
-#include "varve/detail/store/codec.hpp"
 #include "varve/detail/store/filename.hpp"
-#include "varve/detail/store/frame_records.hpp"
-#include "varve/detail/store/native_body.hpp"
 #include "varve/detail/store/store.hpp"
+#include "varve/observer.hpp"
+#include "varve/options.hpp"
+#include "varve/result.hpp"
 
 namespace varve::inline v0::detail {
-namespace {
 
-std::int64_t add_time(std::int64_t time_ms, std::chrono::milliseconds more) noexcept {
-  constexpr auto most = std::numeric_limits<std::int64_t>::max();
-  return time_ms > most - more.count() ? most : time_ms + more.count();
-}
+enum class Pace : std::uint8_t {
+  free,
+  limited,  // to Compaction::bytes_per_second
+};
 
-}  // namespace
+// A segment that was written to take the place of others. Its file is durable, under
+// compact_name().
+struct Rewritten {
+  SegmentMeta meta{};
+  std::vector<SegmentMeta> replaced{};
+  std::unique_ptr<GrowingIndex> index{};
+};
 
-Compactor::Compactor(LogCore& core, std::vector<SegmentMeta> sealed, const Done& done,
-                     const Compaction& how, Pace pace, const Progress& progress)
+// Memory: the key map, about a megabyte to write with, and twice the largest frame. Gives up with
+// Errc::closed when the log is closed.
+class Compactor {
+ public:
+  // Segments to be replaced by one: [first, last) of those given.
+  struct Group {
+    std::size_t first = 0;
+    std::size_t last = 0;
+  };
+
+  // What earlier passes have done.
+  struct Done {
+    std::uint64_t cleaned = 0;  // all records below it were examined,
+    // except some from here on: a segment there was damaged, and left alone.
+    std::uint64_t left_alone_from = ~std::uint64_t{0};
+  };
+
+  // `sealed`: all segments that may be compacted, from the log's first one on. `core` and
+  // `progress` outlive it.
+  Compactor(LogCore& core, std::vector<SegmentMeta> sealed, const Done& done, const Compaction& how,
+            Pace pace, const Progress& progress);
+
+  // Looks at all segments and decides. Changes nothing.
+  Result<void> plan();
+
+  // What is to be replaced, in the order in which it must be: a tombstone goes only when what it
+  // superseded is gone.
+  const std::vector<Group>& groups() const noexcept { return groups_; }
+
+  const SegmentMeta& segment(std::size_t i) const noexcept { return sealed_[i]; }
+
+  // Whether the log has forgotten all of it since: that needs no compaction, and may be gone.
+  bool is_forgotten(const SegmentMeta& meta) const noexcept {
+    return meta.end_offset <= core_.marks.start.load(std::memory_order_acquire);
+  }
+
+  // What is done when all of them are.
+  Done done() const noexcept { return {std::max(cleaned_, map_end_), left_alone_from_}; }
+
+  // What this pass does, as planned.
+  const CompactionReport& report() const noexcept { return report_; }
+
+  // Writes what is left of a group. The file stays even if that fails.
+  Result<Rewritten> rewrite(const Group& group);
+
+ private:
+  // What is left of a segment, and whether that differs from what there is.
+  struct Plan {
+    bool looked_at = true;          // it begins where the map knows the keys
+    bool whole = true;              // it can be read from end to end
+    bool tombstones_may_go = true;  // all that they superseded is gone, or goes before them
+    bool changes = false;
+    std::uint64_t bytes = 0;  // about so many are left
+    std::uint64_t records_removed = 0;
+    std::uint64_t tombstones_removed = 0;
+    std::uint64_t tombstones_kept = 0;
+    std::uint64_t records = 0;
+  };
+
+  // Calls visit(frame) with every frame; it returns whether to go on. False: the segment is not
+  // what it should be, has something in it that is not to be touched, or is forgotten.
+  template <class Visit>
+  Result<bool> walk(const SegmentMeta& meta, Visit visit);
+
+  Result<bool> note_keys(const Frame& frame, const SegmentMeta& meta,
+                         std::optional<std::uint64_t>& left_out);
+  Result<void> fill_map();
+  Result<void> plan_segment(std::size_t i);
+  void form_groups();
+  Result<void> spent(std::uint64_t bytes);
+
+  LogCore& core_;
+  std::vector<SegmentMeta> sealed_;
+  std::uint64_t cleaned_;
+  std::uint64_t left_alone_from_;
+  const Compaction how_;
+  const Pace pace_;
+  const Progress& progress_;
+  const std::int64_t now_ms_;
+  FrameJudge judge_;
+
+  std::optional<KeyMap> map_{};
+  std::uint64_t map_end_ = 0;  // it knows the keys of [cleaned_, map_end_)
+  std::vector<Plan> plans_{};
+  std::vector<Group> groups_{};
+  CompactionReport report_{};
+
+  std::uint64_t done_bytes_ = 0;
+  std::uint64_t total_bytes_ = 0;
+  std::chrono::steady_clock::time_point begin_ = std::chrono::steady_clock::now();
+};
+
+inline Compactor::Compactor(LogCore& core, std::vector<SegmentMeta> sealed, const Done& done,
+                            const Compaction& how, Pace pace, const Progress& progress)
     : core_(core),
       sealed_(std::move(sealed)),
       cleaned_(done.cleaned),
@@ -41,7 +145,8 @@ Compactor::Compactor(LogCore& core, std::vector<SegmentMeta> sealed, const Done&
       how_(how),
       pace_(pace),
       progress_(progress),
-      now_ms_(now_ms(core.options.environment.get(), Precision::exact)) {
+      now_ms_(now_ms(core.options.environment.get(), Precision::exact)),
+      judge_(how_, core.options.codecs, now_ms_) {
   if (!sealed_.empty() && sealed_.front().base_offset > left_alone_from_) {
     // The log has forgotten it. Whether others after it were left alone, too, nobody remembers.
     cleaned_ = 0;
@@ -56,7 +161,7 @@ Compactor::Compactor(LogCore& core, std::vector<SegmentMeta> sealed, const Done&
 // ---- reading -----------------------------------------------------------------------------------
 
 // Where a pass may be given up, and where it waits so as not to be in anybody's way.
-Result<void> Compactor::spent(std::uint64_t bytes) {
+inline Result<void> Compactor::spent(std::uint64_t bytes) {
   constexpr std::chrono::milliseconds nap{20};
   done_bytes_ += bytes;
   if (progress_) progress_(std::min(done_bytes_, total_bytes_), total_bytes_);
@@ -110,11 +215,11 @@ Result<bool> Compactor::walk(const SegmentMeta& meta, Visit visit) {
 
 // Notes the keys of a frame's records. False: what is in it cannot be known, or the map is full,
 // and `left_out` is the first record that found no room.
-Result<bool> Compactor::note_keys(const Frame& frame, const SegmentMeta& meta,
-                                  std::optional<std::uint64_t>& left_out) {
+inline Result<bool> Compactor::note_keys(const Frame& frame, const SegmentMeta& meta,
+                                         std::optional<std::uint64_t>& left_out) {
   if (frame.header.is_control() || frame.end_offset() <= cleaned_) return true;
-  if (is_discarded(frame)) return true;
-  VARVE_TRY_ASSIGN(const auto held, records_of(frame, meta));
+  if (judge_.is_discarded(frame)) return true;
+  VARVE_TRY_ASSIGN(const auto held, judge_.records_of(frame, meta));
   if (!held) return false;
   Bytes left = held->records();
   RecordView record;
@@ -129,7 +234,7 @@ Result<bool> Compactor::note_keys(const Frame& frame, const SegmentMeta& meta,
 }
 
 // Notes the keys of what was not looked at yet, until all of it is noted or the map is full.
-Result<void> Compactor::fill_map() {
+inline Result<void> Compactor::fill_map() {
   const std::uint64_t end = sealed_.empty() ? cleaned_ : sealed_.back().end_offset;
   map_end_ = std::min(cleaned_, end);
   std::uint64_t records = 0;
@@ -158,102 +263,13 @@ Result<void> Compactor::fill_map() {
 
 // ---- deciding ----------------------------------------------------------------------------------
 
-bool Compactor::is_discarded(const Frame& frame) const {
-  if (!how_.discard) return false;
-  const auto batch = encoded_batch(frame);
-  return batch && how_.discard(*batch);
-}
-
-// Whether a changed frame is compressed again with the codec that it has.
-bool Compactor::keeps_codec(const Frame& frame) const {
-  if (!frame.header.is_compressed()) return false;
-  const auto batch = encoded_batch(frame);
-  const Codec* codec = batch ? find_codec(core_.options.codecs, batch->encoded->codec) : nullptr;
-  return codec == nullptr || codec->can_compress();
-}
-
-Compactor::Verdict Compactor::verdict(const RecordView& record, std::int64_t horizon_ms,
-                                      bool tombstones_may_go) const {
-  const std::uint64_t offset = record.offset.value;
-  if (!record.key || offset >= map_end_) return Verdict::keep;
-  if (const auto latest = map_->find(*record.key); latest && *latest > offset)
-    return Verdict::superseded;
-  const bool over = !record.value && horizon_ms != no_time && now_ms_ >= horizon_ms;
-  return over && tombstones_may_go ? Verdict::expired : Verdict::keep;
-}
-
-// Nullopt: what is in the frame cannot be known. Not for want of a codec: a later pass, with it,
-// would take for granted that this one had compared the keys.
-Result<std::optional<FrameRecords>> Compactor::records_of(const Frame& frame,
-                                                          const SegmentMeta& meta) {
-  const auto native = native_body(frame, meta.name(), core_.options.codecs, unpacked_);
-  if (native) return FrameRecords::parse(frame, *native);
-  if (native.error() == Errc::corrupt) return std::optional<FrameRecords>();
-  return native.error();
-}
-
-// False: what is in the frame cannot be known. What is kept stays valid until the next frame is
-// judged.
-Result<bool> Compactor::judge(const Frame& frame, const SegmentMeta& meta, bool tombstones_may_go,
-                              JudgedFrame& judged) {
-  judged.kept.clear();
-  judged.bytes = judged.superseded = judged.expired = judged.tombstones = 0;
-  judged.newest_ms = judged.horizon_ms = no_time;
-  if (is_discarded(frame)) {
-    judged.sequences = 1;
-    judged.superseded = frame.count;
-    judged.changed = true;
-    return true;
-  }
-  VARVE_TRY_ASSIGN(const auto records, records_of(frame, meta));
-  if (!records) return false;
-  judged.sequences = records->sequences();
-  judged.base_time_ms = records->base_time_ms();
-  Bytes left = records->records();
-  RecordView record;
-  bool all_seen = true;  // tombstones
-  for (std::uint32_t i = 0; i < frame.count; ++i) {
-    const Bytes before = left;
-    if (!decode_record(left, judged.base_time_ms, record)) return false;
-    record.offset = {records->offset_of(i)};
-    switch (verdict(record, records->horizon_ms(), tombstones_may_go)) {
-      case Verdict::superseded:
-        ++judged.superseded;
-        continue;
-      case Verdict::expired:
-        ++judged.expired;
-        continue;
-      case Verdict::keep:
-        break;
-    }
-    if (record.key && !record.value) {
-      ++judged.tombstones;
-      all_seen = all_seen && record.offset.value < map_end_;
-    }
-    judged.newest_ms = std::max(judged.newest_ms, record.timestamp.time_since_epoch().count());
-    judged.kept.push_back({record.offset.value, before.first(before.size() - left.size())});
-    judged.bytes += judged.kept.back().bytes.size();
-  }
-  if (judged.tombstones > 0) {
-    judged.horizon_ms = records->horizon_ms();
-    // A horizon that was set while the clock was ahead starts again.
-    if (is_future(judged.horizon_ms, add_time(now_ms_, how_.delete_retention)) &&
-        is_future(log_time_ms_, now_ms_))
-      judged.horizon_ms = no_time;
-    // Counted from the first pass that knows the key of each.
-    if (judged.horizon_ms == no_time && all_seen)
-      judged.horizon_ms = add_time(now_ms_, how_.delete_retention);
-  }
-  judged.changed = judged.superseded + judged.expired > 0 ||
-                   (judged.tombstones > 0 && judged.horizon_ms != records->horizon_ms());
-  return true;
-}
-
-Result<void> Compactor::plan() {
+inline Result<void> Compactor::plan() {
+  std::int64_t log_time_ms = no_time;
   if (!sealed_.empty())
-    log_time_ms_ =
+    log_time_ms =
         last_append_ms(core_.segments, sealed_, nullptr, sealed_.size() - 1).value_or(no_time);
   VARVE_TRY(fill_map());
+  judge_.use_keys(*map_, map_end_, log_time_ms);
   plans_.resize(sealed_.size());
   for (std::size_t i = 0; i < sealed_.size(); ++i) VARVE_TRY(plan_segment(i));
   const auto left = std::find_if_not(sealed_.begin(), sealed_.end(),
@@ -284,7 +300,7 @@ Result<void> Compactor::plan() {
   return {};
 }
 
-Result<void> Compactor::plan_segment(std::size_t i) {
+inline Result<void> Compactor::plan_segment(std::size_t i) {
   Plan plan;
   // What was left alone, now or before, has not been compared with them.
   plan.tombstones_may_go = sealed_[i].end_offset <= left_alone_from_;
@@ -300,7 +316,7 @@ Result<void> Compactor::plan_segment(std::size_t i) {
           plan.bytes += frame.header.frame_bytes();
           return true;
         }
-        VARVE_TRY_ASSIGN(known, judge(frame, sealed_[i], plan.tombstones_may_go, judged));
+        VARVE_TRY_ASSIGN(known, judge_.judge(frame, sealed_[i], plan.tombstones_may_go, judged));
         if (!known) return false;
         plan.records += frame.count;
         plan.records_removed += judged.superseded;
@@ -309,7 +325,7 @@ Result<void> Compactor::plan_segment(std::size_t i) {
         plan.changes = plan.changes || judged.changed;
         if (!judged.changed) {
           plan.bytes += frame.header.frame_bytes();
-        } else if (keeps_codec(frame) && !judged.kept.empty()) {
+        } else if (judge_.keeps_codec(frame) && !judged.kept.empty()) {
           // About: its records hardly get larger, but the table of their offsets compresses badly.
           plan.bytes += frame.header.frame_bytes() + compacted_delta_bytes * judged.kept.size();
         } else if (!judged.kept.empty()) {
@@ -331,7 +347,7 @@ Result<void> Compactor::plan_segment(std::size_t i) {
 }
 
 // Neighbours whose rests fit one segment become one.
-void Compactor::form_groups() {
+inline void Compactor::form_groups() {
   const std::uint64_t most = core_.options.segment_bytes;
   for (std::size_t first = 0; first < sealed_.size();) {
     std::size_t last = first + 1;
@@ -365,7 +381,7 @@ void Compactor::form_groups() {
 
 // ---- writing -----------------------------------------------------------------------------------
 
-Result<Rewritten> Compactor::rewrite(const Group& group) {
+inline Result<Rewritten> Compactor::rewrite(const Group& group) {
   const SegmentMeta& first = sealed_[group.first];
   const SegmentMeta& last = sealed_[group.last - 1];
   Environment* const environment = core_.options.environment.get();
@@ -390,7 +406,8 @@ Result<Rewritten> Compactor::rewrite(const Group& group) {
           const FrameHeader& from = frame.header;
           const bool ends = i + 1 == group.last && control_kind(frame) == ControlKind::segment_end;
           if (!from.is_control()) {
-            VARVE_TRY_ASSIGN(known, judge(frame, sealed_[i], plans_[i].tombstones_may_go, judged));
+            VARVE_TRY_ASSIGN(known,
+                             judge_.judge(frame, sealed_[i], plans_[i].tombstones_may_go, judged));
             if (!known) return false;
             VARVE_TRY(merger.add(frame, judged));
           } else if (from.is_entry() || ends) {
@@ -424,8 +441,10 @@ Result<Rewritten> Compactor::rewrite(const Group& group) {
   return made;
 }
 
-Result<CompactionReport> preview_compaction(LogCore& core, const std::vector<SegmentMeta>& sealed,
-                                            const Progress& progress) {
+// What a pass over these segments would do, as far as one key map reaches.
+inline Result<CompactionReport> preview_compaction(LogCore& core,
+                                                   const std::vector<SegmentMeta>& sealed,
+                                                   const Progress& progress) {
   const auto begin = std::chrono::steady_clock::now();
   const Compaction how = core.policies.compaction_or_defaults();
   const auto allowed = below_limit(how, sealed);

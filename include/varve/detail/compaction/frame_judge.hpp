@@ -1,0 +1,153 @@
+// FrameJudge: decides which records of a frame compaction keeps.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <limits>
+#include <optional>
+#include <vector>
+
+#include "varve/detail/base/try.hpp"
+#include "varve/detail/compaction/key_map.hpp"
+#include "varve/detail/policy/clock_skew.hpp"
+#include "varve/detail/segment/frame_merger.hpp"
+#include "varve/detail/segment/segment_meta.hpp"
+#include "varve/detail/store/frame_records.hpp"
+#include "varve/detail/store/native_body.hpp"
+#include "varve/options.hpp"
+
+namespace varve::inline v0::detail {
+
+// For one pass, and one thread. `how` and `codecs` outlive it.
+class FrameJudge {
+ public:
+  FrameJudge(const Compaction& how, Codecs codecs, std::int64_t now_ms)
+      : how_(how), codecs_(codecs), now_ms_(now_ms) {}
+
+  // Sets what judge() decides by. `map` has the latest offset of each key below `map_end`, and
+  // outlives the judge. `log_time_ms` is the append time of the pass's last segment.
+  void use_keys(const KeyMap& map, std::uint64_t map_end, std::int64_t log_time_ms) noexcept {
+    map_ = &map;
+    map_end_ = map_end;
+    log_time_ms_ = log_time_ms;
+  }
+
+  Result<bool> judge(const Frame& frame, const SegmentMeta& meta, bool tombstones_may_go,
+                     JudgedFrame& judged);
+  Result<std::optional<FrameRecords>> records_of(const Frame& frame, const SegmentMeta& meta);
+  bool is_discarded(const Frame& frame) const;
+  bool keeps_codec(const Frame& frame) const;
+
+ private:
+  enum class Verdict : std::uint8_t { keep, superseded, expired };
+
+  Verdict verdict(const RecordView& record, std::int64_t horizon_ms, bool tombstones_may_go) const;
+
+  static std::int64_t add_time(std::int64_t time_ms, std::chrono::milliseconds more) noexcept {
+    constexpr auto most = std::numeric_limits<std::int64_t>::max();
+    return time_ms > most - more.count() ? most : time_ms + more.count();
+  }
+
+  const Compaction& how_;
+  const Codecs codecs_;
+  const std::int64_t now_ms_;
+  const KeyMap* map_ = nullptr;
+  std::uint64_t map_end_ = 0;
+  std::int64_t log_time_ms_ = no_time;
+  std::vector<std::byte> unpacked_{};  // the records of the last compressed frame
+};
+
+inline bool FrameJudge::is_discarded(const Frame& frame) const {
+  if (!how_.discard) return false;
+  const auto batch = encoded_batch(frame);
+  return batch && how_.discard(*batch);
+}
+
+// Whether a changed frame is compressed again with the codec that it has.
+inline bool FrameJudge::keeps_codec(const Frame& frame) const {
+  if (!frame.header.is_compressed()) return false;
+  const auto batch = encoded_batch(frame);
+  const Codec* codec = batch ? find_codec(codecs_, batch->encoded->codec) : nullptr;
+  return codec == nullptr || codec->can_compress();
+}
+
+inline FrameJudge::Verdict FrameJudge::verdict(const RecordView& record, std::int64_t horizon_ms,
+                                               bool tombstones_may_go) const {
+  const std::uint64_t offset = record.offset.value;
+  if (!record.key || offset >= map_end_) return Verdict::keep;
+  if (const auto latest = map_->find(*record.key); latest && *latest > offset)
+    return Verdict::superseded;
+  const bool over = !record.value && horizon_ms != no_time && now_ms_ >= horizon_ms;
+  return over && tombstones_may_go ? Verdict::expired : Verdict::keep;
+}
+
+// Nullopt: what is in the frame cannot be known. Not for want of a codec: a later pass, with it,
+// would take for granted that this one had compared the keys.
+inline Result<std::optional<FrameRecords>> FrameJudge::records_of(const Frame& frame,
+                                                                  const SegmentMeta& meta) {
+  const auto native = native_body(frame, meta.name(), codecs_, unpacked_);
+  if (native) return FrameRecords::parse(frame, *native);
+  if (native.error() == Errc::corrupt) return std::optional<FrameRecords>();
+  return native.error();
+}
+
+// False: what is in the frame cannot be known. What is kept stays valid until the next frame is
+// judged.
+inline Result<bool> FrameJudge::judge(const Frame& frame, const SegmentMeta& meta,
+                                      bool tombstones_may_go, JudgedFrame& judged) {
+  judged.kept.clear();
+  judged.bytes = judged.superseded = judged.expired = judged.tombstones = 0;
+  judged.newest_ms = judged.horizon_ms = no_time;
+  if (is_discarded(frame)) {
+    judged.sequences = 1;
+    judged.superseded = frame.count;
+    judged.changed = true;
+    return true;
+  }
+  VARVE_TRY_ASSIGN(const auto records, records_of(frame, meta));
+  if (!records) return false;
+  judged.sequences = records->sequences();
+  judged.base_time_ms = records->base_time_ms();
+  Bytes left = records->records();
+  RecordView record;
+  bool all_seen = true;  // tombstones
+  for (std::uint32_t i = 0; i < frame.count; ++i) {
+    const Bytes before = left;
+    if (!decode_record(left, judged.base_time_ms, record)) return false;
+    record.offset = {records->offset_of(i)};
+    switch (verdict(record, records->horizon_ms(), tombstones_may_go)) {
+      case Verdict::superseded:
+        ++judged.superseded;
+        continue;
+      case Verdict::expired:
+        ++judged.expired;
+        continue;
+      case Verdict::keep:
+        break;
+    }
+    if (record.key && !record.value) {
+      ++judged.tombstones;
+      all_seen = all_seen && record.offset.value < map_end_;
+    }
+    judged.newest_ms = std::max(judged.newest_ms, record.timestamp.time_since_epoch().count());
+    judged.kept.push_back({record.offset.value, before.first(before.size() - left.size())});
+    judged.bytes += judged.kept.back().bytes.size();
+  }
+  if (judged.tombstones > 0) {
+    judged.horizon_ms = records->horizon_ms();
+    // A horizon that was set while the clock was ahead starts again.
+    if (is_future(judged.horizon_ms, add_time(now_ms_, how_.delete_retention)) &&
+        is_future(log_time_ms_, now_ms_))
+      judged.horizon_ms = no_time;
+    // Counted from the first pass that knows the key of each.
+    if (judged.horizon_ms == no_time && all_seen)
+      judged.horizon_ms = add_time(now_ms_, how_.delete_retention);
+  }
+  judged.changed = judged.superseded + judged.expired > 0 ||
+                   (judged.tombstones > 0 && judged.horizon_ms != records->horizon_ms());
+  return true;
+}
+
+}  // namespace varve::inline v0::detail
