@@ -20,7 +20,8 @@ int main(int argc, char** argv) try {
     const auto message = consumer.next(std::chrono::seconds(1)).value();
     if (!message) continue;
     std::cout << varve::text(message->record.value.value_or(varve::Bytes{})) << std::endl;
-    producer.append("replies", {.key = message->record.key, .value = message->record.value}).value();
+    producer.append("replies", {.key = message->record.key, .value = message->record.value})
+        .value();
   }
 } catch (const std::exception& error) {
   std::cerr << error.what() << '\n';

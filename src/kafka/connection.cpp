@@ -44,6 +44,11 @@ std::string describe_size(std::uint32_t size, std::size_t limit, bool before_log
                      before_login ? "before login" : "(request_bytes_max)");
 }
 
+// The broker applies these in the order of the calls, so several can share one flush.
+bool is_pipelined(int key) noexcept {
+  return key == wire::ProduceRequest::api.key || key == wire::OffsetCommitRequest::api.key;
+}
+
 bool is_allowed_before_login(int key) noexcept {
   return key == wire::api_versions_key || key == wire::SaslHandshakeRequest::api.key ||
          key == wire::SaslAuthenticateRequest::api.key;
@@ -86,7 +91,7 @@ void Connection::shed(SteadyClock::time_point cutoff) {
       reader_.leased_bytes() > connection_allowance_bytes)
     return drop("request memory is used up, and the peer sends slowly");
   if (!in_flight_.empty() && in_flight_.front().started < cutoff &&
-      in_flight_bytes_ > connection_allowance_bytes)
+      in_flight_.front().call->leased_bytes() > connection_allowance_bytes)
     in_flight_.front().call->interrupt();
 }
 
@@ -214,7 +219,7 @@ bool Connection::may_start(Bytes frame) {
     const int key = key_of(frame);
     // Do not let a long poll hold up a heartbeat or a commit behind it.
     if (key != first->api().key) first->interrupt();
-    if (key != first->api().key || key != wire::ProduceRequest::api.key ||
+    if (key != first->api().key || !is_pipelined(key) ||
         in_flight_.size() >= pipelined_requests_max || in_flight_bytes_ >= pipelined_bytes_max ||
         context_.request_memory->exhausted())
       return false;

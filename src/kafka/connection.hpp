@@ -19,7 +19,7 @@
 namespace varve::inline v0::kafka {
 
 // As in Kafka, a request sees the effects of all earlier ones on its connection. Only a run of
-// Produce requests is processed concurrently, since the broker keeps their order.
+// Produce or of OffsetCommit requests is processed concurrently; the broker keeps their order.
 //
 // Create it with std::make_shared, and use it on the socket thread only.
 class Connection : public std::enable_shared_from_this<Connection> {

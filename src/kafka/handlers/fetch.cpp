@@ -29,6 +29,7 @@ Code resolve_fetch_topic(const Call& call, wire::FetchTopic<wire::FetchRequest::
 // Runs on the broker's thread. One append can complete thousands of long polls, so their memory is
 // counted, or freed, before the next one is read.
 Fetched admit_fetched(stream::FetchResult partitions, const MemoryPool& pool, Lease& lease) {
+  lease.reset();
   std::size_t size = 0;
   for (const auto& partition : partitions) size += partition.batches.size();
   const bool withheld = size > connection_allowance_bytes && pool.exhausted();
@@ -58,10 +59,21 @@ void set_fetched(const Call& call, FetchAnswer& answer, stream::FetchedPartition
   answer.records = {*owner, owner};
 }
 
+// A waiting fetch holds up to `bytes_min`. Such fetches get half of the pool, and then wait for less.
+void limit_fetch_memory(Call& call, stream::FetchRequest& fetch) {
+  constexpr std::int32_t allowance = connection_allowance_bytes;
+  const MemoryPool& pool = *call.context().response_memory;
+  if (pool.exhausted()) fetch.bytes_max = std::min(fetch.bytes_max, allowance);
+  if (fetch.bytes_min <= allowance) return;
+  const auto held = std::min<std::size_t>(static_cast<std::size_t>(fetch.bytes_min),
+                                          call.service().options().fetch_bytes_max);
+  if (pool.used() + held <= pool.limit() / 2) return call.response_lease().add(held);
+  fetch.bytes_min = allowance;
+}
+
 void start_fetch(Call& call, stream::FetchRequest fetch, std::vector<FetchAnswer*> answers) {
   const auto& pool = call.context().response_memory;
-  if (pool->exhausted())
-    fetch.bytes_max = std::min<std::int32_t>(fetch.bytes_max, connection_allowance_bytes);
+  limit_fetch_memory(call, fetch);
   const bool read_committed = fetch.isolation == stream::Isolation::read_committed;
   auto done =
       call.then<Fetched>([&call, answers = std::move(answers), read_committed](Fetched fetched) {

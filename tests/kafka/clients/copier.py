@@ -1,0 +1,34 @@
+"""Copies the topic "source" to "target" exactly once. Prints a line after each transaction.
+
+It exits on any error, and relies on being started again.
+"""
+
+import sys
+
+from common import make_consumer, make_producer
+from confluent_kafka import TopicPartition
+from varve_server import TIMEOUT
+
+
+def copy(address):
+    producer = make_producer(address, transactional_id="copier", linger_ms=0, retry_backoff_ms=20)
+    producer.init_transactions(TIMEOUT)  # aborts what a predecessor left open
+    producer.list_topics("target", TIMEOUT)
+    consumer = make_consumer(address, "copier", group_instance_id="copier")
+    consumer.subscribe(["source"])
+    while True:
+        messages = [message for message in consumer.consume(10, 0.05) if not message.error()]
+        if not messages:
+            continue
+        producer.begin_transaction()
+        for message in messages:
+            producer.produce("target", message.value(), partition=message.partition())
+        ends = {message.partition(): message.offset() + 1 for message in messages}
+        offsets = [TopicPartition("source", index, end) for index, end in ends.items()]
+        producer.send_offsets_to_transaction(offsets, consumer.consumer_group_metadata(), TIMEOUT)
+        producer.commit_transaction(TIMEOUT)
+        print("committed", flush=True)
+
+
+if __name__ == "__main__":
+    copy(sys.argv[1])
