@@ -24,7 +24,7 @@ namespace {
 template <class List>
 auto pin_position(List& pins, std::string_view name) {
   return std::partition_point(pins.begin(), pins.end(),
-                              [&](const NamedPin& pin) { return pin.name < name; });
+                              [&](const NamedPin& pin) { return pin.name.compare(name) < 0; });
 }
 
 Result<void> check_pin_arguments(std::string_view name, const PinOptions& options) {
