@@ -166,8 +166,11 @@ Result<std::string> read_text_file(const std::filesystem::path& file) {
 Result<void> apply_config_file(const Settings& settings, const std::filesystem::path& file) {
   auto text = read_text_file(file);
   if (!text) return text.error();
+  const auto is_blank = [&] { return text->find_first_not_of(" \t\r\n") == std::string::npos; };
+  // A file that a failed deployment left empty must not turn the security settings off.
+  if (is_blank()) return file_error(file, "is empty; write {} to use the defaults");
   blank_extensions(*text);
-  if (text->find_first_not_of(" \t\r\n") == std::string::npos) return {};
+  if (is_blank()) return {};
   ConfigReader reader(settings, file.parent_path());
   if (nlohmann::json::sax_parse(*text, &reader)) return {};
   return file_error(file, reader.problem());

@@ -28,7 +28,7 @@ Result<void> ensure_password(auth::AccessControl& access, const std::string& use
                         [checked](auth::PasswordCheck result) { checked->set_value(result); });
   if (check.get() == auth::PasswordCheck::accepted) return {};
   const Result<void> stored = access.set_password(user, password);
-  if (stored) return stored;
+  if (stored) return {};
   return Error(stored.error().code(), "user '" + user + "': " + stored.error().context());
 }
 

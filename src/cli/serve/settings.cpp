@@ -148,6 +148,7 @@ Setting& Settings::add_duration(std::string key, std::chrono::milliseconds& targ
   // Kafka's settings count milliseconds and varve's flags seconds, so a bare number is ambiguous.
   const auto parse = [min](std::string_view text) -> Result<std::chrono::milliseconds> {
     auto duration = parse_duration(text, std::chrono::milliseconds(0));
+    if (!duration && parse_duration(text)) return bad_value(text, "needs a unit: ms, s, m, h or d");
     if (!duration || (*duration >= min && *duration <= std::chrono::hours(24 * 3650)))
       return duration;
     return bad_value(text, "is not between " + duration_text(min) + " and 3650d");

@@ -6,7 +6,7 @@ namespace varve::cli {
 void add_serve_command(Command& varve) {
   varve.add_unavailable_command(
       "serve", "Run a broker for Kafka clients",
-      "-DVARVE_WITH_STREAM=ON -DVARVE_WITH_AUTH=ON -DVARVE_WITH_KAFKA=ON");
+      "-DVARVE_WITH_COMPRESS=ON -DVARVE_WITH_STREAM=ON -DVARVE_WITH_AUTH=ON -DVARVE_WITH_KAFKA=ON");
 }
 
 }  // namespace varve::cli
