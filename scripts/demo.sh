@@ -1,6 +1,7 @@
 #!/bin/sh
 # Shows varve at work: takes a real file of 100,000 lines or more into a log, durably, kills the
 # process in the middle, goes on, and compares what the log holds with the file, byte for byte.
+# Then does the same through a broker: see demo_broker.sh.
 #
 #   scripts/demo.sh BUILD_DIR
 set -eu
@@ -82,4 +83,12 @@ varve=$(program varve)
 if [ -n "$varve" ]; then
   echo "== varve verify $work/ingest.varve"
   "$varve" verify "$work/ingest.varve"
+fi
+
+if [ -n "$varve" ] && "$varve" serve "$work/broker" --print-config >/dev/null &&
+  command -v kcat >/dev/null; then
+  "$(dirname "$0")/demo_broker.sh" "$varve" "$source" "$work"
+else
+  echo "demo: the broker part needs kcat and a varve built with -DVARVE_WITH_KAFKA=ON" >&2
+  exit 1
 fi
