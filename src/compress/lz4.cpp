@@ -34,9 +34,10 @@ class Lz4 final : public Codec {
         return no_memory(id());
       context.reset(made);
     }
-    LZ4F_resetDecompressionContext(context.get());
     auto done = run(*context, in, out);
-    if (done.has_value()) decompressing_.give_back(std::move(context));
+    // Only a context at the end of a frame is reused. Resetting is not enough: lz4 1.9.4 keeps the
+    // remaining size of an unfinished frame and applies it to the next.
+    if (done.has_value() && done->has_value()) decompressing_.give_back(std::move(context));
     return done;
   }
 
