@@ -44,16 +44,41 @@ class Text {
   std::string text_;
 };
 
+// The size of the UTF-8 sequence at the start of `text` (RFC 3629), or 0 if it is not valid.
+std::size_t utf8_sequence_size(std::string_view text) noexcept {
+  const auto byte = [&](std::size_t i) { return static_cast<unsigned char>(text[i]); };
+  const unsigned lead = byte(0);
+  if (lead < 0x80) return 1;
+  const std::size_t size = lead < 0xE0 ? 2 : lead < 0xF0 ? 3 : 4;
+  if (lead < 0xC2 || lead > 0xF4 || text.size() < size) return 0;
+  // The second byte rules out overlong forms, surrogates and code points above U+10FFFF.
+  const unsigned least = lead == 0xE0 ? 0xA0 : lead == 0xF0 ? 0x90 : 0x80;
+  const unsigned most = lead == 0xED ? 0x9F : lead == 0xF4 ? 0x8F : 0xBF;
+  if (byte(1) < least || byte(1) > most) return 0;
+  for (std::size_t i = 2; i < size; ++i)
+    if (byte(i) < 0x80 || byte(i) > 0xBF) return 0;
+  return size;
+}
+
+// One invalid byte would make Prometheus reject the whole page. It is written as the text \xNN,
+// which keeps different names apart.
 std::string label_of(std::string_view name, std::string_view value) {
   std::string label(name);
   label += "=\"";
-  for (const char c : value) {
-    if (c == '\n') {
+  while (!value.empty()) {
+    const std::size_t size = utf8_sequence_size(value);
+    const char c = value.front();
+    if (size == 0) {
+      constexpr std::string_view digits = "0123456789abcdef";
+      const std::size_t byte = static_cast<unsigned char>(c);
+      label += {'\\', '\\', 'x', digits[byte / 16], digits[byte % 16]};
+    } else if (c == '\n') {
       label += "\\n";
-      continue;
+    } else {
+      if (c == '"' || c == '\\') label += '\\';
+      label += value.substr(0, size);
     }
-    if (c == '"' || c == '\\') label += '\\';
-    label += c;
+    value.remove_prefix(std::max<std::size_t>(size, 1));
   }
   return label + '"';
 }
