@@ -16,7 +16,9 @@ namespace varve::inline v0 {
 struct SalvageReport {
   bool needed = false;  // whether anything was wrong; if not, nothing was changed
   std::uint64_t records_kept = 0;
-  std::vector<Damage> lost{};         // what could not be saved, with the offsets
+  // What could not be saved, with the offsets where they are known. Includes unreadable bytes that
+  // may never have been acknowledged.
+  std::vector<Damage> lost{};
   std::vector<std::string> copies{};  // files that hold the damaged originals, in the same storage
 };
 

@@ -71,6 +71,7 @@ class Salvager {
     }
     report_.needed = true;
     report_.lost.insert(report_.lost.end(), found_.damage.begin(), found_.damage.end());
+    report_.lost.insert(report_.lost.end(), found_.torn.begin(), found_.torn.end());
     next_id_ = found_.manifest.next_segment_id;
     for (const ExaminedSegment& segment : found_.segments)
       next_id_ = next_id_after(next_id_, segment.meta.id);
@@ -196,6 +197,8 @@ class Salvager {
   Result<void> copy(const std::string& name) {
     VARVE_TRY_ASSIGN(const auto from, storage_.open(name, OpenMode::read));
     VARVE_TRY_ASSIGN(const std::uint64_t size, from->size());
+    // A segment whose header was repaired has been copied in its original state.
+    if (std::find(made_.begin(), made_.end(), name + suffix_) != made_.end()) return {};
     made_.push_back(name + suffix_);
     VARVE_TRY_ASSIGN(const auto to, storage_.open(name + suffix_, OpenMode::create));
     VARVE_TRY(copy_bytes(*from, *to, size));
@@ -236,25 +239,30 @@ class Salvager {
     ExaminedSegment& segment = found_.segments[i];
     const SegmentScan& scan = segment.scan;
     report_.lost.insert(report_.lost.end(), segment.damage.begin(), segment.damage.end());
+    // With the rest of the log damaged, nothing is certain to have been only a torn tail.
+    report_.lost.insert(report_.lost.end(), segment.torn.begin(), segment.torn.end());
+    const bool unaccounted = !segment.damage.empty() || !segment.torn.empty();
     const std::uint64_t end_offset = end_offset_of(i);
     if (end_offset == segment.meta.base_offset) {
       if (!segment.exists) return {};
       if (!segment.header) return move_aside(segment.name());
+      if (unaccounted) VARVE_TRY(copy(segment.name()));
       dropped_.push_back({segment.header->id, segment.meta.base_offset});
       return {};
     }
-    if (!kept_.empty() && kept_.back().end_offset > segment.meta.base_offset)
-      return segment.exists ? move_aside(segment.name())
-                            : Result<void>();  // what is before it has its offsets
+    if (!kept_.empty() && kept_.back().end_offset > segment.meta.base_offset) {
+      if (!segment.exists) return {};
+      if (!unaccounted)
+        report_.lost.push_back(
+            file_damage(segment.name(), "its offsets overlap the previous segment"));
+      return move_aside(segment.name());
+    }
     if (segment.header && segment.damage.empty() && scan.broken.empty() &&
         scan.far_end.next_offset == end_offset) {
+      if (unaccounted) VARVE_TRY(copy(segment.name()));  // retention will delete the original
       keep_whole(segment);
       return {};
     }
-    // Nothing proves that this was ever durable, but where the log goes on after it, it is missing.
-    for (const Damage& torn : segment.torn)
-      if (!torn.offsets.empty() && torn.offsets.begin.value < end_offset)
-        report_.lost.push_back(torn);
     if (segment.exists) VARVE_TRY(copy(segment.name()));
     return rewrite(segment, end_offset);
   }
@@ -343,6 +351,9 @@ class Salvager {
       manifest.end_after_last();
       if (found_.manifest_rebuilt) manifest.start_offset = kept_.front().base_offset;
     } else {
+      // Without a manifest, only the file names show which offsets were used already.
+      if (found_.manifest_rebuilt && !found_.segments.empty())
+        manifest.start_offset = found_.segments.back().meta.base_offset;
       manifest.next_offset = std::max(manifest.next_offset, manifest.start_offset);
     }
     manifest.append_time_ms = std::max(manifest.append_time_ms, time_ms_);
