@@ -1,8 +1,10 @@
 // FileStorage: a directory of POSIX files.
 #pragma once
 
+#include <cstdint>
 #include <filesystem>
 #include <memory>
+#include <optional>
 
 #include "varve/export.hpp"
 #include "varve/storage.hpp"
@@ -11,7 +13,8 @@ namespace varve::inline v0 {
 
 // Opens `directory` as storage; with `create`, makes it (mode 0700) first if it is missing, but not
 // its parents. Its name becomes durable at once if it was made, otherwise together with the first
-// new name in it. Files are made with mode 0600 whatever the umask says. Everything is opened
+// new name in it. New files get the mode and group of the log's MANIFEST, or mode 0600 in a new
+// log, regardless of the umask. Everything is opened
 // relative to the directory's descriptor, symbolic links are never followed below it, and
 // descriptors are close-on-exec.
 //
@@ -24,5 +27,10 @@ namespace varve::inline v0 {
 // not know. A thread that blocks SIGBUS cannot be helped so: there the kernel ends the process.
 VARVE_EXPORT Result<std::shared_ptr<StorageBackend>> open_file_storage(
     const std::filesystem::path& directory, bool create);
+
+// The same with an explicit mode for the files: see Options::file_mode. Returns
+// Errc::invalid_argument for a mode that is not allowed.
+VARVE_EXPORT Result<std::shared_ptr<StorageBackend>> open_file_storage(
+    const std::filesystem::path& directory, bool create, std::optional<std::uint32_t> file_mode);
 
 }  // namespace varve::inline v0

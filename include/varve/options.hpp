@@ -123,7 +123,7 @@ struct CompactOptions {
 
 enum class Access : std::uint8_t {
   read_write,  // one Log at a time, among all processes (Errc::locked)
-  // Any number, beside a writer of the same user too (files have mode 0600); writes nothing, not
+  // Any number, also while a writer is running (see Options::file_mode); writes nothing, not
   // even a lock. A segment that the writer removes takes room on the disk for as long as it is open
   // here: a second or so, even if nobody uses this log any more, but for up to five, and two for
   // each Reader. Once more than four sealed segments were read that takes a thread, shared by all
@@ -210,6 +210,13 @@ struct Options {
   // Keeps this log and its replicas alike. Null: the log is on its own. A log is replicated from
   // its beginning or never, and one that is cannot be compacted, for its replicas would differ.
   std::shared_ptr<Replicator> replicator{};
+
+  // The permissions of the log's files, regardless of the umask: 0640 lets the group read. It must
+  // include 0600 and fit 0666. Opening for writing also applies it to the existing files, and lets
+  // everyone who may read them enter the directory. nullopt: new files get the mode and group of
+  // the MANIFEST, so chmod and chgrp last; a new log gets 0600. Ignored when the log is opened on a
+  // StorageBackend: pass the mode to open_file_storage instead.
+  std::optional<std::uint32_t> file_mode{};
 
   // The disk space and memory that a new segment starts with, at least 16 KiB. The reservation
   // doubles as the segment fills. Small values suit thousands of mostly idle logs, at the cost of a

@@ -31,6 +31,10 @@ struct SnapshotOptions {
   // Hears how it went; borrowed during the call. Null: of a log that is open, Options::logger does.
   Logger* logger = nullptr;
 
+  // The mode of the copied files if the target is a directory: see Options::file_mode. nullopt:
+  // 0600. Hard links keep the mode of the original.
+  std::optional<std::uint32_t> file_mode{};
+
   // Takes only the segments that hold these offsets. The snapshot starts at `offsets->begin` and
   // ends where the last of those segments ends. Errors: Errc::offset_out_of_range if the range is
   // empty or the log does not hold all of it. nullopt: the whole log.
@@ -40,6 +44,9 @@ struct SnapshotOptions {
 struct RestoreOptions {
   Progress progress{};       // verifying, copying and verifying again each tell their own
   Logger* logger = nullptr;  // hears how it went; borrowed during the call
+
+  // The mode of the restored files if the target is a directory: see Options::file_mode.
+  std::optional<std::uint32_t> file_mode{};
 };
 
 struct SnapshotReport {
@@ -50,7 +57,7 @@ struct SnapshotReport {
   std::uint64_t bytes_copied = 0;  // what was not shared
 };
 
-// Makes `to`, which must be empty, a log with the records that can be read in `from` now; it is
+// Makes `to`, which must be empty (hidden entries are ignored), a log with the records that can be read in `from` now; it is
 // durable, closed properly, has the same log id, and a new epoch for what it may be given itself.
 // Changes nothing in `from`, and works beside a writer, who does not wait for it; what that
 // truncates meanwhile may be left out. See Log::snapshot for a log that is open.

@@ -117,6 +117,14 @@ class VARVE_EXPORT StorageFile {
 
   // Maps the first `size` bytes. There may be several mappings of a file, also to write.
   virtual Result<std::unique_ptr<StorageMapping>> map(std::size_t size, MapMode mode) = 0;
+
+  // Returns Errc::no_space if storing into populated pages could fail at present. This can happen
+  // only on storage that needs new space to overwrite, such as a copy-on-write file system.
+  virtual Result<void> check_space() const { return {}; }
+
+  // Returns false if `name` no longer refers to this file because it was deleted or replaced.
+  // Storage that other programs cannot change need not override it.
+  virtual bool is_named(std::string_view /*name*/) const { return true; }
 };
 
 enum class OpenMode : std::uint8_t {
@@ -144,6 +152,17 @@ class StorageLock {
   StorageLock(const StorageLock&) = delete;
   StorageLock& operator=(const StorageLock&) = delete;
   virtual ~StorageLock() = default;
+
+  // The writer calls the next two from one thread at a time, about twice a second while it appends.
+  // Storage that other programs cannot change need not override them.
+
+  // Returns whether files may have been created, deleted or renamed since the last call. If so, the
+  // writer checks that its files still exist. Must be cheap.
+  virtual bool names_changed() noexcept { return false; }
+
+  // Takes the lock again if another program has removed it. An error fails the log: another writer
+  // may have had the lock in between.
+  virtual Result<void> renew() { return {}; }
 };
 
 // A unique address for each class of storage, by which StorageBackend::kind() identifies it.
@@ -199,6 +218,10 @@ class StorageBackend {
   // Takes the one writer's lock, at once or not at all (Errc::locked). It ends with the returned
   // object or with the process, however that dies.
   virtual Result<std::unique_ptr<StorageLock>> lock() = 0;
+
+  // Returns whether the place that this storage was opened at now holds another log, for example
+  // because its directory was moved away and a backup restored in its place.
+  virtual bool was_replaced() const { return false; }
 };
 
 }  // namespace varve::inline v0

@@ -48,7 +48,7 @@ bool must_be_copied(const Error& error) {
 Result<void> check_empty(StorageBackend& to) {
   VARVE_TRY_ASSIGN(const auto entries, to.list());
   for (const FileEntry& entry : entries) {
-    if (entry.name == lock_name || entry.name == "lost+found") continue;
+    if (entry.name == lock_name || is_ignored_name(entry.name)) continue;
     return Error(std::make_error_code(std::errc::directory_not_empty),
                  to.describe() + ": it holds '" + entry.name + "'");
   }
@@ -478,7 +478,7 @@ Result<SnapshotReport> snapshot(StorageBackend& from, StorageBackend& to,
 Result<SnapshotReport> snapshot(const std::filesystem::path& from, const std::filesystem::path& to,
                                 const SnapshotOptions& options) {
   const auto source = open_file_storage(from, false);
-  const auto target = source ? open_file_storage(to, true) : source;
+  const auto target = source ? open_file_storage(to, true, options.file_mode) : source;
   if (target) return snapshot(**source, **target, options);
   EventLog(options.logger, from.string())
       .write_error(events::snapshot_failed, target.error(), to.string());
@@ -502,7 +502,7 @@ Result<SnapshotReport> restore(StorageBackend& backup, StorageBackend& to,
 Result<SnapshotReport> restore(const std::filesystem::path& backup, const std::filesystem::path& to,
                                const RestoreOptions& options) {
   const auto source = open_file_storage(backup, false);
-  const auto target = source ? open_file_storage(to, true) : source;
+  const auto target = source ? open_file_storage(to, true, options.file_mode) : source;
   if (target) return restore(**source, **target, options);
   EventLog(options.logger, to.string())
       .write_error(events::restore_failed, target.error(), backup.string());

@@ -7,4 +7,5 @@ target_sources(
   appender_replicated.cpp
   appender_roll.cpp
   appender_tail.cpp
+  file_watch.cpp
   native_encoding.cpp)

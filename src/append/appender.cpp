@@ -53,6 +53,8 @@ Result<OffsetRange> Appender::append(const MeasuredBatch& batch, const AppendOpt
     if (core_->failure.happened() || core_->closed.load(std::memory_order_relaxed)) [[unlikely]]
       return check_open().error();
     tick_clock(ack);
+    if (files_.time_moved()) [[unlikely]]
+      VARVE_TRY(check_files());
     // Nearly every append finds an open frame that takes it as it is.
     const bool joins = writing_ && active_ && active_->takes(bytes, records.size()) &&
                        records.size() <= offset_max.value - active_->next_offset();
@@ -203,7 +205,15 @@ void Appender::tick_clock(Ack ack) noexcept {
   timestamp_ms_ = now_ms_;
   if (now < now_ms_) [[unlikely]]
     note_clock_behind(now);
+  files_.note_time(now);
   if (active_) followers_.watch(active_->word1(), now);
+}
+
+// The caller holds mutex_.
+Result<void> Appender::check_files() {
+  auto checked = files_.check(active_ ? active_->shared_file().get() : nullptr);
+  if (files_.take_sealed_request() && call_chores_) call_chores_();
+  return checked;
 }
 
 void Appender::note_clock_behind(std::int64_t clock_ms) noexcept {
@@ -234,6 +244,7 @@ Result<void> Appender::make_room(std::uint64_t bytes, std::uint64_t count) {
 
 // The same for a frame of its own; none is open then.
 Result<void> Appender::make_room_for_frame(std::uint64_t body_bytes, std::uint64_t count) {
+  VARVE_TRY(check_files());
   VARVE_TRY(check_offsets(count));
   if (!writing_) VARVE_TRY(begin_writing());
   if (active_) seal_and_open_frame();

@@ -15,6 +15,7 @@
 #include <span>
 #include <vector>
 
+#include "append/file_watch.hpp"
 #include "runtime/doorbell.hpp"
 #include "varve/detail/append/batch_encoder.hpp"
 #include "varve/detail/append/group_commit.hpp"
@@ -129,6 +130,7 @@ class Appender {
   void on_work(std::function<void()> ahead, std::function<void()> chores);
 
   void wake_maintenance();
+  FileWatch& file_watch() noexcept { return files_; }
   Result<void> make_ready();     // pages ahead of the active segment's end
   Result<void> prepare_spare();  // the next segment's file, if the active one is half full
   void discard_spare() { allocator_.discard(); }
@@ -153,6 +155,7 @@ class Appender {
                                                   std::int64_t base_time_ms, Ack ack);
   Result<OffsetRange> place_frame(const FrameBody& body, std::uint64_t counted_bytes);
   Result<void> check_stored();
+  Result<void> check_files();
   Result<void> sync_while_locked();
   void continue_at(NewEnd next) noexcept;
   LogEnd end_locked() const noexcept;
@@ -228,6 +231,7 @@ class Appender {
   bool sync_noticed_ = false;  // since the last flush
   std::function<void()> call_ahead_;
   std::function<void()> call_chores_;
+  FileWatch files_{*core_, *manifest_};
 
   SegmentAllocator allocator_;  // its lock is taken after mutex_
   GroupCommit commit_;

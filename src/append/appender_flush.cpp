@@ -79,6 +79,7 @@ struct Appender::Unsynced {
 Result<bool> Appender::take_unsynced(Reach reach, Unsynced& taken) {
   const bool all = reach == Reach::all;
   const std::lock_guard lock(mutex_);
+  (void)check_files();  // a lack of space does not stop a flush
   if (core_->failure.happened()) return core_->failure.answer();
   if (!writing_) return false;
   if (active_ && all) seal_and_open_frame();
@@ -182,6 +183,8 @@ Result<void> Appender::sync_files(const std::vector<std::shared_ptr<SegmentFile>
 Result<void> Appender::close() {
   {
     const std::lock_guard lock(mutex_);
+    files_.expire();
+    (void)guarded([&] { (void)check_files(); });
     core_->closed.store(true);
   }
   auto synced = sync();

@@ -104,7 +104,7 @@ Result<Pin> Log::pin(Offset from) const {
 Result<SnapshotReport> Log::snapshot(const std::filesystem::path& directory,
                                      const SnapshotOptions& options) const {
   VARVE_TRY(impl_->check_open());
-  const auto to = open_file_storage(directory, true);
+  const auto to = open_file_storage(directory, true, options.file_mode);
   if (to) return snapshot(**to, options);
   const LogCore& core = *impl_->core;
   EventLog(options.logger != nullptr ? options.logger : core.options.logger.get(),

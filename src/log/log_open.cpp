@@ -84,7 +84,8 @@ Result<void> check(const Options& options) {
 Result<Log> Log::open(const std::filesystem::path& directory, Options options) {
   const bool create = options.create && options.access == Access::read_write;
   auto checked = check(options);
-  auto storage = checked ? open_file_storage(directory, create) : std::move(checked).error();
+  auto storage = checked ? open_file_storage(directory, create, options.file_mode)
+                         : std::move(checked).error();
   if (storage) return open(*std::move(storage), std::move(options));
   EventLog(options.logger.get(), directory.string())
       .write_error(events::open_failed, storage.error());
@@ -161,6 +162,7 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
     replica = std::make_unique<ReplicaWriter>(core, manifest, *appender, *chores, std::move(state));
     appender->mark_end();
   }
+  appender->file_watch().start(*lock);
   VARVE_TRY(start_background());
   return replica ? core->options.replicator->start(*replica) : Result<void>();
 }

@@ -41,6 +41,7 @@ Result<void> Chores::get_ready() {
 Result<void> Chores::run(Deadline& next) {
   if (core_.failure.happened()) return core_.failure.answer();
   warn_of_clock_skew();
+  VARVE_TRY(appender_.file_watch().check_sealed());
   Result<void> done = roll_when_old(next);
   if (auto recorded = record_rolled(); !recorded) done = std::move(recorded);
   if (auto forgot = trimmer_.trim_when_due(next); !forgot) done = std::move(forgot);

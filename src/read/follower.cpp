@@ -18,6 +18,12 @@ namespace {
 // How often the manifest is looked at while nothing appears: it says what the frames cannot, that
 // the log was truncated or recovered by another writer.
 constexpr std::chrono::milliseconds reload_interval{20};
+
+Error log_replaced() {
+  return {Errc::corrupt,
+          "the log was replaced or its active segment was deleted while it was being read; open "
+          "the log again"};
+}
 }  // namespace
 
 Epoch Follower::epoch() const {
@@ -211,6 +217,7 @@ void Follower::pause(std::uint64_t end, std::chrono::microseconds longest) {
 
 Result<void> Follower::catch_up() {
   if (core_.closed.load()) return {};
+  if (replaced_) return log_replaced();
   VARVE_TRY(read_watermark());
   // If that fails, walking says why.
   if (walk_ && file_->mapping->faulted()) (void)map_again();
@@ -382,15 +389,32 @@ Result<bool> Follower::enter_successor() {
   return true;
 }
 
+// A restored backup has the same log id, but other records at the offsets after its end.
+bool Follower::was_replaced(const Manifest& manifest, bool file_gone) const {
+  if (core_.storage->was_replaced()) return true;
+  if (!file_) return manifest.generation < generation_;
+  // A replica enlarges its active segment by replacing the file.
+  if (!file_gone || manifest.replicated) return false;
+  const auto is_followed = [&](const SegmentMeta& meta) { return meta.id == meta_.id; };
+  const bool dropped =
+      meta_.id < manifest.next_segment_id &&
+      std::none_of(manifest.segments.begin(), manifest.segments.end(), is_followed);
+  return !dropped;
+}
+
 // Looks whether the manifest has changed, and if so takes the log's structure from it anew.
 Result<bool> Follower::reload() {
   const auto now = std::chrono::steady_clock::now();
   if (now - reloaded_ < reload_interval) return false;
   reloaded_ = now;
+  // Before the manifest is read: a writer deletes a segment only after the manifest has dropped it.
+  const bool file_gone = file_ && !file_->file->is_named(file_->name);
   VARVE_TRY_ASSIGN(const auto manifest, load_manifest(*core_.storage));
   if (!manifest || manifest->log != core_.log)
     return damage_error(std::string(manifest_name),
                         manifest ? "it is another log's by now" : "missing");
+  replaced_ = was_replaced(*manifest, file_gone);
+  if (replaced_) return log_replaced();
   if (manifest->generation == generation_) return false;
   VARVE_TRY_ASSIGN(Recovered recovered, recover_for_reading(*core_.storage, core_.options));
   VARVE_TRY(adopt(std::move(recovered)));

@@ -49,6 +49,7 @@ class Follower final : public Refresher {
   Result<bool> continues(const TailSegment& segment) const;
   Result<bool> enter_successor();
   Result<bool> reload();
+  bool was_replaced(const Manifest& manifest, bool file_gone) const;
   void note_durable(std::optional<std::int64_t> proof) noexcept;
   Result<void> read_watermark();
   void publish_marks() noexcept;
@@ -57,6 +58,7 @@ class Follower final : public Refresher {
   mutable std::mutex mutex_;
   std::uint64_t generation_ = 0;       // of the manifest that was last read
   std::uint64_t next_segment_id_ = 0;  // by that manifest
+  bool replaced_ = false;              // the files are no longer those of the log that was opened
   std::uint32_t epoch_ = 0;
   LogEnd end_{};
   std::uint64_t durable_position_ = 0;

@@ -2,6 +2,8 @@
 target_sources(
   varve PRIVATE
   faulty_storage.cpp
+  file_access.cpp
+  file_lock.cpp
   file_storage.cpp
   memory_storage.cpp
   posix_file.cpp

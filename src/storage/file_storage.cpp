@@ -17,16 +17,18 @@
 #include <utility>
 #include <vector>
 
+#include "storage/file_access.hpp"
+#include "storage/file_lock.hpp"
+#include "storage/free_space.hpp"
 #include "storage/posix_file.hpp"
 #include "storage/storage_name.hpp"
 #include "varve/detail/base/try.hpp"
+#include "varve/detail/store/filename.hpp"
 
 namespace varve::inline v0 {
 namespace {
 
 using namespace detail;
-
-constexpr mode_t directory_mode = 0700;
 
 // Makes the directory's own name durable.
 Result<void> sync_own_name(const Directory& directory) {
@@ -37,69 +39,6 @@ Result<void> sync_own_name(const Directory& directory) {
     return failure(directory.path, "sync names of its parent");
   return {};
 }
-
-// Opening did not wait (O_NONBLOCK: a FIFO would have), so that it can be told what it is.
-Result<Descriptor> only_regular(Descriptor fd, const std::string& path) {
-  const auto status = status_of(fd, path);
-  if (!status) return status.error();
-  if (S_ISDIR(status->st_mode)) return system_error(EISDIR, path + ": open");
-  if (!S_ISREG(status->st_mode)) return system_error(ENOTSUP, path + ": open: not a regular file");
-  if (::fcntl(fd.get(), F_SETFL, 0) != 0) return failure(path, "open");
-  return fd;
-}
-
-Result<Descriptor> open_existing(const Directory& directory, const std::string& name, int flags) {
-  Descriptor fd = open_at(directory, name, flags);
-  if (!fd) return failure(directory.path_of(name), "open");
-  return only_regular(std::move(fd), directory.path_of(name));
-}
-
-// Whom new files belong to: what root does in somebody else's log must not lock him out.
-struct alignas(8) Owner {  // as one word, which is atomic everywhere
-  uid_t user = 0;
-  gid_t group = 0;
-};
-
-Result<Descriptor> open_or_create(const Directory& directory, const std::string& name,
-                                  const Owner& owner) {
-  const std::string path = directory.path_of(name);
-  // Another process may remove and make the name between the two calls, but hardly for ever.
-  for (int attempt = 0; attempt < 16; ++attempt) {
-    Descriptor fd = open_at(directory, name, O_RDWR | O_CREAT | O_EXCL);
-    if (fd) {
-      // Only gives back what the umask took, so a file system without modes (EPERM) loses nothing.
-      if (::fchmod(fd.get(), file_mode) != 0 && errno != EPERM) return failure(path, "chmod");
-      const bool anothers = ::geteuid() == 0 && (owner.user != 0 || owner.group != 0);
-      if (anothers && ::fchown(fd.get(), owner.user, owner.group) != 0) {
-        // The file system does not have owners, or root is nobody there.
-      }
-      return only_regular(std::move(fd), path);
-    }
-    if (errno != EEXIST) return failure(path, "create");
-    fd = open_at(directory, name, O_RDWR);
-    if (fd) return only_regular(std::move(fd), path);
-    if (errno != ENOENT) return failure(path, "open");
-  }
-  return system_error(EAGAIN, path + ": create");
-}
-
-class FileLock final : public StorageLock {
- public:
-  explicit FileLock(Descriptor fd) noexcept : fd_(std::move(fd)) {}
-
-  // A child that was forked meanwhile shares the lock, so closing alone would leave it taken; and
-  // the child's own copy of this object must not take it from the parent.
-  ~FileLock() override {
-    struct flock nothing {};
-    nothing.l_type = F_UNLCK;
-    nothing.l_whence = SEEK_SET;
-    if (::getpid() == owner_) ::fcntl(fd_.get(), F_OFD_SETLK, &nothing);
-  }
-
- private:
-  Descriptor fd_;
-  pid_t owner_ = ::getpid();
-};
 
 struct CloseDirectory {
   void operator()(DIR* stream) const noexcept { ::closedir(stream); }
@@ -130,9 +69,8 @@ std::optional<FileKind> listed_kind(const dirent& item) {
 class FileStorage final : public StorageBackend {
  public:
   // `own_name_synced`: or the first sync_names() sees to it.
-  FileStorage(Directory directory, bool own_name_synced)
-      : directory_(std::make_shared<const Directory>(std::move(directory))),
-        own_name_synced_(own_name_synced) {}
+  FileStorage(std::shared_ptr<const Directory> directory, bool own_name_synced)
+      : directory_(std::move(directory)), own_name_synced_(own_name_synced) {}
 
   std::string describe() const override { return directory_->path; }
 
@@ -155,7 +93,7 @@ class FileStorage final : public StorageBackend {
       if (auto synced = sync_own_name_once(); !synced) return synced.error();
     std::string owned(name);
     auto fd = mode == OpenMode::create
-                  ? open_or_create(*directory_, owned, owner_.load())
+                  ? open_or_create(*directory_, owned)
                   : open_existing(*directory_, owned, mode == OpenMode::read ? O_RDONLY : O_RDWR);
     if (!fd) return fd.error();
     if (mode == OpenMode::create && retry([&] { return ::ftruncate(fd->get(), 0); }) != 0) {
@@ -208,24 +146,29 @@ class FileStorage final : public StorageBackend {
   }
 
   Result<std::unique_ptr<StorageLock>> lock() override {
-    struct stat status {};
-    Owner owner;
-    if (::fstat(fd(), &status) == 0) owner = {status.st_uid, status.st_gid};
-    auto file = open_or_create(*directory_, "LOCK", owner);
-    if (!file) return file.error();
-    if (::fstat(file->get(), &status) == 0) owner_.store({status.st_uid, status.st_gid});
-    struct flock whole {};
-    whole.l_type = F_WRLCK;
-    whole.l_whence = SEEK_SET;
-    if (retry([&] { return ::fcntl(file->get(), F_OFD_SETLK, &whole); }) != 0) {
-      const std::string path = directory_->path_of("LOCK");
-      if (errno == EAGAIN || errno == EACCES) return Error(Errc::locked, path);
-      return failure(path, "lock");
-    }
-    return std::make_unique<FileLock>(*std::move(file));
+    VARVE_TRY_ASSIGN(auto lock, lock_directory(directory_));
+    if (directory_->file_mode) VARVE_TRY(apply_mode());
+    return lock;
+  }
+
+  bool was_replaced() const override {
+    struct stat open {};
+    struct stat named {};
+    // A path without a log is no replacement: the log was only moved, or the process changed root.
+    return ::fstat(fd(), &open) == 0 && ::stat(directory_->path.c_str(), &named) == 0 &&
+           !same_file(open, named) &&
+           ::stat(directory_->path_of(manifest_name).c_str(), &named) == 0;
   }
 
  private:
+  Result<void> apply_mode() const {
+    apply_directory_mode(*directory_);
+    VARVE_TRY_ASSIGN(const auto entries, list());
+    for (const FileEntry& entry : entries)
+      if (is_varve_name(entry.name)) VARVE_TRY(apply_file_mode(*directory_, entry.name));
+    return {};
+  }
+
   // It was found, not made: an earlier crash may have left it unsynced, but hardly where even
   // looking at the parent is forbidden, or where names do not change: a volume may be mounted on a
   // directory of a read-only image, which cannot be synced either.
@@ -247,8 +190,6 @@ class FileStorage final : public StorageBackend {
 
   std::shared_ptr<const Directory> directory_;
   std::atomic<bool> own_name_synced_;
-  static_assert(std::atomic<Owner>::is_always_lock_free);
-  std::atomic<Owner> owner_{};  // the lock's, which is the directory's if root made it
 };
 
 Result<std::vector<FileEntry>> FileStorage::list() const {
@@ -279,12 +220,15 @@ Result<std::vector<FileEntry>> FileStorage::list() const {
 }
 
 // Whether it was made: false if it was there.
-Result<bool> make_directory(const std::string& path) {
+Result<bool> make_directory(const std::string& path, mode_t directory_mode) {
   if (::mkdir(path.c_str(), directory_mode) != 0) {
     if (errno == EEXIST) return false;
     const bool no_parent = errno == ENOENT && !path.empty();
     return failure(path, no_parent ? "create: its parent directory is missing" : "create");
   }
+  // Keeps the set-group-ID bit that the directory inherits from its parent.
+  struct stat status {};
+  if (::stat(path.c_str(), &status) == 0) directory_mode |= status.st_mode & S_ISGID;
   if (::chmod(path.c_str(), directory_mode) != 0 && errno != EPERM) return failure(path, "chmod");
   return true;
 }
@@ -293,12 +237,19 @@ Result<bool> make_directory(const std::string& path) {
 
 Result<std::shared_ptr<StorageBackend>> open_file_storage(const std::filesystem::path& directory,
                                                           bool create) {
+  return open_file_storage(directory, create, std::nullopt);
+}
+
+Result<std::shared_ptr<StorageBackend>> open_file_storage(const std::filesystem::path& directory,
+                                                          bool create,
+                                                          std::optional<std::uint32_t> file_mode) {
+  VARVE_TRY(check_file_mode(file_mode));
   if (directory.native().find('\0') != std::string::npos) {
     return Error(Errc::invalid_argument, "not a path: it contains a zero byte");
   }
   bool made = false;
   if (create) {
-    VARVE_TRY_ASSIGN(made, make_directory(directory.native()));
+    VARVE_TRY_ASSIGN(made, make_directory(directory.native(), directory_mode_for(file_mode)));
   }
   Descriptor fd = above_standard(
       retry([&] { return ::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC); }));
@@ -311,12 +262,16 @@ Result<std::shared_ptr<StorageBackend>> open_file_storage(const std::filesystem:
   if (!full.has_filename() && full.has_parent_path() && full != full.root_path()) {
     full = full.parent_path();
   }
-  Directory opened{std::move(fd), full.native()};
+  auto opened = std::make_shared<Directory>();
+  opened->copy_on_write = is_copy_on_write(fd);
+  opened->fd = std::move(fd);
+  opened->path = full.native();
+  opened->file_mode = file_mode;
   if (made) {
-    auto synced = sync_own_name(opened);
+    auto synced = sync_own_name(*opened);
     // Of a parent that may be written but not read, all of the file system will do.
     if (!synced && synced.error().code() == std::errc::permission_denied &&
-        ::syncfs(opened.fd.get()) == 0)
+        ::syncfs(opened->fd.get()) == 0)
       synced = {};
     if (!synced) return synced.error();
   }

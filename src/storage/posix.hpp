@@ -5,7 +5,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <cerrno>
+#include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -54,11 +57,15 @@ class Descriptor {
 struct Directory {
   Descriptor fd;
   std::string path;
+  std::optional<std::uint32_t> file_mode{};  // nullopt: that of the log's existing files
+  bool copy_on_write = false;
+  pid_t process = ::getpid();               // that opened it
+  mutable std::atomic<bool> locked{false};  // the writer's lock uses `fd`
 
   std::string path_of(std::string_view name) const { return path + "/" + std::string(name); }
 };
 
-inline constexpr mode_t file_mode = 0600;
+inline constexpr mode_t default_file_mode = 0600;
 
 // A host that closed its standard output may print all the same: never into a log. None: see errno.
 inline Descriptor above_standard(int fd) noexcept {
@@ -72,7 +79,8 @@ inline Descriptor above_standard(int fd) noexcept {
 inline Descriptor open_at(const Directory& directory, const std::string& name, int flags) {
   const auto open = [&](int waiting) {
     const int how = flags | waiting | O_NOFOLLOW | O_CLOEXEC | O_NOCTTY;
-    return retry([&] { return ::openat(directory.fd.get(), name.c_str(), how, file_mode); });
+    return retry(
+        [&] { return ::openat(directory.fd.get(), name.c_str(), how, default_file_mode); });
   };
   int fd = open(O_NONBLOCK);
   struct stat status {};
@@ -87,6 +95,26 @@ inline Result<struct stat> status_of(const Descriptor& fd, const std::string& pa
   struct stat status {};
   if (::fstat(fd.get(), &status) != 0) return failure(path, "stat");
   return status;
+}
+
+// Does not follow symbolic links. Nullopt: see errno.
+inline std::optional<struct stat> status_at(const Directory& directory, const std::string& name) {
+  struct stat status {};
+  if (::fstatat(directory.fd.get(), name.c_str(), &status, AT_SYMLINK_NOFOLLOW) != 0)
+    return std::nullopt;
+  return status;
+}
+
+inline bool same_file(const struct stat& one, const struct stat& other) noexcept {
+  return one.st_dev == other.st_dev && one.st_ino == other.st_ino;
+}
+
+// False only if `name` is known to be missing or to be another file than `fd`.
+inline bool is_named(const Directory& directory, const Descriptor& fd, const std::string& name) {
+  const auto named = status_at(directory, name);
+  if (!named) return errno != ENOENT;
+  struct stat open {};
+  return ::fstat(fd.get(), &open) != 0 || same_file(open, *named);
 }
 
 }  // namespace varve::inline v0::detail

@@ -10,6 +10,7 @@
 #include <limits>
 #include <utility>
 
+#include "storage/free_space.hpp"
 #include "storage/sigbus_guard.hpp"
 #include "varve/detail/base/try.hpp"
 
@@ -53,11 +54,13 @@ class Window {
 
 class FileMapping final : public StorageMapping {
  public:
-  FileMapping(Window window, MapMode mode, std::string path)
+  FileMapping(Window window, MapMode mode, std::string path,
+              std::shared_ptr<const Directory> directory)
       : window_(std::move(window)),
         guard_(window_.data(), window_.size()),
         mode_(mode),
-        path_(std::move(path)) {}
+        path_(std::move(path)),
+        directory_(std::move(directory)) {}
 
   std::byte* data() noexcept override { return window_.data(); }
   std::size_t size() const noexcept override { return window_.size(); }
@@ -79,6 +82,8 @@ class FileMapping final : public StorageMapping {
       return Error(Errc::invalid_argument, path_ + ": populate beyond the mapping");
     }
     if (begin == end) return {};
+    if (directory_)
+      VARVE_TRY(require_free(*directory_, end - begin + rewrite_reserve_bytes, path_));
     const auto page_bytes = static_cast<std::size_t>(::sysconf(_SC_PAGESIZE));
     const auto first = static_cast<std::size_t>(begin.value) / page_bytes * page_bytes;
     const auto last =
@@ -122,6 +127,7 @@ class FileMapping final : public StorageMapping {
   SigbusGuard guard_;  // goes before the window
   MapMode mode_;
   std::string path_;
+  std::shared_ptr<const Directory> directory_;  // null for a read-only mapping
 };
 
 }  // namespace
@@ -134,7 +140,7 @@ Descriptor PosixFile::open_direct() const {
   struct stat mine {};
   struct stat theirs {};
   const bool same = ::fstat(fd_.get(), &mine) == 0 && ::fstat(direct.get(), &theirs) == 0 &&
-                    mine.st_dev == theirs.st_dev && mine.st_ino == theirs.st_ino;
+                    same_file(mine, theirs);
   return same ? std::move(direct) : Descriptor();
 }
 
@@ -206,6 +212,10 @@ Result<void> PosixFile::allocate(std::uint64_t size) {
   if (!before) return before.error();
   if (size > *before) {
     if (auto allowed = check_limit(size, path_, "allocate"); !allowed) return allowed;
+    // Twice the growth: every page is reserved again when it is first stored into.
+    constexpr std::uint64_t smallest_segment = 16u << 10;
+    const auto reserve = size <= smallest_segment ? rewrite_reserve_bytes : growth_reserve_bytes;
+    VARVE_TRY(require_free(*directory_, 2 * (size - *before) + reserve, path_));
   }
   // What is there already costs the kernel a look, so a repeated call needs no shortcut.
   Result<void> done;
@@ -219,6 +229,10 @@ Result<void> PosixFile::allocate(std::uint64_t size) {
     static_cast<void>(retry([&] { return ::ftruncate(fd_.get(), static_cast<off_t>(*before)); }));
   }
   return done;
+}
+
+Result<void> PosixFile::check_space() const {
+  return require_free(*directory_, rewrite_reserve_bytes, path_);
 }
 
 Result<void> PosixFile::write_zeros(Position begin, Position end) {
@@ -275,7 +289,8 @@ Result<std::unique_ptr<StorageMapping>> PosixFile::map(std::size_t size, MapMode
     const auto after = static_cast<std::size_t>((there + page_bytes - 1) / page_bytes * page_bytes);
     if (after < size) (void)::madvise(window.data() + after, size - after, MADV_RANDOM);
   }
-  return std::make_unique<FileMapping>(std::move(window), mode, path_);
+  return std::make_unique<FileMapping>(std::move(window), mode, path_,
+                                       mode == MapMode::read ? nullptr : directory_);
 }
 
 }  // namespace varve::inline v0::detail

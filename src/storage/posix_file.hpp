@@ -49,6 +49,12 @@ class PosixFile final : public StorageFile {
   Result<void> resize(std::uint64_t size) override;
   Result<std::unique_ptr<StorageMapping>> map(std::size_t size, MapMode mode) override;
 
+  Result<void> check_space() const override;
+
+  bool is_named(std::string_view name) const override {
+    return detail::is_named(*directory_, fd_, std::string(name));
+  }
+
   Result<void> sync() override {
     if (retry([&] { return ::fdatasync(fd_.get()); }) != 0) return failure(path_, "sync");
     return {};

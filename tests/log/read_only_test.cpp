@@ -361,9 +361,10 @@ TEST_CASE("read only: a log that is not used gives the disk back what its writer
   fill_segments(writer, 2);
   const auto segments = [&] {
     const auto entries = fs::directory_iterator(directory.path());
-    return std::count_if(begin(entries), end(entries), [](const fs::directory_entry& entry) {
-      return detail::parse_segment_name(entry.path().filename().string()).has_value();
-    });
+    return std::count_if(
+        fs::begin(entries), fs::end(entries), [](const fs::directory_entry& entry) {
+          return detail::parse_segment_name(entry.path().filename().string()).has_value();
+        });
   };
   REQUIRE(comes_true([&] {
     REQUIRE(writer.tick());

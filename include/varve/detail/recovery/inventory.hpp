@@ -37,6 +37,12 @@ struct Inventory {
 
   const File* find(std::uint64_t base_offset) const noexcept;
   const File* find_compacted(std::uint64_t base_offset) const noexcept;
+
+  // The first unknown entry that keeps a log from being created here, or null.
+  const std::string* first_foreign() const noexcept {
+    const auto found = std::find_if_not(unknown.begin(), unknown.end(), is_ignored_name);
+    return found == unknown.end() ? nullptr : &*found;
+  }
 };
 
 Result<Inventory> take_inventory(StorageBackend& storage);

@@ -60,7 +60,7 @@ inline Manifest new_manifest(const Options& options) {
 
 inline Error no_log(const StorageBackend& storage, const Inventory& inventory, const char* why) {
   std::string text = storage.describe() + ": " + why;
-  if (!inventory.unknown.empty()) text += " (it holds '" + inventory.unknown.front() + "')";
+  if (const std::string* name = inventory.first_foreign()) text += " (it holds '" + *name + "')";
   return {Errc::not_a_log, std::move(text)};
 }
 
@@ -80,7 +80,8 @@ inline Result<void> check_manifest(const StorageBackend& storage, const Manifest
     return damage_error(std::string(manifest_name),
                         "missing, although there is a replica's state: remove the directory, and "
                         "have the others give it what they have");
-  if (!inventory.unknown.empty()) return no_log(storage, inventory, "not a log, and not empty");
+  if (inventory.first_foreign() != nullptr)
+    return no_log(storage, inventory, "not a log, and not empty");
   return {};
 }
 

@@ -17,6 +17,7 @@ inline constexpr std::string_view spare_name = "spare.log";
 inline constexpr std::string_view replica_name = "REPLICA";
 inline constexpr std::string_view pins_name = "PINS";
 inline constexpr std::string_view pins_new_name = "PINS.new";
+inline constexpr std::string_view staged_name = "REPLICA.staged";
 inline constexpr std::string_view segment_suffix = ".log";
 inline constexpr std::string_view index_suffix = ".idx";
 inline constexpr std::string_view index_new_suffix = ".idx.new";
@@ -61,11 +62,17 @@ inline std::optional<Offset> parse_segment_name(std::string_view name) {
   return parse_offset_name(name, segment_suffix);
 }
 
+// Whether a directory that holds this entry still counts as empty: other tools leave hidden files
+// such as .gitkeep in new directories, and the root of a volume has lost+found.
+inline bool is_ignored_name(std::string_view name) {
+  return name.starts_with('.') || name == "lost+found";
+}
+
 // Whether varve may have made a file of that name.
 inline bool is_varve_name(std::string_view name) {
   return name == manifest_name || name == manifest_new_name || name == lock_name ||
          name == spare_name || name == replica_name || name == pins_name || name == pins_new_name ||
-         name.find(salvaged_mark) != std::string_view::npos ||
+         name == staged_name || name.find(salvaged_mark) != std::string_view::npos ||
          parse_offset_name(name, segment_suffix) || parse_offset_name(name, index_suffix) ||
          parse_offset_name(name, index_new_suffix) || parse_offset_name(name, salvage_new_suffix) ||
          parse_offset_name(name, compact_suffix);

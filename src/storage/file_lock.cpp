@@ -1,0 +1,131 @@
+#include "storage/file_lock.hpp"
+
+#include <chrono>
+#include <string>
+#include <utility>
+
+#include "storage/file_access.hpp"
+#include "varve/detail/base/try.hpp"
+#include "varve/detail/store/filename.hpp"
+
+namespace varve::inline v0::detail {
+namespace {
+
+struct flock whole_file(short type) noexcept {
+  struct flock range {};
+  range.l_type = type;
+  range.l_whence = SEEK_SET;
+  return range;
+}
+
+// fcntl locks, unlike flock(2), do not collide with `flock DIRECTORY COMMAND` or systemd-tmpfiles.
+struct flock directory_mark(short type) noexcept {
+  struct flock range = whole_file(type);
+  range.l_start = 0x7661727665;  // "varve"
+  range.l_len = 1;
+  return range;
+}
+
+Error locked(const Directory& directory) { return {Errc::locked, directory.path_of(lock_name)}; }
+
+Result<void> lock_file(const Directory& directory, const Descriptor& file) {
+  struct flock whole = whole_file(F_WRLCK);
+  if (retry([&] { return ::fcntl(file.get(), F_OFD_SETLK, &whole); }) == 0) return {};
+  if (errno == EAGAIN || errno == EACCES) return locked(directory);
+  return failure(directory.path_of(lock_name), "lock");
+}
+
+class FileLock final : public StorageLock {
+ public:
+  explicit FileLock(std::shared_ptr<const Directory> directory) noexcept
+      : directory_(std::move(directory)) {}
+
+  // A forked child shares both locks. Closing the descriptors would not release them, and the
+  // child's copy of this object must not release them either.
+  ~FileLock() override {
+    if (::getpid() != process_) return;
+    struct flock mark = directory_mark(F_UNLCK);
+    if (marked_) ::fcntl(mark_fd(), F_OFD_SETLK, &mark);
+    struct flock nothing = whole_file(F_UNLCK);
+    if (file_) ::fcntl(file_.get(), F_OFD_SETLK, &nothing);
+    if (uses_storage_fd_) directory_->locked.store(false);
+  }
+
+  Result<void> acquire() {
+    VARVE_TRY(choose_mark_fd());
+    // A writer that is refused must not create LOCK: the running writer would take it for the
+    // trace of another writer.
+    if (marked_by_another()) return locked(*directory_);
+    VARVE_TRY_ASSIGN(file_, open_or_create(*directory_, std::string(lock_name)));
+    VARVE_TRY(lock_file(*directory_, file_));
+    // Where directories cannot be locked, LOCK and renew() remain.
+    struct flock mark = directory_mark(F_RDLCK);
+    marked_ = ::fcntl(mark_fd(), F_OFD_SETLK, &mark) == 0;
+    if (marked_by_another()) return locked(*directory_);
+    return {};
+  }
+
+  bool names_changed() noexcept override {
+    using std::chrono::nanoseconds, std::chrono::seconds;
+    struct stat status {};
+    if (::fstat(directory_->fd.get(), &status) != 0) return true;
+    const nanoseconds stamp = seconds(status.st_ctim.tv_sec) + nanoseconds(status.st_ctim.tv_nsec);
+    const bool changed = stamp != stamp_ || !stamp_is_old_;
+    // A second change within the file system's time resolution leaves the stamp as it is.
+    stamp_is_old_ = std::chrono::system_clock::now().time_since_epoch() - stamp > seconds(2);
+    stamp_ = stamp;
+    return changed;
+  }
+
+  Result<void> renew() override {
+    const std::string name(lock_name);
+    if (is_named(*directory_, file_, name)) return {};
+    // Every writer leaves a LOCK behind. If there is none, no other writer has been here.
+    auto file = create_file(*directory_, name);
+    if (!file && file.error().code() != std::errc::file_exists) return file.error();
+    if (!file || !lock_file(*directory_, *file))
+      return Error(Errc::locked, directory_->path_of(name) +
+                                     " was replaced while the log was open; stop any other "
+                                     "writer, run `varve verify`, and reopen the log");
+    file_ = *std::move(file);
+    return {};
+  }
+
+ private:
+  // The storage's own descriptor saves one per log. Locks on one descriptor do not conflict, so a
+  // flag keeps out its second user, and a forked child opens its own.
+  Result<void> choose_mark_fd() {
+    if (process_ == directory_->process) {
+      uses_storage_fd_ = !directory_->locked.exchange(true);
+      return uses_storage_fd_ ? Result<void>() : locked(*directory_);
+    }
+    own_fd_ = open_at(*directory_, ".", O_RDONLY | O_DIRECTORY);
+    return own_fd_ ? Result<void>() : failure(directory_->path, "open");
+  }
+
+  int mark_fd() const noexcept { return own_fd_ ? own_fd_.get() : directory_->fd.get(); }
+
+  bool marked_by_another() const noexcept {
+    struct flock mark = directory_mark(F_WRLCK);
+    return ::fcntl(mark_fd(), F_OFD_GETLK, &mark) == 0 && mark.l_type != F_UNLCK;
+  }
+
+  std::shared_ptr<const Directory> directory_;
+  pid_t process_ = ::getpid();
+  Descriptor file_;
+  Descriptor own_fd_;
+  bool uses_storage_fd_ = false;
+  bool marked_ = false;
+  std::chrono::nanoseconds stamp_{};  // the directory's change time at the last call
+  bool stamp_is_old_ = false;
+};
+
+}  // namespace
+
+Result<std::unique_ptr<StorageLock>> lock_directory(std::shared_ptr<const Directory> directory) {
+  auto lock = std::make_unique<FileLock>(std::move(directory));
+  VARVE_TRY(lock->acquire());
+  return std::unique_ptr<StorageLock>(std::move(lock));
+}
+
+}  // namespace varve::inline v0::detail

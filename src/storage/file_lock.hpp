@@ -1,0 +1,19 @@
+// The writer's lock on a directory of files.
+//
+// It has two parts. The write lock on the file LOCK decides between writers and is all that
+// version 0.1 knows. A read lock on the directory marks the writer's presence, so that deleting
+// LOCK does not let a second writer in.
+#pragma once
+
+#include <memory>
+
+#include "storage/posix.hpp"
+#include "varve/result.hpp"
+#include "varve/storage.hpp"
+
+namespace varve::inline v0::detail {
+
+// Takes the lock without waiting. Returns Errc::locked if another writer holds it.
+Result<std::unique_ptr<StorageLock>> lock_directory(std::shared_ptr<const Directory> directory);
+
+}  // namespace varve::inline v0::detail
