@@ -111,6 +111,13 @@ class ReplicaLog {
   // be called.
   virtual Bytes saved() const noexcept = 0;
 
+  // Durably stores bytes of the replicator's own outside the log, for example entries that must be
+  // appended after restart() even if the process crashes in between. Empty `bytes` delete them.
+  // The write is not atomic and has no checksum. An error does not fail the log.
+  virtual Result<void> stage(Bytes /*bytes*/) { return {}; }
+  // Returns what stage() stored last; empty if there is nothing.
+  virtual Result<std::vector<std::byte>> staged() const { return std::vector<std::byte>(); }
+
  protected:
   ~ReplicaLog() = default;
 };

@@ -12,6 +12,7 @@
 #include "maintenance/chores.hpp"
 #include "varve/detail/manifest/manifest.hpp"
 #include "varve/detail/manifest/replica_state.hpp"
+#include "varve/detail/manifest/staged.hpp"
 #include "varve/detail/state/log_core.hpp"
 #include "varve/replicator.hpp"
 
@@ -39,6 +40,8 @@ class ReplicaWriter final : public ReplicaLog {
   void release(const ReplicaPoint& needed) noexcept override;
   Result<void> save(Bytes state) override;
   Bytes saved() const noexcept override { return state_->state(); }
+  Result<void> stage(Bytes bytes) override { return answer(store_staged(*core_->storage, bytes)); }
+  Result<std::vector<std::byte>> staged() const override { return load_staged(*core_->storage); }
 
  private:
   Result<void> answer(const Result<void>& result) const;

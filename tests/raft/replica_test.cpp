@@ -119,6 +119,8 @@ TEST_CASE("replica: a log that is to begin anew does, or holds nothing", "[raft]
   constexpr Timestamp time(std::chrono::seconds(9));
   script.handle(3, Forgotten{10, 30, 3, 1, script.founders, time.time_since_epoch().count()});
   script.finish_storing();
+  script.handle(3, Fetched{9, 0, {{3, 0, 0, body}}});  // the first entry that replica 3 has
+  script.finish_storing();
 
   SECTION("as soon as the disk has room") {
     const std::size_t asked = script.sent.size();

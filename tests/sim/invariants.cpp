@@ -29,6 +29,18 @@ void World::check_said(const Node& from, const Node& to, const raft::Message& sa
   }
 }
 
+// Only truncating deletes records. A replica that catches up from a truncated log receives every
+// record that the source still stores, so it starts where the source's first segment does.
+void World::check_start(Node& node) {
+  const Offset start = node.log->start_offset();
+  if (std::exchange(node.checked_start, start) == start) return;
+  const std::vector<SegmentInfo> segments = node.log->segments();
+  const Offset stored = segments.empty() ? start : segments.front().offsets.begin;
+  if (!trimmed_to_.contains(stored))
+    violate(node.address() + " lacks retained records: it starts at offset " +
+            std::to_string(stored.value) + ", where no replica was truncated");
+}
+
 void World::check(Node& node) {
   if (!node.runs()) return;
   const Replica& replica = *node.replica;
@@ -66,6 +78,7 @@ void World::check(Node& node) {
     say(node.address() + " fetches what it lacks");
   }
   node.was_installing = installing;
+  check_start(node);
 
   // What one replica agreed on, all have.
   const std::uint64_t watermark = node.log->high_watermark().value;

@@ -96,7 +96,10 @@ void World::forget() {
   if (!node.runs() || !node.log->tick()) return;
   // Not what nobody could read yet, as the only one that knows of it has it damaged.
   const std::uint64_t end = std::min(node.log->high_watermark().value, agreed_.size());
-  if (!node.log->truncate_prefix({end - random_.below(end + 1) / 2})) return;
+  const Offset start{end - random_.below(end + 1) / 2};
+  for (const SegmentInfo& segment : node.log->segments())
+    if (segment.offsets.end <= start) trimmed_to_.insert(segment.offsets.end);
+  if (!node.log->truncate_prefix(start)) return;
   say(node.address() + " begins at offset " + std::to_string(node.log->start_offset().value));
 }
 

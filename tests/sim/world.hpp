@@ -107,6 +107,7 @@ class Node final : public raft::ReplicaHost {
   double drift = 1;
   std::uint64_t seen = 0;  // offsets that were compared with the others'
   std::uint64_t applied = 0;
+  Offset checked_start{};
   bool led = false;
   bool shunned = false;  // nobody appends while it leads
   bool gone = false;     // for good
@@ -175,6 +176,7 @@ class World {
   void change_one(Node& leader);
   void interrupt(Node& leader, Node& promoted, int patience);
   void heal();
+  void check_start(Node& node);
   void check_end();
   void describe(const Node& node);
   Node* any_leader();
@@ -198,6 +200,7 @@ class World {
   std::vector<std::uint64_t> agreed_;  // value by offset, as the first replica to agree had it
   std::vector<Acknowledged> acknowledged_;
   std::uint64_t acknowledged_end_ = 0;
+  std::set<Offset> trimmed_to_{Offset{0}};  // where truncating may have left a first segment
   std::map<std::uint64_t, std::size_t> leader_of_;  // by term
 };
 

@@ -54,10 +54,13 @@ Result<void> Replica::open() {
   if (!decoder.done()) return Error(Errc::corrupt, "the replica's state makes no sense");
   const ReplicaPoint committed = state_.point();
   if (state_.begins) {
-    if (auto begun = log_.restart(committed); !begun) return begun;
+    const auto first = log_.staged();
+    if (!first) return first.error();
+    if (auto begun = reset_log(state_, *first); !begun) return begun;
     state_.begins = false;
     if (auto kept = log_.save(encode(state_)); !kept) return kept;
   }
+  (void)log_.stage({});
   if (log_.end().index < state_.index)
     return Error(Errc::corrupt, "the log ends at entry " + std::to_string(log_.end().index) +
                                     ", this replica had all up to " + std::to_string(state_.index));

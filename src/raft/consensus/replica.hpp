@@ -213,6 +213,14 @@ class Replica {
     std::vector<FetchedEntry> entries{};  // borrow from those
     std::size_t bytes = 0;
   };
+  // The source's log starts after the end of this one. Forgotten describes the position after the
+  // source's first entry, so that entry is fetched separately before this log is reset.
+  struct Reset {
+    std::uint64_t source = 0;
+    std::uint64_t first_index = 0;  // of the position before the first entry
+    Forgotten after{};
+    int repeats = 0;  // of the same Forgotten in reply
+  };
   struct Installation {  // of what came too long ago to be sent as entries
     Member source{};     // who leads; without an id: not known
     Member answered{};   // who had what was asked for last
@@ -225,6 +233,8 @@ class Replica {
     std::uint64_t asked_ms = 0;
     std::uint64_t asked_others = 0;  // since then: so many times
     std::uint64_t unkept_bytes = 0;  // stored since it was written down how far that is
+    std::optional<Reset> reset{};
+    std::vector<std::byte> first{};  // an encoded Fetched: what the log starts with after the reset
   };
   // Of the log: what is after that which was known to be committed, as libraft wants it.
   struct Rest {
@@ -357,7 +367,11 @@ class Replica {
   void fetch_ahead();
   void ask_for_next();
   void wait_for_fetched();
-  void pass_over_forgotten(const Forgotten& message);
+  void pass_over_forgotten(const Member& from, const Forgotten& message);
+  void ask_for_first(const Member& from);
+  void stage_first(const Fetched& message);
+  void continue_at(const Forgotten& position, bool resets);
+  Result<void> reset_log(const PersistentState& state, Bytes first);
   bool lost_to(const FetchedEntry& committed, const ReplicaPoint& damaged) const;
   void store_fetched();
   // `until`: the last entry that was committed, and `term` is its.

@@ -68,6 +68,7 @@ void Replica::fetch() {
   installing_->asked_ms = host_.now_ms();
   installing_->asked_others = 0;
   installing_->next = state_.point();
+  installing_->reset.reset();
   ask_for_next();
 }
 
@@ -194,7 +195,9 @@ void Replica::handle(const Member& from, const Fetched& message) {
   if (damage_ && !installing_ && message.index == scrubbed_.index)
     return repair(message.entries.front());
   const bool expected = takes_fetched() || (installing_ && installing_->storing);
-  if (!expected || message.index != installing_->next.index) return;
+  if (!expected) return;
+  if (message.index != installing_->next.index) return stage_first(message);
+  installing_->reset.reset();
   installing_->answered = from;
   installing_->asked = false;
   // What the message borrows from is gone before it is stored.
@@ -224,17 +227,25 @@ void Replica::handle(const Member& from, const Ended& message) {
 void Replica::handle(const Member& from, const Forgotten& message) {
   if (damage_ && !installing_) return note_beginning(message);
   if (!takes_fetched()) return;
+  if (auto& reset = installing_->reset;
+      reset && reset->source == from.id && message.index == reset->first_index + 1) {
+    // A source without committed entries repeats its reply. So does one that still had earlier
+    // requests to answer, but not this often: it reads for four at a time.
+    constexpr int repeats_max = 8;
+    if (!message.next.empty() || ++reset->repeats < repeats_max) return ask_for_first(from);
+    return continue_at(reset->after, true);
+  }
   // What one has forgotten another may still have, the leader above all.
   const bool nobody_has_it = damage_ && installing_->asked_others > 1;
   if (message.index > state_.index && !message.members.empty() &&
       (from.id == installing_->source.id || nobody_has_it))
-    pass_over_forgotten(message);
+    pass_over_forgotten(from, message);
 }
 
 // Goes on where another log begins. If this one has the same entry there, it has what comes before
 // it, too, though some may be damaged, and keeps what comes after it. Else that has lost, or is not
 // there. Where it cannot read its own, the next one tells.
-void Replica::pass_over_forgotten(const Forgotten& message) {
+void Replica::pass_over_forgotten(const Member& from, const Forgotten& message) {
   struct Place {
     Forgotten others;
     Result<ReplicaEntries> own = ReplicaEntries{};
@@ -253,24 +264,93 @@ void Replica::pass_over_forgotten(const Forgotten& message) {
           place->own = log_.read({others.index - 1, {}}, 1);
         }
       },
-      [this, place] {
+      [this, place, from, first_index = message.index - 1] {
         if (failure_) return;
         installing_->busy = false;
         if (!place->own) return;  // damaged all along: another's log may begin elsewhere
         const Forgotten& others = place->others;
         const std::vector<ReplicaEntry>& entries = place->own->entries;
-        state_.begins = entries.empty() || entries[0].epoch.value != others.epoch;
-        state_.index = others.index;
-        state_.offset = others.offset;
-        state_.time_ms = others.time_ms;
-        state_.index_term = others.epoch;
-        state_.configuration_index = std::min(others.configuration_index, others.index);
-        state_.members = others.members;
-        keep_first();
-        state_.begins ? begin_anew() : end_installation();
+        const bool resets = entries.empty() || entries[0].epoch.value != others.epoch;
+        if (resets && others.offset > state_.offset) {
+          installing_->reset = Reset{from.id, first_index, others};
+          ask_for_first(from);
+        } else {
+          continue_at(others, resets);
+        }
         settle();
       },
       false);
+}
+
+// An ordinary Fetch, so that every version answers it. Its offset is only a hint for the index.
+void Replica::ask_for_first(const Member& from) {
+  installing_->asked_ms = host_.now_ms();
+  tell(from, encode_message(Fetch{installing_->reset->first_index, 0}));
+}
+
+// The first entries are made durable before the state says that the log is to be reset. A crash
+// after that point resets the log without asking another replica.
+void Replica::stage_first(const Fetched& message) {
+  const std::optional<Reset>& reset = installing_->reset;
+  if (!takes_fetched() || !reset || message.index != reset->first_index) return;
+  const std::uint64_t count = reset->after.index - reset->first_index;
+  if (message.entries.size() < count) return continue_at(reset->after, true);
+  Fetched first = message;
+  first.entries.resize(static_cast<std::size_t>(count));
+  installing_->first = encode_message(std::move(first));
+  installing_->busy = true;
+  const auto staged = std::make_shared<Result<void>>();
+  host_.run(
+      [this, staged, bytes = Bytes(installing_->first)] {
+        *staged = keeper_.check();
+        if (*staged) *staged = log_.stage(bytes);
+      },
+      [this, staged] {
+        if (failure_) return;
+        installing_->busy = false;
+        // On a full disk the reset is what frees space, so it goes ahead with the copy in memory.
+        if (!*staged && staged->error() != Errc::no_space)
+          fail(staged->error());
+        else
+          continue_at(installing_->reset->after, true);
+        settle();
+      },
+      false);
+}
+
+// Takes everything up to `position` as committed. `resets`: this log does not have that entry.
+void Replica::continue_at(const Forgotten& position, bool resets) {
+  state_.begins = resets;
+  state_.index = position.index;
+  state_.offset = position.offset;
+  state_.time_ms = position.time_ms;
+  state_.index_term = position.epoch;
+  state_.configuration_index = std::min(position.configuration_index, position.index);
+  state_.members = position.members;
+  installing_->reset.reset();  // `position` may be part of it
+  keep_first();
+  resets ? begin_anew() : end_installation();
+}
+
+// Makes the log end at the committed position of `state`. It then holds the entries in `first`, an
+// encoded Fetched, if they lead to that position, and otherwise none. Can be repeated.
+Result<void> Replica::reset_log(const PersistentState& state, Bytes first) {
+  const auto message = decode_message(first);
+  const Fetched* const fetched = message ? std::get_if<Fetched>(&*message) : nullptr;
+  if (fetched == nullptr || fetched->entries.empty()) return log_.restart(state.point());
+  std::vector<ReplicaEntry> entries;
+  std::uint64_t records = 0;
+  for (const FetchedEntry& one : fetched->entries) {
+    if (!makes_sense(one)) return log_.restart(state.point());
+    entries.push_back({{one.epoch}, one.records, one.check, one.body});
+    records += one.records;
+  }
+  if (fetched->index + entries.size() != state.index || records > state.offset ||
+      entries.back().epoch.value != state.index_term)
+    return log_.restart(state.point());
+  auto done = log_.restart({fetched->index, {state.offset - records}, state.point().time});
+  if (done) done = log_.append(entries);
+  return done ? log_.sync() : done;
 }
 
 // Elsewhere: whether something else than the entry that was committed there is damaged at that
@@ -368,9 +448,9 @@ void Replica::begin_anew() {
   installing_->asked_ms = host_.now_ms();
   const auto begun = std::make_shared<Result<void>>();
   host_.run(
-      [this, begun, start = state_.point()] {
+      [this, begun, state = state_, first = Bytes(installing_->first)] {
         *begun = keeper_.check();
-        if (*begun) *begun = log_.restart(start);
+        if (*begun) *begun = reset_log(state, first);
       },
       [this, begun] {
         if (failure_) return;
@@ -384,6 +464,8 @@ void Replica::begin_anew() {
         damage_.reset();
         tail_.reset(state_.index, state_.index_term, state_.offset);
         keep_first();
+        if (!std::exchange(installing_->first, {}).empty())
+          host_.run([this] { (void)(keeper_.check() && log_.stage({})); }, [] {}, false);
         fetch();
         settle();
       },
