@@ -8,7 +8,7 @@
 #include "maintenance/pin_file.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/index/index.hpp"
-#include "varve/detail/recovery/examination.hpp"
+#include "varve/detail/recovery/examiner.hpp"
 #include "varve/detail/segment/control_frame.hpp"
 #include "varve/detail/segment/segment_meta.hpp"
 #include "varve/detail/store/filename.hpp"

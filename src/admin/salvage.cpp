@@ -12,7 +12,7 @@
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/manifest/dropped.hpp"
 #include "varve/detail/manifest/truncate_suffix.hpp"
-#include "varve/detail/recovery/examination.hpp"
+#include "varve/detail/recovery/examiner.hpp"
 #include "varve/detail/recovery/recovery.hpp"
 #include "varve/detail/segment/header_repair.hpp"
 #include "varve/detail/segment/segment.hpp"

@@ -21,7 +21,6 @@
 #include "varve/detail/index/index.hpp"
 #include "varve/detail/manifest/replica_state.hpp"
 #include "varve/detail/recovery/damage.hpp"
-#include "varve/detail/recovery/examination.hpp"
 #include "varve/detail/recovery/recovery.hpp"
 #include "varve/detail/recovery/survey.hpp"
 #include "varve/detail/segment/segment.hpp"

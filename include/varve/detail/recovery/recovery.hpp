@@ -238,7 +238,9 @@ inline Result<void> store_recovered(StorageBackend& storage, const Manifest& man
     if (stored || stored.error() != Errc::no_space) return stored;
     for (const TailSegment& segment : tail) {
       const std::uint64_t end = whole_pages(segment.meta.end_position + frame_header_bytes);
-      if (!segment.scan.torn() && end < segment.file_size)
+      const bool blank_after =
+          !segment.scan.torn() && (segment.chained || segment.scan.frames == 0);
+      if (blank_after && end < segment.file_size)
         segment.file->file->release({end}, {segment.file_size});
     }
     return store_manifest(storage, manifest);

@@ -15,6 +15,7 @@
 #include "varve/detail/manifest/manifest.hpp"
 #include "varve/detail/recovery/damage.hpp"
 #include "varve/detail/recovery/inventory.hpp"
+#include "varve/detail/recovery/listing.hpp"
 #include "varve/detail/recovery/tail_source.hpp"
 #include "varve/detail/segment/segment.hpp"
 #include "varve/detail/segment/segment_scan.hpp"
@@ -28,13 +29,10 @@
 namespace varve::inline v0::detail {
 
 // A segment at the log's end whose extent only its frames tell.
-struct TailSegment {
+struct TailSegment : ScannedSegment {
   std::shared_ptr<SegmentFile> file{};
-  SegmentMeta meta{};  // its end: as scanned, or as the manifest has it
-  SegmentScan scan{};
   std::shared_ptr<GrowingIndex> index{};
-  std::uint64_t file_size = 0;
-  bool chained = false;  // continues the segment before it
+  bool chained = false;  // part of the unbroken log; `meta` then ends where the scan did
 };
 
 // What a log's frames and manifest say, without anything having been changed.
@@ -55,14 +53,6 @@ struct Survey {
 Result<Survey> survey(StorageBackend& storage, const Manifest& manifest, Inventory inventory,
                       const Options& options, bool writing);
 
-// What stands where a segment was closed. Closing leaves the place of the next frame there.
-enum class CleanEnd : std::uint8_t {
-  good,   // that place, or what damage made of it: it does not matter
-  blank,  // nothing: the segment is an older copy, or was blanked
-  more,   // a frame: the manifest is an older copy
-};
-Result<CleanEnd> look_at_clean_end(ByteSource& source, std::uint64_t salt, Position end);
-
 RecoveryReport report_of(const Survey& found);
 
 // The offset below which all records are known to have been durable: exact, or a little less.
@@ -79,13 +69,14 @@ class Surveyor {
 
   Result<Survey> run() {
     VARVE_TRY(check_listed());
-    start_at_sealed_end();
+    const TailStart start = tail_start(found_.manifest);
+    found_.end = end_ = start.end;
+    found_.durable_position = end_.next_position;
+    VARVE_TRY(open_tail());
     if (found_.manifest.clean) {
-      VARVE_TRY(take_clean());
+      if (!found_.tail.empty()) VARVE_TRY(take_clean(found_.tail.back()));
     } else {
-      VARVE_TRY(open_tail());
-      for (TailSegment& segment : found_.tail) VARVE_TRY(scan(segment));
-      judge();
+      VARVE_TRY(scan_tail(start));
       VARVE_TRY(bridge());
     }
     std::erase_if(found_.manifest.segments,
@@ -139,53 +130,8 @@ class Surveyor {
     return std::find(missing_.begin(), missing_.end(), meta.id) != missing_.end();
   }
 
-  // Where the part that the manifest knows the extent of ends.
-  void start_at_sealed_end() {
-    const Manifest& manifest = found_.manifest;
-    const auto& segments = manifest.segments;
-    end_ = {manifest.next_offset,
-            manifest.next_sequence,
-            manifest.next_position,
-            manifest.append_time_ms,
-            0,
-            0};
-    std::size_t sealed = segments.size();
-    if (sealed > 0 && !segments[sealed - 1].sealed) {
-      --sealed;
-      if (!manifest.clean) {
-        const SegmentMeta& active = segments[sealed];
-        end_ = {active.base_offset,
-                active.base_sequence,
-                active.base_position,
-                manifest.append_time_ms,
-                0,
-                0};
-      }
-    }
-    if (sealed > 0) {
-      end_.segment_id = segments[sealed - 1].named_id();
-      end_.segment_end = segments[sealed - 1].named_end();
-    }
-    found_.end = end_;
-    found_.durable_position = end_.next_position;
-  }
-
-  Result<std::vector<std::uint64_t>> begun_since_manifest() {
-    return begun_since(storage_, found_.manifest, end_.next_offset, found_.inventory);
-  }
-
   // The log was closed properly: what the manifest says is all there is.
-  Result<void> take_clean() {
-    VARVE_TRY_ASSIGN(const auto begun, begun_since_manifest());
-    if (!begun.empty())
-      return damage_error(segment_name({begun.front()}), "the log knows of no such segment");
-    if (found_.manifest.segments.empty() || found_.manifest.segments.back().sealed ||
-        is_missing(found_.manifest.segments.back()))
-      return {};
-    TailSegment segment;
-    segment.meta = found_.manifest.segments.back();
-    VARVE_TRY_ASSIGN(const bool opened, open_or_lose(segment, segment.meta.id));
-    if (!opened) return {};
+  Result<void> take_clean(TailSegment& segment) {
     segment.chained = true;
     SegmentState& end = segment.scan.end;
     end.position = {segment.meta.end_position};
@@ -198,7 +144,6 @@ class Surveyor {
     VARVE_TRY(load_index(segment));
     found_.end.segment_id = segment.meta.id;
     found_.end.segment_end = segment.meta.end_position;
-    found_.tail.push_back(std::move(segment));
     return {};
   }
 
@@ -267,83 +212,63 @@ class Surveyor {
     return scan_segment(mapped, *segment.file, segment.file_size, start, options);
   }
 
-  // Finds the segments whose extent the manifest does not know: the active one as it was listed,
-  // and those that were begun after that.
+  // Opens the active segment as it was listed, and those that were created after that.
   Result<void> open_tail() {
-    const auto& segments = found_.manifest.segments;
-    if (!segments.empty() && !segments.back().sealed && !is_missing(segments.back())) {
-      TailSegment segment;
-      segment.meta = segments.back();
-      VARVE_TRY_ASSIGN(const bool opened, open_or_lose(segment, segment.meta.id));
-      if (opened) {
-        found_.durable_position = segment.meta.base_position + segment.meta.end_position;
-        found_.tail.push_back(std::move(segment));
+    const Manifest& manifest = found_.manifest;
+    const bool has_active = !manifest.segments.empty() && !manifest.segments.back().sealed;
+    const std::size_t sealed = manifest.segments.size() - (has_active ? 1 : 0);
+    VARVE_TRY_ASSIGN(const auto segments,
+                     list_segments(storage_, manifest, found_.inventory, sealed));
+    for (const ScannedSegment& one : segments) {
+      TailSegment segment{one};
+      if (segment.listed && is_missing(segment.meta)) continue;
+      if (segment.listed || !manifest.clean) {
+        const auto id = segment.listed ? std::optional(segment.meta.id) : std::nullopt;
+        VARVE_TRY_ASSIGN(const bool opened, open_or_lose(segment, id));
+        if (!opened) continue;
+        segment.meta.id = segment.file->header.id;
       }
-    }
-    VARVE_TRY_ASSIGN(const auto begun, begun_since_manifest());
-    for (const std::uint64_t base_offset : begun) {
-      TailSegment segment;
-      segment.meta.base_offset = segment.meta.end_offset = base_offset;
-      VARVE_TRY_ASSIGN(const bool opened, open_or_lose(segment, std::nullopt));
-      if (!opened) continue;
-      segment.meta.id = segment.file->header.id;
-      if (segment.meta.id < found_.manifest.next_segment_id) {
-        return damage_error(segment.file->name,
-                            "a segment that the log no longer has stands in its way");
-      }
+      if (const auto wrong = segment.listed ? std::nullopt : check_unlisted(manifest, segment.meta))
+        return damage_error(wrong->file, wrong->what);
       found_.tail.push_back(std::move(segment));
     }
+    return {};
+  }
+
+  Result<void> scan_tail(const TailStart& start) {
     // Before any of it is read: what the system holds but the medium does not must get there, or
     // fail.
     if (writing_)
       for (const TailSegment& segment : found_.tail) VARVE_TRY(segment.file->file->sync());
-    return {};
-  }
-
-  // Scans a segment of the tail and decides whether it continues the log.
-  Result<void> scan(TailSegment& segment) {
-    SegmentState start;
-    start.next_offset = segment.meta.base_offset;
-    start.next_sequence = end_.next_sequence;
-    ScanOptions options;
-    options.index = segment.index.get();
-    options.live = !writing_;
-    const bool may_chain = !broken_ && segment.meta.base_offset == end_.next_offset;
-    options.trust_start = may_chain;
-    VARVE_TRY_ASSIGN(segment.scan, scan_bytes(segment, start, options));
-    const auto& begin = segment.scan.begin;
-    segment.chained = may_chain && continues(segment);
-    if (!segment.chained) {
-      broken_ = true;
-      if (begin) segment.meta.base_position = begin->base_position;
-      return {};
+    std::vector<const ScannedSegment*> scanned;
+    std::uint64_t sequence = start.end.next_sequence;
+    for (TailSegment& segment : found_.tail) {
+      ScanOptions options;
+      options.index = segment.index.get();
+      options.live = !writing_;
+      options.adopt_sequence = !segment.listed;
+      segment.meta.base_sequence = sequence;
+      VARVE_TRY_ASSIGN(segment.scan, scan_bytes(segment, segment.meta.start(), options));
+      segment.meta.base_sequence = segment.scan.first_sequence;
+      sequence = segment.scan.far_end.next_sequence;
+      scanned.push_back(&segment);
     }
-    segment.meta.base_position = begin->base_position;
-    segment.meta.base_sequence = end_.next_sequence;
-    end_at(segment);
+    apply(classify_tail(start, scanned));
     return {};
   }
 
-  // Whether its first frame says that it comes after what is there so far.
-  bool continues(const TailSegment& segment) const {
-    const auto& begin = segment.scan.begin;
-    // No predecessor is known to a log whose older segments are all removed.
-    const bool follows =
-        end_.segment_id == 0 || (begin && begin->predecessor_id == end_.segment_id &&
-                                 begin->predecessor_end == end_.segment_end);
-    return begin && begin->base_position == end_.next_position && follows;
-  }
-
-  // The log ends where the segment does.
-  void end_at(TailSegment& segment) {
-    const SegmentState& at = segment.scan.end;
-    segment.meta.end_at(at);
-    end_ = {at.next_offset,
-            at.next_sequence,
-            segment.meta.base_position + at.position.value,
-            at.append_time_ms == no_time ? end_.append_time_ms : at.append_time_ms,
-            segment.meta.id,
-            at.position.value};
+  // The log cannot continue past corruption, so every defect then counts as lost.
+  void apply(const TailVerdict& verdict) {
+    found_.end = end_ = verdict.end;
+    found_.durable_position = verdict.durable_position;
+    std::vector<Damage>& to = verdict.corrupt() ? found_.lost : found_.torn;
+    for (const Defect& defect : verdict.defects) to.push_back(defect.damage);
+    for (std::size_t i = 0; i < found_.tail.size(); ++i) {
+      TailSegment& segment = found_.tail[i];
+      segment.meta.base_position = verdict.base_positions[i];
+      segment.chained = i < verdict.chained;
+      if (segment.chained) segment.meta.end_at(segment.scan.end);
+    }
   }
 
   // A replica goes on although it lost entries, if others show where they were: it gets them back
@@ -357,15 +282,16 @@ class Surveyor {
       if (!segment->chained) {
         // Where its first frame is damaged those after it still say where they belong.
         const bool damaged = !segment->scan.begin && segment->scan.first_base_after;
-        if (segment->meta.base_offset != end_.next_offset || !(damaged || continues(*segment)))
+        if (segment->meta.base_offset != end_.next_offset ||
+            !(damaged || continues(end_, *segment)))
           return {};
         segment->chained = true;
         segment->meta.base_position = end_.next_position;
         segment->meta.base_sequence = end_.next_sequence;
       }
       VARVE_TRY(scan_to_far_end(*segment));
-      found_.durable_position =
-          std::max(found_.durable_position, durable_up_to(*segment).value_or(0));
+      const auto proven = proven_position(segment->scan, segment->meta.base_position);
+      found_.durable_position = std::max(found_.durable_position, proven.value_or(0));
     }
     if (end_.next_position < found_.durable_position) return {};
     found_.end = end_;
@@ -381,21 +307,9 @@ class Surveyor {
     VARVE_TRY_ASSIGN(segment.scan, scan_bytes(segment, segment.meta.start(), options));
     segment.scan.end = segment.scan.far_end;
     segment.scan.ended = segment.scan.far_ended;
-    end_at(segment);
+    segment.meta.end_at(segment.scan.end);
+    end_ = end_after(end_, segment, segment.meta.base_position);
     return {};
-  }
-
-  // Compares where the unbroken log ends with how far it is proven to have been durable.
-  void judge() {
-    found_.end = end_;
-    for (const TailSegment& segment : found_.tail)
-      if (const auto proven = durable_up_to(segment))
-        found_.durable_position = std::max(found_.durable_position, *proven);
-    // What is below the log's start was durable, too.
-    const bool lost = found_.durable_position > end_.next_position ||
-                      found_.manifest.start_offset > end_.next_offset;
-    tell_damage(lost ? found_.lost : found_.torn);
-    if (lost && found_.lost.empty()) tell_missing();
   }
 
   // The last segment of the unbroken log, or the first of the tail if that has none of it.
@@ -405,82 +319,13 @@ class Surveyor {
     return broken == found_.tail.begin() ? broken : std::prev(broken);
   }
 
-  // Tells what is wrong after the end of the unbroken log.
-  void tell_damage(std::vector<Damage>& damage) {
-    std::uint64_t expected = end_.next_offset;
-    for (auto segment = last_chained(); segment != found_.tail.end(); ++segment) {
-      if (!segment->chained) {
-        add_break(damage, segment == found_.tail.begin() ? nullptr : &*std::prev(segment), *segment,
-                  expected);
-        expected = std::max(expected, segment->meta.base_offset);
-      }
-      if (!segment->scan.torn()) continue;
-      // Of one that does not continue the log all counts as after the end, the intact frames, too.
-      if (!segment->chained && segment->scan.first_base_after)
-        damage.insert(damage.end(), segment->scan.broken.begin(), segment->scan.broken.end());
-      else
-        add_unreadable(damage, segment->meta, segment->scan, expected, "unfinished bytes");
-      expected = std::max(expected, segment->scan.far_end.next_offset);
-    }
-  }
-
-  // Nothing that is there is wrong, but something durable is not there.
-  void tell_missing() {
-    const auto last = last_chained();
-    const std::uint64_t end = end_.next_offset;
-    if (last != found_.tail.end() && found_.durable_position > end_.next_position) {
-      const std::uint64_t bytes = found_.durable_position - end_.next_position;
-      add(found_.lost, *last, last->scan.end.position, last->scan.end.position + bytes, end, end,
-          "durable bytes are blank");
-    } else {
-      found_.lost.push_back(missing_segments(end, found_.manifest.start_offset));
-    }
-  }
-
-  // Tells why a segment does not continue the one before it.
-  static void add_break(std::vector<Damage>& damage, const TailSegment* before,
-                        const TailSegment& segment, std::uint64_t expected) {
-    const std::uint64_t base = std::max(expected, segment.meta.base_offset);
-    if (base == expected && before != nullptr && before->scan.torn()) return;  // told already
-    if (before != nullptr) {
-      const OffsetRange between{{expected}, {base}};
-      if (auto missing = missing_end(before->meta, before->scan, segment.scan, between))
-        return damage.push_back(*std::move(missing));
-    }
-    add(damage, segment, {0}, {0}, expected, base,
-        base > expected ? "records before this segment are missing"
-                        : "it does not continue the segment before it");
-  }
-
-  static void add(std::vector<Damage>& damage, const TailSegment& segment, Position begin,
-                  Position end, std::uint64_t first, std::uint64_t last, std::string what) {
-    damage.push_back({segment.file->name, begin, end, {{first}, {last}}, std::move(what)});
-  }
-
-  // What a segment's frames prove of the log, in bytes through all segments.
-  std::optional<std::uint64_t> durable_up_to(const TailSegment& segment) const {
-    if (segment.chained || segment.scan.begin)
-      return proven_position(segment.scan, segment.meta.base_position);
-    if (!proves_itself(segment.scan)) return std::nullopt;
-    return end_.next_position + 1;  // it does not say where it belongs: somewhere after the end
-  }
-
   StorageBackend& storage_;
   const Options& options_;
   bool writing_;
   Survey found_{};
   LogEnd end_{};
   std::vector<std::uint64_t> missing_{};  // ids of listed segments without a usable file
-  bool broken_ = false;
 };
-
-inline Result<CleanEnd> look_at_clean_end(ByteSource& source, std::uint64_t salt, Position end) {
-  VARVE_TRY_ASSIGN(const Frame frame, FrameReader(source, salt).read(end));
-  if (frame.state == FrameState::blank) return CleanEnd::blank;
-  const bool more = frame.state == FrameState::sealed || frame.header_valid ||
-                    (frame.state == FrameState::open && frame.count > 0);
-  return more ? CleanEnd::more : CleanEnd::good;
-}
 
 inline Result<Survey> survey(StorageBackend& storage, const Manifest& manifest, Inventory inventory,
                              const Options& options, bool writing) {
