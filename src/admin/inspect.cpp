@@ -121,7 +121,7 @@ FrameInfo describe_lost(const Damage& damage) {
 }  // namespace
 
 Result<void> dump(StorageBackend& storage, const std::function<bool(const FrameInfo&)>& visit) {
-  if (!visit) return Error(Errc::invalid_argument, "a dump without a function to call");
+  if (!visit) return Error(Errc::invalid_argument, "dump: the visit function is empty");
   std::set<std::pair<std::string, Position>> damaged;  // that was shown, and where it begins
   bool more = true;
   const auto show = [&](const FrameInfo& info) {

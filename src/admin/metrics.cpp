@@ -11,12 +11,10 @@ constexpr MetricInfo table[] = {
      &Metrics::batches_appended},
     {"bytes_before_compression_total", "Encoded bytes of the batches that were stored compressed.",
      false, &Metrics::bytes_before_compression},
-    {"bytes_after_compression_total", "What they took compressed.", false,
+    {"bytes_after_compression_total", "Stored bytes of the batches that were compressed.", false,
      &Metrics::bytes_after_compression},
-    {"appends_refused_total", "Appends that were answered with an error.", false,
-     &Metrics::appends_refused},
-    {"segments_rolled_total", "Segments filled and succeeded by another.", false,
-     &Metrics::segments_rolled},
+    {"appends_refused_total", "Appends that returned an error.", false, &Metrics::appends_refused},
+    {"segments_rolled_total", "Segments sealed by a roll.", false, &Metrics::segments_rolled},
     {"segments_removed_total", "Segments removed by truncation or retention.", false,
      &Metrics::segments_removed},
     {"populate_stalls_total", "Appends that had to prepare their file's next pages themselves.",
@@ -25,7 +23,7 @@ constexpr MetricInfo table[] = {
      "Sealed segments opened for reading; those that stay open are not opened again.", false,
      &Metrics::segments_opened},
     {"compactions_total", "Passes of compaction over the log.", false, &Metrics::compactions},
-    {"compactions_failed_total", "Passes of compaction that failed, to be tried again.", false,
+    {"compactions_failed_total", "Compaction passes that failed and will be retried.", false,
      &Metrics::compactions_failed},
     {"compaction_records_removed_total", "Records removed by compaction.", false,
      &Metrics::compaction_records_removed},
@@ -43,15 +41,14 @@ constexpr MetricInfo table[] = {
      &Metrics::bytes},
     {"start_offset", "Offset of the first record kept.", true, &Metrics::start_offset},
     {"end_offset", "Offset that the next record will get.", true, &Metrics::end_offset},
-    {"durable_offset", "First offset that a loss of power might take.", true,
+    {"durable_offset", "First offset that a power failure might lose.", true,
      &Metrics::durable_offset},
 };
 
 constexpr HistogramInfo histograms[] = {
-    {"sync_seconds",
-     "Duration of flushes to the medium, each shared by all appends that waited for it.",
+    {"sync_seconds", "Duration of disk syncs, each shared by all appends that waited for it.",
      &Metrics::sync_time},
-    {"durable_append_seconds", "Duration of appends that were to be on disk, from call to answer.",
+    {"durable_append_seconds", "Duration of durable appends, from call to return.",
      &Metrics::durable_append_time},
 };
 

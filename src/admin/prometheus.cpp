@@ -143,32 +143,34 @@ std::string prometheus_text(std::span<const LogReplication> logs) {
     for (const Role role : {Role::follower, Role::candidate, Role::leader, Role::none})
       text.sample(role_name, "", label_of(one) + ',' + label_of("role", to_text(role)),
                   one.replication.role == role ? 1 : 0);
-  put_all("replication_failed", "1 if this replica has failed and takes no part any more.",
+  put_all("replication_failed", "1 if this replica has failed and no longer participates.",
           [](const Replication& now) { return now.failure ? 1 : 0; });
   put_all("replication_epoch", "The latest epoch that this replica knows of.",
           [](const Replication& now) { return now.epoch.value; });
-  put_all("replication_high_watermark", "Offset up to which this replica knows that all agree.",
+  put_all("replication_high_watermark",
+          "Offset below which this replica knows records to be committed.",
           [](const Replication& now) { return now.high_watermark.value; });
   put_all("replication_voters", "Members that vote.", [](const Replication& now) {
     return std::count_if(now.members.begin(), now.members.end(),
                          [](const Member& member) { return member.votes; });
   });
   put_all(
-      "replication_repaired_total", "Damaged entries replaced by what other replicas have.",
+      "replication_repaired_total", "Damaged entries repaired from other replicas.",
       [](const Replication& now) { return now.repaired; }, "counter");
   put_all(
-      "replication_differences_total", "Stretches of the log that are not what the leader has.",
+      "replication_differences_total", "Ranges of the log that differ from the leader's.",
       [](const Replication& now) { return now.differences; }, "counter");
   put_members("replication_member_lag_entries", "Entries that the member lacks.",
               [](const Member& member) { return member.lag; });
-  put_members("replication_member_last_contact_seconds", "Since the leader heard of the member.",
+  put_members("replication_member_last_contact_seconds",
+              "Time since the leader last received a message from the member.",
               [](const Member& member) {
                 std::optional<double> seconds;
                 if (member.last_contact)
                   seconds = std::chrono::duration<double>(*member.last_contact).count();
                 return seconds;
               });
-  put_members("replication_member_in_sync", "1 if the member lacks next to nothing, and answers.",
+  put_members("replication_member_in_sync", "1 if the member responds and is caught up.",
               [](const Member& member) {
                 return member.lag ? std::optional<int>(member.in_sync ? 1 : 0) : std::nullopt;
               });

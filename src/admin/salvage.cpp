@@ -312,7 +312,7 @@ class Salvager {
                               frame.position,
                               frame.end(),
                               {{frame.header.base_offset}, {frame.end_offset()}},
-                              "a frame that does not continue those before it"});
+                              "the frame does not follow the previous frames"});
       return true;
     };
     VARVE_TRY(scan_again(storage_, found_.manifest.log, segment, std::move(options), true));
@@ -329,7 +329,8 @@ class Salvager {
     const std::uint64_t wanted =
         (used + begin_frame_bytes + gaps * gap_frame + open_table) / 4096 * 4096;
     if (wanted > 2 * std::uint64_t{segment_bytes_limit})
-      return damage_error(segment.name(), "far larger than a segment can be");
+      return damage_error(segment.name(),
+                          "the file is too large to be a segment; move it out of the directory");
     return static_cast<std::uint32_t>(wanted);
   }
 

@@ -49,7 +49,8 @@ Result<void> check_empty(StorageBackend& to) {
   for (const FileEntry& entry : entries) {
     if (entry.name == lock_name || is_ignored_name(entry.name)) continue;
     return Error(std::make_error_code(std::errc::directory_not_empty),
-                 to.describe() + ": it holds '" + entry.name + "'");
+                 to.describe() + ": the target must be an empty directory, but it contains '" +
+                     entry.name + "'");
   }
   return {};
 }
@@ -71,7 +72,7 @@ class Snapshotter {
     if (options_.time_percent < 1 || options_.time_percent > 100)
       return Error(Errc::invalid_argument, "SnapshotOptions::time_percent is " +
                                                std::to_string(options_.time_percent) +
-                                               ", it must be 1 to 100");
+                                               "; it must be 1 to 100");
     VARVE_TRY(check_empty(to_));  // a lock is a file, too: where something else is, none is made
     VARVE_TRY_ASSIGN(const auto lock, to_.lock());
     VARVE_TRY(check_empty(to_));
@@ -148,7 +149,7 @@ class Snapshotter {
     VARVE_TRY_ASSIGN(const ReplicaState::Shown now, read_shown());
     if (now.cuts != shown.cuts)
       return overtaken(std::string(replica_name) +
-                       ": entries were taken back while they were copied");
+                       ": the log's suffix was truncated during the copy; try again");
     if (options_.offsets && manifest_.start_offset != options_.offsets->begin.value)
       return Error(Errc::offset_out_of_range,
                    "SnapshotOptions::offsets were deleted during the snapshot; pin them first");
@@ -189,7 +190,8 @@ class Snapshotter {
         return {};
       }
       if (is_gone(done.error()) && !is_listed(meta))
-        return overtaken(meta.name() + ": compaction has just replaced it");
+        return overtaken(meta.name() +
+                         ": compaction replaced the segment during the copy; try again");
       return done;
     }
     return {};
@@ -291,7 +293,7 @@ class Snapshotter {
       if (!must_be_copied(shared.error())) return shared.error();
       // So must the others, and these are to be held: to begin anew costs little now.
       copies_ = true;
-      return overtaken(name + ": it must be copied");
+      return overtaken(name + ": cannot be hard-linked; try again with SnapshotOptions::share off");
     }
     if (name != meta.name()) VARVE_TRY(to_.rename(name, meta.name()));
     return true;
@@ -307,7 +309,8 @@ class Snapshotter {
       VARVE_TRY(pace(to));
     }
     if (mapping.faulted())
-      return Error(std::make_error_code(std::errc::io_error), from.name + ": the medium failed");
+      return Error(std::make_error_code(std::errc::io_error),
+                   from.name + ": the disk returned a read error");
     return to.sync();
   }
 
@@ -351,7 +354,7 @@ class Snapshotter {
       VARVE_TRY_ASSIGN(scan, scan_copy(segment, *index));
       if (scan.end.next_offset >= segment.meta.end_offset) break;
       if (before == scan.end.next_offset)
-        return damage_error(name, "its copy holds records up to offset " +
+        return damage_error(name, "the copy ends at offset " +
                                       std::to_string(scan.end.next_offset) + ", not " +
                                       std::to_string(segment.meta.end_offset));
     }

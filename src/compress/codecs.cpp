@@ -20,7 +20,7 @@ Result<Compression> parse_compression(std::string_view text) {
   Compression compression;
   for (const auto& codec : all_codecs())
     if (to_text(codec->id()) == name) compression.codec = codec;
-  if (!compression.codec) return bad("names no codec; they are zstd, lz4, snappy and gzip");
+  if (!compression.codec) return bad("is not a codec; use zstd, lz4, snappy, gzip or none");
   if (colon == std::string_view::npos) return compression;
 
   const std::string_view digits = text.substr(colon + 1);
@@ -29,7 +29,7 @@ Result<Compression> parse_compression(std::string_view text) {
   const auto parsed = std::from_chars(digits.data(), digits.data() + digits.size(), level);
   if (parsed.ec != std::errc() || parsed.ptr != digits.data() + digits.size() ||
       level < levels.min || level > levels.max)
-    return bad("names no level of " + std::string(name) + ", which has " +
+    return bad("is not a valid level; the levels of " + std::string(name) + " are: " +
                (levels.min == levels.max
                     ? "none"
                     : std::to_string(levels.min) + " to " + std::to_string(levels.max)));

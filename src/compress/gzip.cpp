@@ -67,12 +67,12 @@ class Gzip final : public Codec {
       written += before_out - stream.z.avail_out;
       if (state == Z_STREAM_END) return written;
       if (state != Z_OK || written == out.size())
-        return refused(id(), "no room for what it may take");
+        return refused(id(), "the output buffer is smaller than compressed_bytes_max()");
     }
   }
 
   Result<std::optional<std::size_t>> decompress(Bytes in, std::span<std::byte> out) const override {
-    if (in.empty()) return malformed(id(), "no bytes");
+    if (in.empty()) return malformed(id(), "the input is empty");
     Stream stream;
     if (inflateInit2(&stream.z, window_bits) != Z_OK) return no_memory(id());
     stream.end = inflateEnd;
@@ -89,7 +89,8 @@ class Gzip final : public Codec {
       written += before_out - stream.z.avail_out;
       if (state == Z_STREAM_END) {
         if (in.empty()) return std::optional(written);
-        if (inflateReset(&stream.z) != Z_OK) return malformed(id(), "it cannot be gone on with");
+        if (inflateReset(&stream.z) != Z_OK)
+          return malformed(id(), "cannot start the next gzip member");
         continue;  // another member
       }
       if (state == Z_MEM_ERROR) return no_memory(id());
@@ -99,7 +100,7 @@ class Gzip final : public Codec {
       if (in.empty() && written == out.size() && has_more(stream))
         return std::optional<std::size_t>();
     }
-    return malformed(id(), "it ends too early");
+    return malformed(id(), "the input is truncated");
   }
 
  private:

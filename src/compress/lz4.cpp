@@ -73,11 +73,11 @@ class Lz4 final : public Codec {
       in = in.subspan(from);
       if (wanted == 0) break;
       if (to != 0 || from != 0) continue;
-      if (in.empty() && written < out.size()) return malformed(id(), "it ends too early");
+      if (in.empty() && written < out.size()) return malformed(id(), "the input is truncated");
       if (in.empty()) return ends_with_full_buffer(context);
       return std::optional<std::size_t>();
     }
-    if (!in.empty()) return malformed(id(), "bytes after its frame");
+    if (!in.empty()) return malformed(id(), "unexpected bytes after the frame");
     return std::optional(written);
   }
 
@@ -88,7 +88,7 @@ class Lz4 final : public Codec {
     std::size_t to = 1;
     std::size_t from = 0;
     const std::size_t wanted = LZ4F_decompress(&context, &more, &to, nullptr, &from, nullptr);
-    if (LZ4F_isError(wanted) == 0 && to == 0) return malformed(id(), "it ends too early");
+    if (LZ4F_isError(wanted) == 0 && to == 0) return malformed(id(), "the input is truncated");
     return std::optional<std::size_t>();
   }
 

@@ -42,7 +42,7 @@ class Snappy final : public Codec {
   Result<std::size_t> compress(Bytes in, std::span<std::byte> out, int) const override {
     std::size_t size = out.size();
     if (snappy_compress(chars(in.data()), in.size(), chars(out.data()), &size) != SNAPPY_OK)
-      return refused(id(), "no room for what it may take");
+      return refused(id(), "the output buffer is smaller than compressed_bytes_max()");
     return size;
   }
 
@@ -54,9 +54,9 @@ class Snappy final : public Codec {
         in = in.subspan(stream_header_bytes);
         continue;
       }
-      if (in.size() < 4) return malformed(id(), "it ends within the size of a block");
+      if (in.size() < 4) return malformed(id(), "the input is truncated within a block length");
       const std::size_t size = take_big_endian(in);
-      if (size > in.size()) return malformed(id(), "it ends within a block");
+      if (size > in.size()) return malformed(id(), "the input is truncated within a block");
       auto done = block(in.first(size), out.subspan(written));
       if (!done.has_value() || !*done) return done;
       written += **done;
@@ -69,13 +69,13 @@ class Snappy final : public Codec {
   Result<std::optional<std::size_t>> block(Bytes in, std::span<std::byte> out) const {
     std::size_t size = 0;
     if (snappy_uncompressed_length(chars(in.data()), in.size(), &size) != SNAPPY_OK)
-      return malformed(id(), "a block that does not say its size");
+      return malformed(id(), "a block has no valid length");
     if (size > out.size()) return too_large(in, size);
     // Writes what it stated and no more, or fails.
     std::byte nowhere{};
     if (snappy_uncompress(chars(in.data()), in.size(), chars(out.empty() ? &nowhere : out.data()),
                           &size) != SNAPPY_OK)
-      return malformed(id(), "a malformed block");
+      return malformed(id(), "a block is malformed");
     return std::optional(size);
   }
 
@@ -83,7 +83,8 @@ class Snappy final : public Codec {
   // two.
   Result<std::optional<std::size_t>> too_large(Bytes in, std::size_t size) const {
     constexpr std::size_t per_byte_max = 64;
-    if (size / per_byte_max > in.size()) return malformed(id(), "a block that cannot be so large");
+    if (size / per_byte_max > in.size())
+      return malformed(id(), "a block states an impossible length");
     return std::optional<std::size_t>();
   }
 };

@@ -32,7 +32,7 @@ class Zstd final : public Codec {
   // In one go, straight to `out`: what a frame says of its window is not believed, for none is
   // needed.
   Result<std::optional<std::size_t>> decompress(Bytes in, std::span<std::byte> out) const override {
-    if (in.empty()) return malformed(id(), "no bytes");  // to zstd, no frames at all
+    if (in.empty()) return malformed(id(), "the input is empty");  // to zstd, no frames at all
     auto context = decompressing_.take();
     if (!context) context.reset(ZSTD_createDCtx());
     if (!context) return no_memory(id());

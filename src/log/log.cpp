@@ -88,7 +88,8 @@ Result<CompactionReport> Log::compact(const CompactOptions& options) {
   if (!options.dry_run) VARVE_TRY(impl_->check_writable());
   if (impl_->core->replicated)
     return Error(Errc::invalid_argument,
-                 "a replicated log cannot be compacted: its replicas would differ");
+                 "a replicated log cannot be compacted, because its replicas would diverge; use "
+                 "Options::retention");
   if (!impl_->appender) return preview_compaction(*impl_->core, options.progress);
   return impl_->report_failure(impl_->chores->compact(options));
 }
@@ -165,7 +166,7 @@ Reader Log::reader(Offset from, ReadOptions options) const {
 Result<Subscription> Log::subscribe(Offset from, RecordHandler handler,
                                     const SubscribeOptions& options) const {
   VARVE_TRY(impl_->check_open());
-  if (!handler) return Error(Errc::invalid_argument, "a subscription without a handler");
+  if (!handler) return Error(Errc::invalid_argument, "Log::subscribe: the handler is empty");
   std::optional<Pin> kept;
   if (options.pin) {
     VARVE_TRY_ASSIGN(kept, pin(from));
@@ -216,7 +217,9 @@ Result<Offset> Log::read_barrier(std::chrono::milliseconds timeout) const {
   VARVE_TRY(impl_->check_open());
   if (!impl_->core->replicated) return high_watermark();
   if (!impl_->replica)
-    return Error(Errc::read_only, "a replica that another process has open: ask where it leads");
+    return Error(
+        Errc::read_only,
+        "a read-only replica has no read barrier; call Log::read_barrier in the leader's process");
   return impl_->core->options.replicator->read_barrier(timeout);
 }
 

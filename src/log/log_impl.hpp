@@ -98,7 +98,9 @@ struct Log::Impl {
   bool here() const noexcept { return process == detail::process_generation(); }
 
   Result<void> check_open() const {
-    if (!here()) return Error(Errc::closed, "the Log belongs to the process that forked this one");
+    if (!here())
+      return Error(Errc::closed,
+                   "the Log belongs to the parent process; open it again after fork()");
     if (core->closed.load(std::memory_order_relaxed)) return Errc::closed;
     return {};
   }

@@ -44,15 +44,15 @@ Result<void> check_times(const Options& options) {
 Result<void> check(const Options& options) {
   if (options.segment_bytes < segment_bytes_min || options.segment_bytes > segment_bytes_limit) {
     return bad_option("Options::segment_bytes is " + std::to_string(options.segment_bytes) +
-                      ", it must be " + std::to_string(segment_bytes_min) + " to " +
+                      "; it must be " + std::to_string(segment_bytes_min) + " to " +
                       std::to_string(segment_bytes_limit));
   }
   if (options.segment_bytes % 4096 != 0)
-    return bad_option("Options::segment_bytes is no multiple of 4096");
+    return bad_option("Options::segment_bytes must be a multiple of 4096");
   if (options.reserve_bytes != 0 && options.reserve_bytes < segment_bytes_min)
     return bad_option("Options::reserve_bytes must be 0 (the default) or at least 16384");
   if (options.index_interval_bytes < 1024)
-    return bad_option("Options::index_interval_bytes is less than 1024");
+    return bad_option("Options::index_interval_bytes must be at least 1024");
   const std::uint32_t fits = body_bytes_max(options.segment_bytes);
   if (options.batch_bytes_max &&
       (*options.batch_bytes_max == 0 || *options.batch_bytes_max > fits)) {
@@ -61,20 +61,22 @@ Result<void> check(const Options& options) {
                       " bytes holds batches of 1 to " + std::to_string(fits));
   }
   if (options.first_offset > offset_max)
-    return bad_option("Options::first_offset exceeds the greatest offset there is");
+    return bad_option("Options::first_offset must not exceed offset_max (2^63)");
   VARVE_TRY(check_times(options));
   if (std::find(options.codecs.begin(), options.codecs.end(), nullptr) != options.codecs.end())
-    return bad_option("one of Options::codecs is null");
+    return bad_option("Options::codecs must not contain a null pointer");
   if (options.compaction && options.replicator)
-    return bad_option("Options::compaction of a replicated log, whose replicas would differ");
+    return bad_option(
+        "Options::compaction cannot be combined with Options::replicator, because the replicas "
+        "would diverge");
   if (options.compaction) {
     const Compaction& compaction = *options.compaction;
     if (compaction.key_map_bytes == 0)
-      return bad_option("Options::compaction.key_map_bytes is 0: no key fits");
+      return bad_option("Options::compaction.key_map_bytes must be greater than 0");
     if (!(compaction.min_dirty_ratio >= 0 && compaction.min_dirty_ratio <= 1))
-      return bad_option("Options::compaction.min_dirty_ratio is not between 0 and 1");
+      return bad_option("Options::compaction.min_dirty_ratio must be between 0 and 1");
     if (compaction.max_lag > compaction.max_lag.zero() && compaction.max_lag < compaction.min_lag)
-      return bad_option("Options::compaction.max_lag is less than its min_lag");
+      return bad_option("Options::compaction.max_lag must be 0 or at least min_lag");
   }
   return check_level(options.compression);
 }
@@ -93,7 +95,7 @@ Result<Log> Log::open(const std::filesystem::path& directory, Options options) {
 }
 
 Result<Log> Log::open(std::shared_ptr<StorageBackend> storage, Options options) {
-  if (!storage) return bad_option("no storage");
+  if (!storage) return bad_option("Log::open: the storage is null");
   const std::shared_ptr<Logger> logger = options.logger;
   auto impl = Impl::open(storage, std::move(options));
   if (!impl) {

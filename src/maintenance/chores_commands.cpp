@@ -60,9 +60,9 @@ Result<void> Chores::truncate_prefix(Offset new_start, Offset allowed) {
   Watermarks& marks = core_.marks;
   const std::uint64_t end = marks.end.load(std::memory_order_acquire);
   if (new_start.value > end) {
-    return Error(Errc::offset_out_of_range, "cannot start at offset " +
+    return Error(Errc::offset_out_of_range, "cannot truncate the prefix up to offset " +
                                                 std::to_string(new_start.value) +
-                                                ", the log ends at " + std::to_string(end));
+                                                ": the log ends at " + std::to_string(end));
   }
   const Offset start{marks.start.load(std::memory_order_acquire)};
   new_start = std::max(std::min(new_start, allowed), start);

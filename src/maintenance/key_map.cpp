@@ -20,7 +20,8 @@ Result<KeyMap> KeyMap::make(std::uint64_t bytes, std::uint64_t keys, std::uint64
   map.slots_.reset(new (std::nothrow) Slot[map.slots_count_]());
   if (!map.slots_) {
     return Error(std::make_error_code(std::errc::not_enough_memory),
-                 "a map of keys of " + std::to_string(map.bytes()) + " bytes");
+                 "lower Compaction::key_map_bytes: cannot allocate a key map of " +
+                     std::to_string(map.bytes()) + " bytes");
   }
   return map;
 }

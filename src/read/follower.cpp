@@ -165,7 +165,7 @@ namespace {
 // An empty log would be taken for what the replicas agreed on.
 Error unknown_watermark(const char* why) {
   return damage_error(std::string(replica_name),
-                      std::string("it is not known up to where the replicas agreed: ") + why);
+                      std::string("the committed offset is unknown: ") + why);
 }
 }  // namespace
 
@@ -184,7 +184,7 @@ Result<void> Follower::read_watermark() {
     std::this_thread::sleep_for(std::chrono::milliseconds(1));
     VARVE_TRY_ASSIGN(shown, ReplicaState::read_shown(*replica_));
   }
-  if (!shown) return unknown_watermark("damaged, until the replica is opened again");
+  if (!shown) return unknown_watermark("the file is damaged; reopen the replica to rewrite it");
   if (shown->cuts != cuts_) {
     // The replicas agreed on what came instead of what was cut, and that may still be known here.
     // Until the writer is done it is also in the files, and nothing new is agreed on; the manifest
@@ -411,8 +411,9 @@ Result<bool> Follower::reload() {
   const bool file_gone = file_ && !file_->file->is_named(file_->name);
   VARVE_TRY_ASSIGN(const auto manifest, load_manifest(*core_.storage));
   if (!manifest || manifest->log != core_.log)
-    return damage_error(std::string(manifest_name),
-                        manifest ? "it is another log's by now" : "missing");
+    return damage_error(
+        std::string(manifest_name),
+        manifest ? "the log was replaced by another log; open it again" : "missing");
   replaced_ = was_replaced(*manifest, file_gone);
   if (replaced_) return log_replaced();
   if (manifest->generation == generation_) return false;

@@ -34,7 +34,7 @@ class Category final : public std::error_category {
       case Errc::not_leader:
         return "this replica is not the leader";
       case Errc::indeterminate:
-        return "not known whether the replicas agreed on it";
+        return "the entry may or may not have been committed";
       case Errc::timed_out:
         return "timed out";
     }

@@ -326,7 +326,9 @@ Result<void> FaultyStorage::flip_bit(std::string_view name, std::uint64_t bit) {
   std::array<std::byte, 1> byte{};
   const auto got = (*file)->read_at({bit / 8}, byte);
   if (!got) return got.error();
-  if (*got == 0) return Error(Errc::invalid_argument, state_->path_of(name) + ": no such bit");
+  if (*got == 0)
+    return Error(Errc::invalid_argument,
+                 state_->path_of(name) + ": the bit is beyond the end of the file");
   byte[0] ^= static_cast<std::byte>(1U << (bit % 8));
   if (auto done = (*file)->write_at({bit / 8}, byte); !done) return done;
   state_->files.flipped(name, bit);

@@ -34,9 +34,9 @@ using namespace detail;
 Result<void> sync_own_name(const Directory& directory) {
   const Descriptor parent(retry(
       [&] { return ::openat(directory.fd.get(), "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC); }));
-  if (!parent) return failure(directory.path, "open its parent to sync names");
+  if (!parent) return failure(directory.path, "open the parent directory to sync it");
   if (retry([&] { return ::fsync(parent.get()); }) != 0)
-    return failure(directory.path, "sync names of its parent");
+    return failure(directory.path, "sync the parent directory");
   return {};
 }
 
@@ -224,7 +224,8 @@ Result<bool> make_directory(const std::string& path, mode_t directory_mode) {
   if (::mkdir(path.c_str(), directory_mode) != 0) {
     if (errno == EEXIST) return false;
     const bool no_parent = errno == ENOENT && !path.empty();
-    return failure(path, no_parent ? "create: its parent directory is missing" : "create");
+    return failure(
+        path, no_parent ? "create: its parent directory is missing; create that first" : "create");
   }
   // Keeps the set-group-ID bit that the directory inherits from its parent.
   struct stat status {};
@@ -245,7 +246,7 @@ Result<std::shared_ptr<StorageBackend>> open_file_storage(const std::filesystem:
                                                           std::optional<std::uint32_t> file_mode) {
   VARVE_TRY(check_file_mode(file_mode));
   if (directory.native().find('\0') != std::string::npos) {
-    return Error(Errc::invalid_argument, "not a path: it contains a zero byte");
+    return Error(Errc::invalid_argument, "the path contains a zero byte");
   }
   bool made = false;
   if (create) {

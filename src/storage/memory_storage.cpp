@@ -230,7 +230,7 @@ class MemoryFile final : public StorageFile {
   Result<void> sync() override { return {}; }
 
   Result<std::unique_ptr<StorageMapping>> map(std::size_t size, MapMode mode) override {
-    if (size == 0) return Error(Errc::invalid_argument, path_ + ": map of no bytes");
+    if (size == 0) return Error(Errc::invalid_argument, path_ + ": cannot map zero bytes");
     if (mode == MapMode::read_write && !writable_) return system_error(EACCES, path_ + ": map");
     if (size > std::numeric_limits<std::size_t>::max() / 4) {
       return system_error(ENOMEM, path_ + ": map");

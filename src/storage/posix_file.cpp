@@ -119,7 +119,7 @@ class FileMapping final : public StorageMapping {
   }
 
   Error no_bytes() const {
-    return system_error(EIO, path_ + ": populate: the file is shorter, its medium failed, or no " +
+    return system_error(EIO, path_ + ": populate: the file was truncated, the disk failed, or no " +
                                  "space is left for a hole in it");
   }
 
@@ -151,7 +151,7 @@ Result<std::size_t> PosixFile::read_medium(Position position, std::span<std::byt
     const auto got = read_some(direct, position + done, out.subspan(done));
     if (!got) {
       if (errno == EINVAL) break;
-      return failure(path_, "read the medium at " + std::to_string(position.value + done));
+      return failure(path_, "read from disk at " + std::to_string(position.value + done));
     }
     done += *got;
     if (*got != 0 && *got % direct_alignment == 0) continue;
@@ -160,7 +160,7 @@ Result<std::size_t> PosixFile::read_medium(Position position, std::span<std::byt
     if (!end) return end.error();
     if (position.value + done >= *end) return done;
     return system_error(EIO,
-                        path_ + ": read the medium at " + std::to_string(position.value + done));
+                        path_ + ": read from disk at " + std::to_string(position.value + done));
   }
   if (done == out.size()) return done;
   const int refused = ::posix_fadvise(fd_.get(), static_cast<off_t>(position.value),
@@ -276,7 +276,7 @@ Result<void> PosixFile::resize(std::uint64_t size) {
 }
 
 Result<std::unique_ptr<StorageMapping>> PosixFile::map(std::size_t size, MapMode mode) {
-  if (size == 0) return Error(Errc::invalid_argument, path_ + ": map of no bytes");
+  if (size == 0) return Error(Errc::invalid_argument, path_ + ": cannot map zero bytes");
   const int protection = mode == MapMode::read ? PROT_READ : PROT_READ | PROT_WRITE;
   void* const address = ::mmap(nullptr, size, protection, MAP_SHARED, fd_.get(), 0);
   if (address == MAP_FAILED) return failure(path_, "map");

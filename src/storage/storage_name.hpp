@@ -15,7 +15,7 @@ inline Result<void> check_storage_name(std::string_view folder, std::string_view
                      name.find('\0') == std::string_view::npos;
   if (plain) return {};
   return Error(Errc::invalid_argument,
-               std::string(folder) + ": not the name of a file: '" + std::string(name) + "'");
+               std::string(folder) + ": invalid file name '" + std::string(name) + "'");
 }
 
 }  // namespace varve::inline v0::detail

@@ -322,7 +322,7 @@ TEST_CASE("replica: a log is replicated from its beginning or never", "[log][rep
     REQUIRE(append_text(log, "alone"));
   }
   CHECK(fails_with(Log::open(storage, replica.options()), Errc::invalid_argument,
-                   {"no replicator knows", "append them to a new log"}));
+                   {"Options::replicator", "unreplicated records", "append them to a new log"}));
   const auto other = make_memory_storage();
   { Log log = open_log(other, replica.options()); }
   CHECK(fails_with(Log::open(other, small_log()), Errc::invalid_argument, {"replica"}));
@@ -458,7 +458,7 @@ TEST_CASE("replica: who cannot know what was agreed on is told, and sees no empt
   SECTION("as the file is missing") { files.erase("REPLICA"); }
   const Log other = open_log(memory_with(files), read_only());
   Reader reader = other.reader({0});
-  CHECK(fails_with(reader.next(), Errc::corrupt, {"REPLICA", "agreed"}));
+  CHECK(fails_with(reader.next(), Errc::corrupt, {"REPLICA", "committed offset"}));
   CHECK(read_values(open_log(storage, read_only()), {0}) == std::vector<std::string>{"agreed"});
 }
 

@@ -92,7 +92,7 @@ TEST_CASE("replica: a vote that a majority needs is not taken away", "[raft][rep
   script.handle(3, AppendResult{term, 0, script.replica->tail().last_index()});
   const Changed needed = remove(script, 3);  // 2 is gone
   REQUIRE(*needed);
-  CHECK(fails_with(**needed, Errc::invalid_argument, {"of the 2 others", "only 1"}));
+  CHECK(fails_with(**needed, Errc::invalid_argument, {"of the 2 other voters", "only 1"}));
   const Changed gone = remove(script, 2);
   script.finish_storing();
   script.handle(3, AppendResult{term, 0, script.replica->tail().last_index()});
@@ -109,7 +109,7 @@ TEST_CASE("replica: no more members than each can write down", "[raft][replica]"
   script.replica->add({4, std::string(20'000, 'x'), MemberRole::standby},
                       [&](const Result<void>& done) { added = done; });
   REQUIRE(added);
-  CHECK(fails_with(*added, Errc::invalid_argument, {"no room"}));
+  CHECK(fails_with(*added, Errc::invalid_argument, {"member list is full"}));
   CHECK(script.replica->members().size() == 3);
 }
 
@@ -130,7 +130,7 @@ TEST_CASE("replica: who was removed is told", "[raft][replica]") {
   CHECK(status.failure->message().find("second") != std::string::npos);
   const auto refused = removed.append("x");
   REQUIRE(*refused);
-  CHECK(fails_with(**refused, Errc::not_leader, {"second", "no member"}));
+  CHECK(fails_with(**refused, Errc::not_leader, {"second", "was removed"}));
   removed.handle(2, AppendEntries{term, 1, 1, 1, {}});  // it was a mistake
   CHECK_FALSE(removed.replica->status().failure);
 }

@@ -115,7 +115,7 @@ TEST_CASE("raft: what is too large to be sent is refused", "[raft][node]") {
   options.replicator = member.node->replicator("large", {.founders = {member.address}});
   Log log = open_log(member.directory.path(), options);
   CHECK(fails_with(append_text(log, std::string(65u << 20, 'x'), {}), Errc::batch_too_large,
-                   {"replicas"}));
+                   {"replication message limit"}));
   REQUIRE(comes_true([&] { return append_text(log, "small", {}).has_value(); }));
 }
 
@@ -504,7 +504,7 @@ TEST_CASE("raft: a copy comes to vote when it is joined once more", "[raft][clus
   copy.start();
   copy.open({});
   CHECK(fails_with(raft::Cluster(voter.address).transfer("test", copy.address),
-                   Errc::invalid_argument, {copy.address, "no vote"}));
+                   Errc::invalid_argument, {copy.address, "not a voter"}));
   REQUIRE(comes_true(
       [&] { return raft::Cluster(voter.address).add("test", copy.address).has_value(); }));
   const auto members = voter.log->replication().members;

@@ -267,7 +267,8 @@ TEST_CASE("replica: a segment without its header block, which a restart needs, i
     script.finish_storing();
   }
   REQUIRE(script.replica->failure());
-  CHECK(script.replica->failure()->context().find("remove the directory") != std::string::npos);
+  CHECK(script.replica->failure()->context().find("delete this replica's directory") !=
+        std::string::npos);
 }
 
 TEST_CASE("replica: damage is found and repaired beyond a segment that cannot be read",

@@ -400,11 +400,11 @@ TEST_CASE("replica: a log that lacks what was agreed on cannot be made all of it
   };
   SECTION("as it was to begin anew") {
     state.begins = true;
-    CHECK(fails_with(recover(), Errc::invalid_argument, {"begin anew"}));
+    CHECK(fails_with(recover(), Errc::invalid_argument, {"resynchronizing"}));
   }
   SECTION("whatever became of it") {
     state.index = 10;
-    CHECK(fails_with(recover(), Errc::corrupt, {"entry 0", "up to 10"}));
+    CHECK(fails_with(recover(), Errc::corrupt, {"entry 0", "up to entry 10"}));
   }
 }
 
@@ -412,7 +412,7 @@ TEST_CASE("replica: to ask an empty log how far it goes makes no replica of it",
           "[raft][replica]") {
   const TempDir directory;
   REQUIRE(open_log(directory.path()).close());
-  CHECK(fails_with(raft::last_entry(directory.path()), Errc::invalid_argument, {"no replica"}));
+  CHECK(fails_with(raft::last_entry(directory.path()), Errc::invalid_argument, {"not a replica"}));
   Log log = open_log(directory.path());
   CHECK(append_text(log, "alone"));
 }

@@ -193,7 +193,7 @@ TEST_CASE("raft: those who only ask keep nobody out", "[raft][tls]") {
   else
     CHECK(comes_true([&] {  // some may have been silent for too long already
       say(silent.emplace_back(connect_to(node.address)), hello_from(address));
-      return fails_with(outside.status("test"), std::errc::connection_reset, {"no place free"});
+      return fails_with(outside.status("test"), std::errc::connection_reset, {"connection limit"});
     }));
   CHECK(told());
   for (const int one : silent) ::close(one);
@@ -244,8 +244,8 @@ TEST_CASE("raft: who speaks another version of the protocol is refused, and told
   node.start();
   const auto hello = frame_of(raft::encode(raft::Envelope{raft::Kind::hello, {}, 0, 0}),
                               raft::encode(raft::Hello{raft::protocol_version + 1, "varve", {}}));
-  const std::string why = "it speaks version " + std::to_string(raft::protocol_version + 1) +
-                          " of the protocol, " + node.address + " speaks " +
+  const std::string why = "the peer uses version " + std::to_string(raft::protocol_version + 1) +
+                          " of the protocol, " + node.address + " uses " +
                           std::to_string(raft::protocol_version);
   CHECK(answer_to(node.address, hello).find(why) != std::string::npos);
 }
@@ -316,7 +316,7 @@ TEST_CASE("raft: who asks waits for as long as was said, by TLS, too", "[raft][t
   // Longer than a stranger may stay with a node.
   const raft::Cluster cluster(address, {.tls = authority.issue("IP:127.0.0.1"),
                                         .timeout = std::chrono::milliseconds(2200)});
-  CHECK(fails_with(cluster.status("test"), Errc::timed_out, {address, "does not answer"}));
+  CHECK(fails_with(cluster.status("test"), Errc::timed_out, {address, "does not respond"}));
 }
 
 TEST_CASE("raft: in plain text a node listens on loopback only, unless told that this is all right",

@@ -43,15 +43,18 @@ Result<void> Replica::open() {
   const Bytes saved = log_.saved();
   if (saved.empty()) {
     if (const std::uint64_t first = log_.end().offset.value; first != 0 && is_new())
-      return Error(Errc::invalid_argument, "the log begins at offset " + std::to_string(first) +
-                                               ", replicas begin at 0 (Options::first_offset)");
+      return Error(Errc::invalid_argument,
+                   "the log starts at offset " + std::to_string(first) +
+                       "; Options::first_offset must be 0 for a replicated log");
     // libraft takes ids for signed numbers here and there; zero is nobody.
     state_.id = (host_.random() >> 1) | 1;
     return log_.save(encode(state_));
   }
   Decoder decoder(saved);
   decoder(state_);
-  if (!decoder.done()) return Error(Errc::corrupt, "the replica's state makes no sense");
+  if (!decoder.done())
+    return Error(Errc::corrupt,
+                 "REPLICA: the state is invalid; delete the directory and join the group again");
   const ReplicaPoint committed = state_.point();
   if (state_.begins) {
     const auto first = log_.staged();
@@ -63,7 +66,8 @@ Result<void> Replica::open() {
   (void)log_.stage({});
   if (log_.end().index < state_.index)
     return Error(Errc::corrupt, "the log ends at entry " + std::to_string(log_.end().index) +
-                                    ", this replica had all up to " + std::to_string(state_.index));
+                                    ", but this replica has committed up to entry " +
+                                    std::to_string(state_.index));
   log_.release(committed);
   rest_ = read_rest(committed);
   return check_address();
@@ -80,12 +84,13 @@ Result<void> Replica::check_address() {
                                  [&](const Member& one) { return one.id == state_.id; });
   if (self == members.end() || self->address == settings_.address) return {};
   if (members.size() > 1)
-    return Error(Errc::invalid_argument,
-                 "the other members know this replica as " + self->address + ", and this node is " +
-                     settings_.address +
-                     ". Is this the directory of another node? A single member moves by joining "
-                     "anew, with an empty directory, while the others go on. If all of them have "
-                     "moved, make one the only member first (varve cluster recover)");
+    return Error(
+        Errc::invalid_argument,
+        "the other members know this replica as " + self->address + ", and this node is " +
+            settings_.address +
+            ". Check that this is not another node's directory. To move one member, join it "
+            "again with an empty directory while the others are running. If all members have "
+            "moved, first run `varve cluster recover` on one of them");
   if (auto moved = make_alone(log_, state_, settings_.address); !moved) return moved;
   rest_ = read_rest(state_.point());
   return {};
@@ -101,7 +106,7 @@ void Replica::arrive() {
 }
 
 Result<void> Replica::bootstrap(const Members& members) {
-  if (!is_new()) return Error(Errc::invalid_argument, "this replica belongs to a group already");
+  if (!is_new()) return Error(Errc::invalid_argument, "this replica already belongs to a group");
   const std::vector<std::byte> encoded = encode_members(members);
   if (encoded.empty())
     return Error(Errc::invalid_argument, "two members have the same id or address");
@@ -253,9 +258,9 @@ void Replica::settle_all() {
     if (started_ && !failure_) {
       if (raft_.state == RAFT_UNAVAILABLE)
         fail({std::make_error_code(std::errc::state_not_recoverable),
-              "the replication engine gave up: " + std::string(raft_errmsg(&raft_))});
+              "the replication engine stopped: " + std::string(raft_errmsg(&raft_))});
       else if (led_ != leads())
-        leads() ? was_elected() : was_deposed("another replica may lead by now");
+        leads() ? was_elected() : was_deposed("this replica is no longer the leader");
     }
     if (started_ && !failure_) {
       // Else libraft would take changes of members back by itself, from entries that it may not
@@ -337,7 +342,8 @@ void Replica::answer_queue(const Error& error) {
 void Replica::have_another_lead() {
   if (!leads() || handing_over_) return;
   hand_over(0, [this](const Result<void>& handed) {
-    if (!handed && lacks_room_) leave_open("the leader has no room, and nobody took over");
+    if (!handed && lacks_room_)
+      leave_open("the leader's disk is full and the leadership transfer failed");
   });
 }
 
@@ -490,7 +496,7 @@ Member Replica::known_leader() const {
 
 std::string Replica::told_removed() const {
   return removed_by_ +
-         " leads the log, and says that this replica is no member any more: to join again it needs "
+         " is the leader and reports that this replica was removed; to join again, start with "
          "an empty directory";
 }
 
@@ -507,7 +513,8 @@ void Replica::append(std::vector<Proposal> proposals) {
   else if (!leads())
     why = not_leader();
   else if (lacks_room_)
-    why.emplace(Errc::no_space, "the leader has no room; another one is asked to lead");
+    why.emplace(Errc::no_space,
+                "the leader's disk is full and it is transferring leadership; try again");
   else if (nobody_stores())
     why.emplace(Errc::no_space, no_majority);
   for (Proposal& one : proposals) {

@@ -270,7 +270,8 @@ class Replica {
   };
 
   static constexpr std::uint64_t full_disk_ms = 200;  // until it is tried again
-  static constexpr const char* no_majority = "no majority stores what the leader has";
+  static constexpr const char* no_majority =
+      "no majority of the replicas is storing new entries; check their disks";
 
   bool has(Rule rule) const noexcept { return !settings_.without[static_cast<std::size_t>(rule)]; }
 

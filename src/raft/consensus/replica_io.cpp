@@ -315,7 +315,7 @@ Replica::Rest Replica::read_rest(const ReplicaPoint& from) const {
     for (const ReplicaEntry& entry : read->entries) {
       std::uint16_t type = RAFT_COMMAND;
       if (entry.records == 0 && entry.body.size() < own_head_bytes) {
-        rest.failure = Error(Errc::corrupt, "an entry is not of this replicator's making");
+        rest.failure = Error(Errc::corrupt, "an entry was written by another kind of replicator");
         return rest;
       }
       if (entry.records == 0) std::memcpy(&type, entry.body.data(), sizeof type);

@@ -32,7 +32,7 @@ void Replica::change(const std::function<int(struct raft_change*, raft_change_cb
     status = ask(&change->request, [](struct raft_change* request, int result) {
       const std::unique_ptr<Change> changed(static_cast<Change*>(request->data));
       changed->replica->answer([done = std::move(changed->done), result] {
-        done(result == 0 ? Result<void>() : engine_error("change the members", result));
+        done(result == 0 ? Result<void>() : engine_error("change membership", result));
       });
     });
     if (status == 0) {
@@ -46,7 +46,7 @@ void Replica::change(const std::function<int(struct raft_change*, raft_change_cb
     }
   }
   if (status != 0)
-    answer([done = std::move(done), error = leads() ? engine_error("change the members", status)
+    answer([done = std::move(done), error = leads() ? engine_error("change membership", status)
                                                     : not_leader()] { done(error); });
   settle();
 }
@@ -74,16 +74,18 @@ std::string Replica::what_forbids(const Member& member) {
   for (const Member& one : state.members) {
     if (one.address == member.address && one.id != member.id &&
         (one.id == state_.id || hears(one.id)))
-      return "the member at " + one.address + " answers: two nodes have that address";
+      return "the member at " + one.address +
+             " still responds, so two nodes use that address; stop one of them";
     if (one.id != member.id) continue;
-    if (one.address != member.address) return member.address + " is a member as " + one.address;
+    if (one.address != member.address)
+      return member.address + " is already a member with the address " + one.address;
     return member.role != MemberRole::voter ? what_forbids_losing(one.id) : "";
   }
   // Each replica must be able to write down who all of them are.
   state.members.push_back(member);
   if (encode(state).size() <= ReplicaLog::saved_bytes_max) return "";
-  return "there is no room for another member beside " + std::to_string(state.members.size() - 1) +
-         ": remove those that are gone";
+  return "the member list is full at " + std::to_string(state.members.size() - 1) +
+         " members; remove members that no longer exist";
 }
 
 // Why that one must keep its vote; empty: it need not. Those that stay may be too few without those
@@ -99,8 +101,8 @@ std::string Replica::what_forbids_losing(std::uint64_t voter) {
     answer += answers(one.id) ? 1 : 0;
   }
   if (stay == 0 || answer > stay / 2) return "";
-  return "of the " + std::to_string(stay) + " others that vote only " + std::to_string(answer) +
-         " answer: remove those that are gone first";
+  return "of the " + std::to_string(stay) + " other voters only " + std::to_string(answer) +
+         " respond; remove the unreachable members first";
 }
 
 // One step after the other, each committed before the next. Where it is interrupted, asking again
@@ -174,7 +176,7 @@ void Replica::hand_over(std::uint64_t id, Done<void> done) {
   if (id == 0) id = best_successor();
   if (id == 0 && leads()) {
     answer([done = std::move(done)] {
-      done(Error(Errc::invalid_argument, "hand over: no other member that votes answers"));
+      done(Error(Errc::invalid_argument, "transfer leadership: no other voter responds"));
     });
     return settle();
   }
@@ -186,15 +188,17 @@ void Replica::hand_over(std::uint64_t id, Done<void> done) {
     status = ::raft_transfer(&raft_, &transfer_, id, [](struct raft_transfer* request) {
       Replica& self = *static_cast<Replica*>(request->data);
       self.answer([&self, done = std::exchange(self.handing_over_, nullptr)] {
-        done(self.leads() ? Result<void>(Error(Errc::timed_out, "the other did not take over"))
-                          : Result<void>());
+        done(self.leads()
+                 ? Result<void>(Error(Errc::timed_out,
+                                      "transfer leadership: the target did not become the leader"))
+                 : Result<void>());
       });
     });
     if (status != 0) handing_over_ = nullptr;
   }
   if (status != 0)
-    answer([done = std::move(done),
-            error = leads() ? engine_error("hand over", status) : not_leader()] { done(error); });
+    answer([done = std::move(done), error = leads() ? engine_error("transfer leadership", status)
+                                                    : not_leader()] { done(error); });
   settle();
 }
 

@@ -173,8 +173,8 @@ void Replica::repair(const FetchedEntry& whole) {
           // Not even where it stands is known: without its header block a segment says nothing.
           if (!*result && result->error() == Errc::corrupt && ++unrepaired_ == patience)
             return fail({Errc::corrupt, result->error().context() +
-                                            ": remove the directory, and have the others give this "
-                                            "replica what they have"});
+                                            "; delete this replica's directory and join the group "
+                                            "again to resynchronize"});
           return start_again([](const Member&) {});
         }
         if (!started_) return;  // by now it may be about what a restart needs

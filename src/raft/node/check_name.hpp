@@ -13,7 +13,7 @@ inline Result<void> check_name(std::string_view what, const std::string& name) {
   constexpr std::size_t bytes_max = 255;
   if (!name.empty() && name.size() <= bytes_max) return {};
   return Error(Errc::invalid_argument, std::string(what) + " has " + std::to_string(name.size()) +
-                                           " bytes: it must have 1 to " +
+                                           " bytes; it must have 1 to " +
                                            std::to_string(bytes_max));
 }
 

@@ -22,7 +22,7 @@ class Question {
   Question(const Cluster::Options& options, SSL_CTX* tls) : options_(options), tls_(tls) {}
 
   Result<Answer> put(const std::string& address, const std::string& log, const Ask& ask) {
-    if (const auto valid = net::check_address("the node to ask", address); !valid)
+    if (const auto valid = net::check_address("the node's address", address); !valid)
       return valid.error();
     asio::error_code unknown;
     const net::Endpoints endpoints = net::look_up(address, unknown);
@@ -60,7 +60,8 @@ class Question {
 
   Error silence(const std::string& address) const {
     return {Errc::timed_out,
-            address + (asked_ ? " is not done with it yet, and goes on" : " does not answer")};
+            address + (asked_ ? " has not finished the request, which may still complete"
+                              : " does not respond")};
   }
 
   void talk(const std::string& address, const std::string& log, const Ask& ask) {
@@ -79,7 +80,7 @@ class Question {
             Refusal refusal;
             decoder(refusal);
             return end(Error(std::make_error_code(std::errc::permission_denied),
-                             address + " refuses: " + refusal.why));
+                             address + " refused the connection: " + refusal.why));
           }
           Answer answer;
           decoder(answer);
@@ -91,7 +92,9 @@ class Question {
           end(Error(
               std::make_error_code(std::errc::connection_reset),
               address + ": " + why +
-                  (tls_ == nullptr ? " (it may want certificates, or have no place free)" : "")));
+                  (tls_ == nullptr
+                       ? " (the node may require TLS certificates or be at its connection limit)"
+                       : "")));
         });
   }
 

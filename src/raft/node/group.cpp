@@ -41,10 +41,11 @@ Group::Group(std::shared_ptr<Shared> shared, std::string log, Origin origin)
 
 Result<void> Group::start(ReplicaLog& log) {
   if (::getpid() != shared_->process)
-    return Error(Errc::closed, "the Node belongs to the process that forked this one");
+    return Error(Errc::closed,
+                 "the Node belongs to the parent process; start another after fork()");
   if (writer_)
     return Error(Errc::invalid_argument,
-                 "this replicator has a log open already: each needs one of its own");
+                 "this replicator is already in use; call Node::replicator once for each log");
   if (auto valid = check_origin(); !valid) return valid;
   ReplicaSettings settings;
   settings.address = shared_->mesh.address();
@@ -64,7 +65,8 @@ Result<void> Group::start(ReplicaLog& log) {
   Result<void> started = Error(std::make_error_code(std::errc::not_enough_memory));
   shared_->call([&] {
     if (!shared_->groups.emplace(log_, this).second) {
-      started = Error(Errc::invalid_argument, "this node has a log '" + log_ + "' open already");
+      started =
+          Error(Errc::invalid_argument, "the log '" + log_ + "' is already open on this node");
       return;
     }
     replica_ = std::move(replica);
@@ -91,7 +93,7 @@ Result<void> Group::check_origin() const {
   for (auto founder = origin_.founders.begin(); founder != origin_.founders.end(); ++founder) {
     if (auto valid = net::check_address("Origin::founders", *founder); !valid) return valid;
     if (std::find(origin_.founders.begin(), founder, *founder) != founder)
-      return Error(Errc::invalid_argument, "Origin::founders: '" + *founder + "' is there twice");
+      return Error(Errc::invalid_argument, "Origin::founders: '" + *founder + "' is listed twice");
   }
   return {};
 }
@@ -99,11 +101,13 @@ Result<void> Group::check_origin() const {
 // A new log without an Origin may be one whose disk was lost, while the other replicas go on.
 Result<void> Group::check_told() const {
   if (!origin_.votes && !origin_.founders.empty())
-    return Error(Errc::invalid_argument, "Origin::votes: founders vote; who does not comes later");
+    return Error(Errc::invalid_argument,
+                 "Origin::votes must be true when Origin::founders is set; add non-voters with "
+                 "Origin::seeds");
   if (origin_.invited || !origin_.seeds.empty() || !origin_.founders.empty()) return {};
   return Error(Errc::invalid_argument, "the log '" + log_ +
-                                           "' is new here, and Origin has neither founders nor "
-                                           "seeds, nor is it invited");
+                                           "' is new on this node; set Origin::founders, "
+                                           "Origin::seeds or Origin::invited");
 }
 
 void Group::stop() noexcept {
@@ -135,10 +139,10 @@ Result<OffsetRange> Group::append(const ReplicaEntry& batch, Ack ack) {
   if (batch.body.size() > PeerConnection::payload_bytes_max - envelope_bytes)
     return Error(Errc::batch_too_large,
                  "a batch of " + std::to_string(batch.body.size()) +
-                     " bytes; what replicas send each other has at most " +
+                     " bytes exceeds the replication message limit of " +
                      std::to_string(PeerConnection::payload_bytes_max - envelope_bytes));
   const net::Pending<OffsetRange> range(
-      Error(Errc::indeterminate, "there was no memory to say what became of it"));
+      Error(Errc::indeterminate, "out of memory while waiting for the result of the append"));
   Replica::Proposal proposal{EntryBuffer(batch), ack, range.answer()};
   {
     const std::lock_guard lock(mutex_);
@@ -170,7 +174,7 @@ Result<Offset> Group::read_barrier(std::chrono::milliseconds timeout) {
     if (replica_ && !founding_) return replica_->read_barrier(answer);
     answer(replica_ ? not_begun() : closed_error());
   });
-  return end.get(timeout, "a majority of the replicas did not answer");
+  return end.get(timeout, "a majority of the replicas did not respond");
 }
 
 Replication Group::status() const {
@@ -309,9 +313,9 @@ void Group::ask(const Ask& ask, std::function<void(Answer)> done) {
   if (founding_) return told(not_begun());
   if (ask.request == Request::identify) {
     if (!begun_ && !joining_)
-      return told(Error(Errc::invalid_argument, shared_->mesh.address() + " is about to found a '" +
-                                                    log_ +
-                                                    "' with the others of Origin::founders"));
+      return told(Error(Errc::invalid_argument,
+                        shared_->mesh.address() + " is about to create the log '" + log_ +
+                            "' with the other initial members in Origin::founders"));
     Answer answer;
     answer.self = self();
     answer.is_new = replica_->is_new();
@@ -332,12 +336,13 @@ void Group::ask(const Ask& ask, std::function<void(Answer)> done) {
   }
   if (member == members.end() && !(ask.request == Request::transfer && ask.member.address.empty()))
     return told(
-        Error(Errc::invalid_argument, ask.member.address + " is no member of '" + log_ + "'"));
+        Error(Errc::invalid_argument, ask.member.address + " is not a member of '" + log_ + "'"));
   if (ask.request == Request::remove) return replica_->remove(member->id, told);
   if (ask.member.address.empty()) return replica_->hand_over(0, told);
   if (member->id == replica_->id()) return told({});
   if (member->role != MemberRole::voter)
-    return told(Error(Errc::invalid_argument, member->address + " has no vote, so it cannot lead"));
+    return told(Error(Errc::invalid_argument,
+                      member->address + " is not a voter, so it cannot become the leader"));
   replica_->hand_over(member->id, told);
 }
 

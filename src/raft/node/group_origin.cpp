@@ -21,11 +21,12 @@ Member Group::self() const {
 Error Group::not_begun() const {
   const std::string& own = shared_->mesh.address();
   const std::vector<std::string>& founders = origin_.founders;
-  std::string text = "no leader is known, for the log has not begun here";
+  std::string text = "no leader is known, because the log has not started on this node";
   if (!founders.empty() && std::find(founders.begin(), founders.end(), own) == founders.end())
-    text += "; Origin::founders lack " + own + ", by which this node is known";
+    text += "; Origin::founders does not include " + own + ", the address of this node";
   if (!lives_at_.empty())
-    text += "; " + *lives_at_.begin() + " has it, and this node waits to be taken in";
+    text += "; " + *lives_at_.begin() +
+            " has the log, and this node is waiting to be added as a member";
   return {Errc::not_leader, std::move(text)};
 }
 
@@ -139,8 +140,8 @@ Result<void> Group::check_joins(const Member& member, bool is_new) const {
                             [&](const Member& one) { return one.id == member.id; }))
     return {};
   return Error(Errc::invalid_argument,
-               member.address + " has entries of a '" + log_ +
-                   "' already: of another log, or of this one from before it was removed. It can "
+               member.address + " already has entries of a log named '" + log_ +
+                   "', from another group or from before it was removed; it can "
                    "join with an empty directory");
 }
 

@@ -45,13 +45,15 @@ Result<void> Mesh::listen() {
   if (!found) return found.error();
   const asio::ip::tcp::endpoint& endpoint = *found;
   if (!tls_ && !options_.insecure && !endpoint.address().is_loopback())
-    return Error(Errc::invalid_argument,
-                 "NodeOptions::listen is " + options_.listen +
-                     ", which others can reach: give NodeOptions::tls, or say insecure");
+    return Error(
+        Errc::invalid_argument,
+        "NodeOptions::listen is " + options_.listen +
+            ", which other hosts can reach; set NodeOptions::tls or NodeOptions::insecure");
   if (options_.address.empty() && endpoint.address().is_unspecified())
     return Error(Errc::invalid_argument,
                  "NodeOptions::listen is " + options_.listen +
-                     ", by which nobody can reach this node: say in NodeOptions::address what can");
+                     ", which peers cannot connect to; set NodeOptions::address to this node's "
+                     "reachable address");
   if (auto listening = listener_.listen(endpoint, tls_.get()); !listening) return listening;
   address_ = options_.address.empty() ? net::to_text(listener_.endpoint()) : options_.address;
   return {};
@@ -92,7 +94,7 @@ void Mesh::greet(const std::shared_ptr<net::Stream>& stream) {
         Envelope envelope;
         Decoder decoder(envelope_bytes);
         decoder(envelope);
-        if (!decoder.done()) return from->close("a message that makes no sense");
+        if (!decoder.done()) return from->close("received an invalid message");
         if (*peer) {
           note_speaking(**peer);
           return heard_(**peer, envelope, payload, from);
@@ -102,7 +104,7 @@ void Mesh::greet(const std::shared_ptr<net::Stream>& stream) {
         greeting(hello);
         std::string why = envelope.kind == Kind::hello && greeting.done()
                               ? refuse(hello, *from)
-                              : std::string("it speaks another protocol");
+                              : std::string("the peer uses another protocol");
         if (why.empty()) {
           *peer = hello.address;
           note_speaking(hello.address);
@@ -145,14 +147,14 @@ void Mesh::tell_refused(const std::string& peer, const std::string& why) {
 // Why this is nobody to talk to; empty: it is.
 std::string Mesh::refuse(const Hello& hello, const PeerConnection& connection) const {
   if (hello.protocol != protocol_version)
-    return "it speaks version " + std::to_string(hello.protocol) + " of the protocol, " + address_ +
-           " speaks " + std::to_string(protocol_version);
+    return "the peer uses version " + std::to_string(hello.protocol) + " of the protocol, " +
+           address_ + " uses " + std::to_string(protocol_version);
   if (hello.cluster != options_.cluster)
-    return "it is of the cluster '" + hello.cluster + "', " + address_ + " of '" +
+    return "the peer belongs to the cluster '" + hello.cluster + "', " + address_ + " to '" +
            options_.cluster + "'";
   if (!hello.address.empty() &&
       !connection.stream().certificate_names(net::split_address(hello.address).host))
-    return "its certificate does not name " + net::split_address(hello.address).host;
+    return "the peer's certificate does not name " + net::split_address(hello.address).host;
   return {};
 }
 
@@ -237,7 +239,8 @@ void Mesh::greet_peer(const std::string& address,
         Refusal refusal;
         Decoder decoder(payload);
         decoder(refusal);
-        if (const auto open = weak.lock()) open->close(address + " refuses: " + refusal.why);
+        if (const auto open = weak.lock())
+          open->close(address + " refused the connection: " + refusal.why);
       },
       [this, address](const std::string& ended) {
         if (!ended.empty()) lost(address, ended);  // else it was closed here

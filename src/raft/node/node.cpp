@@ -100,10 +100,10 @@ struct Node::Impl {
 
 Result<Node> Node::start(NodeOptions options) {
   if (options.heartbeat.count() < 1)
-    return Error(Errc::invalid_argument, "NodeOptions::heartbeat must be 1 ms at least");
+    return Error(Errc::invalid_argument, "NodeOptions::heartbeat must be at least 1 ms");
   if (options.election < 2 * options.heartbeat)
     return Error(Errc::invalid_argument,
-                 "NodeOptions::election must be twice NodeOptions::heartbeat at least");
+                 "NodeOptions::election must be at least twice NodeOptions::heartbeat");
   if (auto valid = check_name("NodeOptions::cluster", options.cluster); !valid)
     return valid.error();
   if (auto valid = net::check_address("NodeOptions::listen", options.listen, 0); !valid)

@@ -85,7 +85,7 @@ bool PeerConnection::take_messages() {
     std::memcpy(head.data(), in_.data() + at, head_bytes);
     const auto [envelope_size, payload_size, check] = head;
     if (std::size_t{envelope_size} + payload_size > bytes_max()) {
-      close("a message that is too large, or not ours");
+      close("received a message that is too large or of another protocol");
       return false;
     }
     const std::size_t size = head_bytes + envelope_size + payload_size;

@@ -22,8 +22,9 @@ inline Result<void> allow_plain_text(const auto& endpoints) {
     return one.address().is_loopback();
   };
   if (std::all_of(endpoints.begin(), endpoints.end(), is_local)) return {};
-  return Error(Errc::invalid_argument,
-               "it is on another machine: give certificates for TLS, or say insecure");
+  return Error(
+      Errc::invalid_argument,
+      "the peer is on another machine; configure TLS certificates or set the insecure option");
 }
 
 }  // namespace varve::inline v0::raft

@@ -21,7 +21,8 @@ Result<ReplicaPoint> go_to_end(const ReplicaLog& log, PersistentState& state) {
     if (!read) return read.error();
     if (read->entries.empty())
       return Error(Errc::corrupt, "the log ends at entry " + std::to_string(log.end().index) +
-                                      ", this replica had all up to " + std::to_string(at.index));
+                                      ", but this replica has committed up to entry " +
+                                      std::to_string(at.index));
     for (const ReplicaEntry& entry : read->entries) {
       state.index_term = entry.epoch.value;
       if (auto members = entry.records == 0 ? decode_change(entry.body) : std::nullopt)
@@ -49,7 +50,7 @@ Result<Stopped> open_stopped(const std::filesystem::path& directory) {
   // reader can ask for no barrier.
   options.access = Access::read_only;
   if (const auto log = Log::open(directory, options); log && log->read_barrier({}))
-    return refuse("it is no replica");
+    return refuse("the log is not a replica");
   auto idle = std::make_shared<Idle>();
   options.access = Access::read_write;
   options.replicator = idle;
@@ -58,9 +59,10 @@ Result<Stopped> open_stopped(const std::filesystem::path& directory) {
   Stopped stopped{std::move(idle), *std::move(log)};
   Decoder decoder(stopped.idle->log().saved());
   decoder(stopped.state);
-  if (!decoder.done()) return refuse("it belongs to no group yet");
+  if (!decoder.done()) return refuse("the replica does not belong to a group yet");
   if (stopped.state.begins)
-    return refuse("this replica lacked so much that it was about to begin anew");
+    return refuse(
+        "this replica was resynchronizing and has an incomplete log; recover another replica");
   return stopped;
 }
 
@@ -77,14 +79,15 @@ Result<void> make_alone(ReplicaLog& log, PersistentState& state, const std::stri
   const ReplicaPoint at = *end;
   std::erase_if(state.members, [&](const Member& member) { return member.id != state.id; });
   if (state.members.size() != 1)
-    return Error(Errc::invalid_argument, "this replica is no member of its group");
+    return Error(Errc::invalid_argument,
+                 "this replica is not a member of its group; recover another replica");
   Member& self = state.members.front();
   self.role = MemberRole::voter;
   if (!address.empty()) self.address = address;
   state.index = state.configuration_index = at.index;
   state.offset = at.offset.value;
   if (state.term == term_max)
-    return Error(Errc::invalid_argument, "the replica has had the last epoch that there is");
+    return Error(Errc::invalid_argument, "the replica has reached the maximum epoch");
   state.enter(state.term + 1);
   state.group += state.id;  // another one: what is left of the old group is not to be heard here
   return log.save(encode(state));

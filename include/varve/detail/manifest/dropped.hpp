@@ -124,8 +124,10 @@ inline Result<void> remove_in_the_way(StorageBackend& storage, Manifest& manifes
   manifest.forget_dropped(gone);
   for (const DroppedSegment& left : manifest.dropped)
     if (left.base_offset >= end_offset && storage.stat(segment_name({left.base_offset})))
-      return Error(std::make_error_code(std::errc::io_error),
-                   segment_name({left.base_offset}) + ": it cannot be removed");
+      return Error(
+          std::make_error_code(std::errc::io_error),
+          segment_name({left.base_offset}) +
+              ": cannot delete this obsolete segment; check the permissions of the directory");
   return {};
 }
 

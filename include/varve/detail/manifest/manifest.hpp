@@ -287,15 +287,15 @@ inline const char* inconsistency(const Manifest& manifest) {
         segment.base_position > position_max || segment.end_position % frame_alignment != 0 ||
         !has_extent ||
         next_id_after(manifest.next_segment_id, segment.id) != manifest.next_segment_id)
-      return "a segment's entry makes no sense";
+      return "a segment entry is invalid";
     if (segment.is_compacted() && !segment.sealed) return "a compacted segment is not sealed";
     if (segment.replaced && (!segment.is_compacted() || segment.replaced->span > position_max))
-      return "what a segment replaced makes no sense";
+      return "the entry of a compacted segment is invalid";
     if (i > 0 && manifest.segments[i - 1].end_offset != segment.base_offset)
       return "segments are out of order";
   }
   if (manifest.clean && !ends_as_closed(manifest))
-    return "its fields disagree about where the log ends";
+    return "the end of the log does not match the last segment";
   std::vector<std::uint64_t> ids;
   ids.reserve(manifest.segments.size());
   for (const SegmentMeta& segment : manifest.segments) ids.push_back(segment.id);
@@ -377,9 +377,10 @@ inline Result<Manifest> decode_manifest(Bytes file) {
     return bad_manifest("not a manifest");
   if (checksum(file.first(file.size() - manifest_check_bytes)) !=
       load_le<std::uint64_t>(at + file.size() - manifest_check_bytes))
-    return bad_manifest("it does not match its check");
+    return bad_manifest("checksum mismatch");
   VARVE_TRY(check_version(file, "MANIFEST", "format"));
-  if (load_le<std::uint32_t>(at + 12) != file.size()) return bad_manifest("its size is wrong");
+  if (load_le<std::uint32_t>(at + 12) != file.size())
+    return bad_manifest("the recorded size does not match the file size");
 
   const auto epochs = load_le<std::uint32_t>(at + 60);
   const auto segments = load_le<std::uint32_t>(at + 64);
@@ -390,7 +391,7 @@ inline Result<Manifest> decode_manifest(Bytes file) {
                          segments * std::uint64_t{manifest_segment_bytes} +
                          dropped * std::uint64_t{manifest_dropped_bytes} +
                          compacted * std::uint64_t{manifest_replaced_bytes})
-    return bad_manifest("its counts do not fit its size");
+    return bad_manifest("the entry counts do not match the file size");
 
   Manifest manifest;
   manifest.log = {load_le<std::uint64_t>(at + 16), load_le<std::uint64_t>(at + 24)};
@@ -421,7 +422,7 @@ inline Result<Manifest> decode_manifest(Bytes file) {
     segment = std::find_if(segment, manifest.segments.end(),
                            [&](const SegmentMeta& one) { return one.id == id; });
     if (segment == manifest.segments.end())
-      return bad_manifest("what a segment replaced makes no sense");
+      return bad_manifest("the entry of a compacted segment is invalid");
     segment->replaced = Replaced{load_le<std::uint64_t>(at + 8), load_le<std::uint64_t>(at + 16),
                                  load_le<std::uint64_t>(at + 24)};
     ++segment;
@@ -435,11 +436,12 @@ inline Result<std::optional<Manifest>> load_manifest(StorageBackend& storage) {
   if (!file) {
     if (is_missing(file.error())) return std::optional<Manifest>();
     if (file.error().code() == std::errc::too_many_symbolic_link_levels)
-      return bad_manifest("a symbolic link stands where a file of the log belongs");
+      return bad_manifest(
+          "a symbolic link is in the place of a log file; move it out of the directory");
     return file.error();
   }
   VARVE_TRY_ASSIGN(const std::uint64_t size, (*file)->size());
-  if (size > manifest_bytes_max) return bad_manifest("it is far too large");
+  if (size > manifest_bytes_max) return bad_manifest("the file is too large to be a manifest");
   std::vector<std::byte> bytes(static_cast<std::size_t>(size));
   VARVE_TRY_ASSIGN(const std::size_t read, (*file)->read_at({0}, bytes));
   bytes.resize(read);
@@ -464,7 +466,7 @@ inline Result<void> store_manifest(StorageBackend& storage, const Manifest& mani
     auto synced = storage.sync_names();
     if (!synced && is_transient(synced.error())) {  // too late to be that
       return Error(std::make_error_code(std::errc::io_error),
-                   "MANIFEST: its new version is in place but not durable (" +
+                   "MANIFEST: the new version is in place but not durable (" +
                        synced.error().message() + ")");
     }
     return synced;

@@ -127,7 +127,8 @@ inline Result<std::unique_ptr<StorageFile>> open_file(StorageBackend& storage, O
   auto file = storage.open(replica_name, mode);
   if (!file && is_missing(file.error()))
     return damaged(
-        "missing: this replica may have voted and acknowledged what it does not know of any more");
+        "missing, so this replica's votes are unknown; delete its directory and join the group "
+        "again");
   return file;
 }
 
@@ -140,7 +141,7 @@ struct Latest {
 
 inline Result<Latest> read_latest(const StorageFile& file) {
   VARVE_TRY_ASSIGN(const std::uint64_t size, file.size());
-  if (size < replica_state_bytes) return damaged("it was cut short");
+  if (size < replica_state_bytes) return damaged("the file is truncated");
   MediumSource medium(file, std::string(replica_name), size);
   VARVE_TRY_ASSIGN(const Bytes bytes, medium.at({0}, replica_state_bytes));
   std::optional<Latest> latest;
@@ -149,7 +150,7 @@ inline Result<Latest> read_latest(const StorageFile& file) {
     if (!copy || (latest && copy->generation <= latest->generation)) continue;
     latest = {copy->generation, i, {copy->state.begin(), copy->state.end()}};
   }
-  if (!latest) return damaged("neither of its two copies matches its check");
+  if (!latest) return damaged("checksum mismatch in both copies of the state");
   return *std::move(latest);
 }
 
@@ -196,9 +197,9 @@ inline Result<void> ReplicaState::map() {
 
 inline Result<void> ReplicaState::save(Bytes state) {
   if (state.size() > ReplicaLog::saved_bytes_max)
-    return Error(Errc::invalid_argument, "a replicator's state of " + std::to_string(state.size()) +
-                                             " bytes; the limit is " +
-                                             std::to_string(ReplicaLog::saved_bytes_max));
+    return Error(Errc::invalid_argument,
+                 "the replicator's state has " + std::to_string(state.size()) +
+                     " bytes; the limit is " + std::to_string(ReplicaLog::saved_bytes_max));
   std::vector<std::byte> copy(state.begin(), state.end());
   state_.swap(copy);
   return write_copies();

@@ -211,14 +211,14 @@ class TailClassifier {
            before->scan.far_end.position,
            {begin->predecessor_end},
            between,
-           "its last bytes are missing"},
+           "the end of the segment is missing"},
           i - 1);
     } else if (!between.empty() && before != nullptr && !before->scan.far_ended) {
       add({segment.meta.name(), {}, {}, between, "records before this segment are missing"});
     } else if (!between.empty()) {
       add({segment_name({expected_}), {}, {}, between, "the segment is missing"});
     } else if (start_.linked) {
-      add({segment.meta.name(), {}, {}, between, "it does not continue the segment before it"});
+      add({segment.meta.name(), {}, {}, between, "the segment does not follow the previous one"});
     }
   }
 
@@ -245,10 +245,11 @@ class TailClassifier {
       const Position from = tail_.back()->scan.end.position;
       const Position to = from + (verdict_.durable_position - reached_.next_position);
       const Damage damage{
-          tail_.back()->meta.name(), from, to, {end, end}, "durable bytes are blank"};
+          tail_.back()->meta.name(), from, to, {end, end}, "durable data was replaced by zeros"};
       verdict_.defects.push_back({damage, std::nullopt, true});
     } else if (start_.start_offset > expected_) {
-      Damage damage = file_damage(manifest_name, "durable segments after its last one are missing");
+      Damage damage =
+          file_damage(manifest_name, "durable segments are missing at the end of the log");
       damage.offsets = {end, {start_.start_offset}};
       verdict_.defects.push_back({std::move(damage), std::nullopt, true});
     }

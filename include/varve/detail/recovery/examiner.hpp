@@ -50,7 +50,7 @@ class Examiner {
     VARVE_TRY(read_manifest());
     VARVE_TRY(collect());
     if (speaks_of_others()) {
-      rebuild_manifest("an older copy: it lists segments that were replaced since");
+      rebuild_manifest("an older copy that lists segments which have since been replaced");
       found_.segments.clear();
       VARVE_TRY(collect());
     }
@@ -144,8 +144,8 @@ class Examiner {
     }
     if (!goes_on) return {};
     if (!manifest_changed()) {  // else a writer has just gone on
-      found_.damage.push_back(
-          file_damage(manifest_name, "an older copy: the log goes on after it"));
+      found_.damage.push_back(file_damage(
+          manifest_name, "an older copy: the log has records after the end that it lists"));
     }
     // What it says of the end is only what was durable when it was written.
     found_.manifest.clean = false;
@@ -177,7 +177,7 @@ class Examiner {
                                 end,
                                 end + frame_header_bytes,
                                 {},
-                                "the place of the next frame is blank"});
+                                "the end marker after the last frame is missing"});
     }
     return found == CleanEnd::more;
   }
@@ -249,7 +249,8 @@ class Examiner {
   Result<void> show_unreadable(const ExaminedSegment& segment) {
     if (!options_.visit) return {};
     if (!found_.manifest_rebuilt && manifest_changed())  // that it is gone may be no damage
-      return damage_error(segment.name(), "it was replaced meanwhile");
+      return damage_error(segment.name(),
+                          "the segment was replaced while it was being read; try again");
     stopped_ = !options_.visit(segment, nullptr);
     return {};
   }

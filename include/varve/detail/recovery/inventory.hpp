@@ -110,8 +110,8 @@ inline Result<Inventory> take_inventory(StorageBackend& storage) {
     }
     if (status.kind != FileKind::file) {
       inventory.misplaced.push_back(file_damage(
-          entry.name,
-          std::string(kind_name(status.kind)) + " stands where a file of the log belongs"));
+          entry.name, std::string(kind_name(status.kind)) +
+                          " is in the place of a log file; move it out of the directory"));
       continue;
     }
     if (const auto index = parse_offset_name(entry.name, index_suffix))

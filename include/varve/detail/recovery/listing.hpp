@@ -59,9 +59,10 @@ inline Result<std::vector<ScannedSegment>> list_segments(StorageBackend& storage
 
 // Why an unlisted segment cannot have been created after the manifest, or nullopt if it can.
 inline std::optional<Damage> check_unlisted(const Manifest& manifest, const SegmentMeta& meta) {
-  if (manifest.clean) return file_damage(meta.name(), "the log knows of no such segment");
+  if (manifest.clean) return file_damage(meta.name(), "the segment is not listed in the manifest");
   if (meta.id < manifest.next_segment_id)
-    return file_damage(meta.name(), "a segment that the log no longer has stands in its way");
+    return file_damage(meta.name(),
+                       "the segment is older than the manifest, which does not list it");
   return std::nullopt;
 }
 

@@ -60,7 +60,7 @@ inline Manifest new_manifest(const Options& options) {
 
 inline Error no_log(const StorageBackend& storage, const Inventory& inventory, const char* why) {
   std::string text = storage.describe() + ": " + why;
-  if (const std::string* name = inventory.first_foreign()) text += " (it holds '" + *name + "')";
+  if (const std::string* name = inventory.first_foreign()) text += " (found '" + *name + "')";
   return {Errc::not_a_log, std::move(text)};
 }
 
@@ -72,16 +72,19 @@ inline Result<void> check_manifest(const StorageBackend& storage, const Manifest
     return damage_error(first.file, first.what);
   }
   if (manifest != nullptr && manifest->salvaging)
-    return damage_error(std::string(manifest_name), "a salvage was interrupted: run it again");
+    return damage_error(std::string(manifest_name),
+                        "a salvage was interrupted; run `varve salvage` again");
   if (manifest != nullptr) return {};
   if (!inventory.segments.empty())
-    return damage_error(std::string(manifest_name), "missing, although there are segments");
+    return damage_error(std::string(manifest_name),
+                        "missing, although there are segments; run `varve salvage` to rebuild it");
   if (inventory.has_replica_state)
     return damage_error(std::string(manifest_name),
-                        "missing, although there is a replica's state: remove the directory, and "
-                        "have the others give it what they have");
+                        "missing from a replica; delete the directory and join the group "
+                        "again to resynchronize");
   if (inventory.first_foreign() != nullptr)
-    return no_log(storage, inventory, "not a log, and not empty");
+    return no_log(storage, inventory,
+                  "not a log, and not empty; create the log in an empty directory");
   return {};
 }
 
@@ -90,7 +93,7 @@ inline Result<void> check_vacant(const StorageBackend& storage, const Inventory&
                                  const Options& options) {
   VARVE_TRY(check_manifest(storage, nullptr, inventory));
   if (options.create) return {};
-  return no_log(storage, inventory, "there is no log here, and none is to be made");
+  return no_log(storage, inventory, "there is no log here, and Options::create is false");
 }
 
 // ---- for reading -------------------------------------------------------------------------------
@@ -181,8 +184,8 @@ inline Result<Recovered> create_log(StorageBackend& storage, const Options& opti
 inline Error refusal(const Survey& found) {
   std::string text = describe(found.lost.front());
   if (found.lost.size() > 1)
-    text += "; and " + std::to_string(found.lost.size() - 1) + " more damaged places";
-  text += ". Nothing was changed; the log can be read (Access::read_only) or salvaged";
+    text += "; and " + std::to_string(found.lost.size() - 1) + " more damaged ranges";
+  text += ". Nothing was changed. Read the log with Access::read_only, or run `varve salvage`";
   return {Errc::corrupt, std::move(text)};
 }
 
@@ -300,10 +303,11 @@ inline Result<void> check_replicator(const StorageBackend& storage, const Manife
       Errc::invalid_argument,
       storage.describe() +
           (manifest.replicated
-               ? ": the log is a replica: open it with its replicator, or for reading"
-               : ": the log has records that no replicator knows of. To replicate them, "
+               ? ": the log is a replica; open it with Options::replicator or Access::read_only"
+               : ": Options::replicator is set, but the log has unreplicated records. To replicate "
+                 "them, "
                  "append them to a new log that is opened with the replicator. If this log "
-                 "does not begin at offset 0, they get other offsets there"));
+                 "does not start at offset 0, their offsets will change"));
 }
 
 inline Result<void> check_place(StorageBackend& storage, const Options& options) {
@@ -373,8 +377,8 @@ inline Result<Recovered> recover_for_writing(StorageBackend& storage, const Opti
   if (!found.lost.empty() && !found.bridged) return refusal(found);
   if (!found.torn.empty() && options.recovery == Recovery::fail_on_any_damage) {
     return Error(Errc::corrupt, describe(found.torn.front()) +
-                                    "; nothing durable is lost, but Recovery::fail_on_any_damage "
-                                    "refuses it: open once with Recovery::drop_torn_tail");
+                                    "; no durable data is lost, but Recovery::fail_on_any_damage "
+                                    "refuses a torn tail; open once with Recovery::drop_torn_tail");
   }
   VARVE_TRY(name_all_compacted(storage, *manifest, found.inventory));
 

@@ -157,10 +157,11 @@ class Surveyor {
     if (found == CleanEnd::good) return {};
     return damage_error(
         segment.file->name,
-        std::string(found == CleanEnd::blank ? "it ends before" : "it goes on after") +
-            " position " + std::to_string(segment.meta.end_position) +
-            ", where it was closed by what " + std::string(manifest_name) +
-            " says: one of them is an older copy");
+        std::string(found == CleanEnd::blank ? "the segment ends before"
+                                             : "the segment continues after") +
+            " position " + std::to_string(segment.meta.end_position) + ", which " +
+            std::string(manifest_name) +
+            " lists as its end, so one of the two is an older copy; run `varve salvage`");
   }
 
   Result<void> open(TailSegment& segment, std::optional<std::uint64_t> id) {
