@@ -7,9 +7,9 @@
 
 #include "command.hpp"
 #include "log_dir.hpp"
-#include "raft/certificates.hpp"
 #include "raft/trio.hpp"
 #include "support/catch.hpp"
+#include "support/certificates.hpp"
 #include "varve/faulty_storage.hpp"
 #include "varve/memory_storage.hpp"
 
