@@ -42,7 +42,7 @@ inline Result<void> require_free(const Directory& directory, std::uint64_t bytes
   return Error(Errc::no_space, path + ": the copy-on-write file system has " +
                                    std::to_string(available) + " bytes free and " +
                                    std::to_string(bytes) +
-                                   " are needed; free disk space or truncate the log");
+                                   " are needed; free disk space or run `varve trim`");
 }
 
 }  // namespace varve::inline v0::detail
