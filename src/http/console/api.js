@@ -1,0 +1,52 @@
+// The HTTP API, as far as the console uses it. Paths are relative, so a proxy may add a prefix.
+
+/**
+ * @typedef {string | {base64: string} | null} Data
+ * @typedef {{name: string, partition_count: number, partitions_offline: number, size_bytes: number,
+ *   record_count: number, records_in: number, bytes_in: number, bytes_out: number}} Topic
+ * @typedef {{partition: number, start_offset: number, end_offset: number, size_bytes: number,
+ *   error?: string}} Partition
+ * @typedef {{name: string, value: string, is_default: boolean, help: string}} Setting
+ * @typedef {Topic & {partitions: Partition[], config: Setting[]}} TopicDetail
+ * @typedef {{partition: number, offset: number, timestamp: string | number, key: Data, value: Data,
+ *   headers: {name: Data, value: Data}[]}} LogRecord
+ * @typedef {{records: LogRecord[], next_offset: number, start_offset: number,
+ *   end_offset: number}} RecordPage
+ * @typedef {{name: string, state: string, member_count: number, lag: number}} Group
+ * @typedef {{id: string, client_id: string, host: string,
+ *   assignment: {topic: string, partition: number}[]}} Member
+ * @typedef {{topic: string, partition: number, offset: number, end_offset: number,
+ *   lag: number}} GroupOffset
+ * @typedef {Group & {members: Member[], offsets: GroupOffset[]}} GroupDetail
+ */
+
+/** @param {string} name */
+export const topicPath = (name) => `v1/topics/${encodeURIComponent(name)}`;
+
+/**
+ * Returns the parsed reply, or throws an Error whose message can be shown.
+ * @param {string} path
+ * @param {{method?: string, body?: object, signal?: AbortSignal}} [options]
+ * @returns {Promise<any>}
+ */
+export async function request(path, { method = 'GET', body, signal } = {}) {
+  // fetch refuses a base URL that has a user name in it.
+  const url = new URL(path, location.origin + location.pathname);
+  const response = await fetch(url, {
+    method,
+    signal,
+    headers: body ? { 'Content-Type': 'application/json' } : {},
+    body: body && JSON.stringify(body),
+  }).catch(() => {
+    throw new Error('Cannot reach the server. Check that it is running.');
+  });
+  const reply = response.status === 204 ? {} : await response.json().catch(() => null);
+  if (response.ok && reply) return reply;
+  throw new Error(reply?.error?.message ?? `Unexpected reply with status ${response.status}.`);
+}
+
+/** @type {(signal: AbortSignal) => Promise<Topic[]>} */
+export const listTopics = async (signal) => (await request('v1/topics', { signal })).topics;
+
+/** @type {(signal: AbortSignal) => Promise<Group[]>} */
+export const listGroups = async (signal) => (await request('v1/groups', { signal })).groups;

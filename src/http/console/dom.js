@@ -1,0 +1,108 @@
+// Building blocks of the pages. Strings always become text nodes, never markup.
+import { visible } from './format.js';
+
+/** @typedef {Node | string} Child */
+
+/**
+ * @template {keyof HTMLElementTagNameMap} Tag
+ * @param {Tag} tag
+ * @param {Record<string, string>} attributes
+ * @param {...Child} children
+ * @returns {HTMLElementTagNameMap[Tag]}
+ */
+export function h(tag, attributes = {}, ...children) {
+  const element = document.createElement(tag);
+  for (const [name, value] of Object.entries(attributes)) element.setAttribute(name, value);
+  for (const child of children) element.append(typeof child === 'string' ? visible(child) : child);
+  return element;
+}
+
+/** @type {(text: string, action: () => unknown, style?: string) => HTMLButtonElement} */
+export function button(text, action, style = '') {
+  const element = h('button', { type: 'button', class: style }, text);
+  element.addEventListener('click', action);
+  return element;
+}
+
+/** @type {(name: string, options: string[][]) => HTMLSelectElement} */
+export const select = (name, options) =>
+  h('select', { name }, ...options.map(([value, text]) => h('option', { value }, text)));
+
+/** @type {(section: string, name: string) => HTMLElement} */
+export const link = (section, name) =>
+  h('a', { href: `#/${section}/${encodeURIComponent(name)}` }, name);
+
+/** @type {(text: string, style: string) => HTMLElement} */
+export const badge = (text, style) => h('span', { class: `badge ${style}` }, text);
+
+/** @type {(...children: Child[]) => HTMLElement} */
+export const stack = (...children) => h('div', { class: 'stack' }, ...children);
+
+/** @type {(title: string, ...actions: Child[]) => HTMLElement} */
+export const heading = (title, ...actions) =>
+  h('header', { class: 'row' }, h('h1', { class: 'grow' }, title), ...actions);
+
+/** @type {(title: string, content: Child) => HTMLElement} */
+export const card = (title, content) =>
+  h('section', { class: 'card' }, title && h('h2', {}, title), content);
+
+/** @type {(title: string, advice: string) => HTMLElement} */
+export const notice = (title, advice) =>
+  h('div', { class: 'notice' }, h('strong', {}, title), advice);
+
+export const loading = () => h('div', { class: 'notice loading', role: 'status' }, 'Loading…');
+
+/** @param {unknown} error */
+export const errorBox = (error) =>
+  h('div', { class: 'alert', role: 'alert' }, error instanceof Error ? error.message : String(error));
+
+/** @param {Record<string, Child>} values */
+export const stats = (values) =>
+  h('div', { class: 'stats' }, ...Object.entries(values).map(([name, value]) =>
+    h('div', { class: 'card padded' }, h('span', { class: 'muted' }, name), h('strong', {}, value))));
+
+/**
+ * @template Row
+ * @param {Row[]} rows
+ * @param {{title: string, cell: (row: Row) => Child, numeric?: boolean}[]} columns
+ */
+export function table(rows, columns) {
+  const shown = rows.slice(0, 1000);
+  const styles = columns.map((column) => ({ class: column.numeric ? 'numeric' : '' }));
+  return h('div', {},
+    h('table', {},
+      h('thead', {}, h('tr', {}, ...columns.map((column, i) => h('th', styles[i], column.title)))),
+      h('tbody', {}, ...shown.map((row) =>
+        h('tr', {}, ...columns.map((column, i) => h('td', styles[i], column.cell(row))))))),
+    shown.length < rows.length
+      ? h('div', { class: 'padded muted' }, `Showing ${shown.length} of ${rows.length}.`) : '');
+}
+
+/**
+ * Replaces the content unless it is unchanged, so that a refresh keeps the focus and selection.
+ * @type {(parent: HTMLElement, content: Node) => void}
+ */
+export function show(parent, content) {
+  if (!content.isEqualNode(parent.firstChild)) parent.replaceChildren(content);
+}
+
+/**
+ * Calls `refresh` every two seconds until the signal aborts. The returned element shows that the
+ * first call is in progress, or the error of the last one.
+ * @type {(signal: AbortSignal, refresh: () => Promise<void>) => HTMLElement}
+ */
+export function poll(signal, refresh) {
+  const status = stack(loading());
+  const run = async () => {
+    if (signal.aborted) return;
+    try {
+      await refresh();
+      status.replaceChildren();
+    } catch (error) {
+      show(status, errorBox(error));
+    }
+    setTimeout(run, document.hidden ? 10_000 : 2000);
+  };
+  run();
+  return status;
+}

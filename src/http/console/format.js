@@ -1,0 +1,69 @@
+// Numbers, times and record contents as text.
+
+/** @param {number} value */
+export const count = (value) => value.toLocaleString('en', { maximumFractionDigits: 1 });
+
+/** @param {number} bytes */
+export function size(bytes) {
+  const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'];
+  const power = Math.min(Math.floor(Math.log2(Math.max(bytes, 1)) / 10), units.length - 1);
+  return `${count(power ? bytes / 1024 ** power : Math.round(bytes))} ${units[power]}`;
+}
+
+/**
+ * Local time, with milliseconds.
+ * @param {string | number} timestamp
+ */
+export function time(timestamp) {
+  const utc = new Date(timestamp);
+  const local = new Date(utc.getTime() - utc.getTimezoneOffset() * 60_000);
+  if (Number.isNaN(local.getTime())) return `${timestamp} ms`;
+  return local.toISOString().replace('T', ' ').replace('Z', '');
+}
+
+/**
+ * Shows control characters and direction overrides, which could disguise a text, as escapes.
+ * @param {string} text
+ */
+export const visible = (text) =>
+  text.replace(/(?![\n\r\t])[\p{Cc}\p{Bidi_Control}]/gu,
+    (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`);
+
+/**
+ * The text of a key, value or header; binary data in hexadecimal.
+ * @param {import('./api.js').Data} data
+ * @param {number} [limit] the most characters or bytes to convert
+ */
+export function dataText(data, limit = Infinity) {
+  if (data === null) return 'null';
+  if (typeof data === 'string') return data.slice(0, limit);
+  return Array.from(atob(data.base64).slice(0, limit),
+    (byte) => byte.charCodeAt(0).toString(16).padStart(2, '0')).join(' ');
+}
+
+/**
+ * Indents a JSON object or array token by token, because parsing would round large numbers.
+ * @param {string} text
+ * @returns {{text: string, kind: string}[] | null} null if it is not one, or too large to format
+ */
+export function jsonTokens(text) {
+  try {
+    if (text.length > 200_000 || !/^\s*[[{]/.test(text) || !JSON.parse(text)) return null;
+  } catch {
+    return null;
+  }
+  const tokens = text.match(/"(?:[^"\\]|\\.)*"|\{\s*\}|\[\s*\]|[{}[\],:]|[^\s{}[\],:"]+/g) ?? [];
+  let depth = 0;
+  const newline = () => '\n' + '  '.repeat(Math.min(depth, 20));
+  return tokens.map((token, i) => {
+    if (token === '{' || token === '[') depth += 1;
+    if (token === '}' || token === ']') {
+      depth -= 1;
+      return { text: newline() + token, kind: '' };
+    }
+    if (token === '{' || token === '[' || token === ',') return { text: token + newline(), kind: '' };
+    if (token === ':') return { text: ': ', kind: '' };
+    if (token[0] !== '"') return { text: token, kind: 'json-literal' };
+    return { text: token, kind: tokens[i + 1] === ':' ? 'json-name' : 'json-string' };
+  });
+}

@@ -1,0 +1,42 @@
+// Shows the page that the URL's fragment names, such as #/topics/orders/settings.
+import { request } from './api.js';
+import { card, h, notice } from './dom.js';
+import { groupPage, groupsPage } from './groups.js';
+import { overviewPage } from './overview.js';
+import { topicPage, topicsPage } from './topics.js';
+
+let current = new AbortController();
+
+function pathOfFragment() {
+  try {
+    return location.hash.split('/').slice(1).filter(Boolean).map(decodeURIComponent);
+  } catch {
+    return ['not found'];
+  }
+}
+
+/** @type {(signal: AbortSignal, path: string[]) => HTMLElement} */
+function page(signal, [section, name, tab]) {
+  if (!section) return overviewPage(signal);
+  if (section === 'topics') return name ? topicPage(signal, name, tab) : topicsPage(signal);
+  if (section === 'groups') return name ? groupPage(signal, name) : groupsPage(signal);
+  return card('', notice('Page not found', 'Choose a section from the menu.'));
+}
+
+function navigate() {
+  current.abort();
+  current = new AbortController();
+  const path = pathOfFragment();
+  document.title = [...path.slice(0, 2).reverse(), 'varve'].join(' · ');
+  for (const item of document.querySelectorAll('[data-section]')) {
+    item.ariaCurrent = item.getAttribute('data-section') === (path[0] ?? '') ? 'page' : null;
+  }
+  document.getElementById('page')?.replaceChildren(page(current.signal, path));
+}
+
+addEventListener('hashchange', navigate);
+navigate();
+request('v1/broker').then(
+  (broker) => document.getElementById('identity')?.append(
+    h('div', {}, broker.principal), h('div', {}, `varve ${broker.version}`)),
+  () => {}); // The page itself reports a server that cannot be reached.

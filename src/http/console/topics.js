@@ -1,0 +1,104 @@
+// The list of topics, and the page of one topic.
+import { listTopics, request, topicPath } from './api.js';
+import { createTopic, deleteTopic, produceRecord } from './dialogs.js';
+import { badge, button, card, h, heading, link, notice, poll, show, stack, stats, table } from './dom.js';
+import { count, size } from './format.js';
+import { RecordBrowser } from './record_browser.js';
+import { Throughput } from './throughput.js';
+
+/**
+ * @typedef {import('./api.js').Topic} Topic
+ * @typedef {import('./api.js').TopicDetail} TopicDetail
+ */
+
+/** @param {Topic[]} topics */
+export function topicTable(topics) {
+  if (!topics.length) return notice('No topics yet', 'Create one, or produce to it with any client.');
+  return table(topics, [
+    {
+      title: 'Name',
+      cell: (topic) => h('span', {}, link('topics', topic.name), ' ',
+        topic.partitions_offline ? badge(`${topic.partitions_offline} offline`, 'bad') : ''),
+    },
+    { title: 'Partitions', numeric: true, cell: (topic) => count(topic.partition_count) },
+    { title: 'Records', numeric: true, cell: (topic) => count(topic.record_count) },
+    { title: 'Size', numeric: true, cell: (topic) => size(topic.size_bytes) },
+  ]);
+}
+
+/** @param {AbortSignal} signal */
+export function topicsPage(signal) {
+  const search = h('input', { type: 'search', placeholder: 'Filter by name', 'aria-label': 'Filter by name' });
+  const list = stack();
+  /** @type {Topic[]} */
+  let topics = [];
+  const render = () => {
+    const wanted = search.value.trim().toLowerCase();
+    const shown = topics.filter((topic) => topic.name.toLowerCase().includes(wanted));
+    show(list, card('', topics.length && !shown.length
+      ? notice('No topic matches', 'Change the filter.') : topicTable(shown)));
+  };
+  search.addEventListener('input', render);
+  const status = poll(signal, async () => {
+    topics = await listTopics(signal);
+    render();
+  });
+  return stack(heading('Topics', search, button('Create topic', createTopic, 'primary')), status, list);
+}
+
+/** @param {TopicDetail} topic */
+const partitionTable = (topic) => card('', table(topic.partitions, [
+  { title: 'Partition', cell: (row) => `${row.partition}` },
+  { title: 'Status', cell: (row) => (row.error ? h('span', { class: 'bad' }, row.error) : badge('online', 'good')) },
+  { title: 'Start offset', numeric: true, cell: (row) => (row.error ? '' : count(row.start_offset)) },
+  { title: 'End offset', numeric: true, cell: (row) => (row.error ? '' : count(row.end_offset)) },
+  { title: 'Size', numeric: true, cell: (row) => size(row.size_bytes) },
+]));
+
+/** @param {TopicDetail} topic */
+const settingTable = (topic) => card('', !topic.config.length
+  ? notice('Settings are hidden', 'You need the DescribeConfigs permission on this topic.')
+  : table(topic.config, [
+    { title: 'Setting', cell: (row) => h('code', {}, row.name) },
+    { title: 'Value', cell: (row) => h('code', {}, row.value) },
+    { title: 'Source', cell: (row) => (row.is_default ? badge('default', 'muted') : badge('topic', 'good')) },
+    { title: 'Meaning', cell: (row) => h('span', { class: 'muted' }, row.help) },
+  ]));
+
+/** @type {(signal: AbortSignal, name: string, tab?: string) => HTMLElement} */
+export function topicPage(signal, name, tab = 'records') {
+  const [message, summary, content] = [stack(), stack(), stack()];
+  const throughput = new Throughput();
+  /** @type {TopicDetail} */
+  let topic;
+  /** @type {RecordBrowser | undefined} */
+  let browser;
+  const produce = button('Produce record', () => produceRecord(topic, ({ partition, offset }) => {
+    show(message, h('div', { class: 'success', role: 'status' },
+      `Stored in partition ${partition} at offset ${offset}.`));
+    setTimeout(() => message.replaceChildren(), 8000);
+    browser?.refresh();
+  }), 'primary');
+  produce.disabled = true;
+  const tabs = h('nav', { class: 'tabs', 'aria-label': 'Topic' },
+    ...['Records', 'Partitions', 'Settings'].map((title) => h('a', {
+      href: `#/topics/${encodeURIComponent(name)}/${title.toLowerCase()}`,
+      ...(title.toLowerCase() === tab ? { 'aria-current': 'page' } : {}),
+    }, title)));
+  const status = poll(signal, async () => {
+    topic = await request(topicPath(name), { signal });
+    produce.disabled = false;
+    throughput.add([topic]);
+    show(summary, stack(stats({
+      Partitions: count(topic.partition_count),
+      Records: count(topic.record_count),
+      Size: size(topic.size_bytes),
+    }), tabs.cloneNode(true)));
+    if (tab === 'partitions') show(content, stack(throughput.render(), partitionTable(topic)));
+    else if (tab === 'settings') show(content, settingTable(topic));
+    else if (browser) browser.update(topic);
+    else content.append((browser = new RecordBrowser(topic, signal)).element);
+  });
+  return stack(heading(name, button('Delete', () => deleteTopic(name), 'danger'), produce),
+    status, message, summary, content);
+}
