@@ -86,7 +86,7 @@ TEST_CASE("net: each timeout closes the connection with its own reason", "[net]"
   SECTION("write") {
     Site site({.stream = {.login_timeout = {}, .write_timeout = brief}});
     site.connect();
-    site.served.at(0)->stream->write(std::string(40'000'000, 'x'));
+    for (int i = 0; i < 40; ++i) site.served.at(0)->stream->write(std::string(1'000'000, 'x'));
     REQUIRE(site.run_until([&] { return site.served[0]->closed.has_value(); }));
     CHECK(site.served[0]->closed == net::Stream::write_expired);
   }
