@@ -44,7 +44,8 @@ Exit run_backup(const CopyCommand& command) {
 
 Exit run_restore(const CopyCommand& command) {
   return run(command, "restoring", [&](const Progress& progress) {
-    return restore(command.from, command.to, {.progress = progress});
+    return restore(command.from, command.to,
+                   {.progress = progress});
   });
 }
 

@@ -63,6 +63,7 @@ struct CompactCommand {
   std::optional<std::uint64_t> key_map_bytes{};
   std::optional<std::chrono::milliseconds> delete_retention{};
   std::optional<std::uint32_t> join_bytes{};  // nullopt: each segment stays one
+  bool all = false;
   bool dry_run = false;
   bool json = false;
 };

@@ -27,8 +27,8 @@ Flag add_json(Command& command, bool& json) {
   return command.flag("--json", json, "Print JSON, one object per line");
 }
 
-void add_dry_run(Command& command, bool& dry_run) {
-  command.flag("--dry-run", dry_run, "Report what would be deleted, and change nothing");
+Flag add_dry_run(Command& command, bool& dry_run) {
+  return command.flag("--dry-run", dry_run, "Report what would be deleted, and change nothing");
 }
 
 void add_input_format(Command& command, InputFormat& format) {

@@ -13,7 +13,7 @@ namespace varve::cli {
 
 void add_directory(Command& command, std::filesystem::path& directory);
 Flag add_json(Command& command, bool& json);
-void add_dry_run(Command& command, bool& dry_run);
+Flag add_dry_run(Command& command, bool& dry_run);
 
 // --key-separator, --raw, --json and --max-record-bytes.
 void add_input_format(Command& command, InputFormat& format);

@@ -1,4 +1,7 @@
 // varve compact: keeps only the latest record of each key.
+#include <algorithm>
+#include <string>
+
 #include <fmt/format.h>
 
 #include "codecs.hpp"
@@ -38,6 +41,19 @@ Offset sealed_end(const Log& log) {
   return end;
 }
 
+// Says why a compaction deleted nothing although the user may have expected it to.
+std::string why_incomplete(const Log& log, const CompactionReport& report) {
+  const Offset active = std::max(sealed_end(log), log.start_offset());
+  if (report.records_removed + report.tombstones_removed > 0 || active >= log.end_offset() ||
+      !log.recovery().lost.empty())
+    return {};
+  return fmt::format(
+      "note: offsets [{}, {}) are in the active segment, which is not compacted; {} "
+      "to include them",
+      active.value, log.end_offset().value,
+      report.dry_run ? "use --all instead of --dry-run" : "add --all");
+}
+
 }  // namespace
 
 Exit run(const CompactCommand& command) {
@@ -54,6 +70,8 @@ Exit run(const CompactCommand& command) {
   Result<Log> log = Log::open(command.directory, options);
   if (!log) return fail(log.error());
   if (!command.dry_run) complain_of_torn(log->recovery());
+  if (command.all)
+    if (const Result<Offset> rolled = log->roll(); !rolled) return fail(rolled.error());
   const Result<CompactionReport> report = [&] {
     ProgressLine progress("compacting");
     return log->compact({command.dry_run, [&](std::uint64_t done, std::uint64_t total) {
@@ -66,6 +84,10 @@ Exit run(const CompactCommand& command) {
     output.line(json_of(*report).dump());
   else
     print(*report, sealed_end(*log), output);
+  if (const std::string why = why_incomplete(*log, *report); !why.empty()) {
+    output.flush();
+    complain(why);
+  }
   if (const auto closed = log->close(); !closed) return output.finish(fail(closed.error()));
   return output.finish(fail_if_lost(log->recovery()));
 }

@@ -2,6 +2,7 @@
 #include <csignal>
 #include <exception>
 
+#include "client/commands.hpp"
 #include "command_line.hpp"
 #include "commands.hpp"
 #include "exit.hpp"
@@ -38,6 +39,7 @@ void add_commands(Command& varve) {
   add_pin_commands(varve);
   add_bench_command(varve);
   add_serve_command(varve);
+  add_client_commands(varve);
 #ifdef VARVE_CLI_RAFT
   add_cluster_commands(varve);
 #endif

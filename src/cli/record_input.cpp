@@ -22,7 +22,7 @@ bool is_utf16(std::string_view start) {
 
 // Why a key is probably not the one that the user means; empty if it looks right.
 std::string_view key_oddity(std::string_view key) {
-  if (key.empty()) return {};
+  if (key.empty()) return "is empty";
   const auto padding = [](char c) { return c == ' ' || c == '\t'; };
   if (padding(key.front()) || padding(key.back()) || key.starts_with("\xC2\xA0") ||
       key.ends_with("\xC2\xA0"))

@@ -236,7 +236,12 @@ Result<void> read_json_headers(JsonRecord& record, ParsedJson& headers) {
 Result<void> read_json_timestamp(JsonRecord& record, const ParsedJson& json) {
   if (json.is_null()) return {};
   if (json.is_string() && json.get_ref<const std::string&>().size() <= 64) {
-    const Result<Timestamp> time = parse_rfc3339(json.get_ref<const std::string&>());
+    // SQL databases write a space for the T, and strftime writes a zone without a colon.
+    auto text = json.get<std::string>();
+    if (text.size() > 10 && text[10] == ' ') text[10] = 'T';
+    if (text.size() > 19 && text.find_last_of("+-") == text.size() - 5)
+      text.insert(text.size() - 2, ":");
+    const Result<Timestamp> time = parse_rfc3339(text);
     if (time) record.timestamp = *time;
   } else if (json.is_number_integer() &&
              (!json.is_number_unsigned() || json.get<std::uint64_t>() <= INT64_MAX)) {

@@ -62,3 +62,16 @@ TEST_CASE("cli: compact leaves it to retention what each segment holds, unless t
   CHECK(segments().size() == 2);
   CHECK(lines_of(run_varve({"read", dir.path()}).out).size() == 4000);
 }
+
+TEST_CASE("cli: compact says why it left the active segment, and --all includes it",
+          "[cli][compaction]") {
+  const LogDir dir;
+  run_varve({"append", dir.path(), "--key-separator", "="}, "a=1\nb=2\nb=3\na=4\nc=5\n");
+  const Outcome sealed_only = run_varve({"compact", dir.path()});
+  check_complaint(sealed_only, ok);
+  CHECK_THAT(sealed_only.err, Catch::Contains("[0, 5)") && Catch::Contains("--all"));
+  const Outcome all = run_varve({"compact", dir.path(), "--all", "--json"});
+  CHECK(all.err.empty());
+  CHECK(json_of(all)["records_removed"] == 2);
+  CHECK(run_varve({"read", dir.path()}).out == "3\n4\n5\n");
+}

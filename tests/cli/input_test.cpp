@@ -149,3 +149,12 @@ TEST_CASE("cli: a terminal shows control characters as text, a pipe gets the byt
     CHECK_THAT(run_on_terminal(command), Contains("\\x1b[2J") && !Contains("\033[2J"));
   CHECK_THAT(run_on_terminal({"--help"}), !Contains("\\n"));
 }
+
+TEST_CASE("cli: --from -N counts records, not the gaps that compaction left", "[cli][read]") {
+  const LogDir dir;
+  run_varve({"append", dir.path(), "--key-separator", "="}, "a=1\nb=2\nc=3\nd=4\nd=5\nd=6\nd=7\n");
+  REQUIRE(run_varve({"compact", dir.path(), "--all"}).exit == ok);
+  CHECK(run_varve({"read", dir.path(), "--from", "-1"}).out == "7\n");
+  CHECK(run_varve({"read", dir.path(), "--from", "-3"}).out == "2\n3\n7\n");
+  CHECK(run_varve({"read", dir.path(), "--from", "-5"}).out == "1\n2\n3\n7\n");
+}

@@ -44,6 +44,9 @@ TEST_CASE("cli: a JSON record may be written by hand", "[cli][json]") {
   REQUIRE(record.headers.size() == 1);
   CHECK(record.headers[0].name == "a");
   CHECK(record.headers[0].value.value() == "1");
+  const auto dated =
+      cli::parse_record_json(R"({"value":"","timestamp":"1970-01-01 01:00:00+0100"})");
+  CHECK((dated.value().timestamp == varve::Timestamp()));
 }
 
 TEST_CASE("cli: JSON that would lose data is refused with the cause", "[cli][json]") {

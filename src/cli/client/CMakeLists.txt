@@ -1,0 +1,31 @@
+# The commands that connect to a broker: topic, group, produce, consume, acl and user.
+if(NOT VARVE_WITH_KAFKA)
+  return()
+endif()
+
+find_package(OpenSSL 3 REQUIRED)
+find_package(RdKafka REQUIRED)
+
+add_library(
+  varve_cli_client OBJECT
+  acl.cpp
+  client.cpp
+  connection.cpp
+  consume.cpp
+  group.cpp
+  positions.cpp
+  produce.cpp
+  report.cpp
+  scram.cpp
+  topic.cpp
+  user.cpp
+  wire_client.cpp)
+target_include_directories(varve_cli_client PRIVATE "${PROJECT_SOURCE_DIR}/src")
+target_link_libraries(varve_cli_client PRIVATE varve::core fmt::fmt nlohmann_json::nlohmann_json
+                                               OpenSSL::SSL RdKafka::rdkafka)
+target_compile_definitions(varve_cli_client PRIVATE VARVE_CLI_CLIENT)
+set_target_properties(varve_cli_client PROPERTIES CXX_EXTENSIONS OFF)
+varve_set_warnings(varve_cli_client)
+
+target_link_libraries(varve_cli_parts PRIVATE varve_cli_client)
+target_compile_definitions(varve_cli_parts PUBLIC VARVE_CLI_CLIENT)

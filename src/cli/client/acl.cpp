@@ -1,0 +1,294 @@
+// varve acl create, list and delete.
+#include "varve/auth/acl.hpp"
+
+#include <algorithm>
+#include <array>
+#include <sstream>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "cli/parse.hpp"
+#include "commands.hpp"
+#include "wire_client.hpp"
+
+namespace varve::cli {
+namespace {
+
+using auth::Acl;
+using auth::AclFilter;
+using auth::Operation;
+using auth::PatternType;
+using auth::Permission;
+using auth::ResourceType;
+
+constexpr WireClient::Api describe_acls{29, 2};
+constexpr WireClient::Api create_acls{30, 2};
+constexpr WireClient::Api delete_acls{31, 2};
+
+// Indexed by the values of the protocol.
+constexpr std::array<std::string_view, 13> operation_names{"",
+                                                           "",
+                                                           "all",
+                                                           "read",
+                                                           "write",
+                                                           "create",
+                                                           "delete",
+                                                           "alter",
+                                                           "describe",
+                                                           "cluster-action",
+                                                           "describe-configs",
+                                                           "alter-configs",
+                                                           "idempotent-write"};
+constexpr std::array<std::string_view, 6> resource_names{"",      "",        "topic",
+                                                         "group", "cluster", "transactional-id"};
+
+struct AclRequest {
+  std::vector<std::pair<ResourceType, std::string>> resources{};
+  bool cluster = false;
+  bool prefix = false;
+  std::optional<std::string> principal{};
+  std::optional<std::string> host{};
+  std::vector<Operation> operations{};
+  bool deny = false;
+  bool allow = false;
+  bool all = false;
+};
+
+template <class Enum, std::size_t Count>
+std::string name_in(const std::array<std::string_view, Count>& names, Enum value) {
+  const auto index = static_cast<std::uint8_t>(value);
+  return index < Count && !names.at(index).empty() ? std::string(names.at(index))
+                                                   : std::to_string(index);
+}
+
+Result<void> add_operations(std::vector<Operation>& operations, const std::string& text) {
+  const auto letters = [](std::string_view name) {
+    std::string word = normalized(name);
+    std::erase_if(word, [](char c) { return c == '-' || c == '_'; });
+    return word;
+  };
+  std::istringstream list(text + ",");
+  for (std::string word; std::getline(list, word, ',');) {
+    const auto* found = std::find_if(operation_names.begin() + 2, operation_names.end(),
+                                     [&](auto name) { return letters(name) == letters(word); });
+    if (found == operation_names.end())
+      return bad_value(
+          word, fmt::format("is not one of {}",
+                            fmt::join(operation_names.begin() + 2, operation_names.end(), ", ")));
+    operations.push_back(static_cast<Operation>(found - operation_names.begin()));
+  }
+  return {};
+}
+
+Result<std::string> parse_principal(const std::string& text) {
+  const std::string name = normalized(text.substr(0, 5)) == "user:" ? text.substr(5) : text;
+  if (name.empty()) return bad_value(text, "has no name; give NAME, User:NAME or '*'");
+  return "User:" + name;
+}
+
+// One filter for each combination of a resource and an operation. What was not given matches all.
+std::vector<AclFilter> filters_of(const AclRequest& request) {
+  AclFilter common{.principal = request.principal, .host = request.host};
+  if (request.deny || request.allow)
+    common.permission = request.deny ? Permission::deny : Permission::allow;
+  if (request.prefix) common.pattern_type = PatternType::prefixed;
+  std::vector<AclFilter> by_resource;
+  for (const auto& [type, name] : request.resources) {
+    AclFilter& filter = by_resource.emplace_back(common);
+    filter.resource_type = type;
+    filter.resource_name = name;
+    if (!request.prefix) filter.pattern_type = PatternType::literal;
+  }
+  if (request.cluster) {
+    AclFilter& filter = by_resource.emplace_back(common);
+    filter.resource_type = ResourceType::cluster;
+    filter.resource_name = auth::cluster_name;
+    filter.pattern_type = PatternType::literal;
+  }
+  if (by_resource.empty()) by_resource.push_back(common);
+  if (request.operations.empty()) return by_resource;
+  std::vector<AclFilter> filters;
+  for (const AclFilter& filter : by_resource)
+    for (const Operation operation : request.operations)
+      filters.emplace_back(filter).operation = operation;
+  return filters;
+}
+
+// An ACL and a filter have the same layout.
+template <class AclOrFilter>
+void write_acl(WireWriter& out, const AclOrFilter& acl) {
+  out.integer(acl.resource_type).string(acl.resource_name).integer(acl.pattern_type);
+  out.string(acl.principal).string(acl.host).integer(acl.operation).integer(acl.permission).end();
+}
+
+Acl read_acl_resource(WireReader& in) {
+  return {in.integer<ResourceType>(), in.string(), in.integer<PatternType>()};
+}
+
+Acl read_acl_entry(WireReader& in, Acl acl) {
+  acl.principal = in.string();
+  acl.host = in.string();
+  acl.operation = in.integer<Operation>();
+  acl.permission = in.integer<Permission>();
+  in.end();
+  return acl;
+}
+
+void print_acls(std::vector<Acl> acls, Report& report) {
+  std::sort(acls.begin(), acls.end());
+  acls.erase(std::unique(acls.begin(), acls.end()), acls.end());
+  Json rows = Json::array();
+  for (const Acl& acl : acls)
+    rows.push_back({{"principal", json_of(acl.principal)},
+                    {"permission", acl.permission == Permission::allow ? "allow" : "deny"},
+                    {"operation", name_in(operation_names, acl.operation)},
+                    {"resource", name_in(resource_names, acl.resource_type)},
+                    {"name", json_of(acl.resource_name)},
+                    {"pattern", acl.pattern_type == PatternType::prefixed ? "prefix" : "literal"},
+                    {"host", json_of(acl.host)}});
+  report.list(rows,
+              {"principal", "permission", "operation", "resource", "name", "pattern", "host"});
+}
+
+Result<void> create_acl(WireClient& client, const AclRequest& request, Report& report) {
+  if (!request.principal || request.operations.empty() ||
+      (request.resources.empty() && !request.cluster))
+    return Error(Errc::invalid_argument,
+                 "--principal, --operation and a resource such as --topic are required (see "
+                 "'varve acl create --help')");
+  for (const auto& resource : request.resources)
+    if (resource.second.size() > 1 && resource.second.ends_with('*'))
+      return bad_value(resource.second,
+                       "would match only itself; give the start of the name and --prefix");
+  std::vector<Acl> acls;
+  for (const AclFilter& filter : filters_of(request))
+    acls.push_back({filter.resource_type, filter.resource_name.value_or(""), filter.pattern_type,
+                    *request.principal, request.host.value_or("*"), filter.operation,
+                    request.deny ? Permission::deny : Permission::allow});
+  WireWriter out;
+  out.count(acls.size());
+  for (const Acl& acl : acls) write_acl(out, acl);
+  Result<WireReader> response = client.call(create_acls, out.end());
+  if (!response) return response.error();
+  response->integer<std::int32_t>();  // throttle time
+  response->count();
+  std::vector<Acl> created;
+  Result<void> all;
+  for (const Acl& acl : acls) {
+    if (Result<void> one = response->outcome("cannot create the ACL"))
+      created.push_back(acl);
+    else
+      all = std::move(one);
+    response->end();
+  }
+  if (!created.empty()) print_acls(created, report);
+  return all;
+}
+
+Result<void> list_acls(WireClient& client, const AclRequest& request, Report& report) {
+  std::vector<Acl> acls;
+  for (AclFilter& filter : filters_of(request)) {
+    if (filter.pattern_type == PatternType::literal) filter.pattern_type = PatternType::match;
+    WireWriter out;
+    write_acl(out, filter);
+    Result<WireReader> response = client.call(describe_acls, out);
+    if (!response) return response.error();
+    response->integer<std::int32_t>();  // throttle time
+    VARVE_CLI_TRY(response->outcome("cannot list the ACLs"));
+    for (std::size_t resources = response->count(); resources > 0; --resources) {
+      const Acl resource = read_acl_resource(*response);
+      for (std::size_t entries = response->count(); entries > 0 && response->status(); --entries)
+        acls.push_back(read_acl_entry(*response, resource));
+      response->end();
+    }
+    VARVE_CLI_TRY(response->status());
+  }
+  print_acls(acls, report);
+  return {};
+}
+
+Result<void> delete_acl(WireClient& client, const AclRequest& request, Report& report) {
+  if (!request.all && !request.principal && request.resources.empty() && !request.cluster)
+    return Error(Errc::invalid_argument,
+                 "give --principal or a resource such as --topic, or --all to delete without them");
+  constexpr std::string_view what = "cannot delete the ACLs";
+  const std::vector<AclFilter> filters = filters_of(request);
+  WireWriter out;
+  out.count(filters.size());
+  for (const AclFilter& filter : filters) write_acl(out, filter);
+  Result<WireReader> response = client.call(delete_acls, out.end());
+  if (!response) return response.error();
+  response->integer<std::int32_t>();  // throttle time
+  std::vector<Acl> deleted;
+  for (std::size_t results = response->count(); results > 0; --results) {
+    VARVE_CLI_TRY(response->outcome(what));
+    for (std::size_t matches = response->count(); matches > 0; --matches) {
+      VARVE_CLI_TRY(response->outcome(what));
+      deleted.push_back(read_acl_entry(*response, read_acl_resource(*response)));
+    }
+    response->end();
+  }
+  VARVE_CLI_TRY(response->status());
+  if (deleted.empty()) complain("warning: no ACL matches; see 'varve acl list'");
+  print_acls(deleted, report);
+  return {};
+}
+
+void add_acl_flags(Command& command, AclRequest& request) {
+  command.option("--principal", "NAME", request.principal, parse_principal,
+                 "The user, as NAME or User:NAME; '*' is everyone");
+  const auto operations = [&request](const std::string& text) {
+    return add_operations(request.operations, text);
+  };
+  command
+      .option("--operation", "LIST", operations,
+              fmt::format("Operations, separated by commas: {}",
+                          fmt::join(operation_names.begin() + 2, operation_names.end(), ", ")))
+      .repeatable();
+  for (const ResourceType type :
+       {ResourceType::topic, ResourceType::group, ResourceType::transactional_id}) {
+    const std::string kind = name_in(resource_names, type);
+    const auto add = [&request, type](const std::string& name) -> Result<void> {
+      request.resources.emplace_back(type, name);
+      return {};
+    };
+    command.option("--" + kind, "NAME", add, "Resource: this " + kind + ", or '*'; repeatable")
+        .repeatable();
+  }
+  command.flag("--cluster", request.cluster, "Resource: the cluster");
+  command.flag("--prefix", request.prefix, "The resource names are prefixes");
+  command.option(
+      "--host", "ADDRESS", request.host,
+      [](const std::string& text) -> Result<std::string> { return normalized(text); },
+      "IP address of the client, or '*' (default: any)");
+  const Flag deny =
+      command.flag("--deny", request.deny, "ACLs that deny; they override all others");
+  command.flag("--allow", request.allow, "ACLs that allow (default for create)").excludes(deny);
+}
+
+}  // namespace
+
+void add_acl_commands(Command& varve) {
+  Command& acl = varve.add_command("acl", "Manage the access control lists (ACLs) of a broker");
+  auto& request = acl.state<AclRequest>();
+
+  Command& create = acl.add_command("create", "Allow or deny operations on resources");
+  add_acl_flags(create, request);
+  create.footer(
+      "Examples:\n"
+      "  varve acl create --principal shop --operation write --topic orders\n"
+      "  varve acl create --principal billing --operation read --topic orders --group billing");
+  on_client(create, request, create_acl);
+
+  Command& list = acl.add_command("list", "List all ACLs, or those that apply to a resource");
+  add_acl_flags(list, request);
+  on_client(list, request, list_acls);
+
+  Command& remove = acl.add_command("delete", "Delete and print the ACLs that match all flags");
+  add_acl_flags(remove, request);
+  remove.flag("--all", request.all, "Allow deleting without --principal or a resource");
+  on_client(remove, request, delete_acl);
+}
+
+}  // namespace varve::cli

@@ -1,0 +1,31 @@
+// The commands that connect to a broker over the Kafka protocol.
+#pragma once
+
+#include "../command_line.hpp"
+
+namespace varve::cli {
+
+void add_produce_command(Command& varve);
+void add_consume_command(Command& varve);
+void add_topic_commands(Command& varve);
+void add_group_commands(Command& varve);
+void add_acl_commands(Command& varve);
+void add_user_commands(Command& varve);
+
+inline void add_client_commands(Command& varve) {
+#ifdef VARVE_CLI_CLIENT
+  add_produce_command(varve);
+  add_consume_command(varve);
+  add_topic_commands(varve);
+  add_group_commands(varve);
+  add_acl_commands(varve);
+  add_user_commands(varve);
+#else
+  for (const char* name : {"produce", "consume", "topic", "group", "acl", "user"})
+    varve.add_unavailable_command(
+        name, "Client of a broker",
+        "-DVARVE_WITH_STREAM=ON -DVARVE_WITH_AUTH=ON -DVARVE_WITH_KAFKA=ON");
+#endif
+}
+
+}  // namespace varve::cli

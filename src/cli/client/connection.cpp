@@ -1,0 +1,233 @@
+#include "connection.hpp"
+
+#include <arpa/inet.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <termios.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <cstdlib>
+#include <fstream>
+#include <sstream>
+
+#include <fmt/format.h>
+
+#include "cli/parse.hpp"
+#include "cli/terminal.hpp"
+#include "report.hpp"
+
+namespace varve::cli {
+namespace {
+
+constexpr std::size_t password_bytes_max = 1024;
+
+Result<BrokerAddress> parse_broker(std::string_view text) {
+  std::string rest = normalized(text);
+  if (rest.find("://") != std::string::npos)
+    return bad_value(text, "is a URL; give HOST:PORT, and --tls for an encrypted connection");
+  BrokerAddress address{rest, "9092"};
+  const std::size_t colon = rest.rfind(':');
+  if (colon != std::string::npos && (rest.find(':') == colon || rest[colon - 1] == ']'))
+    address = {rest.substr(0, colon), rest.substr(colon + 1)};
+  else if (!rest.empty() && rest.find_first_not_of("0123456789") == std::string::npos)
+    address = {"", rest};
+  if (address.host.starts_with('[') && address.host.ends_with(']'))
+    address.host = address.host.substr(1, address.host.size() - 2);
+  if (address.host.empty()) address.host = "127.0.0.1";
+  const Result<std::uint64_t> port = parse_count(address.port, 1, 65'535);
+  if (!port || rest.empty() || address.host.find_first_of(" /[]") != std::string::npos)
+    return bad_value(text, "is not HOST:PORT with a port from 1 to 65535");
+  address.port = std::to_string(*port);
+  return address;
+}
+
+Result<std::vector<BrokerAddress>> parse_brokers(const std::string& text) {
+  std::vector<BrokerAddress> brokers;
+  std::istringstream list(text + ",");
+  for (std::string one; std::getline(list, one, ',');) {
+    Result<BrokerAddress> address = parse_broker(one);
+    if (!address) return address.error();
+    brokers.push_back(*std::move(address));
+  }
+  return brokers;
+}
+
+bool is_loopback(const BrokerAddress& address) {
+  in_addr ip{};
+  if (::inet_pton(AF_INET, address.host.c_str(), &ip) == 1) return ntohl(ip.s_addr) >> 24 == 127;
+  return address.host == "localhost" || address.host == "::1";
+}
+
+Error unreadable(std::string_view flag, const std::filesystem::path& file) {
+  const std::error_code code(errno, std::generic_category());
+  return {Errc::invalid_argument,
+          fmt::format("{}: cannot read {}: {}", flag, file.string(), code.message())};
+}
+
+Result<std::string> first_line_of(const PasswordSource& source) {
+  std::ifstream file(source.file, std::ios::binary);
+  std::array<char, password_bytes_max + 8> buffer{};
+  if (!file.is_open() || file.read(buffer.data(), buffer.size()).bad())
+    return unreadable(source.flag, source.file);
+  std::string_view line(buffer.data(), static_cast<std::size_t>(file.gcount()));
+  if (line.starts_with("\xEF\xBB\xBF")) line.remove_prefix(3);
+  return std::string(line.substr(0, line.find_first_of("\r\n")));
+}
+
+// Restores the echo even if the user presses Ctrl-C.
+std::string prompt_on(int terminal, const std::string& prompt) {
+  const StopSignals stop;
+  termios before{};
+  ::tcgetattr(terminal, &before);
+  termios silent = before;
+  silent.c_lflag = (silent.c_lflag & ~static_cast<tcflag_t>(ECHO)) | ECHONL;
+  ::tcsetattr(terminal, TCSANOW, &silent);
+  std::string typed;
+  bool more = ::write(terminal, prompt.data(), prompt.size()) > 0;
+  while (more) {
+    std::array<pollfd, 2> ready{{{terminal, POLLIN, 0}, {stop.descriptor(), POLLIN, 0}}};
+    ::poll(ready.data(), ready.size(), -1);
+    char c = 0;
+    more = !stop.requested() && ::read(terminal, &c, 1) == 1 && c != '\n';
+    if (more) typed += c;
+  }
+  ::tcsetattr(terminal, TCSANOW, &before);
+  if (stop.requested()) stop.die_of_it();
+  return typed;
+}
+
+Result<std::string> password_from(const PasswordSource& source) {
+  if (!source.file.empty()) return first_line_of(source);
+  // NOLINTNEXTLINE(concurrency-mt-unsafe): nothing changes the environment
+  if (const char* value = std::getenv(source.variable.c_str())) return std::string(value);
+  const int terminal = ::open("/dev/tty", O_RDWR | O_CLOEXEC);
+  if (terminal < 0)
+    return Error(Errc::invalid_argument,
+                 fmt::format("there is no terminal to ask for a password; give {} or set {}",
+                             source.flag, source.variable));
+  std::string prompt;
+  append_visible(prompt, source.prompt);
+  std::string password = prompt_on(terminal, prompt);
+  const bool confirmed = !source.confirm || prompt_on(terminal, "Repeat it: ") == password;
+  ::close(terminal);
+  if (!confirmed) return Error(Errc::invalid_argument, "the passwords differ; try again");
+  return password;
+}
+
+Result<void> complete(Connection& connection) {
+  for (const auto& [flag, file] :
+       {std::pair{"--tls-ca", connection.tls_ca}, std::pair{"--tls-cert", connection.tls_cert},
+        std::pair{"--tls-key", connection.tls_key}}) {
+    if (file.empty()) continue;
+    if (::access(file.c_str(), R_OK) != 0) return unreadable(flag, file);
+    connection.tls = true;
+  }
+  if (connection.user.empty()) return {};
+  if (connection.mechanism == "PLAIN")
+    if (auto allowed = connection.check_may_send_secret(); !allowed) return allowed;
+  Result<std::string> password =
+      read_password({connection.password_file, "--password-file", "VARVE_PASSWORD",
+                     fmt::format("Password of {}: ", connection.user)});
+  if (!password) return password.error();
+  connection.password = *std::move(password);
+  return {};
+}
+
+}  // namespace
+
+std::string BrokerAddress::text() const {
+  return (host.find(':') == std::string::npos ? host : '[' + host + ']') + ':' + port;
+}
+
+std::string Connection::broker_list() const {
+  std::string list;
+  for (const BrokerAddress& broker : brokers) list += (list.empty() ? "" : ",") + broker.text();
+  return list;
+}
+
+Result<void> Connection::check_may_send_secret() const {
+  if (tls || insecure || std::all_of(brokers.begin(), brokers.end(), is_loopback)) return {};
+  return Error(Errc::invalid_argument,
+               "this would send a password unencrypted; add --tls, or --insecure to allow it");
+}
+
+Error Connection::unreachable(std::string_view cause) const {
+  const auto mentions = [&](std::string_view word) {
+    return normalized(cause).find(word) != std::string::npos;
+  };
+  std::string_view remedy = "check --broker, and whether the broker needs --tls or --user";
+  if (mentions("refused"))
+    remedy = "check --broker, and that 'varve serve' is running";
+  else if (mentions("resolve"))
+    remedy = "check the host name in --broker";
+  else if (tls)
+    remedy = "check --tls-ca, that the broker uses TLS, and whether it needs --tls-cert or --user";
+  return broker_error(fmt::format("cannot connect to {}: {}; {}", broker_list(), cause, remedy));
+}
+
+Error Connection::login_failed(std::string_view cause) const {
+  return broker_error(
+      fmt::format("cannot log in as {}: {}; check --user, the password and "
+                  "--mechanism",
+                  user, cause));
+}
+
+Result<std::string> parse_sasl_mechanism(std::string_view text) {
+  std::string word = normalized(text);
+  std::erase_if(word, [](char c) { return c == '-' || c == '_'; });
+  if (word == "plain") return std::string("PLAIN");
+  if (word == "scramsha256") return std::string("SCRAM-SHA-256");
+  if (word == "scramsha512") return std::string("SCRAM-SHA-512");
+  return bad_value(text, "is not SCRAM-SHA-256, SCRAM-SHA-512 or PLAIN");
+}
+
+Result<std::string> read_password(const PasswordSource& source) {
+  Result<std::string> password = password_from(source);
+  if (password && (password->empty() || password->size() > password_bytes_max ||
+                   password->find('\0') != std::string::npos))
+    return Error(Errc::invalid_argument,
+                 fmt::format("a password must be 1 to {} bytes of UTF-8 text; check {} or {}",
+                             password_bytes_max, source.flag, source.variable));
+  return password;
+}
+
+void on_connection(Command& command, std::function<Exit(const Connection&)> run) {
+  auto& connection = command.state<Connection>();
+  command
+      .option("-b,--broker", "HOST:PORT", connection.brokers, parse_brokers,
+              "Address of a broker, or several with commas (default: 127.0.0.1:9092)")
+      .variable("VARVE_BROKER");
+  command.option("--timeout", "DURATION", connection.timeout,
+                 duration_between(std::chrono::milliseconds(100), std::chrono::hours(24)),
+                 "How long to wait for the broker (default: 10s)");
+  command.flag("--tls", connection.tls, "Use TLS; implied by the other --tls flags");
+  command.option("--tls-ca", "FILE", connection.tls_ca,
+                 "CA certificate that signed the broker's (default: the system's CAs)");
+  const Flag certificate = command.option("--tls-cert,--tls-certificate", "FILE",
+                                          connection.tls_cert, "Client certificate for mutual TLS");
+  const Flag key = command.option("--tls-key", "FILE", connection.tls_key,
+                                  "Private key of the client certificate");
+  certificate.needs(key);
+  key.needs(certificate);
+  const Flag user = command.option("--user", "NAME", connection.user, "Log in with SASL as NAME")
+                        .variable("VARVE_USER");
+  command
+      .option("--password-file", "FILE", connection.password_file,
+              "File with the password of --user (default: VARVE_PASSWORD, or a prompt)")
+      .needs(user);
+  command
+      .option("--mechanism", "NAME", connection.mechanism, parse_sasl_mechanism,
+              "SCRAM-SHA-256 (default), SCRAM-SHA-512 or PLAIN")
+      .needs(user);
+  command.flag("--insecure", connection.insecure,
+               "Allow sending a password to another host without TLS");
+  command.on_run([&connection, run = std::move(run)] {
+    const Result<void> completed = complete(connection);
+    return completed ? run(connection) : fail_request(completed.error());
+  });
+}
+
+}  // namespace varve::cli

@@ -1,0 +1,335 @@
+// varve consume: prints the records of topics, alone or as a member of a consumer group.
+#include <algorithm>
+#include <chrono>
+#include <set>
+
+#include <fmt/format.h>
+
+#include "cli/common_flags.hpp"
+#include "client.hpp"
+#include "commands.hpp"
+#include "positions.hpp"
+#include "report.hpp"
+
+namespace varve::cli {
+namespace {
+
+using KafkaMessage = Owned<rd_kafka_message_t, rd_kafka_message_destroy>;
+using ConsumeClock = std::chrono::steady_clock;
+
+struct ConsumeRequest {
+  std::vector<std::string> topics{};
+  std::string group{};
+  std::optional<std::int32_t> partition{};
+  Place from = Start{};
+  std::optional<Place> until{};
+  std::optional<std::uint64_t> max{};
+  bool follow = false;
+  bool uncommitted = false;
+  OutputFormat output{};
+};
+
+// The result borrows from `message` and `headers`.
+Record record_of(const rd_kafka_message_t& message, std::vector<Header>& headers) {
+  const auto field = [](const void* data, std::size_t size) -> std::optional<Bytes> {
+    if (data == nullptr) return std::nullopt;
+    return Bytes(static_cast<const std::byte*>(data), size);
+  };
+  headers.clear();
+  if (rd_kafka_headers_t* list = nullptr;
+      rd_kafka_message_headers(&message, &list) == RD_KAFKA_RESP_ERR_NO_ERROR) {
+    const char* name = nullptr;
+    const void* value = nullptr;
+    std::size_t size = 0;
+    while (rd_kafka_header_get_all(list, headers.size(), &name, &value, &size) ==
+           RD_KAFKA_RESP_ERR_NO_ERROR)
+      headers.push_back({name, field(value, size)});
+  }
+  Record record{field(message.key, message.key_len), field(message.payload, message.len), headers};
+  if (const std::int64_t time = rd_kafka_message_timestamp(&message, nullptr); time >= 0)
+    record.timestamp = Timestamp(std::chrono::milliseconds(time));
+  return record;
+}
+
+class TopicReader {
+ public:
+  explicit TopicReader(const ConsumeRequest& request) : request_(request) {}
+
+  Exit run(const Connection& connection);
+
+ private:
+  bool in_group() const { return !request_.group.empty(); }
+  bool finished() const;
+  Result<void> connect(const Connection& connection);
+  Result<void> start();
+  Result<void> start_partitions(const PartitionOffsets& from);
+  Result<void> read_all();
+  Result<void> handle(const rd_kafka_message_t& message);
+  void print(const TopicPartition& id, std::int64_t offset, const Record& record);
+  Result<void> between_records();
+  void on_rebalance(const rd_kafka_topic_partition_list_t* assigned);
+  Result<void> commit();
+  void close();
+
+  const ConsumeRequest& request_;
+  Output output_;
+  std::string line_;
+  std::vector<Header> headers_;
+  std::uint64_t printed_ = 0;
+  PartitionOffsets until_;           // partitions that are absent have no limit
+  std::set<TopicPartition> active_;  // assigned, and not yet read to their limit
+  bool assigned_ = false;
+  PartitionOffsets uncommitted_;  // after what was given to output_
+  ConsumeClock::time_point last_event_;
+  ConsumeClock::time_point next_refresh_;
+  bool warned_disconnected_ = false;
+  std::unique_ptr<Client> client_;
+  // Without a group, librdkafka's simple consumer is used: it needs no group ID or group ACL.
+  KafkaQueue queue_;
+  std::map<std::string, KafkaTopic> topics_;
+  std::set<TopicPartition> started_;
+};
+
+Result<void> TopicReader::connect(const Connection& connection) {
+  Client::Settings settings{.type = RD_KAFKA_CONSUMER};
+  settings.properties = {
+      {"enable.auto.commit", "false"},
+      {"enable.auto.offset.store", "false"},
+      {"enable.partition.eof", "true"},
+      {"check.crcs", "true"},
+      {"auto.offset.reset", "error"},
+      {"fetch.wait.max.ms", request_.follow ? "500" : "20"},
+      {"receive.message.max.bytes", std::to_string(INT32_MAX)},
+      {"isolation.level", request_.uncommitted ? "read_uncommitted" : "read_committed"}};
+  if (in_group()) {
+    settings.properties["auto.offset.reset"] =
+        std::holds_alternative<End>(request_.from) ? "latest" : "earliest";
+    settings.properties.insert({{"group.id", request_.group},
+                                {"session.timeout.ms", "10000"},
+                                {"heartbeat.interval.ms", "1000"}});
+    settings.on_rebalance = [this](const auto* assigned) { on_rebalance(assigned); };
+  }
+  auto client = Client::connect(connection, std::move(settings));
+  if (!client.has_value()) return client.error();
+  client_ = *std::move(client);
+  return {};
+}
+
+Result<void> TopicReader::start() {
+  const auto partitions = client_->partitions(request_.topics, request_.partition);
+  if (!partitions) return partitions.error();
+  const Result<PartitionRanges> ranges = ranges_of(*client_, *partitions);
+  if (!ranges) return ranges.error();
+  if (!request_.follow) until_ = ranges->end;
+  if (request_.until && !std::holds_alternative<Timestamp>(*request_.until)) {
+    const Result<PartitionOffsets> until = resolve_place(*client_, *ranges, *request_.until);
+    if (!until) return until.error();
+    for (const auto& [id, offset] : *until)
+      until_[id] = request_.follow ? offset : std::min(offset, until_[id]);
+  }
+  if (!in_group()) {
+    const auto from = resolve_place_within(*client_, *ranges, request_.from, "--from");
+    if (!from) return from.error();
+    queue_.reset(rd_kafka_queue_new(client_->handle()));
+    assigned_ = true;
+    return start_partitions(*from);
+  }
+  PartitionOffsets topics;
+  for (const std::string& topic : request_.topics) topics[{topic, -1}] = 0;
+  rd_kafka_poll_set_consumer(client_->handle());
+  const auto code = rd_kafka_subscribe(client_->handle(), to_kafka(topics).get());
+  if (code != RD_KAFKA_RESP_ERR_NO_ERROR) return kafka_error("cannot join the group", code);
+  return {};
+}
+
+Result<void> TopicReader::start_partitions(const PartitionOffsets& from) {
+  for (const auto& [id, offset] : from) {
+    if (started_.contains(id) || (until_.contains(id) && offset >= until_.at(id))) continue;
+    KafkaTopic& topic = topics_[id.topic];
+    if (!topic) topic.reset(rd_kafka_topic_new(client_->handle(), id.topic.c_str(), nullptr));
+    if (rd_kafka_consume_start_queue(topic.get(), id.partition, offset, queue_.get()) != 0)
+      return kafka_error("cannot read topic " + id.topic, rd_kafka_last_error());
+    started_.insert(id);
+    active_.insert(id);
+  }
+  return {};
+}
+
+void TopicReader::on_rebalance(const rd_kafka_topic_partition_list_t* assigned) {
+  if (const Result<void> committed = commit(); !committed)
+    complain("warning: " + committed.error().context());
+  uncommitted_.clear();
+  active_.clear();
+  assigned_ = assigned != nullptr;
+  last_event_ = ConsumeClock::now();
+  if (assigned == nullptr) return;
+  for (const auto& one : span_of(assigned->elems, assigned->cnt))
+    active_.insert({one.topic, one.partition});
+}
+
+// Commits only what was written out, so a record may be printed twice but is never skipped.
+Result<void> TopicReader::commit() {
+  if (!output_.flush() || uncommitted_.empty()) return {};
+  const KafkaPartitions list = to_kafka(uncommitted_);
+  const KafkaQueue reply(rd_kafka_queue_new(client_->handle()));
+  // A synchronous commit would wait for an unreachable broker without a limit.
+  auto code = rd_kafka_commit_queue(client_->handle(), list.get(), reply.get(), nullptr, nullptr);
+  if (code == RD_KAFKA_RESP_ERR_NO_ERROR) {
+    const KafkaEvent event(rd_kafka_queue_poll(reply.get(), client_->timeout_ms()));
+    code = event ? rd_kafka_event_error(event.get()) : RD_KAFKA_RESP_ERR__TIMED_OUT;
+  }
+  if (code != RD_KAFKA_RESP_ERR_NO_ERROR)
+    return kafka_error("cannot commit offsets, so the group may read some records again", code);
+  uncommitted_.clear();
+  return {};
+}
+
+void TopicReader::print(const TopicPartition& id, std::int64_t offset, const Record& record) {
+  if (request_.output.json) {
+    Json json = {{"topic", json_of(id.topic)}, {"partition", id.partition}, {"offset", offset}};
+    json.update(json_of(record));
+    line_ = json.dump();
+  } else {
+    format_record_line(request_.output, record.key, record.value, line_);
+  }
+  output_.line(line_);
+  ++printed_;
+}
+
+Result<void> TopicReader::handle(const rd_kafka_message_t& message) {
+  const bool at_end = message.err == RD_KAFKA_RESP_ERR__PARTITION_EOF;
+  if (message.err == RD_KAFKA_RESP_ERR__MAX_POLL_EXCEEDED) return {};  // it joins again
+  if (message.err != RD_KAFKA_RESP_ERR_NO_ERROR && !at_end)
+    return kafka_error("cannot read", message.err, rd_kafka_message_errstr(&message));
+  const TopicPartition id{rd_kafka_topic_name(message.rkt), message.partition};
+  if (!active_.contains(id)) return {};
+  warned_disconnected_ = false;
+  const std::int64_t until = until_.contains(id) ? until_.at(id) : INT64_MAX;
+  // At the end, this skips transaction markers, and makes --from end stick for a new group.
+  std::int64_t next = message.offset;
+  bool done = next >= until || (at_end && !request_.follow);
+  if (!at_end && !done) {
+    const Record record = record_of(message, headers_);
+    const auto* until_time = request_.until ? std::get_if<Timestamp>(&*request_.until) : nullptr;
+    done = until_time != nullptr && record.timestamp >= *until_time;
+    if (!done) print(id, next++, record);
+  }
+  if (in_group()) uncommitted_[id] = next;
+  if (!done && next < until) return {};
+  active_.erase(id);
+  rd_kafka_pause_partitions(client_->handle(), to_kafka({{id, 0}}).get());
+  return {};
+}
+
+// Runs a few times a second.
+Result<void> TopicReader::between_records() {
+  if (!in_group()) rd_kafka_poll(client_->handle(), 0);
+  const ConsumeClock::time_point now = ConsumeClock::now();
+  if (!request_.follow) {
+    // A rebalance waits for members that have died, up to their session timeout.
+    const std::chrono::milliseconds limit(client_->timeout_ms() + (assigned_ ? 0 : 60'000));
+    if (now - last_event_ > limit)
+      return kafka_error(assigned_ ? "cannot read to the end" : "cannot join the group",
+                         RD_KAFKA_RESP_ERR__TIMED_OUT);
+  } else if (client_->take_disconnected() && !std::exchange(warned_disconnected_, true)) {
+    complain("warning: lost the connection to the broker; trying again until interrupted");
+  }
+  if (now < next_refresh_ || warned_disconnected_) return {};
+  next_refresh_ = now + std::chrono::seconds(in_group() ? 1 : 5);
+  if (const Result<void> committed = commit(); !committed)
+    complain("warning: " + committed.error().context());
+  if (in_group() || !request_.follow || request_.until) return {};
+  Result<PartitionOffsets> partitions = client_->partitions(request_.topics, request_.partition);
+  if (!partitions) return {};  // reading reports what matters
+  for (auto& entry : *partitions) entry.second = RD_KAFKA_OFFSET_BEGINNING;
+  return start_partitions(*partitions);  // those that were added since the start
+}
+
+bool TopicReader::finished() const {
+  // A member without partitions may get some at the next rebalance.
+  const bool waits = request_.follow && !request_.until;
+  return printed_ == request_.max || (assigned_ && active_.empty() && !waits);
+}
+
+Result<void> TopicReader::read_all() {
+  const StopSignals stop;
+  last_event_ = ConsumeClock::now();
+  next_refresh_ = last_event_ + std::chrono::seconds(1);
+  const auto poll = [&](int timeout_ms) {
+    return KafkaMessage(in_group() ? rd_kafka_consumer_poll(client_->handle(), timeout_ms)
+                                   : rd_kafka_consume_queue(queue_.get(), timeout_ms));
+  };
+  for (std::uint64_t turn = 1; !finished() && !stop.requested(); ++turn) {
+    KafkaMessage message = poll(0);
+    const bool idle = !message;
+    if (idle) {
+      // Time spent waiting for a slow reader of the output does not count against the broker.
+      const ConsumeClock::time_point before = ConsumeClock::now();
+      output_.flush();
+      last_event_ += ConsumeClock::now() - before;
+    }
+    if (idle && !finished()) message = poll(100);
+    if (message) {
+      VARVE_CLI_TRY(handle(*message));
+      last_event_ = ConsumeClock::now();
+    }
+    if (!idle && turn % 256 != 0) continue;
+    if (!output_.open()) break;
+    VARVE_CLI_TRY(between_records());
+  }
+  return {};
+}
+
+void TopicReader::close() {
+  uncommitted_.clear();
+  if (in_group()) rd_kafka_consumer_close(client_->handle());
+  for (const TopicPartition& id : started_)
+    rd_kafka_consume_stop(topics_.at(id.topic).get(), id.partition);
+}
+
+Exit TopicReader::run(const Connection& connection) {
+  if (in_group() && !std::holds_alternative<Start>(request_.from) &&
+      !std::holds_alternative<End>(request_.from))
+    return fail_request({Errc::invalid_argument,
+                         "with --group, --from takes start or end and applies only where the group "
+                         "has no offset; move a group with 'varve group reset'"});
+  if (const Result<void> connected = connect(connection); !connected)
+    return fail_request(connected.error());
+  Result<void> done = start();
+  if (done) done = read_all();
+  const Result<void> committed = commit();
+  close();
+  Exit exit = done ? Exit::ok : fail_request(done.error());
+  if (!committed) exit = fail_request(committed.error());
+  return output_.finish(exit);
+}
+
+}  // namespace
+
+void add_consume_command(Command& varve) {
+  Command& command = varve.add_command("consume", "Print the records of topics, one per line");
+  auto& request = command.state<ConsumeRequest>();
+  command.argument("TOPIC", append_to(request.topics), "Names of the topics").repeatable();
+  const Flag group = command.option(
+      "-g,--group", "GROUP", request.group,
+      "Join this consumer group, continue at its offsets, and commit what was printed");
+  add_partition_flag(command, request.partition, "Read only this partition").excludes(group);
+  command.option("--from", "POSITION", request.from, read_place,
+                 "First record of each partition (default: start). With --group: start or end, "
+                 "for partitions without a committed offset");
+  command.option("--until", "POSITION", request.until, read_place,
+                 "Stop before this record in each partition");
+  command.option("--max", "N", request.max, count_between(0, UINT64_MAX), "Stop after N records");
+  command.flag("-f,--follow", request.follow, "Wait for new records at the end, until interrupted");
+  command.flag("--uncommitted", request.uncommitted,
+               "Also print the records of open and aborted transactions");
+  add_output_format(command, request.output);
+  command.footer(
+      "POSITION is an offset, start, end, -N for N offsets before the end, or a time such as "
+      "'2024-02-29 12:30' (UTC) or '2h ago'. Records are in order within each partition.");
+  on_connection(command, [&request](const Connection& connection) {
+    return TopicReader(request).run(connection);
+  });
+}
+
+}  // namespace varve::cli

@@ -1,0 +1,218 @@
+// varve produce: sends standard input to a topic, and prints where each record was stored.
+#include <algorithm>
+#include <array>
+#include <deque>
+
+#include <fmt/format.h>
+
+#include "cli/common_flags.hpp"
+#include "cli/record_input.hpp"
+#include "client.hpp"
+#include "commands.hpp"
+#include "positions.hpp"
+#include "report.hpp"
+
+namespace varve::cli {
+namespace {
+
+struct ProduceRequest {
+  std::string topic{};
+  InputFormat input{};
+  std::optional<std::int32_t> partition{};
+  Ack ack = Ack::disk;
+  std::map<std::string, std::string> compression{};
+};
+
+Result<std::map<std::string, std::string>> parse_kafka_compression(std::string_view text) {
+  const std::string word = normalized(text);
+  const std::string codec = word.substr(0, word.find(':'));
+  if (codec != "none" && codec != "zstd" && codec != "lz4" && codec != "snappy" && codec != "gzip")
+    return bad_value(text, "is not zstd, lz4, snappy, gzip or none");
+  std::map<std::string, std::string> properties{{"compression.codec", codec}};
+  if (codec == word) return properties;
+  const Result<std::uint64_t> level = parse_count(word.substr(codec.size() + 1), 0, 12);
+  if (!level) return bad_value(text, "has no level from 0 to 12");
+  properties["compression.level"] = std::to_string(*level);
+  return properties;
+}
+
+class TopicWriter {
+ public:
+  explicit TopicWriter(const ProduceRequest& request) : request_(request), input_(request.input) {}
+
+  Exit run(const Connection& connection);
+
+ private:
+  // A record that was sent and whose line of output is not printed yet.
+  struct Sent {
+    std::uint64_t line = 0;
+    std::optional<std::string> outcome{};
+  };
+
+  Result<void> connect(const Connection& connection);
+  Result<void> send_input(const StopSignals& stop);
+  Result<void> send(const InputRecord& input);
+  void on_delivery(const rd_kafka_message_t& message);
+  void print_delivered(int timeout_ms);
+  Error error_in_line(std::uint64_t line, rd_kafka_resp_err_t code) const;
+
+  const ProduceRequest& request_;
+  RecordInput input_;
+  Output output_;
+  std::deque<Sent> sent_;  // in input order; librdkafka holds pointers to the elements
+  std::optional<Error> failure_;
+  std::uint64_t failures_ = 0;
+  std::unique_ptr<Client> client_;
+  KafkaTopic topic_;
+};
+
+Result<void> TopicWriter::connect(const Connection& connection) {
+  constexpr std::size_t largest = 1'000'000'000;  // that librdkafka accepts
+  const std::size_t limit = request_.input.record_limit();
+  Client::Settings settings{.properties = request_.compression};
+  settings.properties.insert(
+      {{"allow.auto.create.topics", "true"},
+       {"partitioner", "murmur2_random"},  // as the Java client and varve::stream
+       {"linger.ms", "2"},
+       {"message.timeout.ms", std::to_string(connection.timeout.count())},
+       {"message.max.bytes", std::to_string(std::min(limit + 1'000'000, largest))},
+       {"queue.buffering.max.kbytes", std::to_string(limit / 1024 + 32'768)}});
+  if (request_.ack == Ack::os)
+    settings.properties.insert({{"acks", "1"}, {"max.in.flight", "1"}});
+  else
+    settings.properties.insert({"enable.idempotence", "true"});
+  settings.on_delivery = [this](const rd_kafka_message_t& message) { on_delivery(message); };
+  auto client = Client::connect(connection, std::move(settings));
+  if (!client.has_value()) return client.error();
+  client_ = *std::move(client);
+  topic_.reset(rd_kafka_topic_new(client_->handle(), request_.topic.c_str(), nullptr));
+  VARVE_CLI_TRY(client_->partitions({request_.topic}, request_.partition));
+  return {};
+}
+
+// After a fatal error, the code of a record says only that the producer has stopped.
+Error TopicWriter::error_in_line(std::uint64_t line, rd_kafka_resp_err_t code) const {
+  std::array<char, 512> detail{};
+  const rd_kafka_resp_err_t fatal =
+      rd_kafka_fatal_error(client_->handle(), detail.data(), detail.size());
+  return kafka_error(fmt::format("line {}", line),
+                     fatal == RD_KAFKA_RESP_ERR_NO_ERROR ? code : fatal, detail.data());
+}
+
+Result<void> TopicWriter::send(const InputRecord& input) {
+  const Record& record = input.record;
+  const std::int64_t time = record.timestamp.value_or(Timestamp()).time_since_epoch().count();
+  if (record.timestamp && time <= 0)  // librdkafka would replace 0 with the current time
+    return broker_error(
+        fmt::format("line {}: a timestamp must be after 1970-01-01T00:00:00Z", input.line));
+  // An empty span may have a null pointer, which librdkafka takes for an absent field.
+  const auto data = [](const std::optional<Bytes>& field) -> void* {
+    static char empty = 0;
+    if (!field) return nullptr;
+    return field->empty() ? static_cast<void*>(&empty) : const_cast<std::byte*>(field->data());
+  };
+  const auto size = [](const std::optional<Bytes>& field) { return field ? field->size() : 0; };
+  Owned<rd_kafka_headers_t, rd_kafka_headers_destroy> headers(
+      rd_kafka_headers_new(record.headers.size()));
+  for (const Header& header : record.headers)
+    rd_kafka_header_add(headers.get(), header.name.data(), static_cast<ssize_t>(header.name.size()),
+                        data(header.value), static_cast<ssize_t>(size(header.value)));
+  void* const slot = &sent_.emplace_back(Sent{input.line});
+  for (;;) {
+    // The RD_KAFKA_V_* macros use C casts and statement expressions.
+    const rd_kafka_resp_err_t code = rd_kafka_producev(
+        client_->handle(), RD_KAFKA_VTYPE_RKT, topic_.get(), RD_KAFKA_VTYPE_PARTITION,
+        request_.partition.value_or(-1), RD_KAFKA_VTYPE_MSGFLAGS, RD_KAFKA_MSG_F_COPY,
+        RD_KAFKA_VTYPE_KEY, data(record.key), size(record.key), RD_KAFKA_VTYPE_VALUE,
+        data(record.value), size(record.value), RD_KAFKA_VTYPE_TIMESTAMP, time,
+        RD_KAFKA_VTYPE_OPAQUE, slot, RD_KAFKA_VTYPE_HEADERS, headers.get(), RD_KAFKA_VTYPE_END);
+    if (code == RD_KAFKA_RESP_ERR_NO_ERROR) break;
+    if (code == RD_KAFKA_RESP_ERR__QUEUE_FULL) print_delivered(10);
+    if (code == RD_KAFKA_RESP_ERR__QUEUE_FULL && !failure_) continue;
+    sent_.pop_back();
+    if (failure_) return {};
+    return error_in_line(input.line, code);
+  }
+  static_cast<void>(headers.release());  // NOLINT(bugprone-unused-return-value): sent with it
+  return {};
+}
+
+void TopicWriter::on_delivery(const rd_kafka_message_t& message) {
+  Sent& sent = *static_cast<Sent*>(message._private);
+  if (message.err == RD_KAFKA_RESP_ERR_NO_ERROR) {
+    sent.outcome = fmt::format("{}\t{}", message.partition, message.offset);
+    return;
+  }
+  sent.outcome = "-\t-";
+  ++failures_;
+  if (!failure_) failure_ = error_in_line(sent.line, message.err);
+}
+
+void TopicWriter::print_delivered(int timeout_ms) {
+  rd_kafka_poll(client_->handle(), timeout_ms);
+  for (; !sent_.empty() && sent_.front().outcome; sent_.pop_front())
+    output_.line(*sent_.front().outcome);
+  if (!output_.flush() && !failure_ && !output_.error())
+    failure_ = broker_error(
+        "standard output was closed; to discard the offsets, redirect them to /dev/null");
+}
+
+Result<void> TopicWriter::send_input(const StopSignals& stop) {
+  // One partition that stalls must not let the outcomes of the others pile up.
+  constexpr std::size_t unprinted_max = 500'000;
+  for (bool more = true; more && !failure_ && !output_.error();) {
+    if (sent_.size() > unprinted_max && !stop.requested()) {
+      print_delivered(10);
+      continue;
+    }
+    const Result<RecordInput::State> state = input_.fill(stop, sent_.empty() ? 1000 : 2);
+    if (!state) return broker_error(state.error().message());
+    more = *state == RecordInput::State::open;
+    while (!failure_) {
+      const Result<std::optional<InputRecord>> next = input_.next();
+      if (!next.has_value()) return broker_error(next.error().context());
+      if (!*next) break;
+      VARVE_CLI_TRY(send(**next));
+    }
+    print_delivered(0);
+  }
+  return {};
+}
+
+Exit TopicWriter::run(const Connection& connection) {
+  if (const Result<void> connected = connect(connection); !connected)
+    return fail_request(connected.error());
+  const StopSignals stop;
+  const Result<void> read = send_input(stop);
+  while (!sent_.empty()) print_delivered(100);  // message.timeout.ms ends this
+  Exit exit = Exit::ok;
+  if (failure_) exit = fail_request(*failure_);
+  if (failures_ > 1)
+    complain(fmt::format("{} records were not acknowledged; their output is '-'", failures_));
+  if (!read) exit = fail_request(read.error());
+  exit = output_.finish(exit);
+  if (stop.requested() && exit == Exit::ok) stop.die_of_it();
+  return exit;
+}
+
+}  // namespace
+
+void add_produce_command(Command& varve) {
+  Command& command = varve.add_command(
+      "produce", "Send each line of standard input to a topic, and print its partition and offset");
+  auto& request = command.state<ProduceRequest>();
+  command.argument("TOPIC", request.topic, "Name of the topic");
+  add_input_format(command, request.input);
+  add_partition_flag(command, request.partition,
+                     "Send all records to this partition (default: by the hash of the key)");
+  command.option("--ack", "os|disk", request.ack, parse_ack,
+                 "os: acks=1; a retry may duplicate a record. disk: acks=all with idempotence "
+                 "(default)");
+  command.option("--compress", "CODEC[:LEVEL]", request.compression, parse_kafka_compression,
+                 "Compress batches with zstd, lz4, snappy or gzip (default: none)");
+  on_connection(command, [&request](const Connection& connection) {
+    return TopicWriter(request).run(connection);
+  });
+}
+
+}  // namespace varve::cli

@@ -1,0 +1,346 @@
+// varve topic create, list, describe, alter and delete.
+#include <algorithm>
+#include <array>
+#include <map>
+
+#include <fmt/format.h>
+
+#include "client.hpp"
+#include "commands.hpp"
+#include "positions.hpp"
+#include "report.hpp"
+
+namespace varve::cli {
+namespace {
+
+using TopicConfigs = std::map<std::string, std::string>;
+using ConfigResource = Owned<rd_kafka_ConfigResource_t, rd_kafka_ConfigResource_destroy>;
+
+struct TopicRequest {
+  std::string name{};
+  std::vector<std::string> names{};  // delete
+  std::optional<std::uint64_t> partitions{};
+  std::optional<std::uint64_t> replicas{};
+  TopicConfigs configs{};
+  std::vector<std::string> resets{};
+  bool compact = false;
+  bool idempotent = false;  // --if-exists, --if-not-exists
+  bool all_configs = false;
+};
+
+// Converts units, which brokers do not understand.
+Result<std::string> config_value(const std::string& key, const std::string& value) {
+  const bool is_time = key.ends_with(".ms");
+  if (!is_time && !key.ends_with(".bytes")) return normalized(value);
+  const std::string word = normalized(value);
+  if (word == "-1" || word == "forever" || word == "unlimited") return std::string("-1");
+  if (!is_time)
+    return parse_size(value, 0, INT64_MAX).transform([](auto size) {
+      return std::to_string(size);
+    });
+  if (!word.empty() && word.find_first_not_of("0123456789") == std::string::npos) return word;
+  return parse_duration(value, std::chrono::milliseconds(1)).transform([](auto duration) {
+    return std::to_string(duration.count());
+  });
+}
+
+Result<void> set_config(TopicConfigs& configs, const std::string& key, const std::string& text) {
+  Result<std::string> value = config_value(key, text);
+  if (!value) return value.error();
+  configs[key] = *std::move(value);
+  return {};
+}
+
+void add_config_flags(Command& command, TopicRequest& request) {
+  TopicConfigs& configs = request.configs;
+  command.option(
+      "--retention", "DURATION",
+      [&configs](const std::string& text) {
+        const bool bare = parse_count(text, 0, UINT64_MAX) && !parse_duration(text, {});
+        return set_config(configs, "retention.ms", bare ? text + "s" : text);
+      },
+      "Delete records older than this, or 'forever' (retention.ms)");
+  command.option(
+      "--retention-bytes", "SIZE",
+      [&configs](const std::string& text) { return set_config(configs, "retention.bytes", text); },
+      "Delete the oldest records of a partition beyond this size, or 'unlimited' "
+      "(retention.bytes)");
+  command.flag("--compact", request.compact,
+               "Keep only the latest record of each key (cleanup.policy)");
+  const auto set_pair = [&configs](const std::string& text) -> Result<void> {
+    const std::size_t equals = text.find('=');
+    if (equals == std::string::npos) return bad_value(text, "is not KEY=VALUE");
+    return set_config(configs, normalized(text.substr(0, equals)), text.substr(equals + 1));
+  };
+  command
+      .option("--config", "KEY=VALUE", set_pair,
+              "A topic setting by its Kafka name; repeatable. Times and sizes take units")
+      .repeatable();
+}
+
+TopicConfigs requested_configs(const TopicRequest& request) {
+  TopicConfigs configs = request.configs;
+  const bool deletes = configs.contains("retention.ms") || configs.contains("retention.bytes");
+  if (request.compact) configs.emplace("cleanup.policy", deletes ? "compact,delete" : "compact");
+  return configs;
+}
+
+// Returns false for the error `tolerated`, and true for success.
+Result<bool> topic_outcome(std::span<const rd_kafka_topic_result_t*> results,
+                           const std::string& what,
+                           rd_kafka_resp_err_t tolerated = RD_KAFKA_RESP_ERR_NO_ERROR) {
+  if (results.size() != 1) return kafka_error(what, RD_KAFKA_RESP_ERR__BAD_MSG);
+  const rd_kafka_resp_err_t code = rd_kafka_topic_result_error(results[0]);
+  if (code == RD_KAFKA_RESP_ERR_NO_ERROR || code == tolerated)
+    return code == RD_KAFKA_RESP_ERR_NO_ERROR;
+  return kafka_error(what, code, rd_kafka_topic_result_error_string(results[0]));
+}
+
+Result<void> create_topic(const Client& client, const TopicRequest& request, Report& report) {
+  const std::string what = fmt::format("cannot create topic '{}'", request.name);
+  const auto or_default = [](std::optional<std::uint64_t> count) {
+    return count ? static_cast<int>(*count) : -1;
+  };
+  std::array<char, 256> why{};
+  const Owned<rd_kafka_NewTopic_t, rd_kafka_NewTopic_destroy> topic(
+      rd_kafka_NewTopic_new(request.name.c_str(), or_default(request.partitions),
+                            or_default(request.replicas), why.data(), why.size()));
+  if (!topic) return Error(Errc::invalid_argument, fmt::format("{}: {}", what, why.data()));
+  for (const auto& [key, value] : requested_configs(request))
+    rd_kafka_NewTopic_set_config(topic.get(), key.c_str(), value.c_str());
+  const auto event = client.request(what, [&](auto* options, auto* queue) {
+    auto* one = topic.get();
+    rd_kafka_CreateTopics(client.handle(), &one, 1, options, queue);
+  });
+  if (!event.has_value()) return event.error();
+  const Result<bool> created = topic_outcome(
+      span_of(rd_kafka_CreateTopics_result_topics, event->get()), what,
+      request.idempotent ? RD_KAFKA_RESP_ERR_TOPIC_ALREADY_EXISTS : RD_KAFKA_RESP_ERR_NO_ERROR);
+  if (!created.has_value()) return created.error();
+  report.item({{"topic", json_of(request.name)}, {"created", *created}},
+              *created ? "created topic " + request.name : "topic " + request.name + " exists");
+  return {};
+}
+
+Result<void> list_topics(const Client& client, const TopicRequest&, Report& report) {
+  const Result<KafkaMetadata> metadata = client.all_topics();
+  if (!metadata.has_value()) return metadata.error();
+  std::map<std::string, Json> sorted;
+  for (const auto& topic : span_of((*metadata)->topics, (*metadata)->topic_cnt))
+    sorted[topic.topic] = {
+        {"topic", json_of(topic.topic)},
+        {"partitions", topic.partition_cnt},
+        {"replicas", topic.partition_cnt > 0 ? topic.partitions->replica_cnt : 0}};
+  Json topics = Json::array();
+  for (auto& entry : sorted) topics.push_back(std::move(entry.second));
+  report.list(topics, {"topic", "partitions", "replicas"});
+  return {};
+}
+
+Result<void> resource_outcome(std::span<const rd_kafka_ConfigResource_t*> results,
+                              const std::string& what) {
+  if (results.size() != 1) return kafka_error(what, RD_KAFKA_RESP_ERR__BAD_MSG);
+  const rd_kafka_resp_err_t code = rd_kafka_ConfigResource_error(results[0]);
+  if (code == RD_KAFKA_RESP_ERR_NO_ERROR) return {};
+  return kafka_error(what, code, rd_kafka_ConfigResource_error_string(results[0]));
+}
+
+struct DescribedConfigs {
+  TopicConfigs all{};
+  TopicConfigs own{};  // set on the topic, not inherited
+};
+
+Result<DescribedConfigs> configs_of(const Client& client, const std::string& name) {
+  const std::string what = fmt::format("cannot read the settings of topic '{}'", name);
+  const ConfigResource resource(rd_kafka_ConfigResource_new(RD_KAFKA_RESOURCE_TOPIC, name.c_str()));
+  const auto event = client.request(what, [&](auto* options, auto* queue) {
+    auto* one = resource.get();
+    rd_kafka_DescribeConfigs(client.handle(), &one, 1, options, queue);
+  });
+  if (!event.has_value()) return event.error();
+  const auto results = span_of(rd_kafka_DescribeConfigs_result_resources, event->get());
+  VARVE_CLI_TRY(resource_outcome(results, what));
+  DescribedConfigs configs;
+  for (const auto* entry : span_of(rd_kafka_ConfigResource_configs, results[0])) {
+    const char* const value = rd_kafka_ConfigEntry_value(entry);
+    if (value == nullptr) continue;
+    configs.all[rd_kafka_ConfigEntry_name(entry)] = value;
+    if (rd_kafka_ConfigEntry_source(entry) == RD_KAFKA_CONFIG_SOURCE_DYNAMIC_TOPIC_CONFIG)
+      configs.own[rd_kafka_ConfigEntry_name(entry)] = value;
+  }
+  return configs;
+}
+
+Json partitions_json(const rd_kafka_metadata_topic_t& topic, const PartitionRanges& ranges) {
+  const auto ids = [](const std::int32_t* first, int count) {
+    return std::vector<std::int32_t>(first, first + count);
+  };
+  std::map<std::int32_t, Json> sorted;
+  for (const auto& partition : span_of(topic.partitions, topic.partition_cnt)) {
+    const auto offset = [&](const PartitionOffsets& offsets) {
+      const auto found = offsets.find({topic.topic, partition.id});
+      return found == offsets.end() ? Json() : Json(found->second);
+    };
+    sorted[partition.id] = {{"partition", partition.id},
+                            {"leader", partition.leader < 0 ? Json() : Json(partition.leader)},
+                            {"replicas", ids(partition.replicas, partition.replica_cnt)},
+                            {"in_sync", ids(partition.isrs, partition.isr_cnt)},
+                            {"start_offset", offset(ranges.start)},
+                            {"end_offset", offset(ranges.end)}};
+  }
+  Json partitions = Json::array();
+  for (auto& entry : sorted) partitions.push_back(std::move(entry.second));
+  return partitions;
+}
+
+Result<void> describe_topic(const Client& client, const TopicRequest& request, Report& report) {
+  const Result<KafkaMetadata> metadata = client.topic(request.name);
+  if (!metadata.has_value()) return metadata.error();
+  const rd_kafka_metadata_topic_t& topic = *(*metadata)->topics;
+  PartitionOffsets available;
+  for (const auto& partition : span_of(topic.partitions, topic.partition_cnt))
+    if (partition.leader >= 0) available[{request.name, partition.id}] = 0;
+  // A damaged partition must not hide the rest of the description.
+  const Result<PartitionRanges> ranges = ranges_of(client, available);
+  const Result<DescribedConfigs> configs = configs_of(client, request.name);
+  const TopicConfigs shown = !configs              ? TopicConfigs()
+                             : request.all_configs ? configs->all
+                                                   : configs->own;
+  const Json partitions = partitions_json(topic, ranges ? *ranges : PartitionRanges{});
+  report.item({{"topic", json_of(request.name)}, {"configs", shown}, {"partitions", partitions}},
+              "topic   " + request.name);
+  if (!report.json()) {
+    for (const auto& [key, value] : shown) report.line(fmt::format("config  {}={}", key, value));
+    report.line("");
+    report.list(partitions,
+                {"partition", "leader", "replicas", "in_sync", "start_offset", "end_offset"});
+  }
+  VARVE_CLI_TRY(ranges);
+  VARVE_CLI_TRY(configs);
+  return {};
+}
+
+// AlterConfigs replaces all settings of a topic, so this sends the unchanged ones too.
+Result<void> alter_configs(const Client& client, const TopicRequest& request) {
+  const std::string what = fmt::format("cannot change the settings of topic '{}'", request.name);
+  Result<DescribedConfigs> current = configs_of(client, request.name);
+  if (!current) return current.error();
+  for (const std::string& key : request.resets) {
+    if (!current->all.contains(normalized(key)))
+      return kafka_error(what, RD_KAFKA_RESP_ERR_INVALID_CONFIG,
+                         fmt::format("--reset: unknown setting '{}'", key).c_str());
+    current->own.erase(normalized(key));
+  }
+  TopicConfigs configs = requested_configs(request);
+  configs.merge(current->own);
+  const ConfigResource resource(
+      rd_kafka_ConfigResource_new(RD_KAFKA_RESOURCE_TOPIC, request.name.c_str()));
+  for (const auto& [key, value] : configs)
+    if (rd_kafka_ConfigResource_set_config(resource.get(), key.c_str(), value.c_str()) !=
+        RD_KAFKA_RESP_ERR_NO_ERROR)
+      return Error(Errc::invalid_argument, "--config: the KEY of KEY=VALUE is empty");
+  const auto event = client.request(what, [&](auto* options, auto* queue) {
+    auto* one = resource.get();
+    rd_kafka_AlterConfigs(client.handle(), &one, 1, options, queue);
+  });
+  if (!event.has_value()) return event.error();
+  return resource_outcome(span_of(rd_kafka_AlterConfigs_result_resources, event->get()), what);
+}
+
+Result<void> add_partitions(const Client& client, const std::string& name, std::size_t total) {
+  const std::string what = fmt::format("cannot add partitions to topic '{}'", name);
+  std::array<char, 256> why{};
+  const Owned<rd_kafka_NewPartitions_t, rd_kafka_NewPartitions_destroy> partitions(
+      rd_kafka_NewPartitions_new(name.c_str(), total, why.data(), why.size()));
+  if (!partitions) return Error(Errc::invalid_argument, fmt::format("{}: {}", what, why.data()));
+  const auto event = client.request(what, [&](auto* options, auto* queue) {
+    auto* one = partitions.get();
+    rd_kafka_CreatePartitions(client.handle(), &one, 1, options, queue);
+  });
+  if (!event.has_value()) return event.error();
+  VARVE_CLI_TRY(
+      topic_outcome(span_of(rd_kafka_CreatePartitions_result_topics, event->get()), what));
+  return {};
+}
+
+Result<void> alter_topic(const Client& client, const TopicRequest& request, Report& report) {
+  const bool configures = !requested_configs(request).empty() || !request.resets.empty();
+  if (!configures && !request.partitions)
+    return Error(Errc::invalid_argument, "nothing to change (see 'varve topic alter --help')");
+  const Result<PartitionOffsets> existing = client.partitions({request.name});
+  if (!existing) return existing.error();
+  const std::size_t total = request.partitions.value_or(existing->size());
+  if (total < existing->size())
+    return broker_error(
+        fmt::format("--partitions {}: topic '{}' has {}, and partitions cannot be "
+                    "removed; create a new topic and copy the records",
+                    total, request.name, existing->size()));
+  if (configures) VARVE_CLI_TRY(alter_configs(client, request));
+  if (total > existing->size()) VARVE_CLI_TRY(add_partitions(client, request.name, total));
+  report.item({{"topic", json_of(request.name)}, {"altered", true}},
+              "altered topic " + request.name);
+  return {};
+}
+
+Result<void> delete_topics(const Client& client, const TopicRequest& request, Report& report) {
+  for (const std::string& name : request.names) {
+    const std::string what = fmt::format("cannot delete topic '{}'", name);
+    const Owned<rd_kafka_DeleteTopic_t, rd_kafka_DeleteTopic_destroy> topic(
+        rd_kafka_DeleteTopic_new(name.c_str()));
+    const auto event = client.request(what, [&](auto* options, auto* queue) {
+      auto* one = topic.get();
+      rd_kafka_DeleteTopics(client.handle(), &one, 1, options, queue);
+    });
+    if (!event.has_value()) return event.error();
+    const Result<bool> deleted = topic_outcome(
+        span_of(rd_kafka_DeleteTopics_result_topics, event->get()), what,
+        request.idempotent ? RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART : RD_KAFKA_RESP_ERR_NO_ERROR);
+    if (!deleted.has_value()) return deleted.error();
+    report.item({{"topic", json_of(name)}, {"deleted", *deleted}},
+                *deleted ? "deleted topic " + name : "topic " + name + " does not exist");
+  }
+  return {};
+}
+
+}  // namespace
+
+void add_topic_commands(Command& varve) {
+  Command& topic = varve.add_command("topic", "Manage the topics of a broker");
+  auto& request = topic.state<TopicRequest>();
+
+  Command& create = topic.add_command("create", "Create a topic");
+  create.argument("TOPIC", request.name, "Up to 249 letters, digits, '.', '_' and '-'");
+  create.option("--partitions", "N", request.partitions, count_between(1, 100'000),
+                "Number of partitions (default: the broker's setting)");
+  create.option("--replicas", "N", request.replicas, count_between(1, 1000),
+                "Copies of each partition (default: the broker's setting)");
+  add_config_flags(create, request);
+  create.flag("--if-not-exists", request.idempotent, "Succeed if the topic exists already");
+  on_client(create, request, create_topic);
+
+  on_client(topic.add_command("list", "List the topics"), request, list_topics);
+
+  Command& describe =
+      topic.add_command("describe", "Show the settings, partitions and offsets of a topic");
+  describe.argument("TOPIC", request.name, "Name of the topic");
+  describe.flag("--all-configs", request.all_configs, "Also show settings that have their default");
+  on_client(describe, request, describe_topic);
+
+  Command& alter = topic.add_command("alter", "Add partitions to a topic or change its settings");
+  alter.argument("TOPIC", request.name, "Name of the topic");
+  alter.option("--partitions", "N", request.partitions, count_between(1, 100'000),
+               "New total number of partitions. Keys may map to other partitions afterwards");
+  add_config_flags(alter, request);
+  alter
+      .option("--reset", "KEY", append_to(request.resets),
+              "Return a setting to its default; repeatable")
+      .repeatable();
+  on_client(alter, request, alter_topic);
+
+  Command& remove = topic.add_command("delete", "Delete topics and all their records");
+  remove.argument("TOPIC", append_to(request.names), "Names of the topics").repeatable();
+  remove.flag("--if-exists", request.idempotent, "Succeed if a topic does not exist");
+  on_client(remove, request, delete_topics);
+}
+
+}  // namespace varve::cli

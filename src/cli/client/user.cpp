@@ -1,0 +1,159 @@
+// varve user create, alter, list and delete: the SCRAM credentials of a broker.
+#include <algorithm>
+#include <map>
+
+#include <fmt/format.h>
+
+#include "cli/parse.hpp"
+#include "commands.hpp"
+#include "scram.hpp"
+#include "wire_client.hpp"
+
+namespace varve::cli {
+namespace {
+
+constexpr WireClient::Api describe_credentials{50, 0};
+constexpr WireClient::Api alter_credentials{51, 0};
+
+struct UserRequest {
+  std::string name{};
+  std::filesystem::path password_file{};
+  std::uint64_t iterations = 4096;
+};
+
+// The hashes that each user has a credential for, with their iterations.
+using UserCredentials = std::map<std::string, std::map<ScramHash, std::int32_t>>;
+
+Result<UserCredentials> credentials_of_all(WireClient& client) {
+  constexpr std::string_view what = "cannot list the users";
+  Result<WireReader> response = client.call(describe_credentials, WireWriter().null().end());
+  if (!response) return response.error();
+  response->integer<std::int32_t>();  // throttle time
+  VARVE_CLI_TRY(response->outcome(what));
+  UserCredentials users;
+  for (std::size_t left = response->count(); left > 0; --left) {
+    auto& credentials = users[response->string()];
+    VARVE_CLI_TRY(response->outcome(what));
+    for (std::size_t count = response->count(); count > 0; --count) {
+      const auto hash = response->integer<ScramHash>();
+      credentials[hash] = response->integer<std::int32_t>();
+      response->end();
+    }
+    response->end();
+  }
+  VARVE_CLI_TRY(response->status());
+  return users;
+}
+
+// Kafka accepts only one change per user in a request.
+Result<void> alter_credential(WireClient& client, const WireWriter& request,
+                              std::string_view what) {
+  Result<WireReader> response = client.call(alter_credentials, request);
+  if (!response) return response.error();
+  response->integer<std::int32_t>();  // throttle time
+  response->count();
+  response->string();  // the user
+  return response->outcome(what);
+}
+
+// Sets both credentials, so that no mechanism keeps an old password.
+Result<void> set_password(WireClient& client, const UserRequest& request, std::string_view what) {
+  VARVE_CLI_TRY(client.connection().check_may_send_secret());
+  const Result<std::string> password =
+      read_password({request.password_file, "--new-password-file", "VARVE_NEW_PASSWORD",
+                     fmt::format("New password of {}: ", request.name), true});
+  if (!password) return password.error();
+  const auto iterations = static_cast<std::int32_t>(request.iterations);
+  for (const ScramHash hash : {ScramHash::sha256, ScramHash::sha512}) {
+    const std::string salt = random_salt();
+    WireWriter upsertion;
+    upsertion.count(0).count(1).string(request.name).integer(hash).integer(iterations);
+    upsertion.string(salt).string(salted_password(hash, *password, salt, iterations)).end().end();
+    VARVE_CLI_TRY(alter_credential(client, upsertion, what));
+  }
+  return {};
+}
+
+Result<void> create_user(WireClient& client, const UserRequest& request, Report& report) {
+  const std::string what = fmt::format("cannot create user '{}'", request.name);
+  const Result<UserCredentials> users = credentials_of_all(client);
+  if (!users) return users.error();
+  if (users->contains(request.name))
+    return broker_error(what + ": it exists; change its password with 'varve user alter'");
+  VARVE_CLI_TRY(set_password(client, request, what));
+  report.item({{"user", json_of(request.name)}, {"created", true}}, "created user " + request.name);
+  return {};
+}
+
+Result<void> alter_user(WireClient& client, const UserRequest& request, Report& report) {
+  const std::string what = fmt::format("cannot change user '{}'", request.name);
+  const Result<UserCredentials> users = credentials_of_all(client);
+  if (!users) return users.error();
+  if (!users->contains(request.name))
+    return broker_error(what + ": it does not exist; see 'varve user list'");
+  VARVE_CLI_TRY(set_password(client, request, what));
+  report.item({{"user", json_of(request.name)}, {"altered", true}}, "altered user " + request.name);
+  return {};
+}
+
+Result<void> list_users(WireClient& client, const UserRequest&, Report& report) {
+  const Result<UserCredentials> users = credentials_of_all(client);
+  if (!users) return users.error();
+  Json rows = Json::array();
+  for (const auto& [name, credentials] : *users) {
+    Json& row = rows.emplace_back(Json{
+        {"user", json_of(name)}, {"mechanisms", Json::array()}, {"iterations", Json::array()}});
+    for (const auto& [hash, iterations] : credentials) {
+      row["mechanisms"].push_back(hash == ScramHash::sha256 ? "SCRAM-SHA-256" : "SCRAM-SHA-512");
+      row["iterations"].push_back(iterations);
+    }
+  }
+  report.list(rows, {"user", "mechanisms", "iterations"});
+  return {};
+}
+
+Result<void> delete_user(WireClient& client, const UserRequest& request, Report& report) {
+  const std::string what = fmt::format("cannot delete user '{}'", request.name);
+  const Result<UserCredentials> users = credentials_of_all(client);
+  if (!users) return users.error();
+  if (!users->contains(request.name))
+    return broker_error(what + ": it does not exist; see 'varve user list'");
+  for (const auto& credential : users->at(request.name)) {
+    WireWriter deletion;
+    deletion.count(1).string(request.name).integer(credential.first).end().count(0).end();
+    VARVE_CLI_TRY(alter_credential(client, deletion, what));
+  }
+  report.item({{"user", json_of(request.name)}, {"deleted", true}}, "deleted user " + request.name);
+  return {};
+}
+
+void add_password_flags(Command& command, UserRequest& request) {
+  command.argument("NAME", request.name, "Name of the user");
+  command.option("--new-password-file", "FILE", request.password_file,
+                 "File with the password to set (default: VARVE_NEW_PASSWORD, or a prompt)");
+  command.option("--iterations", "N", request.iterations, count_between(4096, 16'384),
+                 "Iterations of the password hash, 4096 (default) to 16384");
+}
+
+}  // namespace
+
+void add_user_commands(Command& varve) {
+  Command& user = varve.add_command("user", "Manage the users and passwords of a broker");
+  auto& request = user.state<UserRequest>();
+
+  Command& create = user.add_command("create", "Create a user for SCRAM and PLAIN logins");
+  add_password_flags(create, request);
+  on_client(create, request, create_user);
+
+  Command& alter = user.add_command("alter", "Change the password of a user");
+  add_password_flags(alter, request);
+  on_client(alter, request, alter_user);
+
+  on_client(user.add_command("list", "List the users"), request, list_users);
+
+  Command& remove = user.add_command("delete", "Delete a user; its ACLs stay");
+  remove.argument("NAME", request.name, "Name of the user");
+  on_client(remove, request, delete_user);
+}
+
+}  // namespace varve::cli

@@ -1,0 +1,163 @@
+#include "wire_client.hpp"
+
+#include <netdb.h>
+#include <openssl/err.h>
+#include <openssl/ssl.h>
+#include <sys/socket.h>
+#include <sys/time.h>
+
+#include <cerrno>
+#include <system_error>
+
+#include <fmt/format.h>
+
+#include "scram.hpp"
+
+namespace varve::cli {
+namespace {
+
+constexpr WireClient::Api sasl_handshake{17, 1, false};
+constexpr WireClient::Api sasl_authenticate{36, 2};
+constexpr std::uint32_t response_bytes_max = 64u << 20;
+
+// Why the last socket or OpenSSL call failed. errno must have been 0 before it.
+std::string stream_failure() {
+  const int error = errno;
+  if (const char* reason = ERR_reason_error_string(ERR_get_error())) return reason;
+  if (error == EAGAIN || error == EINPROGRESS) return "no response within --timeout";
+  if (error == 0 || error == ECONNRESET) return "the broker closed the connection";
+  return std::generic_category().message(error);
+}
+
+}  // namespace
+
+Error WireClient::io_error() const { return connection_.unreachable(stream_failure()); }
+
+Result<std::unique_ptr<WireClient>> WireClient::connect(const Connection& connection) {
+  std::unique_ptr<WireClient> client(new WireClient(connection));
+  Result<void> opened;
+  for (const BrokerAddress& broker : connection.brokers) {
+    opened = client->open(broker);
+    if (opened) break;
+  }
+  VARVE_CLI_TRY(opened);
+  if (!connection.user.empty()) VARVE_CLI_TRY(client->log_in());
+  return client;
+}
+
+Result<void> WireClient::open(const BrokerAddress& broker) {
+  addrinfo hints{};
+  hints.ai_socktype = SOCK_STREAM;
+  addrinfo* found = nullptr;
+  if (const int code = ::getaddrinfo(broker.host.c_str(), broker.port.c_str(), &hints, &found))
+    return connection_.unreachable(fmt::format("failed to resolve: {}", ::gai_strerror(code)));
+  const Owned<addrinfo, ::freeaddrinfo> addresses(found);
+  const timeval timeout{connection_.timeout.count() / 1000,
+                        connection_.timeout.count() % 1000 * 1000};
+  for (const addrinfo* address = found; address != nullptr; address = address->ai_next) {
+    const int socket = ::socket(address->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (socket < 0) continue;
+    stream_.reset(BIO_new_socket(socket, BIO_CLOSE));
+    ::setsockopt(socket, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
+    ::setsockopt(socket, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout);  // and for connect
+    if (::connect(socket, address->ai_addr, address->ai_addrlen) == 0)
+      return connection_.tls ? start_tls(broker.host) : Result<void>();
+  }
+  return io_error();
+}
+
+Result<void> WireClient::start_tls(const std::string& host) {
+  const Owned<SSL_CTX, SSL_CTX_free> context(SSL_CTX_new(TLS_client_method()));
+  if (!context) return io_error();
+  SSL_CTX_set_verify(context.get(), SSL_VERIFY_PEER, nullptr);
+  if ((connection_.tls_ca.empty()
+           ? SSL_CTX_set_default_verify_paths(context.get())
+           : SSL_CTX_load_verify_file(context.get(), connection_.tls_ca.c_str())) != 1)
+    return Error(Errc::invalid_argument, "--tls-ca: the file has no PEM certificate");
+  if (!connection_.tls_cert.empty() &&
+      (SSL_CTX_use_certificate_chain_file(context.get(), connection_.tls_cert.c_str()) != 1 ||
+       SSL_CTX_use_PrivateKey_file(context.get(), connection_.tls_key.c_str(), SSL_FILETYPE_PEM) !=
+           1))
+    return Error(Errc::invalid_argument,
+                 "--tls-cert and --tls-key must be a matching PEM pair: " + stream_failure());
+  BIO* const tls = BIO_new_ssl(context.get(), 1);
+  if (tls == nullptr) return io_error();
+  stream_.reset(BIO_push(tls, stream_.release()));
+  // The macros for these calls use C casts.
+  SSL* ssl = nullptr;
+  BIO_ctrl(tls, BIO_C_GET_SSL, 0, &ssl);
+  std::string name = host;
+  SSL_ctrl(ssl, SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name, name.data());
+  errno = 0;
+  if (SSL_set1_host(ssl, host.c_str()) == 1 && BIO_do_handshake(tls) == 1) return {};
+  const long verdict = SSL_get_verify_result(ssl);
+  if (verdict == X509_V_OK) return io_error();
+  return connection_.unreachable(
+      fmt::format("certificate verify failed: {}", X509_verify_cert_error_string(verdict)));
+}
+
+Result<std::string> WireClient::receive(std::size_t size) {
+  std::string bytes(size, '\0');
+  for (std::size_t done = 0, got = 0; done < size; done += got) {
+    errno = 0;
+    if (BIO_read_ex(stream_.get(), &bytes[done], size - done, &got) != 1) return io_error();
+  }
+  return bytes;
+}
+
+Result<WireReader> WireClient::call(Api api, const WireWriter& request) {
+  WireWriter message;
+  message.integer(api.key).integer(api.version).integer(++correlation_).classic_string("varve");
+  if (api.flexible) message.end();
+  message.raw(request.bytes());
+  WireWriter frame;
+  frame.integer(static_cast<std::int32_t>(message.bytes().size())).raw(message.bytes());
+  std::size_t sent = 0;
+  for (std::string_view rest = frame.bytes(); !rest.empty(); rest.remove_prefix(sent)) {
+    errno = 0;
+    if (BIO_write_ex(stream_.get(), rest.data(), rest.size(), &sent) != 1) return io_error();
+  }
+  const auto foreign = [&] { return connection_.unreachable("the reply is not a Kafka response"); };
+  Result<std::string> prefix = receive(4);
+  if (!prefix) return prefix.error();
+  const auto size = WireReader(*prefix).integer<std::uint32_t>();
+  if (size > response_bytes_max) return foreign();
+  Result<std::string> bytes = receive(size);
+  if (!bytes) return bytes.error();
+  WireReader response(*std::move(bytes));
+  if (response.integer<std::int32_t>() != correlation_) return foreign();
+  if (api.flexible) response.end();
+  return response;
+}
+
+Result<std::string> WireClient::authenticate(const std::string& token) {
+  Result<WireReader> response = call(sasl_authenticate, WireWriter().string(token).end());
+  if (!response) return response.error();
+  if (const Result<void> outcome = response->outcome("SASL"); !outcome)
+    return connection_.login_failed(outcome.error().context());
+  return response->string();
+}
+
+Result<void> WireClient::log_in() {
+  const std::string& mechanism = connection_.mechanism;
+  Result<WireReader> handshake = call(sasl_handshake, WireWriter().classic_string(mechanism));
+  if (!handshake) return handshake.error();
+  if (handshake->integer<std::int16_t>() != 0)
+    return connection_.login_failed("the broker does not offer " + mechanism);
+  if (mechanism == "PLAIN") {
+    VARVE_CLI_TRY(authenticate('\0' + connection_.user + '\0' + connection_.password));
+    return {};
+  }
+  ScramLogin scram(mechanism == "SCRAM-SHA-256" ? ScramHash::sha256 : ScramHash::sha512,
+                   connection_.user, connection_.password);
+  const Result<std::string> challenge = authenticate(scram.first_message());
+  if (!challenge) return challenge.error();
+  const Result<std::string> proof = scram.final_message(*challenge);
+  if (!proof) return proof.error();
+  const Result<std::string> last = authenticate(*proof);
+  if (!last) return last.error();
+  if (scram.verify(*last)) return {};
+  return connection_.login_failed("the broker did not prove that it knows the password");
+}
+
+}  // namespace varve::cli
