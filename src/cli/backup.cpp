@@ -37,6 +37,7 @@ Exit run(const CopyCommand& command, const char* doing, Work work) {
 Exit run_backup(const CopyCommand& command) {
   return run(command, "backing up", [&](const Progress& progress) {
     SnapshotOptions options{.share = !command.copy, .progress = progress};
+    options.file_mode = command.file_mode;
     if (command.full_speed) options.time_percent = 100;
     return snapshot(command.from, command.to, options);
   });
@@ -45,7 +46,7 @@ Exit run_backup(const CopyCommand& command) {
 Exit run_restore(const CopyCommand& command) {
   return run(command, "restoring", [&](const Progress& progress) {
     return restore(command.from, command.to,
-                   {.progress = progress});
+                   {.progress = progress, .file_mode = command.file_mode});
   });
 }
 

@@ -32,6 +32,7 @@ struct AppendCommand {
   Ack ack = Ack::disk;
   std::optional<std::uint32_t> segment_bytes{};
   Compression compression{};
+  std::optional<std::uint32_t> file_mode{};
 };
 
 struct ReadCommand {
@@ -81,6 +82,7 @@ struct CopyCommand {
   bool json = false;
   bool copy = false;        // backup: also what could be shared
   bool full_speed = false;  // backup: as fast as can be
+  std::optional<std::uint32_t> file_mode{};
 };
 
 // Either so many records, or as many as there is time for.

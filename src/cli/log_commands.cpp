@@ -43,6 +43,9 @@ void add_append(Command& varve) {
       [](std::string_view text) { return parse_compression(normalized(text)); },
       "Compress lines that arrive together with zstd, lz4, snappy or gzip (default: none)");
   if (all_codecs().empty()) compress.hidden();
+  command.option("--file-mode", "MODE", append.file_mode, parse_file_mode,
+                 "Octal mode of the log's files, such as 640 to let the group read (default: the "
+                 "mode that the log has, or 600 for a new log)");
   command.on_run([&append] { return run(append); });
 }
 
@@ -141,6 +144,8 @@ void add_compact(Command& varve) {
 void add_copy_arguments(Command& command, CopyCommand& copy, const std::string& source) {
   command.argument("DIR", copy.from, source);
   command.argument("TO", copy.to, "Destination directory; must be new or empty");
+  command.option("--file-mode", "MODE", copy.file_mode, parse_file_mode,
+                 "Octal mode of the copied files, such as 640 (default: that of the source)");
   add_json(command, copy.json);
 }
 

@@ -158,3 +158,24 @@ TEST_CASE("cli: --from -N counts records, not the gaps that compaction left", "[
   CHECK(run_varve({"read", dir.path(), "--from", "-3"}).out == "2\n3\n7\n");
   CHECK(run_varve({"read", dir.path(), "--from", "-5"}).out == "1\n2\n3\n7\n");
 }
+
+TEST_CASE("cli: --file-mode sets the mode of a log and of its copies, and it stays", "[cli]") {
+  const LogDir dir;
+  const LogDir backup;
+  const LogDir restored;
+  const auto check_mode = [](const LogDir& log, unsigned mode) {
+    for (const auto& file : std::filesystem::directory_iterator(log.path())) {
+      INFO(file.path());
+      CHECK(static_cast<unsigned>(file.status().permissions()) == mode);
+    }
+  };
+  REQUIRE(run_varve({"append", dir.path(), "--file-mode", "640"}, "a\n").exit == ok);
+  fill_small_segments(dir, 2000);
+  check_mode(dir, 0640);
+  REQUIRE(run_varve({"backup", dir.path(), backup.path(), "--copy", "--file-mode", "600"}).exit ==
+          ok);
+  check_mode(backup, 0600);
+  REQUIRE(run_varve({"restore", backup.path(), restored.path(), "--file-mode", "0660"}).exit == ok);
+  check_mode(restored, 0660);
+  check_mode(dir, 0640);
+}
