@@ -24,7 +24,8 @@ inline void add_client_commands(Command& varve) {
   for (const char* name : {"produce", "consume", "topic", "group", "acl", "user"})
     varve.add_unavailable_command(
         name, "Client of a broker",
-        "-DVARVE_WITH_STREAM=ON -DVARVE_WITH_AUTH=ON -DVARVE_WITH_KAFKA=ON");
+        "-DVARVE_WITH_COMPRESS=ON -DVARVE_WITH_STREAM=ON -DVARVE_WITH_AUTH=ON "
+        "-DVARVE_WITH_KAFKA=ON");
 #endif
 }
 
