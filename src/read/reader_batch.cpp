@@ -17,7 +17,7 @@ Result<void> Reader::Impl::take_records() {
       if (batch_records_.empty()) return taken.error();
       // Return the records before the malformed one. The next call reaches it again.
       leave_segment();
-      const auto medium = check_medium();
+      auto medium = check_medium();
       next = medium ? batch_records_.back().offset.value + 1 : from;
       return medium;
     }
