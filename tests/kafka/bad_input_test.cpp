@@ -123,6 +123,19 @@ TEST_CASE("kafka bad input: a repeated item is described once") {
   CHECK(client.call(configs).resources.size() == 1);
 }
 
+TEST_CASE("kafka bad input: requests of very many items do not hold on to memory") {
+  KafkaRig rig({.request_memory_bytes = 1 << 20});
+  KafkaClient client(rig.server);
+  wire::CreateTopicsRequest create;
+  for (int i = 0; i <= 10'000; ++i) create.topics.push_back({.name = std::to_string(i)});
+  CHECK(errors_of(client.call(create)) == std::vector(10'001, 44));
+
+  wire::FetchRequest fetch = fetch_of(0, 300'000);
+  fetch.topics[0].partitions.resize(10'000);
+  CHECK(errors_of(client.call(fetch, 12)).empty());
+  CHECK(client.is_served());
+}
+
 TEST_CASE("kafka bad input: silent and slow connections are closed") {
   SECTION("silent") {
     KafkaRig rig({.idle_timeout = 50ms});

@@ -64,6 +64,11 @@ void limit_fetch_memory(Call& call, stream::FetchRequest& fetch) {
   constexpr std::int32_t allowance = connection_allowance_bytes;
   const MemoryPool& pool = *call.context().response_memory;
   if (pool.exhausted()) fetch.bytes_max = std::min(fetch.bytes_max, allowance);
+  // A fetch of many partitions must not sit on request memory that others wait for.
+  if (call.context().request_memory->exhausted() &&
+      call.leased_bytes() > connection_allowance_bytes) {
+    call.outcome.pause = std::min(std::exchange(fetch.wait, {}), fetch_retry_pause);
+  }
   if (fetch.bytes_min <= allowance) return;
   const auto held = std::min<std::size_t>(static_cast<std::size_t>(fetch.bytes_min),
                                           call.service().options().fetch_bytes_max);

@@ -8,6 +8,9 @@
 namespace varve::inline v0::kafka {
 namespace {
 
+// Each answer lists all settings of its topic, so it is far larger than its request.
+constexpr std::size_t created_topics_max = 10'000;
+
 using NewTopic = wire::CreateTopicsRequest::Entry;
 using CreatedTopic = wire::CreateTopicsResponse::Entry;
 
@@ -121,7 +124,9 @@ stream::Status check_new_partitions(const Call& call,
 
 void handle(Call& call, wire::CreateTopicsRequest& request, wire::CreateTopicsResponse& response) {
   for_each_distinct_topic(request.topics, response.topics, [&](NewTopic& topic, auto& answer) {
-    create_topic(call, topic, request.validate_only, answer);
+    if (request.topics.size() <= created_topics_max)
+      return create_topic(call, topic, request.validate_only, answer);
+    set_status(answer, {Code::policy_violation, "create at most 10,000 topics per request"});
   });
 }
 

@@ -39,8 +39,7 @@ Code authorize_idempotence(const Call& call) {
 std::set<stream::TransactionState> selected_states(const wire::ListTransactionsRequest& request,
                                                    wire::ListTransactionsResponse& response) {
   using enum stream::TransactionState;
-  const std::set all{empty,         ongoing,         prepare_commit,
-                     prepare_abort, complete_commit, complete_abort};
+  std::set all{empty, ongoing, prepare_commit, prepare_abort, complete_commit, complete_abort};
   if (request.states.empty()) return all;
   std::set<stream::TransactionState> selected;
   for (const std::string& name : request.states) {
