@@ -1,9 +1,12 @@
 """kafka-python, which uses old versions of the APIs."""
 
+import re
 import unittest
+from pathlib import Path
 
 from common import CODECS, ServerTest, numbered, read_all, stored_codec, values_of
-from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer, TopicPartition, errors
+from kafka import (KafkaAdminClient, KafkaClient, KafkaConsumer, KafkaProducer, TopicPartition,
+                   errors)
 from kafka.admin import ConfigResource, NewPartitions, NewTopic
 from varve_server import TIMEOUT, wait_until
 
@@ -67,6 +70,16 @@ class KafkaPython(ServerTest):
                          [("retention.ms", "2000")])
         admin.delete_topics([self.name])
         wait_until(lambda: self.name not in admin.list_topics(), "the deletion")
+
+    def test_the_manual_lists_the_advertised_apis(self):
+        manual = Path(__file__).resolve().parents[3] / "docs/reference/kafka-compatibility.md"
+        rows = re.findall(r"^\| (\d+) \| \w+ \| (\d+)(?:–(\d+))? \|",
+                          manual.read_text(encoding="utf-8"), re.MULTILINE)
+        listed = {int(key): (int(first), int(last or first)) for key, first, last in rows}
+        listed[0] = (0, listed[0][1])  # Produce is advertised from version 0
+        client = self.client(KafkaClient)
+        client.check_version(timeout=TIMEOUT)
+        self.assertEqual(client.get_api_versions(), listed)
 
 
 if __name__ == "__main__":
