@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
 #include <memory>
 #include <vector>
 
@@ -10,6 +11,7 @@
 #include "varve/auth/listener_security.hpp"
 #include "varve/logger.hpp"
 #include "varve/stream/broker.hpp"
+#include "varve/stream/observer.hpp"
 
 namespace varve::cli::serve {
 
@@ -20,6 +22,9 @@ struct Runtime {
   std::shared_ptr<Logger> logger;
   // The file descriptors left for connections. A listener subtracts what it may use.
   std::size_t connection_budget;
+  // Set by the telemetry component, which starts first; otherwise empty.
+  std::shared_ptr<stream::RequestObserver> observer{};
+  std::function<std::string()> metrics{};
 };
 
 class Component {
