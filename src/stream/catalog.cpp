@@ -189,12 +189,23 @@ Status Catalog::check_count(std::int32_t total, std::size_t existing) const {
   return {};
 }
 
+// Deleting a topic and lowering its retention are the remedies for a full disk.
+Status Catalog::write_urgently(const Table::Changes& changes) {
+  Status status = metadata_.write_now(changes);
+  if (status.code != Errc::storage_error || !context_.reserve.release(*context_.volume))
+    return status;
+  return metadata_.write_now(changes);
+}
+
 Result<TopicPtr> Catalog::update(TopicMetadata topic, bool validate_only) {
   if (context_.closed) return closed_status().error();
   VARVE_TRY_ASSIGN(const TopicSettings settings, resolve_settings(topic.config, context_.options));
   auto next = std::make_shared<const TopicMetadata>(std::move(topic));
   if (validate_only) return next;
-  VARVE_TRY(metadata_.write_now({{topic_key(*next), encode_topic(*next)}}).result());
+  const Table::Changes changes{{topic_key(*next), encode_topic(*next)}};
+  const bool is_new = !this->topic(next->name);
+  VARVE_TRY((is_new ? metadata_.write_now(changes) : write_urgently(changes)).result());
+  if (is_new) context_.reserve.keep(*context_.volume);
   install(next, settings);
   return next;
 }
@@ -275,8 +286,7 @@ void Catalog::remove(std::string name, Done<Status> done) {
     if (context_.closed) return done(closed_status());
     const TopicPtr old = topic(name);
     if (!old) return done(unknown_topic(name));
-    Status stored =
-        metadata_.write_now({{topic_key(*old)}, {deleted_key(*old), encode_topic(*old)}});
+    Status stored = write_urgently({{topic_key(*old)}, {deleted_key(*old), encode_topic(*old)}});
     if (!stored.ok()) return done(std::move(stored));
     std::unique_lock lock(mutex_);
     const Partitions closing = std::move(topics_.extract(name).mapped().partitions);

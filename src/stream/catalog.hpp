@@ -52,6 +52,7 @@ class Catalog {
 
   // On the strand, or in load().
   Status check_count(std::int32_t total, std::size_t existing) const;
+  Status write_urgently(const Table::Changes& changes);
   Result<TopicPtr> update(TopicMetadata topic, bool validate_only);
   void install(const TopicPtr& topic, const TopicSettings& settings);
   void erase_files(const TopicMetadata& topic);

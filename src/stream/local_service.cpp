@@ -65,7 +65,7 @@ Result<void> check_broker_options(const BrokerOptions& options) {
 class LocalService final : public Service {
  public:
   LocalService(std::shared_ptr<Volume> volume, BrokerOptions options, OpenPartitionLog open_log)
-      : context_{std::move(options), std::move(volume), {}, {}, {}},
+      : context_{std::move(options), std::move(volume), {}, {}, {}, {}},
         partition_ports_{std::move(open_log),
                          [this](auto producer, const auto& id) {
                            return transactions_.check_write(producer, id);
@@ -258,17 +258,18 @@ class LocalService final : public Service {
   }
 
   void group_lag(std::string group, Done<std::vector<PartitionLag>> done) override {
-    groups_.fetch({std::move(group)}, [this, done = std::move(done)](FetchOffsetsResult fetched) {
-      const Gather<PartitionLag> all(fetched.offsets.size(), done);
-      for (std::size_t i = 0; i < fetched.offsets.size(); ++i) {
-        const CommittedOffset& one = fetched.offsets[i];
-        with_view(one.partition, [one, slot = all.slot(i)](const PartitionView& view) {
-          if (!view.status.ok()) return slot({one.partition, one.offset});
-          const std::int64_t next = std::clamp(one.offset, view.start, view.high_watermark);
-          slot({one.partition, one.offset, view.high_watermark, view.high_watermark - next});
+    groups_.fetch(
+        {std::move(group)}, [this, done = std::move(done)](const FetchOffsetsResult& fetched) {
+          const Gather<PartitionLag> all(fetched.offsets.size(), done);
+          std::size_t index = 0;
+          for (const CommittedOffset& one : fetched.offsets) {
+            with_view(one.partition, [one, slot = all.slot(index++)](const PartitionView& view) {
+              if (!view.status.ok()) return slot({one.partition, one.offset});
+              const std::int64_t next = std::clamp(one.offset, view.start, view.high_watermark);
+              slot({one.partition, one.offset, view.high_watermark, view.high_watermark - next});
+            });
+          }
         });
-      }
-    });
   }
 
   void init_producer(InitProducerRequest request, Done<InitProducerResult> done) override {
@@ -352,6 +353,7 @@ class LocalService final : public Service {
     context_.executor.at(Clock::now() + context_.options.expiration_interval, [this] {
       context_.executor.post([this] {
         schedule_expiration();
+        if (!catalog_.topics().empty()) context_.reserve.keep(*context_.volume);
         groups_.expire();
         transactions_.expire();
         for (const auto& partition : catalog_.partitions()) partition->expire_producers();

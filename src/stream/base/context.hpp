@@ -9,6 +9,7 @@
 #include <string_view>
 
 #include "stream/api/common.hpp"
+#include "stream/base/disk_reserve.hpp"
 #include "stream/base/executor.hpp"
 #include "varve/detail/base/guard.hpp"
 #include "varve/stream/options.hpp"
@@ -42,6 +43,7 @@ struct Context {
   std::shared_ptr<Volume> volume;
   Counters counters;
   std::atomic<bool> closed{false};
+  DiskReserve reserve;
   Executor executor;
 
   std::int64_t now_ms() const { return options.environment->now().time_since_epoch().count(); }

@@ -27,6 +27,9 @@ std::uint64_t change_bytes(const KeyValue& change) {
 Result<void> Table::open(bool create) {
   const std::lock_guard lock(io_mutex_);
   auto opened = open_log(create);
+  if (!opened && opened.error() == varve::Errc::no_space &&
+      context_.reserve.release(*context_.volume))
+    opened = open_log(create);
   if (opened && log_) opened = replay();
   if (opened || opened.error() != varve::Errc::corrupt) return opened;
   return Error(varve::Errc::corrupt, opened.error().context() + "; restore " + folder_ +

@@ -90,6 +90,7 @@ Result<std::vector<TopicInfo>> Broker::topics() const {
   std::vector<TopicInfo> all;
   for (const TopicPtr& topic : service_->topics()) {
     std::vector<TopicPartition> ids;
+    ids.reserve(topic->partitions.size());
     for (std::int32_t i = 0; i < std::ssize(topic->partitions); ++i)
       ids.push_back({topic->name, i});
     const auto described = wait_for<std::vector<PartitionDescription>>(

@@ -42,9 +42,8 @@ Result<void> Consumer::Impl::assign_all() {
 // False while the group has not assigned partitions.
 Result<bool> Consumer::Impl::follow_assignment(Clock::time_point deadline) {
   if (service_->is_closed()) return closed_status().error();
-  // A deleted topic's positions mean nothing in a new one with its name.
-  const auto deleted = std::erase_if(
-      cursors_, [&](const auto& cursor) { return !service_->topic(cursor.second.topic_id); });
+  const auto deleted =
+      std::erase_if(cursors_, [&](const auto& cursor) { return is_deleted(cursor.second); });
   if (deleted != 0) fetched_.clear();
   if (!membership_) {
     VARVE_TRY(assign_all());
@@ -85,6 +84,8 @@ Result<void> Consumer::Impl::look_up_positions() {
     if (committed.offsets[i].error != Errc::none) continue;
     if (committed.offsets[i].offset >= 0)
       cursor.position = committed.offsets[i].offset;
+    else if (cursor.start)
+      cursor.position = cursor.start;
     else if (auto found = reset(missing[i], cursor); !found)
       result = std::move(found);
   }
@@ -98,7 +99,7 @@ Result<void> Consumer::Impl::reset(const TopicPartition& partition, Cursor& curs
     service_->list_offset({partition, where, options_.isolation}, std::move(done));
   });
   if (found.status.ok()) {
-    cursor.position = found.offset;
+    cursor.position = cursor.start = found.offset;
     return {};
   }
   cursor.paused_until = Clock::now() + pause_after_error;
@@ -130,6 +131,10 @@ Result<void> Consumer::Impl::fetch(Clock::time_point deadline) {
     const TopicPartition& partition = wanted[i].from;
     const Status status = results[i].status;
     std::optional<Error> error;
+    if (is_deleted(cursors_.at(partition))) {
+      check_at_ = {};
+      continue;
+    }
     if (status.code == Errc::offset_out_of_range) {
       if (auto found = reset(partition, cursors_.at(partition)); !found) error = found.error();
     } else if (!status.ok()) {
@@ -210,8 +215,10 @@ Result<void> Consumer::Impl::commit(const TransactionRef& transaction) {
   uncommitted_ = interrupted_ = false;
   CommitRequest request{
       membership_->member(), {}, transaction.transactional_id, transaction.producer};
-  for (const auto& [partition, cursor] : cursors_)
-    if (cursor.position) request.offsets.push_back({partition, *cursor.position});
+  for (const auto& [partition, cursor] : cursors_) {
+    if (cursor.position && !is_deleted(cursor))
+      request.offsets.push_back({partition, *cursor.position});
+  }
   if (request.offsets.empty()) return {};
   const auto result = wait_for<ItemErrors>(
       [&](auto done) { service_->commit_offsets(std::move(request), std::move(done)); });

@@ -37,12 +37,16 @@ struct Consumer::Impl {
     Uuid topic_id{};
     std::optional<std::int64_t> position{};  // nullopt: not looked up yet
     Clock::time_point paused_until{};        // after an error
+    std::optional<std::int64_t> start{};     // where a rewind goes without a committed offset
   };
   struct Fetched {
     TopicPartition partition;
     FetchedRecords records;
     std::optional<Error> error;
   };
+
+  // A deleted topic's position means nothing in a new topic with its name.
+  bool is_deleted(const Cursor& cursor) const { return !service_->topic(cursor.topic_id); }
 
   Result<bool> follow_assignment(Clock::time_point deadline);
   Result<void> look_up_positions();

@@ -38,7 +38,7 @@ std::vector<std::vector<TopicPartition>> assign_partitions(
   return assignments;
 }
 
-Membership::Membership(Service& service, std::vector<std::string> topics,
+Membership::Membership(Service& service, const std::vector<std::string>& topics,
                        const ConsumerOptions& options)
     : service_(service), member_{options.group} {
   const std::string subscription = encode_subscription(topics);

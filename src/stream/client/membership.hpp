@@ -16,7 +16,8 @@ namespace varve::inline v0::stream {
 // It has no thread. A join goes on across calls, so one thread can drive several members.
 class Membership {
  public:
-  Membership(Service& service, std::vector<std::string> topics, const ConsumerOptions& options);
+  Membership(Service& service, const std::vector<std::string>& topics,
+             const ConsumerOptions& options);
   Membership(const Membership&) = delete;
   Membership& operator=(const Membership&) = delete;
   ~Membership();

@@ -345,7 +345,7 @@ void GroupCoordinator::remove_offsets(const std::string& group,
   write(entry, std::move(changes), reply_items(std::move(result), std::move(done)), after);
 }
 
-void GroupCoordinator::complete_transaction(std::string group, std::int64_t producer_id,
+void GroupCoordinator::complete_transaction(const std::string& group, std::int64_t producer_id,
                                             bool commit, Done<Status> done) {
   after_writes(group, [this, group, producer_id, commit, done = std::move(done)]() mutable {
     Deferred after;

@@ -46,7 +46,7 @@ class GroupCoordinator {
   void fetch(FetchOffsetsRequest request, Done<FetchOffsetsResult> done);
   void remove_offsets(const std::string& group, const std::vector<TopicPartition>& partitions,
                       Done<ItemErrors> done);
-  void complete_transaction(std::string group, std::int64_t producer_id, bool commit,
+  void complete_transaction(const std::string& group, std::int64_t producer_id, bool commit,
                             Done<Status> done);
 
   void drop_topic(const Uuid& topic_id);

@@ -1,0 +1,227 @@
+#include "stream/rig.hpp"
+#include "varve/log.hpp"
+#include "varve/stream/codec.hpp"
+
+namespace varve::stream {
+namespace {
+
+// A transactional client of the Service that writes to topic "t".
+struct Client {
+  Rig& rig;
+  TransactionRef ref;
+  std::map<std::int32_t, std::int32_t> sequences{};
+
+  Client(Rig& on, const std::string& id, Millis timeout = 10min)
+      : rig(on), ref{id, on.init(id, timeout)} {}
+
+  Errc add(std::int32_t partition) {
+    const std::vector<TopicPartition> one{{"t", partition}};
+    return rig.call<ItemErrors>(&Service::add_partitions_to_transaction, ref, one).items.at(0);
+  }
+  Errc produce(const std::string& value, std::int32_t partition = 0) {
+    const Buffer batch = batch_of({value}, {{}, ref.producer, sequences[partition], true});
+    const Errc error = rig.produce(batch, {"t", partition}, Ack::os).status.code;
+    if (error == Errc::none) ++sequences[partition];
+    return error;
+  }
+  void write(const std::string& value, std::int32_t partition = 0) {
+    REQUIRE(add(partition) == Errc::none);
+    REQUIRE(produce(value, partition) == Errc::none);
+  }
+  void commit_offset(std::int64_t offset) {
+    REQUIRE(rig.call<Errc>(&Service::add_offsets_to_transaction, ref, "g") == Errc::none);
+    const CommitRequest request{{"g"}, {{{"t", 0}, offset}}, ref.transactional_id, ref.producer};
+    REQUIRE(rig.call<ItemErrors>(&Service::commit_offsets, request).error == Errc::none);
+  }
+  Errc end(bool commit) { return rig.call<Errc>(&Service::end_transaction, ref, commit); }
+  TransactionState state() {
+    return rig.service().describe_transaction(ref.transactional_id).state;
+  }
+};
+
+TEST_CASE("transactions: read-committed consumers see only what is committed and stable") {
+  Rig rig;
+  rig.create();
+  Client one(rig, "one");
+  Client two(rig, "two");
+  rig.produce(batch_of({"plain"}));
+  one.write("aborted");
+  two.write("committed");
+  one.commit_offset(7);
+  REQUIRE(two.end(true) == Errc::none);
+  CHECK(rig.read() == Strings{"plain"});
+  CHECK(rig.fetch(0).last_stable_offset == 1);
+  CHECK(rig.committed("g").error == Errc::unstable_offset_commit);
+  REQUIRE(one.end(false) == Errc::none);
+  CHECK(rig.committed("g").offset == -1);
+  one.write("later");
+  one.commit_offset(8);
+
+  SECTION("running") {}
+  SECTION("restarted") { rig.restart(); }
+  SECTION("power cut") { rig.cut_power(); }
+  CHECK(rig.read() == Strings{"plain", "committed"});
+  REQUIRE(one.end(true) == Errc::none);
+  CHECK(rig.read() == Strings{"plain", "committed", "later"});
+  CHECK(rig.read(Isolation::read_uncommitted).size() == 4);
+  CHECK(rig.fetch(5).aborted.empty());
+  CHECK(rig.committed("g").offset == 8);
+}
+
+TEST_CASE("transactions: requests out of turn are refused, and repeated ones succeed") {
+  Rig rig;
+  rig.create("t", 2);
+  Client client(rig, "id");
+  CHECK(client.end(true) == Errc::invalid_txn_state);
+  CHECK(client.produce("x") == Errc::invalid_txn_state);
+  const std::vector<TopicPartition> some{{"t", 0}, {"t", 2}};
+  CHECK(rig.call<ItemErrors>(&Service::add_partitions_to_transaction, client.ref, some).items ==
+        std::vector{Errc::operation_not_attempted, Errc::unknown_topic_or_partition});
+  client.write("a");
+  CHECK(client.produce("x", 1) == Errc::invalid_txn_state);
+  CHECK(rig.produce(batch_of({"x"}, {{}, client.ref.producer, 1})).status.code ==
+        Errc::invalid_txn_state);
+  CHECK(client.end(true) == Errc::none);
+  CHECK(client.end(true) == Errc::none);
+  CHECK(client.end(false) == Errc::invalid_txn_state);
+  CHECK(client.produce("late") == Errc::invalid_txn_state);
+
+  const auto init = [&](const InitProducerRequest& request) {
+    return rig.call<InitProducerResult>(&Service::init_producer, request);
+  };
+  CHECK(init({""}).status.code == Errc::invalid_request);
+  CHECK(init({"id", 16min}).status.code == Errc::invalid_transaction_timeout);
+  const ProducerId next = init({"id", 1min, client.ref.producer}).producer;
+  CHECK(next.epoch == client.ref.producer.epoch + 1);
+  CHECK(init({"id", 1min, client.ref.producer}).producer == next);
+  CHECK(init({"id", 1min, {next.id + 1, 0}}).status.code == Errc::producer_fenced);
+}
+
+TEST_CASE("transactions: a new producer or the timeout aborts and fences the old one") {
+  Rig rig;
+  rig.create();
+  Client old(rig, "id");
+  old.write("zombie");
+  old.commit_offset(1);
+  SECTION("new producer") { rig.init("id"); }
+  SECTION("timeout across a restart") {
+    rig.clock->advance(11min);
+    rig.cut_power();
+    REQUIRE(comes_true([&] { return old.state() == TransactionState::complete_abort; }));
+  }
+  CHECK(old.produce("x") == Errc::invalid_producer_epoch);
+  CHECK(old.add(0) == Errc::producer_fenced);
+  CHECK(old.end(true) == Errc::producer_fenced);
+  rig.produce(batch_of({"after"}));
+  CHECK(rig.read() == Strings{"after"});
+  CHECK(rig.committed("g").error == Errc::none);
+  CHECK(rig.committed("g").offset == -1);
+}
+
+TEST_CASE("transactions: a decided transaction completes although a marker failed") {
+  Rig rig;
+  rig.create("t", 2);
+  Client client(rig, "id");
+  client.write("a", 0);
+  client.write("b", 1);
+  rig.volume->folder("t-1")->inject({.ops = {StorageOp::sync}, .times = 1'000'000});
+  CHECK(client.end(true) == Errc::none);
+  CHECK(client.add(0) == Errc::concurrent_transactions);
+  SECTION("the disk recovers") { rig.volume->clear_faults(); }
+  SECTION("power cut") { rig.cut_power(); }
+  REQUIRE(comes_true([&] { return client.state() == TransactionState::complete_commit; }));
+  CHECK(rig.read() == Strings{"a"});
+  CHECK(rig.read(Isolation::read_committed, {"t", 1}) == Strings{"b"});
+}
+
+TEST_CASE("transactions: one that the coordinator has lost does not block consumers") {
+  Rig rig;
+  rig.create();
+  Client(rig, "id").write("orphan");
+  rig.produce(batch_of({"after"}));
+  rig.broker.reset();
+  rig.volume->remove("_transactions").value();
+  rig.restart();
+  CHECK(rig.read() == Strings{"after"});
+}
+
+TEST_CASE("transactions: an idle id expires, and an open transaction does not") {
+  Rig rig([](BrokerOptions& options) { options.expiration_interval = 5ms; });
+  rig.create();
+  Client idle(rig, "idle");
+  Client busy(rig, "busy");
+  busy.write("a");
+  rig.clock->advance(8 * 24h);
+  CHECK(comes_true([&] { return rig.service().list_transactions().size() == 1; }));
+  CHECK(idle.add(0) == Errc::invalid_producer_id_mapping);
+  CHECK(busy.end(true) == Errc::none);
+  CHECK(rig.read() == Strings{"a"});
+}
+
+// A record's key is the first character of its value.
+TEST_CASE("compaction: aborted and open transactions supersede nothing") {
+  Rig rig;
+  rig.create("t", 1, {{"segment.bytes", "16384"}});
+  Client client(rig, "id");
+  const std::string filler(7000, 'f');
+  const auto fill = [&] {
+    for (int i = 0; i < 6; ++i) rig.produce(batch_of({filler}));
+  };
+  const auto kept = [&](Isolation isolation) {
+    Strings values = rig.read(isolation);
+    std::erase(values, filler);
+    return values;
+  };
+  rig.produce(batch_of({"a1", "b1", "c1"}));
+  client.write("b2");
+  client.end(true);
+  client.write("a-aborted");
+  client.end(false);
+  fill();
+  client.write("c-open");
+  fill();
+  const TopicConfig compact{{"cleanup.policy", "compact"},
+                            {"min.cleanable.dirty.ratio", "0"},
+                            {"segment.bytes", "16384"}};
+  rig.broker->alter_topic("t", {.config = compact}).value();
+  CHECK(comes_true([&] {
+    return kept(Isolation::read_uncommitted) == Strings{"a1", "c1", "b2", "c-open"};
+  }));
+
+  client.end(true);
+  CHECK(comes_true([&] {
+    return kept(Isolation::read_committed) == Strings{"a1", "b2", "c-open"};
+  }));
+  rig.broker.reset();
+  rig.volume->remove("_producers").value();
+  rig.restart();
+  CHECK(kept(Isolation::read_committed) == Strings{"a1", "b2", "c-open"});
+  CHECK(rig.fetch(0).last_stable_offset == rig.fetch(0).high_watermark);
+}
+
+TEST_CASE("compaction: a consumer reaches the end although the last records are gone") {
+  Rig rig;
+  rig.create(
+      "t", 1,
+      {{"cleanup.policy", "compact"}, {"max.compaction.lag.ms", "10"}, {"segment.ms", "10"}});
+  const Record records[] = {{bytes("a"), bytes("a1")}, {bytes("b"), bytes("b1")}, {bytes("b")}};
+  rig.produce(encode_batch(records, {}).value());
+  rig.clock->advance(1s);
+  REQUIRE(comes_true([&] { return rig.read() == Strings{"a1", "null"}; }));
+
+  rig.broker.reset();
+  rig.clock->advance(25h);
+  Log::open(rig.volume->folder("t-0"),
+            {.segment_bytes = 65536, .environment = rig.clock, .codecs = {batch_codec()}})
+      .value()
+      .compact()
+      .value();
+  rig.restart();
+  CHECK(rig.read() == Strings{"a1"});
+  std::int64_t next = 1;
+  CHECK(values_in(rig.fetch(1), next).empty());
+  CHECK(next == 3);
+}
+
+}  // namespace
+}  // namespace varve::stream
