@@ -398,11 +398,12 @@ TEST_CASE("raft: nor does plain text go to other machines", "[raft][tls]") {
   raft::Node node = raft::Node::start({.logger = troubles}).value();
   const TempDir directory;
   Options options;
-  options.replicator = node.replicator("test", {.seeds = {"192.0.2.1:7400"}});  // for examples
+  // Not a loopback address, yet a broken check would reach no other machine.
+  options.replicator = node.replicator("test", {.seeds = {"0.0.0.0:7400"}});
   const Log log = open_log(directory.path(), options);
   CHECK(comes_true([&] { return troubles->tell_of("insecure"); }));
-  CHECK(fails_with(raft::Cluster("192.0.2.1:7400").status("test"), Errc::invalid_argument,
-                   {"192.0.2.1:7400", "insecure"}));
+  CHECK(fails_with(raft::Cluster("0.0.0.0:7400").status("test"), Errc::invalid_argument,
+                   {"0.0.0.0:7400", "insecure"}));
 }
 
 }  // namespace
