@@ -18,6 +18,7 @@ PARTS = {
     "log": [
         "src/log/log.cpp",
         "src/log/log_append.cpp",
+        "src/log/log_lookup.cpp",
         "src/admin/log_status.cpp",
         "include/varve/detail/state/log_core.hpp",
     ],
@@ -34,6 +35,7 @@ PARTS = {
     "recovery": [
         "include/varve/detail/recovery/damage.hpp",
         "include/varve/detail/recovery/inventory.hpp",
+        "include/varve/detail/recovery/listing.hpp",
         "include/varve/detail/recovery/recovery.hpp",
         "include/varve/detail/recovery/survey.hpp",
         "include/varve/detail/segment/segment_scan.hpp",
@@ -78,7 +80,7 @@ def main():
     build = Path(sys.argv[1]).resolve()
     found = summaries(build)
     worst = 100.0
-    print(f"{'':46}{'lines':>8}{'branches':>10}")
+    print(f"{'':52}{'lines':>8}{'branches':>10}")
     for part, names in PARTS.items():
         taken = count = 0
         for name in names:
@@ -88,10 +90,10 @@ def main():
             branches, lines = summary["branches"], summary["lines"]
             taken += branches["covered"]
             count += branches["count"]
-            print(f"  {name:44}{lines['percent']:7.1f}%{branches['percent']:9.1f}%")
+            print(f"  {name:50}{lines['percent']:7.1f}%{branches['percent']:9.1f}%")
         share = 100.0 * taken / count if count else 100.0
         worst = min(worst, share)
-        print(f"{part:46}{'':8}{share:9.1f}%")
+        print(f"{part:52}{'':8}{share:9.1f}%")
     print(f"the least covered part: {worst:.1f} % of its branches; {LEAST:.0f} % are wanted")
     return 0 if worst >= LEAST else 1
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Puts known bugs into a copy of the sources, one at a time, and demands that the tests find each.
 
-The bugs, and the tests that should find them, are in tests/mutants/mutants.toml.
+The bugs, and the tests that should find them, are in tests/mutants/*.toml.
 """
 
 import argparse
@@ -13,7 +13,7 @@ import tomllib
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
-LIST = ROOT / "tests/mutants/mutants.toml"
+LISTS = sorted((ROOT / "tests/mutants").glob("*.toml"))
 COPY = ROOT / "build/mutants"
 BUILD = COPY / "build/dev"
 
@@ -114,7 +114,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--only", metavar="TEXT", help="the mutants whose name has this in it")
     options = parser.parse_args()
-    mutants = tomllib.loads(LIST.read_text())["mutant"]
+    mutants = [one for path in LISTS for one in tomllib.loads(path.read_text())["mutant"]]
     mutants = [one for one in mutants if not options.only or options.only in one["name"]]
     if not mutants:
         raise Unusable("there is no such mutant")
