@@ -54,8 +54,9 @@ inline Code coordinator_error(Code code) {
 // Copies a status into a part of a response that has `error` and `message`.
 template <class Entry>
 void set_status(Entry& entry, stream::Status status) {
-  entry.error = status.code;
-  if (!status.message.empty()) entry.message = std::move(status.message);
+  auto [code, message] = std::move(status);
+  entry.error = code;
+  if (!message.empty()) entry.message = std::move(message);
 }
 
 // A callback that does that later.
