@@ -2,6 +2,7 @@
 target_sources(
   varve PRIVATE
   inspect.cpp
+  join.cpp
   log_status.cpp
   metrics.cpp
   prometheus.cpp

@@ -44,17 +44,6 @@ bool must_be_copied(const Error& error) {
   return false;
 }
 
-Result<void> check_empty(StorageBackend& to) {
-  VARVE_TRY_ASSIGN(const auto entries, to.list());
-  for (const FileEntry& entry : entries) {
-    if (entry.name == lock_name || is_ignored_name(entry.name)) continue;
-    return Error(std::make_error_code(std::errc::directory_not_empty),
-                 to.describe() + ": the target must be an empty directory, but it contains '" +
-                     entry.name + "'");
-  }
-  return {};
-}
-
 class Snapshotter {
  public:
   Snapshotter(StorageBackend& from, StorageBackend& to, const SnapshotOptions& options,
@@ -106,13 +95,7 @@ class Snapshotter {
 
   // The lock is held and there was nothing, so all of it is this snapshot's. Without a manifest it
   // is no log.
-  void empty_again() {
-    (void)to_.remove(manifest_name);
-    const auto entries = to_.list();
-    if (!entries) return;
-    for (const FileEntry& entry : *entries)
-      if (is_varve_name(entry.name) && entry.name != lock_name) (void)to_.remove(entry.name);
-  }
+  void empty_again() { remove_log_files(to_); }
 
   Result<void> take() {
     // First, so that it tells of all that is taken back from here on.
@@ -451,6 +434,25 @@ Result<SnapshotReport> restore_quietly(StorageBackend& backup, StorageBackend& t
 }
 
 }  // namespace
+
+Result<void> detail::check_empty(StorageBackend& to) {
+  VARVE_TRY_ASSIGN(const auto entries, to.list());
+  for (const FileEntry& entry : entries) {
+    if (entry.name == lock_name || is_ignored_name(entry.name)) continue;
+    return Error(std::make_error_code(std::errc::directory_not_empty),
+                 to.describe() + ": the target must be an empty directory, but it contains '" +
+                     entry.name + "'");
+  }
+  return {};
+}
+
+void detail::remove_log_files(StorageBackend& to) {
+  (void)to.remove(manifest_name);
+  const auto entries = to.list();
+  if (!entries) return;
+  for (const FileEntry& entry : *entries)
+    if (is_varve_name(entry.name) && entry.name != lock_name) (void)to.remove(entry.name);
+}
 
 Result<SnapshotReport> detail::snapshot(StorageBackend& from, StorageBackend& to,
                                         const SnapshotOptions& options, std::mutex& giving,

@@ -14,4 +14,10 @@ Result<SnapshotReport> snapshot(StorageBackend& from, StorageBackend& to,
                                 const SnapshotOptions& options, std::mutex& giving,
                                 Environment* environment);
 
+// ENOTEMPTY if `to` holds anything but a lock file.
+Result<void> check_empty(StorageBackend& to);
+
+// Removes an unfinished log, its manifest first. Errors are ignored.
+void remove_log_files(StorageBackend& to);
+
 }  // namespace varve::inline v0::detail

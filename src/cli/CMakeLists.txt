@@ -33,7 +33,7 @@ if(TARGET varve_raft)
 endif()
 
 # Each folder adds its sources to varve_cli_parts if the modules that it needs are built.
-foreach(folder IN ITEMS client serve)
+foreach(folder IN ITEMS archive client serve)
   if(EXISTS "${CMAKE_CURRENT_SOURCE_DIR}/${folder}/CMakeLists.txt")
     add_subdirectory(${folder})
   endif()

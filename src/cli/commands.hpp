@@ -13,6 +13,7 @@
 #include "parse.hpp"
 #include "record_input.hpp"
 #include "record_output.hpp"
+#include "varve/inspect.hpp"
 #include "varve/options.hpp"
 
 namespace varve::cli {
@@ -22,6 +23,7 @@ void add_record_commands(Command& varve);
 void add_inspection_commands(Command& varve);
 void add_maintenance_commands(Command& varve);
 void add_pin_commands(Command& varve);
+void add_archive_commands(Command& varve);
 void add_bench_command(Command& varve);
 void add_serve_command(Command& varve);
 void add_cluster_commands(Command& varve);
@@ -124,6 +126,7 @@ Exit run(const AppendCommand& command);
 Exit run(const ReadCommand& command);
 Exit run_info(const LookCommand& command);
 Exit run_verify(const LookCommand& command);
+Exit print_verify_report(const VerifyReport& report, bool json);
 Exit run_dump(const LookCommand& command);
 Exit run(const SalvageCommand& command);
 Exit run(const TrimCommand& command);

@@ -37,6 +37,12 @@ void add_commands(Command& varve) {
   add_inspection_commands(varve);
   add_maintenance_commands(varve);
   add_pin_commands(varve);
+#ifdef VARVE_CLI_TIER
+  add_archive_commands(varve);
+#else
+  varve.add_unavailable_command("archive", "Keep a log's history in an object store",
+                                "-DVARVE_WITH_TIER=ON");
+#endif
   add_bench_command(varve);
   add_serve_command(varve);
   add_client_commands(varve);

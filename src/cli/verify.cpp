@@ -39,20 +39,25 @@ void print_text(const VerifyReport& report, Output& output) {
 
 }  // namespace
 
+Exit print_verify_report(const VerifyReport& report, bool json) {
+  Output output;
+  if (json)
+    output.line(json_of(report).dump());
+  else
+    print_text(report, output);
+  return output.finish(Exit::ok);
+}
+
 Exit run_verify(const LookCommand& command) {
   const Result<VerifyReport> report = verify_directory(command.directory);
   if (!report) return fail(report.error());
-  Output output;
-  if (command.json)
-    output.line(json_of(*report).dump());
-  else
-    print_text(*report, output);
-  if (report->intact()) return output.finish(Exit::ok);
+  const Exit printed = print_verify_report(*report, command.json);
+  if (report->intact()) return printed;
   complain(
       fmt::format("{0} is damaged in {1} place(s); restore a backup, or run 'varve salvage {0}' "
                   "to continue without the damaged records",
                   command.directory.string(), report->damage.size()));
-  return output.finish(Exit::corrupt);
+  return worse(printed, Exit::corrupt);
 }
 
 }  // namespace varve::cli

@@ -1,0 +1,141 @@
+#include "varve/join.hpp"
+
+#include <algorithm>
+#include <array>
+#include <set>
+#include <string>
+
+#include "admin/snapshot.hpp"
+#include "varve/detail/base/file_copy.hpp"
+#include "varve/detail/base/try.hpp"
+#include "varve/detail/manifest/manifest.hpp"
+#include "varve/detail/segment/segment.hpp"
+#include "varve/detail/store/filename.hpp"
+
+namespace varve::inline v0::detail {
+namespace {
+
+class Joiner {
+ public:
+  explicit Joiner(StorageBackend& to) : to_(to) {}
+
+  Result<SnapshotReport> run(const SnapshotSource& next, Offset start) {
+    for (;;) {
+      VARVE_TRY_ASSIGN(const auto part, next());
+      if (!part) break;
+      VARVE_TRY(add(*part));
+    }
+    if (joined_.segments.empty())
+      return Error(Errc::invalid_argument, "there is no snapshot with records to join");
+    joined_.start_offset = std::clamp(start.value, joined_.start_offset, joined_.next_offset);
+    joined_.clean = true;
+    joined_.begin_epoch(std::max(next_epoch_, joined_.epoch() + 1), joined_.next_offset);
+    VARVE_TRY(to_.sync_names());
+    VARVE_TRY(store_manifest(to_, joined_));
+    SnapshotReport report{{{joined_.start_offset}, {joined_.next_offset}}, joined_.segments.size()};
+    for (const SegmentMeta& meta : joined_.segments) report.bytes += meta.end_position;
+    report.bytes_copied = report.bytes;
+    return report;
+  }
+
+ private:
+  Result<void> add(StorageBackend& from) {
+    VARVE_TRY_ASSIGN(const auto part, load_manifest(from));
+    if (!part || !part->clean || part->replicated ||
+        (!part->segments.empty() && !part->segments.back().sealed))
+      return Error(Errc::invalid_argument, from.describe() + ": not a snapshot");
+    if (part->segments.empty()) return {};
+    if (joined_.segments.empty()) {
+      joined_.log = part->log;
+      joined_.start_offset = part->start_offset;
+    } else {
+      VARVE_TRY(make_way(*part, from));
+    }
+    joined_.generation = std::max(joined_.generation, part->generation);
+    joined_.next_segment_id = std::max(joined_.next_segment_id, part->next_segment_id);
+    joined_.append_time_ms = std::max(joined_.append_time_ms, part->append_time_ms);
+    next_epoch_ = std::max(next_epoch_, part->epoch());
+    for (const EpochStart& epoch : part->epochs) {
+      if (epoch.offset < part->next_offset && epoch.epoch > joined_.epoch())
+        joined_.begin_epoch(epoch.epoch, std::max(epoch.offset, part->start_offset));
+    }
+    for (const SegmentMeta& meta : part->segments) VARVE_TRY(copy(from, part->log, meta));
+    return {};
+  }
+
+  // Compaction may have merged the segments of earlier snapshots into the first one of `part`.
+  Result<void> make_way(const Manifest& part, const StorageBackend& from) {
+    const std::uint64_t base = part.segments.front().base_offset;
+    if (part.start_offset > joined_.next_offset ||
+        (base != joined_.next_offset && !joined_.lists(base) &&
+         base > joined_.segments.front().base_offset)) {
+      return Error(Errc::invalid_argument,
+                   from.describe() + ": its first segment begins at offset " +
+                       std::to_string(base) + ", but the snapshot before it ends at " +
+                       std::to_string(joined_.next_offset));
+    }
+    while (!joined_.segments.empty() && joined_.segments.back().base_offset >= base) {
+      VARVE_TRY(to_.remove(joined_.segments.back().name()));
+      (void)to_.remove(index_name({joined_.segments.back().base_offset}));
+      joined_.segments.pop_back();
+    }
+    return {};
+  }
+
+  Result<void> copy(StorageBackend& from, LogId log, SegmentMeta meta) {
+    VARVE_TRY_ASSIGN(const auto source, open_listed(from, meta, log));
+    VARVE_TRY_ASSIGN(const auto target, to_.open(meta.name(), OpenMode::create));
+    VARVE_TRY_ASSIGN(const auto size, copy_bytes(*source->file, *target, meta.end_position));
+    if (size < meta.end_position)
+      return damage_error(meta.name(), too_short(size, meta.end_position));
+    if (!ids_.insert(meta.id).second || log != joined_.log) {
+      // Frames depend only on the salt, so a segment can change its identity.
+      SegmentHeader header = source->header;
+      if (!meta.is_compacted()) meta.id = joined_.next_segment_id++;
+      ids_.insert(meta.id);
+      header.log = joined_.log;
+      header.id = meta.id;
+      std::array<std::byte, segment_header_bytes> block{};
+      store_segment_header(block.data(), header);
+      VARVE_TRY(target->write_at({0}, block));
+    } else {
+      copy_index(from, index_name({meta.base_offset}));
+    }
+    VARVE_TRY(target->sync());
+    if (!joined_.segments.empty()) meta.base_position = joined_.segments.back().next_position();
+    joined_.segments.push_back(meta);
+    joined_.end_after_last();
+    return {};
+  }
+
+  // An index that is missing or incomplete is rebuilt.
+  void copy_index(StorageBackend& from, const std::string& name) {
+    const auto source = from.open(name, OpenMode::read);
+    if (!source) return;
+    if (const auto target = to_.open(name, OpenMode::create))
+      (void)copy_bytes(**source, **target, (*source)->size().value_or(0u));
+  }
+
+  StorageBackend& to_;
+  Manifest joined_{};
+  std::uint32_t next_epoch_ = 0;
+  std::set<std::uint64_t> ids_;
+};
+
+}  // namespace
+}  // namespace varve::inline v0::detail
+
+namespace varve::inline v0 {
+
+Result<SnapshotReport> join_snapshots(const SnapshotSource& next, StorageBackend& to,
+                                      Offset start) {
+  if (!next) return Error(Errc::invalid_argument, "join_snapshots needs a source");
+  VARVE_TRY(detail::check_empty(to));  // before a lock file is created among other files
+  VARVE_TRY_ASSIGN(const auto lock, to.lock());
+  VARVE_TRY(detail::check_empty(to));
+  auto report = detail::Joiner(to).run(next, start);
+  if (!report) detail::remove_log_files(to);
+  return report;
+}
+
+}  // namespace varve::inline v0

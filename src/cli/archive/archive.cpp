@@ -1,0 +1,233 @@
+// varve archive: pushes a log to an object store, and lists, verifies and restores archives.
+#include "varve/tier/archive.hpp"
+
+#include <fmt/format.h>
+
+#include "../codecs.hpp"
+#include "../commands.hpp"
+#include "../common_flags.hpp"
+#include "../json.hpp"
+#include "../terminal.hpp"
+#include "varve/tier/stores.hpp"
+
+namespace varve::cli {
+namespace {
+
+struct ArchiveCommand {
+  std::string url{};
+  std::filesystem::path directory{};
+  tier::StoreOptions store{.create = false};
+  std::optional<std::uint64_t> keep_bytes{};
+  std::optional<Offset> from{};
+  bool roll = false;
+  bool allow_gap = false;
+  bool json = false;
+};
+
+std::string archive_range(OffsetRange offsets) {
+  return fmt::format("[{}, {})", offsets.begin.value, offsets.end.value);
+}
+
+// The remedies that fail() adds are for local logs.
+Exit fail_archive(const Error& error) {
+  complain(error.context().empty() ? error.message() : error.context());
+  return exit_for(error);
+}
+
+Result<std::shared_ptr<tier::ObjectStore>> open_named_store(const ArchiveCommand& command) {
+  auto store = tier::open_store(command.url, command.store);
+  if (store || store.error() == Errc::invalid_argument) return store;
+  return Error(store.error().code(), store.error().message());
+}
+
+// An archive that must exist. The error names those below the URL, such as a broker's partitions.
+Result<tier::Archive> open_existing_archive(const ArchiveCommand& command) {
+  const auto store = open_named_store(command);
+  if (!store) return store.error();
+  auto archive = tier::Archive::open(*store, {.codecs = all_codecs()});
+  if (!archive || archive->offsets().end > Offset{}) return archive;
+  const auto found = tier::find_archives(**store);
+  if (!found) return found.error();
+  if (!found->empty() && found->front().empty()) return archive;
+  const std::string url = (*store)->describe();
+  std::string message = "there is no archive at " + url;
+  for (std::size_t i = 0; i < found->size() && i < 20; ++i)
+    message += fmt::format("{} {}/{}", i == 0 ? "; there are archives at" : ",", url, (*found)[i]);
+  if (found->size() > 20) message += fmt::format(" and {} more", found->size() - 20);
+  return Error(Errc::not_a_log, message);
+}
+
+Result<tier::PushReport> push_log(const ArchiveCommand& command, tier::Archive& archive, Log& log) {
+  ProgressLine line("uploading");
+  tier::PushOptions options{.pin = "", .allow_gap = command.allow_gap};
+  options.progress = [&](std::uint64_t done, std::uint64_t total) { line.update(done, total); };
+  if (command.roll)
+    if (const auto rolled = log.roll(); !rolled) return rolled.error();
+  auto report = archive.push(log, options);
+  if (!report || !command.keep_bytes) return report;
+  // Retention deletes the segments, because it respects the log's own pins too.
+  const auto archived = log.pin(std::max(archive.offsets().end, log.start_offset()));
+  if (!archived) return archived.error();
+  auto trimmed = log.set_retention({.bytes = std::max<std::uint64_t>(*command.keep_bytes, 1)});
+  if (trimmed) trimmed = log.tick();
+  if (trimmed) trimmed = log.close();
+  if (!trimmed) return trimmed.error();
+  return report;
+}
+
+Exit run_archive_push(ArchiveCommand& command) {
+  Options options = looking();
+  options.create = false;
+  options.background = Background::manual;
+  if (command.roll || command.keep_bytes) options.access = Access::read_write;
+  auto log = Log::open(command.directory, options);
+  if (!log) return fail(log.error());
+  if (const Exit lost = fail_if_lost(log->recovery()); lost != Exit::ok) return lost;
+  if (options.access == Access::read_write) complain_of_torn(log->recovery());
+  command.store.create = true;
+  const auto store = open_named_store(command);
+  auto archive = store ? tier::Archive::open(*store, {.codecs = all_codecs()}) : store.error();
+  if (!archive) return fail_archive(archive.error());
+  const auto report = push_log(command, *archive, *log);
+  if (!report) return fail_archive(report.error());
+  const OffsetRange local{log->start_offset(), log->end_offset()};
+  const OffsetRange left{std::min(std::max(archive->offsets().end, local.begin), local.end),
+                         local.end};
+  Output output;
+  if (command.json) {
+    const Json json = {{"uploaded", json_of(report->offsets)},
+                       {"segments", report->segments},
+                       {"bytes", report->bytes},
+                       {"archive", json_of(archive->offsets())},
+                       {"local", json_of(local)}};
+    output.line(json.dump());
+    return output.finish(Exit::ok);
+  }
+  output.line(fmt::format("uploaded  offsets {}, {} segments, {} bytes",
+                          archive_range(report->offsets), report->segments, report->bytes));
+  output.line("archive   offsets " + archive_range(archive->offsets()));
+  output.line("local     offsets " + archive_range(local));
+  if (!left.empty())
+    output.line(fmt::format("pending   offsets {}; --roll uploads the active segment too",
+                            archive_range(left)));
+  return output.finish(Exit::ok);
+}
+
+Exit run_archive_list(const ArchiveCommand& command) {
+  const auto archive = open_existing_archive(command);
+  if (!archive) return fail_archive(archive.error());
+  Output output;
+  Json objects = Json::array();
+  const auto segments = archive->segments();
+  for (const tier::ArchivedSegment& segment : segments) {
+    if (!command.json) {
+      output.line(fmt::format("{} {} bytes, last append {}, {}", archive_range(segment.offsets),
+                              segment.bytes, to_text(segment.last_append), segment.key));
+      continue;
+    }
+    const auto milliseconds = [](Timestamp time) { return Json(time.time_since_epoch().count()); };
+    objects.push_back({{"key", segment.key},
+                       {"offsets", json_of(segment.offsets)},
+                       {"bytes", segment.bytes},
+                       {"newest_ms", segment.newest ? milliseconds(*segment.newest) : Json()},
+                       {"last_append_ms", milliseconds(segment.last_append)}});
+  }
+  const Json json = {{"offsets", json_of(archive->offsets())},
+                     {"bytes", archive->bytes()},
+                     {"segments", std::move(objects)}};
+  output.line(command.json ? json.dump()
+                           : fmt::format("offsets {}, {} segments, {} bytes",
+                                         archive_range(archive->offsets()), segments.size(),
+                                         archive->bytes()));
+  return output.finish(Exit::ok);
+}
+
+Exit run_archive_verify(const ArchiveCommand& command) {
+  const auto archive = open_existing_archive(command);
+  if (!archive) return fail_archive(archive.error());
+  const auto report = [&] {
+    ProgressLine line("verifying");
+    return archive->verify([&](std::uint64_t done, std::uint64_t all) { line.update(done, all); });
+  }();
+  if (!report) return fail_archive(report.error());
+  const Exit printed = print_verify_report(*report, command.json);
+  if (report->intact()) return printed;
+  complain(fmt::format("the archive is damaged in {} place(s); all other offsets can be read",
+                       report->damage.size()));
+  return worse(printed, Exit::corrupt);
+}
+
+Exit run_archive_restore(const ArchiveCommand& command) {
+  const auto archive = open_existing_archive(command);
+  if (!archive) return fail_archive(archive.error());
+  const auto report = [&] {
+    ProgressLine line("downloading");
+    const auto progress = [&](std::uint64_t done, std::uint64_t all) { line.update(done, all); };
+    return archive->restore(command.directory, {command.from, progress});
+  }();
+  if (!report && report.error() != Errc::corrupt) {
+    complain(report.error().message());
+    return exit_for(report.error());
+  }
+  if (!report) {
+    return fail_archive({Errc::corrupt, report.error().context() +
+                                            "; --from restores the records after the damage"});
+  }
+  Output output;
+  output.line(command.json
+                  ? json_of(*report).dump()
+                  : fmt::format("{} offsets {}, {} segments, {} bytes", command.directory.string(),
+                                archive_range(report->offsets), report->segments, report->bytes));
+  return output.finish(Exit::ok);
+}
+
+void add_archive_url(Command& command, ArchiveCommand& settings) {
+  command.argument("URL", settings.url,
+                   "file:///PATH, s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or az://CONTAINER/PREFIX");
+  tier::StoreOptions& store = settings.store;
+  command.option("--endpoint", "URL", store.endpoint,
+                 "Address of the service, such as http://127.0.0.1:9000");
+  command.option("--region", "NAME", store.region, "S3 region");
+  command.option("--ca-file", "FILE", store.ca_file, "Certificate authorities to trust");
+  command.flag("--instance-metadata", store.instance_metadata,
+               "Ask the EC2 instance metadata service if there are no other credentials");
+  add_json(command, settings.json);
+  command.footer(
+      "Credentials come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, an AWS profile, web "
+      "identity or the container's role; for Azure, from AZURE_STORAGE_CONNECTION_STRING, or "
+      "AZURE_STORAGE_ACCOUNT with AZURE_STORAGE_KEY or AZURE_STORAGE_SAS_TOKEN.");
+}
+
+}  // namespace
+
+void add_archive_commands(Command& varve) {
+  Command& archive = varve.add_command("archive", "Keep a log's history in an object store");
+  auto& settings = archive.state<ArchiveCommand>();
+
+  Command& push = archive.add_command("push", "Upload the sealed segments that the archive lacks");
+  add_directory(push, settings.directory);
+  add_archive_url(push, settings);
+  push.flag("--roll", settings.roll, "Seal the active segment first; needs the writer's lock");
+  push.option("--keep-bytes", "SIZE", settings.keep_bytes, size_between(0, UINT64_MAX),
+              "Then delete archived, unpinned segments, keeping at least this much on disk; needs "
+              "the writer's lock");
+  push.flag("--allow-gap", settings.allow_gap,
+            "Continue although records were deleted before they were archived");
+  push.on_run([&settings] { return run_archive_push(settings); });
+
+  Command& list = archive.add_command("list", "List the segments of an archive");
+  add_archive_url(list, settings);
+  list.on_run([&settings] { return run_archive_list(settings); });
+
+  Command& check = archive.add_command("verify", "Download an archive and check every record");
+  add_archive_url(check, settings);
+  check.on_run([&settings] { return run_archive_verify(settings); });
+
+  Command& download = archive.add_command("restore", "Download an archive as a local log");
+  add_archive_url(download, settings);
+  download.argument("DIR", settings.directory, "An empty or missing directory");
+  download.option("--from", "OFFSET", settings.from, parse_offset, "The first record to restore");
+  download.on_run([&settings] { return run_archive_restore(settings); });
+}
+
+}  // namespace varve::cli

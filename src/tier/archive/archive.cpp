@@ -1,0 +1,172 @@
+// The catalog of an archive, its retention, and loading objects.
+#include "varve/tier/archive.hpp"
+
+#include <algorithm>
+#include <set>
+
+#include <fmt/core.h>
+
+#include "tier/archive/archive_state.hpp"
+#include "tier/store/text.hpp"
+#include "varve/detail/base/try.hpp"
+
+namespace varve::inline v0::tier {
+namespace {
+
+// The object that holds `offset`, then those to read ahead.
+Result<std::vector<Download>> plan_downloads(ArchiveState& state, Offset offset) {
+  const std::lock_guard lock(state.mutex);
+  const OffsetRange held = state.catalog.offsets();
+  if (offset < held.begin || offset >= held.end) {
+    return Error(Errc::offset_out_of_range,
+                 fmt::format("{} holds offsets {}, not {}", state.describe(), range_text(held),
+                             offset.value));
+  }
+  const auto rest = state.catalog.from(offset);
+  if (offset < rest.front().offsets.begin)
+    return state.gap_error({offset, rest.front().offsets.begin});
+  if (rest.data() != state.catalog.segments().data())
+    state.downloads().finished(*state.store, (rest.data() - 1)->key);
+  const std::size_t count = std::min(rest.size(), std::size_t{1} + state.options.read_ahead);
+  std::vector<Download> plan;
+  plan.reserve(count);
+  for (const ArchivedSegment& segment : rest.first(count))
+    plan.push_back({state.store, segment, state.options.codecs});
+  return plan;
+}
+
+void start_read_ahead(ArchiveState& state, const std::vector<Download>& plan) {
+  for (const Download& next : std::span(plan).subspan(1)) state.downloads().read_ahead(next);
+}
+
+Error object_error(const Download& download, const Error& error) {
+  if (error != Errc::corrupt && error != Errc::unsupported_format) return error;
+  return {
+      error.code(),
+      fmt::format("offsets {} cannot be read from {}/{}: {}", range_text(download.segment.offsets),
+                  download.store->describe(), download.segment.key, error.context())};
+}
+
+}  // namespace
+
+std::string ArchiveState::describe() const {
+  std::string url = store->describe() + "/" + options.prefix;
+  url.pop_back();
+  return url;
+}
+
+Error ArchiveState::gap_error(OffsetRange offsets) const {
+  return {Errc::corrupt,
+          fmt::format("offsets {} are missing from {}", range_text(offsets), describe())};
+}
+
+Result<void> ArchiveState::mark_start(Offset start) {
+  const std::lock_guard writer(writer_mutex);
+  if (start < catalog.offsets().begin || (catalog.is_marked() && start == catalog.offsets().begin))
+    return {};
+  VARVE_TRY(store->put(options.prefix + marker_name(start), Body(), options.stop));
+  with_catalog([&](Catalog& changed) { changed.set_start(start); });
+  return {};
+}
+
+Result<Archive> Archive::open(std::shared_ptr<ObjectStore> store, ArchiveOptions options) {
+  if (!store) return Error(Errc::invalid_argument, "an archive needs a store");
+  options.prefix = std::string(trimmed(options.prefix, "/"));
+  if (!options.prefix.empty()) {
+    VARVE_TRY(check_key(options.prefix));
+    options.prefix += '/';
+  }
+  if (!options.cache) options.cache = std::make_shared<Cache>();
+  auto state = std::make_shared<ArchiveState>();
+  state->store = std::move(store);
+  state->options = std::move(options);
+  Archive archive(std::move(state));
+  VARVE_TRY(archive.refresh());
+  return archive;
+}
+
+Result<void> Archive::refresh() const {
+  const std::lock_guard writer(state_->writer_mutex);
+  const ArchiveOptions& options = state_->options;
+  VARVE_TRY_ASSIGN(auto listing, state_->store->list(options.prefix, options.stop));
+  Catalog fresh(options.prefix, std::move(listing));
+  state_->with_catalog([&](Catalog& catalog) { std::swap(catalog, fresh); });
+  return {};
+}
+
+OffsetRange Archive::offsets() const {
+  return state_->with_catalog([](const Catalog& catalog) { return catalog.offsets(); });
+}
+
+std::vector<ArchivedSegment> Archive::segments() const {
+  return state_->with_catalog([](const Catalog& catalog) { return catalog.segments(); });
+}
+
+std::uint64_t Archive::bytes() const {
+  return state_->with_catalog([](const Catalog& catalog) { return catalog.bytes(); });
+}
+
+Result<void> Archive::truncate_prefix(Offset new_start) {
+  if (new_start > offset_max) return Error(Errc::offset_out_of_range, "the offset is too large");
+  if (new_start > offsets().begin) VARVE_TRY(state_->mark_start(new_start));
+  const std::lock_guard writer(state_->writer_mutex);
+  for (const std::string& key : state_->catalog.expired()) {
+    VARVE_TRY(state_->store->remove(key, state_->options.stop));
+    state_->downloads().evict(*state_->store, key);
+  }
+  state_->with_catalog([](Catalog& catalog) { catalog.clear_expired(); });
+  return {};
+}
+
+Offset Archive::retention_start(const Retention& retention, Timestamp now, const Log* local) const {
+  std::vector<SegmentInfo> on_disk;
+  if (local != nullptr && retention.bytes != 0) on_disk = local->segments();
+  const std::lock_guard lock(state_->mutex);
+  const Catalog& catalog = state_->catalog;
+  std::uint64_t left = catalog.bytes();
+  for (const SegmentInfo& segment : on_disk)
+    if (segment.offsets.end > catalog.offsets().end) left += segment.bytes;
+  Offset start = catalog.offsets().begin;
+  for (const ArchivedSegment& segment : catalog.segments()) {
+    left -= segment.bytes;
+    const bool too_much = retention.bytes != 0 && left >= retention.bytes;
+    const bool too_old = retention.age.count() > 0 && now.time_since_epoch() >= retention.age &&
+                         segment.last_append <= now - retention.age;
+    if (!too_much && !too_old) break;
+    start = segment.offsets.end;
+  }
+  return start;
+}
+
+Result<Loaded> Archive::load(Offset offset) const {
+  VARVE_TRY_ASSIGN(const auto plan, plan_downloads(*state_, offset));
+  auto loaded = state_->downloads().load(plan.front(), state_->options.stop);
+  if (!loaded) return object_error(plan.front(), loaded.error());
+  start_read_ahead(*state_, plan);
+  return loaded;
+}
+
+Result<Loaded> Archive::try_load(Offset offset, std::function<void()> ready) const {
+  VARVE_TRY_ASSIGN(const auto plan, plan_downloads(*state_, offset));
+  auto loaded = state_->downloads().try_load(plan.front(), std::move(ready));
+  if (!loaded) return object_error(plan.front(), loaded.error());
+  if (*loaded) start_read_ahead(*state_, plan);
+  return loaded;
+}
+
+void Archive::evict(const ArchivedSegment& segment) const {
+  state_->downloads().evict(*state_->store, segment.key);
+}
+
+Result<std::vector<std::string>> find_archives(ObjectStore& store) {
+  VARVE_TRY_ASSIGN(const auto listing, store.list("", {}));
+  std::set<std::string> prefixes;
+  for (const ObjectInfo& object : listing) {
+    const std::string_view name = last_part(object.key);
+    if (parse_marker_name(name) || parse_object_name(name))
+      prefixes.emplace(trimmed(object.key.substr(0, object.key.size() - name.size()), "/"));
+  }
+  return std::vector<std::string>(prefixes.begin(), prefixes.end());
+}
+
+}  // namespace varve::inline v0::tier

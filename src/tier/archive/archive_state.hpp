@@ -1,0 +1,39 @@
+// What an Archive shares with its copies and its readers.
+#pragma once
+
+#include <memory>
+#include <mutex>
+#include <string>
+
+#include "tier/archive/catalog.hpp"
+#include "tier/archive/downloads.hpp"
+
+namespace varve::inline v0::tier {
+
+struct ArchiveState {
+  std::shared_ptr<ObjectStore> store;
+  ArchiveOptions options;  // `prefix` is empty or ends with a slash
+
+  // Held by whoever changes the catalog, also during requests. Reading never waits for it.
+  std::mutex writer_mutex{};
+  std::mutex push_mutex{};  // before `writer_mutex`
+  mutable std::mutex mutex{};
+  Catalog catalog{};
+
+  template <class Use>
+  auto with_catalog(Use use) {
+    const std::lock_guard lock(mutex);
+    return use(catalog);
+  }
+
+  std::string describe() const;
+  Downloads& downloads() const { return options.cache->downloads(); }
+
+  // Writes the start marker, unless one at or after `start` exists.
+  Result<void> mark_start(Offset start);
+
+  // Errc::corrupt for offsets that no object holds.
+  Error gap_error(OffsetRange offsets) const;
+};
+
+}  // namespace varve::inline v0::tier

@@ -1,0 +1,34 @@
+// Credentials and settings by the conventions of the AWS tools.
+#pragma once
+
+#include <map>
+#include <string>
+
+#include "tier/store/http_store.hpp"
+
+namespace varve::inline v0::tier {
+
+// The selected profile of ~/.aws/config and ~/.aws/credentials.
+class AwsProfile {
+ public:
+  explicit AwsProfile(const StoreOptions& options);
+
+  // Reads the files again. Missing files give no values.
+  std::map<std::string, std::string> read() const;
+
+  const std::string& name() const { return name_; }
+
+ private:
+  std::string name_;
+  std::string config_file_;
+  std::string credentials_file_;
+};
+
+// The first source that is configured: variables, web identity, profile, container, instance.
+// Sends no request. `keys_only` stops after the variables and the profile.
+Result<CredentialSource> find_aws_credentials(const StoreOptions& options, bool keys_only);
+
+// "amazonaws.com", or its equivalent in China.
+std::string aws_domain(const std::string& region);
+
+}  // namespace varve::inline v0::tier

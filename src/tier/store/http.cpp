@@ -1,0 +1,243 @@
+#include "tier/store/http.hpp"
+
+#include <arpa/inet.h>
+#include <curl/curl.h>
+
+#include <memory>
+
+#include <fmt/core.h>
+
+#include "tier/store/text.hpp"
+#include "varve/detail/base/guard.hpp"
+#include "varve/version.hpp"
+
+namespace varve::inline v0::tier {
+namespace {
+
+constexpr std::size_t response_bytes_max = 32u << 20;  // of a listing or an error
+constexpr std::size_t idle_handles_max = 16;
+
+// The state of one request, for libcurl's callbacks.
+struct Transfer {
+  const HttpRequest& request;
+  const std::stop_token& stop;
+  std::chrono::milliseconds stall_timeout;
+  HttpResponse response{};
+  std::optional<Error> error{};  // why a callback ended it
+  std::uint64_t sent = 0;
+  curl_off_t moved = 0;
+  std::chrono::steady_clock::time_point moved_at = std::chrono::steady_clock::now();
+
+  static Transfer& of(void* pointer) { return *static_cast<Transfer*>(pointer); }
+
+  // Exceptions must not pass through libcurl.
+  template <class Step>
+  bool attempt(Step step) {
+    const bool returned = detail::guarded([&] {
+      if (Result<void> done = step(); !done) error = done.error();
+    });
+    if (!returned) error = Error(std::make_error_code(std::errc::not_enough_memory));
+    return !error;
+  }
+
+  Result<void> take_header(std::string_view line) {
+    if (line.starts_with("HTTP/")) {
+      const auto words = split(trimmed(line), ' ');
+      response = {};
+      response.status = words.size() > 1 ? to_number<long>(words[1]).value_or(0) : 0;
+    } else if (const std::size_t colon = line.find(':');
+               colon != std::string_view::npos && response.headers.size() < 200) {
+      response.headers[lower_case(line.substr(0, colon))] = trimmed(line.substr(colon + 1));
+    }
+    return {};
+  }
+
+  Result<void> take_body(std::string_view piece) {
+    const std::uint64_t position = std::exchange(response.size, response.size + piece.size());
+    if (request.sink != nullptr && response.ok()) return (*request.sink)(position, bytes(piece));
+    if (response.size > response_bytes_max)
+      return failure(std::errc::io_error, "the response is larger than 32 MiB");
+    response.body += piece;
+    return {};
+  }
+
+  Result<void> note_progress(curl_off_t total) {
+    if (stop.stop_requested()) return cancelled();
+    const auto now = std::chrono::steady_clock::now();
+    if (std::exchange(moved, total) != total) moved_at = now;
+    if (now - moved_at < stall_timeout) return {};
+    return failure(std::errc::resource_unavailable_try_again,
+                   fmt::format("no data for {} ms", stall_timeout.count()));
+  }
+};
+
+std::size_t on_header(char* data, std::size_t /*one*/, std::size_t size, void* state) {
+  Transfer& transfer = Transfer::of(state);
+  return transfer.attempt([&] { return transfer.take_header({data, size}); }) ? size : 0;
+}
+
+std::size_t on_body(char* data, std::size_t /*one*/, std::size_t size, void* state) {
+  Transfer& transfer = Transfer::of(state);
+  return transfer.attempt([&] { return transfer.take_body({data, size}); }) ? size : 0;
+}
+
+std::size_t on_upload(char* data, std::size_t /*one*/, std::size_t size, void* state) {
+  Transfer& transfer = Transfer::of(state);
+  const std::size_t count =
+      transfer.request.body->read(transfer.sent, std::as_writable_bytes(std::span(data, size)));
+  transfer.sent += count;
+  return count;
+}
+
+// libcurl rewinds when a pooled connection turns out to be closed.
+int on_seek(void* state, curl_off_t position, int /*from_start*/) {
+  Transfer::of(state).sent = static_cast<std::uint64_t>(position);
+  return CURL_SEEKFUNC_OK;
+}
+
+int on_progress(void* state, curl_off_t /*size*/, curl_off_t down, curl_off_t /*size*/,
+                curl_off_t up) {
+  Transfer& transfer = Transfer::of(state);
+  return transfer.attempt([&] { return transfer.note_progress(down + up); }) ? 0 : 1;
+}
+
+void describe_transfer(CURL* curl, Transfer& transfer) {
+  const HttpRequest& request = transfer.request;
+  curl_easy_setopt(curl, CURLOPT_URL, request.url.c_str());
+  curl_easy_setopt(curl, CURLOPT_CUSTOMREQUEST, request.method.c_str());
+  curl_easy_setopt(curl, CURLOPT_USERAGENT, "varve/" VARVE_VERSION_STRING);
+  curl_easy_setopt(curl, CURLOPT_HTTP_VERSION, long{CURL_HTTP_VERSION_1_1});
+  curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
+  curl_easy_setopt(curl, CURLOPT_TCP_KEEPALIVE, 1L);
+  curl_easy_setopt(curl, CURLOPT_BUFFERSIZE, 512L << 10);
+  curl_easy_setopt(curl, CURLOPT_UPLOAD_BUFFERSIZE, 512L << 10);
+  curl_easy_setopt(curl, CURLOPT_HEADERFUNCTION, on_header);
+  curl_easy_setopt(curl, CURLOPT_HEADERDATA, &transfer);
+  curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, on_body);
+  curl_easy_setopt(curl, CURLOPT_WRITEDATA, &transfer);
+  curl_easy_setopt(curl, CURLOPT_NOPROGRESS, 0L);
+  curl_easy_setopt(curl, CURLOPT_XFERINFOFUNCTION, on_progress);
+  curl_easy_setopt(curl, CURLOPT_XFERINFODATA, &transfer);
+  if (request.direct) curl_easy_setopt(curl, CURLOPT_PROXY, "");
+  if (request.body != nullptr) {
+    curl_easy_setopt(curl, CURLOPT_UPLOAD, 1L);
+    curl_easy_setopt(curl, CURLOPT_INFILESIZE_LARGE, static_cast<curl_off_t>(request.body->size()));
+    curl_easy_setopt(curl, CURLOPT_READFUNCTION, on_upload);
+    curl_easy_setopt(curl, CURLOPT_READDATA, &transfer);
+    curl_easy_setopt(curl, CURLOPT_SEEKFUNCTION, on_seek);
+    curl_easy_setopt(curl, CURLOPT_SEEKDATA, &transfer);
+  }
+  if (!request.region.empty()) {
+    curl_easy_setopt(curl, CURLOPT_AWS_SIGV4, fmt::format("aws:amz:{}:s3", request.region).c_str());
+    curl_easy_setopt(curl, CURLOPT_USERNAME, request.key_id.c_str());
+    curl_easy_setopt(curl, CURLOPT_PASSWORD, request.secret.c_str());
+  }
+}
+
+Error transfer_error(CURLcode code) {
+  const std::string what = curl_easy_strerror(code);
+  switch (code) {
+    case CURLE_PEER_FAILED_VERIFICATION:
+    case CURLE_SSL_CACERT_BADFILE:
+      return failure(std::errc::io_error, what + "; check the endpoint and the CA file");
+    case CURLE_UNSUPPORTED_PROTOCOL:
+    case CURLE_URL_MALFORMAT:
+    case CURLE_NOT_BUILT_IN:
+      return failure(std::errc::io_error, what + "; check the endpoint");
+    default:
+      return failure(std::errc::resource_unavailable_try_again, what);
+  }
+}
+
+using HeaderList = std::unique_ptr<curl_slist, decltype(&curl_slist_free_all)>;
+
+Result<HeaderList> header_list(const HttpRequest& request) {
+  HeaderList list(nullptr, curl_slist_free_all);
+  for (const auto& [name, value] : request.headers) {
+    if (value.find_first_of("\r\n") != std::string::npos)
+      return Error(Errc::invalid_argument, fmt::format("the value for {} has a line break", name));
+    curl_slist* head = curl_slist_append(list.get(), fmt::format("{}: {}", name, value).c_str());
+    if (head == nullptr) return failure(std::errc::not_enough_memory, "libcurl");
+    if (!list) list.reset(head);
+  }
+  return list;
+}
+
+}  // namespace
+
+Result<Endpoint> Endpoint::parse(std::string_view url, std::string_view what) {
+  const std::unique_ptr<CURLU, decltype(&curl_url_cleanup)> parsed(curl_url(), curl_url_cleanup);
+  const auto part = [&](CURLUPart which) {
+    char* value = nullptr;
+    curl_url_get(parsed.get(), which, &value, 0);
+    const std::unique_ptr<char, decltype(&curl_free)> owned(value, curl_free);
+    return std::string(value == nullptr ? "" : value);
+  };
+  const bool valid =
+      curl_url_set(parsed.get(), CURLUPART_URL, std::string(trimmed(url)).c_str(), 0) == CURLUE_OK;
+  const std::string scheme = part(CURLUPART_SCHEME);
+  if (!valid || (scheme != "http" && scheme != "https") ||
+      !(part(CURLUPART_USER) + part(CURLUPART_PASSWORD) + part(CURLUPART_QUERY)).empty()) {
+    return Error(
+        Errc::invalid_argument,
+        fmt::format("{} must be http[s]://HOST[:PORT][/PATH], without a user or query", what));
+  }
+  Endpoint endpoint{"", part(CURLUPART_HOST), part(CURLUPART_PATH)};
+  const std::string port = part(CURLUPART_PORT);
+  endpoint.origin =
+      fmt::format("{}://{}{}{}", scheme, endpoint.host, port.empty() ? "" : ":", port);
+  while (endpoint.path.ends_with('/')) endpoint.path.pop_back();
+  return endpoint;
+}
+
+bool Endpoint::is_loopback() const {
+  in_addr address{};
+  return host == "localhost" || host == "[::1]" ||
+         (::inet_pton(AF_INET, host.c_str(), &address) == 1 && ntohl(address.s_addr) >> 24 == 127);
+}
+
+HttpClient::HttpClient(const StoreOptions& options)
+    : ca_file_(options.ca_file.string()),
+      connect_timeout_(options.connect_timeout),
+      stall_timeout_(options.stall_timeout) {
+  // Never undone: the application may use libcurl too.
+  [[maybe_unused]] static const CURLcode initialized = curl_global_init(CURL_GLOBAL_DEFAULT);
+}
+
+HttpClient::~HttpClient() {
+  for (void* handle : idle_) curl_easy_cleanup(handle);
+}
+
+Result<HttpResponse> HttpClient::send(const HttpRequest& request, const std::stop_token& stop) {
+  if (stop.stop_requested()) return cancelled();
+  const auto headers = header_list(request);
+  if (!headers) return headers.error();
+  std::unique_ptr<CURL, decltype(&curl_easy_cleanup)> handle(nullptr, curl_easy_cleanup);
+  if (const std::lock_guard lock(mutex_); !idle_.empty()) {
+    handle.reset(idle_.back());
+    idle_.pop_back();
+  }
+  if (!handle) handle.reset(curl_easy_init());
+  if (!handle) return failure(std::errc::not_enough_memory, "libcurl");
+  CURL* const curl = handle.get();
+  Transfer transfer{request, stop, stall_timeout_};
+  describe_transfer(curl, transfer);
+  curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers->get());
+  curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT_MS, static_cast<long>(connect_timeout_.count()));
+  if (!ca_file_.empty()) {
+    curl_easy_setopt(curl, CURLOPT_CAINFO, ca_file_.c_str());
+    curl_easy_setopt(curl, CURLOPT_CAPATH, nullptr);
+  }
+  const CURLcode code = curl_easy_perform(curl);
+  curl_easy_reset(curl);
+  if (const std::lock_guard lock(mutex_); idle_.size() < idle_handles_max) {
+    idle_.push_back(curl);
+    static_cast<void>(handle.release());
+  }
+  if (transfer.error) return *transfer.error;
+  // A server that refuses an upload may close the connection after its response.
+  if (code != CURLE_OK && transfer.response.status < 300) return transfer_error(code);
+  return std::move(transfer.response);
+}
+
+}  // namespace varve::inline v0::tier

@@ -1,0 +1,106 @@
+#include "tier/store/text.hpp"
+
+#include <openssl/evp.h>
+
+#include <algorithm>
+#include <ctime>
+#include <random>
+
+#include <fmt/core.h>
+
+namespace varve::inline v0::tier {
+
+std::vector<std::string_view> split(std::string_view all, char separator) {
+  std::vector<std::string_view> parts;
+  for (;;) {
+    const std::size_t end = all.find(separator);
+    parts.push_back(all.substr(0, end));
+    if (end == std::string_view::npos) return parts;
+    all.remove_prefix(end + 1);
+  }
+}
+
+std::string_view trimmed(std::string_view value, std::string_view unwanted) {
+  value.remove_prefix(std::min(value.size(), value.find_first_not_of(unwanted)));
+  return value.substr(0, value.find_last_not_of(unwanted) + 1);
+}
+
+std::string lower_case(std::string_view value) {
+  std::string lower(value);
+  for (char& c : lower)
+    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
+  return lower;
+}
+
+bool has_only(std::string_view value, std::string_view others) {
+  return std::all_of(value.begin(), value.end(), [&](char c) {
+    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
+           others.find(c) != std::string_view::npos;
+  });
+}
+
+std::string printable(std::string_view value) {
+  std::string shown(value.substr(0, 300));
+  for (char& c : shown)
+    if (c < ' ' || c > '~') c = '?';
+  return shown;
+}
+
+std::string percent_encoded(std::string_view value, std::string_view kept) {
+  std::string encoded;
+  for (const char c : value) {
+    if (has_only({&c, 1}, "-._~") || kept.find(c) != std::string_view::npos)
+      encoded += c;
+    else
+      encoded += fmt::format("%{:02X}", static_cast<unsigned char>(c));
+  }
+  return encoded;
+}
+
+std::string percent_decoded(std::string_view value) {
+  std::string decoded;
+  for (std::size_t i = 0; i < value.size(); ++i) {
+    std::optional<unsigned char> code;
+    if (value[i] == '%' && i + 2 < value.size())
+      code = to_number<unsigned char>(value.substr(i + 1, 2), 16);
+    decoded += code ? static_cast<char>(*code) : value[i];
+    if (code) i += 2;
+  }
+  return decoded;
+}
+
+std::string to_base64(Bytes data) {
+  std::string encoded((data.size() + 2) / 3 * 4 + 1, '\0');
+  const int size = EVP_EncodeBlock(reinterpret_cast<unsigned char*>(encoded.data()),
+                                   reinterpret_cast<const unsigned char*>(data.data()),
+                                   static_cast<int>(data.size()));
+  encoded.resize(static_cast<std::size_t>(size));
+  return encoded;
+}
+
+std::optional<std::string> from_base64(std::string_view encoded) {
+  const std::size_t padding = encoded.size() - (encoded.find_last_not_of('=') + 1);
+  if (encoded.empty() || encoded.size() % 4 != 0 || padding > 2) return std::nullopt;
+  std::string decoded(encoded.size(), '\0');
+  const int size = EVP_DecodeBlock(reinterpret_cast<unsigned char*>(decoded.data()),
+                                   reinterpret_cast<const unsigned char*>(encoded.data()),
+                                   static_cast<int>(encoded.size()));
+  if (size < 3) return std::nullopt;
+  decoded.resize(static_cast<std::size_t>(size) - padding);
+  return decoded;
+}
+
+std::optional<std::chrono::system_clock::time_point> parse_utc(std::string_view value) {
+  std::tm parts{};
+  if (::strptime(std::string(value).c_str(), "%Y-%m-%dT%H:%M:%S", &parts) == nullptr)
+    return std::nullopt;
+  parts.tm_year = std::clamp(parts.tm_year, 70, 300);  // the clock counts nanoseconds
+  return std::chrono::system_clock::from_time_t(::timegm(&parts));
+}
+
+std::uint64_t random_number() {
+  std::random_device device;
+  return std::uniform_int_distribution<std::uint64_t>()(device);
+}
+
+}  // namespace varve::inline v0::tier

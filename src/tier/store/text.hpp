@@ -1,0 +1,57 @@
+// Small conversions that the stores share.
+#pragma once
+
+#include <charconv>
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <system_error>
+#include <utility>
+#include <vector>
+
+#include "varve/error.hpp"
+#include "varve/types.hpp"
+
+namespace varve::inline v0::tier {
+
+inline Error failure(std::errc code, std::string context) {
+  return {std::make_error_code(code), std::move(context)};
+}
+inline Error cancelled() { return failure(std::errc::operation_canceled, "stopped"); }
+
+// All of `digits` as a number.
+template <class T>
+std::optional<T> to_number(std::string_view digits, int base = 10) {
+  T value{};
+  const char* const last = digits.data() + digits.size();
+  const auto [end, error] = std::from_chars(digits.data(), last, value, base);
+  if (error != std::errc() || end != last) return std::nullopt;
+  return value;
+}
+
+std::vector<std::string_view> split(std::string_view all, char separator);
+std::string_view trimmed(std::string_view value, std::string_view unwanted = " \t\r\n");
+std::string lower_case(std::string_view value);
+
+// Whether `value` has only ASCII letters, digits and `others`.
+bool has_only(std::string_view value, std::string_view others);
+
+// At most 300 bytes of foreign text, without control characters.
+std::string printable(std::string_view value);
+
+// Escapes all but RFC 3986's unreserved characters and `kept`, in capitals as signatures require.
+std::string percent_encoded(std::string_view value, std::string_view kept = "");
+std::string percent_decoded(std::string_view value);
+
+std::string to_base64(Bytes data);
+std::optional<std::string> from_base64(std::string_view encoded);
+
+// "2024-02-29T12:30:00Z". Fractions of a second are ignored.
+std::optional<std::chrono::system_clock::time_point> parse_utc(std::string_view value);
+
+// Not for secrets.
+std::uint64_t random_number();
+
+}  // namespace varve::inline v0::tier

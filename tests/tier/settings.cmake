@@ -1,0 +1,9 @@
+# The mock service checks Content-MD5.
+find_package(OpenSSL 3 REQUIRED)
+target_link_libraries(${target} PRIVATE OpenSSL::Crypto)
+if(TARGET varve_cli)
+  add_test(NAME "archive: the commands"
+           COMMAND Python3::Interpreter "${CMAKE_CURRENT_LIST_DIR}/test_commands.py")
+  set_tests_properties("archive: the commands"
+                       PROPERTIES LABELS tier ENVIRONMENT "VARVE=$<TARGET_FILE:varve_cli>")
+endif()
