@@ -37,7 +37,15 @@ set(sources
     client/consumer.cpp
     client/membership.cpp
     client/partitioner.cpp
-    client/producer.cpp)
+    client/producer.cpp
+    tiering/tier_metrics.cpp)
+set(requires core compress)
+if(TARGET varve_tier)
+  list(APPEND sources tiering/bucket.cpp tiering/tier_manager.cpp tiering/tiered_partition.cpp)
+  list(APPEND requires tier)
+else()
+  list(APPEND sources tiering/no_tiering.cpp)
+endif()
 file(GLOB headers CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/include/varve/stream/*.hpp")
 
 varve_add_component(
@@ -46,7 +54,7 @@ varve_add_component(
   DESCRIPTION "Topics, consumer groups and transactions on varve's logs"
   SOURCES ${sources}
   HEADERS ${headers}
-  REQUIRES core compress
+  REQUIRES ${requires}
   FIND_STATIC_DEPENDENCIES "isal MODULE" "fmt 9"
   FIND_MODULES Findisal.cmake
   PKG_CONFIG_STATIC_REQUIRES "libisal" "fmt")
@@ -54,3 +62,6 @@ target_link_libraries(
   varve_stream
   PUBLIC varve::core varve::compress
   PRIVATE isal::isal fmt::fmt)
+if(TARGET varve_tier)
+  target_link_libraries(varve_stream PUBLIC varve::tier)
+endif()

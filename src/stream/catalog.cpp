@@ -13,14 +13,30 @@
 namespace varve::inline v0::stream {
 namespace {
 
-constexpr std::string_view topic_prefix = "topic/";
 constexpr std::string_view deleted_prefix = "deleted/";  // until the topic's files are gone
 constexpr std::size_t concurrent_opens = 2;
 
-std::string topic_key(const TopicMetadata& topic) { return std::string(topic_prefix) + topic.name; }
 std::string deleted_key(const TopicMetadata& topic) {
   return std::string(deleted_prefix) + to_text(topic.id);
 }
+
+Status first_failure(const std::vector<Status>& statuses) {
+  const auto failed =
+      std::find_if(statuses.begin(), statuses.end(), [](const Status& one) { return !one.ok(); });
+  return failed == statuses.end() ? Status() : *failed;
+}
+
+void close_partitions(const Catalog::Partitions& partitions, const Status& reason,
+                      Done<Status> done) {
+  const Gather<Status> closed(partitions.size(), [done = std::move(done)](const auto& statuses) {
+    done(first_failure(statuses));
+  });
+  for (std::size_t i = 0; i < partitions.size(); ++i) partitions[i]->close(reason, closed.slot(i));
+}
+
+}  // namespace
+
+std::string topic_key(const TopicMetadata& topic) { return std::string(topic_prefix) + topic.name; }
 
 std::string encode_topic(const TopicMetadata& topic) {
   WireWriter out = WireWriter::versioned();
@@ -41,22 +57,6 @@ std::optional<TopicMetadata> decode_topic(std::string_view value) {
   topic.partitions.resize(static_cast<std::size_t>(partitions));
   return topic;
 }
-
-Status first_failure(const std::vector<Status>& statuses) {
-  const auto failed =
-      std::find_if(statuses.begin(), statuses.end(), [](const Status& one) { return !one.ok(); });
-  return failed == statuses.end() ? Status() : *failed;
-}
-
-void close_partitions(const Catalog::Partitions& partitions, const Status& reason,
-                      Done<Status> done) {
-  const Gather<Status> closed(partitions.size(), [done = std::move(done)](const auto& statuses) {
-    done(first_failure(statuses));
-  });
-  for (std::size_t i = 0; i < partitions.size(); ++i) partitions[i]->close(reason, closed.slot(i));
-}
-
-}  // namespace
 
 Status check_topic_name(std::string_view name) {
   constexpr std::size_t size_max = 249;
@@ -99,6 +99,10 @@ Result<void> Catalog::load() {
     if (!settings) {
       return Error(varve::Errc::invalid_argument,
                    fmt::format("topic '{}': {}", topic->name, settings.error().context()));
+    }
+    if (settings->tiered && !is_tiered(topic->config)) {  // by a new default, which update() stores
+      VARVE_TRY(update(*std::move(topic), false));
+      continue;
     }
     install(std::make_shared<const TopicMetadata>(*std::move(topic)), *settings);
   }
@@ -200,6 +204,14 @@ Status Catalog::write_urgently(const Table::Changes& changes) {
 Result<TopicPtr> Catalog::update(TopicMetadata topic, bool validate_only) {
   if (context_.closed) return closed_status().error();
   VARVE_TRY_ASSIGN(const TopicSettings settings, resolve_settings(topic.config, context_.options));
+  const TopicPtr old = this->topic(topic.name);
+  if (old && is_tiered(old->config) && !settings.tiered) {
+    return Error(
+        Errc::invalid_config,
+        "remote.storage.enable must stay true, because the topic's history is in the store");
+  }
+  // Stored with the topic, so that a change of the broker's defaults cannot hide its history.
+  if (settings.tiered) topic.config["remote.storage.enable"] = "true";
   auto next = std::make_shared<const TopicMetadata>(std::move(topic));
   if (validate_only) return next;
   const Table::Changes changes{{topic_key(*next), encode_topic(*next)}};
@@ -314,6 +326,7 @@ void Catalog::erase_files(const TopicMetadata& topic) {
     return context_.log(LogLevel::warn, "topic_files_kept",
                         {{"folder", folder}, {"error", removed.error().message()}});
   }
+  if (is_tiered(topic.config) && !(ports_.tiering && ports_.tiering->remove_topic(topic))) return;
   (void)metadata_.write_now({{deleted_key(topic)}});
 }
 

@@ -71,6 +71,12 @@ class Catalog {
   std::size_t partition_count_ = 0;
 };
 
+// A topic as the metadata table and the tier store hold it.
+inline constexpr std::string_view topic_prefix = "topic/";
+std::string topic_key(const TopicMetadata& topic);
+std::string encode_topic(const TopicMetadata& topic);
+std::optional<TopicMetadata> decode_topic(std::string_view value);
+
 Status unknown_topic(std::string_view name);
 Status unknown_partition(const TopicPartition& id);
 

@@ -95,6 +95,7 @@ class LocalService final : public Service {
     VARVE_TRY(load_cluster_id());
     VARVE_TRY(group_table_.open(false));
     VARVE_TRY(transaction_table_.open(false));
+    VARVE_TRY_ASSIGN(partition_ports_.tiering, open_tiering(context_, metadata_));
     VARVE_TRY(catalog_.load());
     VARVE_TRY(producer_ids_.load());
     VARVE_TRY(transactions_.load());
@@ -102,6 +103,8 @@ class LocalService final : public Service {
     VARVE_TRY(groups_.load());
     transactions_.start();
     catalog_.start();
+    if (partition_ports_.tiering)
+      VARVE_TRY(partition_ports_.tiering->start([this] { return catalog_.topics(); }));
     schedule_expiration();
     return {};
   }
@@ -110,6 +113,7 @@ class LocalService final : public Service {
     const std::lock_guard lock(closing_);
     if (context_.closed.exchange(true)) return closed_;
     groups_.close();
+    if (partition_ports_.tiering) partition_ports_.tiering->stop();
     closed_ = catalog_.close().result();
     context_.executor.stop();
     for (Table* table : {&transaction_table_, &group_table_, &metadata_})
@@ -142,6 +146,10 @@ class LocalService final : public Service {
     all.transactions_open = transactions_.open_count();
     all.fetches_waiting = now.fetches_waiting;
     return all;
+  }
+
+  TierMetrics tier_metrics() const override {
+    return partition_ports_.tiering ? partition_ports_.tiering->metrics() : TierMetrics();
   }
 
   bool is_closed() const override { return context_.closed; }
@@ -195,7 +203,8 @@ class LocalService final : public Service {
 
   void list_offset(ListOffsetRequest request, Done<OffsetResult> done) override {
     with_view(request.of, [request, done = std::move(done)](const PartitionView& view) {
-      done(find_offset(view, request));
+      if (!searches_archive(view, request)) return done(find_offset(view, request));
+      view.archive->post([view, request, done] { done(find_offset(view, request)); });
     });
   }
 

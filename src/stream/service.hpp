@@ -39,6 +39,7 @@ class VARVE_EXPORT Service {
   virtual std::string cluster_id() const = 0;
   virtual std::string location() const = 0;  // the directory
   virtual BrokerCounters counters() const = 0;
+  virtual TierMetrics tier_metrics() const { return {}; }
 
   // Topics. There are no internal topics.
   virtual std::vector<TopicPtr> topics() const = 0;         // ordered by name

@@ -1,6 +1,5 @@
-#include <fstream>
+#include <cstdlib>
 #include <future>
-#include <sstream>
 
 #include "archive_rig.hpp"
 #include "support/comes_true.hpp"
@@ -304,13 +303,6 @@ class FixedWorld final : public Environment {
 };
 
 TEST_CASE("archive: format version 1 is read and written byte for byte", "[tier][golden]") {
-  const auto golden = open_file_storage(tests_dir / "tier/golden/v1", false).value();
-  const auto stored = store_on(golden);
-  const auto archive = tier::Archive::open(stored).value();
-  auto reader = archive.reader({0});
-  CHECK(read_archived(reader) == 2);
-  CHECK(archive.load({0}).value()->attachment == "note");
-
   ArchiveRig rig;
   Options options = tiny_segments();
   options.environment = std::make_shared<FixedWorld>();
@@ -318,6 +310,17 @@ TEST_CASE("archive: format version 1 is read and written byte for byte", "[tier]
   append_archived(rig.log, 2);
   rig.log.roll().value();
   rig.archive.push(rig.log, {.attach = [](OffsetRange) { return "note"; }}).value();
+
+  const auto stored = store_on(open_file_storage(tests_dir / "tier/golden/v1", false).value());
+  if (std::getenv("VARVE_WRITE_GOLDEN") != nullptr) {  // NOLINT(concurrency-mt-unsafe)
+    const auto written = rig.store->list("", {}).value();
+    for (const auto& one : written)
+      put_text(*stored, one.key, get_all(*rig.store, one.key)).value();
+  }
+  const auto archive = tier::Archive::open(stored).value();
+  auto reader = archive.reader({0});
+  CHECK(read_archived(reader) == 2);
+  CHECK(archive.load({0}).value()->attachment == "note");
   REQUIRE(rig.store->list("", {}).value() == stored->list("", {}).value());
   // The header is the archive's own part; tests/golden fixes the files after it.
   const std::string key = archive.segments().at(0).key;

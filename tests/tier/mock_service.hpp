@@ -188,7 +188,7 @@ class MockBucket {
     if (request.path == "/bucket") return list(request, azure);
     if (!request.path.starts_with("/bucket/"))
       return service_error(404, azure ? "ContainerNotFound" : "NoSuchBucket");
-    const std::string key = request.path.substr(8);
+    const std::string key = decode_form("key=" + request.path.substr(8))["key"];
     if (request.method == "PUT") {
       if (request.headers["content-md5"] != md5_of(request.body)) return {400, "InvalidDigest"};
       objects_[key] = std::move(request.body);

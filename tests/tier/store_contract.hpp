@@ -62,7 +62,8 @@ inline void check_prefixes(tier::ObjectStore& store) {
     put_text(store, key, key).value();
   const auto keys = [&](std::string_view prefix) {
     std::string all;
-    for (const auto& object : store.list(prefix, {}).value()) all += object.key + " ";
+    const auto objects = store.list(prefix, {}).value();
+    for (const auto& object : objects) all += object.key + " ";
     return all;
   };
   CHECK(keys("") == "t-1 t/1/x t/1/y t/10/x u ");

@@ -66,6 +66,9 @@ class VARVE_EXPORT Broker {
   // BrokerOptions::auto_create_topics is off.
   Result<Consumer> consumer(std::vector<std::string> topics, ConsumerOptions options = {});
 
+  // All zero without BrokerOptions::tier.
+  TierMetrics tier_metrics() const;
+
   // For varve's gateways. Service is not part of the public interface.
   const std::shared_ptr<Service>& service() const noexcept { return service_; }
 

@@ -12,6 +12,7 @@
 #include "varve/environment.hpp"
 #include "varve/logger.hpp"
 #include "varve/options.hpp"
+#include "varve/stream/tiering.hpp"
 
 namespace varve::inline v0::stream {
 
@@ -87,6 +88,8 @@ struct BrokerOptions {
 
   // Wall-clock time and random numbers; null: the system's. Timeouts use the steady clock.
   std::shared_ptr<Environment> environment{};
+
+  TierOptions tier{};
 };
 
 }  // namespace varve::inline v0::stream

@@ -20,3 +20,6 @@ target_link_libraries(
   PUBLIC varve::kafka
   PRIVATE spdlog::spdlog)
 target_compile_definitions(varve_cli_parts PUBLIC VARVE_CLI_SERVE)
+if(TARGET varve_tier)
+  target_sources(varve_cli_parts PRIVATE tier_component.cpp)
+endif()

@@ -48,10 +48,14 @@ class Component {
 };
 
 std::unique_ptr<Component> make_kafka_listener();
+std::unique_ptr<Component> make_tier_component();
 
 // The components of this build, in the order in which they start.
 inline std::vector<std::unique_ptr<Component>> make_components() {
   std::vector<std::unique_ptr<Component>> all;
+#ifdef VARVE_CLI_TIER
+  all.push_back(make_tier_component());
+#endif
   all.push_back(make_kafka_listener());
   return all;
 }

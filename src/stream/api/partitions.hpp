@@ -53,6 +53,7 @@ struct FetchRequest {
 struct AbortedTransaction {
   std::int64_t producer_id = -1;
   std::int64_t first_offset = -1;
+  std::int64_t marker_offset = -1;
 };
 
 struct FetchedPartition {

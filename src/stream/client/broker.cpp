@@ -50,6 +50,8 @@ Broker::~Broker() {
   if (service_) (void)detail::guarded([&] { (void)close(); });
 }
 
+TierMetrics Broker::tier_metrics() const { return service_->tier_metrics(); }
+
 Result<void> Broker::close() { return service_->close(); }
 
 Result<void> Broker::create_topic(std::string_view name, const TopicOptions& options) {

@@ -1,6 +1,7 @@
 #include "stream/partition/fetch.hpp"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 namespace varve::inline v0::stream {
@@ -81,11 +82,13 @@ class Fetch final : public Watcher, public std::enable_shared_from_this<Fetch> {
       ReadProgress progress{view.check(wanted.leader_epoch)};
       if (progress.status.ok()) {
         const std::size_t before = result.batches.size();
-        const ReadLimits limits{
+        ReadLimits limits{
             view.visible_end(request_.isolation),
             std::min(size_from(wanted.bytes_max), before + total_max - std::min(total_max, total_)),
             total_ == 0};
+        if (view.archive) limits.retry = waker();
         progress = read_batches(view, offsets_[i], limits, result.batches);
+        if (progress.aborted) archived_[i] = *std::move(progress.aborted);
         total_ += result.batches.size() - before;
         result.high_watermark = view.high_watermark;
         result.last_stable_offset = view.stable;
@@ -95,6 +98,26 @@ class Fetch final : public Watcher, public std::enable_shared_from_this<Fetch> {
       if (result.batches.empty()) result.status = std::move(progress.status);
     }
     return complete || total_ >= size_from(request_.bytes_min);
+  }
+
+  Task waker() {
+    return [weak = weak_from_this()] {
+      if (const auto self = weak.lock()) self->wake();
+    };
+  }
+
+  void add_aborted(std::size_t i) {
+    FetchedPartition& result = results_[i];
+    if (const auto found = archived_.find(i); found != archived_.end()) {
+      result.aborted = std::move(found->second);
+      return;
+    }
+    const std::int64_t begin = request_.partitions[i].offset;
+    result.aborted = partitions_[i]->aborted(begin, offsets_[i]);
+    // The partition forgets transactions that have left its disk. The client fetches again.
+    if (partitions_[i]->view().local_start <= begin) return;
+    result.batches.clear();
+    result.aborted.clear();
   }
 
   void begin_waiting() {
@@ -116,8 +139,7 @@ class Fetch final : public Watcher, public std::enable_shared_from_this<Fetch> {
       FetchedPartition& result = results_[i];
       if (result.batches.empty()) continue;
       partitions_[i]->count_read(result.batches.size());
-      if (request_.isolation == Isolation::read_committed)
-        result.aborted = partitions_[i]->aborted(request_.partitions[i].offset, offsets_[i]);
+      if (request_.isolation == Isolation::read_committed) add_aborted(i);
     }
     ++context_.counters.fetches;
     context_.counters.bytes_out += total_;
@@ -135,6 +157,7 @@ class Fetch final : public Watcher, public std::enable_shared_from_this<Fetch> {
   const Clock::time_point deadline_;
   FetchResult results_;
   std::vector<std::int64_t> offsets_;  // where each partition continues
+  std::map<std::size_t, std::vector<AbortedTransaction>> archived_;  // by index, if read from there
   std::size_t total_ = 0;
   std::optional<Executor::Timer> timer_;
   std::atomic<bool> cancelled_{false};

@@ -68,6 +68,8 @@ ProduceResult Partition::append_request(const ProduceRequest& request, std::int6
   }
   result.base_offset = verdict.duplicate_of.value_or(header.base_offset);
   result.log_start_offset = log_ ? log_->start_offset() : 0;
+  if (archive_)
+    result.log_start_offset = std::min(result.log_start_offset, archive_->start_offset());
   if (header.log_append_time()) result.log_append_time = header.max_timestamp;
   // A committed transaction must not lose records, whatever its producer asked for.
   if (request.ack != Ack::os || header.transactional())
@@ -146,9 +148,11 @@ void Partition::delete_records(std::int64_t offset, Done<OffsetResult> done) {
       if (start <= now.start) return done({{}, now.start});
       // A snapshot below the log's start is useless.
       (void)store_snapshot();
+      if (auto truncated = archive_ ? archive_->truncate_prefix(start) : Result<void>(); !truncated)
+        return done({to_status(truncated.error())});
       if (auto truncated = log_->truncate_prefix(start); !truncated)
         return done({note_failure(truncated.error())});
-      done({{}, log_->start_offset()});
+      done({{}, view().start});
     });
   });
 }
@@ -231,8 +235,12 @@ PartitionView Partition::view() const {
   // Retention may have deleted records that are durable but not published yet.
   const std::int64_t start = log_->start_offset();
   const std::int64_t high = std::max(start, high_watermark_);
-  return {
+  PartitionView view{
       {}, log_, start, std::max(start, producers_.stable_offset(high)), high, std::max(high, end_)};
+  view.archive = archive_;
+  view.local_start = start;
+  if (archive_) view.start = std::min(start, archive_->start_offset());
+  return view;
 }
 
 std::vector<AbortedTransaction> Partition::aborted(std::int64_t begin, std::int64_t end) const {

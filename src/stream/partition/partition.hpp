@@ -25,6 +25,7 @@ struct PartitionPorts {
   std::function<Errc(ProducerId, const TopicPartition&)> check_transaction{};
   // Whether the coordinator is going to send the partition a marker for the producer.
   std::function<bool(std::int64_t producer_id, const TopicPartition&)> owes_marker{};
+  std::unique_ptr<Tiering> tiering{};  // null without a store
 };
 
 // Is woken, without a lock, when a partition's high watermark or status changes.
@@ -78,6 +79,7 @@ class Partition : public std::enable_shared_from_this<Partition> {
   Result<void> load();
   Result<void> open_log(bool create);
   Result<void> apply_policies();
+  Result<void> apply_tiering();
   Result<void> reopen();
   Result<void> abort_orphans();
   Result<void> store_snapshot();
@@ -113,6 +115,7 @@ class Partition : public std::enable_shared_from_this<Partition> {
   Status status_{Errc::not_leader_or_follower, "the partition is being opened"};
   Clock::time_point retry_at_{};
   std::shared_ptr<PartitionLog> log_;
+  std::shared_ptr<PartitionArchive> archive_;  // once a tiered partition has a log
   ProducerState producers_;
   std::int64_t end_ = 0;  // of what `producers_` knows
   std::int64_t snapshot_offset_ = 0;

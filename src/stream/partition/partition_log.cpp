@@ -13,7 +13,7 @@ namespace {
 
 class LocalLog final : public PartitionLog {
  public:
-  explicit LocalLog(Log log) : log_(std::move(log)) {}
+  explicit LocalLog(std::shared_ptr<Log> log) : owner_(std::move(log)), log_(*owner_) {}
 
   std::int64_t start_offset() const override { return from_log(log_.start_offset()); }
   std::int64_t end_offset() const override { return from_log(log_.end_offset()); }
@@ -59,15 +59,21 @@ class LocalLog final : public PartitionLog {
     return log_.set_compaction(compaction);
   }
   Result<void> close() override { return log_.close(); }
+  Log* local() override { return &log_; }
 
  private:
   static Offset to_log(std::int64_t offset) { return {static_cast<std::uint64_t>(offset)}; }
   static std::int64_t from_log(Offset offset) { return static_cast<std::int64_t>(offset.value); }
 
-  Log log_;
+  const std::shared_ptr<Log> owner_;
+  Log& log_;
 };
 
 }  // namespace
+
+std::shared_ptr<PartitionLog> wrap_log(std::shared_ptr<Log> log) {
+  return std::make_shared<LocalLog>(std::move(log));
+}
 
 Result<std::shared_ptr<PartitionLog>> open_local_log(Volume& volume, PartitionLogSpec spec) {
   auto storage = volume.open(spec.folder, spec.options.create);
@@ -77,7 +83,7 @@ Result<std::shared_ptr<PartitionLog>> open_local_log(Volume& volume, PartitionLo
   }
   spec.options.create = true;  // a crash may have left the folder empty
   VARVE_TRY_ASSIGN(Log log, Log::open(*std::move(storage), std::move(spec.options)));
-  return std::shared_ptr<PartitionLog>(std::make_shared<LocalLog>(std::move(log)));
+  return wrap_log(std::make_shared<Log>(std::move(log)));
 }
 
 }  // namespace varve::inline v0::stream

@@ -8,7 +8,7 @@
 
 #include "stream/api/common.hpp"
 #include "varve/batch_view.hpp"
-#include "varve/options.hpp"
+#include "varve/log.hpp"
 #include "varve/stream/volume.hpp"
 
 namespace varve::inline v0::stream {
@@ -51,6 +51,9 @@ class VARVE_EXPORT PartitionLog {
   virtual Result<void> set_policies(const Retention& retention,
                                     const std::optional<Compaction>& compaction) = 0;
   virtual Result<void> close() = 0;
+
+  // The Log underneath, for tiering.
+  virtual Log* local() = 0;
 };
 
 struct PartitionLogSpec {
@@ -63,6 +66,8 @@ struct PartitionLogSpec {
 // Returns null if there is no log and `spec.options.create` is false.
 using OpenPartitionLog =
     std::function<Result<std::shared_ptr<PartitionLog>>(Volume& volume, PartitionLogSpec spec)>;
+
+std::shared_ptr<PartitionLog> wrap_log(std::shared_ptr<Log> log);
 
 // A Log in the volume's folder.
 VARVE_EXPORT Result<std::shared_ptr<PartitionLog>> open_local_log(Volume& volume,

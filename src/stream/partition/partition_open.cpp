@@ -100,6 +100,7 @@ Result<void> Partition::open_log(bool create) {
 
 Result<void> Partition::apply_policies() {
   if (!log_) return {};
+  if (settings_->tiered) return apply_tiering();
   std::optional<Compaction> compaction = settings_->compaction;
   if (compaction) {
     // The hooks may use `this`, because the log is closed before the partition is destroyed.
@@ -118,6 +119,19 @@ Result<void> Partition::apply_policies() {
     };
   }
   return log_->set_policies(settings_->retention, compaction);
+}
+
+// Readers must know the archive before local retention deletes anything.
+Result<void> Partition::apply_tiering() {
+  if (!archive_) {
+    VARVE_TRY_ASSIGN(auto archive, ports_.tiering->attach(weak_from_this(), folder_));
+    VARVE_TRY(archive->configure(*log_, settings_->retention));
+    const std::lock_guard lock(mutex_);
+    archive_ = std::move(archive);
+  } else {
+    VARVE_TRY(archive_->configure(*log_, settings_->retention));
+  }
+  return log_->set_policies(settings_->local_retention, std::nullopt);
 }
 
 // A transaction that no coordinator knows would block read-committed consumers forever. That takes
@@ -196,6 +210,7 @@ void Partition::close(Status reason, Done<Status> done) {
       [this, self = shared_from_this(), reason = std::move(reason), done = std::move(done)] {
         if (reason.code == Errc::broker_not_available) (void)store_snapshot();
         if (state_ == State::offline) --context_.counters.partitions_offline;
+        if (archive_) archive_->detach();
         const auto closed = shut_down(State::closed, reason);
         done(closed ? Status() : to_status(closed.error()));
       });

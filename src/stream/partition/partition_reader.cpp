@@ -26,12 +26,50 @@ void reserve_fetch(const BatchView& first, const ReadLimits& limits, Buffer& out
   out.reserve(batches > limits.bytes_max / size ? limits.bytes_max : batches * size);
 }
 
+// As PartitionLog::read(), from the archive and then the log. Waits for downloads.
+Result<void> read_whole(const PartitionView& view, std::int64_t begin, std::int64_t end,
+                        const PartitionLog::Visitor& visit) {
+  bool more = true;
+  while (view.archive && begin < std::min(end, view.log->start_offset())) {
+    VARVE_TRY_ASSIGN(const ArchivedPart part, view.archive->open(begin));
+    const std::int64_t until = std::min(end, part.log->end_offset());
+    VARVE_TRY(part.log->read(begin, until, [&](const BatchView& batch) {
+      return visit(batch).transform([&](bool wanted) { return more = wanted; });
+    }));
+    if (!more || until == end) return {};
+    begin = until;
+  }
+  return view.log->read(begin, end, visit);
+}
+
+// A response takes its batches from one object or from the log, never from two of them.
+ReadProgress read_archived(const PartitionView& view, std::int64_t& offset, ReadLimits limits,
+                           Buffer& out) {
+  if (!out.empty()) return {{}, true};
+  auto part = view.archive->try_open(offset, limits.retry);
+  if (!part && part.error() == varve::Errc::offset_out_of_range)
+    return {out_of_range(view, offset)};
+  if (!part) return {to_status(part.error())};
+  if (!part->log) return {};
+  PartitionView cold = view;
+  cold.log = part->log;
+  cold.archive = nullptr;
+  limits.end = std::min(limits.end, part->log->end_offset());
+  const std::int64_t begin = offset;
+  ReadProgress progress = read_batches(cold, offset, limits, out);
+  if (out.empty()) return progress;
+  std::erase_if(part->aborted, [&](const AbortedTransaction& one) {
+    return one.marker_offset < begin || one.first_offset >= offset;
+  });
+  return {{}, true, std::move(part->aborted)};
+}
+
 // Calls `visit` with each record in [begin, end) until it returns false. Markers are skipped.
 template <class Visit>
 Result<void> visit_records(const PartitionView& view, std::int64_t begin, std::int64_t end,
                            Visit visit) {
   if (begin >= end) return {};
-  return view.log->read(begin, end, [&](const BatchView& batch) -> Result<bool> {
+  return read_whole(view, begin, end, [&](const BatchView& batch) -> Result<bool> {
     FetchedPartition one;
     VARVE_TRY(append_as_kafka(batch, view.leader_epoch, one.batches));
     FetchedRecords records(std::move(one), begin);
@@ -52,8 +90,9 @@ OffsetResult offset_of(const PartitionView& view, const RecordView& record) {
 
 Result<OffsetResult> find_by_time(const PartitionView& view, Timestamp time, std::int64_t end) {
   OffsetResult found;
-  VARVE_TRY_ASSIGN(const std::int64_t begin, view.log->find(time));
-  VARVE_TRY(visit_records(view, begin, end, [&](const RecordView& record) {
+  VARVE_TRY_ASSIGN(const std::int64_t begin,
+                   view.archive ? view.archive->find(time, *view.log) : view.log->find(time));
+  VARVE_TRY(visit_records(view, std::max(begin, view.start), end, [&](const RecordView& record) {
     if (record.timestamp >= time) found = offset_of(view, record);
     return found.offset < 0;
   }));
@@ -61,7 +100,11 @@ Result<OffsetResult> find_by_time(const PartitionView& view, Timestamp time, std
 }
 
 Result<OffsetResult> find_newest(const PartitionView& view, std::int64_t end) {
-  const auto newest = view.log->max_timestamp();
+  auto newest = view.log->max_timestamp();
+  if (view.archive) {
+    VARVE_TRY_ASSIGN(const auto archived, view.archive->max_timestamp());
+    newest = std::max(newest, archived);
+  }
   if (!newest) return OffsetResult();
   VARVE_TRY_ASSIGN(OffsetResult found, find_by_time(view, *newest, end));
   if (found.offset >= 0) return found;
@@ -89,6 +132,7 @@ ReadProgress read_batches(const PartitionView& view, std::int64_t& offset, const
   if (offset >= limits.end) return {};
   const bool unlimited = limits.at_least_one && out.empty();
   if (!unlimited && out.size() + BatchHeader::bytes > limits.bytes_max) return {{}, true};
+  if (view.archive && offset < view.local_start) return read_archived(view, offset, limits, out);
 
   bool full = false;
   const auto read = view.log->read(offset, limits.end, [&](const BatchView& batch) -> Result<bool> {
@@ -116,8 +160,15 @@ ReadProgress read_batches(const PartitionView& view, std::int64_t& offset, const
   // A closed log is being reopened, or its partition is about to report why not.
   if (read.error() == varve::Errc::closed) return {};
   if (!out.empty()) return {{}, true};
-  if (read.error() == varve::Errc::offset_out_of_range) return {out_of_range(view, offset)};
+  if (read.error() == varve::Errc::offset_out_of_range)  // local retention may have just passed
+    return view.archive ? read_archived(view, offset, limits, out)
+                        : ReadProgress{out_of_range(view, offset)};
   return {to_status(read.error())};
+}
+
+bool searches_archive(const PartitionView& view, const ListOffsetRequest& request) {
+  return view.archive &&
+         (request.timestamp >= 0 || request.timestamp == ListOffsetRequest::max_timestamp);
 }
 
 OffsetResult find_offset(const PartitionView& view, const ListOffsetRequest& request) {
@@ -125,8 +176,9 @@ OffsetResult find_offset(const PartitionView& view, const ListOffsetRequest& req
   const std::int64_t end = view.visible_end(request.isolation);
   const std::int64_t time = request.timestamp;
   if (time == ListOffsetRequest::latest) return {{}, end, -1, view.leader_epoch};
-  if (time == ListOffsetRequest::earliest || time == ListOffsetRequest::earliest_local)
-    return {{}, view.start, -1, view.leader_epoch};
+  if (time == ListOffsetRequest::earliest) return {{}, view.start, -1, view.leader_epoch};
+  if (time == ListOffsetRequest::earliest_local)
+    return {{}, view.local_start, -1, view.leader_epoch};
   if (!view.log || time < ListOffsetRequest::max_timestamp) return {};
   auto found = time == ListOffsetRequest::max_timestamp
                    ? find_newest(view, end)

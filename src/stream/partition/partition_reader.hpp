@@ -7,6 +7,7 @@
 
 #include "stream/api/partitions.hpp"
 #include "stream/partition/partition_log.hpp"
+#include "stream/tiering/tiering.hpp"
 
 namespace varve::inline v0::stream {
 
@@ -19,6 +20,8 @@ struct PartitionView {
   std::int64_t high_watermark = 0;
   std::int64_t end = 0;
   std::int32_t leader_epoch = 0;
+  std::shared_ptr<PartitionArchive> archive{};  // holds the offsets from `start` to `local_start`
+  std::int64_t local_start = 0;
 
   std::int64_t visible_end(Isolation isolation) const {
     return isolation == Isolation::read_committed ? stable : high_watermark;
@@ -31,11 +34,14 @@ struct ReadLimits {
   std::int64_t end = 0;       // an offset
   std::size_t bytes_max = 0;  // of `out`, including what it already holds
   bool at_least_one = false;  // an empty `out` takes one batch of any size
+  Task retry{};               // called when archived records that were not at hand can be read
 };
 
 struct ReadProgress {
   Status status{};
   bool full = false;  // it stopped at ReadLimits::bytes_max
+  // Set if the batches came from the archive, which knows their aborted transactions.
+  std::optional<std::vector<AbortedTransaction>> aborted{};
 };
 
 // Appends whole RecordBatches to `out`, and moves `offset` past them. Damage is reported only if
@@ -43,6 +49,8 @@ struct ReadProgress {
 ReadProgress read_batches(const PartitionView& view, std::int64_t& offset, const ReadLimits& limits,
                           Buffer& out);
 
+// Whether find_offset() may wait for the tier store.
+bool searches_archive(const PartitionView& view, const ListOffsetRequest& request);
 OffsetResult find_offset(const PartitionView& view, const ListOffsetRequest& request);
 
 }  // namespace varve::inline v0::stream

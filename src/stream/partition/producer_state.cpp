@@ -102,7 +102,9 @@ std::vector<AbortedTransaction> ProducerState::aborted(std::int64_t begin, std::
   auto at = std::partition_point(aborted_.begin(), aborted_.end(),
                                  [&](const Aborted& one) { return one.marker_offset < begin; });
   for (; at != aborted_.end(); ++at) {
-    if (at->transaction.first_offset < end) found.push_back(at->transaction);
+    if (at->transaction.first_offset < end)
+      found.push_back(
+          {at->transaction.producer_id, at->transaction.first_offset, at->marker_offset});
     if (at->stable_offset >= end) break;
   }
   return found;

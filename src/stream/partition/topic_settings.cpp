@@ -41,6 +41,10 @@ constexpr Setting known_settings[] = {
     {"follower.replication.throttled.replicas", ConfigType::list, "", 0, "", "", no_effect},
     {"index.interval.bytes", ConfigType::int32, "4096", 0, "", "", no_effect},
     {"leader.replication.throttled.replicas", ConfigType::list, "", 0, "", "", no_effect},
+    {"local.retention.bytes", ConfigType::int64, "-2", -2, "", "log.local.retention.bytes",
+     "How much of a tiered partition stays on disk. -1: no limit; -2: retention.bytes."},
+    {"local.retention.ms", ConfigType::int64, "-2", -2, "", "log.local.retention.ms",
+     "How long segments of a tiered partition stay on disk. -1: no limit; -2: retention.ms."},
     {"max.compaction.lag.ms", ConfigType::int64, unlimited, 1, "",
      "log.cleaner.max.compaction.lag.ms", "Compaction starts when a record has waited this long."},
     {"max.message.bytes", ConfigType::int32, "1048588", 0, "", "message.max.bytes",
@@ -62,6 +66,8 @@ constexpr Setting known_settings[] = {
     {"min.insync.replicas", ConfigType::int32, "1", 1, "", "min.insync.replicas",
      "It has no effect on a single node."},
     {"preallocate", ConfigType::boolean, "false", 0, "", "", no_effect},
+    {"remote.storage.enable", ConfigType::boolean, "false", 0, "", "",
+     "Upload sealed segments to the broker's tier store. It cannot be turned off again."},
     {"retention.bytes", ConfigType::int64, "-1", -1, "", "log.retention.bytes",
      "The size of a partition above which old segments are deleted. -1: no limit."},
     {"retention.ms", ConfigType::int64, "-1", -1, "", "log.retention.ms",
@@ -162,12 +168,19 @@ class EffectiveConfig {
 
   std::string_view fallback(std::string_view name) const {
     const auto found = defaults_.find(name);
+    if (name == "remote.storage.enable" && list_has(string("cleanup.policy"), "compact"))
+      return "false";
+    // A cold read waits for a whole segment.
+    if (name == "segment.bytes" && found == defaults_.end() && flag("remote.storage.enable"))
+      return "16777216";
     return found != defaults_.end() ? found->second : (*find_setting(name))->value;
   }
   std::string_view string(std::string_view name) const {
     const auto found = own_.find(name);
     return trim_spaces(found != own_.end() ? found->second : fallback(name));
   }
+  bool is_own(std::string_view name) const { return own_.contains(name); }
+  bool flag(std::string_view name) const { return list_has("true,True,TRUE", string(name)); }
   std::int64_t number(std::string_view name) const {
     return parse_setting<std::int64_t>(string(name)).value_or(0);
   }
@@ -202,6 +215,34 @@ BatchRules resolve_rules(const EffectiveConfig& config, const TopicSettings& set
   for (const CodecId id : {CodecId::gzip, CodecId::snappy, CodecId::lz4, CodecId::zstd})
     if (varve::to_text(id) == codec) rules.codec = static_cast<int>(id);
   return rules;
+}
+
+Result<void> resolve_tiering(const EffectiveConfig& config, const BrokerOptions& broker,
+                             TopicSettings& settings) {
+  settings.tiered = config.flag("remote.storage.enable");
+  if (!settings.tiered) return {};
+  if (!broker.tier.store) {
+    return Error(Errc::invalid_config,
+                 "remote.storage.enable needs a store; start the broker with --tier URL "
+                 "(BrokerOptions::tier)");
+  }
+  if (settings.compaction)
+    return Error(Errc::invalid_config, "a compacted topic cannot have remote.storage.enable");
+  for (const std::string total : {"retention.bytes", "retention.ms"}) {
+    const std::int64_t local = config.number("local." + total);
+    const std::int64_t limit = config.number(total);
+    if (config.is_own("local." + total) && limit >= 0 && (local == -1 || local > limit))
+      return Error(Errc::invalid_config, fmt::format("local.{0} must not exceed {0}", total));
+  }
+  // The total also bounds a local limit that comes from the broker's defaults.
+  const auto lesser = [](auto a, auto b) {
+    return a == decltype(a){} || b == decltype(a){} ? std::max(a, b) : std::min(a, b);
+  };
+  const std::int64_t size = config.number("local.retention.bytes");
+  const auto bytes = static_cast<std::uint64_t>(size < 0 ? 0 : std::max<std::int64_t>(size, 1));
+  settings.local_retention.bytes = lesser(bytes, settings.retention.bytes);
+  settings.local_retention.age = lesser(config.limit("local.retention.ms"), settings.retention.age);
+  return {};
 }
 
 std::string edit_list(std::string_view list, const ConfigChange& change) {
@@ -243,6 +284,7 @@ Result<TopicSettings> resolve_settings(const TopicConfig& own, const BrokerOptio
     compaction.max_lag = config.limit("max.compaction.lag.ms");
     compaction.delete_retention = config.duration("delete.retention.ms");
   }
+  VARVE_TRY(resolve_tiering(config, broker, settings));
   settings.rules = resolve_rules(config, settings);
   settings.rules.uncompressed_bytes_max = broker.uncompressed_batch_bytes_max;
   return settings;
@@ -271,6 +313,11 @@ Result<TopicConfig> apply_changes(TopicConfig config, const AlterConfigRequest& 
     }
   }
   return config;
+}
+
+bool is_tiered(const TopicConfig& config) {
+  const auto found = config.find("remote.storage.enable");
+  return found != config.end() && found->second == "true";
 }
 
 TopicConfig to_config(const TopicOptions& options) {
@@ -326,6 +373,7 @@ std::vector<ConfigEntry> describe_broker_settings(const BrokerOptions& broker) {
   add("fetch.max.bytes", ConfigType::int32, broker.fetch_bytes_max);
   add("group.max.size", ConfigType::int32, broker.groups.members_max);
   add("num.io.threads", ConfigType::int32, broker.threads);
+  add("remote.log.storage.system.enable", ConfigType::boolean, broker.tier.store != nullptr);
   add("num.partitions", ConfigType::int32, broker.default_partitions);
   add("offset.metadata.max.bytes", ConfigType::int32, broker.groups.offset_metadata_bytes_max);
   add("offsets.retention.minutes", ConfigType::int32,

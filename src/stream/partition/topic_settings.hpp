@@ -21,6 +21,8 @@ struct TopicSettings {
   std::optional<Compaction> compaction{};
   std::uint32_t segment_bytes = 0;
   Millis segment_age{0};
+  bool tiered = false;  // then `retention` is the total, with the archive
+  Retention local_retention{};
 };
 
 // The effective settings of a topic that sets `config`. Errors: Errc::invalid_config.
@@ -30,6 +32,9 @@ Result<TopicSettings> resolve_settings(const TopicConfig& config, const BrokerOp
 // Errc::invalid_request.
 Result<TopicConfig> apply_changes(TopicConfig config, const AlterConfigRequest& request,
                                   const BrokerOptions& broker);
+
+// Whether a stored topic is tiered. Its own settings say so, whatever the defaults are.
+bool is_tiered(const TopicConfig& config);
 
 TopicConfig to_config(const TopicOptions& options);
 

@@ -21,6 +21,13 @@ Result<void> ProducerIds::load() {
   return {};
 }
 
+Result<void> ProducerIds::start_at(Table& metadata, std::int64_t first) {
+  const auto stored = metadata.get(producer_ids_key);
+  if (stored && WireReader::versioned(*stored).i64() >= first) return {};
+  return metadata.write_now({{producer_ids_key, WireWriter::versioned().i64(first).take()}})
+      .result();
+}
+
 std::optional<std::int64_t> ProducerIds::take() {
   const std::lock_guard lock(mutex_);
   if (next_ == end_) return std::nullopt;

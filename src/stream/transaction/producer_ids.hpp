@@ -16,6 +16,8 @@ class ProducerIds {
   explicit ProducerIds(Table& metadata) : metadata_(metadata) {}
 
   Result<void> load();
+  // Before load(): no id below `first` is handed out.
+  static Result<void> start_at(Table& metadata, std::int64_t first);
 
   // Nullopt: call reserve(), then try again.
   std::optional<std::int64_t> take();

@@ -1,0 +1,58 @@
+// Tiered storage of topics: see docs/guide/tiering.md.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <string>
+
+#include "varve/export.hpp"
+
+namespace varve::inline v0::tier {
+class ObjectStore;
+}
+
+namespace varve::inline v0::stream {
+
+struct TierOptions {
+  // Where topics with remote.storage.enable keep their segments: see tier::open_store(). It belongs
+  // to one broker. Null: no tiering. Needs a build with VARVE_WITH_TIER.
+  std::shared_ptr<tier::ObjectStore> store{};
+
+  // Rebuild the topics of a lost broker from the store, and take the store over. The directory must
+  // have no topics. No effect once the broker owns the store.
+  bool restore = false;
+
+  // Disk space in the broker's directory for downloaded segments. Allow three segments for each
+  // partition whose history is read at the same time.
+  std::uint64_t cache_bytes = std::uint64_t{1} << 30;
+
+  std::uint32_t upload_threads = 2;    // 1 to 64; each holds up to two segments in memory
+  std::uint32_t download_threads = 4;  // 1 to 64
+
+  // How often the broker looks for segments to upload or expire. Failed work waits five times this.
+  std::chrono::milliseconds interval = std::chrono::seconds(1);
+};
+
+// Counters run from the opening of the broker.
+struct TierMetrics {
+  std::uint64_t uploads = 0;
+  std::uint64_t uploaded_bytes = 0;
+  std::uint64_t downloads = 0;
+  std::uint64_t downloaded_bytes = 0;
+  std::uint64_t download_errors = 0;
+  std::uint64_t deferred_reads = 0;  // fetches that found the cache full
+  std::uint64_t requests = 0;
+  std::uint64_t retries = 0;
+  std::uint64_t errors = 0;  // failed attempts at background work
+
+  std::uint64_t failing = 0;        // partitions whose last attempt failed, plus 1 for the broker's
+  std::uint64_t pending_bytes = 0;  // in sealed segments that are not uploaded yet
+  std::uint64_t archived_bytes = 0;
+  std::uint64_t cache_bytes = 0;
+};
+
+// The metrics as varve_tier_*, in Prometheus's text format.
+VARVE_EXPORT std::string prometheus_text(const TierMetrics& metrics);
+
+}  // namespace varve::inline v0::stream

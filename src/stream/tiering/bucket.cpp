@@ -1,0 +1,228 @@
+#include "stream/tiering/bucket.hpp"
+
+#include <algorithm>
+
+#include <fmt/core.h>
+
+#include "stream/catalog.hpp"
+#include "stream/format/wire.hpp"
+#include "stream/transaction/producer_ids.hpp"
+#include "varve/detail/base/checksum.hpp"
+#include "varve/detail/base/system_error.hpp"
+#include "varve/detail/base/try.hpp"
+
+namespace varve::inline v0::stream {
+namespace {
+
+constexpr const char* binding_key = "tier/owner";  // in the metadata table
+constexpr const char* owner_object = "broker";
+constexpr const char* probe_object = "probe";
+constexpr std::string_view owner_magic = "VARVEBRK";
+constexpr std::string_view topic_magic = "VARVETOP";
+
+std::string topic_object(const std::string& name) { return "topics/" + name + ".topic"; }
+
+std::string with_checksum(std::string_view value) {
+  return WireWriter()
+      .raw(value)
+      .i64(static_cast<std::int64_t>(detail::checksum(bytes(value))))
+      .take();
+}
+
+Error wrong_store(std::string why) { return {varve::Errc::invalid_argument, std::move(why)}; }
+
+Error newer_object(const tier::ObjectStore& store, std::string_view key) {
+  return {varve::Errc::unsupported_format,
+          fmt::format("{}/{} has an unknown format; upgrade varve", store.describe(), key)};
+}
+
+}  // namespace
+
+Result<std::optional<std::string>> Bucket::read_object(const std::string& key,
+                                                       std::string_view magic) {
+  const auto object = store_.get_text(key, 1 << 20, context_.stop.get_token());
+  if (!object && detail::is_missing(object.error())) return std::optional<std::string>();
+  if (!object) return object.error();
+  const std::string value = object->substr(0, std::max<std::size_t>(object->size(), 8) - 8);
+  if (!value.starts_with(magic) || with_checksum(value) != *object)
+    return Error(varve::Errc::corrupt, fmt::format("{}/{} is damaged", store_.describe(), key));
+  return std::optional(value.substr(magic.size()));
+}
+
+Result<void> Bucket::write_object(const std::string& key, std::string_view magic,
+                                  std::string_view value) {
+  const std::string object = with_checksum(std::string(magic).append(value));
+  return store_.put(key, tier::Body(bytes(object)), context_.stop.get_token());
+}
+
+Result<std::optional<Bucket::Owner>> Bucket::read_owner() {
+  VARVE_TRY_ASSIGN(const auto value, read_object(owner_object, owner_magic));
+  if (!value) return std::optional<Owner>();
+  WireReader in = WireReader::versioned(*value);
+  const Owner owner{in.uuid(), in.i32()};
+  if (!in.done() || owner.rebuilds < 0 || owner.rebuilds >= 1 << 20)
+    return newer_object(store_, owner_object);
+  return std::optional(owner);
+}
+
+Result<std::optional<TopicMetadata>> Bucket::read_topic(const std::string& key) {
+  VARVE_TRY_ASSIGN(const auto value, read_object(key, topic_magic));
+  if (!value) return std::optional<TopicMetadata>();
+  auto topic = decode_topic(*value);
+  if (!topic) return newer_object(store_, key);
+  return topic;
+}
+
+Result<void> Bucket::open() {
+  bool confirmed = false;
+  id_ = context_.broker.random_uuid();
+  if (const auto binding = context_.metadata.get(binding_key)) {
+    WireReader in = WireReader::versioned(*binding);
+    id_ = in.uuid();
+    confirmed = in.flag();
+    url_ = in.string();
+    if (!in.done()) return context_.metadata.undecodable();
+  }
+  const auto owner = read_owner();
+  Result<void> opened = owner.has_value() ? Result<void>() : owner.error();
+  if (opened) opened = confirmed ? check_same(*owner) : take_over(*owner);
+  // Missing permissions should show now, not at the first upload or expiry.
+  if (opened) opened = store_.put(probe_object, tier::Body(), {});
+  if (opened) opened = store_.remove(probe_object, {});
+  if (opened)
+    opened = store_.list(probe_object, {}).and_then([](auto&&) { return Result<void>(); });
+  if (opened) return confirmed && url_ == store_.describe() ? Result<void>() : store_binding(true);
+  if (!confirmed || opened.error().code() != std::errc::resource_unavailable_try_again)
+    return opened;
+  context_.broker.log(LogLevel::warn, "tier_unreachable", {{"error", opened.error().message()}});
+  return {};
+}
+
+Result<void> Bucket::store_binding(bool confirmed) {
+  url_ = store_.describe();
+  std::string value = WireWriter::versioned().uuid(id_).flag(confirmed).string(url_).take();
+  return context_.metadata.write_now({{binding_key, std::move(value)}}).result();
+}
+
+Result<void> Bucket::check_same(const std::optional<Owner>& owner) const {
+  if (owner && owner->id == id_) return {};
+  if (owner && url_ == store_.describe()) {
+    return wrong_store(fmt::format(
+        "another broker was rebuilt from {} and owns it now; retire this one", store_.describe()));
+  }
+  return wrong_store(fmt::format(
+      "{} does not hold this broker's tiered data, which was last found at {}; check the URL and "
+      "the endpoint, or copy all objects there",
+      store_.describe(), url_));
+}
+
+Result<void> Bucket::check_owner() {
+  if (Clock::now() < check_at_) return {};
+  VARVE_TRY_ASSIGN(const auto owner, read_owner());
+  VARVE_TRY(check_same(owner));
+  check_at_ = Clock::now() + std::chrono::minutes(1);
+  return {};
+}
+
+// Every step can be repeated after a crash. The store's owner changes last.
+Result<void> Bucket::take_over(const std::optional<Owner>& previous) {
+  if (previous && previous->id == id_) return {};
+  const bool restore = context_.broker.options.tier.restore;
+  if (previous && !restore) {
+    return wrong_store(fmt::format(
+        "{} belongs to another broker; use another prefix or, if that broker is lost, rebuild it "
+        "with --tier-restore (TierOptions::restore)",
+        store_.describe()));
+  }
+  if (!previous && restore)
+    return wrong_store(store_.describe() + " holds no broker to rebuild; check the URL");
+  const std::int64_t rebuilds = previous ? previous->rebuilds + 1 : 0;
+  if (previous) {
+    VARVE_TRY(restore_topics());
+    // A reused producer id could be mistaken for that of an aborted transaction in the archive.
+    VARVE_TRY(ProducerIds::start_at(context_.metadata, rebuilds << 40));
+  }
+  VARVE_TRY(store_binding(false));
+  return write_object(
+      owner_object, owner_magic,
+      WireWriter::versioned().uuid(id_).i32(static_cast<std::int32_t>(rebuilds)).take());
+}
+
+Result<void> Bucket::restore_topics() {
+  VARVE_TRY_ASSIGN(const auto objects, store_.list("topics/", {}));
+  std::vector<TopicMetadata> topics;
+  std::map<std::string, std::string> entries;
+  for (const tier::ObjectInfo& object : objects) {
+    VARVE_TRY_ASSIGN(auto topic, read_topic(object.key));
+    if (!topic) continue;
+    entries[topic_key(*topic)] = encode_topic(*topic);
+    topics.push_back(*std::move(topic));
+  }
+  for (const KeyValue& existing : context_.metadata.scan(topic_prefix)) {
+    if (entries[existing.key] == existing.value) continue;  // from an interrupted rebuild
+    return wrong_store(context_.broker.volume->describe() +
+                       " already has topics; rebuild into an empty directory");
+  }
+  for (const TopicMetadata& topic : topics) {
+    for (std::int32_t i = 0; i < std::ssize(topic.partitions); ++i)
+      VARVE_TRY(restore_partition(Partition::folder_name({topic.name, i}, topic.id)));
+    VARVE_TRY(context_.metadata.write_now({{topic_key(topic), encode_topic(topic)}}).result());
+    context_.broker.log(LogLevel::info, "topic_restored",
+                        {{"topic", topic.name}, {"partitions", std::ssize(topic.partitions)}});
+  }
+  return {};
+}
+
+// Creates an empty log that begins where the archive ends.
+Result<void> Bucket::restore_partition(const std::string& folder) {
+  VARVE_TRY_ASSIGN(const auto archive,
+                   tier::Archive::open(context_.store, {.prefix = archive_prefix(folder)}));
+  const OffsetRange offsets = archive.offsets();
+  if (offsets.end == Offset{}) return {};
+  VARVE_TRY_ASSIGN(auto storage, context_.broker.volume->open(folder, true));
+  Options options;
+  options.first_offset = offsets.end;
+  options.reserve_bytes = 16u << 10;
+  options.background = Background::manual;
+  options.environment = context_.broker.options.environment;
+  VARVE_TRY_ASSIGN(Log log, Log::open(std::move(storage), std::move(options)));
+  if (log.end_offset() != offsets.end) {
+    return wrong_store(fmt::format("{} already has a log for {}; rebuild into an empty directory",
+                                   context_.broker.volume->describe(), folder));
+  }
+  VARVE_TRY(log.close());
+  std::string start =
+      WireWriter::versioned().i64(static_cast<std::int64_t>(offsets.begin.value)).take();
+  return context_.metadata.write_now({{archive_start_key(folder), std::move(start)}}).result();
+}
+
+Result<void> Bucket::describe_topics(const std::vector<TopicPtr>& topics) {
+  for (const TopicPtr& topic : topics) {
+    if (!is_tiered(topic->config) || described_[topic->name] == topic) continue;
+    VARVE_TRY(write_object(topic_object(topic->name), topic_magic, encode_topic(*topic)));
+    described_[topic->name] = topic;
+  }
+  return {};
+}
+
+Result<void> Bucket::withdraw_topic(const TopicMetadata& topic) {
+  const auto described = read_topic(topic_object(topic.name));
+  if (!described.has_value() && described.error() != varve::Errc::corrupt) return described.error();
+  // A new topic may have taken the name.
+  if (described.has_value() && (!*described || (*described)->id != topic.id)) return {};
+  described_.erase(topic.name);
+  return store_.remove(topic_object(topic.name), context_.stop.get_token());
+}
+
+Result<void> Bucket::erase_partitions(const TopicMetadata& topic) const {
+  const std::stop_token stop = context_.stop.get_token();
+  for (std::int32_t i = 0; i < std::ssize(topic.partitions); ++i) {
+    const std::string folder = Partition::folder_name({topic.name, i}, topic.id);
+    VARVE_TRY_ASSIGN(const auto objects, store_.list(archive_prefix(folder), stop));
+    for (const tier::ObjectInfo& object : objects) VARVE_TRY(store_.remove(object.key, stop));
+    VARVE_TRY(context_.metadata.write_now({{archive_start_key(folder)}}).result());
+  }
+  return {};
+}
+
+}  // namespace varve::inline v0::stream

@@ -1,0 +1,57 @@
+// Bucket: a broker's own objects in its store, which say who owns it and which topics it has. See
+// docs/reference/archive-format.md.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "stream/tiering/tier_context.hpp"
+
+namespace varve::inline v0::stream {
+
+// One thread at a time.
+class Bucket {
+ public:
+  explicit Bucket(TierContext& context) : context_(context), store_(*context.store) {}
+
+  // Takes an empty store, recognizes the broker's own, or rebuilds from another's. An outage is no
+  // error for a broker that already owns the store.
+  Result<void> open();
+
+  // Fails if the store is not this broker's any more. Asks at most once a minute.
+  Result<void> check_owner();
+
+  // Stores the descriptions of tiered topics that have changed.
+  Result<void> describe_topics(const std::vector<TopicPtr>& topics);
+
+  // A deleted topic's description goes first, so that a rebuild never finds half a topic.
+  Result<void> withdraw_topic(const TopicMetadata& topic);
+  Result<void> erase_partitions(const TopicMetadata& topic) const;  // from any thread
+
+ private:
+  struct Owner {
+    Uuid id{};
+    std::int64_t rebuilds = 0;
+  };
+
+  Result<std::optional<std::string>> read_object(const std::string& key, std::string_view magic);
+  Result<void> write_object(const std::string& key, std::string_view magic, std::string_view value);
+  Result<std::optional<Owner>> read_owner();
+  Result<std::optional<TopicMetadata>> read_topic(const std::string& key);
+  Result<void> check_same(const std::optional<Owner>& owner) const;
+  Result<void> take_over(const std::optional<Owner>& previous);
+  Result<void> store_binding(bool confirmed);
+  Result<void> restore_topics();
+  Result<void> restore_partition(const std::string& folder);
+
+  TierContext& context_;
+  tier::ObjectStore& store_;
+  Uuid id_{};
+  std::string url_;  // where the broker last found its data
+  Clock::time_point check_at_{};
+  std::map<std::string, TopicPtr> described_;
+};
+
+}  // namespace varve::inline v0::stream

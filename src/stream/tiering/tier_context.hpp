@@ -1,0 +1,82 @@
+// What the parts of tiering share.
+#pragma once
+
+#include <atomic>
+#include <memory>
+#include <stop_token>
+#include <string>
+#include <string_view>
+
+#include "stream/base/table.hpp"
+#include "varve/tier/archive.hpp"
+
+namespace varve::inline v0::stream {
+
+struct TierContext {
+  Context& broker;
+  Table& metadata;
+  const std::shared_ptr<tier::ObjectStore> store;
+  std::stop_source stop{};
+  Executor executor{};  // uploads are its flushes, so two threads stay free for lookups
+  std::atomic<std::uint64_t> uploads{0};
+  std::atomic<std::uint64_t> uploaded_bytes{0};
+  std::atomic<std::uint64_t> errors{0};
+};
+
+// The folder in the store of the partition with that local folder.
+inline std::string archive_prefix(const std::string& folder) {
+  return "partitions/" + folder + "/";
+}
+
+// The key in the metadata table of a partition's start offset.
+inline std::string archive_start_key(const std::string& folder) { return "tier/start/" + folder; }
+
+// A piece of background work that runs again and again, never twice at once. It logs when it begins
+// to fail and when it recovers.
+class TierTask {
+ public:
+  // `name` is a partition's folder, "broker" or "deletion".
+  TierTask(TierContext& context, std::string name) : context_(context), name_(std::move(name)) {}
+
+  // Whether it is neither running nor pausing after a failure. If so, call finish() later.
+  bool claim() {
+    if (running_.exchange(true)) return false;
+    if (Clock::now() >= retry_at_) return true;
+    running_ = false;
+    return false;
+  }
+
+  template <class Work>
+  void finish(Work work) {
+    Result<void> result = Error(std::make_error_code(std::errc::not_enough_memory));
+    (void)detail::guarded([&] { result = work(); });
+    if (result) {
+      if (failing_.exchange(false))
+        context_.broker.log(LogLevel::info, "tier_recovered", {{"task", name_}});
+    } else if (result.error() != varve::Errc::closed &&
+               result.error().code() != std::errc::operation_canceled) {
+      ++context_.errors;
+      retry_at_ = Clock::now() + 5 * context_.broker.options.tier.interval;
+      const std::error_code cause = result.error().code();
+      const bool other_cause = std::exchange(cause_, cause) != cause;
+      if (!failing_.exchange(true) || other_cause) {
+        context_.broker.log(LogLevel::error, "tier_failed",
+                            {{"task", name_}, {"error", result.error().message()}});
+      }
+    }
+    running_ = false;
+  }
+
+  bool is_running() const { return running_; }
+  bool is_failing() const { return failing_; }
+
+ private:
+  TierContext& context_;
+  const std::string name_;
+  std::atomic<bool> running_{false};
+  std::atomic<bool> failing_{false};
+  Clock::time_point retry_at_{};
+  std::error_code cause_;
+};
+
+}  // namespace varve::inline v0::stream

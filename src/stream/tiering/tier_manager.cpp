@@ -1,0 +1,168 @@
+// The tiering of a single broker: its threads, and the round that gives them work.
+#include <map>
+#include <mutex>
+
+#include "stream/catalog.hpp"
+#include "stream/tiering/bucket.hpp"
+#include "stream/tiering/tiered_partition.hpp"
+#include "varve/detail/base/try.hpp"
+
+namespace varve::inline v0::stream {
+namespace {
+
+constexpr std::string_view erasure_prefix = "tier/deleted/";  // until the topic's objects are gone
+constexpr std::string_view cache_folder = "_tier_cache";
+
+class TierManager final : public Tiering {
+ public:
+  TierManager(Context& broker, Table& metadata)
+      : context_{broker, metadata, broker.options.tier.store} {}
+  ~TierManager() override { TierManager::stop(); }
+
+  Result<void> open() {
+    const TierOptions& options = context_.broker.options.tier;
+    if (options.upload_threads < 1 || options.upload_threads > 64 || options.download_threads < 1 ||
+        options.download_threads > 64 || options.interval <= Millis(0) ||
+        options.interval > std::chrono::hours(24)) {
+      return Error(varve::Errc::invalid_argument,
+                   "BrokerOptions::tier needs 1 to 64 threads and an interval of 1 ms to 24 h");
+    }
+    VARVE_TRY(bucket_.open());
+    VARVE_TRY_ASSIGN(auto folder, context_.broker.volume->open(cache_folder, true));
+    cache_ = std::make_shared<tier::Cache>(
+        tier::CacheOptions{options.cache_bytes, std::move(folder), options.download_threads});
+    return {};
+  }
+
+  Result<void> start(std::function<std::vector<TopicPtr>()> topics) override {
+    topics_ = std::move(topics);
+    VARVE_TRY(context_.executor.start(context_.broker.options.tier.upload_threads + 2));
+    schedule_round(Millis(0));
+    return {};
+  }
+
+  void stop() override {
+    std::shared_ptr<tier::Cache> cache;
+    {
+      const std::lock_guard lock(mutex_);
+      cache.swap(cache_);
+    }
+    context_.stop.request_stop();
+    for (const auto& partition : partitions()) partition->detach();
+    context_.executor.stop();
+  }
+
+  Result<std::shared_ptr<PartitionArchive>> attach(std::weak_ptr<Partition> partition,
+                                                   const std::string& folder) override {
+    const std::lock_guard lock(mutex_);
+    auto& attached = partitions_[folder];
+    attached = std::make_shared<TieredPartition>(context_, cache_, std::move(partition), folder);
+    return attached;
+  }
+
+  Result<void> remove_topic(const TopicMetadata& topic) override {
+    const std::string key = std::string(erasure_prefix) + to_text(topic.id);
+    return context_.metadata.write_now({{key, encode_topic(topic)}}).result();
+  }
+
+  TierMetrics metrics() const override {
+    const tier::StoreStatistics store = context_.store->statistics();
+    std::unique_lock lock(mutex_);
+    const tier::CacheStatistics cache = cache_ ? cache_->statistics() : tier::CacheStatistics();
+    lock.unlock();
+    TierMetrics all{.uploads = context_.uploads,
+                    .uploaded_bytes = context_.uploaded_bytes,
+                    .downloads = cache.downloads,
+                    .downloaded_bytes = cache.downloaded_bytes,
+                    .download_errors = cache.download_errors,
+                    .deferred_reads = cache.deferred,
+                    .requests = store.requests,
+                    .retries = store.retries,
+                    .errors = context_.errors,
+                    .failing = round_.is_failing() || erasure_.is_failing() ? 1u : 0u,
+                    .cache_bytes = cache.bytes};
+    for (const auto& partition : partitions()) partition->add_metrics(all);
+    return all;
+  }
+
+ private:
+  std::vector<std::shared_ptr<TieredPartition>> partitions() const {
+    std::vector<std::shared_ptr<TieredPartition>> all;
+    const std::lock_guard lock(mutex_);
+    all.reserve(partitions_.size());
+    for (const auto& [folder, partition] : partitions_) all.push_back(partition);
+    return all;
+  }
+
+  void schedule_round(Millis delay) {
+    context_.executor.at(Clock::now() + delay, [this] {
+      if (context_.stop.stop_requested()) return;
+      schedule_round(context_.broker.options.tier.interval);
+      if (round_.claim())
+        context_.executor.post([this] { round_.finish([this] { return run_round(); }); });
+    });
+  }
+
+  // Nothing is written before the owner is checked, and no segment before its topic is described.
+  Result<void> run_round() {
+    const auto due = partitions();
+    VARVE_TRY(bucket_.check_owner());
+    const auto deleted = context_.metadata.scan(erasure_prefix);
+    std::vector<std::pair<std::string, TopicMetadata>> erasable;
+    for (const KeyValue& entry : deleted) {
+      auto topic = decode_topic(*entry.value);
+      if (!topic) return context_.metadata.undecodable();
+      if (!release_partitions(*topic)) continue;
+      VARVE_TRY(bucket_.withdraw_topic(*topic));
+      erasable.emplace_back(entry.key, *std::move(topic));
+    }
+    VARVE_TRY(bucket_.describe_topics(topics_()));
+    for (const auto& partition : due) partition->schedule();
+    if (erasable.empty() || !erasure_.claim()) return {};
+    // A large topic takes long, so the round does not wait for it.
+    context_.executor.post_flush([this, erasable] {
+      erasure_.finish([&]() -> Result<void> {
+        for (const auto& [key, topic] : erasable) {
+          VARVE_TRY(bucket_.erase_partitions(topic));
+          VARVE_TRY(context_.metadata.write_now({{key}}).result());
+        }
+        return {};
+      });
+    });
+    return {};
+  }
+
+  // Returns false while an upload of the deleted topic is still running.
+  bool release_partitions(const TopicMetadata& topic) {
+    const std::lock_guard lock(mutex_);
+    for (std::int32_t i = 0; i < std::ssize(topic.partitions); ++i) {
+      const auto found = partitions_.find(Partition::folder_name({topic.name, i}, topic.id));
+      if (found == partitions_.end()) continue;
+      found->second->detach();
+      if (found->second->is_running()) return false;
+      partitions_.erase(found);
+    }
+    return true;
+  }
+
+  TierContext context_;
+  Bucket bucket_{context_};
+  TierTask round_{context_, "broker"};
+  TierTask erasure_{context_, "deletion"};
+  std::function<std::vector<TopicPtr>()> topics_;
+
+  mutable std::mutex mutex_;
+  std::shared_ptr<tier::Cache> cache_;
+  std::map<std::string, std::shared_ptr<TieredPartition>> partitions_;  // by folder
+};
+
+}  // namespace
+
+Result<std::unique_ptr<Tiering>> open_tiering(Context& context, Table& metadata) {
+  if (!context.options.tier.store) return std::unique_ptr<Tiering>();
+  auto manager = std::make_unique<TierManager>(context, metadata);
+  VARVE_TRY(manager->open());
+  return std::unique_ptr<Tiering>(std::move(manager));
+}
+
+}  // namespace varve::inline v0::stream

@@ -1,0 +1,72 @@
+// What the broker knows of tiered storage. This header needs nothing of varve::tier.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "stream/base/table.hpp"
+#include "stream/partition/partition_log.hpp"
+
+namespace varve::inline v0::stream {
+
+class Partition;
+
+// One archived segment, ready to be read.
+struct ArchivedPart {
+  std::shared_ptr<PartitionLog> log{};
+  std::vector<AbortedTransaction> aborted{};  // all that overlap it
+};
+
+// The history of one partition, which is listed when it is first needed. Any thread.
+class PartitionArchive {
+ public:
+  virtual ~PartitionArchive() = default;
+
+  // Records below it are deleted. Known even during an outage. Never blocks.
+  virtual std::int64_t start_offset() const = 0;
+
+  // These two wait for the disk only. After configure(), the log's retention deletes only what is
+  // archived. Objects are deleted in the background.
+  virtual Result<void> configure(PartitionLog& log, const Retention& total) = 0;
+  virtual Result<void> truncate_prefix(std::int64_t offset) = 0;
+
+  // The segment with `offset`. Unless it is cached, the result has no log, and `ready` is called
+  // when another attempt is worthwhile. If the cache is full, `ready` is not called.
+  virtual Result<ArchivedPart> try_open(std::int64_t offset, Task ready) = 0;
+
+  // Runs `lookup` on a thread that may wait for the store, as the next three members do.
+  virtual void post(Task lookup) = 0;
+  virtual Result<ArchivedPart> open(std::int64_t offset) = 0;
+  virtual Result<std::int64_t> find(Timestamp time, PartitionLog& local) = 0;
+  virtual Result<std::optional<Timestamp>> max_timestamp() = 0;
+
+  // The partition is closed for good. Ends its transfers.
+  virtual void detach() = 0;
+};
+
+class Tiering {
+ public:
+  virtual ~Tiering() = default;
+
+  // `topics` returns the broker's current topics.
+  virtual Result<void> start(std::function<std::vector<TopicPtr>()> topics) = 0;
+  // Ends all transfers and threads.
+  virtual void stop() = 0;
+
+  virtual Result<std::shared_ptr<PartitionArchive>> attach(std::weak_ptr<Partition> partition,
+                                                           const std::string& folder) = 0;
+  // Durably schedules the deletion of a topic's objects. Its partitions are closed.
+  virtual Result<void> remove_topic(const TopicMetadata& topic) = 0;
+
+  virtual TierMetrics metrics() const = 0;
+};
+
+// Checks that the store is this broker's, and rebuilds `metadata` and the partitions from it if
+// that is requested. Returns null without TierOptions::store.
+Result<std::unique_ptr<Tiering>> open_tiering(Context& context, Table& metadata);
+
+}  // namespace varve::inline v0::stream

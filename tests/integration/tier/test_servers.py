@@ -1,0 +1,152 @@
+"""The store contract, the commands and a tiered broker, against real servers."""
+
+import contextlib
+import os
+import random
+import shutil
+import subprocess
+import sys
+import unittest
+from pathlib import Path
+
+from servers import Azurite, FaultProxy, Minio, use_environment
+from varve_server import Server, wait_until
+
+TESTS = Path(__file__).resolve().parents[2]
+LOCAL_BYTES = 1 << 20
+
+
+def run(*command, stdin=b"", exit_code=0, **variables):
+    done = subprocess.run(list(map(str, command)), input=stdin, capture_output=True, timeout=900,
+                          env={**os.environ, **variables}, check=False)
+    assert done.returncode == exit_code, (command, done.stdout[-3000:], done.stderr[-3000:])
+    return done.stdout if exit_code == 0 else done.stderr.decode()
+
+
+def contract(url, objects):
+    run(Path(os.environ["VARVE_BUILD"]) / "tests/varve_tier_tests", "[.server]",
+        VARVE_TEST_STORE=url, VARVE_TEST_OBJECTS=str(objects))
+
+
+def kcat(server, *arguments, stdin=b""):
+    return run("kcat", "-b", server.address, "-t", "events", "-p", 0, "-q", *arguments, stdin=stdin)
+
+
+def produce(server, lines):
+    kcat(server, "-P", "-X", "batch.size=60000", stdin=b"".join(lines))
+
+
+def metric(server, name):
+    lines = (server.root / "tier.prom").read_text().splitlines()
+    return next(int(line.split()[1]) for line in lines if line.startswith(f"varve_tier_{name} "))
+
+
+def local_bytes(server):
+    with contextlib.suppress(FileNotFoundError):
+        return sum(file.stat().st_size for file in server.directory.glob("events-0.*/0*.log"))
+    return sys.maxsize
+
+
+class AnyService:
+    @classmethod
+    def setUpClass(cls):
+        cls.service = cls.make_service()
+        cls.addClassCleanup(cls.service.close)
+
+    def setUp(self):
+        use_environment(self.service.variables(self.service.port))
+        self.url = f"{self.service.url}/{self._testMethodName}"
+
+    def behind_proxy(self, share):
+        proxy = FaultProxy(self.service.port, share)
+        self.addCleanup(proxy.close)
+        use_environment(self.service.variables(proxy.port))
+        return proxy
+
+    def broker(self, url):
+        server = Server({"tier.interval": "100ms", "tier.attempts": 2,
+                         "topics.defaults.remote.storage.enable": "true",
+                         "topics.defaults.local.retention.bytes": LOCAL_BYTES,
+                         "topics.defaults.segment.bytes": LOCAL_BYTES // 4}, ["--tier", url])
+        server.settings["tier.metrics_file"] = server.root / "tier.prom"
+        self.addCleanup(server.close)
+        return server
+
+    def test_contract(self):
+        contract(self.url + "/ä b+c=d", 1005)
+
+    def test_contract_with_faults(self):
+        proxy = self.behind_proxy(0.3)
+        contract(self.url, 60)
+        self.assertEqual(proxy.injected, set(FaultProxy.FAULTS))
+
+    def test_commands(self):
+        run(sys.executable, TESTS / "tier/test_commands.py", VARVE_TEST_STORE=self.url)
+
+    def test_wrong_key_or_bucket_stops_the_start(self):
+        with self.assertRaisesRegex(RuntimeError, "the bucket does not exist"):
+            self.broker(self.service.url + "-typo").start()
+        os.environ.update(self.service.wrong_key)
+        with self.assertRaisesRegex(RuntimeError, "check the credentials") as refusal:
+            self.broker(self.url).start()
+        for secret in self.service.wrong_key.values():
+            self.assertNotIn(secret, str(refusal.exception))
+
+    def test_kcat_reads_history_and_a_rebuilt_broker(self):
+        proxy = self.behind_proxy(0)
+        server = self.broker(self.url).start()
+        generator = random.Random(1)
+        lines = [generator.randbytes(generator.randrange(1, 2000)).replace(b"\n", b"") + b".\n"
+                 for _ in range(12 * LOCAL_BYTES // 1000)]
+        self.assertGreater(sum(map(len, lines)), 10 * LOCAL_BYTES)
+        third = len(lines) // 3
+        produce(server, lines[:third])
+        server.kill()
+        server.start()
+
+        proxy.down = True
+        produce(server, lines[third:2 * third])
+        wait_until(lambda: metric(server, "failing") and
+                   metric(server, "pending_bytes") > 3 * LOCAL_BYTES, "the outage in the metrics")
+        self.assertGreater(local_bytes(server), 3 * LOCAL_BYTES)
+        proxy.down, proxy.share = False, 0.1
+        produce(server, lines[2 * third:])
+        wait_until(lambda: local_bytes(server) < 2 * LOCAL_BYTES and
+                   not metric(server, "pending_bytes"), "the uploads")
+        self.assertTrue(kcat(server, "-C", "-o", "beginning", "-e") == b"".join(lines))
+
+        proxy.share = 0
+        time = kcat(server, "-C", "-o", third, "-c", 1, "-f", "%T").decode()
+        self.assertEqual(int(kcat(server, "-C", "-o", f"s@{time}", "-c", 1, "-f", "%o")), third)
+
+        server.kill()
+        shutil.rmtree(server.directory)
+        with self.assertRaisesRegex(RuntimeError, "--tier-restore"):
+            server.start()
+        server.arguments.append("--tier-restore")
+        server.start()
+        produce(server, [b"after\n"])
+        history = kcat(server, "-C", "-o", "beginning", "-e")
+        count = history.count(b"\n") - 1
+        self.assertGreater(len(history), 10 * LOCAL_BYTES)
+        self.assertTrue(history == b"".join(lines[:count]) + b"after\n")
+
+
+class S3(AnyService, unittest.TestCase):
+    make_service = Minio
+
+    def test_gs_urls_use_the_s3_api(self):
+        contract("gs://bucket/gs", 10)
+
+
+class Azure(AnyService, unittest.TestCase):
+    make_service = Azurite
+
+    def test_sas(self):
+        del os.environ["AZURE_STORAGE_KEY"]
+        os.environ["AZURE_STORAGE_SAS_TOKEN"] = "?" + Azurite.sas()
+        contract(self.url, 10)
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
