@@ -130,6 +130,18 @@ TEST_CASE("store: refusals name the remedy and no secret", "[tier]") {
   CHECK(mentions(error_of(store->list("", {})), "not a listing"));
 }
 
+TEST_CASE("store: a policy limited to a prefix does not hide that an object is missing", "[tier]") {
+  MockServer server{MockBucket()};
+  const auto store = open_mock("s3://bucket/prefix", server);
+  put_text(*store, "key", "x").value();
+  const auto code_of = [&](const char* key) {
+    server.script({service_error(403, "AccessDenied"), service_error(403, "AccessDenied")});
+    return error_of(store->get_text(key, 1)).code();
+  };
+  CHECK(code_of("ke") == std::errc::no_such_file_or_directory);
+  CHECK(code_of("key") == std::errc::permission_denied);
+}
+
 TEST_CASE("store: bad URLs are refused without being quoted", "[tier]") {
   const std::string url =
       GENERATE("", "s3://", "s3:/bucket", "ftp://x", "s3://a b/c", "s3://b/../c",

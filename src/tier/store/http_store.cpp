@@ -81,6 +81,12 @@ Result<std::uint64_t> HttpStore::get(std::string_view key, const Sink& sink,
   };
   auto size = perform({.method = "GET", .key = key, .sink = &noting}, stop);
   if (refused) return *refused;
+  // S3 hides a missing object behind 403 from those who may list only a prefix of the bucket.
+  if (!size && size.error().context().find(" AccessDenied;") != std::string::npos) {
+    const auto listed = list(key, stop);
+    if (listed && (listed->empty() || listed->front().key != key))
+      return failure(std::errc::no_such_file_or_directory, fmt::format("{}/{}", describe(), key));
+  }
   return size;
 }
 
@@ -215,7 +221,8 @@ HttpStore::Outcome HttpStore::refusal(const Operation& operation,
   };
   if (response.status == 404)
     return invalid("the bucket does not exist; create it, or check the URL and the endpoint");
-  if (response.status / 100 == 3 || code == "AuthorizationHeaderMalformed") {
+  if (response.status / 100 == 3 ||
+      is_among(code, {"AuthorizationHeaderMalformed", "IllegalLocationConstraintException"})) {
     std::string region = response.header("x-amz-bucket-region");
     if (region.empty()) region = document.child("Error").child_value("Region");
     return invalid(region.empty() ? "check the region and the endpoint"
