@@ -322,7 +322,7 @@ TEST_CASE("tiered topic: settings that would lose history are refused", "[tier]"
            {{"cleanup.policy", "compact,delete"}},
            {{"retention.bytes", "10"}, {"local.retention.bytes", "11"}},
            {{"retention.ms", "10"}, {"local.retention.ms", "-1"}}})
-    CHECK(error_of(alter(bad)).code() == stream::Errc::invalid_config);
+    CHECK(error_of(alter(bad)) == stream::Errc::invalid_config);
 
   // A default sticks to the topics that it applied to, and spares compacted ones.
   rig.broker->create_topic("earlier").value();
