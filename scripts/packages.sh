@@ -5,11 +5,11 @@
 build_packages=(g++ cmake ninja-build ccache pkg-config libfmt-dev libxxhash-dev libcli11-dev
   nlohmann-json3-dev libhowardhinnant-date-dev libutfcpp-dev)
 module_packages=(libzstd-dev liblz4-dev libsnappy-dev zlib1g-dev libraft-dev libasio-dev libssl-dev
-  libisal-dev libspdlog-dev librdkafka-dev)
+  libcurl4-openssl-dev libpugixml-dev libisal-dev libspdlog-dev librdkafka-dev)
 test_packages=(btrfs-progs e2fsprogs
   catch2 iproute2 openssl python3 python3-xxhash kcat python3-confluent-kafka
   python3-kafka python3-lz4 python3-snappy python3-zstandard)
-bench_packages=(libbenchmark-dev librocksdb-dev libleveldb-dev liblmdb-dev libsqlite3-dev python3)
+bench_packages=(curl libbenchmark-dev librocksdb-dev libleveldb-dev liblmdb-dev libsqlite3-dev python3)
 lint_packages=(clang clang-tidy flake8 git libbenchmark-dev mypy python3 shellcheck)
 
 # Programs from conda-forge and npm are installed here, outside the system's directories.
