@@ -204,6 +204,9 @@ HttpStore::Outcome HttpStore::refusal(const Operation& operation,
   document.load_buffer(response.body.data(), response.body.size());
   std::string code = document.child("Error").child_value("Code");
   if (code.empty()) code = response.header("x-ms-error-code");
+  // Azurite's name for an upload that was damaged in transit.
+  if (code == "InvalidOperation" && response.body.find("contentMD5") != std::string::npos)
+    code = "Md5Mismatch";
   if (code.size() > 64 || !has_only(code, ".")) code.clear();
   const std::string what =
       fmt::format("HTTP {}{}{}", response.status, code.empty() ? "" : " ", code);
