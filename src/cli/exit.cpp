@@ -18,7 +18,9 @@ std::string_view next_step(const Error& error) {
            "'varve salvage'";
   if (error == Errc::locked) return "; stop the process that is writing, then try again";
   if (error == Errc::no_space) return "; free disk space or run 'varve trim', then try again";
-  if (error == Errc::not_a_log) return "; check the path";
+  if (error == Errc::not_a_log || error.code() == std::errc::no_such_file_or_directory)
+    return "; check the path";
+  if (error.code() == std::errc::directory_not_empty) return "; choose a new or empty directory";
   if (error.code() == std::errc::permission_denied)
     return "; check the owner and mode of the files, or run as their owner";
   return {};
