@@ -28,13 +28,25 @@ bool is_absent(const StorageBackend& storage, std::string_view name) {
 
 }  // namespace
 
+void FileWatch::start(StorageLock& lock) noexcept {
+  lock_ = &lock;
+  next_check_ = Steady::now();
+}
+
 Result<void> FileWatch::check(const SegmentFile* active) {
   if (lock_ == nullptr || core_.closed.load(std::memory_order_relaxed)) return {};
   if (core_.failure.happened()) return core_.failure.answer();
   if (const auto now = Steady::now(); now >= next_check_) {
     if (lock_->names_changed() || incomplete_) {
+      // After a pause the background would find a deleted sealed segment only once this call has
+      // been acknowledged, and closing would not wait for it at all.
+      const bool overdue = now >= next_check_ + file_check_interval;
       Result<void> found;
-      incomplete_ = !guarded([&] { found = find_deleted(active); }) || !found;
+      const bool finished = guarded([&] {
+        found = find_deleted(active);
+        if (found && overdue) found = find_deleted_sealed();
+      });
+      incomplete_ = !finished || !found;
       VARVE_TRY(fail_on(found));
       sealed_due_.store(true);
     }

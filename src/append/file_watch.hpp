@@ -24,7 +24,7 @@ class FileWatch {
       : core_(core), manifest_(manifest) {}
 
   // Starts watching. `lock` must live until the log is closed.
-  void start(StorageLock& lock) noexcept { lock_ = &lock; }
+  void start(StorageLock& lock) noexcept;
 
   // Small appends report the time that they read anyway, and call check() only if it has moved.
   void note_time(std::int64_t now_ms) noexcept { time_ms_ = now_ms; }
@@ -34,8 +34,8 @@ class FileWatch {
   void expire() noexcept { next_check_ = {}; }
 
   // Checks the lock, the manifest and the `active` segment (null: none), unless that was done
-  // recently. Returns Errc::failed after failing the log, or Errc::no_space if storing into the
-  // active segment is not safe at present.
+  // recently. After a pause or expire(), also checks the sealed segments. Returns Errc::failed after
+  // failing the log, or Errc::no_space if storing into the active segment is not safe at present.
   Result<void> check(const SegmentFile* active);
 
   // Returns true once after a check() that left work for check_sealed().

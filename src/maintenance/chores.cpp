@@ -44,6 +44,10 @@ Result<void> Chores::run(Deadline& next) {
   VARVE_TRY(appender_.file_watch().check_sealed());
   Result<void> done = roll_when_old(next);
   if (auto recorded = record_rolled(); !recorded) done = std::move(recorded);
+  {
+    const std::lock_guard lock(structure_.mutex);
+    if (auto kept = named_pins_.rewrite_if_deleted(); !kept) done = std::move(kept);
+  }
   if (auto forgot = trimmer_.trim_when_due(next); !forgot) done = std::move(forgot);
   if (!done) be_called_in(next, std::chrono::seconds(1));
   if (auto synced = sync_when_due(next); !synced) done = std::move(synced);
@@ -266,6 +270,7 @@ Result<void> Chores::retire(bool all_recorded) {
   // Both at once: whatever changes the manifest in between would take the mark away again.
   const std::lock_guard lock(structure_.mutex);
   auto marked = all_recorded ? record_clean() : Result<void>();
+  if (marked) marked = named_pins_.rewrite_if_deleted();
   structure_.retired = true;
   return marked;
 }

@@ -9,6 +9,7 @@
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/policy/retention.hpp"
+#include "varve/detail/store/filename.hpp"
 
 namespace varve::inline v0 {
 
@@ -105,6 +106,15 @@ Result<void> NamedPins::remove(std::string_view name) {
 Result<void> NamedPins::lower_to(Offset end) {
   PinList pins = list();
   return lower_pins(pins, end) ? store(std::move(pins)) : Result<void>();
+}
+
+Result<void> NamedPins::rewrite_if_deleted() {
+  if (structure_.retired) return {};
+  if (const std::lock_guard lock(mutex_); pins_.empty()) return {};
+  const auto status = core_.storage->stat(pins_name);
+  if (status || !is_missing(status.error())) return {};
+  // No file is created in a directory that is being removed.
+  return core_.storage->stat(manifest_name) ? store(list()) : Result<void>();
 }
 
 Result<void> NamedPins::store(PinList pins) {

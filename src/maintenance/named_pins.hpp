@@ -31,6 +31,10 @@ class NamedPins {
   // Moves the pins above `end` to `end`. The caller holds both locks.
   Result<void> lower_to(Offset end);
 
+  // Writes the file again if another program has deleted it. Otherwise retention would delete the
+  // pinned records after the next restart. The caller holds the structure's lock.
+  Result<void> rewrite_if_deleted();
+
   PinList list() const;
   std::optional<NamedPin> find(std::string_view name) const;
 

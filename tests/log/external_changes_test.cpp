@@ -130,6 +130,41 @@ TEST_CASE("external changes: a deleted sealed segment fails the writer", "[exter
   CHECK(fails_with(append_text(log, "x"), Errc::failed, {deleted, "varve salvage"}));
 }
 
+TEST_CASE("external changes: the first call after a pause notices a deleted sealed segment",
+          "[external]") {
+  const TempDir directory;
+  Log log = open_log(directory.path());
+  fill_segments(log, 4);
+  REQUIRE(log.tick());
+  const std::string deleted = log.segments()[1].file;
+  fs::remove(directory.path() / deleted);
+  SECTION("closing, at once") { CHECK(fails_with(log.close(), Errc::failed, {deleted})); }
+  SECTION("an append") {
+    std::this_thread::sleep_for(std::chrono::seconds(1));
+    CHECK(fails_with(append_text(log, "after"), Errc::failed, {deleted}));
+  }
+}
+
+TEST_CASE("external changes: a deleted PINS file is written again", "[external]") {
+  const TempDir directory;
+  Options options = small_log();
+  options.retention.bytes = small_segment;
+  Log log = open_log(directory.path(), options);
+  REQUIRE(log.pin("outbox", {0}));
+  fill_segments(log, 6);
+  REQUIRE(fs::remove(directory.path() / "PINS"));
+  SECTION("by maintenance") {
+    REQUIRE(log.tick());
+    CHECK(open_log(directory.path(), read_only()).find_pin("outbox").value().has_value());
+  }
+  SECTION("by closing") {
+    REQUIRE(log.close());
+    log = open_log(directory.path(), options);
+    REQUIRE(log.tick());
+    CHECK(log.start_offset() == Offset{0});
+  }
+}
+
 TEST_CASE("external changes: the log's own deletions and a move are no failure", "[external]") {
   const TempDir directory;
   Log log = open_log(directory.path() / "log");
