@@ -145,7 +145,7 @@ void add_copy_arguments(Command& command, CopyCommand& copy, const std::string& 
   command.argument("DIR", copy.from, source);
   command.argument("TO", copy.to, "Destination directory; must be new or empty");
   command.option("--file-mode", "MODE", copy.file_mode, parse_file_mode,
-                 "Octal mode of the copied files, such as 640 (default: that of the source)");
+                 "Octal mode of the copied files, such as 640 (default: 600)");
   add_json(command, copy.json);
 }
 
