@@ -23,6 +23,7 @@ option(VARVE_WITH_TIER "Build varve::tier (needs libcurl, pugixml, OpenSSL, nloh
 option(VARVE_WITH_STREAM "Build varve::stream (needs VARVE_WITH_COMPRESS, ISA-L and fmt)" OFF)
 option(VARVE_WITH_AUTH "Build varve::auth (needs VARVE_WITH_STREAM and OpenSSL)" OFF)
 option(VARVE_WITH_KAFKA "Build varve::kafka (needs VARVE_WITH_AUTH and Asio)" OFF)
+option(VARVE_WITH_HTTP "Build varve::http (needs VARVE_WITH_AUTH, Asio and Boost.Beast)" OFF)
 option(VARVE_WERROR "Treat warnings as errors" OFF)
 
 list(PREPEND CMAKE_MODULE_PATH "${PROJECT_SOURCE_DIR}/cmake") # before modules of a host's that are called the same
@@ -79,8 +80,12 @@ if(VARVE_WITH_RAFT OR VARVE_WITH_KAFKA OR VARVE_WITH_GRPC OR VARVE_WITH_HTTP)
   set(VARVE_WITH_NET ON)
 endif()
 
+if(VARVE_BUILD_CLI OR VARVE_WITH_HTTP)
+  add_subdirectory(src/json)
+endif()
+
 # The optional modules, each after those that it needs.
-set(varve_modules compress net raft tier stream auth kafka)
+set(varve_modules compress net raft tier stream auth kafka http)
 foreach(module IN LISTS varve_modules)
   string(TOUPPER "${module}" upper)
   if(VARVE_WITH_${upper})

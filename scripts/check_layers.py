@@ -26,6 +26,7 @@ CORE = [
 # It may also use detail/base and the public headers of the modules before it.
 MODULES = {
     "compress": [],
+    "json": [],
     "net": [],
     "raft/protocol": [],
     "raft/consensus": ["raft/protocol"],
@@ -36,8 +37,8 @@ MODULES = {
     "telemetry": ["stream"],
     "kafka": ["net", "stream", "auth", "telemetry"],
     "grpc": ["net", "stream", "auth", "telemetry"],
-    "http": ["net", "stream", "auth", "telemetry"],
-    "cli": [],
+    "http": ["json", "net", "stream", "auth", "telemetry"],
+    "cli": ["json"],
 }
 GATEWAYS = {"kafka", "grpc", "http"}
 

@@ -5,8 +5,8 @@
 build_packages=(g++ cmake ninja-build ccache pkg-config libfmt-dev libxxhash-dev libcli11-dev
   nlohmann-json3-dev libhowardhinnant-date-dev libutfcpp-dev)
 module_packages=(libzstd-dev liblz4-dev libsnappy-dev zlib1g-dev libraft-dev libasio-dev libssl-dev
-  libcurl4-openssl-dev libpugixml-dev libisal-dev libspdlog-dev librdkafka-dev)
-test_packages=(btrfs-progs e2fsprogs
+  libcurl4-openssl-dev libpugixml-dev libisal-dev libspdlog-dev librdkafka-dev libboost1.81-dev)
+test_packages=(btrfs-progs e2fsprogs curl netcat-openbsd python3-jsonschema
   catch2 iproute2 openssl python3 python3-xxhash kcat python3-confluent-kafka
   python3-kafka python3-lz4 python3-snappy python3-zstandard)
 bench_packages=(curl libbenchmark-dev librocksdb-dev libleveldb-dev liblmdb-dev libsqlite3-dev python3)

@@ -16,8 +16,10 @@ target_link_libraries(
   varve_cli_parts
   PUBLIC varve::core fmt::fmt nlohmann_json::nlohmann_json
   PRIVATE CLI11::CLI11 date::date $<IF:$<TARGET_EXISTS:utf8cpp::utf8cpp>,utf8cpp::utf8cpp,utf8cpp>)
+varve_use_json(varve_cli_parts)
+target_include_directories(varve_cli_parts PUBLIC "${PROJECT_SOURCE_DIR}/src")
 # These have heavy headers of their own and rarely change.
-set_source_files_properties(command_line.cpp parse_time.cpp record_json.cpp
+set_source_files_properties(command_line.cpp parse_time.cpp
                             PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 if(TARGET varve_compress)
   target_link_libraries(varve_cli_parts PUBLIC varve::compress)

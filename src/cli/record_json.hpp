@@ -1,79 +1,16 @@
-// The JSON form of a record, which 'varve read --json' prints and 'varve append --json' reads:
-//
-//   {"offset":0,"timestamp":"2024-02-29T12:30:00.250Z","epoch":1,"key":"a",
-//    "value":{"base64":"/w=="},"headers":[{"name":"type","value":null}]}
-//
-// This file and record_json.cpp depend on no other part of the command. All functions are pure.
+// The JSON form of a record, under the command's names.
 #pragma once
 
-#include <cstddef>
-#include <optional>
-#include <string>
-#include <string_view>
-#include <vector>
-
-#include <nlohmann/json_fwd.hpp>
-
-#include "varve/record.hpp"
-#include "varve/result.hpp"
-#include "varve/types.hpp"
+#include "json/record_json.hpp"
 
 namespace varve::cli {
 
-using Json = nlohmann::ordered_json;
-
-// Strict RFC 3339, "2024-02-29T12:30:00.250+01:00", or a date alone, which is its midnight in UTC.
-// Fractions of a millisecond are rounded up, so `time >= parsed` is exact for record timestamps.
-Result<Timestamp> parse_rfc3339(std::string_view text);
-
-// "2024-02-29T11:30:00.250Z"; nullopt outside the years 0 to 9999.
-std::optional<std::string> format_rfc3339(Timestamp time);
-
-// A string, or {"base64": "..."} for bytes that are not valid UTF-8; null for nullopt.
-Json json_of(Bytes bytes);
-Json json_of(std::string_view text);
-Json json_of(const std::optional<Bytes>& bytes);
-
-// RFC 3339, or milliseconds since 1970 as a number outside its range.
-Json json_of(Timestamp time);
-
-// offset, timestamp, epoch, key, value and headers.
-Json json_of(const RecordView& record);
-
-// timestamp, key, value and headers.
-Json json_of(const Record& record);
-
-// A record that owns its bytes.
-struct JsonRecord {
-  struct OwnedHeader {
-    std::string name{};
-    std::optional<std::string> value{};
-  };
-
-  std::optional<std::string> key{};
-  std::optional<std::string> value{};
-  std::vector<OwnedHeader> headers{};
-  std::optional<Timestamp> timestamp{};
-
-  // The result borrows from this object and from `storage`, which is overwritten.
-  Record view(std::vector<Header>& storage) const;
-};
-
-struct RecordJsonLimits {
-  std::size_t record_bytes = std::size_t{1} << 20;  // key, value and headers, decoded
-  std::size_t headers = 10'000;
-  std::size_t depth = 8;  // of arrays and objects; a record needs 4
-
-  // The longest JSON text. A byte takes up to six characters, as in \u0000.
-  std::size_t text_bytes() const { return 6 * record_bytes + 128 * headers + 4096; }
-};
-
-// Parses one JSON object. "value" is required, and null makes a tombstone. "key", "headers" and
-// "timestamp" are optional; "headers" may also be an object that maps names to values. "offset",
-// "epoch", "topic" and "partition" are ignored. Any other field, and any repeated one, is an error.
-//
-// Fails with Errc::batch_too_large beyond the size limits, otherwise with Errc::invalid_argument.
-// Memory use is bounded by the limits.
-Result<JsonRecord> parse_record_json(std::string_view text, const RecordJsonLimits& limits = {});
+using json_form::format_rfc3339;
+using json_form::Json;
+using json_form::json_of;
+using json_form::JsonRecord;
+using json_form::parse_record_json;
+using json_form::parse_rfc3339;
+using json_form::RecordJsonLimits;
 
 }  // namespace varve::cli

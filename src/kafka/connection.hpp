@@ -13,7 +13,7 @@
 #include "kafka/api_table.hpp"
 #include "kafka/context.hpp"
 #include "kafka/frame_reader.hpp"
-#include "kafka/rate_limit.hpp"
+#include "net/rate_limit.hpp"
 #include "net/stream.hpp"
 
 namespace varve::inline v0::kafka {

@@ -5,15 +5,20 @@
 #include <memory>
 #include <string>
 
-#include "kafka/mailbox.hpp"
-#include "kafka/memory_pool.hpp"
 #include "kafka/reporter.hpp"
+#include "net/mailbox.hpp"
+#include "net/memory_pool.hpp"
 #include "net/worker.hpp"
 #include "stream/service.hpp"
 #include "varve/auth/sasl.hpp"
 #include "varve/kafka/server.hpp"
 
 namespace varve::inline v0::kafka {
+
+using net::connection_allowance_bytes;
+using net::Lease;
+using net::Mailbox;
+using net::MemoryPool;
 
 // Owned by the server. Callbacks never own it: the broker must not be destroyed on its own thread.
 struct Context {

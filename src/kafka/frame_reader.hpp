@@ -8,11 +8,15 @@
 #include <optional>
 #include <span>
 
-#include "kafka/memory_pool.hpp"
+#include "net/memory_pool.hpp"
 #include "varve/export.hpp"
 #include "varve/types.hpp"
 
 namespace varve::inline v0::kafka {
+
+using net::connection_allowance_bytes;
+using net::Lease;
+using net::MemoryPool;
 
 // One frame without its prefix. The broker appends batches straight from it.
 struct RequestBuffer {

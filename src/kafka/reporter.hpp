@@ -6,12 +6,15 @@
 #include <mutex>
 #include <string_view>
 
-#include "kafka/rate_limit.hpp"
+#include "net/rate_limit.hpp"
 #include "varve/auth/principal.hpp"
 #include "varve/kafka/statistics.hpp"
 #include "varve/logger.hpp"
 
 namespace varve::inline v0::kafka {
+
+using net::RateLimit;
+using net::SteadyClock;
 
 // The socket thread reports; any thread may call statistics(). Peers cause these events at will, so
 // each kind is logged at most ten times a second. The counters are exact.

@@ -31,6 +31,7 @@ set(sources
     transaction/producer_ids.cpp
     transaction/transaction_coordinator.cpp
     transaction/transaction_record.cpp
+    batch_check.cpp
     catalog.cpp
     local_service.cpp
     client/broker.cpp

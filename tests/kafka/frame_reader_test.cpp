@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "kafka/rate_limit.hpp"
 #include "kafka/rig.hpp"
+#include "net/rate_limit.hpp"
 
 namespace varve::test {
 namespace {

@@ -10,6 +10,7 @@ target_sources(
   varve_cli_parts
   PRIVATE config_file.cpp
           configuration.cpp
+          http_listeners.cpp
           kafka_listener.cpp
           security_settings.cpp
           serve.cpp
@@ -22,4 +23,8 @@ target_link_libraries(
 target_compile_definitions(varve_cli_parts PUBLIC VARVE_CLI_SERVE)
 if(TARGET varve_tier)
   target_sources(varve_cli_parts PRIVATE tier_component.cpp)
+endif()
+if(TARGET varve_http)
+  target_link_libraries(varve_cli_parts PUBLIC varve::http)
+  target_compile_definitions(varve_cli_parts PUBLIC VARVE_CLI_HTTP)
 endif()

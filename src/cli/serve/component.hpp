@@ -5,6 +5,8 @@
 #include <cstddef>
 #include <functional>
 #include <memory>
+#include <string>
+#include <system_error>
 #include <vector>
 
 #include "settings.hpp"
@@ -47,8 +49,16 @@ class Component {
   virtual void stop() noexcept = 0;
 };
 
+// Adds advice to a listener's error if another address would help. `flag` sets that address.
+inline Error with_remedy(const Error& error, const std::string& flag) {
+  if (error.code() != std::errc::address_in_use && error.code() != std::errc::address_not_available)
+    return error;
+  return {error.code(), error.context() + "; choose another address with " + flag + " HOST:PORT"};
+}
+
 std::unique_ptr<Component> make_kafka_listener();
 std::unique_ptr<Component> make_tier_component();
+std::unique_ptr<Component> make_http_listeners();
 
 // The components of this build, in the order in which they start.
 inline std::vector<std::unique_ptr<Component>> make_components() {
@@ -56,6 +66,7 @@ inline std::vector<std::unique_ptr<Component>> make_components() {
 #ifdef VARVE_CLI_TIER
   all.push_back(make_tier_component());
 #endif
+  all.push_back(make_http_listeners());  // before Kafka, which takes all remaining connections
   all.push_back(make_kafka_listener());
   return all;
 }

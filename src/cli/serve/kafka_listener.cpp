@@ -1,7 +1,6 @@
 // The Kafka listener of `serve`.
 #include <algorithm>
 #include <optional>
-#include <system_error>
 
 #include "component.hpp"
 #include "server_log.hpp"
@@ -45,7 +44,7 @@ class KafkaListener final : public Component {
 
     auto server = kafka::Server::start(runtime.broker, options_);
     options_.security = {};
-    if (!server) return with_remedy(server.error());
+    if (!server) return with_remedy(server.error(), "--kafka");
     server_.emplace(*std::move(server));
     report(*runtime.logger, LogLevel::info, "listening",
            {{"listener", "kafka"},
@@ -57,13 +56,6 @@ class KafkaListener final : public Component {
   void stop() noexcept override { server_.reset(); }
 
  private:
-  static Error with_remedy(const Error& error) {
-    if (error.code() != std::errc::address_in_use &&
-        error.code() != std::errc::address_not_available)
-      return error;
-    return {error.code(), error.context() + "; choose another address with --kafka HOST:PORT"};
-  }
-
   kafka::ServerOptions options_;
   std::optional<kafka::Server> server_;
 };

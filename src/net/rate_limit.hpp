@@ -5,7 +5,7 @@
 #include <chrono>
 #include <cstdint>
 
-namespace varve::inline v0::kafka {
+namespace varve::inline v0::net {
 
 using SteadyClock = std::chrono::steady_clock;
 
@@ -29,4 +29,4 @@ class RateLimit {
   SteadyClock::time_point paid_until_ = SteadyClock::time_point::min();
 };
 
-}  // namespace varve::inline v0::kafka
+}  // namespace varve::inline v0::net

@@ -1,4 +1,4 @@
-#include "record_json.hpp"
+#include "json/record_json.hpp"
 
 #include <date/date.h>
 #include <utf8.h>
@@ -14,7 +14,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-namespace varve::cli {
+namespace varve::inline v0::json_form {
 namespace {
 
 namespace chrono = std::chrono;
@@ -34,26 +34,6 @@ std::string to_base64(Bytes bytes) {
     for (std::size_t i = 0; i < 4; ++i)
       out += i <= bytes.size() ? base64_digits[group >> (18 - 6 * i) & 0x3F] : '=';
   }
-  return out;
-}
-
-// Also accepts the URL-safe alphabet, missing padding, and the line breaks of base64(1).
-std::optional<std::string> from_base64(std::string_view text) {
-  text = text.substr(0, text.find_last_not_of("=\r\n") + 1);
-  std::string out;
-  std::uint32_t group = 0;
-  unsigned bits = 0;
-  for (const char c : text) {
-    if (c == '\r' || c == '\n') continue;
-    const std::size_t digit = base64_digits.find(c == '-' ? '+' : c == '_' ? '/' : c);
-    if (digit == std::string_view::npos) return std::nullopt;
-    group = group << 6 | static_cast<std::uint32_t>(digit);
-    bits += 6;
-    if (bits < 8) continue;
-    bits -= 8;
-    out += static_cast<char>(group >> bits & 0xFF);
-  }
-  if (bits == 6) return std::nullopt;
   return out;
 }
 
@@ -194,7 +174,7 @@ Result<std::optional<std::string>> take_json_bytes(ParsedJson& json, std::string
     return malformed(fmt::format(R"({} must be a string, null or {{"base64": "..."}}; )"
                                  "to store JSON, encode it as a string",
                                  field));
-  Optional decoded = from_base64(json["base64"].get_ref<const std::string&>());
+  Optional decoded = decode_base64(json["base64"].get_ref<const std::string&>());
   if (!decoded) return malformed(fmt::format("{} has invalid base64", field));
   return decoded;
 }
@@ -276,6 +256,25 @@ std::size_t decoded_bytes(const JsonRecord& record) {
 
 }  // namespace
 
+std::optional<std::string> decode_base64(std::string_view text) {
+  text = text.substr(0, text.find_last_not_of("=\r\n") + 1);
+  std::string out;
+  std::uint32_t group = 0;
+  unsigned bits = 0;
+  for (const char c : text) {
+    if (c == '\r' || c == '\n') continue;
+    const std::size_t digit = base64_digits.find(c == '-' ? '+' : c == '_' ? '/' : c);
+    if (digit == std::string_view::npos) return std::nullopt;
+    group = group << 6 | static_cast<std::uint32_t>(digit);
+    bits += 6;
+    if (bits < 8) continue;
+    bits -= 8;
+    out += static_cast<char>(group >> bits & 0xFF);
+  }
+  if (bits == 6) return std::nullopt;
+  return out;
+}
+
 Result<Timestamp> parse_rfc3339(std::string_view text) {
   const auto bad = [&](std::string_view why) {
     return malformed(fmt::format("'{}' {}", text, why));
@@ -348,17 +347,22 @@ Record JsonRecord::view(std::vector<Header>& storage) const {
   return {borrow(key), borrow(value), storage, timestamp};
 }
 
+Result<void> check_json(std::string_view text, const RecordJsonLimits& limits) {
+  // The parser takes a NUL byte for the end of its input.
+  if (const std::size_t nul = text.find('\0'); nul != std::string_view::npos)
+    return malformed(fmt::format("invalid JSON at byte {}: a NUL byte", nul + 1));
+  ShapeCheck check(limits);
+  if (!ParsedJson::sax_parse(text, &check)) return malformed(check.problem());
+  return {};
+}
+
 Result<JsonRecord> parse_record_json(std::string_view text, const RecordJsonLimits& limits) {
   const auto too_large = [&] {
     return Error(Errc::batch_too_large,
                  fmt::format("the record is larger than {} bytes", limits.record_bytes));
   };
   if (text.size() > limits.text_bytes()) return too_large();
-  // The parser takes a NUL byte for the end of its input.
-  if (const std::size_t nul = text.find('\0'); nul != std::string_view::npos)
-    return malformed(fmt::format("invalid JSON at byte {}: a NUL byte", nul + 1));
-  ShapeCheck check(limits);
-  if (!ParsedJson::sax_parse(text, &check)) return malformed(check.problem());
+  if (auto checked = check_json(text, limits); !checked) return checked.error();
   ParsedJson json = ParsedJson::parse(text, nullptr, false);
   if (!json.is_object()) return malformed(R"(a record must be an object such as {"value": "a"})");
   JsonRecord record;
@@ -372,4 +376,4 @@ Result<JsonRecord> parse_record_json(std::string_view text, const RecordJsonLimi
   return record;
 }
 
-}  // namespace varve::cli
+}  // namespace varve::inline v0::json_form

@@ -7,7 +7,7 @@
 #include <memory>
 #include <utility>
 
-namespace varve::inline v0::kafka {
+namespace varve::inline v0::net {
 
 // What a connection may hold of a pool even while that is exhausted, so that heartbeats, metadata
 // and small fetches continue.
@@ -78,4 +78,4 @@ class Lease {
   bool overdraft_ = false;
 };
 
-}  // namespace varve::inline v0::kafka
+}  // namespace varve::inline v0::net

@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-namespace varve::inline v0::kafka {
+namespace varve::inline v0::net {
 
 // Callbacks share it by shared_ptr, because the broker may call them after the server has stopped.
 class Mailbox {
@@ -42,4 +42,4 @@ class Mailbox {
   std::vector<Job> jobs_;
 };
 
-}  // namespace varve::inline v0::kafka
+}  // namespace varve::inline v0::net

@@ -1,0 +1,107 @@
+// The HTTP and JSON listeners of `serve`. Their settings exist in every build.
+#include <algorithm>
+
+#include "component.hpp"
+#include "server_log.hpp"
+#include "varve/http/json_server.hpp"
+#include "varve/http/server.hpp"
+
+namespace varve::cli::serve {
+namespace {
+
+#ifdef VARVE_CLI_HTTP
+constexpr bool http_is_built = true;
+#else
+constexpr bool http_is_built = false;
+#endif
+
+class HttpListeners final : public Component {
+ public:
+  void declare(Settings& settings) override {
+    settings.add_address("http.listen", http_options_.listen)
+        .add_flag("--http", "HOST:PORT", "Serve the HTTP API and the web console here");
+    declare_list(settings, "http.hosts", http_options_.hosts);
+    declare_list(settings, "http.origins", http_options_.origins);
+    declare_limits(settings, "http.", http_options_.limits);
+    settings.add_address("json_tcp.listen", json_options_.listen)
+        .add_flag("--json-tcp", "HOST:PORT", "Serve line-delimited JSON over TCP here");
+    settings.add_text("json_tcp.topic", json_options_.topic);
+    declare_limits(settings, "json_tcp.", json_options_.limits);
+  }
+
+  Result<void> prepare(stream::BrokerOptions& /*options*/) override {
+    if (http_is_built || (http_options_.listen.empty() && json_options_.listen.empty())) return {};
+    return Error(Errc::invalid_argument,
+                 "--http and --json-tcp need a varve that is built with -DVARVE_WITH_HTTP=ON");
+  }
+
+  Result<void> start([[maybe_unused]] Runtime& runtime) override {
+#ifdef VARVE_CLI_HTTP
+    http::ServerOptions options = http_options_;
+    options.metrics = runtime.metrics;
+    if (auto started = listen<http::Server>(runtime, "http", std::move(options)); !started)
+      return started;
+    return listen<http::JsonServer>(runtime, "json-tcp", json_options_);
+#else
+    return {};
+#endif
+  }
+
+  void stop() noexcept override { servers_.clear(); }
+
+ private:
+  static void declare_list(Settings& settings, std::string key, std::vector<std::string>& target) {
+    const auto set = [&target](const Value& value) {
+      target = items_of(value);
+      return Result<void>();
+    };
+    settings.add(
+        {std::move(key), set, [&target] { return nlohmann::json(target); }, Setting::Shape::list});
+  }
+
+  static void declare_limits(Settings& settings, const std::string& prefix, http::Limits& limits) {
+    constexpr std::uint64_t kib = 1024;
+    settings.add_count(prefix + "connections_max", limits.connections_max, 1);
+    settings.add_count(prefix + "connections_per_host_max", limits.connections_per_host_max, 0);
+    settings.add_size(prefix + "request_bytes_max", limits.request_bytes_max, kib, kib * kib * kib);
+    settings.add_size(prefix + "request_memory_bytes", limits.request_memory_bytes, kib * kib);
+    settings.add_size(prefix + "response_memory_bytes", limits.response_memory_bytes, kib * kib);
+    settings.add_count(prefix + "requests_per_second_max", limits.requests_per_second_max, 0);
+    settings.add_duration(prefix + "login_timeout", limits.login_timeout);
+    settings.add_duration(prefix + "transfer_timeout", limits.transfer_timeout);
+    settings.add_duration(prefix + "idle_timeout", limits.idle_timeout);
+  }
+
+  template <class Server, class Options>
+  Result<void> listen(Runtime& runtime, const std::string& name, Options options) {
+    if (options.listen.empty()) return {};
+    options.security = runtime.security;
+    options.logger = runtime.logger;
+    options.observer = runtime.observer;
+    // Half of the budget stays for the listeners that start later.
+    const std::size_t connections =
+        std::clamp<std::size_t>(runtime.connection_budget / 2, 1, options.limits.connections_max);
+    options.limits.connections_max = connections;
+    runtime.connection_budget -= std::min(runtime.connection_budget, connections);
+
+    auto server = Server::start(runtime.broker, std::move(options));
+    if (!server) return with_remedy(server.error(), "--" + name);
+    const auto running = std::make_shared<Server>(*std::move(server));
+    servers_.push_back(running);
+    report(*runtime.logger, LogLevel::info, "listening",
+           {{"listener", name},
+            {"address", running->address()},
+            {"connections_max", static_cast<std::int64_t>(connections)}});
+    return {};
+  }
+
+  http::ServerOptions http_options_{.listen = ""};
+  http::JsonServerOptions json_options_{.listen = ""};
+  std::vector<std::shared_ptr<void>> servers_;
+};
+
+}  // namespace
+
+std::unique_ptr<Component> make_http_listeners() { return std::make_unique<HttpListeners>(); }
+
+}  // namespace varve::cli::serve

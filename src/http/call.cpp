@@ -1,0 +1,165 @@
+#include "http/call.hpp"
+
+#include <fmt/core.h>
+
+#include "varve/detail/base/guard.hpp"
+
+namespace varve::inline v0::http {
+namespace {
+
+std::string_view operation_name(Operation operation) {
+  switch (operation) {
+    case Operation::read:
+      return "Read";
+    case Operation::write:
+      return "Write";
+    case Operation::create:
+      return "Create";
+    case Operation::remove:
+      return "Delete";
+    default:
+      return "Describe";
+  }
+}
+
+}  // namespace
+
+Call::Call(Context& context, auth::Principal who)
+    : principal(std::move(who)), context_(context), lease_(context.request_memory) {}
+
+void Call::step(const std::function<void()>& work) noexcept {
+  if (finished_) return;
+  try {
+    work();
+  } catch (const Failure& failure) {
+    detail::guarded([&] { fail(failure); });
+  } catch (const std::exception& error) {
+    detail::guarded([&] { fail({500, "internal_error", error.what()}); });
+  } catch (...) {  // from the application's callback
+    detail::guarded([&] { fail({500, "internal_error", "unknown exception"}); });
+  }
+}
+
+void Call::offload(net::Worker& worker, std::function<void()> work, std::function<void()> next) {
+  auto done = then<std::exception_ptr>([next = std::move(next)](const std::exception_ptr& thrown) {
+    if (thrown) std::rethrow_exception(thrown);
+    next();
+  });
+  worker.run(this, [work = std::move(work), done = std::move(done)] {
+    std::exception_ptr thrown;
+    try {
+      work();
+    } catch (...) {
+      thrown = std::current_exception();
+    }
+    detail::guarded([&] { done(std::move(thrown)); });
+  });
+}
+
+void Call::spend_rate() {
+  const std::uint64_t limit = context_.limits.requests_per_second_max;
+  if (limit == 0) return;
+  net::RateLimit& rate = context_.request_rates.try_emplace(principal.host, limit).first->second;
+  if (rate.paid_until() > started_)
+    throw Failure(429, "too_many_requests",
+                  fmt::format("the limit is {} requests a second; retry later", limit));
+  rate.spend(1, started_);
+}
+
+void Call::hold_memory(std::size_t size) {
+  lease_or_refuse(lease_, *context_.request_memory, size);
+}
+
+void Call::log_in(const std::string& user, std::string_view password, std::function<void()> next) {
+  const auto checked = [this, user, next = std::move(next)](auth::PasswordCheck check) {
+    if (check == auth::PasswordCheck::busy)
+      throw Failure(503, "busy", "too many logins are in progress; retry later");
+    if (check != auth::PasswordCheck::accepted) {
+      context_.report(LogLevel::warn, "http_login_failed",
+                      {{"listener", context_.listener}, {"host", principal.host}});
+      throw Failure(401, "unauthenticated", "the user name or the password is wrong");
+    }
+    principal.kind = auth::Principal::Kind::user;
+    principal.name = user;
+    next();
+  };
+  context_.security.access->check_password(user, password, principal.host,
+                                           then<auth::PasswordCheck>(checked));
+}
+
+bool Call::allows(Operation operation, ResourceType type, std::string_view resource) const {
+  return context_.security.allows(principal, operation, type, resource);
+}
+
+void Call::authorize(Operation operation, ResourceType type, std::string_view resource) const {
+  if (allows(operation, type, resource)) return;
+  const std::string who = principal.to_text();
+  context_.report(LogLevel::info, "http_access_denied",
+                  {{"listener", context_.listener},
+                   {"principal", who},
+                   {"host", principal.host},
+                   {"request", name},
+                   {"resource", resource.substr(0, 255)}});
+  const char* const kind = type == ResourceType::topic   ? "topic"
+                           : type == ResourceType::group ? "group"
+                                                         : "cluster";
+  throw Failure(403, "access_denied",
+                fmt::format("{} needs an ACL that allows {} on the {} {}", who,
+                            operation_name(operation), kind, in_quotes(resource)));
+}
+
+void Call::authorize_creation(std::string_view topic) const {
+  if (!allows(Operation::create, ResourceType::cluster, auth::cluster_name))
+    authorize(Operation::create, ResourceType::topic, topic);
+}
+
+stream::TopicPtr Call::find_topic(Operation operation, std::string_view topic) const {
+  authorize(operation, ResourceType::topic, topic);
+  if (stream::TopicPtr found = service().topic(topic)) return found;
+  throw Failure(404, "unknown_topic", fmt::format("the topic {} does not exist", in_quotes(topic)));
+}
+
+void Call::finish(unsigned status, std::size_t response_bytes) {
+  if (std::exchange(finished_, true)) return;
+  lease_.reset();
+  const auto took = SteadyClock::now() - started_;
+  if (context_.observer) {
+    const std::string error = status < 400 ? "" : std::to_string(status);
+    context_.observer->completed({context_.listener, name, error, request_kind, request_bytes,
+                                  response_bytes, took, topic_name, traceparent});
+  }
+  net::log_event(context_.logger.get(), LogLevel::debug, "http_request",
+                 {{"listener", context_.listener},
+                  {"host", principal.host},
+                  {"request", name},
+                  {"status", std::int64_t{status}},
+                  {"request_bytes", static_cast<std::int64_t>(request_bytes)},
+                  {"response_bytes", static_cast<std::int64_t>(response_bytes)},
+                  {"seconds", std::chrono::duration<double>(took).count()}});
+}
+
+void lease_or_refuse(net::Lease& lease, const net::MemoryPool& pool, std::size_t size) {
+  if (pool.exhausted() && lease.bytes() + size > net::connection_allowance_bytes)
+    throw Failure(503, "busy", "too many large requests are in progress; retry later");
+  lease.add(size);
+}
+
+std::int32_t existing_partition(const stream::TopicMetadata& topic, std::int64_t partition,
+                                std::string field) {
+  if (partition >= 0 && partition < std::ssize(topic.partitions))
+    return static_cast<std::int32_t>(partition);
+  throw Failure(404, "unknown_partition",
+                fmt::format("the topic {} has partitions 0 to {}", in_quotes(topic.name),
+                            topic.partitions.size() - 1),
+                std::move(field));
+}
+
+std::vector<stream::TopicPartition> partitions_of(const stream::TopicMetadata& topic) {
+  std::vector<stream::TopicPartition> all;
+  all.reserve(topic.partitions.size());
+  for (std::int32_t index = 0; index < std::ssize(topic.partitions); ++index)
+    all.push_back({topic.name, index});
+  return all;
+}
+
+}  // namespace varve::inline v0::http

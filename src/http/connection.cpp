@@ -1,0 +1,85 @@
+#include "http/connection.hpp"
+
+#include <utility>
+#include <vector>
+
+#include "varve/detail/base/guard.hpp"
+
+namespace varve::inline v0::http {
+namespace {
+
+constexpr std::chrono::seconds stalled_after{2};
+
+struct Output {
+  Output(std::string text, std::shared_ptr<net::MemoryPool> pool)
+      : data(std::move(text)), lease(std::move(pool)) {
+    lease.add(data.size());
+  }
+  std::string data;
+  net::Lease lease;
+};
+
+}  // namespace
+
+Connection::Connection(Context& context, std::shared_ptr<net::Stream> socket)
+    : context_(context),
+      socket_(std::move(socket)),
+      principal_(context.security.identify(socket_->remote_endpoint().address().to_string(),
+                                           socket_->peer_certificate())) {}
+
+void Connection::start() {
+  const auto self = shared_from_this();
+  socket_->on_written([self] {
+    self->last_sent_ = SteadyClock::now();
+    if (self->is_sending()) return;
+    self->resume();
+    self->context_.pages->resume();
+  });
+  resume();
+}
+
+void Connection::tick(SteadyClock::time_point now) {
+  if (context_.stopping && !is_busy()) return socket_->close("");
+  if (!context_.response_memory->exhausted() || !is_sending() || now - last_sent_ < stalled_after)
+    return;
+  context_.report(LogLevel::warn, "http_connection_dropped",
+                  {{"listener", context_.listener},
+                   {"peer", socket_->remote()},
+                   {"reason", "it has stopped reading, and memory for responses is used up"}});
+  socket_->close("");
+}
+
+void Connection::resume() noexcept {
+  const auto self = shared_from_this();  // closing drops the Stream's reference
+  resume_again_ = true;
+  if (std::exchange(advancing_, true)) return;
+  while (is_open() && std::exchange(resume_again_, false))
+    if (!detail::guarded([this] { advance(); })) socket_->close("");
+  advancing_ = false;
+}
+
+std::function<void()> Connection::waker() {
+  return [weak = weak_from_this()] {
+    if (const auto self = weak.lock()) self->resume();
+  };
+}
+
+void Connection::read_more(std::size_t size) {
+  if (std::exchange(reading_, true)) return;
+  if (input_.empty()) input_.shrink_to_fit();
+  const auto buffer = std::make_shared<std::vector<std::byte>>(size);
+  socket_->read(*buffer, [self = shared_from_this(), buffer](std::size_t count) {
+    self->reading_ = false;
+    self->input_ += text(Bytes(*buffer).first(count));
+    self->resume();
+  });
+}
+
+void Connection::send(std::string data) {
+  if (data.empty()) return;
+  if (!is_sending()) last_sent_ = SteadyClock::now();
+  const auto output = std::make_shared<const Output>(std::move(data), context_.response_memory);
+  if (!socket_->write({bytes(output->data)}, output)) socket_->close("");
+}
+
+}  // namespace varve::inline v0::http

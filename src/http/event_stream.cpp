@@ -1,0 +1,132 @@
+#include "http/event_stream.hpp"
+
+#include <iterator>
+#include <utility>
+
+#include <fmt/core.h>
+#include <nlohmann/json.hpp>
+
+#include "varve/detail/base/guard.hpp"
+
+namespace varve::inline v0::http {
+namespace {
+
+constexpr std::size_t piece_bytes = 16 << 10;
+// With more partitions, an id is much longer than a record, and only a page's last event has one.
+constexpr std::size_t exact_id_partitions_max = 128;
+
+}  // namespace
+
+EventStream::EventStream(Context& context, Setup setup)
+    : context_(context), setup_(std::move(setup)) {}
+
+std::string EventStream::start(std::function<void()> wake) {
+  wake_ = std::move(wake);
+  std::string out;
+  write_id(out);
+  return out + '\n';
+}
+
+std::string EventStream::pull() {
+  std::string out;
+  if (page_) write_events(out);
+  if (page_ || ended_) return out;
+  if (!failure_) check_topic();
+  if (!failure_) {
+    request_pages();
+    return out;
+  }
+  ended_ = true;
+  return out + "event: failure\ndata: " + to_line(failure_->to_json()) + '\n';
+}
+
+void EventStream::write_events(std::string& out) {
+  Cursor& cursor = setup_.cursors[page_cursor_];
+  const std::vector<Page::Entry>& entries = page_->entries;
+  while (entry_ < entries.size()) {
+    if (out.size() >= piece_bytes) return;
+    const Page::Entry& entry = entries[entry_];
+    if (entry_sent_ == 0) {
+      cursor.next = entry.offset + 1;
+      if (setup_.cursors.size() <= exact_id_partitions_max || entry_ + 1 == entries.size())
+        write_id(out);
+      out += "data: ";
+    }
+    const std::string_view piece = std::string_view(entry.text).substr(entry_sent_, piece_bytes);
+    out += piece;
+    entry_sent_ += piece.size();
+    if (entry_sent_ < entry.text.size()) return;
+    out += '\n';
+    entry_sent_ = 0;
+    ++entry_;
+  }
+  const bool moved = !entries.empty() || page_->next_offset > cursor.next;
+  cursor.next = page_->next_offset;
+  cursor.behind = moved && cursor.next < page_->end_offset;
+  page_ = nullptr;
+  entry_ = 0;
+}
+
+void EventStream::write_id(std::string& out) const {
+  out += "id: ";
+  for (const Cursor& cursor : setup_.cursors)
+    fmt::format_to(std::back_inserter(out), "{}:{},", cursor.partition, cursor.next);
+  out.back() = '\n';
+}
+
+void EventStream::check_topic() {
+  const std::string& name = setup_.topic->name;
+  const stream::TopicPtr topic = context_.service->topic(name);
+  if (!context_.security.allows(setup_.principal, auth::Operation::read, auth::ResourceType::topic,
+                                name)) {
+    failure_.emplace(403, "access_denied", "the permission to read the topic was removed");
+  } else if (context_.service->is_closed()) {
+    failure_.emplace(stream::Status{stream::Errc::broker_not_available});
+  } else if (!topic || topic->id != setup_.topic->id) {
+    failure_.emplace(404, "unknown_topic", "the topic was deleted");
+  } else if (setup_.whole_topic) {
+    while (setup_.cursors.size() < topic->partitions.size())
+      setup_.cursors.push_back({static_cast<std::int32_t>(setup_.cursors.size()), 0, true});
+  }
+}
+
+// All partitions at their end wait together. Those that are behind take turns.
+void EventStream::request_pages() {
+  const std::size_t count = setup_.cursors.size();
+  for (std::size_t step = 0; step < count; ++step) {
+    const std::size_t index = (turn_ + step) % count;
+    const Cursor& cursor = setup_.cursors[index];
+    if (cursor.reading || (cursor.behind && catching_up_)) continue;
+    if (cursor.behind) catching_up_ = index;
+    request_page(index);
+  }
+  if (catching_up_) turn_ = *catching_up_ + 1;
+}
+
+void EventStream::request_page(std::size_t index) {
+  Cursor& cursor = setup_.cursors[index];
+  cursor.reading = true;
+  context_.pages->read_shared(
+      setup_.topic->id,
+      {{setup_.topic->name, cursor.partition}, cursor.next, setup_.isolation, !cursor.behind},
+      [weak = weak_from_this(), index](const PagePtr& page) {
+        if (const auto self = weak.lock()) detail::guarded([&] { self->receive(index, page); });
+      });
+}
+
+void EventStream::receive(std::size_t index, const PagePtr& page) {
+  Cursor& cursor = setup_.cursors[index];
+  cursor.reading = false;
+  if (catching_up_ == index) catching_up_.reset();
+  if (!failure_) check_topic();
+  if (!failure_ && !page->status.ok()) failure_.emplace(page->status);
+  if (!failure_ && !page_) {
+    page_ = page;
+    page_cursor_ = index;
+  } else if (!page->entries.empty()) {
+    setup_.cursors[index].behind = true;  // read again when its turn comes
+  }
+  wake_();
+}
+
+}  // namespace varve::inline v0::http

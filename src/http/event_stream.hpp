@@ -1,0 +1,68 @@
+// EventStream: the records of some partitions as server-sent events.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "http/context.hpp"
+#include "http/failure.hpp"
+
+namespace varve::inline v0::http {
+
+// The connection pulls the text in small pieces as the client reads it. A stream holds one page at
+// most, which it shares with the clients at the same position. For the socket thread.
+class EventStream : public std::enable_shared_from_this<EventStream> {
+ public:
+  struct Cursor {
+    std::int32_t partition = 0;
+    std::int64_t next = 0;
+    bool behind = false;   // there are records to read
+    bool reading = false;  // a page is requested
+  };
+  struct Setup {
+    auth::Principal principal{};
+    stream::TopicPtr topic{};
+    stream::Isolation isolation = stream::Isolation::read_committed;
+    bool whole_topic = false;  // also follows partitions that are added
+    std::vector<Cursor> cursors{};
+  };
+
+  EventStream(Context& context, Setup setup);
+
+  // Returns the first text: the id of the starting position. `wake` is called when there is more.
+  std::string start(std::function<void()> wake);
+
+  // The next text, which may end within an event. Empty if there is none now.
+  std::string pull();
+
+  // Whether pull() has returned the event that reports a failure.
+  bool has_ended() const noexcept { return ended_; }
+
+ private:
+  void write_events(std::string& out);
+  void write_id(std::string& out) const;
+  void check_topic();
+  void request_pages();
+  void request_page(std::size_t index);
+  void receive(std::size_t index, const PagePtr& page);
+
+  Context& context_;
+  Setup setup_;
+  std::function<void()> wake_;
+  std::optional<std::size_t> catching_up_;  // the one cursor that is behind and reading
+  std::size_t turn_ = 0;                    // where the search for the next such cursor begins
+  std::optional<Failure> failure_;
+  bool ended_ = false;
+
+  PagePtr page_;
+  std::size_t page_cursor_ = 0;
+  std::size_t entry_ = 0;
+  std::size_t entry_sent_ = 0;  // bytes
+};
+
+}  // namespace varve::inline v0::http

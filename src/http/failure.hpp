@@ -1,0 +1,47 @@
+// Failure: why a request is refused. Handlers throw it, and Call turns it into the reply.
+#pragma once
+
+#include <exception>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "json/record_json.hpp"
+#include "stream/api/common.hpp"
+
+namespace varve::inline v0::http {
+
+using json_form::Json;
+
+struct Failure : std::exception {
+  Failure(unsigned http_status, std::string name, std::string text, std::string at = {})
+      : status(http_status),
+        code(std::move(name)),
+        message(std::move(text)),
+        field(std::move(at)) {}
+  explicit Failure(const stream::Status& failed, std::string at = {});
+
+  const char* what() const noexcept override { return message.c_str(); }
+
+  // {"error": {"code", "message", "field"}}
+  Json to_json() const;
+
+  unsigned status = 500;
+  std::string code{};
+  std::string message{};
+  std::string field{};  // the parameter, header or JSON field at fault, if there is one
+};
+
+// Status 400, with the message "FIELD WHY".
+Failure invalid_field(std::string_view field, std::string_view why);
+
+// Throws a Failure unless the status is ok.
+void require_ok(const stream::Status& status);
+
+// One line of JSON. Invalid UTF-8 in names from clients is replaced.
+std::string to_line(const Json& json);
+
+// The start of a client's text, in quotes, for a message.
+std::string in_quotes(std::string_view text);
+
+}  // namespace varve::inline v0::http

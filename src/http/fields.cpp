@@ -1,0 +1,91 @@
+#include "http/fields.hpp"
+
+#include <algorithm>
+#include <charconv>
+#include <utility>
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include "http/failure.hpp"
+
+namespace varve::inline v0::http {
+
+InputJson parse_input(std::string_view text) {
+  if (const auto checked = json_form::check_json(text, {.depth = 32}); !checked)
+    throw Failure(400, "invalid_json", checked.error().context());
+  return InputJson::parse(text);
+}
+
+std::string_view without_bom(std::string_view text) {
+  constexpr std::string_view bom = "\xEF\xBB\xBF";
+  return text.starts_with(bom) ? text.substr(bom.size()) : text;
+}
+
+std::optional<std::int64_t> to_integer(std::string_view text) {
+  std::int64_t number = 0;
+  const char* const end = text.data() + text.size();
+  const auto read = std::from_chars(text.data(), end, number);
+  if (read.ec != std::errc() || read.ptr != end) return std::nullopt;
+  return number;
+}
+
+Ack to_ack(const std::optional<std::string>& text) {
+  if (!text || *text == "disk") return Ack::disk;
+  if (*text == "os") return Ack::os;
+  throw invalid_field("ack", "must be os or disk");
+}
+
+Fields::Fields(const InputJson& object, std::string path)
+    : object_(object), path_(std::move(path)) {
+  if (object.is_object()) return;
+  if (path_.empty()) throw Failure(400, "invalid_request", "the request must be a JSON object");
+  throw invalid_field(path_, "must be an object");
+}
+
+void Fields::allow_only(std::initializer_list<std::string_view> names) const {
+  for (const auto& item : object_.items())
+    if (std::find(names.begin(), names.end(), item.key()) == names.end())
+      throw invalid_field(path_of(item.key()),
+                          fmt::format("is unknown; the fields are {}", fmt::join(names, ", ")));
+}
+
+std::string Fields::path_of(std::string_view name) const {
+  return path_.empty() ? std::string(name) : fmt::format("{}.{}", path_, name);
+}
+
+const InputJson* Fields::find(const char* name) const {
+  const auto found = object_.find(name);
+  return found == object_.end() || found->is_null() ? nullptr : &*found;
+}
+
+std::optional<std::string> Fields::text(const char* name) const {
+  const InputJson* const value = find(name);
+  if (value == nullptr) return std::nullopt;
+  if (!value->is_string()) throw invalid_field(path_of(name), "must be a string");
+  return value->get<std::string>();
+}
+
+std::optional<std::int64_t> Fields::integer(const char* name, std::int64_t min,
+                                            std::int64_t max) const {
+  const InputJson* const value = find(name);
+  if (value == nullptr) return std::nullopt;
+  if (value->is_number_integer() &&
+      (!value->is_number_unsigned() || value->get<std::uint64_t>() <= INT64_MAX)) {
+    const auto number = value->get<std::int64_t>();
+    if (number >= min && number <= max) return number;
+  }
+  throw invalid_field(path_of(name), fmt::format("must be a whole number from {} to {}", min, max));
+}
+
+std::string Fields::required_text(const char* name) const {
+  if (auto value = text(name)) return *std::move(value);
+  throw invalid_field(path_of(name), "is missing");
+}
+
+std::int64_t Fields::required_integer(const char* name, std::int64_t min, std::int64_t max) const {
+  if (const auto value = integer(name, min, max)) return *value;
+  throw invalid_field(path_of(name), "is missing");
+}
+
+}  // namespace varve::inline v0::http

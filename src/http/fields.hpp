@@ -1,0 +1,50 @@
+// Typed access to the JSON and the parameters of a request. Everything here throws a Failure.
+#pragma once
+
+#include <cstdint>
+#include <initializer_list>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include <nlohmann/json_fwd.hpp>
+
+#include "stream/api/partitions.hpp"
+
+namespace varve::inline v0::http {
+
+// Has sorted keys, so that parsing many of them is quick.
+using InputJson = nlohmann::json;
+
+// Parses one value of at most 32 levels.
+InputJson parse_input(std::string_view text);
+
+// `text` without a byte order mark.
+std::string_view without_bom(std::string_view text);
+
+std::optional<std::int64_t> to_integer(std::string_view text);
+
+// "os" or "disk", which is the default.
+Ack to_ack(const std::optional<std::string>& text);
+
+// A JSON object, which it borrows. A field that is null counts as missing.
+class Fields {
+ public:
+  // `path` names a nested object in errors, such as "offsets[2]".
+  explicit Fields(const InputJson& object, std::string path = {});
+
+  void allow_only(std::initializer_list<std::string_view> names) const;
+  std::string path_of(std::string_view name) const;
+
+  const InputJson* find(const char* name) const;
+  std::optional<std::string> text(const char* name) const;
+  std::optional<std::int64_t> integer(const char* name, std::int64_t min, std::int64_t max) const;
+  std::string required_text(const char* name) const;
+  std::int64_t required_integer(const char* name, std::int64_t min, std::int64_t max) const;
+
+ private:
+  const InputJson& object_;
+  std::string path_;
+};
+
+}  // namespace varve::inline v0::http

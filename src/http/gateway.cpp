@@ -1,0 +1,128 @@
+#include "http/gateway.hpp"
+
+#include <asio/post.hpp>
+#include <utility>
+
+#include "varve/detail/base/guard.hpp"
+#include "varve/detail/base/try.hpp"
+
+namespace varve::inline v0::http {
+namespace {
+
+constexpr std::chrono::seconds drain_timeout{5};
+
+net::ListenerOptions listener_options(const Limits& limits) {
+  return {.connections_max = limits.connections_max,
+          .connections_per_host_max = limits.connections_per_host_max,
+          .stream = {limits.login_timeout, limits.transfer_timeout}};
+}
+
+Result<void> check_limits(const Limits& limits) {
+  const auto refuse = [](const char* why) { return Error(Errc::invalid_argument, why); };
+  if (limits.connections_max == 0) return refuse("connections_max must be positive");
+  if (limits.request_bytes_max == 0 || limits.request_bytes_max > std::size_t{1} << 30)
+    return refuse("request_bytes_max must be from 1 byte to 1 GiB");
+  if (limits.request_memory_bytes < limits.request_bytes_max)
+    return refuse("request_memory_bytes must be at least request_bytes_max");
+  if (limits.response_memory_bytes == 0) return refuse("response_memory_bytes must be positive");
+  if (limits.login_timeout.count() <= 0 || limits.transfer_timeout.count() <= 0 ||
+      limits.idle_timeout.count() <= 0)
+    return refuse("login_timeout, transfer_timeout and idle_timeout must be positive");
+  return {};
+}
+
+}  // namespace
+
+Gateway::Gateway(Context settings, Connect connect)
+    : context_(std::move(settings)),
+      connect_(std::move(connect)),
+      listener_(
+          io_, listener_options(context_.limits), [this](const auto& socket) { accept(socket); },
+          [this](const std::string& peer, const std::string& why) {
+            context_.report(LogLevel::warn, "http_connection_refused",
+                            {{"listener", context_.listener}, {"peer", peer}, {"reason", why}});
+          }) {
+  if (!context_.logger) context_.logger = context_.service->options().logger;
+  context_.mailbox =
+      std::make_shared<net::Mailbox>([this] { asio::post(io_, [this] { run_mail(); }); });
+  context_.request_memory = std::make_shared<net::MemoryPool>(context_.limits.request_memory_bytes);
+  context_.response_memory =
+      std::make_shared<net::MemoryPool>(context_.limits.response_memory_bytes);
+  context_.worker = std::make_unique<net::Worker>("varve-http-json");
+  context_.pages =
+      std::make_unique<PageReader>(*context_.service, context_.mailbox, context_.response_memory);
+}
+
+Result<void> Gateway::listen(const std::string& address) {
+  const auth::ListenerSecurity& security = context_.security;
+  VARVE_TRY(check_limits(context_.limits));
+  VARVE_TRY_ASSIGN(const auto endpoint, net::resolve_listen_address("listen", address));
+  VARVE_TRY(security.check(address, endpoint.address().is_loopback()));
+  if (security.tls) {
+    VARVE_TRY_ASSIGN(tls_, net::make_tls_context({*security.tls, security.client_certificates,
+                                                  security.tls_version_min}));
+  }
+  VARVE_TRY(listener_.listen(endpoint, tls_.get()));
+  address_ = net::to_text(listener_.endpoint());
+  VARVE_TRY_ASSIGN(thread_, detail::ServiceThread::start("varve-http", [this] { run(); }));
+  return {};
+}
+
+void Gateway::stop() noexcept {
+  const std::lock_guard lock(stop_mutex_);
+  if (std::exchange(stopped_, true)) return;
+  const auto drain = [this] {
+    context_.stopping = true;
+    stop_by_ = SteadyClock::now() + drain_timeout;
+    tick();
+  };
+  if (!detail::guarded([&] { asio::post(io_, drain); })) io_.stop();
+  thread_ = nullptr;
+  context_.mailbox->close();
+  context_.worker->stop();
+  context_.pages->stop();
+  listener_.close();
+}
+
+// The timer keeps the loop running.
+void Gateway::run() noexcept {
+  while (!io_.stopped()) {
+    detail::guarded([this] {  // out of memory; the other connections continue
+      listener_.resume();
+      tick();
+      io_.run();
+    });
+  }
+}
+
+void Gateway::run_mail() {
+  for (net::Mailbox::Job& job : context_.mailbox->take())
+    detail::guarded(std::exchange(job, nullptr));
+}
+
+void Gateway::accept(const std::shared_ptr<net::Stream>& socket) {
+  if (context_.stopping) return socket->close("");
+  const std::shared_ptr<Connection> connection = connect_(context_, socket);
+  connections_.push_back(connection);
+  connection->start();
+}
+
+void Gateway::tick() {
+  timer_.expires_after(std::chrono::milliseconds(context_.stopping ? 10 : 1000));
+  timer_.async_wait([this](const asio::error_code& cancelled) {
+    if (!cancelled) tick();
+  });
+  const auto now = SteadyClock::now();
+  std::erase_if(connections_, [now](const std::weak_ptr<Connection>& weak) {
+    const auto connection = weak.lock();
+    if (connection && connection->is_open()) detail::guarded([&] { connection->tick(now); });
+    return !connection || !connection->is_open();
+  });
+  std::erase_if(context_.request_rates, [now](const auto& entry) {
+    return entry.second.paid_until() < now - std::chrono::seconds(1);
+  });
+  context_.pages->resume();
+  if (context_.stopping && (connections_.empty() || now >= stop_by_)) io_.stop();
+}
+
+}  // namespace varve::inline v0::http

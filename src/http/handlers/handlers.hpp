@@ -1,0 +1,36 @@
+// The handlers of the routes. Each responds, at once or in a later step, or throws a Failure.
+#pragma once
+
+#include "http/exchange.hpp"
+
+namespace varve::inline v0::http {
+
+// status.cpp
+void get_console(Exchange& exchange);
+void get_console_file(Exchange& exchange);
+void get_openapi(Exchange& exchange);
+void get_health(Exchange& exchange);
+void get_readiness(Exchange& exchange);
+void get_metrics(Exchange& exchange);
+void get_broker(Exchange& exchange);
+
+// topics.cpp
+void list_topics(Exchange& exchange);
+void create_topic(Exchange& exchange);
+void get_topic(Exchange& exchange);
+void delete_topic(Exchange& exchange);
+
+// records.cpp
+void produce_records(Exchange& exchange);
+void read_records(Exchange& exchange);
+void tail_partition(Exchange& exchange);
+void tail_topic(Exchange& exchange);
+
+// groups.cpp
+void list_groups(Exchange& exchange);
+void get_group(Exchange& exchange);
+void delete_group(Exchange& exchange);
+void get_offsets(Exchange& exchange);
+void commit_offsets(Exchange& exchange);
+
+}  // namespace varve::inline v0::http

@@ -1,0 +1,212 @@
+// Producing, reading and tailing records.
+#include <algorithm>
+#include <iterator>
+
+#include <fmt/core.h>
+#include <nlohmann/json.hpp>
+
+#include "http/append.hpp"
+#include "http/fields.hpp"
+#include "http/handlers/handlers.hpp"
+#include "http/record_body.hpp"
+
+namespace varve::inline v0::http {
+namespace {
+
+using Cursors = std::vector<EventStream::Cursor>;
+
+// The parameter `from`.
+struct From {
+  enum class Kind : std::uint8_t { offset, before_end, time };
+  Kind kind = Kind::offset;
+  std::int64_t value = 0;
+};
+
+From parse_from(const std::string& given) {
+  if (given == "start") return {};
+  if (given == "end") return {From::Kind::before_end, 0};
+  if (const auto number = to_integer(given); number && *number != INT64_MIN)
+    return {given.starts_with('-') ? From::Kind::before_end : From::Kind::offset,
+            std::max(*number, -*number)};
+  const std::string time = given.substr(given.starts_with('@') ? 1 : 0);
+  std::optional<std::int64_t> milliseconds = to_integer(time);
+  if (const auto parsed = json_form::parse_rfc3339(time))
+    milliseconds = parsed->time_since_epoch().count();
+  if (milliseconds) return {From::Kind::time, std::max<std::int64_t>(*milliseconds, 0)};
+  throw invalid_field("from",
+                      "must be start, end, an offset, -N, or @ and a time in milliseconds or "
+                      "such as 2024-02-29T12:30:00Z");
+}
+
+stream::Isolation isolation_of(const Exchange& exchange) {
+  const std::string given = exchange.parameter("isolation").value_or("read_committed");
+  if (given == "read_committed") return stream::Isolation::read_committed;
+  if (given == "read_uncommitted") return stream::Isolation::read_uncommitted;
+  throw invalid_field("isolation", "must be read_committed or read_uncommitted");
+}
+
+stream::TopicPartition partition_in_path(const Exchange& exchange,
+                                         const stream::TopicMetadata& topic) {
+  const auto number = to_integer(exchange.variable("partition"));
+  if (!number) throw invalid_field("partition", "must be a whole number");
+  return {topic.name, existing_partition(topic, *number)};
+}
+
+// Moves cursors that are at the end back to the first record at or after `time`, if there is one.
+void seek_time(Exchange& exchange, const std::string& topic, std::int64_t time, Cursors at_end,
+               const std::function<void(Cursors)>& next) {
+  const auto missing = std::make_shared<std::size_t>(at_end.size());
+  const auto cursors = std::make_shared<Cursors>(std::move(at_end));
+  for (EventStream::Cursor& cursor : *cursors) {
+    const auto found = [&cursor, cursors, missing, next](const stream::OffsetResult& result) {
+      require_ok(result.status);
+      cursor.behind = result.offset >= 0 && result.offset < cursor.next;
+      if (cursor.behind) cursor.next = result.offset;
+      if (--*missing == 0) next(*cursors);
+    };
+    exchange.service().list_offset({{topic, cursor.partition}, time, isolation_of(exchange)},
+                                   exchange.then<stream::OffsetResult>(found));
+  }
+}
+
+// Finds where `from` is in each partition. An offset outside a partition becomes its start or end.
+void locate(Exchange& exchange, std::vector<stream::TopicPartition> partitions, From from,
+            const std::function<void(Cursors)>& next) {
+  using Described = std::vector<stream::PartitionDescription>;
+  const bool committed = isolation_of(exchange) == stream::Isolation::read_committed;
+  const auto described = [&exchange, from, committed, next](const Described& all) {
+    Cursors cursors;
+    for (const stream::PartitionDescription& one : all) {
+      require_ok(one.status);
+      const std::int64_t end = committed ? one.last_stable_offset : one.high_watermark;
+      std::int64_t offset = from.kind == From::Kind::offset ? std::min(from.value, end) : end;
+      if (from.kind == From::Kind::before_end) offset -= from.value;
+      offset = std::max(offset, one.log_start_offset);
+      cursors.push_back({one.id.partition, offset, offset < end});
+    }
+    if (from.kind != From::Kind::time) return next(std::move(cursors));
+    seek_time(exchange, all.front().id.topic, from.value, std::move(cursors), next);
+  };
+  exchange.service().describe_partitions(std::move(partitions), false,
+                                         exchange.then<Described>(described));
+}
+
+// An event's id is "PARTITION:NEXT_OFFSET" for each partition, separated by commas.
+std::map<std::int64_t, std::int64_t> parse_event_id(const std::string& id) {
+  std::map<std::int64_t, std::int64_t> offsets;
+  if (id.empty()) return offsets;
+  for (const std::string_view item : split_at(id, ',')) {
+    const std::vector<std::string_view> parts = split_at(item, ':');
+    const std::int64_t partition = to_integer(parts.front()).value_or(-1);
+    const std::int64_t offset = to_integer(parts.back()).value_or(-1);
+    if (parts.size() != 2 || partition < 0 || offset < 0)
+      throw invalid_field("Last-Event-ID", "must be the id of an event, such as 0:42");
+    offsets[partition] = offset;
+  }
+  return offsets;
+}
+
+void tail(Exchange& exchange, bool whole_topic) {
+  exchange.request_kind = stream::CompletedRequest::Kind::consume;
+  const stream::TopicPtr topic = exchange.find_topic(Operation::read, exchange.variable("topic"));
+  const auto resumed = parse_event_id(exchange.request.header("last-event-id").value_or(""));
+  const From from = parse_from(exchange.parameter("from").value_or("end"));
+  const auto located = [&exchange, topic, resumed, whole_topic](Cursors cursors) {
+    for (EventStream::Cursor& cursor : cursors)
+      if (const auto found = resumed.find(cursor.partition); found != resumed.end())
+        cursor = {cursor.partition, found->second, true};
+    exchange.respond(std::make_shared<EventStream>(
+        exchange.context(), EventStream::Setup{exchange.principal, topic, isolation_of(exchange),
+                                               whole_topic, std::move(cursors)}));
+  };
+  std::vector<stream::TopicPartition> partitions;
+  if (whole_topic) {
+    partitions = partitions_of(*topic);
+  } else {
+    partitions.push_back(partition_in_path(exchange, *topic));
+  }
+  // A partition that the id does not name was added since, and is read from its start.
+  locate(exchange, std::move(partitions), resumed.empty() ? from : From(), located);
+}
+
+void send_page(Exchange& exchange, const Page& page) {
+  require_ok(page.status);
+  std::string body = R"({"records":[)";
+  append_elements(body, page);
+  body += fmt::format("],\"next_offset\":{},\"start_offset\":{},\"end_offset\":{}}}\n",
+                      page.next_offset, page.start_offset, page.end_offset);
+  exchange.respond(Response{200, std::move(body)});
+}
+
+// A storage failure can hit some batches only. The reply then says which records are stored.
+void send_offsets(Exchange& exchange, const Append& append) {
+  Response response{200, "{"};
+  if (!append.status.ok()) {
+    const Failure failure(append.status);
+    response = {failure.status, to_line(failure.to_json())};
+    response.body.replace(response.body.size() - 2, 2, ",");  // reopens the object
+  }
+  response.body += R"("records":[)";
+  for (const Append::Stored& one : append.stored) {
+    if (!response.body.ends_with('[')) response.body += ',';
+    if (one.offset < 0) {
+      response.body += "null";
+    } else {
+      fmt::format_to(std::back_inserter(response.body), R"({{"partition":{},"offset":{}}})",
+                     one.partition, one.offset);
+    }
+  }
+  response.body += "]}\n";
+  exchange.respond(std::move(response));
+}
+
+}  // namespace
+
+void produce_records(Exchange& exchange) {
+  exchange.request_kind = stream::CompletedRequest::Kind::produce;
+  const std::string name = exchange.variable("topic");
+  authorize_append(exchange, name);
+  const auto append = std::make_shared<Append>();
+  append->partition = exchange.number("partition", 0, INT32_MAX);
+  append->ack = to_ack(exchange.parameter("ack"));
+  append->turn = exchange.context().next_turn++;
+  net::Worker& worker = *exchange.context().worker;
+  const auto opened = [&exchange, &worker, append](const stream::TopicPtr& topic) {
+    exchange.offload(
+        worker, [&exchange, append, topic] { append->prepare(exchange.service(), topic); },
+        [&exchange, append] {
+          append->send(exchange, [&exchange, append] { send_offsets(exchange, *append); });
+        });
+  };
+  // Parsing comes first, so that a malformed request creates no topic.
+  exchange.offload(
+      worker,
+      [body = std::move(exchange.request.body), append] {
+        append->records = parse_record_body(body);
+      },
+      [&exchange, name, opened] { open_topic(exchange, name, opened); });
+}
+
+void read_records(Exchange& exchange) {
+  exchange.request_kind = stream::CompletedRequest::Kind::consume;
+  const stream::TopicPtr topic = exchange.find_topic(Operation::read, exchange.variable("topic"));
+  PageRequest request;
+  request.from = partition_in_path(exchange, *topic);
+  request.isolation = isolation_of(exchange);
+  request.records_max =
+      static_cast<std::size_t>(exchange.number("max", 1, INT32_MAX).value_or(100));
+  auto located = [&exchange, request](const Cursors& cursors) mutable {
+    request.offset = cursors.front().next;
+    exchange.context().pages->read(
+        request,
+        exchange.then<PagePtr>([&exchange](const PagePtr& page) { send_page(exchange, *page); }));
+  };
+  locate(exchange, {request.from}, parse_from(exchange.parameter("from").value_or("start")),
+         located);
+}
+
+void tail_partition(Exchange& exchange) { tail(exchange, false); }
+
+void tail_topic(Exchange& exchange) { tail(exchange, true); }
+
+}  // namespace varve::inline v0::http

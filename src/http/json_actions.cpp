@@ -1,0 +1,223 @@
+#include "http/json_actions.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/core.h>
+#include <nlohmann/json.hpp>
+
+#include "http/append.hpp"
+#include "http/message.hpp"
+
+namespace varve::inline v0::http {
+namespace {
+
+constexpr std::size_t reply_bytes = 512 << 10;
+
+// Other clients may have stored anything in the header.
+Json metadata_of(const std::optional<Header>& header) {
+  if (!header || !header->value) return nullptr;
+  const std::string_view stored = text(*header->value);
+  if (!json_form::check_json(stored, {.depth = 32})) return json_form::json_of(stored);
+  return InputJson::parse(stored);
+}
+
+std::string format_message(const RecordView& record, std::int32_t partition) {
+  const std::optional<Header> level = record.headers.find("level");
+  return to_line({{"partition", partition},
+                  {"offset", record.offset.value},
+                  {"timestamp", record.timestamp.time_since_epoch().count()},
+                  {"level", level ? json_form::json_of(level->value) : Json()},
+                  {"message", json_form::json_of(record.value)},
+                  {"metadata", metadata_of(record.headers.find("metadata"))}});
+}
+
+// Collects the messages of a time range. Timestamps are in no order, so it reads each partition from
+// its first match to the end that it had when the request began.
+class RangeScan : public std::enable_shared_from_this<RangeScan> {
+ public:
+  RangeScan(JsonCall& call, const Fields& fields)
+      : call_(call),
+        start_(fields.integer("start_ts", 0, INT64_MAX).value_or(0)),
+        end_(fields.integer("end_ts", start_, INT64_MAX).value_or(INT64_MAX)),
+        left_(static_cast<std::size_t>(fields.integer("max", 1, INT32_MAX).value_or(1000))) {
+    const std::string cursor = fields.text("cursor").value_or("0:0");
+    const std::vector<std::string_view> parts = split_at(cursor, ':');
+    const std::int64_t partition = to_integer(parts.front()).value_or(-1);
+    offset_ = to_integer(parts.back()).value_or(-1);
+    if (parts.size() != 2 || partition < 0 || offset_ < 0)
+      throw invalid_field("cursor", "must be the cursor of the previous reply");
+    index_ = static_cast<std::size_t>(partition);
+  }
+
+  void start(const stream::TopicMetadata& topic) {
+    const auto described = [self = shared_from_this()](Partitions all) {
+      self->partitions_ = std::move(all);
+      self->open_partition();
+    };
+    call_.service().describe_partitions(partitions_of(topic), false,
+                                        call_.then<Partitions>(described));
+  }
+
+ private:
+  using Partitions = std::vector<stream::PartitionDescription>;
+
+  void open_partition() {
+    if (index_ >= partitions_.size() || start_ == end_) return finish("null");
+    const auto found = [self = shared_from_this()](const stream::OffsetResult& result) {
+      require_ok(result.status);
+      self->offset_ = result.offset < 0 ? INT64_MAX : std::max(self->offset_, result.offset);
+      self->read_page();
+    };
+    call_.service().list_offset({partitions_[index_].id, start_, stream::Isolation::read_committed},
+                                call_.then<stream::OffsetResult>(found));
+  }
+
+  void read_page() {
+    if (offset_ >= partitions_[index_].last_stable_offset) {
+      ++index_;
+      offset_ = 0;
+      return open_partition();
+    }
+    if (left_ == 0 || line_.size() >= reply_bytes)
+      return finish(fmt::format(R"("{}:{}")", index_, offset_));
+    PageRequest request{.from = partitions_[index_].id, .offset = offset_, .records_max = left_};
+    request.format = [from = start_, to = end_](const RecordView& record, std::int32_t partition) {
+      const std::int64_t time = record.timestamp.time_since_epoch().count();
+      return time >= from && time < to ? format_message(record, partition) : std::string();
+    };
+    const auto received = [self = shared_from_this()](const PagePtr& page) { self->add(*page); };
+    call_.context().pages->read(std::move(request), call_.then<PagePtr>(received));
+  }
+
+  void add(const Page& page) {
+    require_ok(page.status);
+    call_.hold_memory(page.lease.bytes());
+    append_elements(line_, page);
+    left_ -= page.entries.size();
+    offset_ = page.next_offset > offset_ ? page.next_offset : INT64_MAX;
+    read_page();
+  }
+
+  void finish(const std::string& cursor) {
+    call_.respond(200, std::move(line_) + R"(],"cursor":)" + cursor + "}\n");
+  }
+
+  JsonCall& call_;
+  const std::int64_t start_;
+  const std::int64_t end_;
+  std::size_t left_;
+  Partitions partitions_;
+  std::size_t index_ = 0;
+  std::int64_t offset_ = 0;
+  std::string line_ = R"({"status":"ok","messages":[)";
+};
+
+json_form::JsonRecord record_of_message(const Fields& fields) {
+  json_form::JsonRecord record;
+  record.value = fields.required_text("message");
+  record.key = fields.text("key");
+  if (const auto time = fields.integer("timestamp", 0, INT64_MAX))
+    record.timestamp = Timestamp(stream::Millis(*time));
+  if (auto level = fields.text("level")) record.headers.push_back({"level", std::move(level)});
+  if (const InputJson* const metadata = fields.find("metadata"))
+    record.headers.push_back({"metadata", metadata->dump()});
+  return record;
+}
+
+}  // namespace
+
+JsonCall::JsonCall(Context& shared, auth::Principal who, std::uint32_t turn,
+                   std::function<void()> wake)
+    : Call(shared, std::move(who)), turn_(turn), wake_(std::move(wake)) {}
+
+void JsonCall::parse(std::string_view line, const std::string& default_topic) {
+  request_bytes = line.size() + 1;
+  // A web page can make a browser post lines of JSON to any port.
+  closes = line.find(" HTTP/1.") != std::string_view::npos && line[0] >= 'A' && line[0] <= 'Z';
+  if (closes) throw Failure(400, "invalid_json", "this port does not speak HTTP");
+  spend_rate();
+  hold_memory(line.size());
+  request_ = std::make_shared<const InputJson>(parse_input(without_bom(line)));
+  const Fields fields(*request_);
+  const std::string action = fields.required_text("action");
+  for (const std::string_view known : {"write", "read", "login"})
+    if (action == known) name = known;
+  if (name != action || name == "unknown")
+    throw invalid_field("action", "must be write, read or login");
+  topic_name = fields.text("topic").value_or(default_topic);
+  traceparent = fields.text("traceparent").value_or("");
+  if (name == "write") request_kind = stream::CompletedRequest::Kind::produce;
+  if (name == "read") request_kind = stream::CompletedRequest::Kind::consume;
+  runs_alone = name != "write" || !service().topic(topic_name);
+}
+
+void JsonCall::run() {
+  const Fields fields(*request_);
+  if (name == "login") return log_in_with(fields);
+  if (context().security.needs_login(principal))
+    throw Failure(401, "unauthenticated",
+                  R"(begin with {"action":"login","user":"...","password":"..."})");
+  if (name == "write") return write(fields);
+  read(fields);
+}
+
+void JsonCall::respond(unsigned status, std::string line) {
+  if (is_finished()) return;
+  reply = std::move(line);
+  finish(status, reply.size());
+  wake_();
+}
+
+void JsonCall::fail(const Failure& failure) {
+  closes = closes || failure.status == 401;
+  respond(failure.status, to_line({{"status", "error"}, {"error", failure.to_json()["error"]}}));
+}
+
+void JsonCall::log_in_with(const Fields& fields) {
+  fields.allow_only({"action", "user", "password"});
+  if (!context().security.needs_login(principal))
+    throw invalid_field("action", "cannot be login: this connection needs none");
+  log_in(fields.required_text("user"), fields.required_text("password"), [this] {
+    respond(200, to_line({{"status", "ok"}, {"principal", principal.to_text()}}));
+  });
+}
+
+void JsonCall::write(const Fields& fields) {
+  fields.allow_only({"action", "topic", "message", "level", "timestamp", "metadata", "key", "ack",
+                     "traceparent"});
+  const auto append = std::make_shared<Append>();
+  append->records.push_back(record_of_message(fields));
+  append->ack = to_ack(fields.text("ack"));
+  append->turn = turn_;
+  open_topic(*this, topic_name, [this, append](const stream::TopicPtr& topic) {
+    try {
+      append->prepare(service(), topic);
+    } catch (Failure& failure) {
+      failure.field = failure.code == "invalid_timestamp" ? "timestamp"
+                      : failure.code == "invalid_record"  ? "key"
+                                                          : "message";
+      throw;
+    }
+    append->send(*this, [this, append] {
+      require_ok(append->status);
+      const Append::Stored& stored = append->stored.front();
+      respond(200, to_line({{"status", "ok"},
+                            {"topic", topic_name},
+                            {"partition", stored.partition},
+                            {"offset", stored.offset},
+                            {"timestamp", stored.timestamp}}));
+    });
+  });
+}
+
+void JsonCall::read(const Fields& fields) {
+  fields.allow_only({"action", "topic", "start_ts", "end_ts", "max", "cursor", "traceparent"});
+  const auto scan = std::make_shared<RangeScan>(*this, fields);
+  authorize(Operation::read, ResourceType::topic, topic_name);
+  // The default topic does not exist until the first write.
+  if (fields.find("topic") == nullptr && !service().topic(topic_name)) return scan->start({});
+  scan->start(*find_topic(Operation::read, topic_name));
+}
+
+}  // namespace varve::inline v0::http

@@ -1,0 +1,41 @@
+// JsonCall: one line of the JSON protocol and its reply.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "http/call.hpp"
+#include "http/fields.hpp"
+
+namespace varve::inline v0::http {
+
+class JsonCall final : public Call {
+ public:
+  // `wake` is called when there is a `reply`. `turn` chooses the partition of writes.
+  JsonCall(Context& shared, auth::Principal who, std::uint32_t turn, std::function<void()> wake);
+
+  // Every request starts here. Both throw a Failure.
+  void parse(std::string_view line, const std::string& default_topic);
+  void run();
+
+  void respond(unsigned status, std::string line);
+  void fail(const Failure& failure) override;
+
+  // Writes to existing topics overlap, so that they share flushes. All else runs alone.
+  bool runs_alone = false;
+  bool closes = false;  // the connection, after the reply
+  std::string reply{};
+
+ private:
+  void log_in_with(const Fields& fields);
+  void write(const Fields& fields);
+  void read(const Fields& fields);
+
+  const std::uint32_t turn_;
+  const std::function<void()> wake_;
+  std::shared_ptr<const InputJson> request_;
+};
+
+}  // namespace varve::inline v0::http

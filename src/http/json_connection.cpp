@@ -1,0 +1,107 @@
+#include "http/json_connection.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/core.h>
+
+namespace varve::inline v0::http {
+namespace {
+
+constexpr std::size_t running_calls_max = 256;
+constexpr std::size_t unsent_bytes_max = 64 << 10;
+constexpr std::size_t login_line_bytes_max = 8 << 10;
+constexpr std::size_t line_read_bytes = 16 << 10;
+
+}  // namespace
+
+JsonConnection::JsonConnection(Context& context, std::shared_ptr<net::Stream> socket,
+                               std::string default_topic)
+    : Connection(context, std::move(socket)),
+      default_topic_(std::move(default_topic)),
+      turn_(context.next_turn++),
+      line_lease_(context.request_memory) {}
+
+void JsonConnection::advance() {
+  for (send_replies(); !closing_; send_replies()) {
+    if (waiting_) {
+      if (waiting_->runs_alone && !running_.empty()) return;
+      const auto call = running_.emplace_back(std::exchange(waiting_, nullptr));
+      call->step([&] { call->run(); });
+    } else if (!can_take_line()) {
+      return;
+    } else if (!take_line()) {
+      return await_input();
+    }
+  }
+}
+
+void JsonConnection::send_replies() {
+  while (!closing_ && !running_.empty() && running_.front()->is_finished()) {
+    const std::shared_ptr<JsonCall> call = std::move(running_.front());
+    running_.pop_front();
+    principal_ = call->principal;
+    send(std::move(call->reply));
+    closing_ = call->closes;
+    if (closing_) socket_->close_after_writes("");
+  }
+  if (!context_.security.needs_login(principal_)) socket_->trust();
+}
+
+bool JsonConnection::can_take_line() const {
+  if (context_.stopping || socket_->queued_bytes() > unsent_bytes_max) return false;
+  return running_.empty() || (running_.size() < running_calls_max && !running_.back()->runs_alone &&
+                              !running_.back()->closes);
+}
+
+bool JsonConnection::take_line() {
+  const std::size_t end = input_.find('\n', searched_);
+  searched_ = std::min(end, input_.size());
+  const auto line = std::string_view(input_).substr(line_begin_, searched_ - line_begin_);
+  if (!check_line(line.size())) return true;
+  if (end == std::string::npos) return false;
+  line_begin_ = ++searched_;
+  line_lease_.reset();
+  receiving_ = false;
+  if (line.find_first_not_of(" \t\r") == std::string_view::npos) return true;
+  socket_->clear_deadline();
+  waiting_ = make_call();
+  waiting_->step([&] { waiting_->parse(line, default_topic_); });
+  return true;
+}
+
+// The rest of a refused line must not be taken for a request, so the connection closes.
+bool JsonConnection::check_line(std::size_t size) {
+  const std::size_t limit = context_.security.needs_login(principal_)
+                                ? login_line_bytes_max
+                                : context_.limits.request_bytes_max;
+  try {
+    if (size > limit)
+      throw Failure(413, "request_too_large", fmt::format("a line may have {} bytes", limit));
+    lease_or_refuse(line_lease_, *context_.request_memory, size - line_lease_.bytes());
+    return true;
+  } catch (const Failure& failure) {
+    waiting_ = make_call();
+    waiting_->closes = true;
+    waiting_->fail(failure);
+    return false;
+  }
+}
+
+void JsonConnection::await_input() {
+  if (is_busy()) return;
+  searched_ -= line_begin_;
+  input_.erase(0, std::exchange(line_begin_, 0));
+  if (input_.empty()) {
+    socket_->set_deadline(context_.limits.idle_timeout, "idle");
+  } else if (!std::exchange(receiving_, true)) {
+    socket_->set_deadline(context_.limits.transfer_timeout, "the line took too long");
+  }
+  read_more(line_read_bytes);
+}
+
+std::shared_ptr<JsonCall> JsonConnection::make_call() {
+  return std::make_shared<JsonCall>(context_, principal_, turn_, waker());
+}
+
+}  // namespace varve::inline v0::http

@@ -1,0 +1,38 @@
+#include "varve/http/json_server.hpp"
+
+#include <utility>
+
+#include "http/gateway.hpp"
+#include "http/json_connection.hpp"
+
+namespace varve::inline v0::http {
+
+struct JsonServer::Impl {
+  Impl(Context settings, const JsonServerOptions& options)
+      : gateway(std::move(settings), [topic = options.topic](Context& context, const auto& socket) {
+          return std::make_shared<JsonConnection>(context, socket, topic);
+        }) {}
+
+  Gateway gateway;
+};
+
+Result<JsonServer> JsonServer::start(stream::Broker& broker, JsonServerOptions options) {
+  if (const stream::Status valid = stream::check_topic_name(options.topic); !valid.ok())
+    return Error(Errc::invalid_argument, "the default topic: " + valid.message);
+  auto impl = start_gateway<Impl>(broker, "json-tcp", options);
+  if (!impl) return impl.error();
+  return JsonServer(*std::move(impl));
+}
+
+JsonServer::JsonServer(std::unique_ptr<Impl> impl) noexcept : impl_(std::move(impl)) {}
+JsonServer::JsonServer(JsonServer&&) noexcept = default;
+JsonServer& JsonServer::operator=(JsonServer&&) noexcept = default;
+JsonServer::~JsonServer() = default;
+
+void JsonServer::stop() noexcept {
+  if (impl_) impl_->gateway.stop();
+}
+
+const std::string& JsonServer::address() const noexcept { return impl_->gateway.address(); }
+
+}  // namespace varve::inline v0::http

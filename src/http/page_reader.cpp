@@ -1,0 +1,127 @@
+#include "http/page_reader.hpp"
+
+#include <utility>
+
+#include <nlohmann/json.hpp>
+
+#include "http/failure.hpp"
+#include "stream/records.hpp"
+#include "varve/detail/base/guard.hpp"
+
+namespace varve::inline v0::http {
+namespace {
+
+constexpr std::size_t running_reads_max = 4;
+constexpr std::size_t page_bytes = 512 << 10;
+constexpr std::size_t small_page_bytes = 32 << 10;
+// Also how long the fetch of a client that has left stays in the broker.
+constexpr std::chrono::seconds tail_wait{10};
+
+void fill_page(Page& page, const PageRequest& request, stream::FetchedPartition fetched,
+               std::size_t bytes_max) {
+  page.status = std::move(fetched.status);
+  page.next_offset = request.offset;
+  page.start_offset = fetched.log_start_offset;
+  page.end_offset = request.isolation == stream::Isolation::read_committed
+                        ? fetched.last_stable_offset
+                        : fetched.high_watermark;
+  stream::FetchedRecords records(std::move(fetched), request.offset);
+  while (page.entries.size() < request.records_max && page.lease.bytes() < bytes_max) {
+    const auto next = records.next();
+    if (!next.has_value()) {
+      // The records before the damage are delivered first.
+      if (page.entries.empty()) page.status = stream::to_status(next.error());
+      return;
+    }
+    page.next_offset = records.next_offset();
+    const std::optional<RecordView>& record = *next;
+    if (!record) return;
+    std::string formatted = request.format(*record, request.from.partition);
+    if (formatted.empty()) continue;
+    formatted.shrink_to_fit();
+    page.lease.add(formatted.size() + 2 * sizeof(Page::Entry));
+    page.entries.push_back({static_cast<std::int64_t>(record->offset.value), std::move(formatted)});
+  }
+}
+
+PagePtr make_page(const PageRequest& request, stream::FetchedPartition fetched,
+                  const std::shared_ptr<net::MemoryPool>& memory) {
+  const auto page = std::make_shared<Page>(memory);
+  const std::size_t limit = memory->used() < memory->limit() / 2 ? page_bytes : small_page_bytes;
+  if (!detail::guarded([&] { fill_page(*page, request, std::move(fetched), limit); }))
+    page->status = {stream::Errc::unknown_server_error, "out of memory"};
+  return page;
+}
+
+}  // namespace
+
+void append_elements(std::string& array, const Page& page) {
+  for (const Page::Entry& entry : page.entries) {
+    if (!array.ends_with('[')) array += ',';
+    array.append(entry.text, 0, entry.text.size() - 1);
+  }
+}
+
+std::string format_record(const RecordView& record, std::int32_t partition) {
+  Json json = json_form::json_of(record);
+  json["partition"] = partition;
+  return to_line(json);
+}
+
+PageReader::PageReader(stream::Service& service, std::shared_ptr<net::Mailbox> mailbox,
+                       std::shared_ptr<net::MemoryPool> memory)
+    : service_(service), mailbox_(std::move(mailbox)), memory_(std::move(memory)) {}
+
+void PageReader::read(PageRequest request, Done done) {
+  queue_.push_back(std::make_shared<Read>(Read{std::move(request), std::move(done)}));
+  resume();
+}
+
+void PageReader::read_shared(const stream::Uuid& topic, PageRequest request, Done done) {
+  const Position position{topic, request.from.partition, request.offset, request.isolation,
+                          request.wait};
+  std::vector<Done>& waiting = shared_[position];
+  waiting.push_back(std::move(done));
+  if (waiting.size() > 1) return;
+  read(std::move(request), [this, position](const PagePtr& page) {
+    const auto served = shared_.extract(position);
+    for (const Done& one : served.mapped()) one(page);
+  });
+}
+
+void PageReader::resume() {
+  while (!queue_.empty() && running_ < running_reads_max && !memory_->exhausted()) {
+    start(queue_.front());
+    queue_.pop_front();
+  }
+}
+
+// The broker may call back after the server is gone. The mailbox is closed then.
+void PageReader::start(const std::shared_ptr<Read>& read) {
+  const PageRequest& request = read->request;
+  const auto format = [this, read](stream::FetchedPartition fetched) {
+    worker_.run(this, [this, read, fetched = std::move(fetched)]() mutable {
+      detail::guarded([&] {
+        const PagePtr page = make_page(read->request, std::move(fetched), memory_);
+        mailbox_->post([this, read, page] { finish(*read, page); });
+      });
+    });
+  };
+  service_.fetch({.partitions = {{request.from, request.offset, page_bytes}},
+                  .isolation = request.isolation,
+                  .wait = request.wait ? tail_wait : stream::Millis(0)},
+                 [mailbox = mailbox_, format](stream::FetchResult result) {
+                   mailbox->post([format, fetched = std::move(result.front())]() mutable {
+                     format(std::move(fetched));
+                   });
+                 });
+  if (!request.wait) ++running_;
+}
+
+void PageReader::finish(const Read& read, const PagePtr& page) {
+  if (!read.request.wait) --running_;
+  read.done(page);
+  resume();
+}
+
+}  // namespace varve::inline v0::http

@@ -1,0 +1,18 @@
+// The body of a produce request.
+#pragma once
+
+#include <cstddef>
+#include <string_view>
+#include <vector>
+
+#include "json/record_json.hpp"
+
+namespace varve::inline v0::http {
+
+inline constexpr std::size_t request_records_max = 100'000;
+
+// Parses an array of records, or records separated by white space, as in JSON Lines. Throws a
+// Failure that names the record.
+std::vector<json_form::JsonRecord> parse_record_body(std::string_view body);
+
+}  // namespace varve::inline v0::http

@@ -1,0 +1,104 @@
+#include "http/routes.hpp"
+
+#include <algorithm>
+
+#include <fmt/core.h>
+
+#include "http/handlers/handlers.hpp"
+
+namespace varve::inline v0::http {
+namespace {
+
+constexpr Route route_table[] = {
+    {"POST", "/v1/topics/{topic}/records", "produce_records", produce_records, "partition,ack"},
+    {"GET", "/v1/topics/{topic}/partitions/{partition}/records", "read_records", read_records,
+     "from,max,isolation"},
+    {"GET", "/v1/topics/{topic}/partitions/{partition}/events", "tail_partition", tail_partition,
+     "from,isolation"},
+    {"GET", "/v1/topics/{topic}/events", "tail_topic", tail_topic, "from,isolation"},
+    {"GET", "/v1/topics", "list_topics", list_topics},
+    {"POST", "/v1/topics", "create_topic", create_topic},
+    {"GET", "/v1/topics/{topic}", "get_topic", get_topic},
+    {"DELETE", "/v1/topics/{topic}", "delete_topic", delete_topic},
+    {"GET", "/v1/groups", "list_groups", list_groups},
+    {"GET", "/v1/groups/{group}", "get_group", get_group},
+    {"DELETE", "/v1/groups/{group}", "delete_group", delete_group},
+    {"GET", "/v1/groups/{group}/offsets", "get_offsets", get_offsets},
+    {"POST", "/v1/groups/{group}/offsets", "commit_offsets", commit_offsets},
+    {"GET", "/v1/broker", "get_broker", get_broker},
+    {"GET", "/v1/openapi.json", "get_openapi", get_openapi},
+    {"GET", "/healthz", "get_health", get_health, "", true},
+    {"GET", "/readyz", "get_readiness", get_readiness, "", true},
+    {"GET", "/metrics", "get_metrics", get_metrics},
+    {"GET", "/", "get_console", get_console},
+    {"GET", "/console/{file}", "get_console_file", get_console_file},
+};
+
+std::optional<NamedValues> match_path(std::string_view pattern,
+                                      const std::vector<std::string_view>& segments) {
+  const std::vector<std::string_view> wanted = split_at(pattern, '/');
+  if (wanted.size() != segments.size()) return std::nullopt;
+  NamedValues variables;
+  for (std::size_t i = 0; i < wanted.size(); ++i) {
+    if (wanted[i].starts_with('{') && !segments[i].empty()) {
+      variables.emplace_back(wanted[i].substr(1, wanted[i].size() - 2),
+                             percent_decoded(segments[i]));
+    } else if (wanted[i] != segments[i]) {
+      return std::nullopt;
+    }
+  }
+  return variables;
+}
+
+// A mistyped parameter must not silently select the default. An empty one does select it.
+NamedValues parse_query(const Route& route, std::string_view query) {
+  const std::vector<std::string_view> known = split_at(route.parameters, ',');
+  NamedValues values;
+  for (const std::string_view item : split_at(query, '&')) {
+    if (item.empty()) continue;
+    const std::size_t equals = std::min(item.find('='), item.size());
+    const std::string key = percent_decoded(item.substr(0, equals));
+    if (std::find(known.begin(), known.end(), key) == known.end())
+      throw invalid_field(key, fmt::format("is not a parameter of this route, which has {}",
+                                           route.parameters.empty() ? "none" : route.parameters));
+    if (find_value(values, key)) throw invalid_field(key, "occurs twice");
+    if (equals + 1 < item.size())
+      values.emplace_back(key, percent_decoded(item.substr(equals + 1)));
+  }
+  return values;
+}
+
+}  // namespace
+
+std::span<const Route> routes() { return route_table; }
+
+const Route& match_route(Exchange& exchange) {
+  const std::string_view target = exchange.request.target;
+  const std::size_t mark = std::min(target.find('?'), target.size());
+  std::string_view path = target.substr(0, mark);
+  if (path.size() > 1 && path.ends_with('/')) path.remove_suffix(1);
+  const std::vector<std::string_view> segments = split_at(path, '/');
+  const std::string method = exchange.request.method == "HEAD" ? "GET" : exchange.request.method;
+  std::string allowed;
+  for (const Route& route : routes()) {
+    auto variables = match_path(route.path, segments);
+    if (!variables) continue;
+    if (route.method != method) {
+      allowed += fmt::format("{}{}", allowed.empty() ? "" : ", ", route.method);
+      continue;
+    }
+    exchange.name = route.name;
+    exchange.handler = route.handler;
+    exchange.variables = *std::move(variables);
+    if (path.starts_with("/v1/") && mark < target.size())
+      exchange.query = parse_query(route, target.substr(mark + 1));
+    return route;
+  }
+  if (allowed.empty())
+    throw Failure(404, "unknown_route",
+                  fmt::format("there is no route {}; see /v1/openapi.json", in_quotes(path)));
+  exchange.response_headers.emplace_back("Allow", allowed);
+  throw Failure(405, "method_not_allowed", "this route supports " + allowed);
+}
+
+}  // namespace varve::inline v0::http

@@ -1,0 +1,169 @@
+"""The routes, with valid requests."""
+
+import json
+import re
+import subprocess
+import unittest
+
+import confluent_kafka as confluent
+from common import OPENAPI, ROOT, GatewayTest, lines
+from varve_server import TIMEOUT, wait_until
+
+
+class Api(GatewayTest):
+    def setUp(self):
+        self.serve()
+
+    def consumer(self, group):
+        consumer = confluent.Consumer({"bootstrap.servers": self.server.address, "group.id": group,
+                                       "auto.offset.reset": "earliest", "client.id": "tester",
+                                       "enable.auto.commit": False, "fetch.wait.max.ms": 50})
+        self.addCleanup(consumer.close)
+        return consumer
+
+    def test_the_commands_of_the_guide(self):
+        guide = (ROOT / "docs/guide/http.md").read_text()
+        commands = re.findall(r"^((?:curl|echo) .*)\n((?:#.*\n)+)", guide, re.MULTILINE)
+        self.assertEqual(len(commands), 5)
+        for command, shown in commands:
+            expected = re.sub(r"^# ?", "", shown, flags=re.MULTILINE)
+            command = command.replace("curl", "exec curl -s --noproxy '*'")
+            command = command.replace("localhost:8080", self.server.addresses["http"])
+            command = command.replace("localhost 9090",
+                                      self.server.addresses["json-tcp"].replace(":", " "))
+            with subprocess.Popen(command, shell=True, stdout=subprocess.PIPE, text=True) as client:
+                printed = "".join(client.stdout.readline() for _ in expected.splitlines())
+                if "/events" in command:
+                    client.terminate()
+            self.assertRegex(printed, "^" + ".*".join(map(re.escape, expected.split("..."))) + "$")
+
+    def test_body_forms(self):
+        for body in [b'\xef\xbb\xbf{\n  "value": "a}\\"{"\n}\n',
+                     b' [{"value":"b"} , {"value":null}] ',
+                     b"[]", b'{"value":"c"}\r\n\r\n{"value":"d"}', iter([b'{"val', b'ue":"e"}'])]:
+            self.call("POST", "/v1/topics/t/records", body)
+        self.assertEqual(self.values("t"), ['a}"{', "b", None, "c", "d", "e"])
+        self.call("POST", "/v1/topics/copy/records", self.page("t")["records"])
+        self.assertEqual(self.page("copy"), self.page("t"))
+
+    def test_pipelining_head_and_continue(self):
+        replies = self.raw(b'POST /v1/topics/t/records HTTP/1.1\r\nContent-Length: 13\r\n\r\n'
+                           b'{"value":"a"}HEAD / HTTP/1.1\r\n\r\nGET /healthz HTTP/1.0\r\n\r\n')
+        self.assertEqual(replies.count(b"HTTP/1.1 200 OK"), 3)
+        self.assertNotIn(b"<html", replies)
+        connection = self.connect()
+        connection.sendall(b"POST /v1/topics/t/records HTTP/1.1\r\nContent-Length: 13\r\n"
+                           b"Expect: 100-continue\r\n\r\n")
+        self.assertEqual(connection.recv(100), b"HTTP/1.1 100 Continue\r\n\r\n")
+        connection.sendall(b'{"value":"b"}')
+        self.assertIn(b"200 OK", connection.recv(1000))
+
+    def test_a_large_body_is_split_and_survives_a_kill(self):
+        values = [f"{n:05}" * 2000 for n in range(150)]
+        self.assertEqual([one["offset"] for one in self.produce("t", values)], list(range(150)))
+        self.server.kill()
+        self.server.start()
+        read, pages = [], 0
+        while len(read) < len(values):
+            read += self.values("t", f"from={len(read)}&max=1000")
+            pages += 1
+        self.assertEqual(read, values)
+        self.assertGreater(pages, 2)
+
+    def test_from(self):
+        self.call("POST", "/v1/topics/t/records",
+                  lines({"value": str(n), "timestamp": n * 1000} for n in range(5)))
+        for start, expected in [("start", "01234"), ("end", ""), ("3", "34"), ("99", ""),
+                                ("-2", "34"), ("-99", "01234"), ("@1001", "234"), ("@9999", ""),
+                                ("%401970-01-01T01:00:03+01:00", "34"), ("1&max=2", "12")]:
+            self.assertEqual("".join(self.values("t", "from=" + start)), expected, start)
+        page = self.page("t", "from=1&max=2")
+        self.assertEqual((page["start_offset"], page["next_offset"], page["end_offset"]), (0, 3, 5))
+
+    def test_topics(self):
+        self.create("t", 3, {"retention.ms": 60000})
+        self.refused(409, "topic_already_exists", "POST", "/v1/topics", {"name": "t"})
+        self.produce("t", "ab", 2)
+        [listed] = self.call("GET", "/v1/topics")["topics"]
+        self.assertEqual((listed["partition_count"], listed["record_count"]), (3, 2))
+        topic = self.call("GET", "/v1/topics/t")
+        self.assertEqual([one["end_offset"] for one in topic["partitions"]], [0, 0, 2])
+        self.assertEqual([(c["name"], c["value"]) for c in topic["config"] if not c["is_default"]],
+                         [("retention.ms", "60000")])
+        self.call("DELETE", "/v1/topics/t", status=204)
+        self.refused(404, "unknown_topic", "GET", "/v1/topics/t")
+
+    def test_groups_are_shared_with_kafka(self):
+        self.produce("t", "abc")
+        path = "/v1/groups/a%2Fb%20%C3%A9"
+        commit = {"offsets": [{"topic": "t", "partition": 0, "offset": 1, "metadata": "m"}]}
+        self.refused(404, "unknown_group", "GET", path)
+        self.call("POST", path + "/offsets", commit, status=204)
+        self.assertEqual(self.call("GET", path + "/offsets"), commit)
+        self.assertEqual(self.call("GET", "/v1/groups")["groups"],
+                         [{"name": "a/b é", "state": "Empty", "member_count": 0, "lag": 2}])
+        consumer = self.consumer("a/b é")
+        consumer.subscribe(["t"])
+        self.assertEqual(consumer.poll(TIMEOUT).value(), b"b")
+        [member] = self.call("GET", path)["members"]
+        self.assertEqual((member["client_id"], member["assignment"]),
+                         ("tester", [{"topic": "t", "partition": 0}]))
+        self.refused(409, "non_empty_group", "POST", path + "/offsets", commit)
+        self.refused(409, "non_empty_group", "DELETE", path)
+        consumer.unsubscribe()
+        wait_until(lambda: consumer.poll(0) or not self.call("GET", path)["members"], "leaving")
+        wait_until(lambda: self.call("GET", path)["state"] == "Empty", "an empty group")
+        self.call("DELETE", path, status=204)
+        self.assertEqual(self.call("GET", "/v1/groups"), {"groups": []})
+
+    def test_round_trip_with_kafka(self):
+        self.create("t", 7)
+        record = {"key": {"base64": "/wA="}, "value": "é\0",
+                  "timestamp": "2024-02-29T12:30:00.250Z",
+                  "headers": [{"name": "a", "value": {"base64": "gA=="}},
+                              {"name": "a", "value": None}]}
+        native = (b"\xff\0", "é\0".encode(), 1709209800250, [("a", b"\x80"), ("a", None)])
+        [written] = self.call("POST", "/v1/topics/t/records", record)["records"]
+        consumer = self.consumer("g")
+        consumer.assign([confluent.TopicPartition("t", written["partition"], 0)])
+        got = consumer.poll(TIMEOUT)
+        self.assertEqual((got.key(), got.value(), got.timestamp()[1], got.headers()), native)
+
+        producer = confluent.Producer({"bootstrap.servers": self.server.address,
+                                       "partitioner": "murmur2", "compression.type": "zstd"})
+        producer.produce("t", key=native[0], value=native[1], timestamp=native[2],
+                         headers=native[3])
+        self.assertEqual(producer.flush(TIMEOUT), 0)
+        read = self.page("t", partition=written["partition"])["records"]
+        self.assertEqual([{key: one[key] for key in record} for one in read], [record, record])
+
+    def test_aborted_records_are_hidden(self):
+        producer = confluent.Producer({"bootstrap.servers": self.server.address,
+                                       "transactional.id": "x"})
+        self.create("t")
+        events = self.tail("t/events")
+        producer.init_transactions(TIMEOUT)
+        for value, end in [("no", producer.abort_transaction),
+                           ("yes", producer.commit_transaction)]:
+            producer.begin_transaction()
+            producer.produce("t", value)
+            producer.flush(TIMEOUT)
+            end(TIMEOUT)
+        self.assertEqual(events.values(1), ["yes"])
+        self.assertEqual(self.values("t"), ["yes"])
+        self.assertEqual(self.values("t", "isolation=read_uncommitted"), ["no", "yes"])
+
+    def test_console_and_status_routes(self):
+        console = ROOT / "src/http/console"
+        self.assertEqual(self.call("GET", "/"), (console / "index.html").read_bytes())
+        for file in [*console.glob("*.js"), *console.glob("*.css"), *console.glob("*.svg")]:
+            self.assertEqual(self.call("GET", "/console/" + file.name), file.read_bytes())
+        self.assertIn("javascript", self.open("GET", "/console/main.js").getheader("Content-Type"))
+        self.refused(404, "unknown_route", "GET", "/console/..%2Fopenapi.json")
+        self.assertEqual(json.dumps(self.call("GET", "/v1/openapi.json")), json.dumps(OPENAPI))
+        self.assertEqual(self.call("GET", "/v1/broker")["principal"], "User:ANONYMOUS")
+        self.assertEqual(self.call("GET", "/readyz"), self.call("GET", "/healthz"))
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,109 @@
+"""Server-sent events: resuming, failures, many clients and slow clients."""
+
+import resource
+import unittest
+
+from common import GatewayTest, lines
+from kafka import KafkaAdminClient
+from kafka.admin import NewPartitions
+from varve_server import wait_until
+
+
+class Tailing(GatewayTest):
+    def test_resuming_after_every_event(self):
+        self.serve()
+        self.create("t", 3)
+        self.produce("t", ["old"])
+        last_id = self.tail("t/events").last_id
+        self.assertEqual(last_id, "0:1,1:0,2:0")
+        for partition, values in enumerate(["abc", "de", "f"]):
+            self.produce("t", values, partition)
+        self.server.stop()
+        self.server.start()
+        seen = []
+        for _ in range(6):
+            events = self.tail("t/events?from=start", {"Last-Event-ID": last_id})
+            seen += events.values(1)
+            last_id = events.last_id
+        self.assertEqual((sorted(seen), last_id), (list("abcdef"), "0:4,1:2,2:1"))
+        self.assertEqual(self.tail("t/partitions/1/events?from=-1").values(1), ["e"])
+
+    def test_backlog_then_live_records_in_order(self):
+        self.serve()
+        self.create("t", 3)
+        written = [[], [], []]
+
+        def write(size):
+            for partition, values in enumerate(written):
+                more = [f"{partition} {len(values) + n}\n" * size for n in range(30)]
+                self.produce("t", more, partition)
+                values += more
+
+        write(4000)
+        events = self.tail("t/events?from=start")
+        write(1)
+        write(10)
+        read = [[], [], []]
+        for _ in range(270):
+            record = events.next()
+            read[record["partition"]].append(record["value"])
+        self.assertEqual(read, written)
+
+    def test_new_partitions_are_followed(self):
+        self.serve()
+        self.create("t")
+        events = self.tail("t/events")
+        admin = KafkaAdminClient(bootstrap_servers=self.server.address)
+        self.addCleanup(admin.close)
+        admin.create_partitions({"t": NewPartitions(2)})
+        self.produce("t", "b", 1)
+        self.produce("t", "a", 0)
+        self.assertEqual(sorted(events.values(2)), ["a", "b"])
+
+    def test_failures_and_stopping_end_the_stream(self):
+        self.serve()
+        self.create("t")
+        self.create("u")
+        ahead = self.tail("t/events", {"Last-Event-ID": "0:5"})
+        self.assertEqual(ahead.next()["error"]["code"], "offset_out_of_range")
+        deleted, stopped = self.tail("t/events"), self.tail("u/events")
+        self.call("DELETE", "/v1/topics/t", status=204)
+        self.assertEqual(deleted.next()["error"]["code"], "unknown_topic")
+        self.assertRaises(EOFError, deleted.next)
+        self.server.stop()
+        self.assertRaises(EOFError, stopped.next)
+
+    def test_a_thousand_clients(self):
+        _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
+        resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+        self.serve()
+        self.produce("t", ["first"])
+        threads, memory = self.usage()
+        clients = [self.tail("t/events") for _ in range(1000)]
+        values = ["a", "b" * 50_000, "c"]
+        for value in values:
+            self.produce("t", [value])
+        for events in clients:
+            self.assertEqual(events.values(3), values)
+        threads_after, memory_after = self.usage()
+        print(f"\n1,000 clients: {threads} -> {threads_after} threads, "
+              f"{memory:.1f} -> {memory_after:.1f} MiB")
+        self.assertLessEqual(threads_after, threads)
+        self.assertTrue(memory_after - memory < 64 or self.uses_sanitizer())
+
+    def test_slow_readers_cost_bounded_memory(self):
+        self.serve({"http.response_memory_bytes": "1MiB"})
+        self.create("t")
+        # More than the kernel's socket buffers take.
+        values = [f"{n:02}" * 100_000 for n in range(30)]
+        self.call("POST", "/v1/topics/t/records", lines({"value": value} for value in values))
+        _, memory = self.usage()
+        for offset in range(8):
+            self.tail(f"t/events?from={offset}", receive_buffer=4096)
+        wait_until(lambda: self.server.events("http_connection_dropped"), "a stalled reader")
+        self.assertTrue(self.usage()[1] - memory < 24 or self.uses_sanitizer())
+        self.assertEqual(self.values("t", "from=29"), values[-1:])
+
+
+if __name__ == "__main__":
+    unittest.main()
