@@ -35,7 +35,7 @@ struct MockRequest {
 };
 
 struct MockResponse {
-  enum class Fault { none, drop, cut, stall };
+  enum class Fault { none, drop, cut, cut_headers, stall };
   int status = 200;
   std::string body{};
   std::string headers{};  // lines that end in CRLF
@@ -158,8 +158,9 @@ class MockServer {
           fmt::format("HTTP/1.1 {} X\r\nContent-Length: {}\r\n{}\r\n{}", response.status,
                       response.body.size(), response.headers, response.body);
       if (response.fault == Fault::cut) all.resize(all.size() - response.body.size() / 2);
+      if (response.fault == Fault::cut_headers) all.resize(all.find('\n') + 1);
       send_all(peer, all);
-      if (response.fault == Fault::cut) break;
+      if (response.fault != Fault::none) break;
     }
     ::shutdown(peer, SHUT_RDWR);
   }

@@ -81,6 +81,18 @@ TEST_CASE("store: throttling, server errors and broken connections are retried",
   CHECK(server.requests().size() == before + 4);
 }
 
+TEST_CASE("store: half a response is neither an empty object nor a missing bucket", "[tier]") {
+  MockServer server{MockBucket()};
+  const auto store = open_mock(GENERATE("s3://bucket", "az://bucket"), server);
+  put_text(*store, "key", "x").value();
+  for (const Spoil fault : {Spoil::cut, Spoil::cut_headers}) {
+    server.script({{.fault = fault}});
+    CHECK(error_of(store->get_text("absent", 1)).code() == std::errc::no_such_file_or_directory);
+  }
+  server.script({{.fault = Spoil::cut_headers}});
+  CHECK(get_all(*store, "key") == "x");
+}
+
 TEST_CASE("store: a silent server times out, and a stop request ends the wait", "[tier]") {
   MockServer server{MockBucket()};
   auto options = options_with(test_keys(), server.url());

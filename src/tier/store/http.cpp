@@ -24,6 +24,7 @@ struct Transfer {
   std::chrono::milliseconds stall_timeout;
   HttpResponse response{};
   std::optional<Error> error{};  // why a callback ended it
+  bool has_headers = false;      // all of them
   std::uint64_t sent = 0;
   curl_off_t moved = 0;
   std::chrono::steady_clock::time_point moved_at = std::chrono::steady_clock::now();
@@ -44,7 +45,10 @@ struct Transfer {
     if (line.starts_with("HTTP/")) {
       const auto words = split(trimmed(line), ' ');
       response = {};
+      has_headers = false;
       response.status = words.size() > 1 ? to_number<long>(words[1]).value_or(0) : 0;
+    } else if (line == "\r\n" || line == "\n") {
+      has_headers = true;
     } else if (const std::size_t colon = line.find(':');
                colon != std::string_view::npos && response.headers.size() < 200) {
       response.headers[lower_case(line.substr(0, colon))] = trimmed(line.substr(colon + 1));
@@ -236,7 +240,11 @@ Result<HttpResponse> HttpClient::send(const HttpRequest& request, const std::sto
   }
   if (transfer.error) return *transfer.error;
   // A server that refuses an upload may close the connection after its response.
-  if (code != CURLE_OK && transfer.response.status < 300) return transfer_error(code);
+  const bool refused_upload = request.body != nullptr && transfer.has_headers &&
+                              transfer.response.status >= 300 && code != CURLE_PARTIAL_FILE;
+  if (code != CURLE_OK && !refused_upload) return transfer_error(code);
+  // libcurl 7.88 takes a connection that is closed within the headers for an empty response.
+  if (!transfer.has_headers) return transfer_error(CURLE_PARTIAL_FILE);
   return std::move(transfer.response);
 }
 
