@@ -107,6 +107,21 @@ TEST_CASE("archive: another log is refused", "[tier]") {
   CHECK(other.pins().value().empty());
 }
 
+TEST_CASE("archive: another log with the same sizes and timestamps is refused", "[tier]") {
+  ArchiveRig rig;
+  rig.fill(50);
+  Log other = Log::open(make_memory_storage(), tiny_segments()).value();
+  for (std::uint64_t offset = 0; offset < 50; ++offset) {
+    const std::string value = archived_value(offset + 1);
+    Record record;
+    record.value = bytes(value);
+    record.timestamp = archived_time(offset);
+    other.append(record, {Ack::os}).value();
+  }
+  CHECK(error_of(rig.archive.push(other)) == Errc::invalid_argument);
+  CHECK(error_of(rig.archive.push(other, {.pin = ""})) == Errc::invalid_argument);
+}
+
 TEST_CASE("archive: the same records in other segments continue it", "[tier]") {
   ArchiveRig rig;
   rig.fill(50);

@@ -115,11 +115,29 @@ class Pusher {
     const auto matches = [&](const SegmentInfo& segment) {
       return segment.sealed && segment.offsets.end == end && segment.newest == last->newest;
     };
-    if (start >= end || !last || std::any_of(local.begin(), local.end(), matches)) return {};
-    return compare_records({std::max({start, last->offsets.begin, archive_.offsets().begin}), end});
+    if (start >= end || !last) return {};
+    // Two logs can agree in offsets and timestamps, so that alone does not show they are the same.
+    const bool similar = std::any_of(local.begin(), local.end(), matches);
+    if (similar && (pinned_ == end || changes_nothing(local, end))) return {};
+    auto same =
+        compare_records({std::max({start, last->offsets.begin, archive_.offsets().begin}), end});
+    // One unreadable object must not stop all later uploads.
+    if (!same && similar &&
+        (same.error() == Errc::corrupt || same.error() == Errc::unsupported_format ||
+         same.error() == Errc::offset_out_of_range))
+      return {};
+    return same;
   }
 
-  // For logs whose segments differ from the archive's: replicas and compacted logs.
+  // Whether there is nothing to upload, and the caller cannot delete anything from the log.
+  bool changes_nothing(const std::vector<SegmentInfo>& local, Offset end) const {
+    for (const SegmentInfo& segment : local)
+      if (segment.sealed && segment.offsets.end > end) return false;
+    const auto synced = log_.sync();
+    return !synced && synced.error() == Errc::read_only;
+  }
+
+  // The log's segments may differ from the archive's, as in replicas and compacted logs.
   Result<void> compare_records(OffsetRange offsets) const {
     VARVE_TRY_ASSIGN(const auto loaded, archive_.load(offsets.begin));
     Reader ours = log_.reader(offsets.begin, {.until = offsets.end});
