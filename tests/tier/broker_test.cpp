@@ -6,6 +6,8 @@
 #include "archive_rig.hpp"
 #include "stream/service.hpp"
 #include "support/comes_true.hpp"
+#include "support/temp_dir.hpp"
+#include "varve/tier/stores.hpp"
 
 namespace varve::test {
 namespace {
@@ -267,6 +269,38 @@ TEST_CASE("tiered topic: retention, DeleteRecords and deletion remove objects", 
   rig.open().value();
   rig.store->before({});
   CHECK(comes_true([&] { return rig.store->list("", {}).value().size() == 1; }));
+}
+
+TEST_CASE("tiered topic: history expires while the store is too full for uploads", "[tier]") {
+  TieredBroker rig;
+  stream::TopicConfig config = TieredBroker::tiered();
+  config["retention.ms"] = "3600000";
+  rig.create(config);
+  rig.write(0, 60);
+  rig.await_local_start(45);
+  rig.store->before([](std::string_view operation, std::string_view key) -> Result<void> {
+    if (operation == "put" && key.ends_with(".segment")) return Errc::no_space;
+    return {};
+  });
+  rig.write(60, 100);
+  REQUIRE(comes_true([&] { return rig.broker->tier_metrics().failing > 0; }));
+  rig.clock->hours_ahead = 2;
+  CHECK(comes_true([&] { return rig.broker->tier_metrics().archived_bytes == 0; }));
+  CHECK(rig.start() >= 45);
+  CHECK(rig.read(60, 40) == numbers(60, 100));
+}
+
+TEST_CASE("tiered topic: a broker moves to an empty store only if nothing is tiered", "[tier]") {
+  const TempDir dir;
+  const auto volume = stream::make_memory_volume();
+  const auto open = [&](const char* name) {
+    stream::BrokerOptions options;
+    options.tier.store = tier::open_store((dir.path() / name).string()).value();
+    return stream::Broker::open(volume, options);
+  };
+  open("trial").value().create_topic("plain").value();
+  open("real").value().create_topic("t", {.config = TieredBroker::tiered()}).value();
+  CHECK(error_of(open("typo")) == Errc::invalid_argument);
 }
 
 TEST_CASE("tiered topic: a broker is rebuilt from the store, which has one owner", "[tier]") {

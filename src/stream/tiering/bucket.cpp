@@ -36,6 +36,15 @@ Error newer_object(const tier::ObjectStore& store, std::string_view key) {
           fmt::format("{}/{} has an unknown format; upgrade varve", store.describe(), key)};
 }
 
+bool has_tiered_topics(Table& metadata) {
+  const auto topics = metadata.scan(topic_prefix);
+  return !metadata.scan(archive_start_key("")).empty() ||
+         std::any_of(topics.begin(), topics.end(), [](const KeyValue& entry) {
+           const auto topic = decode_topic(*entry.value);
+           return !topic || is_tiered(topic->config);
+         });
+}
+
 }  // namespace
 
 Result<std::optional<std::string>> Bucket::read_object(const std::string& key,
@@ -85,6 +94,9 @@ Result<void> Bucket::open() {
   }
   const auto owner = read_owner();
   Result<void> opened = owner.has_value() ? Result<void>() : owner.error();
+  // A broker that has nothing in its old store may move to an empty one.
+  if (opened && !*owner && url_ != store_.describe() && !has_tiered_topics(context_.metadata))
+    confirmed = false;
   if (opened) opened = confirmed ? check_same(*owner) : take_over(*owner);
   // Missing permissions should show now, not at the first upload or expiry.
   if (opened) opened = store_.put(probe_object, tier::Body(), {});

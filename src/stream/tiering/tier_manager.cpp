@@ -116,10 +116,15 @@ class TierManager final : public Tiering {
       VARVE_TRY(bucket_.withdraw_topic(*topic));
       erasable.emplace_back(entry.key, *std::move(topic));
     }
+    start_erasure(erasable);  // first, because a full store refuses the descriptions
     VARVE_TRY(bucket_.describe_topics(topics_()));
     for (const auto& partition : due) partition->schedule();
-    if (erasable.empty() || !erasure_.claim()) return {};
-    // A large topic takes long, so the round does not wait for it.
+    return {};
+  }
+
+  // A large topic takes long, so the round does not wait for it.
+  void start_erasure(const std::vector<std::pair<std::string, TopicMetadata>>& erasable) {
+    if (erasable.empty() || !erasure_.claim()) return;
     context_.executor.post_flush([this, erasable] {
       erasure_.finish([&]() -> Result<void> {
         for (const auto& [key, topic] : erasable) {
@@ -129,7 +134,6 @@ class TierManager final : public Tiering {
         return {};
       });
     });
-    return {};
   }
 
   // Returns false while an upload of the deleted topic is still running.

@@ -210,7 +210,14 @@ Result<void> TieredPartition::take_turn(bool& more) {
   };
   const auto report = archive.push(log, options);
   archived_end_ = archive.offsets().end.value;
-  if (!report) return start_ == start ? report.error() : Result<void>();  // or DeleteRecords came
+  if (!report && start_ != start) return {};  // DeleteRecords came
+  if (!report) {
+    // A full store gets room only by expiry. The pin shows that the archive is this log's.
+    const auto pin = log.find_pin(tier::default_pin_name);
+    if (pin.has_value() && *pin && (*pin)->offset == archive.offsets().end)
+      (void)expire(archive, log);
+    return report.error();
+  }
   if (report->segments != 0 && report->offsets.begin > end && start_ == start) {
     context_.broker.log(LogLevel::error, "tier_records_missing",
                         {{"folder", folder_},
@@ -218,7 +225,10 @@ Result<void> TieredPartition::take_turn(bool& more) {
                          {"end", as_number(report->offsets.begin)}});
   }
   more = report->segments == segments_per_turn;
+  return expire(archive, log);
+}
 
+Result<void> TieredPartition::expire(tier::Archive& archive, const Log& log) {
   std::unique_lock lock(mutex_);
   const Retention total = total_;
   lock.unlock();

@@ -41,6 +41,7 @@ class TieredPartition final : public PartitionArchive,
   Result<ArchivedPart> to_part(const tier::Archive& archive, std::int64_t offset,
                                Result<std::shared_ptr<const tier::LoadedSegment>> loaded) const;
   Result<void> take_turn(bool& more);
+  Result<void> expire(tier::Archive& archive, const Log& log);
 
   TierContext& context_;
   const std::weak_ptr<Partition> partition_;
