@@ -50,6 +50,21 @@ need() {
     die "apt-get could not install: ${missing[*]}"
 }
 
+# need_unpacked PACKAGE: adds the programs of a Debian package to PATH without installing it, because
+# installing would start its service on all interfaces.
+need_unpacked() {
+  local prefix=$VARVE_TOOLS/deb/$1
+  if [[ ! -f $prefix/installed ]]; then
+    say "unpacking $1"
+    rm -rf "$prefix"
+    mkdir -p "$prefix"
+    (cd "$prefix" && apt-get -q download "$1" && dpkg-deb -x ./*.deb . && rm ./*.deb) ||
+      die "could not download $1; run apt-get update and try again"
+    touch "$prefix/installed"
+  fi
+  PATH=$prefix/usr/bin:$PATH
+}
+
 # need_conda PACKAGE..: installs programs from conda-forge and adds them to PATH.
 need_conda() {
   local package prefix

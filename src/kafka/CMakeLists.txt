@@ -29,6 +29,8 @@ set(sources
     reporter.cpp
     server.cpp
     settings.cpp
+    statistics.cpp
+    trace.cpp
     wire/codec.cpp)
 file(GLOB headers CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/include/varve/kafka/*.hpp")
 

@@ -13,6 +13,7 @@
 
 #include "kafka/context.hpp"
 #include "kafka/frame_reader.hpp"
+#include "kafka/trace.hpp"
 #include "kafka/wire/common.hpp"
 
 namespace varve::inline v0::kafka {
@@ -89,7 +90,12 @@ class Call : public std::enable_shared_from_this<Call> {
   // Kafka's bit set of authorized operations.
   std::int32_t operations(auth::ResourceType type, std::string_view name) const;
 
+  bool is_traced() const noexcept {
+    return context().options.observer && context().options.observer->is_tracing();
+  }
+
   Outcome outcome;
+  Trace trace;  // filled in only if is_traced()
 
  protected:
   // Counts the memory of a decoded request with that many array elements.

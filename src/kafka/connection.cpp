@@ -54,6 +54,26 @@ bool is_allowed_before_login(int key) noexcept {
          key == wire::SaslAuthenticateRequest::api.key;
 }
 
+// `code` is the first error code of the response, or 0.
+void observe(const Call& call, const Reporter::Completed& report, int code) {
+  using Kind = stream::CompletedRequest::Kind;
+  const auto& observer = call.context().options.observer;
+  if (!observer) return;
+  const std::string error = code != 0 ? std::to_string(code) : report.failed ? "disconnected" : "";
+  const std::string_view name = call.api().name;
+  observer->completed({.gateway = "kafka",
+                       .operation = name,
+                       .error = error,
+                       .kind = name == "Produce" ? Kind::produce
+                               : name == "Fetch" ? Kind::consume
+                                                 : Kind::other,
+                       .request_bytes = report.request_bytes,
+                       .response_bytes = report.response_bytes,
+                       .latency = report.latency,
+                       .topic = call.trace.topic,
+                       .traceparent = call.trace.traceparent});
+}
+
 }  // namespace
 
 Connection::Connection(asio::io_context& io, Context& context, const Hooks& hooks,
@@ -163,15 +183,18 @@ void Connection::send(const InFlight& request) {
                              .throttled = throttle.count() > 0,
                              .latency = now - request.started};
   std::shared_ptr<Outgoing> outgoing;
+  int code = 0;
   if (call.outcome.respond) {
     wire::Encoder encoder = call.encode(static_cast<std::int32_t>(throttle.count()));
     report.failed = report.failed || encoder.wrote_error();
+    code = encoder.first_error();
     if (call.outcome.respond)  // encoding may have withdrawn it
       outgoing = std::make_shared<Outgoing>(std::move(encoder).finish(), context_.response_memory);
   }
   call.response_lease().reset();
   report.response_bytes = outgoing ? outgoing->lease.bytes() : 0;
   context_.reporter.completed(report);
+  observe(call, report, code);
   byte_rate_.spend(report.response_bytes, now);
   if (call.outcome.pause.count() > 0) paused_until_ = now + call.outcome.pause;
   if (!needs_login()) stream_->trust();

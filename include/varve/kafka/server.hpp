@@ -18,6 +18,7 @@
 #include "varve/logger.hpp"
 #include "varve/result.hpp"
 #include "varve/stream/broker.hpp"
+#include "varve/stream/observer.hpp"
 
 namespace varve::inline v0::kafka {
 
@@ -66,6 +67,9 @@ struct ServerOptions {
 
   // Receives refused connections, failed logins and denied requests. Null: the broker's logger.
   std::shared_ptr<Logger> logger{};
+
+  // Receives every completed request, such as a telemetry::Monitor. May be null.
+  std::shared_ptr<stream::RequestObserver> observer{};
 };
 
 // One listener with one socket thread, and one more thread if `security.access` is set. All members

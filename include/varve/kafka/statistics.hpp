@@ -5,8 +5,11 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <string>
 #include <string_view>
 #include <vector>
+
+#include "varve/export.hpp"
 
 namespace varve::inline v0::kafka {
 
@@ -46,5 +49,9 @@ struct Statistics {
   std::uint64_t request_memory_bytes = 0;
   std::uint64_t response_memory_bytes = 0;
 };
+
+// All but `apis` as varve_kafka_*, in Prometheus's text format, for telemetry::Monitor::add_metrics.
+// The monitor counts requests itself.
+VARVE_EXPORT std::string prometheus_text(const Statistics& all);
 
 }  // namespace varve::inline v0::kafka

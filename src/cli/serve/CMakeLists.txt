@@ -5,6 +5,12 @@ if(NOT TARGET varve_kafka)
   return()
 endif()
 
+if(TARGET varve_telemetry)
+  target_sources(varve_cli_parts PRIVATE telemetry_component.cpp)
+  target_link_libraries(varve_cli_parts PUBLIC varve::telemetry)
+  target_compile_definitions(varve_cli_parts PUBLIC VARVE_CLI_TELEMETRY)
+endif()
+
 find_package(spdlog REQUIRED)
 target_sources(
   varve_cli_parts

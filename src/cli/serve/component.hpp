@@ -27,6 +27,8 @@ struct Runtime {
   // Set by the telemetry component, which starts first; otherwise empty.
   std::shared_ptr<stream::RequestObserver> observer{};
   std::function<std::string()> metrics{};
+  // Adds a source to `metrics`. The source may be called after its component has stopped.
+  std::function<void(std::function<std::string()>)> add_metrics{};
 };
 
 class Component {
@@ -56,6 +58,7 @@ inline Error with_remedy(const Error& error, const std::string& flag) {
   return {error.code(), error.context() + "; choose another address with " + flag + " HOST:PORT"};
 }
 
+std::unique_ptr<Component> make_telemetry_component();
 std::unique_ptr<Component> make_kafka_listener();
 std::unique_ptr<Component> make_tier_component();
 std::unique_ptr<Component> make_http_listeners();
@@ -63,6 +66,9 @@ std::unique_ptr<Component> make_http_listeners();
 // The components of this build, in the order in which they start.
 inline std::vector<std::unique_ptr<Component>> make_components() {
   std::vector<std::unique_ptr<Component>> all;
+#ifdef VARVE_CLI_TELEMETRY
+  all.push_back(make_telemetry_component());
+#endif
 #ifdef VARVE_CLI_TIER
   all.push_back(make_tier_component());
 #endif

@@ -1,6 +1,6 @@
 // The Kafka listener of `serve`.
 #include <algorithm>
-#include <optional>
+#include <memory>
 
 #include "component.hpp"
 #include "server_log.hpp"
@@ -38,6 +38,7 @@ class KafkaListener final : public Component {
     if (options_.listen.empty()) return {};
     options_.security = runtime.security;
     options_.logger = runtime.logger;
+    options_.observer = runtime.observer;
     std::size_t& connections = options_.limits.connections_max;
     connections = std::clamp<std::size_t>(runtime.connection_budget, 1, connections);
     runtime.connection_budget -= std::min(runtime.connection_budget, connections);
@@ -45,7 +46,13 @@ class KafkaListener final : public Component {
     auto server = kafka::Server::start(runtime.broker, options_);
     options_.security = {};
     if (!server) return with_remedy(server.error(), "--kafka");
-    server_.emplace(*std::move(server));
+    server_ = std::make_shared<kafka::Server>(*std::move(server));
+    if (runtime.add_metrics) {
+      runtime.add_metrics([weak = std::weak_ptr(server_)] {
+        const auto running = weak.lock();
+        return running ? kafka::prometheus_text(running->statistics()) : std::string();
+      });
+    }
     report(*runtime.logger, LogLevel::info, "listening",
            {{"listener", "kafka"},
             {"address", server_->address()},
@@ -53,11 +60,14 @@ class KafkaListener final : public Component {
     return {};
   }
 
-  void stop() noexcept override { server_.reset(); }
+  void stop() noexcept override {
+    if (server_) server_->stop();  // a scrape may still hold it
+    server_.reset();
+  }
 
  private:
   kafka::ServerOptions options_;
-  std::optional<kafka::Server> server_;
+  std::shared_ptr<kafka::Server> server_;
 };
 
 }  // namespace

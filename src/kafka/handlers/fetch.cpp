@@ -80,12 +80,18 @@ void start_fetch(Call& call, stream::FetchRequest fetch, std::vector<FetchAnswer
   const auto& pool = call.context().response_memory;
   limit_fetch_memory(call, fetch);
   const bool read_committed = fetch.isolation == stream::Isolation::read_committed;
-  auto done =
-      call.then<Fetched>([&call, answers = std::move(answers), read_committed](Fetched fetched) {
-        for (std::size_t i = 0; i < answers.size(); ++i)
-          set_fetched(call, *answers[i], fetched.partitions.at(i), read_committed);
-        if (fetched.withheld) call.outcome.pause = fetch_retry_pause;
-      });
+  std::vector<std::string> traced_topics;
+  if (call.is_traced())
+    for (const auto& one : fetch.partitions) traced_topics.push_back(one.from.topic);
+  auto done = call.then<Fetched>([&call, answers = std::move(answers), read_committed,
+                                  topics = std::move(traced_topics)](Fetched fetched) {
+    for (std::size_t i = 0; i < topics.size(); ++i)
+      if (const auto& batches = fetched.partitions.at(i).batches; !batches.empty())
+        call.trace.note(topics[i], batches);
+    for (std::size_t i = 0; i < answers.size(); ++i)
+      set_fetched(call, *answers[i], fetched.partitions.at(i), read_committed);
+    if (fetched.withheld) call.outcome.pause = fetch_retry_pause;
+  });
   call.on_interrupt(call.service().fetch(
       std::move(fetch),
       [pool, &lease = call.response_lease(), done = std::move(done)](stream::FetchResult result) {

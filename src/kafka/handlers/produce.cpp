@@ -45,6 +45,10 @@ void set_produced(Call& call, ProduceAnswer& answer, stream::ProduceResult resul
 
 void handle(Call& call, wire::ProduceRequest& request, wire::ProduceResponse& response) {
   call.outcome.respond = request.acks != 0;
+  if (call.is_traced())
+    for (const auto& topic : request.topics)
+      for (const auto& partition : topic.partitions)
+        call.trace.note(topic.name, partition.records.data);
   const auto append = [&](const std::string& topic, const auto& partition, ProduceAnswer& answer) {
     // The ACL of a transaction is checked by its ID, so such a batch must come with one.
     if (!request.transactional_id && is_transactional_batch(partition.records.data)) {

@@ -144,7 +144,8 @@ class VARVE_EXPORT Encoder {
   void raw(Bytes data);
   void integer(Int64 value, std::size_t size);
 
-  bool wrote_error() const noexcept { return wrote_error_; }
+  bool wrote_error() const noexcept { return first_error_ != 0; }
+  int first_error() const noexcept { return first_error_; }
   Frame finish() &&;
 
  private:
@@ -153,7 +154,8 @@ class VARVE_EXPORT Encoder {
     if constexpr (std::is_integral_v<T> || std::is_enum_v<T>) {
       integer(static_cast<Int64>(field), sizeof field);
       // The only enumeration in messages is the error code.
-      if constexpr (std::is_enum_v<T>) wrote_error_ = wrote_error_ || field != T{};
+      if constexpr (std::is_enum_v<T>)
+        first_error_ = wrote_error() ? first_error_ : static_cast<int>(field);
     } else {
       field.io(*this);
       empty_tags();
@@ -185,7 +187,7 @@ class VARVE_EXPORT Encoder {
   Frame frame_;
   int version_;
   bool flexible_;
-  bool wrote_error_ = false;
+  int first_error_ = 0;
 };
 
 // One API and the versions that are served.

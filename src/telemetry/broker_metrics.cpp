@@ -1,0 +1,243 @@
+#include "telemetry/broker_metrics.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <deque>
+#include <future>
+#include <map>
+#include <set>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "varve/version.hpp"
+
+namespace varve::inline v0::telemetry {
+namespace {
+
+using detail::prometheus_label;
+using detail::PrometheusText;
+
+constexpr std::size_t group_name_bytes_max = 255;
+
+void write_counters(const stream::BrokerCounters& all, PrometheusText& text) {
+  text.single("broker_records_in_total", "Records appended.", all.records_in);
+  text.single("broker_batches_in_total", "Batches appended.", all.batches_in);
+  text.single("broker_bytes_in_total", "Bytes of appended batches.", all.bytes_in);
+  text.single("broker_bytes_out_total", "Bytes of fetched batches.", all.bytes_out);
+  text.single("broker_batches_refused_total", "Batches refused.", all.batches_refused);
+  text.single("broker_batches_duplicate_total", "Retried batches that were already stored.",
+              all.batches_duplicate);
+  text.single("broker_fetches_total", "Fetches.", all.fetches);
+  text.single("broker_flushes_total", "Flushes of partitions.", all.flushes);
+  text.single("broker_storage_errors_total", "Storage errors.", all.storage_errors);
+  text.single("broker_rebalances_total", "Rebalances of groups.", all.rebalances);
+  text.single("broker_offset_commits_total", "Offset commits.", all.offset_commits);
+  text.single("broker_transactions_committed_total", "Transactions committed.",
+              all.transactions_committed);
+  text.single("broker_transactions_aborted_total", "Transactions aborted.",
+              all.transactions_aborted);
+  text.single("broker_topics", "Topics.", all.topics);
+  text.single("broker_partitions", "Partitions.", all.partitions);
+  text.single("broker_partitions_offline", "Partitions that fail their requests.",
+              all.partitions_offline);
+  text.single("broker_groups", "Consumer groups.", all.groups);
+  text.single("broker_transactions_open", "Open transactions.", all.transactions_open);
+  text.single("broker_fetches_waiting", "Fetches that wait for records.", all.fetches_waiting);
+}
+
+// A metric whose labels come from clients, with a limit on its series.
+class Family {
+ public:
+  Family(std::string_view name, std::string_view help, std::size_t series_max)
+      : name_(name), series_max_(series_max) {
+    text_.head(name, help, name.ends_with("_total") ? "counter" : "gauge");
+  }
+
+  template <class Value>
+  void add(const std::string& labels, Value value) {
+    if (++series_ <= series_max_) text_.sample(name_, "", labels, value);
+  }
+
+  bool is_truncated() const noexcept { return series_ > series_max_; }
+  std::string take() { return text_.take(); }
+
+ private:
+  std::string_view name_;
+  std::size_t series_max_;
+  std::size_t series_ = 0;
+  PrometheusText text_;
+};
+
+// A callback that may outlive the scrape, and the future that it completes.
+template <class T>
+stream::Done<T> completing(std::future<T>& future) {
+  auto promise = std::make_shared<std::promise<T>>();
+  future = promise->get_future();
+  return [promise](T value) { promise->set_value(std::move(value)); };
+}
+
+// Asks for every topic and group at once, so that one stalled partition hides only its own topic
+// and the groups that read it.
+class Scrape {
+ public:
+  Scrape(stream::Service& service, const MetricsOptions& options)
+      : series_max_(options.series_max),
+        deadline_(std::chrono::steady_clock::now() + options.timeout) {
+    if (series_max_ == 0) return;
+    ask_topics(service);
+    ask_groups(service);
+  }
+
+  void write(PrometheusText& text) {
+    add_topics();
+    add_groups();
+    for (Family& one : families_) {
+      truncated_ = truncated_ || one.is_truncated();
+      text.append(one.take());
+    }
+    text.single("metrics_truncated", "1 if series were left out because of a limit.",
+                truncated_ ? 1 : 0);
+    text.single("metrics_timed_out", "Topics and groups that did not respond in time.", late_);
+  }
+
+ private:
+  struct Topic {
+    std::string label{};
+    std::future<std::vector<stream::PartitionDescription>> partitions{};
+  };
+  struct Group {
+    std::string label{};
+    std::size_t members = 0;
+    std::future<std::vector<stream::PartitionLag>> lags{};
+  };
+
+  void ask_topics(stream::Service& service) {
+    for (const stream::TopicPtr& topic : service.topics()) {
+      if (topics_.size() == series_max_) {
+        truncated_ = true;
+        break;
+      }
+      std::vector<stream::TopicPartition> all;
+      all.reserve(topic->partitions.size());
+      for (std::int32_t i = 0; i < std::ssize(topic->partitions); ++i)
+        all.push_back({topic->name, i});
+      topics_.push_back({prometheus_label("topic", topic->name)});
+      service.describe_partitions(std::move(all), false, completing(topics_.back().partitions));
+    }
+  }
+
+  void ask_groups(stream::Service& service) {
+    std::set<std::string> labels;  // a name with invalid UTF-8 can have the label of another
+    for (const stream::GroupDescription& group : service.list_groups()) {
+      if (groups_.size() == series_max_ || group.group.size() > group_name_bytes_max ||
+          !labels.insert(prometheus_label("group", group.group)).second) {
+        truncated_ = true;
+        continue;
+      }
+      groups_.push_back({prometheus_label("group", group.group),
+                         service.describe_group(group.group).members.size()});
+      service.group_lag(group.group, completing(groups_.back().lags));
+    }
+  }
+
+  template <class T>
+  bool arrives(const std::future<T>& future) {
+    const bool ready = future.wait_until(deadline_) == std::future_status::ready;
+    if (!ready) ++late_;
+    return ready;
+  }
+
+  Family& family(std::string_view name, std::string_view help) {
+    return families_.emplace_back(name, help, series_max_);
+  }
+
+  static std::string with_partition(const std::string& labels, std::int32_t partition) {
+    return labels + ',' + prometheus_label("partition", std::to_string(partition));
+  }
+
+  void add_topics() {
+    Family& records = family("topic_records_in_total", "Records appended.");
+    Family& in = family("topic_bytes_in_total", "Bytes of appended batches.");
+    Family& out = family("topic_bytes_out_total", "Bytes of fetched batches.");
+    Family& size = family("topic_size_bytes", "Size on disk.");
+    Family& count = family("topic_partitions", "Partitions.");
+    Family& offline = family("topic_partitions_offline", "Partitions that fail their requests.");
+    Family& start = family("partition_start_offset", "Offset of the first retained record.");
+    Family& high = family("partition_high_watermark", "End of the committed records.");
+    Family& part_size = family("partition_size_bytes", "Size on disk.");
+    for (Topic& topic : topics_) {
+      if (!arrives(topic.partitions)) continue;
+      const auto partitions = topic.partitions.get();
+      stream::PartitionDescription sum;
+      std::size_t failed = 0;
+      for (const stream::PartitionDescription& one : partitions) {
+        sum.records_in += one.records_in;
+        sum.bytes_in += one.bytes_in;
+        sum.bytes_out += one.bytes_out;
+        sum.size_bytes += one.size_bytes;
+        if (!one.status.ok()) {
+          ++failed;
+          continue;
+        }
+        const std::string labels = with_partition(topic.label, one.id.partition);
+        start.add(labels, one.log_start_offset);
+        high.add(labels, one.high_watermark);
+        part_size.add(labels, one.size_bytes);
+      }
+      records.add(topic.label, sum.records_in);
+      in.add(topic.label, sum.bytes_in);
+      out.add(topic.label, sum.bytes_out);
+      size.add(topic.label, sum.size_bytes);
+      count.add(topic.label, partitions.size());
+      offline.add(topic.label, failed);
+    }
+  }
+
+  void add_groups() {
+    Family& members = family("group_members", "Members of the group.");
+    Family& lag = family("group_lag_records", "Offsets that the group has yet to commit.");
+    Family& part_lag = family("group_partition_lag_records", "The lag in one partition.");
+    Family& committed = family("group_committed_offset", "The offset that the group reads next.");
+    for (Group& group : groups_) {
+      members.add(group.label, group.members);
+      if (!arrives(group.lags)) continue;
+      std::map<std::string, std::int64_t> topic_lags;  // by labels
+      for (const stream::PartitionLag& one : group.lags.get()) {
+        const std::string topic =
+            group.label + ',' + prometheus_label("topic", one.partition.topic);
+        const std::string labels = with_partition(topic, one.partition.partition);
+        committed.add(labels, one.committed);
+        if (one.high_watermark < 0) continue;  // offline, so the lag is unknown
+        part_lag.add(labels, one.lag);
+        topic_lags[topic] += one.lag;
+      }
+      for (const auto& [labels, sum] : topic_lags) lag.add(labels, sum);
+    }
+  }
+
+  const std::size_t series_max_;
+  const std::chrono::steady_clock::time_point deadline_;
+  std::vector<Topic> topics_;
+  std::vector<Group> groups_;
+  std::deque<Family> families_;
+  bool truncated_ = false;
+  std::size_t late_ = 0;
+};
+
+}  // namespace
+
+void write_broker_metrics(stream::Service& service, const MetricsOptions& options,
+                          PrometheusText& text) {
+  text.head("broker_info", "Always 1; the labels identify the broker.", "gauge");
+  text.sample("broker_info", "",
+              prometheus_label("version", VARVE_VERSION_STRING) + ',' +
+                  prometheus_label("cluster_id", service.cluster_id()),
+              1);
+  write_counters(service.counters(), text);
+  if (service.options().tier.store) text.append(stream::prometheus_text(service.tier_metrics()));
+  Scrape(service, options).write(text);
+}
+
+}  // namespace varve::inline v0::telemetry

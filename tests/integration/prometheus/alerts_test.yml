@@ -1,0 +1,23 @@
+rule_files: [../../../docs/reference/alerts.yml]
+tests:
+  - interval: 1m
+    input_series:
+      - {series: 'varve_group_lag_records{group="slow",topic="t"}', values: 20000+100x40}
+      - {series: 'varve_group_lag_records{group="recovering",topic="t"}', values: 90000-100x40}
+      - {series: 'varve_group_partition_lag_records{group="stuck",topic="t"}', values: 5+0x40}
+      - {series: 'varve_group_committed_offset{group="stuck",topic="t"}', values: 7+0x40}
+      - {series: 'varve_group_members{group="stuck"}', values: 1+0x40}
+      - {series: 'varve_group_partition_lag_records{group="busy",topic="t"}', values: 5+0x40}
+      - {series: 'varve_group_committed_offset{group="busy",topic="t"}', values: 7+1x40}
+      - {series: 'varve_group_members{group="busy"}', values: 1+0x40}
+      - {series: 'varve_gateway_requests_total{gateway="http",kind="produce"}', values: 0+100x40}
+      - {series: 'varve_gateway_errors_total{gateway="http",kind="produce",code="503"}', values: 0+10x40}
+      - {series: 'varve_gateway_requests_total{gateway="kafka",kind="produce"}', values: 0+100x40}
+      - {series: 'varve_gateway_errors_total{gateway="kafka",kind="produce",code="3"}', values: 0+1x40}
+    promql_expr_test:
+      - expr: count by (alertname, group, gateway) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="VarveGroupLagGrowing",group="slow"}', value: 1}
+          - {labels: '{alertname="VarveGroupStalled",group="stuck"}', value: 1}
+          - {labels: '{alertname="VarveRequestErrors",gateway="http"}', value: 1}

@@ -1,0 +1,115 @@
+#include "varve/telemetry/monitor.hpp"
+
+#include <chrono>
+#include <string>
+#include <utility>
+
+#include "stream/service.hpp"
+#include "support/catch.hpp"
+#include "support/temp_dir.hpp"
+
+namespace varve::test {
+namespace {
+
+using Catch::Contains;
+using telemetry::Monitor;
+
+struct Monitored {
+  explicit Monitored(std::size_t series_max = 100)
+      : monitor(
+            Monitor::start(broker, {.metrics = {series_max, std::chrono::minutes(1)}}).value()) {}
+
+  void commit(const std::string& group, const std::string& topic) const {
+    stream::CommitRequest request;
+    request.member.group = group;
+    request.offsets.push_back({{topic, 0}, 0});
+    stream::wait_for<stream::ItemErrors>(
+        [&](auto done) { broker.service()->commit_offsets(request, done); });
+  }
+
+  TempDir directory;
+  stream::Broker broker = stream::Broker::open(directory.path()).value();
+  std::shared_ptr<Monitor> monitor;
+};
+
+std::size_t occurrences(const std::string& page, const std::string& part) {
+  std::size_t count = 0;
+  for (auto at = page.find(part); at != std::string::npos; at = page.find(part, at + 1)) ++count;
+  return count;
+}
+
+TEST_CASE("monitor: counts requests, errors, bytes and latency", "[telemetry]") {
+  const Monitored rig;
+  stream::CompletedRequest request{.gateway = "g", .operation = "o", .request_bytes = 7};
+  request.latency = std::chrono::milliseconds(250);
+  rig.monitor->completed(request);
+  request.error = "404";
+  request.latency = std::chrono::seconds(20);
+  rig.monitor->completed(request);
+
+  const std::string page = rig.monitor->metrics();
+  const std::string labels = R"({gateway="g",operation="o",kind="other")";
+  CHECK_THAT(page, Contains("varve_gateway_requests_total" + labels + "} 2\n"));
+  CHECK_THAT(page, Contains("varve_gateway_request_bytes_total" + labels + "} 14\n"));
+  CHECK_THAT(page, Contains("varve_gateway_errors_total" + labels + ",code=\"404\"} 1\n"));
+  CHECK_THAT(page, Contains("_seconds_bucket" + labels + ",le=\"0.1\"} 0\n"));
+  CHECK_THAT(page, Contains("_seconds_bucket" + labels + ",le=\"0.25\"} 1\n"));
+  CHECK_THAT(page, Contains("_seconds_bucket" + labels + ",le=\"10\"} 1\n"));
+  CHECK_THAT(page, Contains("_seconds_bucket" + labels + ",le=\"+Inf\"} 2\n"));
+  CHECK_THAT(page, Contains("_seconds_sum" + labels + "} 20.25\n"));
+}
+
+TEST_CASE("monitor: bounds the operations and the error codes", "[telemetry]") {
+  const Monitored rig;
+  for (int i = 0; i < 1000; ++i) {
+    const std::string name = std::to_string(i);
+    rig.monitor->completed({.gateway = "g", .operation = "o", .error = name});
+    rig.monitor->completed({.gateway = "g", .operation = name});
+  }
+  const std::string page = rig.monitor->metrics();
+  CHECK(occurrences(page, "varve_gateway_requests_total{") == 257);
+  CHECK(occurrences(page, "varve_gateway_errors_total{") == 33);
+  CHECK_THAT(page, Contains("code=\"other\"} 968\n"));
+}
+
+TEST_CASE("monitor: escapes group names and never repeats a series", "[telemetry]") {
+  Monitored rig;
+  REQUIRE(rig.broker.create_topic("t").has_value());
+  rig.commit("a\"b\\c\nd", "t");
+  rig.commit("\xff", "t");
+  CHECK_THAT(rig.monitor->metrics(), Contains("varve_metrics_truncated 0\n"));
+  rig.commit("\\xff", "t");
+  rig.commit(std::string(256, 'x'), "t");
+
+  const std::string page = rig.monitor->metrics();
+  CHECK_THAT(page, Contains(R"(varve_group_lag_records{group="a\"b\\c\nd",topic="t"} 0)"));
+  CHECK_THAT(page, Contains(R"(varve_group_lag_records{group="\\xff",topic="t"} 0)"));
+  CHECK(occurrences(page, "varve_group_lag_records{") == 2);
+  CHECK_THAT(page, Contains("varve_metrics_truncated 1\n"));
+}
+
+TEST_CASE("monitor: limits the series of topics, partitions and groups", "[telemetry]") {
+  Monitored rig(2);
+  for (const char* name : {"a", "b", "c"}) {
+    REQUIRE(rig.broker.create_topic(name, {.partitions = 3}).has_value());
+    rig.commit(name, name);
+  }
+  const std::string page = rig.monitor->metrics();
+  CHECK(occurrences(page, "varve_topic_size_bytes{") == 2);
+  CHECK(occurrences(page, "varve_partition_high_watermark{") == 2);
+  CHECK(occurrences(page, "varve_group_members{") == 2);
+  CHECK_THAT(page, Contains("varve_broker_partitions 9\n"));
+  CHECK_THAT(page, Contains("varve_metrics_truncated 1\n"));
+}
+
+TEST_CASE("monitor: outlives its broker", "[telemetry]") {
+  Monitored rig;
+  rig.monitor->add_metrics([] { return std::string("app_up 1\n"); });
+  { const stream::Broker last = std::move(rig.broker); }
+  const std::string page = rig.monitor->metrics();
+  CHECK_THAT(page, Catch::EndsWith("app_up 1\n"));
+  CHECK_THAT(page, !Contains("varve_broker_"));
+}
+
+}  // namespace
+}  // namespace varve::test
