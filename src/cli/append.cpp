@@ -10,6 +10,7 @@
 
 #include <fmt/format.h>
 
+#include "broker_folder.hpp"
 #include "commands.hpp"
 #include "record_input.hpp"
 #include "terminal.hpp"
@@ -171,6 +172,8 @@ Result<void> set_size_limits(const AppendCommand& command, Options& options) {
 }  // namespace
 
 Exit run(const AppendCommand& command) {
+  if (const auto allowed = refuse_broker_folder(command.directory); !allowed)
+    return fail(allowed.error());
   Options options;
   if (const auto set = set_size_limits(command, options); !set) return fail(set.error());
   options.compression = command.compression;

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "broker_folder.hpp"
 #include "codecs.hpp"
 #include "commands.hpp"
 #include "json.hpp"
@@ -57,6 +58,8 @@ std::string why_incomplete(const Log& log, const CompactionReport& report) {
 }  // namespace
 
 Exit run(const CompactCommand& command) {
+  if (const auto allowed = refuse_broker_folder(command.directory); !allowed && !command.dry_run)
+    return fail(allowed.error());
   Options options{.create = false};
   options.access = command.dry_run ? Access::read_only : Access::read_write;
   options.codecs = all_codecs();

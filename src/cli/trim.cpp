@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "broker_folder.hpp"
 #include "codecs.hpp"
 #include "commands.hpp"
 #include "json.hpp"
@@ -106,6 +107,8 @@ void print(const Trimmed& trimmed, const TrimCommand& command, Output& output) {
 }  // namespace
 
 Exit run(const TrimCommand& command) {
+  if (const auto allowed = refuse_broker_folder(command.directory); !allowed && !command.dry_run)
+    return fail(allowed.error());
   Options options = looking();
   options.access = command.dry_run ? Access::read_only : Access::read_write;
   Result<Log> log = Log::open(command.directory, options);
