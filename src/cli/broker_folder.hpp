@@ -3,7 +3,7 @@
 
 #include <filesystem>
 
-#include "varve/error.hpp"
+#include "varve/result.hpp"
 
 namespace varve::cli {
 

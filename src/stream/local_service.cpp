@@ -4,6 +4,7 @@
 #include <limits>
 #include <utility>
 
+#include "stream/base/missing_folder.hpp"
 #include "stream/catalog.hpp"
 #include "stream/format/wire.hpp"
 #include "stream/group/group_coordinator.hpp"
@@ -79,6 +80,9 @@ class LocalService final : public Service {
                 {[this](const auto& id) { return catalog_.topic_id(id); },
                  [this](const auto& transaction, const auto& group) {
                    return transactions_.check_offsets(transaction, group);
+                 },
+                 [this](auto producer, const auto& group) {
+                   return transactions_.owes_offsets(producer, group);
                  }}),
         transactions_(context_, transaction_table_, producer_ids_,
                       {[this](const auto& id) { return catalog_.topic_id(id).has_value(); },
@@ -91,6 +95,10 @@ class LocalService final : public Service {
   ~LocalService() override { (void)LocalService::close(); }
 
   Result<void> open() {
+    // These are created after the metadata, so the directory is not a new one.
+    for (const char* folder : {"_groups", "_transactions", "_producers", "_reserve"})
+      if (context_.volume->open(folder, false))
+        VARVE_TRY(require_folder(*context_.volume, "_metadata"));
     VARVE_TRY(metadata_.open(true));  // its lock is the broker's
     VARVE_TRY(load_cluster_id());
     VARVE_TRY(group_table_.open(false));
@@ -372,8 +380,8 @@ class LocalService final : public Service {
 
   Context context_;
   Table metadata_{context_, "_metadata"};
-  Table group_table_{context_, "_groups"};
-  Table transaction_table_{context_, "_transactions"};
+  Table group_table_{context_, "_groups", &metadata_};
+  Table transaction_table_{context_, "_transactions", &metadata_};
   ProducerIds producer_ids_{metadata_};
   PartitionPorts partition_ports_;
   Catalog catalog_;

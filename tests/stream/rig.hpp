@@ -15,6 +15,7 @@
 #include "support/catch.hpp"
 #include "support/comes_true.hpp"
 #include "varve/faulty_storage.hpp"
+#include "varve/logger.hpp"
 #include "varve/memory_storage.hpp"
 #include "varve/stream/broker.hpp"
 
@@ -141,6 +142,22 @@ class TestClock final : public Environment {
   std::atomic<std::int64_t> now_ms_{1'700'000'000'000};
   std::mutex mutex_;
   std::mt19937_64 engine_{7};
+};
+
+class EventNames final : public Logger {
+ public:
+  void log(const LogEvent& event) override {
+    const std::lock_guard lock(mutex_);
+    ++counts_[std::string(event.name)];
+  }
+  int count(const std::string& name) {
+    const std::lock_guard lock(mutex_);
+    return counts_[name];
+  }
+
+ private:
+  std::mutex mutex_;
+  std::map<std::string, int> counts_;
 };
 
 inline Buffer batch_of(const Strings& values, const BatchOptions& options = {}) {

@@ -51,6 +51,7 @@ TEST_CASE("topics: bad names, counts and settings are refused") {
   const std::vector<TopicConfig> bad = {{{"nonsense", "1"}},
                                         {{"retention.ms", "1h"}},
                                         {{"retention.ms", "-2"}},
+                                        {{"min.insync.replicas", "2"}},
                                         {{"cleanup.policy", "delete,shred"}},
                                         {{"min.cleanable.dirty.ratio", "nan"}},
                                         {{"segment.bytes", "9999999999"}}};

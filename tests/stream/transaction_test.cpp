@@ -135,14 +135,22 @@ TEST_CASE("transactions: a decided transaction completes although a marker faile
 }
 
 TEST_CASE("transactions: one that the coordinator has lost does not block consumers") {
-  Rig rig;
+  const auto events = std::make_shared<EventNames>();
+  Rig rig([&](BrokerOptions& options) { options.logger = events; });
   rig.create();
-  Client(rig, "id").write("orphan");
+  REQUIRE(rig.commit({"g"}, 0) == Errc::none);
+  Client client(rig, "id");
+  client.write("orphan");
+  client.commit_offset(1);
   rig.produce(batch_of({"after"}));
   rig.broker.reset();
   rig.volume->remove("_transactions").value();
+  rig.volume->open("_transactions", true).value();
   rig.restart();
   CHECK(rig.read() == Strings{"after"});
+  CHECK(events->count("orphan_offset_deleted") == 1);
+  CHECK(rig.committed("g").error == Errc::none);
+  CHECK(rig.committed("g").offset == 0);
 }
 
 TEST_CASE("transactions: an idle id expires, and an open transaction does not") {

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "stream/base/missing_folder.hpp"
+#include "stream/format/wire.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
 
@@ -22,10 +24,14 @@ std::uint64_t change_bytes(const KeyValue& change) {
   return entry_bytes(change.key, change.value ? change.value->size() : 0);
 }
 
+std::string registry_key(const std::string& folder) { return "folder/" + folder; }
+
 }  // namespace
 
 Result<void> Table::open(bool create) {
   const std::lock_guard lock(io_mutex_);
+  if (registry_ != nullptr && registry_->get(registry_key(folder_)))
+    VARVE_TRY(require_folder(*context_.volume, folder_));
   auto opened = open_log(create);
   if (!opened && opened.error() == varve::Errc::no_space &&
       context_.reserve.release(*context_.volume))
@@ -173,7 +179,8 @@ Result<void> Table::make_writable() {
   if (!log_) VARVE_TRY(open_log(true));
   if (failed_) VARVE_TRY(rewrite());
   failed_ = false;
-  return {};
+  if (registry_ == nullptr || registry_->get(registry_key(folder_))) return {};
+  return registry_->write_now({{registry_key(folder_), WireWriter::versioned().take()}}).result();
 }
 
 Result<void> Table::append(std::span<const KeyValue> changes) {

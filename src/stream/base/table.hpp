@@ -23,7 +23,9 @@ class Table {
  public:
   using Changes = std::vector<KeyValue>;
 
-  Table(Context& context, std::string folder) : context_(context), folder_(std::move(folder)) {}
+  // `registry` records that this table's folder exists, so that open() can report its loss.
+  Table(Context& context, std::string folder, Table* registry = nullptr)
+      : context_(context), folder_(std::move(folder)), registry_(registry) {}
 
   // Replays the log. Unless `create` is set, a missing log is created by the first write.
   Result<void> open(bool create);
@@ -65,6 +67,7 @@ class Table {
 
   Context& context_;
   const std::string folder_;
+  Table* const registry_;
 
   std::mutex io_mutex_;  // for the log, and to change `values_`
   std::optional<Log> log_;

@@ -48,6 +48,13 @@ Result<void> GroupCoordinator::load() {
         return table_.undecodable();
     } else if (!StoredOffset::decode(*stored.value)) {
       return table_.undecodable();
+    } else if (key->kind == GroupKey::Kind::pending_offset &&
+               !ports_.in_transaction(key->producer_id, key->group)) {
+      // It would block the group forever. A failed write can leave it, as can a partial restore.
+      table_.enqueue({{stored.key}}, nullptr);
+      after.add([this, group = key->group] {
+        context_.log(LogLevel::warn, "orphan_offset_deleted", {{"group", group}});
+      });
     } else if (!apply_offset(entry, *key, stored.value)) {
       table_.enqueue({{stored.key}}, nullptr);
     }

@@ -25,6 +25,8 @@ class GroupCoordinator {
     std::function<std::optional<Uuid>(const TopicPartition&)> topic_id;
     // Errc::none if the transaction is ongoing and includes the group.
     std::function<Errc(const TransactionRef&, const std::string& group)> check_transaction;
+    // Whether the producer has a transaction whose end will reach the group.
+    std::function<bool(std::int64_t producer_id, const std::string& group)> in_transaction;
   };
 
   GroupCoordinator(Context& context, Table& table, Ports ports)

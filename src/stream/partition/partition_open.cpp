@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "stream/base/missing_folder.hpp"
 #include "stream/partition/partition.hpp"
 #include "stream/partition/producer_snapshots.hpp"
 #include "varve/compress/codecs.hpp"
@@ -51,8 +52,15 @@ Result<void> Partition::load() {
   if (log_) {
     VARVE_TRY(log_->commit());  // after a kill, the last records may be in the page cache only
     VARVE_TRY_ASSIGN(recovered, recover_producers(*context_.volume, folder_, *log_));
+    if (recovered.known_end > log_->end_offset()) {
+      context_.log(LogLevel::error, "partition_truncated",
+                   {{"folder", folder_},
+                    {"end_offset", log_->end_offset()},
+                    {"previous_end_offset", recovered.known_end}});
+    }
   } else {
-    VARVE_TRY(remove_producer_snapshot(*context_.volume, folder_));
+    VARVE_TRY_ASSIGN(const bool had_log, has_producer_snapshot(*context_.volume, folder_));
+    if (had_log) VARVE_TRY(require_folder(*context_.volume, folder_));
   }
   {
     const std::lock_guard lock(mutex_);
@@ -95,6 +103,10 @@ Result<void> Partition::open_log(bool create) {
     const std::lock_guard lock(mutex_);
     log_.swap(log);
   }
+  // An empty snapshot lets load() notice if the new folder disappears. After a failure, the next
+  // snapshot does.
+  if (create && end_ == 0)
+    (void)store_producer_snapshot(*context_.volume, folder_, ProducerState().encode(0));
   return create ? apply_policies() : Result<void>();
 }
 

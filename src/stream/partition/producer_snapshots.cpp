@@ -49,8 +49,9 @@ Result<RecoveredProducers> recover_producers(Volume& volume, const std::string& 
   const auto snapshot = read_snapshot(volume, name);
   std::int64_t offset = 0;
   auto state = snapshot ? ProducerState::decode(*snapshot, offset) : std::nullopt;
+  if (state) recovered.known_end = offset;
   if (state && offset >= log.start_offset() && offset <= log.end_offset()) {
-    recovered = {*std::move(state), offset};
+    recovered = {*std::move(state), offset, offset};
   } else if (snapshot || !detail::is_missing(snapshot.error())) {
     // It would look valid once the log has grown to its offset.
     VARVE_TRY(remove_producer_snapshot(volume, name));
@@ -67,6 +68,12 @@ Result<void> store_producer_snapshot(Volume& volume, const std::string& name,
   VARVE_TRY(file->sync());
   VARVE_TRY(folder->rename(name + ".new", name));
   return folder->sync_names();
+}
+
+Result<bool> has_producer_snapshot(Volume& volume, const std::string& name) {
+  const auto snapshot = read_snapshot(volume, name);
+  if (!snapshot && !detail::is_missing(snapshot.error())) return snapshot.error();
+  return snapshot.has_value();
 }
 
 Result<void> remove_producer_snapshot(Volume& volume, const std::string& name) {

@@ -13,6 +13,7 @@ namespace varve::inline v0::stream {
 struct RecoveredProducers {
   ProducerState state{};
   std::int64_t snapshot_offset = 0;  // the log's start if no snapshot was usable
+  std::int64_t known_end = 0;  // the log had reached this offset; above its end, records are lost
 };
 
 // Loads the snapshot named `name` and replays the batches after it. A snapshot is only a cache: if
@@ -23,6 +24,9 @@ Result<RecoveredProducers> recover_producers(Volume& volume, const std::string& 
 // Atomically replaces the snapshot. It must describe committed batches only.
 Result<void> store_producer_snapshot(Volume& volume, const std::string& name,
                                      std::string_view snapshot);
+
+// A snapshot is stored when a log is created, so it shows that the partition had a folder.
+Result<bool> has_producer_snapshot(Volume& volume, const std::string& name);
 
 Result<void> remove_producer_snapshot(Volume& volume, const std::string& name);
 

@@ -64,7 +64,7 @@ constexpr Setting known_settings[] = {
     {"min.compaction.lag.ms", ConfigType::int64, "0", 0, "", "log.cleaner.min.compaction.lag.ms",
      "Records are not compacted until this long after their append."},
     {"min.insync.replicas", ConfigType::int32, "1", 1, "", "min.insync.replicas",
-     "It has no effect on a single node."},
+     "It must be 1, because the broker keeps one copy."},
     {"preallocate", ConfigType::boolean, "false", 0, "", "", no_effect},
     {"remote.storage.enable", ConfigType::boolean, "false", 0, "", "",
      "Upload sealed segments to the broker's tier store. It cannot be turned off again."},
@@ -275,6 +275,8 @@ Result<TopicSettings> resolve_settings(const TopicConfig& own, const BrokerOptio
         size < 0 ? 0 : static_cast<std::uint64_t>(std::max<std::int64_t>(size, 1));
     settings.retention.age = config.limit("retention.ms");
   }
+  if (config.number("min.insync.replicas") > 1)
+    return Error(Errc::invalid_config, "min.insync.replicas must be 1: this broker keeps one copy");
   if (config.number("max.compaction.lag.ms") < config.number("min.compaction.lag.ms"))
     return Error(Errc::invalid_config, "max.compaction.lag.ms is less than min.compaction.lag.ms");
   if (list_has(config.string("cleanup.policy"), "compact")) {

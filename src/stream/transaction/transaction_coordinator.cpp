@@ -353,6 +353,13 @@ bool TransactionCoordinator::owes_marker(std::int64_t producer_id,
   return found != by_producer_.end() && found->second->partitions.contains(partition);
 }
 
+bool TransactionCoordinator::owes_offsets(std::int64_t producer_id,
+                                          const std::string& group) const {
+  const std::lock_guard lock(mutex_);
+  const auto found = by_producer_.find(producer_id);
+  return found != by_producer_.end() && found->second->groups.contains(group);
+}
+
 std::vector<TransactionDescription> TransactionCoordinator::list() const {
   std::vector<TransactionDescription> all;
   const std::lock_guard lock(mutex_);

@@ -45,6 +45,7 @@ class TransactionCoordinator {
 
   Errc check_write(ProducerId producer, const TopicPartition& partition) const;
   Errc check_offsets(const TransactionRef& transaction, const std::string& group) const;
+  bool owes_offsets(std::int64_t producer_id, const std::string& group) const;
   bool owes_marker(std::int64_t producer_id, const TopicPartition& partition) const;
 
   std::vector<TransactionDescription> list() const;
