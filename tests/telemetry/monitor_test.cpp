@@ -1,11 +1,13 @@
 #include "varve/telemetry/monitor.hpp"
 
+#include <atomic>
 #include <chrono>
 #include <string>
 #include <utility>
 
 #include "stream/service.hpp"
 #include "support/catch.hpp"
+#include "support/comes_true.hpp"
 #include "support/temp_dir.hpp"
 
 namespace varve::test {
@@ -30,6 +32,22 @@ struct Monitored {
   TempDir directory;
   stream::Broker broker = stream::Broker::open(directory.path()).value();
   std::shared_ptr<Monitor> monitor;
+};
+
+// While `stalled`, opening a partition of the topic "stuck" waits.
+class StallingVolume final : public stream::Volume {
+ public:
+  std::string describe() const override { return "stalling"; }
+  Result<std::shared_ptr<StorageBackend>> open(std::string_view folder, bool create) override {
+    if (folder.find("stuck") != std::string_view::npos) stalled.wait(true);
+    return memory_->open(folder, create);
+  }
+  Result<void> remove(std::string_view folder) override { return memory_->remove(folder); }
+
+  std::atomic<bool> stalled{false};
+
+ private:
+  std::shared_ptr<stream::Volume> memory_ = stream::make_memory_volume();
 };
 
 std::size_t occurrences(const std::string& page, const std::string& part) {
@@ -100,6 +118,28 @@ TEST_CASE("monitor: limits the series of topics, partitions and groups", "[telem
   CHECK(occurrences(page, "varve_group_members{") == 2);
   CHECK_THAT(page, Contains("varve_broker_partitions 9\n"));
   CHECK_THAT(page, Contains("varve_metrics_truncated 1\n"));
+}
+
+TEST_CASE("monitor: a stalled partition hides only its own topic", "[telemetry]") {
+  const auto volume = std::make_shared<StallingVolume>();
+  {
+    stream::Broker first = stream::Broker::open(volume).value();
+    for (const char* name : {"stuck", "well"}) REQUIRE(first.create_topic(name).has_value());
+  }
+  volume->stalled = true;
+  stream::Broker broker = stream::Broker::open(volume).value();
+  const auto monitor =
+      Monitor::start(broker, {.metrics = {.timeout = std::chrono::milliseconds(50)}}).value();
+  std::string page;
+  const auto shows = [&](const std::string& part) {
+    return comes_true([&] { return occurrences(page = monitor->metrics(), part) == 1; });
+  };
+  CHECK(shows("varve_topic_partitions{topic=\"well\"} 1\n"));
+  CHECK_THAT(page, Contains("varve_metrics_timed_out 1\n"));
+
+  volume->stalled = false;
+  volume->stalled.notify_all();
+  CHECK(shows("varve_topic_partitions{topic=\"stuck\"} 1\n"));
 }
 
 TEST_CASE("monitor: outlives its broker", "[telemetry]") {
