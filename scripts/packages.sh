@@ -9,8 +9,9 @@ module_packages=(libzstd-dev liblz4-dev libsnappy-dev zlib1g-dev libraft-dev lib
 test_packages=(btrfs-progs e2fsprogs curl netcat-openbsd python3-jsonschema
   catch2 iproute2 openssl python3 python3-xxhash kcat python3-confluent-kafka
   python3-kafka python3-lz4 python3-snappy python3-zstandard)
-bench_packages=(curl libbenchmark-dev librocksdb-dev libleveldb-dev liblmdb-dev libsqlite3-dev python3)
-lint_packages=(clang clang-tidy flake8 git libbenchmark-dev mypy python3 shellcheck)
+bench_packages=(curl libbenchmark-dev librocksdb-dev libleveldb-dev liblmdb-dev libsqlite3-dev python3
+  libnats-dev nats-server)
+lint_packages=(clang clang-tidy flake8 git libbenchmark-dev libnats-dev mypy python3 shellcheck)
 
 # Programs from conda-forge and npm are installed here, outside the system's directories.
 export VARVE_TOOLS=${VARVE_TOOLS:-${XDG_CACHE_HOME:-$HOME/.cache}/varve}

@@ -63,6 +63,8 @@ class Child {
     wait();
   }
 
+  pid_t pid() const { return pid_; }
+
   // Its status as waitpid tells it.
   int wait() {
     int status = 0;
@@ -85,8 +87,8 @@ void run_killed(Work&& work) {
 inline void die_now() { ::kill(::getpid(), SIGKILL); }
 
 // A line of /proc/self/status, such as "RssAnon" in KiB or "Threads".
-inline double process_status(const std::string& field) {
-  std::ifstream status("/proc/self/status");
+inline double process_status(const std::string& field, const std::string& pid = "self") {
+  std::ifstream status("/proc/" + pid + "/status");
   for (std::string line; std::getline(status, line);)
     if (line.rfind(field + ":", 0) == 0) return std::stod(line.substr(field.size() + 1));
   fail("no " + field + " in /proc/self/status");

@@ -1,0 +1,130 @@
+// Servers in child processes, and plain TCP connections to them. All on loopback.
+#pragma once
+
+#include <arpa/inet.h>
+#include <fcntl.h>
+#include <netinet/tcp.h>
+#include <sys/socket.h>
+
+#include <chrono>
+#include <cstdint>
+#include <string>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "support/files.hpp"
+#include "support/process.hpp"
+
+namespace bench {
+
+class Socket {
+ public:
+  explicit Socket(int fd = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)) : fd_(fd) {
+    require(fd_ >= 0, "cannot create a socket");
+    const int on = 1;
+    ::setsockopt(fd_, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+  }
+  Socket(Socket&& other) noexcept : fd_(std::exchange(other.fd_, -1)) {}
+  Socket& operator=(Socket&&) = delete;
+  ~Socket() { ::close(fd_); }
+
+  // Listens on a free port and returns it.
+  std::uint16_t listen() const {
+    sockaddr_in address = loopback(0);
+    socklen_t size = sizeof address;
+    auto* generic = reinterpret_cast<sockaddr*>(&address);
+    require(::bind(fd_, generic, size) == 0 && ::listen(fd_, 1) == 0 &&
+                ::getsockname(fd_, generic, &size) == 0,
+            "cannot listen");
+    return ntohs(address.sin_port);
+  }
+  Socket accept() const { return Socket(::accept(fd_, nullptr, nullptr)); }
+  bool connect(std::uint16_t port) const {
+    const sockaddr_in address = loopback(port);
+    return ::connect(fd_, reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0;
+  }
+
+  void send(std::string_view bytes) const {
+    require(::send(fd_, bytes.data(), bytes.size(), MSG_NOSIGNAL) == std::ssize(bytes),
+            "send failed");
+  }
+  // Fills the buffer. Returns false if the peer has closed the connection.
+  bool receive(std::string& buffer) const {
+    return ::recv(fd_, buffer.data(), buffer.size(), MSG_WAITALL) == std::ssize(buffer);
+  }
+
+ private:
+  static sockaddr_in loopback(std::uint16_t port) {
+    sockaddr_in address{};
+    address.sin_family = AF_INET;
+    address.sin_port = htons(port);
+    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+    return address;
+  }
+
+  int fd_;
+};
+
+inline Socket connect_to(std::uint16_t port) {
+  Socket socket;
+  require(socket.connect(port), "cannot connect");
+  return socket;
+}
+
+// The CPU time of all threads of a process.
+inline double cpu_ns(pid_t pid) {
+  clockid_t clock{};
+  timespec used{};
+  require(::clock_getcpuclockid(pid, &clock) == 0 && ::clock_gettime(clock, &used) == 0,
+          "the server has exited");
+  return static_cast<double>(used.tv_sec) * 1e9 + static_cast<double>(used.tv_nsec);
+}
+
+// The command of the build that this program belongs to.
+inline std::string varve_command() {
+  return fs::read_symlink("/proc/self/exe").parent_path() / "../src/cli/varve";
+}
+
+// A server with an empty directory. It accepts connections once it is constructed.
+class Server {
+ public:
+  // `command(directory, port)` returns the program and its arguments.
+  template <class Command>
+  explicit Server(Command command)
+      : child_([&] { execute(command(directory_.path().string(), std::to_string(port_))); }) {
+    while (!Socket().connect(port_)) {
+      require(started_.seconds() < 30, "the server did not start");
+      std::this_thread::sleep_for(std::chrono::microseconds(200));
+    }
+    start_seconds_ = started_.seconds();
+  }
+
+  std::uint16_t port() const { return port_; }
+  std::string address() const { return "127.0.0.1:" + std::to_string(port_); }
+  double start_seconds() const { return start_seconds_; }
+  double cpu_ns() const { return bench::cpu_ns(child_.pid()); }
+  double status(const std::string& field) const {
+    return process_status(field, std::to_string(child_.pid()));
+  }
+
+ private:
+  static void execute(std::vector<std::string> words) {
+    std::vector<char*> arguments;
+    arguments.reserve(words.size() + 1);
+    for (std::string& word : words) arguments.push_back(word.data());
+    arguments.push_back(nullptr);
+    const int null = ::open("/dev/null", O_WRONLY);
+    ::dup2(null, STDOUT_FILENO);
+    ::dup2(null, STDERR_FILENO);
+    ::execvp(arguments[0], arguments.data());
+  }
+
+  Directory directory_;
+  std::uint16_t port_ = Socket().listen();
+  Stopwatch started_;
+  Child child_;
+  double start_seconds_ = 0;
+};
+
+}  // namespace bench
