@@ -1,0 +1,181 @@
+// Uses every page of the console. Arguments: HTTP address, Kafka address, screenshot directory.
+const assert = require('node:assert/strict');
+const { spawn, spawnSync } = require('node:child_process');
+const { chromium } = require('playwright-core');
+
+const [address, broker, screenshots] = process.argv.slice(2);
+const base = `http://${address}/`;
+const MARKUP = '<img src=x onerror="window.injected=1">';
+
+async function post(path, body) {
+  const response = await fetch(base + path,
+    { method: 'POST', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(body) });
+  assert.ok(response.ok, await response.text());
+}
+
+const order = (i) => ({
+  key: `customer-${i % 17}`,
+  value: JSON.stringify({ order: 1000 + i, status: ['paid', 'shipped', 'returned'][i % 3], total: 12.5 * (i % 9 + 1) }),
+  headers: [{ name: 'source', value: 'checkout' }],
+});
+const orders = (count) => Array.from({ length: count }, (_, i) => order(i));
+
+const steps = {
+  async 'empty, loading and error states'(page, shot) {
+    await page.goto(base);
+    await page.getByText('No topics yet').waitFor();
+    await page.getByText('No consumer groups yet').waitFor();
+    await shot('empty');
+    const pending = [];
+    await page.route('**/v1/topics', (route) => pending.push(route));
+    await page.getByRole('link', { name: 'Topics' }).click();
+    await page.getByText('Loading…').waitFor();
+    await page.route('**/v1/topics', (route) => route.abort());
+    await Promise.all(pending.map((route) => route.abort().catch(() => {})));
+    await page.getByText('Cannot reach the server').waitFor();
+    await shot('error');
+    await page.unrouteAll();
+    await page.getByText('No topics yet').waitFor();
+    await page.goto(`${base}#/topics/missing`);
+    await page.getByRole('alert').filter({ hasText: 'missing' }).waitFor();
+  },
+
+  async 'create a topic'(page, shot) {
+    await page.goto(`${base}#/topics`);
+    await page.getByRole('button', { name: 'Create topic' }).click();
+    await page.fill('[name=name]', 'bad name');
+    await page.getByRole('button', { name: 'Create', exact: true }).click();
+    await page.locator('dialog .alert').waitFor();
+    await shot('create');
+    await page.fill('[name=name]', 'orders');
+    await page.fill('[name=partitions]', '3');
+    await page.fill('[name=config]', 'retention.ms=86400000');
+    await page.getByRole('button', { name: 'Create', exact: true }).click();
+    await page.getByText('No records', { exact: true }).waitFor();
+    await page.getByRole('link', { name: 'Settings' }).click();
+    await page.getByRole('row').filter({ hasText: '86400000' }).filter({ hasText: /^retention.ms/ }).waitFor();
+    await shot('settings');
+  },
+
+  async 'produce a record, whose contents stay text'(page, shot) {
+    await post('v1/topics', { name: 'audit' });
+    await page.goto(`${base}#/topics/audit`);
+    await page.getByRole('button', { name: 'Produce record' }).click();
+    await page.fill('[name=key]', MARKUP);
+    await page.fill('[name=value]', `{"id":12345678901234567890,"note":${JSON.stringify(MARKUP)}}`);
+    await shot('produce');
+    await page.getByRole('button', { name: 'Produce', exact: true }).click();
+    await page.getByText('Stored in partition 0 at offset 0').waitFor();
+    await page.locator('.record').click();
+    assert.equal(await page.locator('pre').first().textContent(), MARKUP);
+    assert.match(await page.locator('pre').last().textContent(), /^\{\n {2}"id": 12345678901234567890,\n/);
+    assert.equal(await page.locator('main img').count(), 0);
+  },
+
+  async 'seek, page and filter'(page, shot) {
+    const start = Date.UTC(2026, 0, 1);
+    await post('v1/topics/audit/records',
+      Array.from({ length: 120 }, (_, i) => ({ value: `entry ${i + 1}`, timestamp: start + 60_000 * (i + 1) })));
+    const first = (text) => page.locator('.record').first().filter({ hasText: text }).waitFor();
+    await page.getByRole('button', { name: 'Refresh' }).click();
+    await first(/entry 120$/);
+    await page.getByRole('button', { name: 'Load more' }).click();
+    await page.getByText('Showing 100 of 100').waitFor();
+    await page.fill('[name=filter]', 'ENTRY 11');
+    await page.getByText('Showing 10 of 100').waitFor();
+    await page.fill('[name=filter]', '');
+    await page.getByText('121', { exact: true }).waitFor();
+    await page.selectOption('[name=start]', 'offset');
+    await page.fill('[name=offset]', '42');
+    await page.press('[name=offset]', 'Enter');
+    await first(/entry 42$/);
+
+    await post('v1/topics/payments/records',
+      [1, 2, 3].map((hour) => ({ value: `hour ${hour}`, timestamp: start + 3_600_000 * hour })));
+    await page.goto(`${base}#/topics/payments`);
+    await first(/hour 3$/);
+    await page.selectOption('[name=start]', 'time');
+    await page.fill('[name=time]', '2026-01-01T01:30');
+    await first(/hour 2$/);
+
+    await post('v1/topics/orders/records', orders(300));
+    await page.goto(`${base}#/topics/orders`);
+    await page.locator('.record').nth(1).click();
+    await page.getByText('source: checkout').waitFor();
+    await shot('records');
+  },
+
+  async 'live tail'(page, shot) {
+    const opened = page.waitForResponse(/\/events/);
+    await page.getByRole('button', { name: 'Live tail' }).click();
+    await page.getByText('Waiting for records').waitFor();
+    await opened;
+    spawnSync('kcat', ['-b', broker, '-P', '-t', 'orders'], { input: 'from kcat\n' });
+    await post('v1/topics/orders/records', { value: { base64: '/wAB' } });
+    await page.getByText('from kcat').waitFor();
+    await page.getByText('ff 00 01').waitFor();
+    await shot('tail');
+  },
+
+  async 'groups, lag and throughput'(page, shot) {
+    await page.goto(base);
+    spawnSync('kcat', ['-b', broker, '-G', 'billing', '-X', 'auto.offset.reset=earliest', '-e', 'orders']);
+    const member = spawn('kcat', ['-b', broker, '-G', 'shipping', 'orders'], { stdio: 'ignore' });
+    try {
+      let sent = 0;
+      for (let i = 1; i <= 12; i++) {
+        await post('v1/topics/orders/records', orders(10 * i));
+        sent += 10 * i;
+        await page.waitForTimeout(500);
+      }
+      await page.locator('.series-0').first().filter({ hasText: /in [1-9]/ }).waitFor();
+      await shot('overview');
+      await page.goto(`${base}#/groups`);
+      await page.getByRole('row').filter({ hasText: 'billing' }).filter({ hasText: `${sent}` }).waitFor();
+      await shot('groups');
+      await page.getByRole('link', { name: 'shipping' }).click();
+      await page.getByText('orders/0, orders/1, orders/2').waitFor();
+      await shot('group');
+    } finally {
+      member.kill('SIGKILL');
+    }
+    await page.goto(`${base}#/topics/orders/partitions`);
+    await page.getByText('online').nth(2).waitFor();
+    await shot('partitions');
+  },
+
+  async 'delete a topic'(page, shot) {
+    await page.goto(`${base}#/topics/payments`);
+    await page.getByRole('button', { name: 'Delete' }).click();
+    await page.fill('[name=name]', 'payments');
+    await page.press('[name=name]', 'Enter');
+    await page.getByRole('link', { name: 'audit' }).waitFor();
+    assert.equal(await page.getByRole('link', { name: 'payments' }).count(), 0);
+    await page.emulateMedia({ colorScheme: 'dark' });
+    await shot('topics');
+  },
+};
+
+async function main() {
+  const browser = await chromium.launch({ executablePath: process.env.CHROMIUM });
+  try {
+    const page = await browser.newPage({ viewport: { width: 1200, height: 760 }, timezoneId: 'UTC' });
+    page.setDefaultTimeout(60_000);
+    const faults = [];
+    page.on('pageerror', (error) => faults.push(error.message));
+    page.on('console', (message) => /Content.Security.Policy/.test(message.text()) && faults.push(message.text()));
+    page.on('request', (request) => request.url().startsWith(base) || faults.push(request.url()));
+    for (const [name, step] of Object.entries(steps)) {
+      await step(page, (file) => page.screenshot({ path: `${screenshots}/${file}.png` }));
+      assert.deepEqual(faults, []);
+      console.log(`ok: ${name}`);
+    }
+  } finally {
+    await browser.close();
+  }
+}
+
+main().catch((error) => {
+  console.error(error);
+  process.exitCode = 1;
+});
