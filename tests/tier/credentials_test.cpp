@@ -171,5 +171,14 @@ TEST_CASE("credentials: Azure takes a key, a SAS or a token from a callback", "[
         Errc::invalid_argument);
 }
 
+TEST_CASE("credentials: an AWS session token is not sent to Google", "[tier]") {
+  CredentialsRig rig;
+  auto options = options_with({{"AWS_ACCESS_KEY_ID", "id"},
+                               {"AWS_SECRET_ACCESS_KEY", "SECRET"},
+                               {"AWS_SESSION_TOKEN", "token"}},
+                              rig.bucket.url());
+  CHECK(rig.signer(*tier::open_store("gs://bucket", options).value()) == "id/auto/");
+}
+
 }  // namespace
 }  // namespace varve::test

@@ -97,6 +97,14 @@ Result<std::shared_ptr<ObjectStore>> open_s3_store(const BucketUrl& url, StoreOp
   CredentialSource source;
   if (!options.credentials) {
     VARVE_TRY_ASSIGN(source, find_aws_credentials(options, url.scheme == "gs"));
+    // A session token is a secret of AWS, which Google must not receive.
+    if (url.scheme == "gs") {
+      source = [aws = std::move(source)](const std::stop_token& stop) {
+        Result<Credentials> found = aws(stop);
+        if (found) found->session_token.clear();
+        return found;
+      };
+    }
   }
   return std::make_shared<S3Store>(url, std::move(endpoint), std::move(source), options);
 }
