@@ -24,6 +24,7 @@ option(VARVE_WITH_STREAM "Build varve::stream (needs VARVE_WITH_COMPRESS, ISA-L 
 option(VARVE_WITH_AUTH "Build varve::auth (needs VARVE_WITH_STREAM and OpenSSL)" OFF)
 option(VARVE_WITH_TELEMETRY "Build varve::telemetry (needs VARVE_WITH_STREAM, libcurl and nlohmann JSON)" OFF)
 option(VARVE_WITH_KAFKA "Build varve::kafka (needs VARVE_WITH_AUTH and Asio)" OFF)
+option(VARVE_WITH_GRPC "Build varve::grpc (needs VARVE_WITH_AUTH, Asio, gRPC and protobuf)" OFF)
 option(VARVE_WITH_HTTP "Build varve::http (needs VARVE_WITH_AUTH, Asio and Boost.Beast)" OFF)
 option(VARVE_WERROR "Treat warnings as errors" OFF)
 
@@ -86,7 +87,7 @@ if(VARVE_BUILD_CLI OR VARVE_WITH_HTTP)
 endif()
 
 # The optional modules, each after those that it needs.
-set(varve_modules compress net raft tier stream auth telemetry kafka http)
+set(varve_modules compress net raft tier stream auth telemetry kafka grpc http)
 foreach(module IN LISTS varve_modules)
   string(TOUPPER "${module}" upper)
   if(VARVE_WITH_${upper})

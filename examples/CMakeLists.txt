@@ -6,7 +6,7 @@ cmake_minimum_required(VERSION 3.23...3.30)
 project(varve_examples LANGUAGES CXX)
 
 if(NOT TARGET varve::core)
-  find_package(varve REQUIRED OPTIONAL_COMPONENTS compress raft stream kafka)
+  find_package(varve REQUIRED OPTIONAL_COMPONENTS compress raft stream kafka grpc)
 endif()
 find_package(nlohmann_json REQUIRED)
 
@@ -56,3 +56,7 @@ foreach(program IN ITEMS example_ingest_demo varve_cli)
     add_dependencies(varve_demo ${program})
   endif()
 endforeach()
+
+if(TARGET varve::grpc)
+  add_subdirectory(grpc)
+endif()

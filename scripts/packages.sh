@@ -5,10 +5,12 @@
 build_packages=(g++ cmake ninja-build ccache pkg-config libfmt-dev libxxhash-dev libcli11-dev
   nlohmann-json3-dev libhowardhinnant-date-dev libutfcpp-dev)
 module_packages=(libzstd-dev liblz4-dev libsnappy-dev zlib1g-dev libraft-dev libasio-dev libssl-dev
-  libcurl4-openssl-dev libpugixml-dev libisal-dev libspdlog-dev librdkafka-dev libboost1.81-dev)
+  libcurl4-openssl-dev libpugixml-dev libisal-dev libspdlog-dev librdkafka-dev libboost1.81-dev
+  libgrpc++-dev libprotobuf-dev protobuf-compiler protobuf-compiler-grpc)
 test_packages=(btrfs-progs e2fsprogs curl netcat-openbsd python3-jsonschema
   catch2 iproute2 openssl python3 python3-xxhash kcat python3-confluent-kafka
-  python3-kafka python3-lz4 python3-snappy python3-zstandard)
+  python3-kafka python3-lz4 python3-snappy python3-zstandard
+  python3-grpcio python3-protobuf)
 bench_packages=(curl libbenchmark-dev librocksdb-dev libleveldb-dev liblmdb-dev libsqlite3-dev python3
   libnats-dev nats-server)
 lint_packages=(clang clang-tidy flake8 git libbenchmark-dev libnats-dev mypy python3 shellcheck)

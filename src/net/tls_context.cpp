@@ -1,6 +1,7 @@
 #include "net/tls_context.hpp"
 
 #include <openssl/err.h>
+#include <openssl/pem.h>
 #include <openssl/x509.h>
 
 #include <array>
@@ -98,6 +99,17 @@ std::optional<CertificateIdentity> peer_identity(const SSL& session) {
   const X509* const certificate = SSL_get0_peer_certificate(&session);
   if (certificate == nullptr || SSL_get_verify_result(&session) != X509_V_OK) return std::nullopt;
   const X509_NAME* const name = X509_get_subject_name(certificate);
+  return CertificateIdentity{subject_text(name), only_common_name(name)};
+}
+
+std::optional<CertificateIdentity> identity_in_pem(std::string_view certificate) {
+  const std::unique_ptr<BIO, decltype(&BIO_free)> in(
+      BIO_new_mem_buf(certificate.data(), static_cast<int>(certificate.size())), &BIO_free);
+  const std::unique_ptr<X509, decltype(&X509_free)> parsed(
+      in ? PEM_read_bio_X509(in.get(), nullptr, nullptr, nullptr) : nullptr, &X509_free);
+  ERR_clear_error();
+  if (!parsed) return std::nullopt;
+  const X509_NAME* const name = X509_get_subject_name(parsed.get());
   return CertificateIdentity{subject_text(name), only_common_name(name)};
 }
 

@@ -6,6 +6,7 @@
 
 #include <memory>
 #include <optional>
+#include <string_view>
 
 #include "varve/result.hpp"
 #include "varve/tls.hpp"
@@ -30,5 +31,8 @@ Result<TlsContext> make_tls_context(const TlsSettings& settings);
 
 // The names in the peer's certificate, or nothing if it presented no verified certificate.
 std::optional<CertificateIdentity> peer_identity(const SSL& session);
+
+// The names in a certificate in PEM format, or nothing if it is malformed. Verifies nothing.
+std::optional<CertificateIdentity> identity_in_pem(std::string_view certificate);
 
 }  // namespace varve::inline v0::net

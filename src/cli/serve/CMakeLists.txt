@@ -16,6 +16,7 @@ target_sources(
   varve_cli_parts
   PRIVATE config_file.cpp
           configuration.cpp
+          grpc_listener.cpp
           http_listeners.cpp
           kafka_listener.cpp
           security_settings.cpp
@@ -33,4 +34,9 @@ endif()
 if(TARGET varve_http)
   target_link_libraries(varve_cli_parts PUBLIC varve::http)
   target_compile_definitions(varve_cli_parts PUBLIC VARVE_CLI_HTTP)
+endif()
+
+if(TARGET varve_grpc)
+  target_link_libraries(varve_cli_parts PUBLIC varve::grpc)
+  target_compile_definitions(varve_cli_parts PUBLIC VARVE_CLI_GRPC)
 endif()

@@ -62,6 +62,7 @@ std::unique_ptr<Component> make_telemetry_component();
 std::unique_ptr<Component> make_kafka_listener();
 std::unique_ptr<Component> make_tier_component();
 std::unique_ptr<Component> make_http_listeners();
+std::unique_ptr<Component> make_grpc_listener();
 
 // The components of this build, in the order in which they start.
 inline std::vector<std::unique_ptr<Component>> make_components() {
@@ -73,6 +74,7 @@ inline std::vector<std::unique_ptr<Component>> make_components() {
   all.push_back(make_tier_component());
 #endif
   all.push_back(make_http_listeners());  // before Kafka, which takes all remaining connections
+  all.push_back(make_grpc_listener());
   all.push_back(make_kafka_listener());
   return all;
 }

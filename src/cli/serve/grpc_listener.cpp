@@ -1,0 +1,83 @@
+// The gRPC listener of `serve`.
+#include <algorithm>
+#include <optional>
+
+#include "component.hpp"
+#include "server_log.hpp"
+#include "varve/grpc/server.hpp"
+
+namespace varve::cli::serve {
+namespace {
+
+class GrpcListener final : public Component {
+ public:
+  void declare(Settings& settings) override {
+    constexpr std::uint64_t kib = 1024;
+    grpc::Limits& limits = options_.limits;
+    settings.add_address("grpc.listen", options_.listen)
+        .add_flag("--grpc", "HOST:PORT", "Serve gRPC clients here");
+    settings.add_text("grpc.advertise", options_.advertise);
+    settings.add_count("grpc.connections_max", limits.connections_max, 1);
+    settings.add_count("grpc.connections_per_host_max", limits.connections_per_host_max, 0);
+    settings.add_count("grpc.calls_max", limits.calls_max, 1);
+    settings.add_size("grpc.request_bytes_max", limits.request_bytes_max, kib, kib * kib * kib);
+    settings.add_size("grpc.request_memory_bytes", limits.request_memory_bytes, kib * kib);
+    settings.add_size("grpc.response_memory_bytes", limits.response_memory_bytes, 8 * kib);
+    settings.add_count("grpc.requests_per_second_max", limits.requests_per_second_max, 0);
+    settings.add_duration("grpc.login_timeout", limits.login_timeout);
+    settings.add_duration("grpc.transfer_timeout", limits.transfer_timeout);
+    settings.add_duration("grpc.idle_timeout", limits.idle_timeout);
+  }
+
+#ifndef VARVE_CLI_GRPC
+  Result<void> prepare(stream::BrokerOptions& /*options*/) override {
+    if (options_.listen.empty()) return {};
+    return Error(Errc::invalid_argument, "--grpc is not in this build; it needs VARVE_WITH_GRPC");
+  }
+#endif
+
+  Result<void> start(Runtime& runtime) override {
+    if (options_.listen.empty()) return {};
+#ifdef VARVE_CLI_GRPC
+    grpc::ServerOptions options = options_;
+    options.security = runtime.security;
+    options.logger = runtime.logger;
+    options.observer = runtime.observer;
+    // Half of the budget stays for the listeners that start later.
+    const std::size_t connections =
+        std::clamp<std::size_t>(runtime.connection_budget / 2, 1, options.limits.connections_max);
+    options.limits.connections_max = connections;
+    runtime.connection_budget -= std::min(runtime.connection_budget, connections);
+
+    auto server = grpc::Server::start(runtime.broker, std::move(options));
+    if (!server) return with_remedy(server.error(), "--grpc");
+    server_.emplace(*std::move(server));
+    report(*runtime.logger, LogLevel::info, "listening",
+           {{"listener", "grpc"},
+            {"address", server_->address()},
+            { "connections_max",
+              static_cast<std::int64_t>(connections) }});
+#else
+    static_cast<void>(runtime);
+#endif
+    return {};
+  }
+
+  void stop() noexcept override {
+#ifdef VARVE_CLI_GRPC
+    server_.reset();
+#endif
+  }
+
+ private:
+  grpc::ServerOptions options_{.listen = ""};
+#ifdef VARVE_CLI_GRPC
+  std::optional<grpc::Server> server_;
+#endif
+};
+
+}  // namespace
+
+std::unique_ptr<Component> make_grpc_listener() { return std::make_unique<GrpcListener>(); }
+
+}  // namespace varve::cli::serve

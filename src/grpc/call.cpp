@@ -1,0 +1,158 @@
+#include "grpc/call.hpp"
+
+#include <absl/strings/escaping.h>
+#include <absl/strings/match.h>
+
+#include <exception>
+
+#include <fmt/core.h>
+
+namespace varve::inline v0::grpc {
+namespace {
+
+std::string_view operation_name(Operation operation) {
+  switch (operation) {
+    case Operation::read:
+      return "Read";
+    case Operation::write:
+      return "Write";
+    case Operation::create:
+      return "Create";
+    case Operation::remove:
+      return "Delete";
+    case Operation::alter:
+      return "Alter";
+    case Operation::alter_configs:
+      return "AlterConfigs";
+    case Operation::idempotent_write:
+      return "IdempotentWrite";
+    default:
+      return "Describe";
+  }
+}
+
+Failure unauthenticated(std::string why) {
+  return {GRPC_STATUS_UNAUTHENTICATED, "authorization", std::move(why)};
+}
+
+}  // namespace
+
+void Call::step(const std::function<void()>& work) noexcept {
+  try {
+    work();
+  } catch (const Failure& failure) {
+    finish(failure);
+  } catch (...) {
+    finish({GRPC_STATUS_INTERNAL, "", "out of memory"});
+  }
+}
+
+void Call::log_in(const std::string& authorization, const std::function<void()>& next) {
+  const auth::ListenerSecurity& security = context.options.security;
+  if (!security.needs_login(principal)) return next();
+  std::string login;
+  if (!absl::StartsWithIgnoreCase(authorization, "Basic ") ||
+      !absl::Base64Unescape(authorization.substr(6), &login) ||
+      login.find(':') == std::string::npos)
+    throw unauthenticated("send this metadata with the value 'Basic BASE64(USER:PASSWORD)'");
+  const std::string user = login.substr(0, login.find(':'));
+  const auto checked = [this, user, next](auth::PasswordCheck check) {
+    if (check == auth::PasswordCheck::busy)
+      throw Failure{GRPC_STATUS_UNAVAILABLE, "", "too many logins are in progress; retry later"};
+    if (check != auth::PasswordCheck::accepted) {
+      context.report(LogLevel::warn, "grpc_login_failed", {{"host", principal.host}});
+      throw unauthenticated("the user name or the password is wrong");
+    }
+    principal.kind = auth::Principal::Kind::user;
+    principal.name = user;
+    next();
+  };
+  security.access->check_password(user, login.substr(user.size() + 1), principal.host,
+                                  then<auth::PasswordCheck>(checked));
+}
+
+void Call::require_running() {
+  if (context.stopping) throw Failure{GRPC_STATUS_UNAVAILABLE, "", "the server is stopping"};
+  const std::lock_guard lock(fetch_mutex_);
+  if (interrupted_) throw Failure{GRPC_STATUS_CANCELLED, "", "the call was cancelled"};
+}
+
+void Call::fetch(stream::FetchRequest request, std::function<void(stream::FetchedPartition)> next) {
+  require_running();
+  const std::shared_ptr<stream::Service> broker = context.service;
+  std::unique_lock lock(fetch_mutex_);
+  const std::uint64_t number = ++fetches_;
+  lock.unlock();
+  stream::Cancel cancel = broker->fetch(
+      std::move(request),
+      then<stream::FetchResult>([this, next = std::move(next)](stream::FetchResult result) {
+        require_running();
+        next(std::move(result.front()));
+      }));
+  lock.lock();
+  if (!interrupted_) {
+    // This fetch may have completed, and the next one begun, on another thread.
+    if (number == fetches_) cancel_fetch_.swap(cancel);
+    return;
+  }
+  lock.unlock();
+  if (cancel) cancel();
+}
+
+void Call::interrupt() {
+  stream::Cancel cancel;
+  {
+    const std::lock_guard lock(fetch_mutex_);
+    interrupted_ = true;
+    cancel.swap(cancel_fetch_);
+  }
+  if (cancel) cancel();
+}
+
+bool Call::allows(Operation operation, ResourceType type, std::string_view name) const {
+  return context.options.security.allows(principal, operation, type, name);
+}
+
+void Call::authorize(Operation operation, ResourceType type, std::string_view name,
+                     std::string field) const {
+  if (allows(operation, type, name)) return;
+  const std::string who = principal.to_text();
+  context.report(LogLevel::info, "grpc_access_denied",
+                 {{"principal", who},
+                  {"host", principal.host},
+                  {"request", method.name()},
+                  {"resource", name.substr(0, 255)}});
+  const char* const kind = type == ResourceType::topic   ? "topic"
+                           : type == ResourceType::group ? "group"
+                                                         : "cluster";
+  throw Failure{GRPC_STATUS_PERMISSION_DENIED, std::move(field),
+                fmt::format("{} needs an ACL that allows {} on the {} {}", who,
+                            operation_name(operation), kind, in_quotes(name))};
+}
+
+void Call::authorize_creation(std::string_view topic) const {
+  if (!allows(Operation::create, ResourceType::cluster, auth::cluster_name))
+    authorize(Operation::create, ResourceType::topic, topic, "topic");
+}
+
+stream::TopicPtr Call::find_topic(Operation operation, std::string_view name,
+                                  const std::string& field) const {
+  authorize(operation, ResourceType::topic, name, field);
+  if (stream::TopicPtr found = service().topic(name)) return found;
+  if (service().is_closed()) throw to_failure({stream::Errc::broker_not_available}, "");
+  require_ok(stream::check_topic_name(name), field);
+  throw to_failure({stream::Errc::unknown_topic_or_partition,
+                    fmt::format("the topic {} does not exist", in_quotes(name))},
+                   field);
+}
+
+void require_partition(const stream::TopicMetadata& topic, std::int32_t partition,
+                       std::string field) {
+  if (partition >= 0 && partition < std::ssize(topic.partitions)) return;
+  throw to_failure({stream::Errc::unknown_topic_or_partition,
+                    fmt::format("the topic {} has partitions 0 to {}", in_quotes(topic.name),
+                                topic.partitions.size() - 1)},
+                   std::move(field));
+}
+
+}  // namespace varve::inline v0::grpc

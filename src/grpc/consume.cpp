@@ -1,0 +1,233 @@
+// Consume, ConsumeStream and the offsets of groups.
+#include <algorithm>
+#include <vector>
+
+#include <fmt/core.h>
+
+#include "grpc/handlers.hpp"
+#include "stream/records.hpp"
+#include "varve/v1/broker.pb.h"
+
+namespace varve::inline v0::grpc {
+namespace {
+
+constexpr std::int32_t page_records_max = 10'000;
+constexpr std::int32_t page_bytes_max = 1 << 20;
+constexpr std::int32_t small_page_bytes = 16 << 10;  // while response memory is used up
+constexpr std::int32_t wait_ms_max = 60'000;
+// An idle stream checks its ACLs this often.
+constexpr std::chrono::seconds tail_wait{10};
+
+std::int32_t limit_of(std::int32_t wanted, std::int32_t most, const char* field) {
+  if (wanted < 0) throw invalid(field, "must not be negative");
+  return wanted == 0 ? most : std::min(wanted, most);
+}
+
+// Returns about the size of the result.
+std::size_t copy_record(const RecordView& record, v1::Record& into) {
+  into.set_offset(static_cast<std::int64_t>(record.offset.value));
+  into.set_timestamp_ms(record.timestamp.time_since_epoch().count());
+  if (record.key) into.set_key(std::string(text(*record.key)));
+  if (record.value) into.set_value(std::string(text(*record.value)));
+  for (const Header& header : record.headers) {
+    v1::Header& added = *into.add_headers();
+    added.set_name(to_utf8(header.name));
+    if (header.value) added.set_value(std::string(text(*header.value)));
+  }
+  return into.ByteSizeLong();
+}
+
+// Finds the first offset of a ConsumeRequest, and then sends one page or all of them.
+class Reading : public std::enable_shared_from_this<Reading> {
+ public:
+  Reading(Call& call, bool follows)
+      : call_(call),
+        request_(call.request<v1::ConsumeRequest>()),
+        topic_(call.find_topic(Operation::read, request_.topic())),
+        partition_{request_.topic(), request_.partition()},
+        isolation_(request_.read_uncommitted() ? stream::Isolation::read_uncommitted
+                                               : stream::Isolation::read_committed),
+        records_max_(limit_of(request_.max_records(), page_records_max, "max_records")),
+        bytes_max_(limit_of(request_.max_bytes(), page_bytes_max, "max_bytes")),
+        follows_(follows) {
+    require_partition(*topic_, request_.partition());
+    if (request_.offset() < 0) throw invalid("offset", "must not be negative");
+    if (request_.timestamp_ms() < 0) throw invalid("timestamp_ms", "must not be negative");
+    if (!v1::Edge_IsValid(request_.edge())) throw invalid("edge", "use EDGE_START or EDGE_END");
+    if (request_.wait_ms() < 0 || request_.wait_ms() > wait_ms_max)
+      throw invalid("wait_ms", fmt::format("must be from 0 to {}", wait_ms_max));
+  }
+
+  void start() {
+    call_.first_topic = topic_->name;
+    if (request_.group().empty()) return seek();
+    call_.authorize(Operation::describe, ResourceType::group, request_.group(), "group");
+    const auto found = [self = shared_from_this()](const stream::FetchOffsetsResult& result) {
+      require_ok({result.error}, "group");
+      const stream::CommittedOffset& committed = result.offsets.at(0);
+      require_ok({committed.error}, "group");
+      if (committed.offset < 0) return self->seek();
+      self->at_committed_ = true;
+      self->begin_at(committed.offset);
+    };
+    call_.service().fetch_offsets(
+        {request_.group(), std::vector<stream::TopicPartition>{partition_}},
+        call_.then<stream::FetchOffsetsResult>(found));
+  }
+
+ private:
+  using Lookup = stream::ListOffsetRequest;
+
+  void seek() {
+    if (request_.has_offset()) return begin_at(request_.offset());
+    if (!request_.has_timestamp_ms())
+      return look_up(request_.edge() == v1::EDGE_END ? Lookup::latest : Lookup::earliest,
+                     [this](std::int64_t offset) { begin_at(offset); });
+    // The end comes first, or a record appended between the two lookups would be skipped.
+    look_up(Lookup::latest, [this](std::int64_t end) {
+      look_up(request_.timestamp_ms(),
+              [this, end](std::int64_t offset) { begin_at(offset < 0 ? end : offset); });
+    });
+  }
+
+  void look_up(std::int64_t time, const std::function<void(std::int64_t)>& next) {
+    const auto found = [self = shared_from_this(), next](const stream::OffsetResult& result) {
+      require_ok(result.status, "topic");
+      next(result.offset);
+    };
+    call_.service().list_offset({partition_, time, isolation_},
+                                call_.then<stream::OffsetResult>(found));
+  }
+
+  void begin_at(std::int64_t offset) {
+    offset_ = offset;
+    fetch(stream::Millis(follows_ ? 0 : request_.wait_ms()));
+  }
+
+  std::int32_t page_bytes() const {
+    return call_.context.short_of_memory() ? std::min(bytes_max_, small_page_bytes) : bytes_max_;
+  }
+
+  void fetch(stream::Millis wait) {
+    call_.fetch({.partitions = {{partition_, offset_, page_bytes()}},
+                 .isolation = isolation_,
+                 .wait = wait},
+                [self = shared_from_this()](stream::FetchedPartition fetched) {
+                  self->deliver(std::move(fetched));
+                });
+  }
+
+  void deliver(stream::FetchedPartition fetched) {
+    // Both may have changed during the wait.
+    if (call_.find_topic(Operation::read, partition_.topic)->id != topic_->id)
+      throw to_failure({stream::Errc::unknown_topic_id, "the topic was deleted"}, "topic");
+    const bool of_offset = fetched.status.code == stream::Errc::offset_out_of_range;
+    if (std::exchange(at_committed_, false) && of_offset) return seek();
+    require_ok(fetched.status, of_offset ? "offset" : "topic");
+    const v1::ConsumeResponse page = make_page(std::move(fetched));
+    // Records in an object store, or after aborted ones, take another fetch.
+    const bool behind = page.records().empty() && offset_ < page.end_offset();
+    if (!follows_ && behind && !std::exchange(has_retried_, true)) return fetch(tail_wait);
+    if (!follows_) return call_.reply(page);
+    if (std::exchange(has_sent_, true) && page.records().empty()) return fetch(tail_wait);
+    call_.send(page, [self = shared_from_this()] { self->fetch(tail_wait); });
+  }
+
+  v1::ConsumeResponse make_page(stream::FetchedPartition fetched) {
+    v1::ConsumeResponse page;
+    page.set_start_offset(fetched.log_start_offset);
+    page.set_end_offset(request_.read_uncommitted() ? fetched.high_watermark
+                                                    : fetched.last_stable_offset);
+    stream::FetchedRecords records(std::move(fetched), offset_);
+    const auto limit = static_cast<std::size_t>(page_bytes());
+    for (std::size_t size = 0; size < limit && page.records_size() < records_max_;) {
+      const auto next = records.next();
+      if (!next.has_value()) {
+        if (!page.records().empty()) break;  // the records before the damage are delivered first
+        throw to_failure(stream::to_status(next.error()), "");
+      }
+      offset_ = records.next_offset();
+      const std::optional<RecordView>& record = *next;
+      if (!record) break;
+      size += copy_record(*record, *page.add_records());
+    }
+    page.set_next_offset(offset_);
+    return page;
+  }
+
+  Call& call_;
+  const v1::ConsumeRequest request_;
+  const stream::TopicPtr topic_;
+  const stream::TopicPartition partition_;
+  const stream::Isolation isolation_;
+  const std::int32_t records_max_;
+  const std::int32_t bytes_max_;
+  const bool follows_;
+  std::int64_t offset_ = 0;
+  bool at_committed_ = false;  // until the first fetch from a group's offset
+  bool has_sent_ = false;
+  bool has_retried_ = false;
+};
+
+void authorize_group(const Call& call, Operation operation, const std::string& group) {
+  call.authorize(operation, ResourceType::group, group, "group");
+  if (group.empty()) throw invalid("group", "must not be empty");
+}
+
+stream::CommittedOffset checked_offset(const Call& call, const v1::GroupOffset& offset,
+                                       const std::string& field) {
+  const auto topic = call.find_topic(Operation::read, offset.topic(), field + ".topic");
+  require_partition(*topic, offset.partition(), field + ".partition");
+  if (offset.offset() < 0) throw invalid(field + ".offset", "must not be negative");
+  const std::uint32_t limit = call.service().options().groups.offset_metadata_bytes_max;
+  if (offset.metadata().size() > limit)
+    throw invalid(field + ".metadata", fmt::format("must have at most {} bytes", limit));
+  return {{offset.topic(), offset.partition()}, offset.offset(), -1, offset.metadata()};
+}
+
+}  // namespace
+
+void consume(Call& call) { std::make_shared<Reading>(call, false)->start(); }
+
+void consume_stream(Call& call) { std::make_shared<Reading>(call, true)->start(); }
+
+void commit_offsets(Call& call) {
+  const auto request = call.request<v1::CommitOffsetsRequest>();
+  authorize_group(call, Operation::read, request.group());
+  stream::CommitRequest commit{.member = {.group = request.group()}};
+  for (int index = 0; index < request.offsets_size(); ++index)
+    commit.offsets.push_back(
+        checked_offset(call, request.offsets(index), fmt::format("offsets[{}]", index)));
+  const auto committed = [&call](const stream::ItemErrors& errors) {
+    if (errors.error == stream::Errc::unknown_member_id)
+      throw to_failure({errors.error, "the group has Kafka consumers; stop them first"}, "group");
+    require_ok({errors.error}, "group");
+    for (std::size_t index = 0; index < errors.items.size(); ++index)
+      require_ok({errors.items[index]}, fmt::format("offsets[{}]", index));
+    call.reply(v1::CommitOffsetsResponse());
+  };
+  call.service().commit_offsets(std::move(commit), call.then<stream::ItemErrors>(committed));
+}
+
+void fetch_offsets(Call& call) {
+  const auto request = call.request<v1::FetchOffsetsRequest>();
+  authorize_group(call, Operation::describe, request.group());
+  const auto found = [&call](const stream::FetchOffsetsResult& result) {
+    require_ok({result.error}, "group");
+    v1::FetchOffsetsResponse response;
+    for (const stream::CommittedOffset& offset : result.offsets) {
+      if (offset.offset < 0 ||
+          !call.allows(Operation::describe, ResourceType::topic, offset.partition.topic))
+        continue;
+      v1::GroupOffset& added = *response.add_offsets();
+      added.set_topic(offset.partition.topic);
+      added.set_partition(offset.partition.partition);
+      added.set_offset(offset.offset);
+      added.set_metadata(to_utf8(offset.metadata));
+    }
+    call.reply(response);
+  };
+  call.service().fetch_offsets({request.group()}, call.then<stream::FetchOffsetsResult>(found));
+}
+
+}  // namespace varve::inline v0::grpc

@@ -1,0 +1,193 @@
+#include "varve/grpc/server.hpp"
+
+#include <grpcpp/ext/proto_server_reflection_plugin.h>
+#include <grpcpp/health_check_service_interface.h>
+#include <grpcpp/resource_quota.h>
+#include <grpcpp/security/server_credentials.h>
+#include <grpcpp/server.h>
+#include <grpcpp/server_builder.h>
+
+#include <mutex>
+#include <utility>
+
+#include "grpc/acceptor.hpp"
+#include "grpc/call.hpp"
+#include "grpc/reactor.hpp"
+#include "grpc/wire.hpp"
+#include "net/address.hpp"
+#include "net/tls_context.hpp"
+#include "varve/detail/base/guard.hpp"
+#include "varve/detail/base/try.hpp"
+
+namespace varve::inline v0::grpc {
+namespace {
+
+constexpr std::chrono::seconds drain_timeout{5};
+
+Result<void> check_options(const ServerOptions& options) {
+  const auto refuse = [](const char* why) { return Error(Errc::invalid_argument, why); };
+  const Limits& limits = options.limits;
+  if (limits.connections_max == 0 || limits.calls_max == 0 || limits.response_memory_bytes == 0)
+    return refuse("connections_max, calls_max and response_memory_bytes must be positive");
+  if (limits.request_bytes_max < 1024 || limits.request_bytes_max > std::size_t{1} << 30)
+    return refuse("request_bytes_max must be from 1 KiB to 1 GiB");
+  if (limits.request_memory_bytes < limits.request_bytes_max)
+    return refuse("request_memory_bytes must be at least request_bytes_max");
+  if (limits.login_timeout.count() <= 0 || limits.transfer_timeout.count() <= 0 ||
+      limits.idle_timeout.count() <= 0)
+    return refuse("login_timeout, transfer_timeout and idle_timeout must be positive");
+  if (options.security.tls && options.security.tls_version_min != TlsVersion::tls1_2)
+    return refuse("the gRPC listener cannot require TLS 1.3; set the minimum version to 1.2");
+  if (options.advertise.empty()) return {};
+  return net::check_address("advertise", options.advertise);
+}
+
+Result<std::shared_ptr<::grpc::ServerCredentials>> server_credentials(
+    const auth::ListenerSecurity& security) {
+  if (!security.tls) return ::grpc::InsecureServerCredentials();
+  const Tls& files = *security.tls;
+  // gRPC does not say what is wrong with a file.
+  VARVE_TRY(net::make_tls_context({files, security.client_certificates, TlsVersion::tls1_2}));
+  ::grpc::SslServerCredentialsOptions tls(GRPC_SSL_DONT_REQUEST_CLIENT_CERTIFICATE);
+  auto& own = tls.pem_key_cert_pairs.emplace_back();
+  VARVE_TRY_ASSIGN(own.private_key, read_pem(files.key));
+  VARVE_TRY_ASSIGN(own.cert_chain, read_pem(files.certificate));
+  if (security.client_certificates != ClientCertificates::none) {
+    VARVE_TRY_ASSIGN(tls.pem_root_certs, read_pem(files.authority));
+    tls.client_certificate_request =
+        security.client_certificates == ClientCertificates::required
+            ? GRPC_SSL_REQUEST_AND_REQUIRE_CLIENT_CERTIFICATE_AND_VERIFY
+            : GRPC_SSL_REQUEST_CLIENT_CERTIFICATE_AND_VERIFY;
+  }
+  return ::grpc::SslServerCredentials(tls);
+}
+
+void apply_limits(const Limits& limits, ::grpc::ServerBuilder& builder) {
+  ::grpc::ResourceQuota quota;
+  quota.Resize(limits.request_memory_bytes);
+  quota.SetMaxThreads(16);  // for reflection, whose calls take a thread each
+  builder.SetResourceQuota(quota);
+  builder.SetMaxReceiveMessageSize(clamp_to_int(limits.request_bytes_max));
+  // gRPC would decompress a message without a limit on the result.
+  builder.SetCompressionAlgorithmSupportStatus(GRPC_COMPRESS_DEFLATE, false);
+  builder.SetCompressionAlgorithmSupportStatus(GRPC_COMPRESS_GZIP, false);
+  const std::pair<const char*, int> arguments[] = {
+      {GRPC_ARG_SERVER_HANDSHAKE_TIMEOUT_MS, clamp_to_int(limits.login_timeout.count())},
+      {GRPC_ARG_MAX_CONNECTION_IDLE_MS, clamp_to_int(limits.idle_timeout.count())},
+      // Pings end the streams of clients that have vanished. Clients may send their own.
+      {GRPC_ARG_KEEPALIVE_TIME_MS, 120'000},
+      {GRPC_ARG_KEEPALIVE_TIMEOUT_MS, 60'000},
+      {GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0},
+      {GRPC_ARG_KEEPALIVE_PERMIT_WITHOUT_CALLS, 1},
+      {GRPC_ARG_HTTP2_MIN_RECV_PING_INTERVAL_WITHOUT_DATA_MS, 5'000}};
+  for (const auto& [name, value] : arguments) builder.AddChannelArgument(name, value);
+}
+
+// The switch for the health service applies to the whole process, so it is restored.
+std::unique_ptr<::grpc::Server> build_with_health(::grpc::ServerBuilder& builder) {
+  static std::mutex mutex;
+  const std::lock_guard lock(mutex);
+  const bool before = ::grpc::DefaultHealthCheckServiceEnabled();
+  ::grpc::EnableDefaultHealthCheckService(true);
+  auto server = builder.BuildAndStart();
+  ::grpc::EnableDefaultHealthCheckService(before);
+  return server;
+}
+
+}  // namespace
+
+class Server::Impl {
+ public:
+  Impl(std::shared_ptr<stream::Service> broker, ServerOptions options)
+      : context_(std::move(broker), std::move(options)),
+        service_(make_service(context_)),
+        acceptor_(context_) {}
+  Impl(const Impl&) = delete;
+  Impl& operator=(const Impl&) = delete;
+  ~Impl() { stop(); }
+
+  Result<void> listen() {
+    VARVE_TRY(check_options(context_.options));
+    VARVE_TRY_ASSIGN(address_, acceptor_.listen());
+    VARVE_TRY_ASSIGN(const auto credentials, server_credentials(context_.options.security));
+    ::grpc::reflection::InitProtoReflectionServerBuilderPlugin();
+    ::grpc::ServerBuilder builder;
+    apply_limits(context_.options.limits, builder);
+    builder.RegisterService(service_.get());
+    intake_ = builder.experimental().AddExternalConnectionAcceptor(
+        ::grpc::ServerBuilder::experimental_type::ExternalConnectionType::FROM_FD, credentials);
+    server_ = build_with_health(builder);
+    if (!server_) return Error(Errc::invalid_argument, "gRPC refused the listener's settings");
+    server_->GetHealthCheckService()->SetServingStatus("varve.v1.Broker", true);
+    return acceptor_.start([this](int listener, int socket) { adopt(listener, socket); },
+                           [this] { tick(); });
+  }
+
+  void stop() noexcept {
+    const std::lock_guard lock(stop_mutex_);
+    acceptor_.stop();
+    if (!server_) return;
+    context_.stopping = true;
+    detail::guarded([this] {
+      server_->GetHealthCheckService()->Shutdown();
+      for (const CallPtr& call : context_.calls()) {
+        call->interrupt();
+        call->enforce_timeouts(SteadyClock::now());
+      }
+    });
+    // Returns when every call has ended.
+    server_->Shutdown(std::chrono::system_clock::now() + drain_timeout);
+    server_ = nullptr;
+  }
+
+  const std::string& address() const noexcept { return address_; }
+
+ private:
+  void adopt(int listener, int socket) {
+    ::grpc::experimental::ExternalConnectionAcceptor::NewConnectionParameters connection;
+    connection.listener_fd = listener;
+    connection.fd = socket;
+    intake_->HandleNewConnection(&connection);
+  }
+
+  void tick() {
+    if (context_.service->is_closed()) server_->GetHealthCheckService()->Shutdown();
+    context_.forget_idle_hosts();
+    const auto now = SteadyClock::now();
+    for (const CallPtr& call : context_.calls()) call->enforce_timeouts(now);
+  }
+
+  Context context_;
+  std::unique_ptr<::grpc::Service> service_;
+  std::unique_ptr<::grpc::experimental::ExternalConnectionAcceptor> intake_;
+  std::unique_ptr<::grpc::Server> server_;
+  Acceptor acceptor_;
+  std::string address_;
+  std::mutex stop_mutex_;
+};
+
+Result<Server> Server::start(stream::Broker& broker, ServerOptions options) {
+  if (!broker.service()) return Error(Errc::invalid_argument, "the broker was moved from");
+  if (!options.logger) options.logger = broker.service()->options().logger;
+  try {
+    auto impl = std::make_unique<Impl>(broker.service(), std::move(options));
+    VARVE_TRY(impl->listen());
+    return Server(std::move(impl));
+  } catch (const std::system_error& error) {  // no descriptor or thread is left
+    return Error(std::error_code(error.code().value(), std::generic_category()),
+                 "start the gRPC server");
+  }
+}
+
+Server::Server(std::unique_ptr<Impl> impl) noexcept : impl_(std::move(impl)) {}
+Server::Server(Server&&) noexcept = default;
+Server& Server::operator=(Server&&) noexcept = default;
+Server::~Server() = default;
+
+void Server::stop() noexcept {
+  if (impl_) impl_->stop();
+}
+
+const std::string& Server::address() const noexcept { return impl_->address(); }
+
+}  // namespace varve::inline v0::grpc
