@@ -26,6 +26,7 @@ option(VARVE_WITH_TELEMETRY "Build varve::telemetry (needs VARVE_WITH_STREAM, li
 option(VARVE_WITH_KAFKA "Build varve::kafka (needs VARVE_WITH_AUTH and Asio)" OFF)
 option(VARVE_WITH_GRPC "Build varve::grpc (needs VARVE_WITH_AUTH, Asio, gRPC and protobuf)" OFF)
 option(VARVE_WITH_HTTP "Build varve::http (needs VARVE_WITH_AUTH, Asio and Boost.Beast)" OFF)
+option(VARVE_FAST_COMPILE "For development: optimize only the core and Raft" OFF)
 option(VARVE_WERROR "Treat warnings as errors" OFF)
 
 list(PREPEND CMAKE_MODULE_PATH "${PROJECT_SOURCE_DIR}/cmake") # before modules of a host's that are called the same
@@ -93,6 +94,10 @@ foreach(module IN LISTS varve_modules)
   if(VARVE_WITH_${upper})
     add_subdirectory(src/${module})
   endif()
+  # The crash explorer and the simulator need the core and Raft optimized. No test needs the rest to be.
+  if(VARVE_FAST_COMPILE AND module STREQUAL "raft")
+    add_compile_options(-O0)
+  endif()
 endforeach()
 # Not for the library: it would have to be the one that its host has.
 if((VARVE_BUILD_CLI OR VARVE_BUILD_TESTS) AND NOT TARGET fmt::fmt)
@@ -105,6 +110,11 @@ if(VARVE_BUILD_EXAMPLES)
   add_subdirectory(examples)
 endif()
 if(VARVE_BUILD_TESTS)
+  if(VARVE_FAST_COMPILE) # tests choose their own level
+    get_directory_property(options COMPILE_OPTIONS)
+    list(REMOVE_ITEM options -O0)
+    set_directory_properties(PROPERTIES COMPILE_OPTIONS "${options}")
+  endif()
   enable_testing()
   add_subdirectory(tests)
 endif()
