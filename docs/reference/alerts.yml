@@ -49,20 +49,23 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Group {{ $labels.group }} is falling behind on {{ $labels.topic }}"
+      # A transaction's marker can leave a group that has read everything with a lag of 1.
       - alert: VarveGroupStalled
         expr: |
-          varve_group_partition_lag_records > 0 and changes(varve_group_committed_offset[10m]) == 0
+          varve_group_partition_lag_records > 1 and changes(varve_group_committed_offset[10m]) == 0
             and on (job, instance, group) varve_group_members > 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "Group {{ $labels.group }} has members but does not commit {{ $labels.topic }}"
       - alert: VarveLoginFailures
-        expr: rate(varve_kafka_logins_failed_total[5m]) > 1
+        expr: |
+          rate(varve_kafka_logins_failed_total[5m]) > 1 or sum by (job, instance)
+            (rate(varve_gateway_errors_total{code=~"401|UNAUTHENTICATED"}[5m])) > 1
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "Kafka logins to {{ $labels.instance }} keep failing"
+          summary: "Logins to {{ $labels.instance }} keep failing"
       - alert: VarveTieringFailing
         expr: varve_tier_failing > 0
         for: 15m
