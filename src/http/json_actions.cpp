@@ -95,7 +95,9 @@ class RangeScan : public std::enable_shared_from_this<RangeScan> {
     call_.hold_memory(page.lease.bytes());
     append_elements(line_, page);
     left_ -= page.entries.size();
-    offset_ = page.next_offset > offset_ ? page.next_offset : INT64_MAX;
+    if (page.next_offset <= offset_)
+      throw Failure(503, "busy", "archived records are still being downloaded; retry later");
+    offset_ = page.next_offset;
     read_page();
   }
 

@@ -17,14 +17,17 @@ constexpr std::size_t small_page_bytes = 32 << 10;
 // Also how long the fetch of a client that has left stays in the broker.
 constexpr std::chrono::seconds tail_wait{10};
 
+std::int64_t visible_end(const PageRequest& request, const stream::FetchedPartition& fetched) {
+  return request.isolation == stream::Isolation::read_committed ? fetched.last_stable_offset
+                                                                : fetched.high_watermark;
+}
+
 void fill_page(Page& page, const PageRequest& request, stream::FetchedPartition fetched,
                std::size_t bytes_max) {
   page.status = std::move(fetched.status);
   page.next_offset = request.offset;
   page.start_offset = fetched.log_start_offset;
-  page.end_offset = request.isolation == stream::Isolation::read_committed
-                        ? fetched.last_stable_offset
-                        : fetched.high_watermark;
+  page.end_offset = visible_end(request, fetched);
   stream::FetchedRecords records(std::move(fetched), request.offset);
   while (page.entries.size() < request.records_max && page.lease.bytes() < bytes_max) {
     const auto next = records.next();
@@ -100,6 +103,14 @@ void PageReader::resume() {
 void PageReader::start(const std::shared_ptr<Read>& read) {
   const PageRequest& request = read->request;
   const auto format = [this, read](stream::FetchedPartition fetched) {
+    // Archived records are being downloaded. Waiting for them must not hold up other reads.
+    if (!read->request.wait && fetched.status.ok() && fetched.batches.empty() &&
+        read->request.offset < visible_end(read->request, fetched)) {
+      read->request.wait = true;
+      --running_;
+      start(read);
+      return resume();
+    }
     worker_.run(this, [this, read, fetched = std::move(fetched)]() mutable {
       detail::guarded([&] {
         const PagePtr page = make_page(read->request, std::move(fetched), memory_);

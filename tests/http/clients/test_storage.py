@@ -1,0 +1,76 @@
+"""What clients see of a full disk, a damaged partition and archived records."""
+
+import os
+import resource
+import subprocess
+import tempfile
+import unittest
+
+from common import GatewayTest
+from varve_server import wait_until
+
+
+class Storage(GatewayTest):
+    def test_a_full_disk(self):
+        self.serve()
+        self.produce("t", ["before"])
+        # varve treats this limit as a full disk.
+        pid, unlimited = self.server.process.pid, resource.RLIM_INFINITY
+        resource.prlimit(pid, resource.RLIMIT_FSIZE, (200_000, unlimited))
+        large = "x" * 500_000
+        self.refused(503, "storage_error", "POST", "/v1/topics/t/records", {"value": large})
+        [reply] = self.talk({"action": "write", "topic": "t", "message": large})
+        self.assertEqual(reply["error"]["code"], "storage_error")
+        resource.prlimit(pid, resource.RLIMIT_FSIZE, (unlimited, unlimited))
+        self.produce("t", ["after"])
+        self.assertEqual(self.values("t"), ["before", "after"])
+
+    def test_a_damaged_partition(self):
+        self.serve()
+        self.create("t", 2)
+        self.produce("t", ["doomed"], 1)
+        self.server.stop()
+        [folder] = {path.parent for path in self.server.directory.rglob("*")
+                    if path.is_file() and b"doomed" in path.read_bytes()}
+        for path in folder.iterdir():
+            path.write_bytes(b"\xa5" * path.stat().st_size)
+        self.server.start()
+
+        topic = self.call("GET", "/v1/topics/t")
+        self.assertEqual(["error" in one for one in topic["partitions"]], [False, True])
+        self.refused(503, "storage_error", "GET", "/v1/topics/t/partitions/1/records")
+        self.call("GET", "/readyz")
+        records = [{"key": str(n), "value": str(n)} for n in range(20)]
+        placed = self.call("POST", "/v1/topics/t/records", records, status=503)["records"]
+        stored = [record["value"] for record, at in zip(records, placed) if at]
+        self.assertTrue(0 < len(stored) < 20)
+        self.assertEqual(self.values("t"), stored)
+
+    def test_archived_records(self):
+        usage = subprocess.check_output([os.environ["VARVE"], "serve", "--help"])
+        if b"--tier-restore" not in usage:
+            self.skipTest("built without tiering")
+        store = self.enterContext(tempfile.TemporaryDirectory())
+        self.serve({"tier.url": store, "tier.interval": "20ms"})
+        self.create("t", 1, {"remote.storage.enable": True, "local.retention.bytes": 1,
+                             "segment.bytes": 16384})
+        values = [f"record {n} " * 500 for n in range(12)]
+        for value in values:
+            self.produce("t", [value])
+
+        def only_archived():
+            try:
+                return not any(path.is_file() and b"record 6 " in path.read_bytes()
+                               for path in self.server.directory.rglob("*"))
+            except FileNotFoundError:
+                return False
+
+        wait_until(only_archived, "local retention")
+        self.assertEqual(self.values("t", "from=6&max=1"), [values[6]])
+        self.assertEqual(self.tail("t/events?from=start").values(12), values)
+        [reply] = self.talk({"action": "read", "topic": "t"})
+        self.assertEqual([one["message"] for one in reply["messages"]], values)
+
+
+if __name__ == "__main__":
+    unittest.main()
