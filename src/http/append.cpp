@@ -1,6 +1,7 @@
 #include "http/append.hpp"
 
 #include <map>
+#include <set>
 #include <utility>
 
 #include <fmt/core.h>
@@ -40,6 +41,15 @@ void Append::prepare(const stream::Service& service, stream::TopicPtr topic) {
   encode(service);
   records = std::vector<json_form::JsonRecord>();
   for (const Batch& batch : batches_) check(service, batch);
+}
+
+void Append::check_new_topic(const stream::Service& service, const std::string& name) const {
+  if (service.topic(name)) return;
+  const auto planned = std::make_shared<stream::TopicMetadata>();
+  planned->name = name;
+  planned->partitions.resize(service.options().default_partitions);
+  Append trial = *this;
+  trial.prepare(service, planned);
 }
 
 // A partition gets several batches if its records exceed the topic's max.message.bytes.
@@ -89,7 +99,21 @@ void Append::check(const stream::Service& service, const Batch& batch) const {
   throw Failure(checked.status, fmt::format("records[{}]", index));
 }
 
+// Otherwise each retry of a request would append again to the partitions that are online.
 void Append::send(Call& call, const std::function<void()>& next) {
+  using Described = std::vector<stream::PartitionDescription>;
+  std::set<stream::TopicPartition> used;
+  for (const Batch& batch : batches_) used.insert({topic_->name, batch.partition});
+  if (used.size() <= 1) return send_batches(call, next);
+  const auto described = [self = shared_from_this(), &call, next](const Described& all) {
+    for (const stream::PartitionDescription& one : all) require_ok(one.status);
+    self->send_batches(call, next);
+  };
+  call.service().describe_partitions(std::vector<stream::TopicPartition>(used.begin(), used.end()),
+                                     false, call.then<Described>(described));
+}
+
+void Append::send_batches(Call& call, const std::function<void()>& next) {
   pending_ = batches_.size();
   if (pending_ == 0) return next();
   for (Batch& batch : batches_) {

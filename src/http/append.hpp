@@ -30,7 +30,10 @@ class Append : public std::enable_shared_from_this<Append> {
   // Encodes the records, and throws unless the topic accepts all of them. For any thread.
   void prepare(const stream::Service& service, stream::TopicPtr topic);
 
-  // Runs `next` when every batch has its result.
+  // If the topic does not exist, throws what prepare() would after its creation. For any thread.
+  void check_new_topic(const stream::Service& service, const std::string& name) const;
+
+  // Runs `next` when every batch has its result. Sends nothing if a partition is offline.
   void send(Call& call, const std::function<void()>& next);
 
   std::vector<json_form::JsonRecord> records{};  // prepare() consumes them
@@ -50,6 +53,7 @@ class Append : public std::enable_shared_from_this<Append> {
 
   void encode(const stream::Service& service);
   void check(const stream::Service& service, const Batch& batch) const;
+  void send_batches(Call& call, const std::function<void()>& next);
   void note_result(const Batch& batch, stream::ProduceResult result);
 
   stream::TopicPtr topic_;

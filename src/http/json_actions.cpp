@@ -115,6 +115,18 @@ class RangeScan : public std::enable_shared_from_this<RangeScan> {
   std::string line_ = R"({"status":"ok","messages":[)";
 };
 
+// Renames the field of a refused record to the field of the write.
+void with_message_fields(const std::function<void()>& check) {
+  try {
+    check();
+  } catch (Failure& failure) {
+    failure.field = failure.code == "invalid_timestamp" ? "timestamp"
+                    : failure.code == "invalid_record"  ? "key"
+                                                        : "message";
+    throw;
+  }
+}
+
 json_form::JsonRecord record_of_message(const Fields& fields) {
   json_form::JsonRecord record;
   record.value = fields.required_text("message");
@@ -192,15 +204,10 @@ void JsonCall::write(const Fields& fields) {
   append->records.push_back(record_of_message(fields));
   append->ack = to_ack(fields.text("ack"));
   append->turn = turn_;
+  authorize_append(*this, topic_name);
+  with_message_fields([&] { append->check_new_topic(service(), topic_name); });
   open_topic(*this, topic_name, [this, append](const stream::TopicPtr& topic) {
-    try {
-      append->prepare(service(), topic);
-    } catch (Failure& failure) {
-      failure.field = failure.code == "invalid_timestamp" ? "timestamp"
-                      : failure.code == "invalid_record"  ? "key"
-                                                          : "message";
-      throw;
-    }
+    with_message_fields([&] { append->prepare(service(), topic); });
     append->send(*this, [this, append] {
       require_ok(append->status);
       const Append::Stored& stored = append->stored.front();

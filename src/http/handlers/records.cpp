@@ -178,11 +178,12 @@ void produce_records(Exchange& exchange) {
           append->send(exchange, [&exchange, append] { send_offsets(exchange, *append); });
         });
   };
-  // Parsing comes first, so that a malformed request creates no topic.
+  // Validation comes first, so that a refused request creates no topic.
   exchange.offload(
       worker,
-      [body = std::move(exchange.request.body), append] {
+      [&exchange, name, body = std::move(exchange.request.body), append] {
         append->records = parse_record_body(body);
+        append->check_new_topic(exchange.service(), name);
       },
       [&exchange, name, opened] { open_topic(exchange, name, opened); });
 }

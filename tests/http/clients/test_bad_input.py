@@ -23,6 +23,8 @@ class BadInput(GatewayTest):
                              field="records[1]" + field)
         self.refused(400, "invalid_record", "POST", RECORDS, b'[{"value":""}')
         self.refused(400, "invalid_json", "POST", RECORDS, b'[{"value":""}] x')
+        self.refused(404, "unknown_partition", "POST", RECORDS + "?partition=9", {"value": ""})
+        self.refused(413, "message_too_large", "POST", RECORDS, {"value": "x" * 1_100_000})
         self.assertEqual(self.call("GET", "/v1/topics"), {"topics": []})
 
     def test_one_unacceptable_record_refuses_all_partitions(self):

@@ -41,10 +41,24 @@ class Storage(GatewayTest):
         self.refused(503, "storage_error", "GET", "/v1/topics/t/partitions/1/records")
         self.call("GET", "/readyz")
         records = [{"key": str(n), "value": str(n)} for n in range(20)]
+        self.refused(503, "storage_error", "POST", "/v1/topics/t/records", records)
+        self.produce("t", ["online"])
+        self.assertEqual(self.values("t"), ["online"])
+
+    def test_a_partial_failure_says_what_is_stored(self):
+        self.serve()
+        self.create("t", 2)
+        self.call("POST", "/v1/topics/t/records?partition=1", {"value": "first"})
+        self.produce("t", ["first"])
+        resource.prlimit(self.server.process.pid, resource.RLIMIT_FSIZE,
+                         (200_000, resource.RLIM_INFINITY))
+        records = [{"key": str(n), "value": str(n)} for n in range(20)]
+        records[0]["value"] = "x" * 500_000
         placed = self.call("POST", "/v1/topics/t/records", records, status=503)["records"]
-        stored = [record["value"] for record, at in zip(records, placed) if at]
-        self.assertTrue(0 < len(stored) < 20)
-        self.assertEqual(self.values("t"), stored)
+        [partition] = {at["partition"] for at in placed if at}
+        self.assertEqual(self.values("t", "from=1", partition),
+                         [record["value"] for record, at in zip(records, placed) if at])
+        self.assertEqual(self.values("t", "from=1", 1 - partition), [])
 
     def test_archived_records(self):
         usage = subprocess.check_output([os.environ["VARVE"], "serve", "--help"])
