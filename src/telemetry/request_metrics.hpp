@@ -35,11 +35,15 @@ class RequestMetrics {
     std::map<std::string, std::uint64_t, std::less<>> errors{};
   };
   using Key = std::tuple<std::string, std::string, RequestKind>;  // gateway, operation
+  // Compares as views, so that a lookup copies nothing.
+  struct KeyOrder : std::less<std::tuple<std::string_view, std::string_view, RequestKind>> {
+    using is_transparent = void;  // NOLINT(readability-identifier-naming)
+  };
 
   Totals& totals_of(const stream::CompletedRequest& request);
 
   mutable std::mutex mutex_;
-  std::map<Key, Totals, std::less<>> totals_;
+  std::map<Key, Totals, KeyOrder> totals_;
 };
 
 }  // namespace varve::inline v0::telemetry

@@ -83,8 +83,8 @@ TEST_CASE("kafka frames: with an exhausted pool one large frame at a time is com
 
 TEST_CASE("kafka rate limit: one second's worth is free, and the rest is paid in time") {
   using namespace std::chrono_literals;
-  const kafka::SteadyClock::time_point now(1h);
-  kafka::RateLimit limit(100);
+  const net::SteadyClock::time_point now(1h);
+  net::RateLimit limit(100);
   limit.spend(100, now);
   CHECK((limit.paid_until() == now));
   limit.spend(50, now);

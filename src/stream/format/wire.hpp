@@ -23,7 +23,7 @@ T load_be(const std::byte* from) noexcept {
 
 template <std::integral T>
 void store_be(std::byte* to, T value) noexcept {
-  const std::uint64_t bits = static_cast<std::make_unsigned_t<T>>(value);
+  const auto bits = std::uint64_t{static_cast<std::make_unsigned_t<T>>(value)};
   for (std::size_t i = 0; i < sizeof(T); ++i)
     to[i] = static_cast<std::byte>(bits >> (8 * (sizeof(T) - 1 - i)));
 }

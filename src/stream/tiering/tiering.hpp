@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "stream/api/partitions.hpp"
 #include "stream/base/table.hpp"
 #include "stream/partition/partition_log.hpp"
 

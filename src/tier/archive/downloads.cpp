@@ -164,8 +164,9 @@ Result<void> Downloads::start_worker() {
   if (queue_.size() <= idle_workers_ || workers_.size() >= std::max(options_.threads, 1u))
     return {};
   auto worker = detail::ServiceThread::start("varve-download", [this] { work(); });
-  if (worker) workers_.push_back(*std::move(worker));
-  return workers_.empty() ? worker.error() : Result<void>();
+  if (!worker) return workers_.empty() ? worker.error() : Result<void>();
+  workers_.push_back(*std::move(worker));
+  return {};
 }
 
 void Downloads::work() {

@@ -210,7 +210,8 @@ Result<CredentialSource> find_aws_credentials(const StoreOptions& options, bool 
                          variable("AWS_SESSION_TOKEN")};
   if (keys.id.empty() != keys.secret.empty())
     return denied("set both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or neither");
-  if (!keys.id.empty()) return CredentialSource([keys](const std::stop_token&) { return keys; });
+  if (!keys.id.empty())
+    return CredentialSource([keys](const std::stop_token&) { return Result<Credentials>(keys); });
 
   const std::string token_file = variable("AWS_WEB_IDENTITY_TOKEN_FILE");
   if (!keys_only && !token_file.empty())
