@@ -7,8 +7,8 @@ docs/guide/grpc.md shows how to generate the modules of varve.v1.
 
 import sys
 
-import grpc  # type: ignore
-from varve.v1 import broker_pb2 as pb, broker_pb2_grpc  # type: ignore
+import grpc
+from varve.v1 import broker_pb2 as pb, broker_pb2_grpc
 
 GROUP = "example"
 TIMEOUT = 30  # seconds

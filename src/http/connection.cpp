@@ -49,7 +49,7 @@ void Connection::tick(SteadyClock::time_point now) {
   socket_->close("");
 }
 
-void Connection::resume() noexcept {
+void Connection::resume() noexcept {     // NOLINT(bugprone-exception-escape): guarded
   const auto self = shared_from_this();  // closing drops the Stream's reference
   resume_again_ = true;
   if (std::exchange(advancing_, true)) return;

@@ -33,7 +33,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   virtual bool is_busy() const = 0;
 
   // Calls advance(), but never recursively, and closes the connection if that throws.
-  void resume() noexcept;
+  void resume() noexcept;  // NOLINT(bugprone-exception-escape): guarded
   // A function that does so while the connection exists.
   std::function<void()> waker();
 

@@ -68,7 +68,7 @@ Result<void> Gateway::listen(const std::string& address) {
   return {};
 }
 
-void Gateway::stop() noexcept {
+void Gateway::stop() noexcept {  // NOLINT(bugprone-exception-escape): guarded
   const std::lock_guard lock(stop_mutex_);
   if (std::exchange(stopped_, true)) return;
   const auto drain = [this] {

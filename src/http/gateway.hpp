@@ -31,10 +31,10 @@ class Gateway {
   Gateway(Context settings, Connect connect);
   Gateway(const Gateway&) = delete;
   Gateway& operator=(const Gateway&) = delete;
-  ~Gateway() { stop(); }
+  ~Gateway() { stop(); }  // NOLINT(bugprone-exception-escape)
 
   Result<void> listen(const std::string& address);
-  void stop() noexcept;
+  void stop() noexcept;  // NOLINT(bugprone-exception-escape)
   const std::string& address() const noexcept { return address_; }
 
  private:

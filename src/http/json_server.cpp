@@ -16,7 +16,7 @@ struct JsonServer::Impl {
   Gateway gateway;
 };
 
-Result<JsonServer> JsonServer::start(stream::Broker& broker, JsonServerOptions options) {
+Result<JsonServer> JsonServer::start(stream::Broker& broker, const JsonServerOptions& options) {
   if (const stream::Status valid = stream::check_topic_name(options.topic); !valid.ok())
     return Error(Errc::invalid_argument, "the default topic: " + valid.message);
   auto impl = start_gateway<Impl>(broker, "json-tcp", options);
@@ -29,7 +29,7 @@ JsonServer::JsonServer(JsonServer&&) noexcept = default;
 JsonServer& JsonServer::operator=(JsonServer&&) noexcept = default;
 JsonServer::~JsonServer() = default;
 
-void JsonServer::stop() noexcept {
+void JsonServer::stop() noexcept {  // NOLINT(bugprone-exception-escape)
   if (impl_) impl_->gateway.stop();
 }
 

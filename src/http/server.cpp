@@ -44,7 +44,7 @@ struct Server::Impl {
   std::mutex stop_mutex;
 };
 
-Result<Server> Server::start(stream::Broker& broker, ServerOptions options) {
+Result<Server> Server::start(stream::Broker& broker, const ServerOptions& options) {
   for (const std::string& origin : options.origins) {
     const std::vector<std::string_view> parts = split_at(origin, '/');
     if (parts.size() < 3 || !parts[0].ends_with(':') || parts[2].empty() ||
@@ -62,7 +62,7 @@ Server::Server(Server&&) noexcept = default;
 Server& Server::operator=(Server&&) noexcept = default;
 Server::~Server() = default;
 
-void Server::stop() noexcept {
+void Server::stop() noexcept {  // NOLINT(bugprone-exception-escape)
   if (!impl_) return;
   const std::lock_guard lock(impl_->stop_mutex);
   impl_->gateway.stop();

@@ -8,6 +8,7 @@
 #include <variant>
 
 #include "cli/parse.hpp"
+#include "cli/record_json.hpp"
 #include "fuzz/fuzz.hpp"
 
 namespace varve {
@@ -19,6 +20,10 @@ using fuzz::must;
 std::string without_leading_zeros(std::string_view digits) {
   const std::size_t first = digits.find_first_not_of('0');
   return first == std::string_view::npos ? "0" : std::string(digits.substr(first));
+}
+
+bool is_digits(std::string_view text) {
+  return text.find_first_not_of("0123456789") == std::string_view::npos;
 }
 
 void check_refusal(const Error& error, std::string_view text) {
@@ -48,6 +53,7 @@ void check_count(std::string_view text, std::uint64_t min, std::uint64_t max) {
   const auto count = parse_count(text, min, max);
   if (!count) return check_refusal(count.error(), text);
   must(min <= *count && *count <= max, "a count is within its bounds");
+  if (!is_digits(text)) return;  // it has a unit or groups
   must(std::to_string(*count) == without_leading_zeros(text), "a count is what its digits say");
 }
 
@@ -55,30 +61,36 @@ void check_offset(std::string_view text) {
   const auto offset = parse_offset(text);
   if (!offset) return check_refusal(offset.error(), text);
   must(*offset <= offset_max, "an offset is one that a log can have");
+  if (!is_digits(text)) return;
   must(std::to_string(offset->value) == without_leading_zeros(text),
        "an offset is what its digits say");
 }
 
 void check_place(std::string_view text) {
-  const auto from = parse_from(text);
-  const auto until = parse_until(text);
-  if (until) {
-    must(from && from->index() == until->index(), "where one can stop one can begin");
-    if (const auto* offset = std::get_if<Offset>(&*until)) {
-      const auto alone = parse_offset(text);
-      must(std::get<Offset>(*from) == *offset && alone && *alone == *offset,
-           "an offset is the same anywhere");
-    } else {
-      const Timestamp time = std::get<Timestamp>(*until);
-      const auto alone = parse_rfc3339(text.substr(1));
-      must(std::get<Timestamp>(*from) == time && alone && *alone == time,
-           "a time is the same anywhere");
-    }
-  } else {
-    must(!from || std::holds_alternative<Start>(*from) || std::holds_alternative<End>(*from),
-         "one can begin at the ends besides");
-    check_refusal(until.error(), text.substr(text.starts_with('@') ? 1 : 0));
+  const auto parsed = parse_place(text, Timestamp(std::chrono::milliseconds(1'700'000'000'000)));
+  const auto offset = parse_offset(text);
+  const auto time = parse_rfc3339(text.starts_with('@') ? text.substr(1) : text);
+  if (!parsed) {
+    must(parsed.error() == Errc::invalid_argument, "what cannot be parsed is an invalid argument");
+    must(!offset && !time, "an offset or an RFC 3339 time is a place");
+  } else if (offset) {
+    const auto* found = std::get_if<Offset>(&parsed->place);
+    must(found != nullptr && *found == *offset, "an offset is the same anywhere");
+  } else if (time) {
+    const auto* found = std::get_if<Timestamp>(&parsed->place);
+    must(found != nullptr && *found == *time, "a time is the same anywhere");
   }
+}
+
+void check_quantities(std::string_view text) {
+  if (const auto size = parse_size(text, 1, 1u << 30); size)
+    must(*size >= 1 && *size <= 1u << 30, "a size is within its bounds");
+  else
+    check_refusal(size.error(), text);
+  if (const auto duration = parse_duration(text); duration)
+    must(duration->count() >= 0, "a duration is not negative");
+  else
+    check_refusal(duration.error(), text);
 }
 
 }  // namespace
@@ -109,10 +121,11 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   check_time(text);
   check_offset(text);
   check_place(text);
+  check_quantities(text);
   check_count(text, 0, std::numeric_limits<std::uint64_t>::max());
   check_count(text, static_cast<std::uint64_t>(number) % 1000, static_cast<std::uint64_t>(number));
   if (const auto ack = parse_ack(text); ack)
-    must(text == (*ack == Ack::os ? "os" : "disk"), "an acknowledgement is named");
+    must(normalized(text) == (*ack == Ack::os ? "os" : "disk"), "an acknowledgement is named");
   else
     check_refusal(ack.error(), text);
   return 0;

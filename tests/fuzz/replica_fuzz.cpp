@@ -27,7 +27,6 @@ constexpr std::array<std::size_t, 2> copies_at{4096, 20480};
 constexpr std::size_t copy_bytes = 16384;
 constexpr std::size_t head_bytes = 32;
 constexpr std::size_t file_bytes = copies_at[1] + copy_bytes;
-constexpr std::size_t shown_bytes = 24;
 
 void reseal(std::byte* copy) {
   std::copy_n(bytes("VRVEREPL").data(), 8, copy);

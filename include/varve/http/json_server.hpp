@@ -38,13 +38,13 @@ struct JsonServerOptions {
 // Threads, errors and stopping are as for http::Server.
 class VARVE_EXPORT JsonServer {
  public:
-  static Result<JsonServer> start(stream::Broker& broker, JsonServerOptions options = {});
+  static Result<JsonServer> start(stream::Broker& broker, const JsonServerOptions& options = {});
 
   JsonServer(JsonServer&&) noexcept;
   JsonServer& operator=(JsonServer&&) noexcept;
   ~JsonServer();  // stops
 
-  void stop() noexcept;
+  void stop() noexcept;  // NOLINT(bugprone-exception-escape)
 
   // The HOST:PORT that it listens on, with the port that the system chose for port 0.
   const std::string& address() const noexcept;

@@ -57,7 +57,7 @@ class VARVE_EXPORT Server {
   // closed broker get status 503.
   //
   // Errors: Errc::invalid_argument, or the system's (the port is taken, a certificate is missing).
-  static Result<Server> start(stream::Broker& broker, ServerOptions options = {});
+  static Result<Server> start(stream::Broker& broker, const ServerOptions& options = {});
 
   Server(Server&&) noexcept;
   Server& operator=(Server&&) noexcept;
@@ -65,7 +65,7 @@ class VARVE_EXPORT Server {
 
   // Ends event streams, completes the requests in progress for up to five seconds, then closes all
   // connections and releases the port. Does nothing the second time.
-  void stop() noexcept;
+  void stop() noexcept;  // NOLINT(bugprone-exception-escape)
 
   // The HOST:PORT that it listens on, with the port that the system chose for port 0.
   const std::string& address() const noexcept;
