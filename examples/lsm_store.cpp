@@ -20,7 +20,6 @@
 #include <iostream>
 #include <map>
 #include <memory>
-#include <ranges>
 #include <stdexcept>
 #include <string>
 #include <string_view>
@@ -78,10 +77,17 @@ class SortedFile {
 
   // Adds the rows of [from, until) to `found`.
   void scan(Key from, Key until, Rows& found) const {
-    const auto slots = std::views::iota(std::uint64_t{0}, count_);
-    auto at = std::ranges::partition_point(slots, [&](auto i) { return slot(i).key < from; });
-    for (; at != slots.end(); ++at) {
-      const Slot row = slot(*at);
+    std::uint64_t at = 0;  // binary search for the first row that is not before `from`
+    for (std::uint64_t end = count_; at < end;) {
+      const std::uint64_t middle = at + (end - at) / 2;
+      if (slot(middle).key < from) {
+        at = middle + 1;
+      } else {
+        end = middle;
+      }
+    }
+    for (; at < count_; ++at) {
+      const Slot row = slot(at);
       if (row.key >= until) return;
       std::string& value = found[row.key];
       value.resize(row.size);

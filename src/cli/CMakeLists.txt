@@ -7,7 +7,7 @@ find_package(utf8cpp REQUIRED)
 
 # All but main, so that tests can reach it.
 file(GLOB sources CONFIGURE_DEPENDS *.cpp *.hpp)
-list(FILTER sources EXCLUDE REGEX "/main\\.cpp$")
+list(FILTER sources EXCLUDE REGEX "/(main|standard_streams)\\.cpp$")
 if(NOT TARGET varve_raft)
   list(FILTER sources EXCLUDE REGEX "/cluster[a-z_]*\\.cpp$")
 endif()
@@ -41,7 +41,7 @@ foreach(folder IN ITEMS archive client serve)
   endif()
 endforeach()
 
-add_executable(varve_cli main.cpp)
+add_executable(varve_cli main.cpp standard_streams.cpp)
 target_link_libraries(varve_cli PRIVATE varve_cli_parts)
 set_target_properties(varve_cli PROPERTIES OUTPUT_NAME varve)
 

@@ -80,7 +80,7 @@ TEST_CASE("cli: a key that is probably wrong gets one warning", "[cli][input]") 
   const LogDir dir;
   for (const std::string line : {"k,v\n", "k = v\n", "\"k\"=v\n", "k=v\rl=w\n", "\xE9=v\n"}) {
     const Outcome append =
-        run_varve({"append", dir.path(), "--key-separator", "="}, "a=b\n" + line + line);
+        run_varve({"append", dir.path(), "--key-separator", "="}, ("a=b\n" + line).append(line));
     check_complaint(append, ok);
     CHECK_THAT(append.err, Contains("warning: line 2"));
     CHECK(lines_of(append.out).size() == 3);

@@ -215,8 +215,8 @@ Result<void> describe_topic(const Client& client, const TopicRequest& request, R
     report.list(partitions,
                 {"partition", "leader", "replicas", "in_sync", "start_offset", "end_offset"});
   }
-  VARVE_CLI_TRY(ranges);
-  VARVE_CLI_TRY(configs);
+  if (!ranges) return ranges.error();
+  if (!configs) return configs.error();
   return {};
 }
 

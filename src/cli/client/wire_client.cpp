@@ -40,7 +40,7 @@ Result<std::unique_ptr<WireClient>> WireClient::connect(const Connection& connec
     opened = client->open(broker);
     if (opened) break;
   }
-  VARVE_CLI_TRY(opened);
+  if (!opened) return opened.error();
   if (!connection.user.empty()) VARVE_CLI_TRY(client->log_in());
   return client;
 }
