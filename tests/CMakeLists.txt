@@ -109,7 +109,7 @@ file(GLOB folders CONFIGURE_DEPENDS LIST_DIRECTORIES true *)
 set_source_files_properties(raft/out_of_memory_test.cpp recovery/out_of_memory_test.cpp
                             PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 if(CMAKE_CXX_FLAGS MATCHES "-fsanitize=thread") # not what one thread does again and again
-  set(test_spec "~[crash]~[recovery]")
+  set(test_spec "~[crash]~[recovery]~[.]")
 endif()
 foreach(folder IN LISTS folders)
   cmake_path(GET folder FILENAME name)
