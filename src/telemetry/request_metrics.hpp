@@ -36,8 +36,10 @@ class RequestMetrics {
   };
   using Key = std::tuple<std::string, std::string, RequestKind>;  // gateway, operation
   // Compares as views, so that a lookup copies nothing.
-  struct KeyOrder : std::less<std::tuple<std::string_view, std::string_view, RequestKind>> {
+  struct KeyOrder {
+    using View = std::tuple<std::string_view, std::string_view, RequestKind>;
     using is_transparent = void;  // NOLINT(readability-identifier-naming)
+    bool operator()(const View& a, const View& b) const { return a < b; }
   };
 
   Totals& totals_of(const stream::CompletedRequest& request);
