@@ -1,4 +1,5 @@
 // `varve serve`: reads the configuration, opens a broker and runs its listeners until a signal.
+#include <malloc.h>
 #include <poll.h>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -80,8 +81,18 @@ Result<void> run_components(Configuration& configuration, stream::Broker& broker
   return {};
 }
 
+// By default glibc returns each large request buffer to the kernel, and the next one faults its
+// pages in again. This is the process's policy, so the library leaves it to the application.
+void keep_freed_buffers() {
+#ifdef __GLIBC__
+  ::mallopt(M_MMAP_THRESHOLD, 4 << 20);   // NOLINT(concurrency-mt-unsafe): no thread runs yet
+  ::mallopt(M_TRIM_THRESHOLD, 32 << 20);  // NOLINT(concurrency-mt-unsafe)
+#endif
+}
+
 Result<void> run_server(const std::filesystem::path& directory, Configuration& configuration) {
   Logger& logger = *configuration.broker.logger;
+  keep_freed_buffers();
   const auto descriptors = raise_descriptor_limit();
   if (!descriptors) return descriptors.error();
   const StopSignals signals;
