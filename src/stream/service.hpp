@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "stream/api/cluster.hpp"
 #include "stream/api/common.hpp"
 #include "stream/api/groups.hpp"
 #include "stream/api/partitions.hpp"
@@ -18,6 +19,10 @@
 #include "varve/stream/options.hpp"
 
 namespace varve::inline v0::stream {
+
+inline Status not_a_cluster() {
+  return {Errc::invalid_request, "this broker is a single node; start it with a cluster address"};
+}
 
 // Every member may be called from any thread and, except for close(), never waits for the disk.
 // Members that return a value read memory only. The others call `done` exactly once, also after
@@ -40,6 +45,33 @@ class VARVE_EXPORT Service {
   virtual std::string location() const = 0;  // the directory
   virtual BrokerCounters counters() const = 0;
   virtual TierMetrics tier_metrics() const { return {}; }
+
+  // The cluster. The defaults are those of a single node, whose view is null.
+  virtual ClusterViewPtr cluster() const { return nullptr; }
+  // The same broker for clients that find leaders themselves: requests for a partition or the
+  // coordinator on another node fail instead of being forwarded. It lives as long as this object.
+  virtual Service& direct() { return *this; }
+  // Tells the other nodes the HOST:PORT at which clients reach a listener of this node.
+  virtual void advertise(const std::string& /*listener*/, const std::string& /*endpoint*/) {}
+  // These four complete when the controller has stored the request; replicas move afterwards.
+  virtual void reassign(const ReassignRequest& /*request*/, const Done<Status>& done) {
+    done(not_a_cluster());
+  }
+  virtual void rebalance(const Done<Status>& done) { done(not_a_cluster()); }
+  virtual void decommission_node(std::int32_t /*node*/, const Done<Status>& done) {
+    done(not_a_cluster());
+  }
+  // Deletes a decommissioned or dead node from the cluster.
+  virtual void remove_node(std::int32_t /*node*/, const Done<Status>& done) {
+    done(not_a_cluster());
+  }
+  // Has the partition's first replica lead it. Errors: Errc::election_not_needed,
+  // Errc::preferred_leader_not_available.
+  virtual void elect_leader(const TopicPartition& /*partition*/, const Done<Status>& done) {
+    done({Errc::election_not_needed});
+  }
+  virtual std::vector<Reassignment> reassignments() const { return {}; }  // ordered by partition
+  virtual std::vector<ReplicaLag> replica_lag(const TopicMetadata& /*topic*/) const { return {}; }
 
   // Topics. There are no internal topics.
   virtual std::vector<TopicPtr> topics() const = 0;         // ordered by name

@@ -17,7 +17,7 @@ namespace varve::inline v0::stream {
 inline constexpr std::int32_t single_node_id = 1;
 
 struct PartitionMetadata {
-  std::int32_t leader = single_node_id;
+  std::int32_t leader = single_node_id;  // -1: none is known
   std::int32_t leader_epoch = 0;
   std::vector<std::int32_t> replicas{single_node_id};
   std::vector<std::int32_t> in_sync{single_node_id};
@@ -40,12 +40,14 @@ struct TopicResult {
 // Errc::invalid_topic with the reason, or success.
 VARVE_EXPORT Status check_topic_name(std::string_view name);
 
-// The replication factor is the gateway's business: a single node has one replica.
+// A single node keeps one copy, whatever `replicas` and `assignments` say.
 struct CreateTopicRequest {
   std::string name{};
   std::int32_t partitions = -1;  // -1: BrokerOptions::default_partitions
   TopicConfig config{};
   bool validate_only = false;
+  std::int32_t replicas = -1;                            // -1: three, or one on each node if fewer
+  std::vector<std::vector<std::int32_t>> assignments{};  // node ids by partition; empty: placed
 };
 
 // With the numbers of Kafka's DescribeConfigs and IncrementalAlterConfigs.

@@ -26,6 +26,7 @@ constexpr std::pair<Errc, std::string_view> error_names[] = {
     {Errc::not_coordinator, "not_coordinator"},
     {Errc::invalid_topic, "invalid_topic"},
     {Errc::not_enough_replicas, "not_enough_replicas"},
+    {Errc::not_enough_replicas_after_append, "not_enough_replicas_after_append"},
     {Errc::invalid_required_acks, "invalid_required_acks"},
     {Errc::illegal_generation, "illegal_generation"},
     {Errc::inconsistent_group_protocol, "inconsistent_group_protocol"},
@@ -37,7 +38,9 @@ constexpr std::pair<Errc, std::string_view> error_names[] = {
     {Errc::topic_already_exists, "topic_already_exists"},
     {Errc::invalid_partitions, "invalid_partitions"},
     {Errc::invalid_replication_factor, "invalid_replication_factor"},
+    {Errc::invalid_replica_assignment, "invalid_replica_assignment"},
     {Errc::invalid_config, "invalid_config"},
+    {Errc::not_controller, "not_controller"},
     {Errc::invalid_request, "invalid_request"},
     {Errc::unsupported_for_message_format, "unsupported_for_message_format"},
     {Errc::policy_violation, "policy_violation"},
@@ -47,21 +50,29 @@ constexpr std::pair<Errc, std::string_view> error_names[] = {
     {Errc::invalid_producer_id_mapping, "invalid_producer_id_mapping"},
     {Errc::invalid_transaction_timeout, "invalid_transaction_timeout"},
     {Errc::concurrent_transactions, "concurrent_transactions"},
+    {Errc::transaction_coordinator_fenced, "transaction_coordinator_fenced"},
     {Errc::operation_not_attempted, "operation_not_attempted"},
     {Errc::storage_error, "storage_error"},
+    {Errc::reassignment_in_progress, "reassignment_in_progress"},
     {Errc::non_empty_group, "non_empty_group"},
     {Errc::group_id_not_found, "group_id_not_found"},
     {Errc::fenced_leader_epoch, "fenced_leader_epoch"},
     {Errc::unknown_leader_epoch, "unknown_leader_epoch"},
     {Errc::unsupported_compression_type, "unsupported_compression_type"},
     {Errc::member_id_required, "member_id_required"},
+    {Errc::preferred_leader_not_available, "preferred_leader_not_available"},
     {Errc::group_max_size_reached, "group_max_size_reached"},
     {Errc::fenced_instance_id, "fenced_instance_id"},
+    {Errc::election_not_needed, "election_not_needed"},
+    {Errc::no_reassignment_in_progress, "no_reassignment_in_progress"},
     {Errc::group_subscribed_to_topic, "group_subscribed_to_topic"},
     {Errc::invalid_record, "invalid_record"},
     {Errc::unstable_offset_commit, "unstable_offset_commit"},
     {Errc::producer_fenced, "producer_fenced"},
     {Errc::unknown_topic_id, "unknown_topic_id"},
+    {Errc::duplicate_broker_registration, "duplicate_broker_registration"},
+    {Errc::broker_id_not_registered, "broker_id_not_registered"},
+    {Errc::inconsistent_cluster_id, "inconsistent_cluster_id"},
     {Errc::transactional_id_not_found, "transactional_id_not_found"},
 };
 
@@ -101,6 +112,8 @@ bool is_retriable(Errc code) noexcept {
     case Errc::coordinator_not_available:
     case Errc::not_coordinator:
     case Errc::not_enough_replicas:
+    case Errc::not_enough_replicas_after_append:
+    case Errc::not_controller:
     case Errc::concurrent_transactions:
     case Errc::storage_error:
     case Errc::fenced_leader_epoch:

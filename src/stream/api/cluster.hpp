@@ -1,0 +1,71 @@
+// The nodes of a cluster, and requests that move replicas between them.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "stream/api/common.hpp"
+
+namespace varve::inline v0::stream {
+
+enum class NodeState : std::uint8_t {
+  active,
+  draining,        // its replicas are moving to other nodes
+  decommissioned,  // it has no replicas and may be shut down
+};
+
+constexpr std::string_view to_text(NodeState state) noexcept {
+  if (state == NodeState::active) return "active";
+  return state == NodeState::draining ? "draining" : "decommissioned";
+}
+
+struct NodeInfo {
+  std::int32_t id = -1;
+  std::string address{};  // HOST:PORT of its cluster listener
+  std::string rack{};
+  std::map<std::string, std::string, std::less<>> endpoints{};  // HOST:PORT by listener name
+  NodeState state = NodeState::active;
+  bool alive = false;
+};
+
+// What one node knows of its cluster. Immutable; a change makes a new one.
+struct ClusterView {
+  bool ready = false;  // this node has joined and has the metadata
+  std::int32_t self = -1;
+  std::int32_t controller = -1;
+  std::int32_t coordinator = -1;  // of all groups and transactions
+  std::vector<NodeInfo> nodes{};  // ordered by id
+
+  const NodeInfo* find(std::int32_t id) const {
+    const auto found = std::ranges::find(nodes, id, &NodeInfo::id);
+    return found == nodes.end() ? nullptr : &*found;
+  }
+};
+using ClusterViewPtr = std::shared_ptr<const ClusterView>;
+
+struct ReassignRequest {
+  TopicPartition partition{};
+  std::vector<std::int32_t> replicas{};  // the first is the preferred leader; empty cancels a move
+};
+
+// A partition whose replicas are moving.
+struct Reassignment {
+  TopicPartition partition{};
+  std::vector<std::int32_t> replicas{};  // the current ones and those being added
+  std::vector<std::int32_t> adding{};
+  std::vector<std::int32_t> removing{};
+};
+
+// How many committed records a replica lacks, as its leader last reported; -1 if unknown.
+struct ReplicaLag {
+  std::int32_t partition = 0;
+  std::int32_t node = -1;
+  std::int64_t records = -1;
+};
+
+}  // namespace varve::inline v0::stream
