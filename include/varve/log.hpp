@@ -97,10 +97,14 @@ class VARVE_EXPORT Log {
   // runs on a background thread, in tick() with Background::manual, or in close(); never inside
   // submit. It may submit again, but must not block, call tick(), or close or destroy the Log.
   //
-  // If submit fails, `done` is not called. Errors: EAGAIN (the log ends elsewhere), ENOTSUP (the log
-  // is replicated), Errc::invalid_argument (a batch is malformed, or its codec is not among
-  // Options::codecs), Errc::batch_too_large: nothing was appended. After the other errors of
-  // append(), the first few batches may have been appended: see end_offset().
+  // If submit fails, `done` is not called. Errors: EAGAIN (the log ends elsewhere),
+  // Errc::invalid_argument (a batch is malformed, or its codec is not among Options::codecs),
+  // Errc::batch_too_large: nothing was appended. After the other errors of append(), the first few
+  // batches may have been appended: see end_offset().
+  //
+  // A replicated log treats every `ack` as Ack::quorum, and its batches are readable once they are
+  // committed. EAGAIN and Errc::not_leader go to `done`; Replicator::submit has the details. A
+  // batch's base_time becomes its append time, unless the previous batch has a later one.
   Result<void> submit(std::span<const EncodedBatch> batches, Offset expected_end, Ack ack,
                       SubmitHandler done = {});
 

@@ -9,10 +9,12 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
 #include <string>
+#include <system_error>
 #include <vector>
 
 #include "varve/export.hpp"
@@ -135,6 +137,8 @@ struct Replication {
     std::optional<std::uint64_t> lag{};                       // in entries
     std::optional<std::chrono::milliseconds> last_contact{};  // since it was heard of last
     bool in_sync = false;  // answers, and has what the leader had a second ago
+    // The lag in records. May be unset for a member that is far behind.
+    std::optional<std::uint64_t> lag_records{};
   };
 
   Role role = Role::none;
@@ -166,6 +170,16 @@ constexpr std::string_view to_text(Replication::Role role) noexcept {
   return "none";
 }
 
+// Callbacks for Replicator::watch. Either may be empty.
+struct ReplicationListener {
+  // The high watermark rose, and readers see the records below it. Several steps may be reported
+  // as one.
+  std::function<void(Offset high_watermark)> on_committed{};
+  // The role, epoch, leader, members, in-sync set or failure changed. A replica that lost and
+  // regained leadership between two calls has a new epoch.
+  std::function<void(const Replication& state)> on_changed{};
+};
+
 // Keeps the replicas of one log alike. Members may be called from any thread once start() has
 // returned.
 class Replicator {
@@ -192,6 +206,61 @@ class Replicator {
   virtual Result<Offset> read_barrier(std::chrono::milliseconds timeout) = 0;
 
   virtual Replication status() const = 0;
+
+  // The members below do not block. Their callbacks run on the replicator's thread, which may serve
+  // many logs, so they should only pass the result to another thread. They may call these members,
+  // but must not block, call the members above (as Log::append, Log::replication and Log::close
+  // do), or destroy the Log. No callback runs after stop() has returned. The default
+  // implementations report ENOTSUP.
+
+  // NOLINTBEGIN(performance-unnecessary-value-param): implementations keep the callbacks
+  using OffsetHandler = std::function<void(const Result<Offset>&)>;
+
+  // Appends the entries, whose epochs are not set, if the log ends at `expected_end`. Uncommitted
+  // entries and earlier submissions count towards that end. The entries are borrowed until the call
+  // returns. If it fails (Errc::closed, Errc::batch_too_large), `done` is not called.
+  //
+  // Otherwise `done`, which may be empty, is called exactly once and never inside this call: with
+  // the offsets of all entries once they are committed and stored by the write quorum, or with an
+  // error. After Errc::indeterminate any prefix of the entries may be committed, now or later.
+  // After other errors none was appended: EAGAIN (the log ends elsewhere), Errc::not_leader,
+  // Errc::no_space, Errc::failed, Errc::closed.
+  virtual Result<void> submit(std::span<const ReplicaEntry> /*entries*/, Offset /*expected_end*/,
+                              std::function<void(const Result<OffsetRange>&)> /*done*/) {
+    return unsupported("submit");
+  }
+
+  // Like read_barrier(), without a timeout: a leader that cannot reach a majority steps down. Calls
+  // `done` exactly once; inside this call only if the log is not open. After the first barrier of
+  // an epoch, all entries of earlier epochs in this log are below the result. Errors:
+  // Errc::not_leader, Errc::closed.
+  virtual void submit_barrier(OffsetHandler done) { done(unsupported("submit_barrier")); }
+
+  // Makes submit() and appends with Ack::quorum also wait until `members` replicas have stored the
+  // entry, counting the leader and non-voters. If that takes too long, they fail with
+  // Errc::indeterminate. 0, the default, waits for the commit only. The setting is not stored or
+  // replicated: set it on every replica. May be called before start().
+  virtual Result<void> set_write_quorum(std::uint32_t /*members*/) {
+    return unsupported("set_write_quorum");
+  }
+
+  // Calls `done` with `end` once the records below it are committed and stored by the write quorum,
+  // for example to acknowledge a retried append. Calls it exactly once; inside this call only if
+  // the log is not open. Errors: Errc::not_leader, Errc::indeterminate, Errc::closed.
+  virtual void await_write_quorum(Offset /*end*/, OffsetHandler done) {
+    done(unsupported("await_write_quorum"));
+  }
+
+  // Adds a listener, which stays until stop(). May be called before start(). Both callbacks are
+  // first called with the current state, as soon as the log is open.
+  virtual Result<void> watch(ReplicationListener /*listener*/) { return unsupported("watch"); }
+  // NOLINTEND(performance-unnecessary-value-param)
+
+ private:
+  static Error unsupported(const char* member) {
+    return {std::make_error_code(std::errc::not_supported),
+            std::string("this Replicator does not implement ") + member};
+  }
 };
 
 }  // namespace varve::inline v0

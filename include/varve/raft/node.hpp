@@ -13,6 +13,7 @@
 
 #include <chrono>
 #include <compare>
+#include <cstdint>
 #include <filesystem>
 #include <memory>
 #include <optional>
@@ -53,6 +54,24 @@ struct NodeOptions {
 
   // Hears of leaders, refused nodes, lost connections: docs/reference/logging.md.
   std::shared_ptr<Logger> logger{};
+
+  // The limits below are shared by all logs of the node. Each must be at least 1.
+
+  // Threads that write and flush logs. A log uses one at a time. If the logs are on several disks,
+  // a stalled disk delays writes to the others once it occupies all of these threads.
+  std::uint32_t write_threads = 8;
+
+  // Bytes of committed entries kept in memory for followers that lag. A log keeps at most 8 MiB.
+  std::uint64_t window_bytes = std::uint64_t{256} << 20;
+
+  // How fast the logs are read in the background to find damage. A log is read at up to 1 MiB/s.
+  std::uint64_t scrub_bytes_per_second = std::uint64_t{8} << 20;
+
+  // Replicas on this node that may copy a log from another node at the same time.
+  std::uint32_t catch_ups_max = 8;
+
+  // Incoming connections. Each other node makes one, or two if it is a broker.
+  std::uint32_t connections_max = 1024;
 };
 
 // How a replica comes to its group while its log is new. Always pass it: after a lost disk the log
@@ -74,8 +93,8 @@ struct Origin {
   bool votes = true;  // else it only follows, and counts in no majority: a copy to read
 };
 
-// One listener and a connection to each other node, for all replicated logs of a process; two
-// threads, and one more for each log. Members may be called from any thread. It works on for logs
+// One listener and a connection to each other node, for all replicated logs of a process. The
+// number of threads does not depend on the number of logs. Members may be called from any thread. It works on for logs
 // that are still open when it is destroyed. A forked child needs one of its own: to open a log with
 // its parent's is answered with Errc::closed.
 class VARVE_EXPORT Node {
@@ -96,6 +115,7 @@ class VARVE_EXPORT Node {
   std::shared_ptr<Replicator> replicator(std::string log, Origin origin = {});
 
  private:
+  friend class NodeControl;
   struct Impl;
   explicit Node(std::shared_ptr<Impl> impl) noexcept;
   std::shared_ptr<Impl> impl_;

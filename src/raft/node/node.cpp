@@ -12,6 +12,7 @@
 #include "net/insist.hpp"
 #include "raft/node/check_name.hpp"
 #include "raft/node/group.hpp"
+#include "raft/node/node_control.hpp"
 #include "varve/detail/base/service_thread.hpp"
 
 namespace varve::inline v0::raft {

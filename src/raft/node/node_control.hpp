@@ -1,0 +1,108 @@
+// NodeControl: what other modules need from a raft::Node beyond its public API. Not installed, and
+// free of Asio and libraft.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "varve/raft/node.hpp"
+
+namespace varve::inline v0::raft {
+
+struct Shared;
+
+using Payload = std::vector<std::byte>;
+
+// The size limit of a request or reply. Requests from a program that is no node are smaller.
+inline constexpr std::size_t call_bytes_max = std::size_t{64} << 20;
+inline constexpr std::size_t client_request_bytes_max = std::size_t{60} << 10;
+
+// Sends the reply to one request. Call it once, from any thread, at any time, also after the node
+// is gone. If all copies are destroyed unused, the caller gets Errc::indeterminate.
+using Reply = std::function<void(Payload reply)>;
+
+// `from` is the caller's node address, which its certificate names, or empty for call_node().
+using CallHandler = std::function<void(const std::string& from, Payload request, Reply reply)>;
+
+// The last reason why a connection from or to a peer was refused or failed.
+struct PeerTrouble {
+  enum class Kind : std::uint8_t {
+    unreachable,    // no connection: unknown name, nothing listens, connection lost
+    refused_by_us,  // its cluster name, protocol version or certificate
+    refused_us,     // likewise; also any failed TLS handshake that this node started
+  };
+  std::string peer{};  // its address; HOST:PORT of the socket if it did not identify itself
+  Kind kind{};
+  std::string reason{};
+};
+
+// Copies share the node and keep it running, so do not let a callback own one. Members may be called
+// from any thread and, except where stated, do not block. Each `done` is called exactly once, on
+// the node's thread and never inside the call. Callbacks must only post; they may use the
+// non-blocking members. What is pending when the node stops fails before its destructor returns.
+class VARVE_EXPORT NodeControl {
+ public:
+  template <class T>
+  using Done = std::function<void(Result<T>)>;
+
+  explicit NodeControl(const Node& node);
+
+  // ---- the logs that are open on this node; Errc::closed for any other ----
+
+  // This replica's view. On the leader, every member with a `lag` has `lag_records` too.
+  void status(std::string log, Done<Replication> done) const;
+
+  // The changes below work on the leader only (Errc::not_leader), one at a time (EBUSY). They are
+  // idempotent: after any error, ask the current leader again.
+
+  // Adds the replica at `member`, which has the log open, new and with Origin::invited. A voter has
+  // caught up when this completes. Replaces an earlier replica at that address that lost its disk.
+  // Errc::invalid_argument: it does not have the log open (yet), or has another log of that name.
+  void add(std::string log, std::string member, bool votes, Done<void> done) const;
+
+  // Promotes or demotes a member. A leader that is to lose its vote, or to be removed, transfers
+  // leadership and reports Errc::not_leader.
+  void set_role(std::string log, std::string member, bool votes, Done<void> done) const;
+
+  // Succeeds if `member` is not a member. Errc::invalid_argument: too few other voters respond.
+  void remove(std::string log, std::string member, Done<void> done) const;
+
+  // Transfers leadership to a voter; empty: to the most up-to-date one.
+  void transfer(std::string log, std::string member, Done<void> done) const;
+
+  // ---- requests between nodes ----
+
+  // Sends a request to the handler of the node at `address`, which may be this node. Calls use a
+  // connection of their own, so they do not queue in front of heartbeats. Requests to one address
+  // reach the handler in order, and replies come in any order.
+  //
+  // Errc::indeterminate: the request was sent, and the timeout passed or the connection was lost.
+  // After any other error the handler never got it: Errc::timed_out or a system error (no
+  // connection), EACCES (refused, with the reason), EAGAIN (too much is queued, or the node has no
+  // handler), Errc::batch_too_large, Errc::invalid_argument (the address), Errc::closed.
+  void call(std::string address, Payload request, std::chrono::milliseconds timeout,
+            Done<Payload> done) const;
+
+  // Sets the handler, which runs on the node's thread; empty removes it. Blocks until the previous
+  // handler no longer runs.
+  void serve(CallHandler handler) const;
+
+  // ---- diagnostics; these block briefly ----
+
+  // One entry per peer and kind, until a connection works again.
+  std::vector<PeerTrouble> troubles() const;
+
+ private:
+  std::shared_ptr<Shared> shared_;
+};
+
+// NodeControl::call for a program that is no node. Blocks, and has the same errors.
+VARVE_EXPORT Result<Payload> call_node(const std::string& address, Payload request,
+                                       const Cluster::Options& options);
+
+}  // namespace varve::inline v0::raft
