@@ -17,9 +17,10 @@ set(sources
     format/stored_batch.cpp
     records.cpp
     partition/fetch.cpp
+    partition/local_partition.cpp
+    partition/local_partition_open.cpp
     partition/partition.cpp
     partition/partition_log.cpp
-    partition/partition_open.cpp
     partition/partition_reader.cpp
     partition/producer_snapshots.cpp
     partition/producer_state.cpp
@@ -39,7 +40,8 @@ set(sources
     client/membership.cpp
     client/partitioner.cpp
     client/producer.cpp
-    tiering/tier_metrics.cpp)
+    tiering/tier_metrics.cpp
+    tiering/tiering.cpp)
 set(requires core compress)
 if(TARGET varve_tier)
   list(APPEND sources tiering/bucket.cpp tiering/tier_manager.cpp tiering/tiered_partition.cpp)

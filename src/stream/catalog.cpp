@@ -229,8 +229,7 @@ void Catalog::install(const TopicPtr& topic, const TopicSettings& settings) {
   entry.metadata = by_id_[topic->id] = topic;
   for (; entry.partitions.size() < topic->partitions.size(); ++partition_count_) {
     TopicPartition id{topic->name, static_cast<std::int32_t>(entry.partitions.size())};
-    entry.partitions.push_back(
-        std::make_shared<Partition>(context_, ports_, std::move(id), topic->id, shared));
+    entry.partitions.push_back(make_partition(context_, ports_, std::move(id), topic->id, shared));
   }
 }
 

@@ -210,19 +210,16 @@ class LocalService final : public Service {
   }
 
   void list_offset(ListOffsetRequest request, Done<OffsetResult> done) override {
-    with_view(request.of, [request, done = std::move(done)](const PartitionView& view) {
-      if (!searches_archive(view, request)) return done(find_offset(view, request));
-      view.archive->post([view, request, done] { done(find_offset(view, request)); });
-    });
+    const auto partition = catalog_.partition(request.of);
+    if (!partition) return done({unknown_partition(request.of)});
+    partition->list_offset(std::move(request), std::move(done));
   }
 
   void end_of_epoch(TopicPartition of, std::int32_t epoch, std::int32_t current_epoch,
                     Done<OffsetResult> done) override {
-    with_view(of, [epoch, current_epoch, done = std::move(done)](const PartitionView& view) {
-      Status status = view.check(current_epoch);
-      if (!status.ok() || epoch != view.leader_epoch) return done({std::move(status)});
-      done({{}, view.high_watermark, -1, epoch});
-    });
+    const auto partition = catalog_.partition(of);
+    if (!partition) return done({unknown_partition(of)});
+    partition->end_of_epoch(epoch, current_epoch, std::move(done));
   }
 
   void delete_records(TopicPartition of, std::int64_t offset, Done<OffsetResult> done) override {
@@ -355,15 +352,13 @@ class LocalService final : public Service {
   void with_view(const TopicPartition& id, std::function<void(const PartitionView&)> use) {
     const auto partition = catalog_.partition(id);
     if (!partition) return use({unknown_partition(id)});
-    partition->settle([this, partition, use = std::move(use)](const Status&) {
-      context_.executor.post([partition, use] { use(partition->view()); });
-    });
+    partition->with_view(std::move(use));
   }
 
   void write_marker(const TopicPartition& id, ProducerId producer, bool commit, Done<Status> done) {
     const auto partition = catalog_.partition(id);
     if (!partition) return done({});  // the topic was deleted
-    partition->write_marker(producer, commit, std::move(done));
+    partition->write_marker(producer, commit, 0, std::move(done));
   }
 
   void schedule_expiration() {

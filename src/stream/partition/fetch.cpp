@@ -14,10 +14,11 @@ constexpr Millis short_fetch_wait{100};
 class Fetch final : public Watcher, public std::enable_shared_from_this<Fetch> {
  public:
   Fetch(Context& context, FetchRequest request, std::vector<std::shared_ptr<Partition>> partitions,
-        Done<FetchResult> done)
+        std::vector<Status> missing, Done<FetchResult> done)
       : context_(context),
         request_(std::move(request)),
         partitions_(std::move(partitions)),
+        missing_(std::move(missing)),
         done_(std::move(done)),
         deadline_(Clock::now() + std::min<Millis>(request_.wait, std::chrono::hours(24))),
         results_(partitions_.size()) {
@@ -27,9 +28,8 @@ class Fetch final : public Watcher, public std::enable_shared_from_this<Fetch> {
   void start() {
     std::vector<Partition*> unsettled;
     for (std::size_t i = 0; i < partitions_.size(); ++i) {
-      const auto offset =
-          request_.wait <= short_fetch_wait ? std::optional(offsets_[i]) : std::nullopt;
-      if (partitions_[i] && partitions_[i]->is_unsettled(offset))
+      if (partitions_[i] &&
+          partitions_[i]->is_unsettled(offsets_[i], request_.wait <= short_fetch_wait))
         unsettled.push_back(partitions_[i].get());
     }
     const Gather<Status> settled(unsettled.size(),
@@ -76,9 +76,7 @@ class Fetch final : public Watcher, public std::enable_shared_from_this<Fetch> {
     for (std::size_t i = 0; i < partitions_.size(); ++i) {
       FetchedPartition& result = results_[i];
       const FetchPartition& wanted = request_.partitions[i];
-      const PartitionView view =
-          partitions_[i] ? partitions_[i]->view()
-                         : PartitionView{{Errc::unknown_topic_or_partition, wanted.from.topic}};
+      const PartitionView view = view_of(i);
       ReadProgress progress{view.check(wanted.leader_epoch)};
       if (progress.status.ok()) {
         const std::size_t before = result.batches.size();
@@ -100,6 +98,12 @@ class Fetch final : public Watcher, public std::enable_shared_from_this<Fetch> {
     return complete || total_ >= size_from(request_.bytes_min);
   }
 
+  PartitionView view_of(std::size_t i) const {
+    if (partitions_[i]) return partitions_[i]->view();
+    if (i < missing_.size() && !missing_[i].ok()) return {missing_[i]};
+    return {{Errc::unknown_topic_or_partition, request_.partitions[i].from.topic}};
+  }
+
   Task waker() {
     return [weak = weak_from_this()] {
       if (const auto self = weak.lock()) self->wake();
@@ -113,9 +117,14 @@ class Fetch final : public Watcher, public std::enable_shared_from_this<Fetch> {
       return;
     }
     const std::int64_t begin = request_.partitions[i].offset;
+    const PartitionView before = partitions_[i]->view();
     result.aborted = partitions_[i]->aborted(begin, offsets_[i]);
-    // The partition forgets transactions that have left its disk. The client fetches again.
-    if (partitions_[i]->view().local_start <= begin) return;
+    // The partition drops transactions that have left its disk, and a replica that does not lead
+    // may be rebuilding its state. The client fetches again.
+    const PartitionView now = partitions_[i]->view();
+    result.status = before.status.ok() ? now.status : before.status;
+    if (result.status.ok() && now.leader_epoch == before.leader_epoch && now.local_start <= begin)
+      return;
     result.batches.clear();
     result.aborted.clear();
   }
@@ -153,6 +162,7 @@ class Fetch final : public Watcher, public std::enable_shared_from_this<Fetch> {
   Context& context_;
   const FetchRequest request_;
   const std::vector<std::shared_ptr<Partition>> partitions_;
+  const std::vector<Status> missing_;
   Done<FetchResult> done_;
   const Clock::time_point deadline_;
   FetchResult results_;
@@ -170,9 +180,10 @@ class Fetch final : public Watcher, public std::enable_shared_from_this<Fetch> {
 }  // namespace
 
 Cancel start_fetch(Context& context, FetchRequest request,
-                   std::vector<std::shared_ptr<Partition>> partitions, Done<FetchResult> done) {
-  const auto fetch =
-      std::make_shared<Fetch>(context, std::move(request), std::move(partitions), std::move(done));
+                   std::vector<std::shared_ptr<Partition>> partitions, Done<FetchResult> done,
+                   std::vector<Status> missing) {
+  const auto fetch = std::make_shared<Fetch>(context, std::move(request), std::move(partitions),
+                                             std::move(missing), std::move(done));
   fetch->start();
   return [weak = std::weak_ptr(fetch)] {
     if (const auto waiting = weak.lock()) waiting->cancel();

@@ -1,4 +1,4 @@
-// Appends, flushes and what readers see.
+// What local and replicated partitions share: settings, replies and what readers see.
 #include "stream/partition/partition.hpp"
 
 #include <algorithm>
@@ -6,9 +6,26 @@
 
 #include <fmt/core.h>
 
+#include "stream/partition/local_partition.hpp"
+#include "stream/partition/producer_snapshots.hpp"
+#include "varve/compress/codecs.hpp"
 #include "varve/detail/base/try.hpp"
+#include "varve/stream/codec.hpp"
 
 namespace varve::inline v0::stream {
+
+std::shared_ptr<Partition> make_partition(Context& context, const PartitionPorts& ports,
+                                          TopicPartition id, const Uuid& topic_id,
+                                          std::shared_ptr<const TopicSettings> settings) {
+  return std::make_shared<LocalPartition>(context, ports, std::move(id), topic_id,
+                                          std::move(settings));
+}
+
+Result<void> erase_partition(Volume& volume, const TopicPartition& id, const Uuid& topic_id) {
+  const std::string folder = Partition::folder_name(id, topic_id);
+  VARVE_TRY(volume.remove(folder));
+  return remove_producer_snapshot(volume, folder);
+}
 
 Partition::Partition(Context& context, const PartitionPorts& ports, TopicPartition id,
                      const Uuid& topic_id, std::shared_ptr<const TopicSettings> settings)
@@ -25,136 +42,119 @@ std::string Partition::folder_name(const TopicPartition& id, const Uuid& topic_i
   return fmt::format("{:.200}-{}.{}", id.topic, id.partition, to_text(topic_id));
 }
 
-void Partition::produce(ProduceRequest request, Done<ProduceResult> done) {
-  strand_.post([this, self = shared_from_this(), request = std::move(request),
-                done = std::move(done)]() mutable {
-    std::int64_t end = 0;
-    ProduceResult result;
-    if (!detail::guarded([&] { result = append_request(request, end); }))
-      result = {note_failure({std::make_error_code(std::errc::io_error), "out of memory"})};
-    request.owner.reset();
-    if (!result.status.ok()) ++context_.counters.batches_refused;
-    if (!result.status.ok() || end == 0) return done(std::move(result));
-    when_visible(end, [result = std::move(result), done = std::move(done)](Status status) {
-      done(status.ok() ? result : ProduceResult{std::move(status)});
-    });
-  });
+PartitionLogSpec Partition::log_spec() const {
+  PartitionLogSpec spec{id_, topic_id_, folder_};
+  Options& options = spec.options;
+  options.segment_bytes = settings_->segment_bytes;
+  options.batch_bytes_max = settings_->segment_bytes - TopicSettings::segment_overhead_bytes;
+  options.segment_age = settings_->segment_age;
+  options.reserve_bytes = 16u << 10;
+  options.codecs = compress::all_codecs();
+  options.codecs.push_back(batch_codec());
+  options.logger = context_.options.logger;
+  options.environment = context_.options.environment;
+  return spec;
 }
 
-// Sets `end` if the reply must wait until the records below that offset are visible.
-ProduceResult Partition::append_request(const ProduceRequest& request, std::int64_t& end) {
-  if (Status status = ensure_online(); !status.ok()) return {std::move(status)};
-  ProduceResult result;
+Result<void> Partition::apply_policies() {
+  if (!log_) return {};
+  if (settings_->tiered) return apply_tiering();
+  std::optional<Compaction> compaction = settings_->compaction;
+  if (compaction) {
+    // The hooks may use `this`, because the log is closed before the partition is destroyed.
+    // Rewritten batches lose their producer, so compaction also stays below the snapshot.
+    compaction->limit = [this] {
+      const std::lock_guard lock(mutex_);
+      const std::int64_t limit =
+          producers_.stable_offset(std::min(snapshot_offset_, high_watermark_));
+      return Offset{static_cast<std::uint64_t>(limit)};
+    };
+    compaction->discard = [this](const BatchView& view) {
+      const auto stored = view_stored(view);
+      if (!stored || !stored->header.transactional() || stored->header.control()) return false;
+      const std::lock_guard lock(mutex_);
+      return producers_.is_aborted(stored->header.producer.id, stored->header.base_offset);
+    };
+  }
+  return log_->set_policies(settings_->retention, compaction);
+}
+
+// Readers must know the archive before local retention deletes anything.
+Result<void> Partition::apply_tiering() {
+  if (!archive_) {
+    VARVE_TRY_ASSIGN(auto archive, ports_.tiering->attach(weak_from_this(), folder_));
+    VARVE_TRY(archive->configure(*log_, settings_->retention));
+    const std::lock_guard lock(mutex_);
+    archive_ = std::move(archive);
+  } else {
+    VARVE_TRY(archive_->configure(*log_, settings_->retention));
+  }
+  return log_->set_policies(settings_->local_retention, std::nullopt);
+}
+
+std::optional<StoredBatch> Partition::accept(const ProduceRequest& request,
+                                             ProduceResult& result) const {
   BatchRules rules = settings_->rules;
   rules.allow_zstd = request.allow_zstd;
   auto batch = accept_batch(request.batch, rules, context_.now_ms(), result.record_errors);
-  if (!batch) {
-    result.status = to_status(batch.error());
-    return result;
-  }
-  const BatchHeader& header = batch->header;
-  const ProducerState::Verdict verdict = producers_.check(header);
-  if (!verdict.status.ok()) return {verdict.status};
-  if (verdict.duplicate_of) {
-    ++context_.counters.batches_duplicate;
-  } else {
-    // Markers use this strand too, so none can come between the check and the append.
-    const Errc refused =
-        header.transactional() ? ports_.check_transaction(header.producer, id_) : Errc::none;
-    if (refused != Errc::none)
-      return {{refused, "the producer has no ongoing transaction with this partition"}};
-    if (auto appended = append(*batch, std::nullopt); !appended)
-      return {note_failure(appended.error())};
-  }
-  result.base_offset = verdict.duplicate_of.value_or(header.base_offset);
+  if (batch) return *std::move(batch);
+  result.status = to_status(batch.error());
+  return std::nullopt;
+}
+
+ProduceResult Partition::produced(const BatchHeader& header, std::int64_t base_offset) const {
+  ProduceResult result{{}, base_offset};
   result.log_start_offset = log_ ? log_->start_offset() : 0;
   if (archive_)
     result.log_start_offset = std::min(result.log_start_offset, archive_->start_offset());
+  result.log_start_offset = std::max(result.log_start_offset, deleted_below_.load());
   if (header.log_append_time()) result.log_append_time = header.max_timestamp;
-  // A committed transaction must not lose records, whatever its producer asked for.
-  if (request.ack != Ack::os || header.transactional())
-    end = std::min(end_, result.base_offset + header.count);
   return result;
 }
 
-Result<void> Partition::append(StoredBatch& batch, std::optional<bool> marker_commit) {
-  auto stored = log_ ? Result<void>() : open_log(true);
-  batch.header.base_offset = end_;
-  place_batch(batch.batch().data(), end_, 0);
-  if (stored) stored = log_->append(batch.encoded(), end_);
+OffsetResult Partition::check_deletion(const PartitionView& now, std::int64_t offset) const {
+  if (!now.status.ok()) return {now.status};
+  if (!settings_->deletes)
+    return {{Errc::policy_violation, "the topic's cleanup.policy lacks 'delete'"}};
+  const std::int64_t start = offset == -1 ? now.high_watermark : offset;
+  if (start >= 0 && start <= now.high_watermark) return {{}, start};
+  return {{Errc::offset_out_of_range,
+           fmt::format("offset {} is outside [0, {}]", offset, now.high_watermark)}};
+}
 
-  std::unique_lock lock(mutex_);
-  if (!stored) {
-    if (!marker_commit) producers_.add_failure(batch.header, batch.base_time_ms);
-    return stored;
-  }
-  if (marker_commit)
-    producers_.add_marker(batch.header, *marker_commit, batch.base_time_ms);
-  else
-    producers_.add_batch(batch.header, batch.base_time_ms);
-  end_ = batch.header.end_offset();
-  const bool flush_now = !watchers_.empty() && claim_flush();
-  if (!flush_now && !std::exchange(flush_scheduled_, true)) {
-    context_.executor.at(Clock::now() + context_.options.flush_delay, [self = shared_from_this()] {
-      std::unique_lock timer_lock(self->mutex_);
-      self->flush_scheduled_ = false;
-      if (!self->claim_flush()) return;
-      timer_lock.unlock();
-      self->start_flush();
-    });
-  }
-  lock.unlock();
-  if (flush_now) start_flush();
-  if (marker_commit) return {};
-
-  const auto count = static_cast<std::uint64_t>(batch.header.count);
+void Partition::count_append(const BatchHeader& header) {
+  const auto count = static_cast<std::uint64_t>(header.count);
   records_in_ += count;
-  bytes_in_ += batch.header.size;
+  bytes_in_ += header.size;
   context_.counters.records_in += count;
-  context_.counters.bytes_in += batch.header.size;
+  context_.counters.bytes_in += header.size;
   ++context_.counters.batches_in;
-  return {};
 }
 
-void Partition::write_marker(ProducerId producer, bool commit, Done<Status> done) {
-  strand_.post([this, self = shared_from_this(), producer, commit, done = std::move(done)] {
-    if (Status status = ensure_online(); !status.ok()) return done(std::move(status));
-    StoredBatch marker = make_stored_marker(producer, commit, context_.now_ms());
-    if (auto appended = append(marker, commit); !appended)
-      return done(note_failure(appended.error()));
-    when_visible(end_, done);
-  });
+void Partition::log_offline(const Status& status) {
+  ++context_.counters.partitions_offline;
+  context_.log(LogLevel::error, "partition_offline",
+               {{"topic", id_.topic},
+                {"partition", std::int64_t{id_.partition}},
+                {"error", status.message}});
 }
 
-void Partition::settle(Done<Status> done) {
-  strand_.post([this, self = shared_from_this(), done = std::move(done)] {
-    if (Status status = ensure_online(); !status.ok()) return done(std::move(status));
-    when_visible(end_, done);
-  });
+void Partition::log_online() {
+  --context_.counters.partitions_offline;
+  context_.log(LogLevel::info, "partition_online",
+               {{"topic", id_.topic}, {"partition", std::int64_t{id_.partition}}});
 }
 
-void Partition::delete_records(std::int64_t offset, Done<OffsetResult> done) {
-  settle([this, self = shared_from_this(), offset, done = std::move(done)](const Status&) {
-    strand_.post([this, self, offset, done] {
-      const PartitionView now = view();
-      if (!now.status.ok()) return done({now.status});
-      if (!settings_->deletes)
-        return done({{Errc::policy_violation, "the topic's cleanup.policy lacks 'delete'"}});
-      const std::int64_t start = offset == -1 ? now.high_watermark : offset;
-      if (start < 0 || start > now.high_watermark) {
-        return done({{Errc::offset_out_of_range,
-                      fmt::format("offset {} is outside [0, {}]", offset, now.high_watermark)}});
-      }
-      if (start <= now.start) return done({{}, now.start});
-      // A snapshot below the log's start is useless.
-      (void)store_snapshot();
-      if (auto truncated = archive_ ? archive_->truncate_prefix(start) : Result<void>(); !truncated)
-        return done({to_status(truncated.error())});
-      if (auto truncated = log_->truncate_prefix(start); !truncated)
-        return done({note_failure(truncated.error())});
-      done({{}, view().start});
-    });
-  });
+void Partition::log_orphan(std::int64_t first_offset) const {
+  context_.log(LogLevel::warn, "orphan_transaction_aborted",
+               {{"topic", id_.topic},
+                {"partition", std::int64_t{id_.partition}},
+                {"first_offset", first_offset}});
+}
+
+void Partition::log_snapshot_failure(const Error& error) const {
+  context_.log(LogLevel::warn, "producer_snapshot_failed",
+               {{"folder", folder_}, {"error", error.message()}});
 }
 
 void Partition::expire_producers() {
@@ -167,80 +167,53 @@ void Partition::expire_producers() {
   });
 }
 
-void Partition::when_visible(std::int64_t end, Done<Status> done) {
-  Deferred after;
-  const std::lock_guard lock(mutex_);
-  if (!status_.ok() || end <= high_watermark_) return after.reply(done, status_);
-  waiters_.emplace(end, std::move(done));
-  if (claim_flush()) after.add([this] { start_flush(); });
+void Partition::with_view(std::function<void(const PartitionView&)> use) {
+  settle([self = shared_from_this(), use = std::move(use)](const Status& status) {
+    self->context_.executor.post(
+        [self, use, status] { use(status.ok() ? self->view() : PartitionView{status}); });
+  });
 }
 
-// Requires the lock. After true, call start_flush() without it.
-bool Partition::claim_flush() {
-  return log_ && end_ > high_watermark_ && !std::exchange(flushing_, true);
+void Partition::list_offset(ListOffsetRequest request, Done<OffsetResult> done) {
+  with_view([request = std::move(request), done = std::move(done)](const PartitionView& now) {
+    if (!searches_archive(now, request)) return done(find_offset(now, request));
+    now.archive->post([now, request, done] { done(find_offset(now, request)); });
+  });
 }
 
-void Partition::start_flush() {
-  context_.executor.post_flush([self = shared_from_this()] { self->flush(); });
-}
-
-void Partition::flush() {
-  std::unique_lock lock(mutex_);
-  const std::shared_ptr<PartitionLog> log = log_;
-  lock.unlock();
-  const auto committed = log ? log->commit() : Result<void>();
-  ++context_.counters.flushes;
-  if (!committed) {
-    // The strand decides, because it may have replaced the log meanwhile.
-    return strand_.post([this, self = shared_from_this(), log, error = committed.error()] {
-      if (log == log_) (void)note_failure({varve::Errc::failed, error.message()});
-      std::unique_lock strand_lock(mutex_);
-      flushing_ = false;
-      if (!claim_flush()) return;
-      strand_lock.unlock();
-      start_flush();
-    });
-  }
-  if (log) publish(*log);
-  lock.lock();
-  flushing_ = false;
-  const bool wanted = !waiters_.empty() || !watchers_.empty() || !flush_scheduled_;
-  if (!wanted || !claim_flush()) return;
-  lock.unlock();
-  start_flush();
-}
-
-// Raises the high watermark to what `log` has committed.
-void Partition::publish(const PartitionLog& log) {
-  Deferred after;
-  const std::lock_guard lock(mutex_);
-  if (&log != log_.get()) return;
-  const std::int64_t committed = std::min(end_, log.committed_offset());
-  if (committed <= high_watermark_) return;
-  high_watermark_ = committed;
-  while (!waiters_.empty() && waiters_.begin()->first <= committed)
-    after.reply(waiters_.extract(waiters_.begin()).mapped(), Status());
-  for (const auto& watcher : watchers_) after.add([watcher] { watcher->wake(); });
-}
-
-bool Partition::is_unsettled(std::optional<std::int64_t> offset) const {
-  const std::lock_guard lock(mutex_);
-  if (state_ == State::offline) return Clock::now() >= retry_at_;
-  return state_ == State::unloaded || (offset && *offset >= high_watermark_ && *offset < end_);
+void Partition::end_of_epoch(std::int32_t epoch, std::int32_t current_epoch,
+                             Done<OffsetResult> done) {
+  with_view([epoch, current_epoch, done = std::move(done)](const PartitionView& now) {
+    Status status = now.check(current_epoch);
+    done(status.ok() ? find_epoch_end(now, epoch) : OffsetResult{std::move(status)});
+  });
 }
 
 PartitionView Partition::view() const {
   const std::lock_guard lock(mutex_);
-  if (!status_.ok() || !log_) return {status_};
+  return status_.ok() ? locked_view() : PartitionView{status_};
+}
+
+PartitionView Partition::replica_view() const {
+  const std::lock_guard lock(mutex_);
+  return locked_view();
+}
+
+PartitionView Partition::locked_view() const {
+  if (!log_) return {status_};
+  const std::int64_t deleted = std::min(deleted_below_.load(), high_watermark_);
   // Retention may have deleted records that are durable but not published yet.
-  const std::int64_t start = log_->start_offset();
+  const std::int64_t start = std::max(log_->start_offset(), deleted);
   const std::int64_t high = std::max(start, high_watermark_);
-  PartitionView view{
-      {}, log_, start, std::max(start, producers_.stable_offset(high)), high, std::max(high, end_)};
-  view.archive = archive_;
-  view.local_start = start;
-  if (archive_) view.start = std::min(start, archive_->start_offset());
-  return view;
+  PartitionView now{status_,      log_,
+                    start,        std::max(start, producers_.stable_offset(high)),
+                    high,         std::max(high, end_),
+                    leader_epoch_};
+  now.archive = archive_;
+  now.local_start = start;
+  now.replicated = ports_.replicate != nullptr;
+  if (archive_) now.start = std::min(start, std::max(archive_->start_offset(), deleted));
+  return now;
 }
 
 std::vector<AbortedTransaction> Partition::aborted(std::int64_t begin, std::int64_t end) const {
@@ -249,32 +222,40 @@ std::vector<AbortedTransaction> Partition::aborted(std::int64_t begin, std::int6
 }
 
 PartitionDescription Partition::describe(bool with_producers) const {
-  const PartitionView now = view();
+  const PartitionView now = replica_view();
   PartitionDescription description{id_, now.status};
   description.folder = folder_;
   description.records_in = records_in_;
   description.bytes_in = bytes_in_;
   description.bytes_out = bytes_out_;
+  description.size_bytes = now.log ? now.log->size_bytes() : 0;
   if (!now.status.ok()) return description;
   description.log_start_offset = now.start;
   description.high_watermark = now.high_watermark;
   description.last_stable_offset = now.stable;
-  description.size_bytes = now.log ? now.log->size_bytes() : 0;
   const std::lock_guard lock(mutex_);
   if (with_producers) description.producers = producers_.describe();
   return description;
 }
 
+Result<std::string> Partition::export_producers() const {
+  const std::lock_guard lock(mutex_);
+  if (!status_.ok()) return status_.error();
+  return producers_.encode(end_);
+}
+
 void Partition::watch(std::shared_ptr<Watcher> watcher) {
-  Deferred after;
   const std::lock_guard lock(mutex_);
   watchers_.insert(std::move(watcher));
-  if (claim_flush()) after.add([this] { start_flush(); });
 }
 
 void Partition::unwatch(const std::shared_ptr<Watcher>& watcher) {
   const std::lock_guard lock(mutex_);
   watchers_.erase(watcher);
+}
+
+void Partition::wake_watchers(Deferred& after) const {
+  for (const auto& watcher : watchers_) after.add([watcher] { watcher->wake(); });
 }
 
 }  // namespace varve::inline v0::stream

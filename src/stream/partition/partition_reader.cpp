@@ -17,6 +17,11 @@ Status out_of_range(const PartitionView& view, std::int64_t offset) {
           fmt::format("offset {} is outside [{}, {}]", offset, view.start, view.high_watermark)};
 }
 
+std::int32_t epoch_of(const PartitionView& view, const BatchView& batch) {
+  if (!view.replicated) return view.leader_epoch;
+  return static_cast<std::int32_t>(std::min<std::int64_t>(batch.epoch.value, view.leader_epoch));
+}
+
 // Makes room for the rest of a fetch at once, judging by the size of its first batch.
 void reserve_fetch(const BatchView& first, const ReadLimits& limits, Buffer& out) {
   if (!first.encoded || out.capacity() != 0) return;
@@ -142,7 +147,7 @@ ReadProgress read_batches(const PartitionView& view, std::int64_t& offset, const
            before + batch.encoded->bytes.size() > limits.bytes_max + stored_prefix_bytes;
     if (full) return false;
     reserve_fetch(batch, limits, out);
-    VARVE_TRY(append_as_kafka(batch, view.leader_epoch, out));
+    VARVE_TRY(append_as_kafka(batch, epoch_of(view, batch), out));
     full = out.size() > limits.bytes_max;
     if (full && !must)
       out.resize(before);
@@ -184,6 +189,36 @@ OffsetResult find_offset(const PartitionView& view, const ListOffsetRequest& req
                    ? find_newest(view, end)
                    : find_by_time(view, Timestamp(Millis(time)), end);
   return found ? *std::move(found) : OffsetResult{to_status(found.error())};
+}
+
+// Epochs never decrease along the log, so this is a binary search. An epoch that ended in the
+// archive is reported to end where the local log begins, which no client takes for a truncation.
+OffsetResult find_epoch_end(const PartitionView& view, std::int32_t epoch) {
+  if (epoch == view.leader_epoch) return {{}, view.high_watermark, -1, epoch};
+  if (epoch < 0 || epoch > view.leader_epoch || !view.log) return {};
+  OffsetResult found{{}, view.local_start, -1, epoch};
+  for (std::int64_t limit = view.high_watermark; found.offset < limit;) {
+    const std::int64_t middle = found.offset + (limit - found.offset) / 2;
+    std::int64_t next_limit = middle;
+    const auto read = view.log->read(middle, limit, [&](const BatchView& batch) -> Result<bool> {
+      if (epoch_of(view, batch) > epoch) return false;
+      found.offset = static_cast<std::int64_t>(batch.offsets.end.value);
+      found.leader_epoch = epoch_of(view, batch);
+      next_limit = limit;
+      return false;
+    });
+    if (!read) return {to_status(read.error())};
+    limit = next_limit;
+  }
+  // Compaction may have removed the last records of the epoch, which a client may have read.
+  std::int64_t next = view.high_watermark;
+  const auto read = view.log->read(found.offset, next, [&](const BatchView& batch) -> Result<bool> {
+    next = static_cast<std::int64_t>(batch.offsets.begin.value);
+    return false;
+  });
+  if (!read) return {to_status(read.error())};
+  found.offset = std::max(found.offset, next);
+  return found;
 }
 
 }  // namespace varve::inline v0::stream

@@ -12,7 +12,7 @@
 namespace varve::inline v0::stream {
 
 // What a partition shows its readers at one moment.
-struct PartitionView {
+struct VARVE_EXPORT PartitionView {
   Status status{};
   std::shared_ptr<PartitionLog> log{};  // null until the partition has had a batch
   std::int64_t start = 0;
@@ -22,6 +22,7 @@ struct PartitionView {
   std::int32_t leader_epoch = 0;
   std::shared_ptr<PartitionArchive> archive{};  // holds the offsets from `start` to `local_start`
   std::int64_t local_start = 0;
+  bool replicated = false;  // the epoch of a batch is the leader epoch in which it was written
 
   std::int64_t visible_end(Isolation isolation) const {
     return isolation == Isolation::read_committed ? stable : high_watermark;
@@ -52,5 +53,8 @@ ReadProgress read_batches(const PartitionView& view, std::int64_t& offset, const
 // Whether find_offset() may wait for the tier store.
 bool searches_archive(const PartitionView& view, const ListOffsetRequest& request);
 OffsetResult find_offset(const PartitionView& view, const ListOffsetRequest& request);
+
+// The greatest leader epoch up to `epoch`, and the offset at which later epochs begin.
+OffsetResult find_epoch_end(const PartitionView& view, std::int32_t epoch);
 
 }  // namespace varve::inline v0::stream

@@ -64,7 +64,7 @@ constexpr Setting known_settings[] = {
     {"min.compaction.lag.ms", ConfigType::int64, "0", 0, "", "log.cleaner.min.compaction.lag.ms",
      "Records are not compacted until this long after their append."},
     {"min.insync.replicas", ConfigType::int32, "1", 1, "", "min.insync.replicas",
-     "It must be 1, because the broker keeps one copy."},
+     "A lower bound for write.quorum. It cannot exceed the number of replicas."},
     {"preallocate", ConfigType::boolean, "false", 0, "", "", no_effect},
     {"remote.storage.enable", ConfigType::boolean, "false", 0, "", "",
      "Upload sealed segments to the broker's tier store. It cannot be turned off again."},
@@ -79,6 +79,8 @@ constexpr Setting known_settings[] = {
     {"segment.ms", ConfigType::int64, "604800000", 1, "", "log.roll.ms",
      "A segment is sealed when its first record is this old."},
     {"unclean.leader.election.enable", ConfigType::boolean, "false", 0, "", "", no_effect},
+    {"write.quorum", ConfigType::int32, "-1", -1, "", "",
+     "How many replicas store a batch before it is acknowledged. -1: a majority."},
 };
 
 Result<const Setting*> find_setting(std::string_view name) {
@@ -245,6 +247,28 @@ Result<void> resolve_tiering(const EffectiveConfig& config, const BrokerOptions&
   return {};
 }
 
+Result<void> resolve_quorum(const EffectiveConfig& config, std::uint32_t replicas,
+                            TopicSettings& settings) {
+  for (const std::string_view name : {"write.quorum", "min.insync.replicas"}) {
+    const std::int64_t wanted = config.number(name);
+    if (wanted != 0 && wanted <= replicas) continue;
+    if (replicas == 1) {
+      return Error(
+          Errc::invalid_config,
+          fmt::format("{} is {}; it must be 1, because the topic has one replica", name, wanted));
+    }
+    return Error(Errc::invalid_config,
+                 fmt::format("{} is {}; it must be from 1 to {}, the topic's number of replicas",
+                             name, wanted, replicas));
+  }
+  const std::int64_t own = config.number("write.quorum");
+  const std::int64_t quorum = std::max(own < 0 ? std::int64_t{replicas / 2 + 1} : own,
+                                       config.number("min.insync.replicas"));
+  settings.write_quorum = static_cast<std::uint32_t>(quorum);
+  settings.voters = static_cast<std::uint32_t>(std::min<std::int64_t>(replicas, 2 * quorum - 1));
+  return {};
+}
+
 std::string edit_list(std::string_view list, const ConfigChange& change) {
   std::vector<std::string> items = split_list(list);
   for (std::string& item : split_list(change.value)) {
@@ -259,7 +283,8 @@ std::string edit_list(std::string_view list, const ConfigChange& change) {
 
 }  // namespace
 
-Result<TopicSettings> resolve_settings(const TopicConfig& own, const BrokerOptions& broker) {
+Result<TopicSettings> resolve_settings(const TopicConfig& own, const BrokerOptions& broker,
+                                       std::uint32_t replicas) {
   VARVE_TRY(check_config(broker.topic_defaults));
   VARVE_TRY(check_config(own));
   const EffectiveConfig config(own, broker);
@@ -275,8 +300,7 @@ Result<TopicSettings> resolve_settings(const TopicConfig& own, const BrokerOptio
         size < 0 ? 0 : static_cast<std::uint64_t>(std::max<std::int64_t>(size, 1));
     settings.retention.age = config.limit("retention.ms");
   }
-  if (config.number("min.insync.replicas") > 1)
-    return Error(Errc::invalid_config, "min.insync.replicas must be 1: this broker keeps one copy");
+  VARVE_TRY(resolve_quorum(config, replicas, settings));
   if (config.number("max.compaction.lag.ms") < config.number("min.compaction.lag.ms"))
     return Error(Errc::invalid_config, "max.compaction.lag.ms is less than min.compaction.lag.ms");
   if (list_has(config.string("cleanup.policy"), "compact")) {

@@ -23,22 +23,29 @@ struct TopicSettings {
   Millis segment_age{0};
   bool tiered = false;  // then `retention` is the total, with the archive
   Retention local_retention{};
+  std::uint32_t write_quorum = 1;  // replicas that store a batch before it is acknowledged
+  std::uint32_t voters = 1;        // the other replicas are standbys
 };
 
-// The effective settings of a topic that sets `config`. Errors: Errc::invalid_config.
-Result<TopicSettings> resolve_settings(const TopicConfig& config, const BrokerOptions& broker);
+// The effective settings of a topic that sets `config` and keeps `replicas` copies. Errors:
+// Errc::invalid_config.
+VARVE_EXPORT Result<TopicSettings> resolve_settings(const TopicConfig& config,
+                                                    const BrokerOptions& broker,
+                                                    std::uint32_t replicas = 1);
 
 // `config` after `request`. The result is not validated. Errors: Errc::invalid_config,
 // Errc::invalid_request.
-Result<TopicConfig> apply_changes(TopicConfig config, const AlterConfigRequest& request,
-                                  const BrokerOptions& broker);
+VARVE_EXPORT Result<TopicConfig> apply_changes(TopicConfig config,
+                                               const AlterConfigRequest& request,
+                                               const BrokerOptions& broker);
 
 // Whether a stored topic is tiered. Its own settings say so, whatever the defaults are.
-bool is_tiered(const TopicConfig& config);
+VARVE_EXPORT bool is_tiered(const TopicConfig& config);
 
 TopicConfig to_config(const TopicOptions& options);
 
-std::vector<ConfigEntry> describe_settings(const TopicConfig& config, const BrokerOptions& broker);
-std::vector<ConfigEntry> describe_broker_settings(const BrokerOptions& broker);
+VARVE_EXPORT std::vector<ConfigEntry> describe_settings(const TopicConfig& config,
+                                                        const BrokerOptions& broker);
+VARVE_EXPORT std::vector<ConfigEntry> describe_broker_settings(const BrokerOptions& broker);
 
 }  // namespace varve::inline v0::stream

@@ -3,10 +3,23 @@
 
 namespace varve::inline v0::stream {
 
-Result<std::unique_ptr<Tiering>> open_tiering(Context& context, Table& /*metadata*/) {
+namespace {
+
+Result<std::unique_ptr<Tiering>> refuse_store(const Context& context) {
   if (!context.options.tier.store) return std::unique_ptr<Tiering>();
   return Error(varve::Errc::invalid_argument,
                "BrokerOptions::tier needs a build with -DVARVE_WITH_TIER=ON");
+}
+
+}  // namespace
+
+Result<std::unique_ptr<Tiering>> open_tiering(Context& context, Table& /*metadata*/) {
+  return refuse_store(context);
+}
+
+Result<std::unique_ptr<Tiering>> open_cluster_tiering(Context& context,
+                                                      ClusterTierPorts /*ports*/) {
+  return refuse_store(context);
 }
 
 }  // namespace varve::inline v0::stream

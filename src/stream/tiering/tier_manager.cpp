@@ -10,7 +10,6 @@
 namespace varve::inline v0::stream {
 namespace {
 
-constexpr std::string_view erasure_prefix = "tier/deleted/";  // until the topic's objects are gone
 constexpr std::string_view cache_folder = "_tier_cache";
 
 class TierManager final : public Tiering {
@@ -61,8 +60,7 @@ class TierManager final : public Tiering {
   }
 
   Result<void> remove_topic(const TopicMetadata& topic) override {
-    const std::string key = std::string(erasure_prefix) + to_text(topic.id);
-    return context_.metadata.write_now({{key, encode_topic(topic)}}).result();
+    return context_.metadata.write_now({tier_erasure(topic)}).result();
   }
 
   TierMetrics metrics() const override {
@@ -167,6 +165,12 @@ Result<std::unique_ptr<Tiering>> open_tiering(Context& context, Table& metadata)
   auto manager = std::make_unique<TierManager>(context, metadata);
   VARVE_TRY(manager->open());
   return std::unique_ptr<Tiering>(std::move(manager));
+}
+
+Result<std::unique_ptr<Tiering>> open_cluster_tiering(Context& context,
+                                                      ClusterTierPorts /*ports*/) {
+  if (!context.options.tier.store) return std::unique_ptr<Tiering>();
+  return Error(varve::Errc::invalid_argument, "a cluster does not support BrokerOptions::tier");
 }
 
 }  // namespace varve::inline v0::stream

@@ -70,4 +70,22 @@ class Tiering {
 // that is requested. Returns null without TierOptions::store.
 Result<std::unique_ptr<Tiering>> open_tiering(Context& context, Table& metadata);
 
+// The cluster's metadata table, of which tiering uses the keys that begin with "tier/".
+struct ClusterTierPorts {
+  std::function<std::vector<KeyValue>(std::string_view prefix)> scan{};
+  std::function<void(std::vector<KeyValue>, Done<Status>)> write{};  // fails unless is_controller()
+  std::function<bool()> is_controller{};
+};
+
+// The same for a node of a cluster. It does not wait for the store or for a quorum. Instead of
+// remove_topic(), use tier_erasure().
+VARVE_EXPORT Result<std::unique_ptr<Tiering>> open_cluster_tiering(Context& context,
+                                                                   ClusterTierPorts ports);
+
+// In the metadata, until a deleted topic's objects are gone.
+inline constexpr std::string_view erasure_prefix = "tier/deleted/";
+
+// Add it to the write that deletes a tiered topic. The controller then deletes the topic's objects.
+VARVE_EXPORT KeyValue tier_erasure(const TopicMetadata& topic);
+
 }  // namespace varve::inline v0::stream

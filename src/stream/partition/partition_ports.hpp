@@ -1,0 +1,67 @@
+// How a partition reaches the rest of the broker, and of the cluster.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "stream/partition/partition_log.hpp"
+#include "stream/tiering/tiering.hpp"
+#include "varve/replicator.hpp"
+
+namespace varve::inline v0::stream {
+
+// The state of one replica of a partition.
+struct ReplicaStatus {
+  Replication replication{};  // Role::none while the log is not open
+  Status status{};       // success: this replica leads and serves; storage_error: it is offline
+  bool damaged = false;  // offline until its files are repaired or deleted
+};
+
+// The functions are called without a lock, and must not block. A `Done` must be called exactly once
+// within a bounded time, on any thread, and at the latest before the broker's executor is destroyed.
+struct PartitionPorts {
+  OpenPartitionLog open_log = open_local_log;
+
+  // A single node sets these two.
+
+  // Errc::none if the producer's ongoing transaction includes the partition.
+  std::function<Errc(ProducerId, const TopicPartition&)> check_transaction{};
+  // Whether the coordinator is going to send the partition a marker for the producer.
+  std::function<bool(std::int64_t producer_id, const TopicPartition&)> owes_marker{};
+
+  std::unique_ptr<Tiering> tiering{};  // null without a store
+
+  // A node of a cluster sets the rest. Those marked optional may be empty.
+
+  // Returns a fresh Replicator for each opening of a partition's log. May block.
+  std::function<Result<std::shared_ptr<Replicator>>(const TopicPartition&, const Uuid& topic_id)>
+      replicate{};
+
+  // As check_transaction, from the coordinator. A retriable code means that it was not reached.
+  std::function<void(ProducerId, const TopicPartition&, Done<Errc>)> confirm_transaction{};
+
+  // As owes_marker. After `false` the partition aborts the transaction, so the coordinator must
+  // pass a barrier before it says so. An error means that it was not reached.
+  std::function<void(std::int64_t producer_id, const TopicPartition&, Done<Result<bool>>)>
+      confirm_marker_owed{};
+
+  // Stores a DeleteRecords offset in the metadata, unless a higher one is there. Each node then
+  // calls Partition::set_start_offset().
+  std::function<void(const TopicPartition&, const Uuid& topic_id, std::int64_t offset,
+                     Done<Status>)>
+      store_start_offset{};
+
+  // Optional. Returns Partition::export_producers() of the leader, whose address is given.
+  std::function<void(const std::string& leader, const TopicPartition&, const Uuid& topic_id,
+                     Done<Result<std::string>>)>
+      fetch_producers{};
+
+  // Optional. Called in order, on a worker, after a change of role, epoch, leader, members, in-sync
+  // set or status. Not called for a mere rise of the high watermark.
+  std::function<void(const TopicPartition&, const Uuid& topic_id, const ReplicaStatus&)>
+      on_replica_change{};
+};
+
+}  // namespace varve::inline v0::stream
