@@ -21,6 +21,7 @@ option(VARVE_WITH_COMPRESS "Build varve::compress (needs zstd, lz4, Snappy and z
 option(VARVE_WITH_RAFT "Build varve::raft (needs libraft)" OFF)
 option(VARVE_WITH_TIER "Build varve::tier (needs libcurl, pugixml, OpenSSL, nlohmann JSON and fmt)" OFF)
 option(VARVE_WITH_STREAM "Build varve::stream (needs VARVE_WITH_COMPRESS, ISA-L and fmt)" OFF)
+option(VARVE_WITH_CLUSTER "Build varve::cluster (needs VARVE_WITH_STREAM and VARVE_WITH_RAFT)" OFF)
 option(VARVE_WITH_AUTH "Build varve::auth (needs VARVE_WITH_STREAM and OpenSSL)" OFF)
 option(VARVE_WITH_TELEMETRY "Build varve::telemetry (needs VARVE_WITH_STREAM, libcurl and nlohmann JSON)" OFF)
 option(VARVE_WITH_KAFKA "Build varve::kafka (needs VARVE_WITH_AUTH and Asio)" OFF)
@@ -88,7 +89,7 @@ if(VARVE_BUILD_CLI OR VARVE_WITH_HTTP)
 endif()
 
 # The optional modules, each after those that it needs.
-set(varve_modules compress net raft tier stream auth telemetry kafka grpc http)
+set(varve_modules compress net raft tier stream cluster auth telemetry kafka grpc http)
 foreach(module IN LISTS varve_modules)
   string(TOUPPER "${module}" upper)
   if(VARVE_WITH_${upper})

@@ -33,6 +33,7 @@ MODULES = {
     "raft/node": ["net", "raft/protocol", "raft/consensus"],
     "tier": [],
     "stream": [],
+    "cluster": ["raft/node", "stream"],
     "auth": ["stream"],
     "telemetry": ["stream"],
     "kafka": ["net", "stream", "auth", "telemetry"],

@@ -69,12 +69,11 @@ class VARVE_EXPORT Broker {
   // All zero without BrokerOptions::tier.
   TierMetrics tier_metrics() const;
 
-  // For varve's gateways. Service is not part of the public interface.
+  // For varve's other modules. Service is not part of the public interface.
+  explicit Broker(std::shared_ptr<Service> service) noexcept;
   const std::shared_ptr<Service>& service() const noexcept { return service_; }
 
  private:
-  explicit Broker(std::shared_ptr<Service> service) noexcept;
-
   std::shared_ptr<Service> service_;
 };
 
