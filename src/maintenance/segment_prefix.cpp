@@ -86,7 +86,8 @@ class PrefixCopier {
       if (!decode_record(left, judged.base_time_ms, record)) return damaged(frame);
       judged.kept.push_back({records->offset_of(i), before.first(before.size() - left.size())});
       judged.bytes += judged.kept.back().bytes.size();
-      judged.newest_ms = std::max(judged.newest_ms, record.timestamp.time_since_epoch().count());
+      judged.newest_ms =
+          std::max<std::int64_t>(judged.newest_ms, record.timestamp.time_since_epoch().count());
       if (record.key && !record.value) ++judged.tombstones;
     }
     Frame shortened = frame;

@@ -259,7 +259,9 @@ Call FaultyStorage::State::begin(StorageOp op, std::string_view name, std::strin
 }
 
 Call FaultyStorage::State::begin(StorageOp op, const Inode& inode, std::uint64_t life) {
-  const std::string name = (std::lock_guard(mutex), inode.name());
+  std::unique_lock lock(mutex);
+  const std::string name = inode.name();
+  lock.unlock();
   return begin(op, name, {}, life);
 }
 

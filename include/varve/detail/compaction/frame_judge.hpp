@@ -131,7 +131,8 @@ inline Result<bool> FrameJudge::judge(const Frame& frame, const SegmentMeta& met
       ++judged.tombstones;
       all_seen = all_seen && record.offset.value < map_end_;
     }
-    judged.newest_ms = std::max(judged.newest_ms, record.timestamp.time_since_epoch().count());
+    judged.newest_ms =
+        std::max<std::int64_t>(judged.newest_ms, record.timestamp.time_since_epoch().count());
     judged.kept.push_back({record.offset.value, before.first(before.size() - left.size())});
     judged.bytes += judged.kept.back().bytes.size();
   }

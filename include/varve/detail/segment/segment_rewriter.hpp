@@ -70,7 +70,7 @@ class SegmentRewriter {
       Bytes records = body->records();
       RecordView record;
       while (decode_record(records, header.append_time_ms, record))
-        newest_ms = std::max(newest_ms, record.timestamp.time_since_epoch().count());
+        newest_ms = std::max<std::int64_t>(newest_ms, record.timestamp.time_since_epoch().count());
       sequences = body->sequences();
     }
     const bool sealed = frame.state == FrameState::sealed;

@@ -208,8 +208,8 @@ class SegmentWriter {
       const Record& record = records[i];
       store_.add(encode_record(store_.tail(), record, sizes[i], store_.open_time_ms(), now_ms),
                  !alone);
-      newest = std::max(newest,
-                        record.timestamp ? record.timestamp->time_since_epoch().count() : now_ms);
+      newest = std::max<std::int64_t>(
+          newest, record.timestamp ? record.timestamp->time_since_epoch().count() : now_ms);
     }
     next_offset_ += records.size();
     newest_ms_.store(newest, std::memory_order_relaxed);
