@@ -1,4 +1,6 @@
 // How a log is opened, worked for, and closed.
+#include <unistd.h>
+
 #include <algorithm>
 #include <chrono>
 #include <string>
@@ -173,7 +175,8 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
 Result<std::unique_ptr<ReplicaState>> Log::Impl::open_replica_state() {
   if (manifest->look([](const ManifestFacts& now) { return now.replicated; }))
     return ReplicaState::open(*core->storage);
-  VARVE_TRY_ASSIGN(auto state, ReplicaState::create(*core->storage));
+  const auto page_bytes = static_cast<std::size_t>(::sysconf(_SC_PAGESIZE));
+  VARVE_TRY_ASSIGN(auto state, ReplicaState::create(*core->storage, page_bytes));
   VARVE_TRY(manifest->update([](Manifest& next) { next.replicated = true; }));
   return state;
 }

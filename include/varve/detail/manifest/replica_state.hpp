@@ -11,6 +11,9 @@
 // Both copies are written, one after the other, first the one that may not be whole: a write that
 // was torn leaves one of them, and so does later damage to either. A vote that was given can
 // therefore not be forgotten by anything that damages one place.
+//
+// The kernel writes whole pages. Where a page is larger than 4096 bytes, a new file therefore has the
+// wide layout (version 2), with the copies at 65536 and 131072. The file's size tells the layout.
 #pragma once
 
 #include <algorithm>
@@ -38,10 +41,17 @@
 
 namespace varve::inline v0::detail {
 
+struct ReplicaLayout {
+  std::uint32_t version = 0;
+  std::array<std::uint64_t, 2> copies{};  // file positions
+  std::uint64_t file_bytes = 0;
+};
+
 class ReplicaState {
  public:
-  // Makes an empty one, durably, in place of any that there is.
-  static Result<std::unique_ptr<ReplicaState>> create(StorageBackend& storage);
+  // Makes an empty one, durably, in place of any that there is. `page_bytes` selects the layout.
+  static Result<std::unique_ptr<ReplicaState>> create(StorageBackend& storage,
+                                                      std::size_t page_bytes = 4096);
 
   // Errors: Errc::corrupt, Errc::unsupported_format; a replica without its state must not take part
   // in anything.
@@ -71,12 +81,14 @@ class ReplicaState {
   static Result<std::optional<Shown>> read_shown(const StorageFile& file);
 
  private:
-  explicit ReplicaState(std::unique_ptr<StorageFile> file) : file_(std::move(file)) {}
+  ReplicaState(std::unique_ptr<StorageFile> file, const ReplicaLayout& layout)
+      : file_(std::move(file)), layout_(layout) {}
   Result<void> map();
   Result<void> write_copies();
   void show() noexcept;
 
   std::unique_ptr<StorageFile> file_;
+  ReplicaLayout layout_;
   std::unique_ptr<StorageMapping> mapping_;
   std::vector<std::byte> state_;
   std::uint64_t generation_ = 0;
@@ -88,8 +100,8 @@ class ReplicaState {
 inline constexpr std::uint64_t replica_state_magic = 0x4C50455245565256;  // "VRVEREPL"
 inline constexpr std::uint64_t first_copy = 4096;
 inline constexpr std::uint64_t state_copy_bytes = 16384;
-inline constexpr std::array<std::uint64_t, 2> copies{first_copy, first_copy + state_copy_bytes};
-inline constexpr std::uint64_t replica_state_bytes = copies.back() + state_copy_bytes;
+inline constexpr ReplicaLayout narrow_layout{1, {first_copy, 20480}, 36864};
+inline constexpr ReplicaLayout wide_layout{2, {65536, 131072}, 196608};
 inline constexpr std::size_t head_bytes = 32;
 
 inline constexpr std::size_t shown_bytes = 24;
@@ -102,13 +114,25 @@ inline std::uint64_t check_of(Bytes copy) {
   return checksum(copy.subspan(head_bytes), checksum(copy.first(head_bytes - 8)));
 }
 
+inline std::vector<std::byte> encode_copy(std::uint32_t version, std::uint64_t generation,
+                                          Bytes state) {
+  std::vector<std::byte> copy(head_bytes + state.size());
+  store_le(copy.data(), replica_state_magic);
+  store_le(copy.data() + 8, version);
+  store_le(copy.data() + 12, static_cast<std::uint32_t>(state.size()));
+  store_le(copy.data() + 16, generation);
+  std::copy(state.begin(), state.end(), copy.begin() + head_bytes);
+  store_le(copy.data() + 24, check_of(copy));
+  return copy;
+}
+
 struct Copy {
   std::uint64_t generation = 0;
   Bytes state{};
 };
 
 // Nullopt: it is damaged, or was never finished.
-inline Result<std::optional<Copy>> parse(Bytes bytes) {
+inline Result<std::optional<Copy>> parse(Bytes bytes, const ReplicaLayout& layout) {
   const std::byte* at = bytes.data();
   if (bytes.size() < head_bytes || load_le<std::uint64_t>(at) != replica_state_magic)
     return std::optional<Copy>();
@@ -116,10 +140,11 @@ inline Result<std::optional<Copy>> parse(Bytes bytes) {
   if (size > bytes.size() - head_bytes) return std::optional<Copy>();
   bytes = bytes.first(head_bytes + size);
   if (check_of(bytes) != load_le<std::uint64_t>(at + 24)) return std::optional<Copy>();
-  if (const auto version = load_le<std::uint32_t>(at + 8); version != format_version)
+  if (const auto version = load_le<std::uint32_t>(at + 8); version != layout.version)
     return Error(Errc::unsupported_format, std::string(replica_name) + ": format version " +
                                                std::to_string(version) + ", this varve reads " +
-                                               std::to_string(format_version));
+                                               std::to_string(layout.version) +
+                                               " in a file of this size");
   return std::optional<Copy>({load_le<std::uint64_t>(at + 16), bytes.subspan(head_bytes)});
 }
 
@@ -137,27 +162,35 @@ struct Latest {
   std::uint64_t generation = 0;
   std::size_t which = 0;
   std::vector<std::byte> state{};
+  ReplicaLayout layout{};
 };
 
 inline Result<Latest> read_latest(const StorageFile& file) {
   VARVE_TRY_ASSIGN(const std::uint64_t size, file.size());
-  if (size < replica_state_bytes) return damaged("the file is truncated");
+  const ReplicaLayout& layout = size >= wide_layout.file_bytes ? wide_layout : narrow_layout;
+  if (size < layout.file_bytes) return damaged("the file is truncated");
   MediumSource medium(file, std::string(replica_name), size);
-  VARVE_TRY_ASSIGN(const Bytes bytes, medium.at({0}, replica_state_bytes));
+  VARVE_TRY_ASSIGN(const Bytes bytes, medium.at({0}, layout.file_bytes));
   std::optional<Latest> latest;
-  for (std::size_t i = 0; i < copies.size(); ++i) {
-    VARVE_TRY_ASSIGN(const auto copy, parse(bytes.subspan(copies[i], state_copy_bytes)));
+  for (std::size_t i = 0; i < layout.copies.size(); ++i) {
+    VARVE_TRY_ASSIGN(const auto copy,
+                     parse(bytes.subspan(layout.copies[i], state_copy_bytes), layout));
     if (!copy || (latest && copy->generation <= latest->generation)) continue;
-    latest = {copy->generation, i, {copy->state.begin(), copy->state.end()}};
+    latest = {copy->generation, i, {copy->state.begin(), copy->state.end()}, layout};
   }
   if (!latest) return damaged("checksum mismatch in both copies of the state");
   return *std::move(latest);
 }
 
-inline Result<std::unique_ptr<ReplicaState>> ReplicaState::create(StorageBackend& storage) {
+inline Result<std::unique_ptr<ReplicaState>> ReplicaState::create(StorageBackend& storage,
+                                                                  std::size_t page_bytes) {
+  const bool wide = page_bytes > first_copy;
+  const ReplicaLayout& layout = wide ? wide_layout : narrow_layout;
   VARVE_TRY_ASSIGN(auto file, storage.open(replica_name, OpenMode::create));
-  VARVE_TRY(file->allocate(replica_state_bytes));
-  auto made = std::unique_ptr<ReplicaState>(new ReplicaState(std::move(file)));
+  VARVE_TRY(file->allocate(layout.file_bytes));
+  // A release that knows only version 1 finds this and reports the version, not damage.
+  if (wide) VARVE_TRY(file->write_at({first_copy}, encode_copy(layout.version, 0, {})));
+  auto made = std::unique_ptr<ReplicaState>(new ReplicaState(std::move(file), layout));
   VARVE_TRY(made->write_copies());
   VARVE_TRY(storage.sync_names());
   VARVE_TRY(made->map());
@@ -168,7 +201,7 @@ inline Result<std::unique_ptr<ReplicaState>> ReplicaState::open(StorageBackend& 
   VARVE_TRY_ASSIGN(auto file, open_file(storage, OpenMode::write));
   VARVE_TRY(file->sync());  // then what the medium holds is what counts
   VARVE_TRY_ASSIGN(Latest latest, read_latest(*file));
-  auto opened = std::unique_ptr<ReplicaState>(new ReplicaState(std::move(file)));
+  auto opened = std::unique_ptr<ReplicaState>(new ReplicaState(std::move(file), latest.layout));
   opened->state_ = std::move(latest.state);
   opened->generation_ = latest.generation;
   opened->whole_ = latest.which;
@@ -206,16 +239,10 @@ inline Result<void> ReplicaState::save(Bytes state) {
 }
 
 inline Result<void> ReplicaState::write_copies() {
-  std::vector<std::byte> copy(head_bytes + state_.size());
-  store_le(copy.data(), replica_state_magic);
-  store_le(copy.data() + 8, format_version);
-  store_le(copy.data() + 12, static_cast<std::uint32_t>(state_.size()));
-  store_le(copy.data() + 16, ++generation_);
-  std::copy(state_.begin(), state_.end(), copy.begin() + head_bytes);
-  store_le(copy.data() + 24, check_of(copy));
+  const std::vector<std::byte> copy = encode_copy(layout_.version, ++generation_, state_);
   // The last one that is whole goes last: another may have been left half written for want of room.
   for (const std::size_t next : {1 - whole_, whole_}) {
-    VARVE_TRY(file_->write_at({copies[next]}, copy));
+    VARVE_TRY(file_->write_at({layout_.copies[next]}, copy));
     VARVE_TRY(file_->sync());
     whole_ = next;
   }
