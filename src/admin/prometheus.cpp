@@ -46,6 +46,12 @@ std::string prometheus_text(std::span<const LogMetrics> logs, MetricKinds kinds)
       text.sample(info.name, "", label_of(one), one.metrics.*info.field);
   }
   if (kinds == MetricKinds::gauges) return text.take();
+  // compaction_milliseconds in the base unit that Prometheus expects. The table holds integers only.
+  constexpr std::string_view compaction = "compaction_duration_seconds";
+  text.head(compaction, "Duration of the last pass of compaction.", "gauge");
+  for (const LogMetrics& one : logs)
+    text.sample(compaction, "", label_of(one),
+                static_cast<double>(one.metrics.compaction_milliseconds) / 1e3);
   for (const HistogramInfo& info : histogram_table()) {
     text.head(info.name, info.help, "histogram");
     for (const LogMetrics& one : logs) put(text, info.name, label_of(one), one.metrics.*info.field);
