@@ -9,6 +9,7 @@ endif()
 
 set(sources
     handlers/acls.cpp
+    handlers/brokers.cpp
     handlers/cluster.cpp
     handlers/configs.cpp
     handlers/fetch.cpp

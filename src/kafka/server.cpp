@@ -9,6 +9,7 @@
 
 #include "kafka/connection_set.hpp"
 #include "kafka/context.hpp"
+#include "kafka/handlers/brokers.hpp"
 #include "kafka/settings.hpp"
 #include "net/listener.hpp"
 #include "net/socket.hpp"
@@ -36,7 +37,7 @@ class Server::Impl {
  public:
   Impl(const std::shared_ptr<stream::Service>& service, ServerOptions options)
       : context_{.reporter = Reporter(options.logger ? options.logger : service->options().logger),
-                 .service = service,
+                 .service = {service, &service->direct()},
                  .options = std::move(options)},
         connections_(io_, context_),
         listener_(
@@ -69,6 +70,8 @@ class Server::Impl {
     }
     VARVE_TRY(listener_.listen(endpoint, tls_.get()));
     address_ = net::to_text(listener_.endpoint());
+    const std::uint16_t port = advertised_.port.value_or(listener_.endpoint().port());
+    context_.service->advertise(options.listener_name, endpoint_text(advertised_.host, port));
     if (security.access) context_.worker = std::make_unique<net::Worker>("varve-kafka-acl");
     VARVE_TRY_ASSIGN(thread_, detail::ServiceThread::start("varve-kafka", [this] { run(); }));
     return {};

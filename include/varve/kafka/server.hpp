@@ -48,8 +48,9 @@ struct Limits {
   std::chrono::milliseconds transfer_timeout = std::chrono::seconds(60);
   std::chrono::milliseconds idle_timeout = std::chrono::minutes(10);
 
-  // CreateTopics accepts a replication factor up to this, because many tools ask for 3. A single
-  // broker still keeps one copy, and reports one. Set it to 1 to refuse such requests.
+  // On a single node, CreateTopics accepts a replication factor up to this, because many tools ask
+  // for 3. The node still keeps one copy, and reports one. Set it to 1 to refuse such requests. A
+  // cluster ignores this limit.
   std::uint16_t replication_factor_max = 3;
 };
 
@@ -59,7 +60,8 @@ struct ServerOptions {
   std::string listen = "127.0.0.1:9092";
 
   // HOST:PORT, or only HOST, that clients are told to connect to. Set it behind NAT or a port
-  // mapping. Empty: the host of `listen`, or for a wildcard the address that the client reached.
+  // mapping. Empty: the host of `listen`, or for a wildcard the address that the client reached
+  // (other nodes of a cluster name the host of this node's cluster address).
   std::string advertise{};
 
   auth::ListenerSecurity security{};
@@ -70,6 +72,10 @@ struct ServerOptions {
 
   // Receives every completed request, such as a telemetry::Monitor. May be null.
   std::shared_ptr<stream::RequestObserver> observer{};
+
+  // In a cluster, a client of this server is sent to the servers of the other nodes that have the
+  // same name. Give the servers of one node different names.
+  std::string listener_name = "kafka";
 };
 
 // One listener with one socket thread, and one more thread if `security.access` is set. All members

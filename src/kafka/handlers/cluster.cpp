@@ -1,4 +1,7 @@
-// Requests about the cluster. Its one broker is the controller and every coordinator and leader.
+// Requests about the nodes of the cluster, and about which of them hold and lead a partition.
+#include <algorithm>
+
+#include "kafka/handlers/brokers.hpp"
 #include "kafka/handlers/support.hpp"
 
 namespace varve::inline v0::kafka {
@@ -15,15 +18,53 @@ Coordinator find_coordinator(const Call& call, std::int8_t key_type, std::string
     set_status(found, {Code::invalid_request, "only groups and transactions have a coordinator"});
   }
   if (found.error != Code::none) return found;
-  found.id = stream::single_node_id;
-  found.host = call.session().advertised_host;
-  found.port = call.session().advertised_port;
+  const Brokers brokers(call);
+  if (auto broker = brokers.find(brokers.coordinator())) {
+    found.id = broker->id;
+    found.host = std::move(broker->host);
+    found.port = broker->port;
+  } else {
+    found.error = Code::coordinator_not_available;
+  }
   return found;
 }
 
 bool partition_exists(const Call& call, const std::string& name, std::int32_t index) {
   const stream::TopicPtr topic = call.service().topic(name);
   return topic && index >= 0 && static_cast<std::size_t>(index) < topic->partitions.size();
+}
+
+std::vector<wire::Topic<std::int32_t>> partitions_without_preferred_leader(const Call& call) {
+  std::vector<wire::Topic<std::int32_t>> topics;
+  for (const stream::TopicPtr& topic : call.service().topics()) {
+    std::int32_t index = 0;
+    for (const stream::PartitionMetadata& partition : topic->partitions) {
+      if (!partition.replicas.empty() && partition.leader != partition.replicas.front())
+        partitions_of(topics, topic->name).push_back(index);
+      ++index;
+    }
+  }
+  return topics;
+}
+
+void reassign_partition(Call& call, const std::string& topic,
+                        const wire::AlterPartitionReassignmentsRequest::Partition& partition,
+                        wire::PartitionOutcome& answer) {
+  const auto& replicas = partition.replicas;
+  if (!partition_exists(call, topic, partition.index)) {
+    answer.error = Code::unknown_topic_or_partition;
+  } else if (replicas && replicas->empty()) {
+    set_status(answer,
+               {Code::invalid_replica_assignment, "a partition needs at least one replica"});
+  } else if (call.service().cluster()) {
+    stream::ReassignRequest request{.partition = {topic, partition.index}};
+    if (replicas) request.replicas = *replicas;
+    call.service().reassign(request, then_set_status(call, answer));
+  } else if (!replicas) {
+    answer.error = Code::no_reassignment_in_progress;
+  } else if (*replicas != std::vector{stream::single_node_id}) {
+    set_status(answer, {Code::invalid_replica_assignment, "the only broker has ID 1"});
+  }
 }
 
 }  // namespace
@@ -46,24 +87,37 @@ void handle(Call& call, wire::DescribeClusterRequest& request,
   if (request.endpoint_type != response.endpoint_type)
     return set_status(response,
                       {wire::code::mismatched_endpoint_type, "this is a broker endpoint"});
-  const Session& session = call.session();
+  const Brokers brokers(call);
   response.cluster_id = call.service().cluster_id();
-  response.controller = stream::single_node_id;
-  response.brokers.push_back(
-      {stream::single_node_id, session.advertised_host, session.advertised_port});
+  response.controller = brokers.controller();
+  for (const Brokers::Broker& broker : brokers.alive())
+    response.brokers.push_back({broker.id, broker.host, broker.port, broker.rack});
   if (request.operations)
     response.operations = call.operations(ResourceType::cluster, auth::cluster_name);
 }
 
 void handle(Call& call, wire::ElectLeadersRequest& request, wire::ElectLeadersResponse& response) {
+  const bool unclean = request.election_type != 0;
   response.error = call.authorize_cluster(Operation::alter);
-  if (!request.topics) return;  // all partitions that need an election: none
+  if (!request.topics) {
+    if (unclean || response.error != Code::none) return;
+    request.topics = partitions_without_preferred_leader(call);
+  }
+  const auto elect = [&](const std::string& name, std::int32_t index, auto& answer) {
+    const stream::TopicPtr topic = call.service().topic(name);
+    if (!topic || index < 0 || static_cast<std::size_t>(index) >= topic->partitions.size()) {
+      answer.error = Code::unknown_topic_or_partition;
+    } else if (!unclean) {
+      call.service().elect_leader({name, index}, then_set_status(call, answer));
+    } else if (topic->partitions[static_cast<std::size_t>(index)].leader >= 0) {
+      answer.error = Code::election_not_needed;
+    } else {
+      set_status(answer, {wire::code::eligible_leaders_not_available,
+                          "there are no unclean elections; see 'varve node recover --help'"});
+    }
+  };
   for_each_partition(
-      *request.topics, response.topics, [&](const auto&) { return response.error; },
-      [&](const std::string& topic, std::int32_t index, wire::PartitionOutcome& answer) {
-        answer.error = partition_exists(call, topic, index) ? wire::code::election_not_needed
-                                                            : Code::unknown_topic_or_partition;
-      });
+      *request.topics, response.topics, [&](const auto&) { return response.error; }, elect);
 }
 
 void handle(Call& call, wire::AlterPartitionReassignmentsRequest& request,
@@ -72,19 +126,25 @@ void handle(Call& call, wire::AlterPartitionReassignmentsRequest& request,
   for_each_partition(
       request.topics, response.topics, [&](const auto&) { return response.error; },
       [&](const std::string& topic, const auto& partition, wire::PartitionOutcome& answer) {
-        if (!partition_exists(call, topic, partition.index)) {
-          answer.error = Code::unknown_topic_or_partition;
-        } else if (!partition.replicas) {
-          answer.error = wire::code::no_reassignment_in_progress;
-        } else if (*partition.replicas != std::vector{stream::single_node_id}) {
-          set_status(answer, {wire::code::invalid_replica_assignment, "the only broker has ID 1"});
-        }
+        reassign_partition(call, topic, partition, answer);
       });
 }
 
-void handle(Call& call, wire::ListPartitionReassignmentsRequest& /*request*/,
+void handle(Call& call, wire::ListPartitionReassignmentsRequest& request,
             wire::ListPartitionReassignmentsResponse& response) {
-  response.error = call.authorize_cluster(Operation::describe);  // none is ever in progress
+  response.error = call.authorize_cluster(Operation::describe);
+  if (response.error != Code::none) return;
+  std::set<std::pair<std::string_view, std::int32_t>> wanted;
+  if (request.topics) {
+    for (const auto& topic : *request.topics)
+      for (const std::int32_t index : topic.partitions) wanted.emplace(topic.name, index);
+  }
+  for (const stream::Reassignment& move : call.service().reassignments()) {
+    const stream::TopicPartition& id = move.partition;
+    if (request.topics && !wanted.contains({id.topic, id.partition})) continue;
+    partitions_of(response.topics, id.topic)
+        .push_back({id.partition, move.replicas, move.adding, move.removing});
+  }
 }
 
 }  // namespace varve::inline v0::kafka

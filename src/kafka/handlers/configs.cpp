@@ -1,6 +1,7 @@
 // Requests that read and change settings.
 #include <algorithm>
 
+#include "kafka/handlers/brokers.hpp"
 #include "kafka/handlers/support.hpp"
 
 namespace varve::inline v0::kafka {
@@ -19,8 +20,9 @@ stream::Status check_config_resource(const Call& call, Operation operation, std:
   if (type != broker_resource)
     return {Code::invalid_request, "only topics and brokers have settings"};
   if (const Code denied = call.authorize_cluster(operation); denied != Code::none) return {denied};
-  if (name.empty() || name == std::to_string(stream::single_node_id)) return {};
-  return {Code::invalid_request, "the only broker has ID 1"};
+  const std::string self = std::to_string(Brokers(call).self());
+  if (name.empty() || name == self) return {};
+  return {Code::invalid_request, "this broker has ID " + self};
 }
 
 DescribedConfig to_described(const stream::ConfigEntry& entry,

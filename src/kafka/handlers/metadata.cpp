@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "kafka/api_table.hpp"
+#include "kafka/handlers/brokers.hpp"
 #include "kafka/handlers/support.hpp"
 
 namespace varve::inline v0::kafka {
@@ -18,45 +19,53 @@ bool is_software_name(std::string_view name) {
                      [&](char c) { return alphanumeric(c) || c == '-' || c == '.'; });
 }
 
+// Clients cannot use a leader that is not among the brokers of the response.
 template <class Partition>
-void add_leaders(std::vector<Partition>& to, const stream::TopicMetadata& topic, std::size_t begin,
-                 std::size_t end) {
+void add_leaders(const Brokers& brokers, std::vector<Partition>& to,
+                 const stream::TopicMetadata& topic, std::size_t begin, std::size_t end) {
+  std::set<std::int32_t> listed;
+  for (const Brokers::Broker& broker : brokers.alive()) listed.insert(broker.id);
   for (std::size_t index = begin; index < end; ++index) {
     const stream::PartitionMetadata& partition = topic.partitions[index];
-    to.push_back({.error = partition.leader < 0 ? Code::leader_not_available : Code::none,
+    const bool led = listed.contains(partition.leader);
+    to.push_back({.error = led ? Code::none : Code::leader_not_available,
                   .index = static_cast<std::int32_t>(index),
-                  .leader = partition.leader,
+                  .leader = led ? partition.leader : -1,
                   .leader_epoch = partition.leader_epoch,
                   .replicas = partition.replicas,
                   .in_sync = partition.in_sync});
+    for (const std::int32_t node : partition.replicas)
+      if (!brokers.is_alive(node)) to.back().offline.push_back(node);
   }
 }
 
-void describe_topic(const Call& call, const wire::MetadataRequest& request,
+void describe_topic(const Call& call, const Brokers& brokers, const wire::MetadataRequest& request,
                     const stream::TopicMetadata& topic, MetadataEntry& entry) {
   entry.name = topic.name;
   entry.id = topic.id;
-  add_leaders(entry.partitions, topic, 0, topic.partitions.size());
+  add_leaders(brokers, entry.partitions, topic, 0, topic.partitions.size());
   if (request.topic_operations) entry.operations = call.operations(ResourceType::topic, topic.name);
 }
 
-void describe_topic_by_id(const Call& call, const wire::MetadataRequest& request,
-                          const wire::Uuid& id, MetadataEntry& entry) {
+void describe_topic_by_id(const Call& call, const Brokers& brokers,
+                          const wire::MetadataRequest& request, const wire::Uuid& id,
+                          MetadataEntry& entry) {
   const stream::TopicPtr topic = call.service().topic(id);
   entry.id = id;
   if (call.version() < 12) entry.name = "";  // not nullable yet
   entry.error = topic ? call.authorize(Operation::describe, ResourceType::topic, topic->name)
                       : Code::unknown_topic_id;
-  if (entry.error == Code::none) describe_topic(call, request, *topic, entry);
+  if (entry.error == Code::none) describe_topic(call, brokers, request, *topic, entry);
 }
 
-void describe_topic_by_name(Call& call, const wire::MetadataRequest& request,
-                            const std::string& name, MetadataEntry& entry) {
+void describe_topic_by_name(Call& call, const Brokers& brokers,
+                            const wire::MetadataRequest& request, const std::string& name,
+                            MetadataEntry& entry) {
   entry.name = name;
   entry.error = call.authorize(Operation::describe, ResourceType::topic, name);
   if (entry.error != Code::none) return;
   if (const stream::TopicPtr topic = call.service().topic(name))
-    return describe_topic(call, request, *topic, entry);
+    return describe_topic(call, brokers, request, *topic, entry);
 
   const bool create = request.allow_creation && call.service().options().auto_create_topics;
   entry.error =
@@ -65,11 +74,13 @@ void describe_topic_by_name(Call& call, const wire::MetadataRequest& request,
   if (entry.error != Code::none) return;
   call.service().resolve_topic(
       name, true,
-      call.then<stream::TopicResult>([&call, &request, &entry](const stream::TopicResult& result) {
-        if (result.topic) return describe_topic(call, request, *result.topic, entry);
-        const bool temporary = coordinator_error(result.status.code) != result.status.code;
-        entry.error = temporary ? Code::leader_not_available : result.status.code;
-      }));
+      call.then<stream::TopicResult>(
+          [&call, brokers, &request, &entry](const stream::TopicResult& result) {
+            if (result.topic) return describe_topic(call, brokers, request, *result.topic, entry);
+            const Code code = result.status.code;
+            const bool temporary = coordinator_error(code) != code || stream::is_retriable(code);
+            entry.error = temporary ? Code::leader_not_available : code;
+          }));
 }
 
 // The names that a DescribeTopicPartitions request has yet to page through, in order.
@@ -103,18 +114,18 @@ void handle(Call& call, wire::ApiVersionsRequest& request, wire::ApiVersionsResp
 }
 
 void handle(Call& call, wire::MetadataRequest& request, wire::MetadataResponse& response) {
-  const Session& session = call.session();
-  response.brokers.push_back(
-      {stream::single_node_id, session.advertised_host, session.advertised_port});
+  const Brokers brokers(call);
+  for (const Brokers::Broker& broker : brokers.alive())
+    response.brokers.push_back({broker.id, broker.host, broker.port, broker.rack});
   response.cluster_id = call.service().cluster_id();
-  response.controller = stream::single_node_id;
+  response.controller = brokers.controller();
   if (request.cluster_operations)
     response.cluster_operations = call.operations(ResourceType::cluster, auth::cluster_name);
 
   if (!request.topics || (call.version() == 0 && request.topics->empty())) {
     for (const stream::TopicPtr& topic : call.service().topics())
       if (call.allows(Operation::describe, ResourceType::topic, topic->name))
-        describe_topic(call, request, *topic, response.topics.emplace_back());
+        describe_topic(call, brokers, request, *topic, response.topics.emplace_back());
     return;
   }
   Seen names;
@@ -123,15 +134,16 @@ void handle(Call& call, wire::MetadataRequest& request, wire::MetadataResponse& 
   for (const auto& topic : *request.topics) {
     if (topic.id != wire::Uuid{} || !topic.name) {
       if (ids.insert(topic.id).second)
-        describe_topic_by_id(call, request, topic.id, response.topics.emplace_back());
+        describe_topic_by_id(call, brokers, request, topic.id, response.topics.emplace_back());
     } else if (names.first(*topic.name)) {
-      describe_topic_by_name(call, request, *topic.name, response.topics.emplace_back());
+      describe_topic_by_name(call, brokers, request, *topic.name, response.topics.emplace_back());
     }
   }
 }
 
 void handle(Call& call, wire::DescribeTopicPartitionsRequest& request,
             wire::DescribeTopicPartitionsResponse& response) {
+  const Brokers brokers(call);
   auto remaining = static_cast<std::size_t>(std::max(request.partitions_max, 1));
   for (const std::string& name : names_to_page(call, request)) {
     if (remaining == 0) {
@@ -154,7 +166,7 @@ void handle(Call& call, wire::DescribeTopicPartitionsRequest& request,
     const std::size_t end = std::min(count, first + remaining);
     entry.id = topic->id;
     entry.operations = call.operations(ResourceType::topic, name);
-    add_leaders(entry.partitions, *topic, first, end);
+    add_leaders(brokers, entry.partitions, *topic, first, end);
     remaining -= entry.partitions.size();
     if (end < count) {
       response.next = {name, static_cast<std::int32_t>(end)};

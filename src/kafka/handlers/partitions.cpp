@@ -1,4 +1,8 @@
 // Requests about the offsets, sizes and producers of partitions.
+#include <algorithm>
+#include <map>
+
+#include "kafka/handlers/brokers.hpp"
 #include "kafka/handlers/support.hpp"
 
 namespace varve::inline v0::kafka {
@@ -13,22 +17,33 @@ bool accept_once(Seen& seen, const std::string& topic, Answer& answer) {
   return answer.error == Code::none;
 }
 
-std::vector<stream::TopicPartition> partitions_of_log_dir(
-    const Call& call, const wire::DescribeLogDirsRequest& request) {
-  std::vector<stream::TopicPartition> partitions;
-  if (!request.topics) {
-    for (const stream::TopicPtr& topic : call.service().topics())
-      for (std::size_t index = 0; index < topic->partitions.size(); ++index)
-        partitions.push_back({topic->name, static_cast<std::int32_t>(index)});
-    return partitions;
+using Lags = std::map<stream::TopicPartition, std::int64_t>;
+
+// The requested partitions that have a replica on this node, with its lag.
+Lags replicas_in_log_dir(const Call& call, const wire::DescribeLogDirsRequest& request) {
+  std::map<std::string_view, std::set<std::int32_t>> wanted;
+  if (request.topics) {
+    for (const auto& topic : *request.topics)
+      wanted[topic.name].insert(topic.partitions.begin(), topic.partitions.end());
   }
-  Seen seen;
-  for (const auto& topic : *request.topics) {
-    if (!call.service().topic(topic.name)) continue;
-    for (const std::int32_t index : topic.partitions)
-      if (seen.first(topic.name, index)) partitions.push_back({topic.name, index});
+  const std::int32_t self = Brokers(call).self();
+  Lags lags;
+  for (const stream::TopicPtr& topic : call.service().topics()) {
+    const auto indexes = wanted.find(topic->name);
+    if (request.topics && indexes == wanted.end()) continue;
+    std::int32_t index = 0;
+    for (const stream::PartitionMetadata& partition : topic->partitions) {
+      if (std::ranges::count(partition.replicas, self) > 0 &&
+          (!request.topics || indexes->second.contains(index)))
+        lags[{topic->name, index}] = 0;
+      ++index;
+    }
+    for (const stream::ReplicaLag& lag : call.service().replica_lag(*topic)) {
+      const auto found = lags.find({topic->name, lag.partition});
+      if (lag.node == self && found != lags.end()) found->second = lag.records;
+    }
   }
-  return partitions;
+  return lags;
 }
 
 }  // namespace
@@ -83,13 +98,19 @@ void handle(Call& call, wire::DescribeLogDirsRequest& request,
   if (response.error != Code::none) return;
   auto& directory = response.directories.emplace_back();
   directory.path = call.service().location();
+  const Lags lags = replicas_in_log_dir(call, request);
+  std::vector<stream::TopicPartition> ids;
+  ids.reserve(lags.size());
+  for (const auto& entry : lags) ids.push_back(entry.first);
   call.service().describe_partitions(
-      partitions_of_log_dir(call, request), false,
-      call.then<Descriptions>([&directory](const Descriptions& partitions) {
+      std::move(ids), false,
+      call.then<Descriptions>([&directory, lags](const Descriptions& partitions) {
         for (const stream::PartitionDescription& partition : partitions) {
-          if (!partition.status.ok()) continue;
+          const Code code = partition.status.code;
+          if (code != Code::none && code != Code::not_leader_or_follower) continue;
           partitions_of(directory.topics, partition.id.topic)
-              .push_back({partition.id.partition, static_cast<std::int64_t>(partition.size_bytes)});
+              .push_back({partition.id.partition, static_cast<std::int64_t>(partition.size_bytes),
+                          lags.at(partition.id)});
         }
       }));
 }

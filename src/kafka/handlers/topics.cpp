@@ -34,16 +34,19 @@ void for_each_distinct_topic(std::vector<Entry>& entries, std::vector<Answer>& a
   }
 }
 
+// A cluster checks the nodes itself.
 template <class Assignment>
-stream::Status check_brokers(const std::vector<Assignment>& assignments) {
+stream::Status check_brokers(const Call& call, const std::vector<Assignment>& assignments) {
+  if (call.service().cluster()) return {};
   for (const Assignment& assignment : assignments)
     if (assignment.brokers != std::vector{stream::single_node_id})
-      return {wire::code::invalid_replica_assignment, "the only broker has ID 1"};
+      return {Code::invalid_replica_assignment, "the only broker has ID 1"};
   return {};
 }
 
 stream::Status check_replicas(const Call& call, const NewTopic& topic) {
   if (topic.assignments.empty()) {
+    if (call.service().cluster()) return {};
     const int most = call.context().options.limits.replication_factor_max;
     if (topic.replicas == -1 || (topic.replicas >= 1 && topic.replicas <= most)) return {};
     return {Code::invalid_replication_factor,
@@ -57,9 +60,8 @@ stream::Status check_replicas(const Call& call, const NewTopic& topic) {
   for (const auto& assignment : topic.assignments) indexes.insert(assignment.index);
   if (indexes.size() != topic.assignments.size() || *indexes.begin() != 0 ||
       static_cast<std::size_t>(*indexes.rbegin()) != indexes.size() - 1)
-    return {wire::code::invalid_replica_assignment,
-            "partitions must be numbered from 0 without gaps"};
-  return check_brokers(topic.assignments);
+    return {Code::invalid_replica_assignment, "partitions must be numbered from 0 without gaps"};
+  return check_brokers(call, topic.assignments);
 }
 
 void set_created(const Call& call, CreatedTopic& answer, stream::TopicResult result) {
@@ -67,7 +69,8 @@ void set_created(const Call& call, CreatedTopic& answer, stream::TopicResult res
   if (!result.topic) return;
   answer.id = result.topic->id;
   answer.partitions = static_cast<std::int32_t>(result.topic->partitions.size());
-  answer.replicas = 1;
+  if (answer.partitions > 0)
+    answer.replicas = static_cast<std::int16_t>(result.topic->partitions.front().replicas.size());
   if (call.version() < 5 ||
       !call.allows(Operation::describe_configs, ResourceType::topic, answer.name))
     return;
@@ -80,10 +83,15 @@ void create_topic(Call& call, NewTopic& topic, bool validate_only, CreatedTopic&
   answer.error = authorize_creation(call, topic.name);
   if (answer.error == Code::none) set_status(answer, check_replicas(call, topic));
   if (answer.error != Code::none) return;
-  stream::CreateTopicRequest create{
-      .name = topic.name, .partitions = topic.partitions, .validate_only = validate_only};
+  stream::CreateTopicRequest create{.name = topic.name,
+                                    .partitions = topic.partitions,
+                                    .validate_only = validate_only,
+                                    .replicas = topic.replicas};
   if (!topic.assignments.empty())
     create.partitions = static_cast<std::int32_t>(topic.assignments.size());
+  create.assignments.resize(topic.assignments.size());
+  for (auto& assignment : topic.assignments)
+    create.assignments[static_cast<std::size_t>(assignment.index)] = std::move(assignment.brokers);
   for (wire::Setting& setting : topic.configs) {
     if (!setting.value)
       return set_status(answer, {Code::invalid_config, setting.name + " has no value"});
@@ -116,8 +124,11 @@ stream::Status check_new_partitions(const Call& call,
   if (!entry.assignments || !topic) return {};
   const std::int64_t added = entry.count - static_cast<std::int64_t>(topic->partitions.size());
   if (added > 0 && added != static_cast<std::int64_t>(entry.assignments->size()))
-    return {wire::code::invalid_replica_assignment, "give one assignment for each new partition"};
-  return check_brokers(*entry.assignments);
+    return {Code::invalid_replica_assignment, "give one assignment for each new partition"};
+  if (call.service().cluster())
+    return {Code::invalid_replica_assignment,
+            "add the partitions without an assignment, then reassign them"};
+  return check_brokers(call, *entry.assignments);
 }
 
 }  // namespace

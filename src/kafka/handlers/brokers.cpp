@@ -1,0 +1,57 @@
+#include "kafka/handlers/brokers.hpp"
+
+#include <charconv>
+
+#include "net/address.hpp"
+
+namespace varve::inline v0::kafka {
+
+std::int32_t Brokers::controller() const {
+  if (view_ && is_alive(view_->controller) && find(view_->controller)) return view_->controller;
+  return self();
+}
+
+bool Brokers::is_alive(std::int32_t id) const {
+  if (id == self()) return true;
+  const stream::NodeInfo* node = view_ ? view_->find(id) : nullptr;
+  return node != nullptr && node->alive;
+}
+
+std::optional<Brokers::Broker> Brokers::find(std::int32_t id) const {
+  if (id < 0) return std::nullopt;
+  const stream::NodeInfo* node = view_ ? view_->find(id) : nullptr;
+  Broker broker{id, call_.session().advertised_host, call_.session().advertised_port};
+  if (node != nullptr && !node->rack.empty()) broker.rack = node->rack;
+  if (id == self()) return broker;
+  if (node == nullptr) return std::nullopt;
+
+  const auto endpoint = node->endpoints.find(call_.context().options.listener_name);
+  if (endpoint == node->endpoints.end()) return std::nullopt;
+  const net::HostPort parts = net::split_address(endpoint->second);
+  broker.host = parts.host.empty() ? net::split_address(node->address).host : parts.host;
+  const char* const port = parts.port.data();
+  if (std::from_chars(port, port + parts.port.size(), broker.port).ec != std::errc())
+    return std::nullopt;
+  return broker;
+}
+
+std::vector<Brokers::Broker> Brokers::alive() const {
+  std::vector<Broker> brokers;
+  const auto add = [&](std::int32_t id) {
+    if (auto broker = find(id)) brokers.push_back(*std::move(broker));
+  };
+  if (!view_) {
+    add(self());
+    return brokers;
+  }
+  for (const stream::NodeInfo& node : view_->nodes)
+    if (is_alive(node.id)) add(node.id);
+  return brokers;
+}
+
+std::string endpoint_text(const std::string& host, std::int32_t port) {
+  const bool is_ipv6 = host.find(':') != std::string::npos;
+  return (is_ipv6 ? "[" + host + "]" : host) + ":" + std::to_string(port);
+}
+
+}  // namespace varve::inline v0::kafka
