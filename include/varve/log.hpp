@@ -201,11 +201,14 @@ class VARVE_EXPORT Log {
   // offset. Tombstones are kept until their retention time is over. Uses the memory limit and the
   // retention time of Options::compaction (or the defaults of Compaction), but ignores its dirty
   // ratio, lags and rate limit. Appends and reads go on meanwhile. Nothing is lost if it fails or
-  // is interrupted; segments that it has replaced by then stay replaced.
+  // is interrupted; segments that it has replaced by then stay replaced. A replica compacts only
+  // its own files, and only the committed segments that its replicator has released.
   //
   // Errors: Errc::no_space, Errc::closed, Errc::read_only (but for a dry run),
-  // Errc::invalid_argument (the log is replicated), Errc::unsupported_format (it needs a codec that
-  // is not among Options::codecs), or the system's own. Segments that are damaged are left alone.
+  // Errc::invalid_argument (a replica that is read-only, or whose replicator does not support
+  // compaction), EBUSY (the replica is being replaced by a copy), Errc::unsupported_format (it needs
+  // a codec that is not among Options::codecs), or the system's own. Segments that are damaged are
+  // left alone.
   Result<CompactionReport> compact(const CompactOptions& options = {});
 
   // Protects the records from `from` on against Options::retention for as long as the Pin lives.

@@ -208,7 +208,8 @@ struct Options {
   std::vector<std::shared_ptr<const Codec>> codecs{};
 
   // Keeps this log and its replicas alike. Null: the log is on its own. A log is replicated from
-  // its beginning or never, and one that is cannot be compacted, for its replicas would differ.
+  // its beginning or never; raft::import_log copies an existing one into a new replica. Compaction
+  // needs Replicator::supports_compaction.
   std::shared_ptr<Replicator> replicator{};
 
   // The permissions of the log's files, regardless of the umask: 0640 lets the group read. It must

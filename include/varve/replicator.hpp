@@ -20,6 +20,7 @@
 #include "varve/export.hpp"
 #include "varve/options.hpp"
 #include "varve/result.hpp"
+#include "varve/storage.hpp"
 #include "varve/types.hpp"
 
 namespace varve::inline v0 {
@@ -55,6 +56,29 @@ struct ReplicaEntries {
   std::shared_ptr<const void> pinned{};
 };
 
+// A copy of a whole log up to a committed entry, read in parts. It brings a replica up to date when
+// the entries that it lacks were compacted. Compaction and retention of the source do not change an
+// image; the files that it has not read yet keep their disk space. One thread at a time. It may
+// outlive the log.
+class ReplicaImage {
+ public:
+  virtual ~ReplicaImage() = default;
+
+  // Returns the next part, for ReplicaLog::receive_image: about `bytes_max` bytes, but at least one
+  // stored batch. After an error (Errc::corrupt, or the system's) the image is unusable.
+  virtual Result<std::vector<std::byte>> next(std::size_t bytes_max) = 0;
+
+  // Whether next() has returned the last part. There is at least one.
+  virtual bool done() const noexcept = 0;
+};
+
+// Returns an image of a closed log that is not replicated, and holds that log's lock until the
+// image is destroyed. Offsets, timestamps, epochs and encoded batches are kept, and no codec is
+// needed. The entries are numbered from 2, so that an empty replica cannot take the first for its
+// own. Errors: Errc::invalid_argument (it is a replica), Errc::corrupt, or those of Log::open.
+VARVE_EXPORT Result<std::unique_ptr<ReplicaImage>> image_of_plain_log(
+    const std::shared_ptr<StorageBackend>& storage);
+
 // The log of a replica, as its replicator sees it. Const members and commit() may be called from
 // any thread at any time, as may release() and save(), each by one at a time; the others by one
 // thread at a time.
@@ -65,7 +89,8 @@ struct ReplicaEntries {
 // opened again.
 class ReplicaLog {
  public:
-  // Where the entries begin that are still here, and where they end.
+  // Where the entries begin that are still here, and where they end. Compacted records come before
+  // start(): they cannot be read as entries.
   virtual Result<ReplicaPoint> start() const = 0;
   virtual ReplicaPoint end() const = 0;
 
@@ -101,8 +126,8 @@ class ReplicaLog {
   // Up to where readers see: what commit() was told, also before the log was opened this time.
   virtual Offset committed() const noexcept = 0;
 
-  // Entries after that place are needed; the log's retention may have those before it. Nothing
-  // goes until this was called.
+  // Entries after that place are needed; retention and compaction may have those before it, which
+  // must be committed. Nothing goes until this was called.
   virtual void release(const ReplicaPoint& needed) noexcept = 0;
 
   // Up to saved_bytes_max bytes of the replicator's own: terms, votes and the like. Durable when
@@ -120,8 +145,46 @@ class ReplicaLog {
   // Returns what stage() stored last; empty if there is nothing.
   virtual Result<std::vector<std::byte>> staged() const { return std::vector<std::byte>(); }
 
+  // The members below are for replicators that support compaction.
+
+  // Whether compacted records come before start(). A replica that ends before start() then needs
+  // an image; restart() would lose those records.
+  virtual bool is_compacted() const { return false; }
+
+  // Verifies about `bytes_max` bytes of the compacted records from `from` on. Returns where to
+  // continue, or nullopt after the last. Errors: Errc::corrupt, or the system's.
+  virtual Result<std::optional<Offset>> verify_compacted(Offset /*from*/,
+                                                         std::size_t /*bytes_max*/) const {
+    return std::optional<Offset>();
+  }
+
+  // Returns an image of the log up to `end`, which is committed and stored here. Errors:
+  // Errc::offset_out_of_range if release() has passed `end`, Errc::corrupt, or the system's.
+  virtual Result<std::unique_ptr<ReplicaImage>> image(const ReplicaPoint& /*end*/) const {
+    return no_images();
+  }
+
+  // Verifies the next part of an image and stores it beside the log, whose compaction pauses until
+  // the image is installed or discarded. A first part discards earlier ones, and so does an error
+  // or a crash. Errors (Errc::corrupt, Errc::no_space, or the system's) leave the log unchanged.
+  virtual Result<void> receive_image(Bytes /*part*/) { return no_images(); }
+
+  // Atomically and durably replaces all entries by the received image, which counts as committed.
+  // The log's start offset does not go down. Errc::no_space and EBUSY (a snapshot is running) change
+  // nothing, so the call can be repeated. Errc::invalid_argument: the image is incomplete, or ends
+  // below committed(). Other errors are as for restart().
+  virtual Result<void> install_image() { return no_images(); }
+
+  // Deletes the parts that were received, if any.
+  virtual void discard_image() {}
+
  protected:
   ~ReplicaLog() = default;
+
+ private:
+  static Error no_images() {
+    return {std::make_error_code(std::errc::not_supported), "this ReplicaLog has no images"};
+  }
 };
 
 // How a replicated log fares, as far as this replica knows.
@@ -255,6 +318,10 @@ class Replicator {
   // first called with the current state, as soon as the log is open.
   virtual Result<void> watch(ReplicationListener /*listener*/) { return unsupported("watch"); }
   // NOLINTEND(performance-unnecessary-value-param)
+
+  // Whether the log may be compacted. A replicator that returns true must send a ReplicaImage to
+  // replicas that lack compacted entries. Called before start(), and the result must not change.
+  virtual bool supports_compaction() const noexcept { return false; }
 
  private:
   static Error unsupported(const char* member) {

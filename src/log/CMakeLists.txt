@@ -1,12 +1,16 @@
 # Log, which composes the other folders.
 target_sources(
   varve PRIVATE
+  image_format.cpp
+  image_receiver.cpp
   log.cpp
   log_append.cpp
   log_lookup.cpp
   log_open.cpp
   log_pins.cpp
   log_submit.cpp
+  plain_image.cpp
+  replica_image.cpp
   replica_reader.cpp
   replica_repair.cpp
   replica_writer.cpp)

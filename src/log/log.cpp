@@ -86,10 +86,12 @@ Result<Offset> Log::roll() {
 Result<CompactionReport> Log::compact(const CompactOptions& options) {
   VARVE_TRY(impl_->check_open());
   if (!options.dry_run) VARVE_TRY(impl_->check_writable());
-  if (impl_->core->replicated)
+  if (impl_->core->replicated && !impl_->replica)
     return Error(Errc::invalid_argument,
-                 "a replicated log cannot be compacted, because its replicas would diverge; use "
-                 "Options::retention");
+                 "a replica can be compacted only by the process that replicates it");
+  if (impl_->replica && !impl_->core->options.replicator->supports_compaction())
+    return Error(Errc::invalid_argument,
+                 "the replicator of this log does not support compaction; use Options::retention");
   if (!impl_->appender) return preview_compaction(*impl_->core, options.progress);
   return impl_->report_failure(impl_->chores->compact(options));
 }

@@ -67,10 +67,9 @@ Result<void> check(const Options& options) {
   VARVE_TRY(check_times(options));
   if (std::find(options.codecs.begin(), options.codecs.end(), nullptr) != options.codecs.end())
     return bad_option("Options::codecs must not contain a null pointer");
-  if (options.compaction && options.replicator)
+  if (options.compaction && options.replicator && !options.replicator->supports_compaction())
     return bad_option(
-        "Options::compaction cannot be combined with Options::replicator, because the replicas "
-        "would diverge");
+        "Options::compaction is set, but Options::replicator does not support compaction");
   if (options.compaction) {
     const Compaction& compaction = *options.compaction;
     if (compaction.key_map_bytes == 0)

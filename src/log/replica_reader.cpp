@@ -1,5 +1,6 @@
 #include "log/replica_reader.hpp"
 
+#include <algorithm>
 #include <chrono>
 #include <string>
 #include <thread>
@@ -7,6 +8,7 @@
 
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/try.hpp"
+#include "varve/detail/manifest/dropped.hpp"
 #include "varve/detail/state/frame_repair.hpp"
 
 namespace varve::inline v0::detail {
@@ -49,13 +51,36 @@ Timestamp time_of(std::int64_t time_ms) { return Timestamp(std::chrono::millisec
 
 ReplicaPoint point_of(const SegmentMeta& meta) { return {meta.base_sequence, {meta.base_offset}}; }
 
+Error entry_is_gone(const ReplicaPoint& from) {
+  return {Errc::offset_out_of_range,
+          "entry " + std::to_string(from.index + 1) +
+              " was deleted or compacted on this replica; read from ReplicaLog::start()"};
+}
+
 }  // namespace
 
-Result<ReplicaPoint> ReplicaReader::start() const {
+ReplicaPoint ReplicaReader::stored_start() const {
   const SegmentMeta active = appender_.active_meta();  // first: by now it may be sealed
   const auto list = core_.segments.list();
   if (list->sealed.empty() && active.id == 0) return end();
-  ReplicaPoint start = point_of(list->sealed.empty() ? active : list->sealed.front());
+  return point_of(list->sealed.empty() ? active : list->sealed.front());
+}
+
+ReplicaPoint ReplicaReader::prefix_end() const {
+  return manifest_.look([](const ManifestFacts& now) {
+    return ReplicaPoint{now.prefix_sequence, {now.prefix_offset}};
+  });
+}
+
+bool ReplicaReader::is_compacted() const {
+  const ReplicaPoint stored = stored_start();
+  return prefix_end().index > stored.index;
+}
+
+Result<ReplicaPoint> ReplicaReader::start() const {
+  ReplicaPoint start = stored_start();
+  if (const ReplicaPoint prefix = prefix_end(); prefix.index > start.index) start = prefix;
+  if (const ReplicaPoint last = end(); last == start) return last;
   // The segment's first frame has the time. Where that is damaged, or gone just now, there is none.
   if (const auto held = find(start)) {
     const auto begin = held->frames().read({segment_header_bytes});
@@ -81,11 +106,10 @@ Result<Segment> ReplicaReader::find(const ReplicaPoint& from) const {
     }
     const std::size_t begun = list->sealed.count_before(
         [&](const SegmentMeta& one) { return one.base_sequence <= from.index; });
-    if (begun == 0)
-      return Error(Errc::offset_out_of_range,
-                   "entry " + std::to_string(from.index + 1) +
-                       " was deleted from this replica; read from ReplicaLog::start()");
-    return core_.segments.open(list->sealed[begun - 1]);
+    if (begun == 0 || from.index < prefix_end().index) return entry_is_gone(from);
+    auto opened = core_.segments.open(list->sealed[begun - 1]);
+    // A segment that was replaced in the meantime is not damaged.
+    if (opened || core_.segments.list() == list) return opened;
   }
 }
 
@@ -133,6 +157,8 @@ Result<ReplicaEntries> ReplicaReader::read(const ReplicaPoint& from, std::size_t
     VARVE_TRY_ASSIGN(const Frame frame, next_frame(walk, held.file()->name));
     walk.accept(frame);
     if (frame.header.is_control() && !frame.header.is_entry()) continue;
+    // restart() clears the prefix before it replaces the list of segments.
+    if (frame.header.is_compacted()) return entry_is_gone(from);
     read.entries.push_back(
         {{frame.header.epoch}, frame.count, frame.header.body_check, frame.body});
     read.end = {
@@ -142,6 +168,45 @@ Result<ReplicaEntries> ReplicaReader::read(const ReplicaPoint& from, std::size_t
   const bool ends = held.meta().sealed && walk.state().next_sequence == held.meta().end_sequence;
   read.pinned = ends ? leave(held) : held.file();
   return read;
+}
+
+Result<std::optional<Offset>> ReplicaReader::verify_compacted(Offset from,
+                                                              std::size_t bytes_max) const {
+  const auto list = core_.segments.list();
+  from = std::max(from, Offset{core_.marks.start.load(std::memory_order_acquire)});
+  const std::optional<SegmentMeta> meta = list->find(from.value);
+  if (!meta || from >= prefix_end().offset) return std::optional<Offset>();
+  auto next = verify_segment(*meta, from, bytes_max);
+  if (next.has_value()) return next;
+  // A segment that was replaced in the meantime is not damaged.
+  if (core_.segments.list()->find(from.value) != meta) return std::optional(from);
+  return missing_is_damage(next.error(), meta->name());
+}
+
+// Stops only before a frame of records, which the index can find again.
+Result<std::optional<Offset>> ReplicaReader::verify_segment(const SegmentMeta& meta, Offset from,
+                                                            std::size_t bytes_max) const {
+  VARVE_TRY_ASSIGN(const Segment held, core_.segments.open(meta));
+  const SegmentFrames frames = held.frames();
+  SegmentWalk walk = frames.walk();
+  const auto near = from.value > meta.base_offset ? held.find(from) : std::nullopt;
+  if (near && near->position < meta.end_position) {
+    VARVE_TRY_ASSIGN(const Frame frame, frames.read({near->position}));
+    if (frame.good() && frame.header.base_offset <= from.value) walk.resume_at(frame);
+  }
+  const Position stop = walk.state().position + bytes_max;
+  const std::uint64_t prefix = prefix_end().index;
+  // Damaged entries after the prefix are repaired one by one.
+  while (walk.state().position.value < meta.end_position &&
+         (walk.state().next_sequence < prefix || meta.end_sequence <= prefix)) {
+    VARVE_TRY_ASSIGN(const Frame frame, next_frame(walk, held.file()->name));
+    if (frame.position >= stop && !frame.header.is_control() &&
+        frame.header.base_offset > from.value)
+      return std::optional(Offset{frame.header.base_offset});
+    walk.accept(frame);
+  }
+  (void)leave(held);
+  return std::optional(Offset{meta.end_offset});
 }
 
 // Replicas read all of their log again and again, and would have all of it in memory in the end. So

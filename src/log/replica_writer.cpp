@@ -4,10 +4,12 @@
 #include <utility>
 #include <vector>
 
+#include "log/replica_image.hpp"
 #include "varve/detail/base/checksum.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/manifest/truncate_suffix.hpp"
+#include "varve/detail/recovery/inventory.hpp"
 #include "varve/detail/segment/segment_writer.hpp"
 
 namespace varve::inline v0 {
@@ -42,7 +44,7 @@ ReplicaWriter::ReplicaWriter(std::shared_ptr<LogCore> core,
       appender_(appender),
       chores_(chores),
       state_(std::move(state)),
-      reader_(*core_, appender),
+      reader_(*core_, *manifest_, appender),
       repair_(*core_, appender, reader_) {
   // A watermark is true for ever, but what a loss of power took from this log is only there again
   // when it was replicated anew.
@@ -86,10 +88,21 @@ Result<void> ReplicaWriter::restart(const ReplicaPoint& start) {
   VARVE_TRY(answer(chores_.exclusively([&] {
     return appender_.change_end([&](bool& begun) { return begin_at(start, gone, begun); });
   })));
+  tell_removed(gone);
+  return {};
+}
+
+std::vector<SegmentMeta> ReplicaWriter::all_segments(const SegmentList& list) const {
+  std::vector<SegmentMeta> segments = list.sealed.all();
+  if (const SegmentMeta active = appender_.active_meta(); active.id != 0)
+    segments.push_back(active);
+  return segments;
+}
+
+void ReplicaWriter::tell_removed(const std::vector<SegmentMeta>& gone) const {
   core_->counters.removed.fetch_add(gone.size(), std::memory_order_relaxed);
   for (const SegmentMeta& meta : gone)
     core_->tell([&](Observer& watching) { watching.on_removed(meta.info()); });
-  return {};
 }
 
 // Has the manifest say where the log is to end, and makes it so.
@@ -172,17 +185,16 @@ Result<Appender::NewEnd> ReplicaWriter::truncate_after(std::uint64_t index, bool
 Result<Appender::NewEnd> ReplicaWriter::begin_at(const ReplicaPoint& start,
                                                  std::vector<SegmentMeta>& gone, bool& begun) {
   LogEnd end = appender_.end();
-  const SegmentMeta active_meta = appender_.active_meta();
+  gone = all_segments(*core_->segments.list());
   auto draft = core_->segments.draft();
   end.next_offset = start.offset.value;
   end.next_sequence = start.index;
   end.append_time_ms = start.time.time_since_epoch().count();
   end.segment_id = end.segment_end = 0;
-  gone = draft.list->sealed.all();
-  if (active_meta.id != 0) gone.push_back(active_meta);
   VARVE_TRY(cut(
       [&](Manifest& manifest) {
         manifest.segments.clear();
+        manifest.prefix_sequence = manifest.prefix_offset = 0;
         for (const SegmentMeta& one : gone) manifest.dropped.push_back({one.id, one.base_offset});
         manifest.start_offset = manifest.next_offset = end.next_offset;
         manifest.next_sequence = end.next_sequence;
@@ -201,6 +213,107 @@ Result<Appender::NewEnd> ReplicaWriter::begin_at(const ReplicaPoint& start,
   core_->segments.forget(gone);
   // Where others begin, all before is agreed on. Not before the list: who sees this looks there.
   commit(start.offset);
+  return Appender::NewEnd{end, nullptr};
+}
+
+// ---- images ------------------------------------------------------------------------------------
+
+Result<std::unique_ptr<ReplicaImage>> ReplicaWriter::image(const ReplicaPoint& end) const {
+  return make_replica_image(*core_, reader_, end);
+}
+
+Result<void> ReplicaWriter::receive_image(Bytes part) {
+  auto received = [&]() -> Result<void> {
+    VARVE_TRY_ASSIGN(const ImageHead head, parse_image_head(part));
+    if (head.first) VARVE_TRY(begin_image());
+    if (!receiver_) return Error(Errc::corrupt, "the first part of the image is missing");
+    return receiver_->add(head, part);
+  }();
+  if (!received) discard_image();
+  return answer(received);
+}
+
+Result<void> ReplicaWriter::begin_image() {
+  discard_image();
+  receiver_ = std::make_unique<ImageReceiver>(*core_, appender_.end().next_position);
+  chores_.suspend_compaction();
+  // A compacted segment may still have one of the temporary names that the image needs.
+  return chores_.exclusively([&]() -> Result<void> {
+    VARVE_TRY_ASSIGN(const Inventory inventory, take_inventory(*core_->storage));
+    auto named = name_all_compacted(*core_->storage, manifest_->snapshot(), inventory);
+    if (!named && !is_transient(named.error())) core_->fail(named.error());
+    return named;
+  });
+}
+
+void ReplicaWriter::discard_image() {
+  if (!receiver_) return;
+  // After a failure the manifest may list the files. Opening the log decides.
+  if (!core_->failure.happened()) receiver_->remove_files();
+  receiver_.reset();
+  chores_.resume_compaction(false);
+}
+
+Result<void> ReplicaWriter::install_image() {
+  if (!receiver_ || !receiver_->is_complete() || receiver_->end().next_offset < committed().value)
+    return Error(Errc::invalid_argument, "the image is incomplete, or lacks committed records");
+  std::unique_lock no_snapshot(core_->replacing_files, std::try_to_lock);
+  if (!no_snapshot)
+    return Error(std::make_error_code(std::errc::device_or_resource_busy),
+                 "a snapshot is in progress");
+  std::vector<SegmentMeta> gone;
+  const auto replaced = chores_.exclusively([&] {
+    return appender_.change_end([&](bool& begun) { return replace_by_image(gone, begun); });
+  });
+  no_snapshot.unlock();
+  VARVE_TRY(answer(replaced));
+  receiver_.reset();
+  chores_.resume_compaction(true);
+  tell_removed(gone);
+  return {};
+}
+
+Result<Appender::NewEnd> ReplicaWriter::replace_by_image(std::vector<SegmentMeta>& gone,
+                                                         bool& begun) {
+  Watermarks& marks = core_->marks;
+  const ImageHead& head = receiver_->head();
+  const LogEnd end = receiver_->end();
+  const std::vector<SegmentMeta> segments = receiver_->segments();
+  const std::uint64_t start =
+      std::max({marks.start.load(), std::min(head.start_offset, end.next_offset),
+                segments.empty() ? end.next_offset : segments.front().base_offset});
+  gone = all_segments(*core_->segments.list());
+  auto draft = core_->segments.draft();
+  draft.list->sealed = SegmentTable(segments);
+  draft.list->active.reset();
+  VARVE_TRY(cut(
+      [&](Manifest& manifest) {
+        manifest.segments = segments;
+        for (const SegmentMeta& one : gone) manifest.dropped.push_back({one.id, one.base_offset});
+        manifest.start_offset = start;
+        manifest.next_offset = end.next_offset;
+        manifest.next_sequence = end.next_sequence;
+        manifest.next_position = end.next_position;
+        manifest.append_time_ms = end.append_time_ms;
+        manifest.cleaned_offset = 0;
+        manifest.prefix_sequence = head.prefix.index;
+        manifest.prefix_offset = head.prefix.offset.value;
+        manifest.note_epoch(receiver_->epoch());
+      },
+      begun));
+  // Readers must never see a start after the end, nor an offset that no listed segment has.
+  marks.end.store(std::max(marks.end.load(), start));
+  marks.durable.store(std::max(marks.durable.load(), start));
+  marks.start.store(start);
+  core_->segments.publish(std::move(draft));
+  core_->segments.forget(gone);
+  marks.end.store(end.next_offset);
+  marks.durable.store(end.next_offset);
+  VARVE_TRY(receiver_->name_files());
+  const Manifest manifest = manifest_->snapshot();
+  VARVE_TRY_ASSIGN(const auto removed, remove_dropped(*core_->storage, manifest, manifest.dropped));
+  manifest_->forget_dropped(removed);
+  commit({end.next_offset});
   return Appender::NewEnd{end, nullptr};
 }
 

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "append/appender.hpp"
+#include "log/image_receiver.hpp"
 #include "log/replica_reader.hpp"
 #include "log/replica_repair.hpp"
 #include "maintenance/chores.hpp"
@@ -42,12 +43,25 @@ class ReplicaWriter final : public ReplicaLog {
   Bytes saved() const noexcept override { return state_->state(); }
   Result<void> stage(Bytes bytes) override { return answer(store_staged(*core_->storage, bytes)); }
   Result<std::vector<std::byte>> staged() const override { return load_staged(*core_->storage); }
+  bool is_compacted() const override { return reader_.is_compacted(); }
+  Result<std::optional<Offset>> verify_compacted(Offset from,
+                                                 std::size_t bytes_max) const override {
+    return reader_.verify_compacted(from, bytes_max);
+  }
+  Result<std::unique_ptr<ReplicaImage>> image(const ReplicaPoint& end) const override;
+  Result<void> receive_image(Bytes part) override;
+  Result<void> install_image() override;
+  void discard_image() override;
 
  private:
   Result<void> answer(const Result<void>& result) const;
   Result<Appender::NewEnd> truncate_after(std::uint64_t index, bool& begun);
   Result<Appender::NewEnd> begin_at(const ReplicaPoint& start, std::vector<SegmentMeta>& gone,
                                     bool& begun);
+  Result<void> begin_image();
+  Result<Appender::NewEnd> replace_by_image(std::vector<SegmentMeta>& gone, bool& begun);
+  std::vector<SegmentMeta> all_segments(const SegmentList& list) const;
+  void tell_removed(const std::vector<SegmentMeta>& gone) const;
   Result<void> cut(const std::function<void(Manifest&)>& change, bool& begun);
 
   const std::shared_ptr<LogCore> core_;
@@ -57,7 +71,8 @@ class ReplicaWriter final : public ReplicaLog {
   const std::unique_ptr<ReplicaState> state_;
   const ReplicaReader reader_;
   const ReplicaRepair repair_;
-  bool lacks_room_ = false;  // since the last append
+  std::unique_ptr<ImageReceiver> receiver_{};  // compaction is suspended while there is one
+  bool lacks_room_ = false;                    // since the last append
 };
 
 }  // namespace varve::inline v0::detail

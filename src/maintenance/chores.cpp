@@ -294,6 +294,13 @@ Result<CompactionReport> Chores::compact(const CompactOptions& options) {
   return cleaner_.compact(options);
 }
 
+void Chores::resume_compaction(bool log_replaced) {
+  cleaner_.resume(log_replaced);
+  appender_.wake_maintenance();
+  const std::lock_guard calling(sealed_mutex_);
+  if (call_sealed_) call_sealed_();
+}
+
 Result<void> Chores::compact_when_due(Deadline& next, Pace pace) {
   return cleaner_.compact_when_due(next, pace);
 }

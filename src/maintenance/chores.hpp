@@ -73,6 +73,10 @@ class Chores {
   // See Cleaner::compact_when_due().
   Result<void> compact_when_due(Deadline& next, Pace pace);
 
+  // See Cleaner::suspend() and Cleaner::resume().
+  void suspend_compaction() { cleaner_.suspend(); }
+  void resume_compaction(bool log_replaced);
+
   // For a log that was closed: waits until no thread of the host compacts it, or prepares anything
   // for it.
   void wait_for_others();

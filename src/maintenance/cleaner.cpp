@@ -17,7 +17,7 @@ namespace varve::inline v0::detail {
 
 namespace {
 
-// Whether a pass was given up for a snapshot, which is no failure.
+// Whether a pass was given up for a snapshot or an image, which is no failure.
 bool is_busy(const Error& error) noexcept {
   return error.code() == std::errc::device_or_resource_busy;
 }
@@ -58,12 +58,37 @@ std::unique_lock<std::mutex> Cleaner::pause() {
   return lock;
 }
 
+void Cleaner::suspend() {
+  core_.compaction_suspended.store(true);
+  const std::lock_guard lock(mutex_);
+}
+
+void Cleaner::resume(bool log_replaced) {
+  const std::lock_guard lock(mutex_);
+  if (log_replaced) {
+    left_alone_from_ = Compactor::Done{}.left_alone_from;
+    core_.cleaned.store(0);
+  }
+  core_.compaction_suspended.store(false);
+}
+
+// A replica keeps the entries that its replicator needs, which include all uncommitted ones.
+std::span<const SegmentMeta> Cleaner::compactable(const Compaction& how,
+                                                  std::span<const SegmentMeta> sealed) const {
+  if (core_.replicated) {
+    const std::uint64_t needed = core_.needed_entry.load();
+    while (!sealed.empty() && sealed.back().end_sequence > needed)
+      sealed = sealed.first(sealed.size() - 1);
+  }
+  return below_limit(how, sealed);
+}
+
 Result<CompactionReport> Cleaner::compact(const CompactOptions& options) {
   std::unique_lock lock = pause();
   const auto begin = std::chrono::steady_clock::now();
   const Compaction how = core_.policies.compaction_or_defaults();
   std::vector<SegmentMeta> sealed = structure_.sealed();
-  sealed.resize(below_limit(how, sealed).size());
+  sealed.resize(compactable(how, sealed).size());
   const std::uint64_t end = sealed.empty() ? 0 : sealed.back().end_offset;
   const Goal goal{how, end, Pace::free, true, options.dry_run, options.progress};
   CompactionReport all;
@@ -96,7 +121,7 @@ Result<void> Cleaner::compact_when_due(Deadline& next, Pace pace) {
   std::unique_lock lock(mutex_, std::try_to_lock);
   // Other logs wait for this thread, too.
   const bool busy = lock && !std::unique_lock(core_.replacing_files, std::try_to_lock);
-  if (!lock || busy) {
+  if (!lock || busy || core_.compaction_suspended.load()) {
     be_called_in(next, std::chrono::seconds(1));
     return {};
   }
@@ -113,7 +138,7 @@ Result<void> Cleaner::compact_when_due(Deadline& next, Pace pace) {
     const auto first = first_append_ms(core_.segments, sealed[i]);
     return first && is_future(*first, log.now_ms) ? std::nullopt : first;
   };
-  const auto allowed = below_limit(how, sealed);
+  const auto allowed = compactable(how, sealed);
   if (allowed.size() < sealed.size()) be_called_in(next, std::chrono::seconds(1));
   const Due due_now =
       due(how, {allowed, core_.cleaned.load(), log.now_ms, first_append,
@@ -158,6 +183,7 @@ void Cleaner::tell_compacted(const CompactionReport& report) const {
 Result<std::optional<CompactionReport>> Cleaner::compact_once(const Goal& goal) {
   const auto begin = std::chrono::steady_clock::now();
   Counters& counters = core_.counters;
+  if (core_.compaction_suspended.load()) return suspended_for_image();
   const Runner::Scope running(runner_);
   std::vector<SegmentMeta> sealed = structure_.sealed();
   std::erase_if(sealed, [&](const SegmentMeta& meta) { return meta.end_offset > goal.end; });
@@ -259,7 +285,7 @@ std::unique_lock<std::mutex> Cleaner::lock_files(bool asked_for) {
   constexpr int looks_unasked = 100;
   std::unique_lock files(core_.replacing_files, std::defer_lock);
   for (int looks = 0; !files.try_lock() && !core_.closed.load(); ++looks) {
-    if (!asked_for && looks == looks_unasked) break;
+    if ((!asked_for && looks == looks_unasked) || core_.compaction_suspended.load()) break;
     std::this_thread::sleep_for(std::chrono::milliseconds(10));
   }
   return files;
@@ -294,6 +320,10 @@ Result<bool> Cleaner::replace(const Rewritten& made, bool asked_for) {
         for (const SegmentMeta& old : made.replaced)
           manifest.dropped.push_back({old.id, old.base_offset});
         put_in_list(manifest.segments, made.meta);
+        if (manifest.replicated && made.meta.end_sequence > manifest.prefix_sequence) {
+          manifest.prefix_sequence = made.meta.end_sequence;
+          manifest.prefix_offset = made.meta.end_offset;
+        }
       });
       !changed) {
     if (!core_.failure.happened()) discard_rewritten(made.meta);

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <mutex>
 #include <optional>
+#include <span>
 #include <vector>
 
 #include "maintenance/log_structure.hpp"
@@ -34,6 +35,11 @@ class Cleaner {
   // lock is held.
   std::unique_lock<std::mutex> pause();
 
+  // Stops the running pass. None starts until resume().
+  void suspend();
+  // `log_replaced`: what earlier passes found no longer applies.
+  void resume(bool log_replaced);
+
   // Whether this is called by what a pass calls.
   bool runs_here() const noexcept { return runner_.runs_here(); }
 
@@ -47,6 +53,8 @@ class Cleaner {
     bool dry_run = false;
     const Progress& progress;
   };
+  std::span<const SegmentMeta> compactable(const Compaction& how,
+                                           std::span<const SegmentMeta> sealed) const;
   Result<std::optional<CompactionReport>> compact_once(const Goal& goal);
   Result<CompactionReport> run_pass(const Goal& goal, std::vector<SegmentMeta> sealed);
   Result<std::optional<Rewritten>> rewrite(Compactor& compactor, const Compactor::Group& group,

@@ -112,11 +112,13 @@ def read_manifest(data: bytes) -> Manifest:
     (magic, version, size, log_id, _generation, start, next_id, flags, epochs, segments, dropped,
      next_offset, next_sequence, next_position, append_time, cleaned, compacted, zero) = layout.unpack_from(data)
     require(xxh3(data[:-8]) == int.from_bytes(data[-8:], "little"), "its check does not match")
-    require(magic == b"VARVEMAN" and version == 1 and zero == 0, "it is of another format", Unknown)
+    has_prefix = version == 2 and bool(flags & REPLICATED_FLAG)
+    known = magic == b"VARVEMAN" and (version == 1 or has_prefix) and zero == 0
+    require(known, "it is of another format", Unknown)
     require(flags <= CLEAN_FLAG | SALVAGING_FLAG | REPLICATED_FLAG | TRUNCATING_FLAG, "it has unknown flags", Unknown)
     require(not flags & SALVAGING_FLAG, "a salvage is under way")
     require(not flags & TRUNCATING_FLAG or flags & REPLICATED_FLAG and not flags & CLEAN_FLAG, "it is cut, and should not be")
-    epoch_table, end = unpack_table("<IIQ", data, layout.size, epochs)
+    epoch_table, end = unpack_table("<IIQ", data, layout.size + 16 * has_prefix, epochs)
     segment_table, end = unpack_table("<QQQQQQqII", data, end, segments)
     dropped_table, end = unpack_table("<QQ", data, end, dropped)
     replaced_table, end = unpack_table("<QQQQ", data, end, compacted)

@@ -47,10 +47,13 @@ class LoneReplicator final : public Replicator {
     return now;
   }
 
+  bool supports_compaction() const noexcept override { return compacts; }
+
   ReplicaLog& log() const { return *log_; }
 
   bool leads = true;
   bool agrees = true;  // whether what is appended is agreed on at once
+  bool compacts = false;
   Epoch epoch{1};
   int starts = 0;
   int stops = 0;

@@ -16,6 +16,7 @@ class Idle final : public Replicator {
   Result<OffsetRange> append(const ReplicaEntry&, Ack) override { return Errc::not_leader; }
   Result<Offset> read_barrier(std::chrono::milliseconds) override { return Errc::not_leader; }
   Replication status() const override { return {}; }
+  bool supports_compaction() const noexcept override { return true; }
   ReplicaLog& log() const { return *log_; }
 
  private:

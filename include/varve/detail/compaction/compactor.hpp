@@ -44,6 +44,11 @@ struct Rewritten {
   std::unique_ptr<GrowingIndex> index{};
 };
 
+inline Error suspended_for_image() {
+  return {std::make_error_code(std::errc::device_or_resource_busy),
+          "this replica is being replaced by a copy of another; compact again afterwards"};
+}
+
 // Memory: the key map, about a megabyte to write with, and twice the largest frame. Gives up with
 // Errc::closed when the log is closed.
 class Compactor {
@@ -169,6 +174,7 @@ inline Result<void> Compactor::spent(std::uint64_t bytes) {
     if (core_.closed.load())
       return Error(Errc::closed, "compaction stopped because the log was closed");
     if (core_.failure.happened()) return core_.failure.answer();
+    if (core_.compaction_suspended.load()) return suspended_for_image();
     if (pace_ == Pace::free || how_.bytes_per_second == 0 || core_.compactions_waiting.load() > 0)
       return {};
     const std::chrono::duration<double> least(static_cast<double>(done_bytes_) /

@@ -68,10 +68,16 @@ struct ManifestFacts {
   // Compaction has seen all records below it, and left the latest of each key.
   std::uint64_t cleaned_offset = 0;
 
+  // Where the compacted prefix of a replica ends. Only the frames after it are one entry each.
+  std::uint64_t prefix_sequence = 0;
+  std::uint64_t prefix_offset = 0;
+
   std::vector<EpochStart> epochs{};
   std::vector<DroppedSegment> dropped{};
 
   std::uint32_t epoch() const noexcept { return epochs.empty() ? 0 : epochs.back().epoch; }
+
+  bool has_prefix() const noexcept { return replicated && prefix_sequence != 0; }
 
   // Their files are gone.
   void forget_dropped(const std::vector<DroppedSegment>& gone) {
@@ -220,6 +226,9 @@ class ManifestKeeper {
 // Layout (docs/reference/format.md): a fixed part, then epochs, segments, dropped segments and what
 // compacted ones replaced, then the check.
 inline constexpr std::size_t manifest_fixed_bytes = 120;
+// Only a replica with a compacted prefix has this version, and two more fields after the fixed part.
+inline constexpr std::uint32_t manifest_prefix_version = 2;
+inline constexpr std::size_t manifest_prefix_bytes = 16;
 inline constexpr std::size_t manifest_epoch_bytes = 16;
 inline constexpr std::size_t manifest_segment_bytes = 64;
 inline constexpr std::size_t manifest_dropped_bytes = 16;
@@ -274,7 +283,7 @@ inline bool ends_as_closed(const Manifest& manifest) {
 // What no writer of this format leaves behind, however its process ended.
 inline const char* inconsistency(const Manifest& manifest) {
   if (manifest.start_offset > offset_max.value || manifest.next_offset > offset_max.value ||
-      manifest.cleaned_offset > offset_max.value)
+      manifest.cleaned_offset > offset_max.value || manifest.prefix_offset > offset_max.value)
     return "an offset is out of bounds";
   if (manifest.next_position > position_max) return "a position is out of bounds";
   for (std::size_t i = 0; i < manifest.segments.size(); ++i) {
@@ -316,14 +325,16 @@ inline std::vector<std::byte> encode_manifest(const Manifest& manifest) {
   const auto compacted = static_cast<std::size_t>(
       std::count_if(manifest.segments.begin(), manifest.segments.end(),
                     [](const SegmentMeta& one) { return one.replaced.has_value(); }));
-  const std::size_t size = manifest_fixed_bytes + manifest.epochs.size() * manifest_epoch_bytes +
+  const std::size_t head =
+      manifest_fixed_bytes + (manifest.has_prefix() ? manifest_prefix_bytes : 0);
+  const std::size_t size = head + manifest.epochs.size() * manifest_epoch_bytes +
                            manifest.segments.size() * manifest_segment_bytes +
                            manifest.dropped.size() * manifest_dropped_bytes +
                            compacted * manifest_replaced_bytes + manifest_check_bytes;
   std::vector<std::byte> file(size);
   std::byte* at = file.data();
   store_le(at, manifest_magic);
-  store_le(at + 8, format_version);
+  store_le(at + 8, manifest.has_prefix() ? manifest_prefix_version : format_version);
   store_le(at + 12, static_cast<std::uint32_t>(size));
   store_le(at + 16, manifest.log.low);
   store_le(at + 24, manifest.log.high);
@@ -343,7 +354,11 @@ inline std::vector<std::byte> encode_manifest(const Manifest& manifest) {
   store_le(at + 96, manifest.append_time_ms);
   store_le(at + 104, manifest.cleaned_offset);
   store_le(at + 112, static_cast<std::uint32_t>(compacted));  // 116: 4 bytes for later, zero
-  at += manifest_fixed_bytes;
+  if (manifest.has_prefix()) {
+    store_le(at + manifest_fixed_bytes, manifest.prefix_sequence);
+    store_le(at + manifest_fixed_bytes + 8, manifest.prefix_offset);
+  }
+  at += head;
   for (const EpochStart& epoch : manifest.epochs) {
     store_le(at, epoch.epoch);
     store_le(at + 8, epoch.offset);
@@ -378,7 +393,11 @@ inline Result<Manifest> decode_manifest(Bytes file) {
   if (checksum(file.first(file.size() - manifest_check_bytes)) !=
       load_le<std::uint64_t>(at + file.size() - manifest_check_bytes))
     return bad_manifest("checksum mismatch");
-  VARVE_TRY(check_version(file, "MANIFEST", "format"));
+  const auto flags = load_le<std::uint32_t>(at + 56);
+  const bool has_prefix =
+      load_le<std::uint32_t>(at + 8) == manifest_prefix_version && (flags & flag_replicated) != 0;
+  if (!has_prefix) VARVE_TRY(check_version(file, "MANIFEST", "format"));
+  const std::size_t head = manifest_fixed_bytes + (has_prefix ? manifest_prefix_bytes : 0);
   if (load_le<std::uint32_t>(at + 12) != file.size())
     return bad_manifest("the recorded size does not match the file size");
 
@@ -386,8 +405,7 @@ inline Result<Manifest> decode_manifest(Bytes file) {
   const auto segments = load_le<std::uint32_t>(at + 64);
   const auto dropped = load_le<std::uint32_t>(at + 68);
   const auto compacted = load_le<std::uint32_t>(at + 112);
-  if (file.size() != manifest_fixed_bytes + manifest_check_bytes +
-                         epochs * std::uint64_t{manifest_epoch_bytes} +
+  if (file.size() != head + manifest_check_bytes + epochs * std::uint64_t{manifest_epoch_bytes} +
                          segments * std::uint64_t{manifest_segment_bytes} +
                          dropped * std::uint64_t{manifest_dropped_bytes} +
                          compacted * std::uint64_t{manifest_replaced_bytes})
@@ -398,7 +416,6 @@ inline Result<Manifest> decode_manifest(Bytes file) {
   manifest.generation = load_le<std::uint64_t>(at + 32);
   manifest.start_offset = load_le<std::uint64_t>(at + 40);
   manifest.next_segment_id = load_le<std::uint64_t>(at + 48);
-  const auto flags = load_le<std::uint32_t>(at + 56);
   manifest.clean = (flags & flag_clean) != 0;
   manifest.salvaging = (flags & flag_salvaging) != 0;
   manifest.replicated = (flags & flag_replicated) != 0;
@@ -408,7 +425,11 @@ inline Result<Manifest> decode_manifest(Bytes file) {
   manifest.next_position = load_le<std::uint64_t>(at + 88);
   manifest.append_time_ms = load_le<std::int64_t>(at + 96);
   manifest.cleaned_offset = load_le<std::uint64_t>(at + 104);
-  at += manifest_fixed_bytes;
+  if (has_prefix) {
+    manifest.prefix_sequence = load_le<std::uint64_t>(at + manifest_fixed_bytes);
+    manifest.prefix_offset = load_le<std::uint64_t>(at + manifest_fixed_bytes + 8);
+  }
+  at += head;
   for (std::uint32_t i = 0; i < epochs; ++i, at += manifest_epoch_bytes)
     manifest.epochs.push_back({load_le<std::uint32_t>(at), load_le<std::uint64_t>(at + 8)});
   manifest.segments.reserve(segments);

@@ -23,6 +23,7 @@
 #include "varve/detail/store/filename.hpp"
 #include "varve/observer.hpp"
 #include "varve/options.hpp"
+#include "varve/replicator.hpp"
 #include "varve/result.hpp"
 #include "varve/storage.hpp"
 
@@ -296,6 +297,10 @@ inline Result<void> go_on_in_last(StorageBackend& storage, Recovered& recovered,
 
 inline Result<void> check_replicator(const StorageBackend& storage, const Manifest& manifest,
                                      const Options& options) {
+  if (manifest.has_prefix() && options.replicator && !options.replicator->supports_compaction())
+    return Error(Errc::invalid_argument,
+                 storage.describe() +
+                     ": the replica is compacted, and Options::replicator does not support that");
   const bool empty = manifest.segments.empty() && manifest.next_offset == 0;
   if (manifest.replicated == (options.replicator != nullptr) || (!manifest.replicated && empty))
     return {};
@@ -305,9 +310,8 @@ inline Result<void> check_replicator(const StorageBackend& storage, const Manife
           (manifest.replicated
                ? ": the log is a replica; open it with Options::replicator or Access::read_only"
                : ": Options::replicator is set, but the log has unreplicated records. To replicate "
-                 "them, "
-                 "append them to a new log that is opened with the replicator. If this log "
-                 "does not start at offset 0, their offsets will change"));
+                 "them, copy the log with raft::import_log, which keeps their offsets, or "
+                 "append them to a new log that is opened with the replicator"));
 }
 
 inline Result<void> check_place(StorageBackend& storage, const Options& options) {

@@ -75,6 +75,8 @@ struct LogCore {
   // Calls of Log::compact() that wait for a pass to end. While there are any, that pass ignores its
   // rate limit.
   std::atomic<int> compactions_waiting{0};
+  // A replica is receiving an image, which uses the file names of compaction.
+  std::atomic<bool> compaction_suspended{false};
   std::mutex replacing_files;  // held while files are replaced, or shared with a snapshot
   std::shared_ptr<Refresher> refresher{};  // of a read-only log; null otherwise
   // There: the record that somebody waited for last, and since when.

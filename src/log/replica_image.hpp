@@ -1,0 +1,16 @@
+// The image of a replica's log: its stored frames as they are, up to a committed entry.
+#pragma once
+
+#include <memory>
+
+#include "log/replica_reader.hpp"
+#include "varve/detail/state/log_core.hpp"
+#include "varve/replicator.hpp"
+
+namespace varve::inline v0::detail {
+
+// See ReplicaLog::image.
+Result<std::unique_ptr<ReplicaImage>> make_replica_image(LogCore& core, const ReplicaReader& reader,
+                                                         const ReplicaPoint& end);
+
+}  // namespace varve::inline v0::detail
