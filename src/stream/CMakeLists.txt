@@ -11,7 +11,9 @@ endif()
 set(sources
     base/error.cpp
     base/executor.cpp
+    base/replicated_table.cpp
     base/table.cpp
+    base/table_format.cpp
     base/volume.cpp
     format/batch.cpp
     format/stored_batch.cpp
@@ -32,14 +34,17 @@ set(sources
     transaction/producer_ids.cpp
     transaction/transaction_coordinator.cpp
     transaction/transaction_record.cpp
+    coordinator/coordinator.cpp
     batch_check.cpp
     catalog.cpp
     local_service.cpp
     client/broker.cpp
+    client/cluster_health.cpp
     client/consumer.cpp
     client/membership.cpp
     client/partitioner.cpp
     client/producer.cpp
+    client/topic_replication.cpp
     tiering/tier_metrics.cpp
     tiering/tiering.cpp)
 set(requires core compress)

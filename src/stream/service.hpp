@@ -128,6 +128,25 @@ class VARVE_EXPORT Service {
   virtual std::vector<TransactionDescription> list_transactions() const = 0;  // ordered by id
   virtual TransactionDescription describe_transaction(std::string_view id) const = 0;
 
+  // In a cluster, the members above that return groups, transactions or the result of a heartbeat
+  // know only this node's coordinator. These work at any node.
+  virtual void heartbeat_async(const MemberRef& member, const Done<Errc>& done) {
+    done(heartbeat(member));
+  }
+  virtual void list_groups_async(const Done<Listing<GroupDescription>>& done) {
+    done({Errc::none, list_groups()});
+  }
+  virtual void describe_group_async(const std::string& group, const Done<GroupDescription>& done) {
+    done(describe_group(group));
+  }
+  virtual void list_transactions_async(const Done<Listing<TransactionDescription>>& done) {
+    done({Errc::none, list_transactions()});
+  }
+  virtual void describe_transaction_async(const std::string& id,
+                                          const Done<TransactionDescription>& done) {
+    done(describe_transaction(id));
+  }
+
   // Small durable values, such as users and ACLs. A `space` is a short name without '/'. One write
   // is atomic, has at most 256 KiB, and is visible once it is on disk. The revision grows with each
   // write to any space, before `done` is called: compare it to know when a cache is stale.

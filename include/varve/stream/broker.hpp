@@ -43,11 +43,13 @@ class VARVE_EXPORT Broker {
   Result<void> close();
 
   // A name has 1 to 249 ASCII letters, digits, '.', '_' and '-'. Errors: Errc::invalid_topic,
-  // Errc::topic_already_exists, Errc::invalid_partitions, Errc::invalid_config.
+  // Errc::topic_already_exists, Errc::invalid_partitions, Errc::invalid_config,
+  // Errc::invalid_replication_factor.
   Result<void> create_topic(std::string_view name, const TopicOptions& options = {});
 
   // Replaces all settings of a topic, and adds partitions if it has fewer than
-  // `options.partitions`. Errors: Errc::unknown_topic_or_partition, Errc::invalid_config.
+  // `options.partitions`. Errors: Errc::unknown_topic_or_partition, Errc::invalid_config,
+  // Errc::invalid_replication_factor (`options.replicas` is set and differs from the topic's).
   Result<void> alter_topic(std::string_view name, const TopicOptions& options);
 
   // Deletes a topic with its records and committed offsets.

@@ -44,6 +44,9 @@ class VARVE_EXPORT Consumer {
   //
   // Errors: Errc::storage_error names a damaged partition. The other partitions continue with the
   // next call; seek() past the damage to continue that one.
+  //
+  // In a cluster, a partition without a leader returns no records. A fail-over can delay this call
+  // beyond `timeout`, by up to 30 seconds while it looks up where a partition begins.
   Result<std::optional<Message>> next(std::chrono::milliseconds timeout) &;
 
   // Continues one partition at `to`. Errors: Errc::unknown_topic_or_partition if the partition is

@@ -20,6 +20,13 @@ namespace varve::inline v0::stream {
 // lists them. An unknown name or a bad value is Errc::invalid_config.
 using TopicConfig = std::map<std::string, std::string, std::less<>>;
 
+// How many of a partition's RF replicas store a record before it is acknowledged (W).
+enum class Quorum : std::uint8_t {
+  balanced,         // a majority: fail-over is automatic and loses nothing
+  write_optimized,  // one less, but at least 1. With W = 1 there is no automatic fail-over.
+  read_optimized,   // all: a dead replica stops writes until it is replaced
+};
+
 struct TopicOptions {
   std::uint32_t partitions = 1;
 
@@ -30,8 +37,16 @@ struct TopicOptions {
   // min.compaction.lag.ms and max.compaction.lag.ms. Every record then needs a key.
   std::optional<Compaction> compaction{};
 
-  // Any other settings. They override the two fields above.
+  // Any other settings. They override the other fields.
   TopicConfig config{};
+
+  // Copies of each partition in a cluster (RF). 0: three, or one on each node if there are fewer.
+  // A single node keeps one.
+  std::uint32_t replicas = 0;
+
+  // W as a preset, or as a number from 1 to RF; not both. They set write.quorum.
+  Quorum quorum = Quorum::balanced;
+  std::uint32_t write_quorum = 0;
 };
 
 struct GroupLimits {

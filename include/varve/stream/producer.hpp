@@ -48,6 +48,10 @@ class VARVE_EXPORT Producer {
   // Errors: Errc::unknown_topic_or_partition, Errc::invalid_topic, Errc::message_too_large,
   // Errc::invalid_record (no key in a compacted topic), Errc::storage_error, Errc::producer_fenced,
   // Errc::invalid_txn_state (a transactional producer outside a transaction).
+  //
+  // In a cluster the record is stored once, also if the leader changes meanwhile. Retries end after
+  // 30 seconds: with Errc::request_timed_out if the record may be stored, and otherwise with
+  // Errc::leader_not_available, Errc::not_leader_or_follower or Errc::not_enough_replicas.
   Result<Location> append(std::string_view topic, const Record& record);
 
   // Copies the record into a batch, which is written when it is full or by flush(). There is no

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -34,10 +35,30 @@ enum class Isolation : std::uint8_t {
   read_committed,    // those of committed transactions; an open one holds back later records
 };
 
+struct ReplicaInfo {
+  std::int32_t node = 0;
+  bool in_sync = false;
+  std::optional<std::uint64_t> lag{};  // committed records that it lacks, as last reported
+};
+
+struct PartitionReplicas {
+  std::optional<std::int32_t> leader{};  // a node; unset while there is none
+  std::vector<ReplicaInfo> replicas{};   // during a move, the old and the new ones
+};
+
+// A single node is node 1, and has the only replica.
+struct TopicReplication {
+  std::uint32_t replicas = 1;      // RF
+  std::uint32_t write_quorum = 1;  // W
+  std::uint32_t read_quorum = 1;   // R = RF - W + 1: any R replicas have all acknowledged records
+  std::vector<PartitionReplicas> partitions{};
+};
+
 struct TopicInfo {
   std::string name{};
-  std::vector<OffsetRange> partitions{};  // the offsets that can be read; empty if it is damaged
+  std::vector<OffsetRange> partitions{};  // the offsets that can be read; empty if it is offline
   TopicConfig config{};                   // the settings that the topic itself sets
+  TopicReplication replication{};
 };
 
 struct GroupPosition {

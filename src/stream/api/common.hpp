@@ -38,6 +38,12 @@ VARVE_EXPORT Status to_status(const Error& error);
 // 22 characters of URL-safe base64, as Kafka prints ids.
 VARVE_EXPORT std::string to_text(const Uuid& id);
 
+template <class T>
+struct Listing {
+  Errc error = Errc::none;
+  std::vector<T> items{};
+};
+
 struct TopicPartition {
   std::string topic{};
   std::int32_t partition = 0;

@@ -1,6 +1,5 @@
 #include "stream/base/table.hpp"
 
-#include <algorithm>
 #include <utility>
 
 #include "stream/base/missing_folder.hpp"
@@ -10,19 +9,6 @@
 
 namespace varve::inline v0::stream {
 namespace {
-
-constexpr std::uint32_t table_segment_bytes = 8u << 20;
-constexpr std::uint64_t table_rewrite_bytes_min = 1u << 20;
-constexpr std::uint64_t table_chunk_bytes = 256u << 10;
-
-std::uint64_t entry_bytes(std::string_view key, std::size_t value_bytes) {
-  constexpr std::uint64_t overhead = 16;
-  return overhead + key.size() + value_bytes;
-}
-
-std::uint64_t change_bytes(const KeyValue& change) {
-  return entry_bytes(change.key, change.value ? change.value->size() : 0);
-}
 
 std::string registry_key(const std::string& folder) { return "folder/" + folder; }
 
@@ -48,13 +34,7 @@ Result<void> Table::open_log(bool create) {
     if (!create && detail::is_missing(storage.error())) return {};
     return storage.error();
   }
-  Options options;
-  options.segment_bytes = table_segment_bytes;
-  options.batch_bytes_max = table_segment_bytes - 8192;
-  options.reserve_bytes = 64u << 10;
-  options.logger = context_.options.logger;
-  options.environment = context_.options.environment;
-  VARVE_TRY_ASSIGN(log_, Log::open(*std::move(storage), std::move(options)));
+  VARVE_TRY_ASSIGN(log_, Log::open(*std::move(storage), table_log_options(context_)));
   // After a kill, the last records may be in the page cache only.
   return log_->sync();
 }
@@ -63,11 +43,11 @@ Result<void> Table::replay() {
   Reader reader = log_->reader(log_->start_offset());
   const std::lock_guard lock(mutex_);
   for (const RecordView& record : reader) {
+    if (to_checkpoint(record)) continue;
     if (!record.key) return undecodable();
-    KeyValue change{std::string(text(*record.key))};
-    if (record.value) change.value = text(*record.value);
+    const KeyValue change = to_change(record);
     log_bytes_ += change_bytes(change);
-    apply(change);
+    values_.apply(change);
   }
   return reader.status();
 }
@@ -79,25 +59,20 @@ Result<void> Table::close() {
   return log ? log->close() : Result<void>();
 }
 
-Error Table::undecodable() const {
-  return {varve::Errc::unsupported_format,
-          context_.volume->describe() + "/" + folder_ +
-              " has an entry that this version of varve cannot read; use a newer version"};
+Error Table::undecodable() const { return undecodable_table(context_, folder_); }
+
+Errc Table::refusal() const {
+  return context_.closed ? Errc::coordinator_not_available : Errc::none;
 }
 
 std::optional<std::string> Table::get(std::string_view key) const {
   const std::lock_guard lock(mutex_);
-  const auto found = values_.find(key);
-  return found == values_.end() ? std::nullopt : std::optional(found->second);
+  return values_.get(key);
 }
 
 Table::Changes Table::scan(std::string_view prefix) const {
-  Changes found;
   const std::lock_guard lock(mutex_);
-  for (auto at = values_.lower_bound(prefix); at != values_.end() && at->first.starts_with(prefix);
-       ++at)
-    found.push_back({at->first, at->second});
-  return found;
+  return values_.scan(prefix);
 }
 
 void Table::enqueue(Changes changes, Done<Status> done) {
@@ -111,11 +86,6 @@ void Table::kick() {
     if (queue_.empty() || std::exchange(draining_, true)) return;
   }
   context_.executor.post_flush([this] { drain(); });
-}
-
-void Table::write(Changes changes, Done<Status> done) {
-  enqueue(std::move(changes), std::move(done));
-  kick();
 }
 
 Status Table::write_now(Changes changes) {
@@ -165,11 +135,10 @@ void Table::commit(std::span<Write> writes) {
     if (one.status.code == Errc::storage_error) ++context_.counters.storage_errors;
     if (!one.status.ok()) continue;
     const std::lock_guard lock(mutex_);
-    for (const KeyValue& change : one.changes) apply(change);
+    for (const KeyValue& change : one.changes) values_.apply(change);
   }
   // A failure loses nothing, and the next write tries again.
-  if (appended && !failed_ && log_bytes_ > std::max(4 * live_bytes_, table_rewrite_bytes_min))
-    (void)rewrite();
+  if (appended && !failed_ && values_.needs_rewrite(log_bytes_)) (void)rewrite();
 }
 
 // A failed write may have reached the disk. Rewriting the table from memory undoes it.
@@ -184,16 +153,9 @@ Result<void> Table::make_writable() {
 }
 
 Result<void> Table::append(std::span<const KeyValue> changes) {
-  std::vector<Record> records;
-  std::uint64_t size = 0;
-  for (const KeyValue& change : changes) {
-    records.push_back({bytes(change.key)});
-    if (change.value) records.back().value = bytes(*change.value);
-    size += change_bytes(change);
-  }
-  auto appended = log_->append(records, {.ack = Ack::os});
+  auto appended = log_->append(to_records(changes), {.ack = Ack::os});
   if (appended) {
-    log_bytes_ += size;
+    for (const KeyValue& change : changes) log_bytes_ += change_bytes(change);
     return {};
   }
   if (appended.error() == varve::Errc::batch_too_large)
@@ -204,32 +166,12 @@ Result<void> Table::append(std::span<const KeyValue> changes) {
 
 Result<void> Table::rewrite() {
   const Offset begin = log_->end_offset();
-  Changes chunk;
-  std::uint64_t size = 0;
-  for (const auto& [key, value] : values_) {
-    const std::uint64_t more = entry_bytes(key, value.size());
-    if (!chunk.empty() && size + more > table_chunk_bytes) {
-      VARVE_TRY(append(std::exchange(chunk, {})));
-      size = 0;
-    }
-    chunk.push_back({key, value});
-    size += more;
-  }
-  if (!chunk.empty()) VARVE_TRY(append(chunk));
+  std::string key;
+  for (Changes chunk; !(chunk = values_.next_chunk(key)).empty();) VARVE_TRY(append(chunk));
   VARVE_TRY(log_->sync());
   VARVE_TRY(log_->truncate_prefix(begin));
-  log_bytes_ = live_bytes_;
+  log_bytes_ = values_.live_bytes();
   return {};
-}
-
-void Table::apply(const KeyValue& change) {
-  if (const auto old = values_.find(change.key); old != values_.end()) {
-    live_bytes_ -= entry_bytes(old->first, old->second.size());
-    values_.erase(old);
-  }
-  if (!change.value) return;
-  values_.emplace(change.key, *change.value);
-  live_bytes_ += change_bytes(change);
 }
 
 }  // namespace varve::inline v0::stream

@@ -2,7 +2,6 @@
 #pragma once
 
 #include <cstdint>
-#include <map>
 #include <mutex>
 #include <optional>
 #include <span>
@@ -10,8 +9,9 @@
 #include <string_view>
 #include <vector>
 
-#include "stream/api/topics.hpp"
 #include "stream/base/context.hpp"
+#include "stream/base/store.hpp"
+#include "stream/base/table_format.hpp"
 #include "varve/log.hpp"
 
 namespace varve::inline v0::stream {
@@ -19,10 +19,8 @@ namespace varve::inline v0::stream {
 // Each change is a record; a tombstone deletes. When the log is four times the live size, all live
 // keys are appended again and the older records are deleted. Reads see only what is on disk. Any
 // thread.
-class Table {
+class VARVE_EXPORT Table final : public Store {
  public:
-  using Changes = std::vector<KeyValue>;
-
   // `registry` records that this table's folder exists, so that open() can report its loss.
   Table(Context& context, std::string folder, Table* registry = nullptr)
       : context_(context), folder_(std::move(folder)), registry_(registry) {}
@@ -31,23 +29,19 @@ class Table {
   Result<void> open(bool create);
   Result<void> close();
 
-  std::optional<std::string> get(std::string_view key) const;
-  Changes scan(std::string_view prefix) const;
+  std::optional<std::string> get(std::string_view key) const override;
+  Changes scan(std::string_view prefix) const override;
 
-  // Applies `changes` atomically. Writes share flushes, and their callbacks run in order, so an
-  // empty write is a barrier. After an error the changes are not visible, but a crash may still
-  // bring them back.
-  //
-  // enqueue() may be called under a lock, to fix the order; call kick() after releasing it.
-  void enqueue(Changes changes, Done<Status> done);
-  void kick();
-  void write(Changes changes, Done<Status> done);
+  // Writes share flushes. After an error the changes are not visible, but a crash may still bring
+  // them back.
+  void enqueue(Changes changes, Done<Status> done) override;
+  void kick() override;
 
-  // The same, blocking. It is not ordered with the queue.
+  // A blocking write. It is not ordered with the queue.
   Status write_now(Changes changes);
 
-  // For a value that this build cannot decode.
-  Error undecodable() const;
+  Error undecodable() const override;
+  Errc refusal() const override;
 
  private:
   struct Write {
@@ -62,7 +56,6 @@ class Table {
   Result<void> append(std::span<const KeyValue> changes);
   Result<void> rewrite();
   void commit(std::span<Write> writes);
-  void apply(const KeyValue& change);
   void drain();
 
   Context& context_;
@@ -74,10 +67,9 @@ class Table {
   bool failed_ = false;
   bool closed_ = false;
   std::uint64_t log_bytes_ = 0;
-  std::uint64_t live_bytes_ = 0;
 
   mutable std::mutex mutex_;
-  std::map<std::string, std::string, std::less<>> values_;
+  TableMap values_;
   std::vector<Write> queue_;
   bool draining_ = false;
 };

@@ -7,8 +7,8 @@
 #include "stream/base/context.hpp"
 #include "stream/client/consumer_impl.hpp"
 #include "stream/client/producer_impl.hpp"
+#include "stream/client/topic_replication.hpp"
 #include "stream/local_service.hpp"
-#include "stream/partition/topic_settings.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {
@@ -55,7 +55,7 @@ TierMetrics Broker::tier_metrics() const { return service_->tier_metrics(); }
 Result<void> Broker::close() { return service_->close(); }
 
 Result<void> Broker::create_topic(std::string_view name, const TopicOptions& options) {
-  CreateTopicRequest request{std::string(name), partition_count_of(options), to_config(options)};
+  VARVE_TRY_ASSIGN(CreateTopicRequest request, make_create_request(*service_, name, options));
   const auto created = wait_for<TopicResult>(
       [&](auto done) { service_->create_topic(std::move(request), std::move(done)); });
   return created.status.result();
@@ -71,10 +71,16 @@ Result<void> Broker::alter_topic(std::string_view name, const TopicOptions& opti
     });
     return status.result();
   };
+  const std::uint32_t replicas = topic ? describe_replication(*service_, *topic).replicas : 1;
+  if (topic && service_->cluster() && options.replicas != 0 && options.replicas != replicas) {
+    return Error(Errc::invalid_replication_factor,
+                 "the topic has " + std::to_string(replicas) +
+                     " replicas; reassign its partitions to change that");
+  }
+  VARVE_TRY_ASSIGN(const TopicConfig config, config_for(options, replicas));
   VARVE_TRY(grow(true));
   AlterConfigRequest request{std::string(name), {}, true};
-  for (const auto& [key, value] : to_config(options))
-    request.changes.push_back({key, ConfigOp::set, value});
+  for (const auto& [key, value] : config) request.changes.push_back({key, ConfigOp::set, value});
   const auto altered = wait_for<Status>(
       [&](auto done) { service_->alter_config(std::move(request), std::move(done)); });
   VARVE_TRY(altered.result());
@@ -97,7 +103,11 @@ Result<std::vector<TopicInfo>> Broker::topics() const {
       ids.push_back({topic->name, i});
     const auto described = wait_for<std::vector<PartitionDescription>>(
         [&](auto done) { service_->describe_partitions(std::move(ids), false, std::move(done)); });
-    TopicInfo& info = all.emplace_back(TopicInfo{topic->name, {}, topic->config});
+    TopicInfo& info = all.emplace_back(
+        TopicInfo{topic->name,
+                  {},
+                  topic->config,
+                  describe_replication(*service_, *latest_metadata(*service_, topic))});
     for (const PartitionDescription& one : described)
       info.partitions.push_back(
           {public_offset(one.log_start_offset), public_offset(one.high_watermark)});
@@ -108,8 +118,13 @@ Result<std::vector<TopicInfo>> Broker::topics() const {
 Result<std::vector<GroupInfo>> Broker::groups() const {
   if (service_->is_closed()) return closed_status().error();
   std::vector<GroupInfo> all;
-  for (const GroupDescription& listed : service_->list_groups()) {
-    const GroupDescription group = service_->describe_group(listed.group);
+  const auto names =
+      wait_for<Listing<GroupDescription>>([&](auto done) { service_->list_groups_async(done); });
+  if (names.error != Errc::none) return Error(names.error, "listing the groups");
+  for (const GroupDescription& listed : names.items) {
+    const auto group = wait_for<GroupDescription>(
+        [&](auto done) { service_->describe_group_async(listed.group, done); });
+    if (group.error != Errc::none) return Error(group.error, "group '" + listed.group + "'");
     if (group.state == GroupState::dead) continue;
     GroupInfo& info = all.emplace_back(GroupInfo{group.group, std::string(to_text(group.state))});
     for (const MemberDescription& member : group.members) info.members.push_back(member.member_id);

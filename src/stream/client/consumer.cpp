@@ -12,6 +12,8 @@ namespace {
 // How soon a consumer notices a rebalance or a new partition.
 constexpr Millis heartbeat_interval{100};
 constexpr Millis pause_after_error{1000};
+// How long a fetch may be overdue before next() returns without it.
+constexpr Millis remote_fetch_wait{2000};
 
 Error partition_error(const TopicPartition& partition, const Status& status) {
   return {status.code,
@@ -24,6 +26,10 @@ Consumer::Impl::Impl(std::shared_ptr<Service> service, std::vector<std::string> 
                      ConsumerOptions options)
     : service_(std::move(service)), topics_(std::move(topics)), options_(std::move(options)) {
   if (!options_.group.empty()) membership_.emplace(*service_, topics_, options_);
+}
+
+Consumer::Impl::~Impl() {
+  if (fetching_.results.valid() && !service_->is_closed()) (void)detail::guarded(fetching_.cancel);
 }
 
 Result<void> Consumer::Impl::assign_all() {
@@ -106,7 +112,7 @@ Result<void> Consumer::Impl::reset(const TopicPartition& partition, Cursor& curs
   return partition_error(partition, found.status);
 }
 
-Result<void> Consumer::Impl::fetch(Clock::time_point deadline) {
+void Consumer::Impl::start_fetch(Clock::time_point deadline) {
   FetchRequest request;
   request.isolation = options_.isolation;
   request.wait =
@@ -117,35 +123,46 @@ Result<void> Consumer::Impl::fetch(Clock::time_point deadline) {
       request.partitions.push_back({partition, *cursor.position});
   }
   auto& wanted = request.partitions;
-  if (wanted.empty()) {
-    std::this_thread::sleep_for(request.wait);
-    return {};
-  }
+  if (wanted.empty()) return std::this_thread::sleep_for(request.wait);
   // The first partition is served first, so they take turns.
   std::rotate(wanted.begin(),
               wanted.begin() + static_cast<std::ptrdiff_t>(fetches_++ % wanted.size()),
               wanted.end());
-  auto results =
-      wait_for<FetchResult>([&](auto done) { service_->fetch(request, std::move(done)); });
-  for (std::size_t i = 0; i < results.size(); ++i) {
-    const TopicPartition& partition = wanted[i].from;
-    const Status status = results[i].status;
-    std::optional<Error> error;
-    if (is_deleted(cursors_.at(partition))) {
-      check_at_ = {};
-      continue;
-    }
-    if (status.code == Errc::offset_out_of_range) {
-      if (auto found = reset(partition, cursors_.at(partition)); !found) error = found.error();
-    } else if (!status.ok()) {
-      cursors_.at(partition).paused_until = Clock::now() + pause_after_error;
-      if (status.code != Errc::unknown_topic_or_partition)
-        error = partition_error(partition, status);
-    }
-    if (error || !results[i].batches.empty())
-      fetched_.push_back({partition, {std::move(results[i]), wanted[i].offset}, std::move(error)});
+  fetching_.partitions = wanted;
+  fetching_.due = Clock::now() + request.wait + remote_fetch_wait;
+  fetching_.cancel = service_->fetch(std::move(request), complete_future(fetching_.results));
+}
+
+void Consumer::Impl::fetch(Clock::time_point deadline) {
+  if (!fetching_.results.valid()) start_fetch(deadline);
+  if (!fetching_.results.valid()) return;
+  const auto until = std::max(fetching_.due, std::min(deadline, Clock::now() + heartbeat_interval));
+  if (service_->cluster() && fetching_.results.wait_until(until) != std::future_status::ready)
+    return;
+  FetchResult results = fetching_.results.get();
+  for (std::size_t i = 0; i < results.size(); ++i)
+    accept(fetching_.partitions[i], std::move(results[i]));
+}
+
+void Consumer::Impl::accept(const FetchPartition& wanted, FetchedPartition result) {
+  const auto found = cursors_.find(wanted.from);
+  if (found == cursors_.end() || found->second.position != wanted.offset) return;
+  Cursor& cursor = found->second;
+  if (is_deleted(cursor)) {
+    check_at_ = {};
+    return;
   }
-  return {};
+  const Errc code = result.status.code;
+  std::optional<Error> error;
+  if (code == Errc::offset_out_of_range) {
+    if (auto moved = reset(wanted.from, cursor); !moved) error = moved.error();
+  } else if (code != Errc::none && code != Errc::leader_not_available) {
+    cursor.paused_until = Clock::now() + pause_after_error;
+    if (code != Errc::unknown_topic_or_partition)
+      error = partition_error(wanted.from, result.status);
+  }
+  if (error || !result.batches.empty())
+    fetched_.push_back({wanted.from, {std::move(result), wanted.offset}, std::move(error)});
 }
 
 Result<std::optional<Message>> Consumer::Impl::take() {
@@ -178,7 +195,7 @@ Result<std::optional<Message>> Consumer::Impl::next(Millis timeout) {
     }
     auto message = take();
     if (!message.has_value() || *message || (fetched && now >= deadline)) return message;
-    VARVE_TRY(fetch(deadline));
+    fetch(deadline);
   }
 }
 

@@ -16,6 +16,9 @@ namespace varve::inline v0::stream {
 
 struct Consumer::Impl {
   Impl(std::shared_ptr<Service> service, std::vector<std::string> topics, ConsumerOptions options);
+  Impl(const Impl&) = delete;
+  Impl& operator=(const Impl&) = delete;
+  ~Impl();
 
   // Takes over the partitions of the topics. Without a group only.
   Result<void> assign_all();
@@ -45,13 +48,23 @@ struct Consumer::Impl {
     std::optional<Error> error;
   };
 
+  // In a cluster, a fetch that waits for a leader goes on across calls.
+  struct Fetching {
+    std::vector<FetchPartition> partitions{};
+    std::future<FetchResult> results{};
+    Cancel cancel{};
+    Clock::time_point due{};
+  };
+
   // A deleted topic's position means nothing in a new topic with its name.
   bool is_deleted(const Cursor& cursor) const { return !service_->topic(cursor.topic_id); }
 
   Result<bool> follow_assignment(Clock::time_point deadline);
   Result<void> look_up_positions();
   Result<void> reset(const TopicPartition& partition, Cursor& cursor);
-  Result<void> fetch(Clock::time_point deadline);
+  void start_fetch(Clock::time_point deadline);
+  void fetch(Clock::time_point deadline);
+  void accept(const FetchPartition& wanted, FetchedPartition result);
   Result<std::optional<Message>> take();
 
   const std::shared_ptr<Service> service_;
@@ -59,6 +72,7 @@ struct Consumer::Impl {
   const ConsumerOptions options_;
   std::optional<Membership> membership_;
   std::map<TopicPartition, Cursor> cursors_;
+  Fetching fetching_;
   std::deque<Fetched> fetched_;
   Clock::time_point check_at_{};  // when to send the next heartbeat
   std::size_t fetches_ = 0;

@@ -9,12 +9,9 @@
 namespace varve::inline v0::stream {
 namespace {
 
-template <class T>
-Done<T> complete_future(std::future<T>& future) {
-  auto promise = std::make_shared<std::promise<T>>();
-  future = promise->get_future();
-  return [promise](T value) { promise->set_value(std::move(value)); };
-}
+// How long a consumer waits for a coordinator on another node.
+constexpr Millis heartbeat_wait{100};
+constexpr Millis leave_wait{2000};
 
 }  // namespace
 
@@ -53,7 +50,10 @@ Membership::Membership(Service& service, const std::vector<std::string>& topics,
 
 Membership::~Membership() {
   if (member_.member_id.empty()) return;
-  service_.leave_group(member_.group, {{member_.member_id}}, [](const ItemErrors&) {});
+  // The broker may be closed next, which would drop a request that has not left the node.
+  std::future<ItemErrors> left;
+  service_.leave_group(member_.group, {{member_.member_id}}, complete_future(left));
+  (void)left.wait_for(leave_wait);
 }
 
 std::size_t Membership::partition_count(const std::string& topic) const {
@@ -61,8 +61,20 @@ std::size_t Membership::partition_count(const std::string& topic) const {
   return found ? found->partitions.size() : 0;
 }
 
+// An unreachable coordinator does not void the assignment: its successor knows the group.
+bool Membership::heartbeat() {
+  Millis wait{0};
+  if (!heartbeat_.valid()) {
+    service_.heartbeat_async(member_, complete_future(heartbeat_));
+    wait = heartbeat_wait;
+  }
+  if (heartbeat_.wait_for(wait) != std::future_status::ready) return true;
+  const Errc error = heartbeat_.get();
+  return error == Errc::none || is_retriable(error);
+}
+
 bool Membership::is_current() {
-  current_ = current_ && service_.heartbeat(member_) == Errc::none &&
+  current_ = current_ && heartbeat() &&
              std::all_of(assigned_counts_.begin(), assigned_counts_.end(), [&](const auto& topic) {
                return partition_count(topic.first) == topic.second;
              });
@@ -105,6 +117,7 @@ Result<void> Membership::handle(Errc error) {
 }
 
 void Membership::send_join() {
+  heartbeat_ = {};
   request_.member = member_;
   service_.join_group(request_, complete_future(joining_));
 }

@@ -13,6 +13,14 @@
 
 namespace varve::inline v0::stream {
 
+// Returns a callback that makes `future` ready.
+template <class T>
+Done<T> complete_future(std::future<T>& future) {
+  auto promise = std::make_shared<std::promise<T>>();
+  future = promise->get_future();
+  return [promise](T value) { promise->set_value(std::move(value)); };
+}
+
 // It has no thread. A join goes on across calls, so one thread can drive several members.
 class Membership {
  public:
@@ -32,6 +40,7 @@ class Membership {
   const std::vector<TopicPartition>& assignment() const { return assignment_; }
 
  private:
+  bool heartbeat();
   void send_join();
   void send_sync(const JoinResult& joined);
   Result<void> handle(Errc error);
@@ -41,6 +50,7 @@ class Membership {
   JoinRequest request_;
   MemberRef member_;
   bool current_ = false;
+  std::future<Errc> heartbeat_;
   std::future<JoinResult> joining_;
   std::future<SyncResult> syncing_;
   std::vector<TopicPartition> assignment_;

@@ -253,6 +253,8 @@ Result<void> Producer::Impl::end(bool commit) {
   failure_.reset();
   enlisted_.clear();
   in_transaction_ = false;
+  // The coordinator may have stored the decision before it was lost.
+  if (is_retriable(error)) error = Errc::coordinator_not_available;
   if (error != Errc::none) return error_of(error, "ending the transaction");
   return {};
 }

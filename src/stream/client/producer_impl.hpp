@@ -16,7 +16,7 @@
 
 namespace varve::inline v0::stream {
 
-// A request in the broker's process is never repeated, so only transactions need sequences.
+// Only transactions need sequences: the Service of a cluster makes other batches idempotent.
 struct Producer::Impl {
   Impl(std::shared_ptr<Service> service, ProducerOptions options);
   Impl(const Impl&) = delete;

@@ -55,11 +55,11 @@ struct BatchHeader {
 };
 
 // The header of the batch at the front of `in`; nullopt unless all of a batch of magic 2 is there.
-std::optional<BatchHeader> parse_batch_header(Bytes in) noexcept;
+VARVE_EXPORT std::optional<BatchHeader> parse_batch_header(Bytes in) noexcept;
 
 // Writes `header`, with the size and the CRC of `batch`, to the front of `batch`.
-void seal_batch(std::span<std::byte> batch, const BatchHeader& header) noexcept;
-bool has_valid_crc(Bytes batch) noexcept;
+VARVE_EXPORT void seal_batch(std::span<std::byte> batch, const BatchHeader& header) noexcept;
+VARVE_EXPORT bool has_valid_crc(Bytes batch) noexcept;
 
 // Sets the two fields that the CRC does not cover.
 void place_batch(std::byte* batch, std::int64_t base_offset, std::int32_t leader_epoch) noexcept;

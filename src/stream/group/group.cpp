@@ -385,7 +385,7 @@ std::string Group::encode() const {
 }
 
 // Members get a new session, so clients continue after a restart without a rebalance.
-bool Group::decode(std::string_view stored, Step step) {
+bool Group::decode(std::string_view stored, bool keep_in_process, Step step) {
   WireReader in = WireReader::versioned(stored);
   generation_ = in.i32();
   protocol_type_ = in.string();
@@ -409,7 +409,7 @@ bool Group::decode(std::string_view stored, Step step) {
     for (std::size_t left = in.count(); left > 0 && in.ok(); --left)
       request.protocols.push_back({in.string(), in.string()});
     member.deadline = step.now + request.session_timeout;
-    if (request.in_process) continue;
+    if (request.in_process && !keep_in_process) continue;
     if (is_static) instances_[*request.member.instance_id] = id;
     members_[id] = std::move(member);
   }

@@ -50,7 +50,7 @@ class Group {
   // Whether the group has become stable or empty in a new form since the last call.
   bool take_change() { return std::exchange(changed_, false); }
   std::string encode() const;
-  bool decode(std::string_view stored, Step step);
+  bool decode(std::string_view stored, bool keep_in_process, Step step);
 
  private:
   struct Member {

@@ -15,7 +15,7 @@ ItemErrors all_items(Errc error, std::size_t count) { return {error, std::vector
 
 // Clients retry a coordinator that is not available.
 Errc coordinator_error(const Status& status) {
-  if (status.ok()) return Errc::none;
+  if (status.ok() || status.code == Errc::not_coordinator) return status.code;
   return status.code == Errc::message_too_large ? Errc::invalid_request
                                                 : Errc::coordinator_not_available;
 }
@@ -44,7 +44,7 @@ Result<void> GroupCoordinator::load() {
       WireReader in = WireReader::versioned(*stored.value);
       entry.changed_ms = in.i64();
       const std::string group = in.string();
-      if (!in.done() || !entry.group.decode(group, {Clock::now(), after}))
+      if (!in.done() || !entry.group.decode(group, ports_.is_replicated, {Clock::now(), after}))
         return table_.undecodable();
     } else if (!StoredOffset::decode(*stored.value)) {
       return table_.undecodable();
@@ -71,7 +71,7 @@ void GroupCoordinator::close() {
 }
 
 Errc GroupCoordinator::check_name(std::string_view group) const {
-  if (context_.closed) return Errc::coordinator_not_available;
+  if (const Errc error = table_.refusal(); error != Errc::none) return error;
   return group.size() > group_name_bytes_max ? Errc::invalid_group_id : Errc::none;
 }
 
@@ -102,7 +102,7 @@ void GroupCoordinator::changed(Iterator entry, Deferred& after) {
   const auto deadline = state.group.next_deadline();
   if (!deadline || (state.timer && state.timer->first <= *deadline)) return;
   if (state.timer) context_.executor.cancel(*state.timer);
-  state.timer = context_.executor.at(*deadline, [this, group = name] {
+  state.timer = context_.executor.at(*deadline, table_.guard([this, group = name] {
     Deferred replies;
     const std::lock_guard lock(mutex_);
     const auto found = entries_.find(group);
@@ -111,11 +111,11 @@ void GroupCoordinator::changed(Iterator entry, Deferred& after) {
     found->second.timer.reset();
     found->second.group.advance({Clock::now(), replies});
     changed(found, replies);
-  });
+  }));
 }
 
 // The entry is not erased while it has writes.
-void GroupCoordinator::write(Iterator entry, Table::Changes changes, Done<Status> done,
+void GroupCoordinator::write(Iterator entry, Store::Changes changes, Done<Status> done,
                              Deferred& after) {
   ++entry->second.writes;
   auto apply = [this, entry, changes, done = std::move(done)](Status status) {
@@ -291,7 +291,7 @@ void GroupCoordinator::commit(CommitRequest request, Done<ItemErrors> done) {
   if (error != Errc::none) return refuse(error);
 
   ItemErrors result;
-  Table::Changes changes;
+  Store::Changes changes;
   const auto kind = transactional ? GroupKey::Kind::pending_offset : GroupKey::Kind::offset;
   for (const CommittedOffset& one : request.offsets) {
     const auto topic_id = ports_.topic_id(one.partition);
@@ -339,7 +339,7 @@ void GroupCoordinator::remove_offsets(const std::string& group,
   const auto subscribed = entry->second.group.subscribed_topics();
   if (!subscribed) return refuse(Errc::non_empty_group);
   ItemErrors result;
-  Table::Changes changes;
+  Store::Changes changes;
   for (const TopicPartition& partition : partitions) {
     Errc& item = result.items.emplace_back(Errc::none);
     if (!ports_.topic_id(partition))
@@ -374,7 +374,7 @@ void GroupCoordinator::drop_topic(const Uuid& topic_id) {
 }
 
 // As in Kafka: the offsets of an empty group, and those of topics that no member reads.
-Table::Changes GroupCoordinator::expired_offsets(Iterator entry) const {
+Store::Changes GroupCoordinator::expired_offsets(Iterator entry) const {
   const Entry& state = entry->second;
   const bool empty = state.group.state() == GroupState::empty;
   if (state.writes != 0 || (!empty && state.group.state() != GroupState::stable)) return {};

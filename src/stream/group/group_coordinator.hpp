@@ -10,7 +10,8 @@
 #include <vector>
 
 #include "stream/api/transactions.hpp"
-#include "stream/base/table.hpp"
+#include "stream/base/context.hpp"
+#include "stream/base/store.hpp"
 #include "stream/group/group.hpp"
 #include "stream/group/group_offsets.hpp"
 
@@ -27,13 +28,15 @@ class GroupCoordinator {
     std::function<Errc(const TransactionRef&, const std::string& group)> check_transaction;
     // Whether the producer has a transaction whose end will reach the group.
     std::function<bool(std::int64_t producer_id, const std::string& group)> in_transaction;
+    // Native consumers may run on other nodes, so they outlive the coordinator.
+    bool is_replicated = false;
   };
 
-  GroupCoordinator(Context& context, Table& table, Ports ports)
+  GroupCoordinator(Context& context, Store& table, Ports ports)
       : context_(context), table_(table), ports_(std::move(ports)) {}
 
   Result<void> load();
-  void close();  // Context::closed is set
+  void close();  // the store refuses requests by now
 
   void join(JoinRequest request, Done<JoinResult> done);
   void sync(SyncRequest request, Done<SyncResult> done);
@@ -69,16 +72,16 @@ class GroupCoordinator {
   Errc check_name(std::string_view group) const;
   Iterator find_or_add(const std::string& group);
   void changed(Iterator entry, Deferred& after);
-  void write(Iterator entry, Table::Changes changes, Done<Status> done, Deferred& after);
+  void write(Iterator entry, Store::Changes changes, Done<Status> done, Deferred& after);
   void erase(Iterator entry, Deferred& after);
-  Table::Changes expired_offsets(Iterator entry) const;
+  Store::Changes expired_offsets(Iterator entry) const;
   bool apply_offset(Entry& entry, const GroupKey& key, const std::optional<std::string>& value);
 
   // Runs `task` without the lock, when the group's writes so far are applied.
   void after_writes(const std::string& group, Task task);
 
   Context& context_;
-  Table& table_;
+  Store& table_;
   const Ports ports_;
 
   mutable std::mutex mutex_;

@@ -76,9 +76,9 @@ FetchOffsetsResult GroupOffsets::fetch(const FetchOffsetsRequest& request) const
   return result;
 }
 
-Table::Changes GroupOffsets::complete(const std::string& group, std::int64_t producer_id,
+Store::Changes GroupOffsets::complete(const std::string& group, std::int64_t producer_id,
                                       bool commit) const {
-  Table::Changes changes;
+  Store::Changes changes;
   const auto found = pending_.find(producer_id);
   if (found == pending_.end()) return changes;
   for (const auto& [partition, stored] : found->second) {
@@ -91,8 +91,8 @@ Table::Changes GroupOffsets::complete(const std::string& group, std::int64_t pro
   return changes;
 }
 
-Table::Changes GroupOffsets::erase(const std::string& group, const Filter& filter) const {
-  Table::Changes changes;
+Store::Changes GroupOffsets::erase(const std::string& group, const Filter& filter) const {
+  Store::Changes changes;
   for (const auto& [partition, stored] : committed_) {
     if (filter(partition, stored))
       changes.push_back({GroupKey{GroupKey::Kind::offset, group, partition}.encode()});
@@ -101,8 +101,8 @@ Table::Changes GroupOffsets::erase(const std::string& group, const Filter& filte
 }
 
 // Pending offsets stay until their transaction ends; apply() is then called without a value.
-Table::Changes GroupOffsets::drop_topic(const std::string& group, const Uuid& topic_id) {
-  Table::Changes changes =
+Store::Changes GroupOffsets::drop_topic(const std::string& group, const Uuid& topic_id) {
+  Store::Changes changes =
       erase(group, [&](const auto&, const auto& stored) { return stored.topic_id == topic_id; });
   std::erase_if(committed_, [&](const auto& item) { return item.second.topic_id == topic_id; });
   return changes;

@@ -9,7 +9,7 @@
 #include <string_view>
 
 #include "stream/api/groups.hpp"
-#include "stream/base/table.hpp"
+#include "stream/base/store.hpp"
 
 namespace varve::inline v0::stream {
 
@@ -50,11 +50,11 @@ class GroupOffsets {
   FetchOffsetsResult fetch(const FetchOffsetsRequest& request) const;
 
   // The changes that end a producer's transaction.
-  Table::Changes complete(const std::string& group, std::int64_t producer_id, bool commit) const;
+  Store::Changes complete(const std::string& group, std::int64_t producer_id, bool commit) const;
   // The changes that delete the committed offsets that `filter` selects.
-  Table::Changes erase(const std::string& group, const Filter& filter) const;
+  Store::Changes erase(const std::string& group, const Filter& filter) const;
   // Deletes a topic's offsets at once, and returns the changes that make that durable.
-  Table::Changes drop_topic(const std::string& group, const Uuid& topic_id);
+  Store::Changes drop_topic(const std::string& group, const Uuid& topic_id);
 
  private:
   using Offsets = std::map<TopicPartition, StoredOffset>;

@@ -7,13 +7,12 @@
 namespace varve::inline v0::stream {
 namespace {
 
-constexpr const char* producer_ids_key = "producer_ids";
 constexpr std::int64_t producer_id_block = 1000;
 
 }  // namespace
 
 Result<void> ProducerIds::load() {
-  const auto stored = metadata_.get(producer_ids_key);
+  const auto stored = metadata_.get(key);
   if (!stored) return {};
   WireReader in = WireReader::versioned(*stored);
   next_ = end_ = in.i64();
@@ -22,10 +21,9 @@ Result<void> ProducerIds::load() {
 }
 
 Result<void> ProducerIds::start_at(Table& metadata, std::int64_t first) {
-  const auto stored = metadata.get(producer_ids_key);
+  const auto stored = metadata.get(key);
   if (stored && WireReader::versioned(*stored).i64() >= first) return {};
-  return metadata.write_now({{producer_ids_key, WireWriter::versioned().i64(first).take()}})
-      .result();
+  return metadata.write_now({{key, WireWriter::versioned().i64(first).take()}}).result();
 }
 
 std::optional<std::int64_t> ProducerIds::take() {
@@ -40,7 +38,7 @@ void ProducerIds::reserve(Done<Status> done) {
   if (waiting_.size() > 1) return;
   const std::int64_t end = end_ + producer_id_block;
   lock.unlock();
-  metadata_.write({{producer_ids_key, WireWriter::versioned().i64(end).take()}},
+  metadata_.write({{key, WireWriter::versioned().i64(end).take()}},
                   [this, end](const Status& status) {
                     Deferred after;
                     const std::lock_guard applying(mutex_);

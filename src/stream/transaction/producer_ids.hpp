@@ -10,10 +10,12 @@
 
 namespace varve::inline v0::stream {
 
-// Ids are reserved in blocks in the metadata table. Any thread.
+// Ids are reserved in blocks in a store: on a single node, the metadata table. Any thread.
 class ProducerIds {
  public:
-  explicit ProducerIds(Table& metadata) : metadata_(metadata) {}
+  static constexpr const char* key = "producer_ids";
+
+  explicit ProducerIds(Store& metadata) : metadata_(metadata) {}
 
   Result<void> load();
   // Before load(): no id below `first` is handed out.
@@ -24,7 +26,7 @@ class ProducerIds {
   void reserve(Done<Status> done);
 
  private:
-  Table& metadata_;
+  Store& metadata_;
   std::mutex mutex_;
   std::int64_t next_ = 0;
   std::int64_t end_ = 0;

@@ -10,6 +10,7 @@ namespace {
 
 constexpr std::size_t transactional_id_bytes_max = 4096;
 constexpr Millis transaction_retry{500};
+constexpr const char* coordinator_stopped = "the coordinator has stopped";
 
 TransactionDescription describe_record(const std::string& id, const TransactionRecord& record) {
   return {id,
@@ -101,12 +102,13 @@ void TransactionCoordinator::set_timer(Iterator entry, std::optional<Clock::time
   auto& timer = entry->second.timer;
   if (timer) context_.executor.cancel(*timer);
   timer.reset();
-  if (when) timer = context_.executor.at(*when, [this, id = entry->first] { on_timer(id); });
+  if (!when) return;
+  timer = context_.executor.at(*when, table_.guard([this, id = entry->first] { on_timer(id); }));
 }
 
 void TransactionCoordinator::on_timer(const std::string& id) {
   when_idle(id, [this](Iterator entry, Deferred& after) {
-    if (entry == entries_.end() || context_.closed) return;
+    if (entry == entries_.end() || table_.refusal() != Errc::none) return;
     Entry& state = entry->second;
     if (state.record.is_decided()) {
       state.busy = true;
@@ -125,7 +127,7 @@ void TransactionCoordinator::store(Iterator entry, TransactionRecord next, Done<
                                    Deferred& after) {
   entry->second.busy = true;
   next.update_ms = context_.now_ms();
-  Table::Changes changes{{entry->first, next.encode()}};
+  Store::Changes changes{{entry->first, next.encode()}};
   table_.enqueue(std::move(changes), [this, entry, next = std::move(next),
                                       done = std::move(done)](const Status& status) mutable {
     Deferred replies;
@@ -173,7 +175,8 @@ void TransactionCoordinator::write_markers(Iterator entry, Done<Errc> done) {
 
 void TransactionCoordinator::init(const InitProducerRequest& request,
                                   Done<InitProducerResult> done) {
-  if (context_.closed) return done({{Errc::coordinator_not_available, closed_status().message}});
+  if (const Errc error = table_.refusal(); error != Errc::none)
+    return done({{error, coordinator_stopped}});
   if (!request.transactional_id) return init_idempotent(done);
   if (Status status = check_init(request, context_.options.transactions); !status.ok())
     return done({std::move(status)});
@@ -198,6 +201,8 @@ void TransactionCoordinator::init_entry(Iterator entry, const InitProducerReques
     if (error == Errc::none) return init(request, done);
     done({{Errc::coordinator_not_available, "the transaction's state could not be stored"}});
   };
+  if (const Errc error = table_.refusal(); error != Errc::none)
+    return refuse(error, coordinator_stopped);
   const bool known = entry != entries_.end();
   if (!known && entries_.size() >= context_.options.transactions.ids_max)
     return refuse(Errc::policy_violation, "the broker has too many transactional ids");
@@ -232,10 +237,11 @@ void TransactionCoordinator::init_entry(Iterator entry, const InitProducerReques
 // Begins the transaction if necessary, and stores it after `edit`.
 void TransactionCoordinator::change(const TransactionRef& transaction,
                                     std::function<void(TransactionRecord&)> edit, Done<Errc> done) {
-  if (context_.closed) return done(Errc::coordinator_not_available);
   when_idle(transaction.transactional_id,
             [this, caller = transaction.producer, edit = std::move(edit), done = std::move(done)](
                 Iterator entry, Deferred& after) mutable {
+              if (const Errc refused = table_.refusal(); refused != Errc::none)
+                return after.reply(done, refused);
               if (entry == entries_.end())
                 return after.reply(done, Errc::invalid_producer_id_mapping);
               const TransactionRecord& record = entry->second.record;
@@ -278,10 +284,11 @@ void TransactionCoordinator::add_group(const TransactionRef& transaction, const 
 }
 
 void TransactionCoordinator::end(const TransactionRef& transaction, bool commit, Done<Errc> done) {
-  if (context_.closed) return done(Errc::coordinator_not_available);
   when_idle(transaction.transactional_id,
             [this, caller = transaction.producer, commit, done = std::move(done)](
                 Iterator entry, Deferred& after) mutable {
+              if (const Errc refused = table_.refusal(); refused != Errc::none)
+                return after.reply(done, refused);
               if (entry == entries_.end())
                 return after.reply(done, Errc::invalid_producer_id_mapping);
               const TransactionRecord& record = entry->second.record;

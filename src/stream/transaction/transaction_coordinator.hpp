@@ -11,7 +11,8 @@
 #include <vector>
 
 #include "stream/api/groups.hpp"
-#include "stream/base/table.hpp"
+#include "stream/base/context.hpp"
+#include "stream/base/store.hpp"
 #include "stream/transaction/producer_ids.hpp"
 #include "stream/transaction/transaction_record.hpp"
 
@@ -29,7 +30,7 @@ class TransactionCoordinator {
         end_offsets;
   };
 
-  TransactionCoordinator(Context& context, Table& table, ProducerIds& ids, Ports ports)
+  TransactionCoordinator(Context& context, Store& table, ProducerIds& ids, Ports ports)
       : context_(context), table_(table), ids_(ids), ports_(std::move(ports)) {}
 
   Result<void> load();
@@ -82,7 +83,7 @@ class TransactionCoordinator {
   void set_timer(Iterator entry, std::optional<Clock::time_point> when);
 
   Context& context_;
-  Table& table_;
+  Store& table_;
   ProducerIds& ids_;
   const Ports ports_;
 

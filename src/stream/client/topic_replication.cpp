@@ -1,0 +1,97 @@
+#include "stream/client/topic_replication.hpp"
+
+#include <algorithm>
+#include <limits>
+#include <map>
+#include <string>
+
+#include "stream/partition/topic_settings.hpp"
+#include "varve/detail/base/try.hpp"
+
+namespace varve::inline v0::stream {
+namespace {
+
+std::int32_t to_count(std::uint32_t value) {
+  constexpr std::uint32_t count_max = std::numeric_limits<std::int32_t>::max();
+  return static_cast<std::int32_t>(std::min(value, count_max));
+}
+
+// A partition that is moving has more replicas than its topic keeps.
+std::uint32_t replication_factor(const Service& service, const TopicMetadata& topic) {
+  std::size_t count = topic.partitions.empty() ? 1 : topic.partitions.front().replicas.size();
+  for (const Reassignment& move : service.reassignments()) {
+    if (move.partition.topic == topic.name && move.partition.partition == 0)
+      count = move.replicas.size() - move.removing.size();
+  }
+  return static_cast<std::uint32_t>(std::max<std::size_t>(count, 1));
+}
+
+}  // namespace
+
+std::optional<Quorum> parse_quorum(std::string_view name) {
+  std::string plain(name);
+  for (char& c : plain) {
+    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
+    if (c == '_') c = '-';
+  }
+  if (plain == "balanced") return Quorum::balanced;
+  if (plain == "write-optimized") return Quorum::write_optimized;
+  if (plain == "read-optimized") return Quorum::read_optimized;
+  return std::nullopt;
+}
+
+Result<TopicConfig> config_for(const TopicOptions& options, std::uint32_t replicas) {
+  TopicConfig config = to_config(options);
+  if (options.write_quorum != 0 && options.quorum != Quorum::balanced)
+    return Error(Errc::invalid_config, "give either a write quorum or a quorum preset, not both");
+  std::uint32_t quorum = options.write_quorum;
+  if (options.quorum == Quorum::write_optimized) quorum = std::max(replicas / 2, 1u);
+  if (options.quorum == Quorum::read_optimized) quorum = replicas;
+  if (quorum != 0) config.emplace("write.quorum", std::to_string(quorum));
+  return config;
+}
+
+Result<CreateTopicRequest> make_create_request(const Service& service, std::string_view name,
+                                               const TopicOptions& options) {
+  CreateTopicRequest request{std::string(name), to_count(options.partitions)};
+  std::uint32_t replicas = 1;
+  if (const ClusterViewPtr cluster = service.cluster()) {
+    const auto active = std::ranges::count(cluster->nodes, NodeState::active, &NodeInfo::state);
+    replicas = options.replicas != 0
+                   ? options.replicas
+                   : static_cast<std::uint32_t>(std::clamp<std::ptrdiff_t>(active, 1, 3));
+    const bool needs_count = options.quorum != Quorum::balanced;
+    if (needs_count && options.replicas == 0 && !cluster->ready)
+      return Error(Errc::leader_not_available, "this node has not joined its cluster yet");
+    if (needs_count || options.replicas != 0) request.replicas = to_count(replicas);
+  }
+  VARVE_TRY_ASSIGN(request.config, config_for(options, replicas));
+  return request;
+}
+
+TopicReplication describe_replication(const Service& service, const TopicMetadata& topic) {
+  TopicReplication all;
+  all.replicas = replication_factor(service, topic);
+  const auto settings = resolve_settings(topic.config, service.options(), all.replicas);
+  all.write_quorum = settings ? settings->write_quorum : all.replicas;
+  all.read_quorum = all.replicas - all.write_quorum + 1;
+
+  std::map<std::pair<std::int32_t, std::int32_t>, std::uint64_t> lags;
+  for (const ReplicaLag& one : service.replica_lag(topic))
+    if (one.records >= 0) lags[{one.partition, one.node}] = static_cast<std::uint64_t>(one.records);
+  std::int32_t index = 0;
+  for (const PartitionMetadata& partition : topic.partitions) {
+    PartitionReplicas& placed = all.partitions.emplace_back();
+    if (partition.leader >= 0) placed.leader = partition.leader;
+    for (const std::int32_t node : partition.replicas) {
+      ReplicaInfo replica{node, std::ranges::count(partition.in_sync, node) != 0};
+      if (const auto lag = lags.find({index, node}); lag != lags.end()) replica.lag = lag->second;
+      if (node == partition.leader) replica.lag = 0;
+      placed.replicas.push_back(replica);
+    }
+    ++index;
+  }
+  return all;
+}
+
+}  // namespace varve::inline v0::stream

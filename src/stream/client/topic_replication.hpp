@@ -1,0 +1,34 @@
+// Replicas and quorums of a topic, as the native, HTTP and gRPC interfaces present them.
+#pragma once
+
+#include <optional>
+#include <string_view>
+
+#include "stream/service.hpp"
+#include "varve/stream/types.hpp"
+
+namespace varve::inline v0::stream {
+
+// "balanced", "write-optimized" or "read-optimized"; also in upper case, and with '_'.
+VARVE_EXPORT std::optional<Quorum> parse_quorum(std::string_view name);
+
+// The request that creates a topic. Errors: Errc::invalid_config if the options contradict each
+// other.
+VARVE_EXPORT Result<CreateTopicRequest> make_create_request(const Service& service,
+                                                            std::string_view name,
+                                                            const TopicOptions& options);
+
+// The settings of a topic with `options` and that many replicas. Errors: the same.
+Result<TopicConfig> config_for(const TopicOptions& options, std::uint32_t replicas);
+
+// The topic as it is now, or `topic` if it has been deleted. Leaders change while a request waits.
+inline TopicPtr latest_metadata(const Service& service, const TopicPtr& topic) {
+  const TopicPtr now = service.topic(topic->id);
+  return now ? now : topic;
+}
+
+// Reads this node's metadata.
+VARVE_EXPORT TopicReplication describe_replication(const Service& service,
+                                                   const TopicMetadata& topic);
+
+}  // namespace varve::inline v0::stream
