@@ -8,7 +8,14 @@ if(NOT TARGET fmt::fmt)
 endif()
 
 set(sources
-    controller/placement.cpp)
+    controller/placement.cpp
+    routing/append_lanes.cpp
+    routing/calls.cpp
+    routing/peers.cpp
+    routing/request_server.cpp
+    routing/routed_fetch.cpp
+    routing/router.cpp
+    routing/routing_service.cpp)
 file(GLOB headers CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/include/varve/cluster/*.hpp")
 
 varve_add_component(

@@ -1,0 +1,77 @@
+// Peers: requests for partition leaders and for the coordinator, wherever they are.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "stream/base/context.hpp"
+#include "stream/coordinator/coordinator.hpp"
+#include "stream/service.hpp"
+
+namespace varve::inline v0::cluster {
+
+namespace routing {
+class Router;
+class RequestServer;
+}  // namespace routing
+
+// It finds nodes through `direct.cluster()` and `direct.topic()`, and serves other nodes from
+// `direct` and `coordinator`. The constructor only stores these references, so Peers can be a
+// member of the direct service. Any thread; no member blocks.
+//
+// `direct` must report Errc::not_leader_or_follower, Errc::leader_not_available and
+// Errc::not_enough_replicas only for batches that were not appended.
+class VARVE_EXPORT Peers {
+ public:
+  // The first byte of every request of Peers. Other users of the transport must use another one.
+  static constexpr std::byte tag{'R'};
+
+  struct Ports {
+    // raft::NodeControl::call.
+    std::function<void(std::string address, stream::Buffer request, stream::Millis timeout,
+                       std::function<void(Result<stream::Buffer>)> done)>
+        call{};
+    // Writes a marker to this node's replica; Errc::not_leader_or_follower if it has none.
+    std::function<void(const stream::TopicPartition&, stream::ProducerId, bool commit,
+                       std::int32_t coordinator_epoch, stream::Done<stream::Status>)>
+        write_marker{};
+    // How long a request is retried while its leader or the coordinator changes.
+    stream::Millis retry_time{30'000};
+  };
+
+  Peers(stream::Context& context, stream::Service& direct, stream::Coordinator& coordinator,
+        Ports ports);
+  Peers(const Peers&) = delete;
+  Peers& operator=(const Peers&) = delete;
+  ~Peers();
+
+  // Fails all requests that wait for another node or for a retry, and all later ones. Call it
+  // before the executor stops.
+  void close();
+
+  // Serves a request that begins with `tag`. Only pass requests of nodes, not those of call_node().
+  // It only posts, so it may be called on the transport's thread.
+  void receive(stream::Buffer request, std::function<void(stream::Buffer)> reply);
+
+  // For Coordinator::Ports. Succeeds if the topic has been deleted.
+  void write_marker(const stream::TopicPartition& partition, stream::ProducerId producer,
+                    bool commit, std::int32_t coordinator_epoch, stream::Done<stream::Status> done);
+
+  // For PartitionPorts (confirm_transaction, confirm_marker_owed). They are retried for a few
+  // seconds, then fail with Errc::coordinator_not_available.
+  void check_transaction(stream::ProducerId producer, const stream::TopicPartition& partition,
+                         stream::Done<stream::Errc> done);
+  void owes_marker(std::int64_t producer_id, const stream::TopicPartition& partition,
+                   stream::Done<Result<bool>> done);
+
+  routing::Router& router() { return *router_; }
+
+ private:
+  const std::shared_ptr<routing::RequestServer> server_;
+  const std::shared_ptr<routing::Router> router_;
+};
+
+}  // namespace varve::inline v0::cluster
