@@ -18,6 +18,7 @@ set(sources
     format/batch.cpp
     format/stored_batch.cpp
     records.cpp
+    partition/append_queue.cpp
     partition/fetch.cpp
     partition/local_partition.cpp
     partition/local_partition_open.cpp
@@ -26,6 +27,9 @@ set(sources
     partition/partition_reader.cpp
     partition/producer_snapshots.cpp
     partition/producer_state.cpp
+    partition/replicated_partition.cpp
+    partition/replicated_partition_append.cpp
+    partition/replicated_partition_replay.cpp
     partition/topic_settings.cpp
     group/consumer_protocol.cpp
     group/group.cpp

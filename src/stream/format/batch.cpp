@@ -124,9 +124,10 @@ Result<Buffer> assemble_batch(BatchHeader header, Bytes records, const Compressi
   return batch;
 }
 
-Buffer make_marker(ProducerId producer, bool commit, std::int64_t now_ms) {
+Buffer make_marker(ProducerId producer, bool commit, std::int64_t now_ms,
+                   std::int32_t coordinator_epoch) {
   const std::string key = WireWriter().i16(0).i16(commit ? 1 : 0).take();
-  const std::string value = WireWriter().i16(0).i32(0).take();  // version, coordinator epoch
+  const std::string value = WireWriter().i16(0).i32(coordinator_epoch).take();  // after a version
   BatchBuilder builder;
   builder.add({bytes(key), bytes(value)}, Timestamp(Millis(now_ms)));
   Buffer batch = *builder.finish({.producer = producer, .transactional = true});
@@ -136,12 +137,19 @@ Buffer make_marker(ProducerId producer, bool commit, std::int64_t now_ms) {
   return batch;
 }
 
-std::optional<bool> marker_commits(Bytes batch, const BatchHeader& header) noexcept {
+std::optional<Marker> parse_marker(Bytes batch, const BatchHeader& header) noexcept {
   Bytes records = batch.subspan(BatchHeader::bytes);
   RawRecord record;
   if (!header.control() || !take_record(records, record) || !record.key || record.key->size() < 4)
     return std::nullopt;
-  return load_be<std::int16_t>(record.key->data() + 2) == 1;
+  const bool has_epoch = record.value && record.value->size() >= 6;
+  return Marker{load_be<std::int16_t>(record.key->data() + 2) == 1,
+                has_epoch ? load_be<std::int32_t>(record.value->data() + 2) : 0};
+}
+
+std::optional<bool> marker_commits(Bytes batch, const BatchHeader& header) noexcept {
+  const auto marker = parse_marker(batch, header);
+  return marker ? std::optional(marker->commit) : std::nullopt;
 }
 
 }  // namespace varve::inline v0::stream

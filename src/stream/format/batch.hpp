@@ -75,8 +75,15 @@ Result<Bytes> batch_records(Bytes batch, const BatchHeader& header, std::size_t 
 // A sealed batch of `header` and the encoded `records`, compressed as `compression` says.
 Result<Buffer> assemble_batch(BatchHeader header, Bytes records, const Compression& compression);
 
-// A control batch that ends a transaction, and whether one commits.
-Buffer make_marker(ProducerId producer, bool commit, std::int64_t now_ms);
+struct Marker {
+  bool commit = false;
+  std::int32_t coordinator_epoch = 0;
+};
+
+// A control batch that ends a transaction, what one says, and whether one commits.
+Buffer make_marker(ProducerId producer, bool commit, std::int64_t now_ms,
+                   std::int32_t coordinator_epoch = 0);
+std::optional<Marker> parse_marker(Bytes batch, const BatchHeader& header) noexcept;
 std::optional<bool> marker_commits(Bytes batch, const BatchHeader& header) noexcept;
 
 struct RawRecord {

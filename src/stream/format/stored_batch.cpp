@@ -247,12 +247,13 @@ Result<StoredBatch> accept_batch(Bytes batch, const BatchRules& rules, std::int6
   return stored;
 }
 
-StoredBatch make_stored_marker(ProducerId producer, bool commit, std::int64_t now_ms) {
+StoredBatch make_stored_marker(ProducerId producer, bool commit, std::int64_t now_ms,
+                               std::int32_t coordinator_epoch) {
   const Header header = marker_as_header(commit);
   const Record record{.headers = {&header, 1}};
   const std::uint64_t size = native_body_size({&record, 1}, Timestamp(Millis(now_ms)));
-  return store_batch(make_marker(producer, commit, now_ms), static_cast<std::uint32_t>(size),
-                     now_ms);
+  return store_batch(make_marker(producer, commit, now_ms, coordinator_epoch),
+                     static_cast<std::uint32_t>(size), now_ms);
 }
 
 std::optional<StoredView> view_stored(const BatchView& view) noexcept {

@@ -45,7 +45,8 @@ struct StoredBatch {
 Result<StoredBatch> accept_batch(Bytes batch, const BatchRules& rules, std::int64_t now_ms,
                                  std::vector<RecordError>& record_errors);
 
-StoredBatch make_stored_marker(ProducerId producer, bool commit, std::int64_t now_ms);
+StoredBatch make_stored_marker(ProducerId producer, bool commit, std::int64_t now_ms,
+                               std::int32_t coordinator_epoch = 0);
 
 // The RecordBatch in a stored batch, and its header with the offset that the log gave it.
 struct StoredView {

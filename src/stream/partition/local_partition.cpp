@@ -63,7 +63,7 @@ Result<void> LocalPartition::append(StoredBatch& batch, std::optional<bool> mark
     return stored;
   }
   if (marker_commit)
-    producers_.add_marker(batch.header, *marker_commit, batch.base_time_ms);
+    producers_.add_marker(batch.header, {*marker_commit}, batch.base_time_ms);
   else
     producers_.add_batch(batch.header, batch.base_time_ms);
   end_ = batch.header.end_offset();

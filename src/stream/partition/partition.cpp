@@ -8,6 +8,7 @@
 
 #include "stream/partition/local_partition.hpp"
 #include "stream/partition/producer_snapshots.hpp"
+#include "stream/partition/replicated_partition.hpp"
 #include "varve/compress/codecs.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/stream/codec.hpp"
@@ -17,8 +18,13 @@ namespace varve::inline v0::stream {
 std::shared_ptr<Partition> make_partition(Context& context, const PartitionPorts& ports,
                                           TopicPartition id, const Uuid& topic_id,
                                           std::shared_ptr<const TopicSettings> settings) {
-  return std::make_shared<LocalPartition>(context, ports, std::move(id), topic_id,
-                                          std::move(settings));
+  if (!ports.replicate)
+    return std::make_shared<LocalPartition>(context, ports, std::move(id), topic_id,
+                                            std::move(settings));
+  auto replica = std::make_shared<ReplicatedPartition>(context, ports, std::move(id), topic_id,
+                                                       std::move(settings));
+  replica->start();
+  return replica;
 }
 
 Result<void> erase_partition(Volume& volume, const TopicPartition& id, const Uuid& topic_id) {

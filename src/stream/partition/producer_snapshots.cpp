@@ -20,14 +20,8 @@ Result<std::string> read_snapshot(Volume& volume, const std::string& name) {
 
 Result<void> replay_producers(const PartitionLog& log, std::int64_t from, ProducerState& state) {
   const auto visit = [&](const BatchView& view) -> Result<bool> {
-    const std::int64_t time = view.append_time.time_since_epoch().count();
-    const auto stored = view_stored(view);
-    if (!stored)
-      state.reset_sequences();
-    else if (const auto commit = marker_commits(stored->batch, stored->header))
-      state.add_marker(stored->header, *commit, time);
-    else
-      state.add_batch(stored->header, time);
+    replay_batch(state, view, from, ProducerState::local_window);
+    from = static_cast<std::int64_t>(view.offsets.end.value);
     return true;
   };
   while (from < log.end_offset()) {
@@ -43,9 +37,24 @@ Result<void> replay_producers(const PartitionLog& log, std::int64_t from, Produc
 
 }  // namespace
 
-Result<RecoveredProducers> recover_producers(Volume& volume, const std::string& name,
-                                             const PartitionLog& log) {
+bool replay_batch(ProducerState& state, const BatchView& view, std::int64_t end,
+                  std::size_t window) {
+  const auto stored = view_stored(view);
+  const bool whole = stored && stored->header.base_offset <= end;
+  if (!whole) state.reset_sequences();
+  if (!stored) return false;
+  const std::int64_t time = view.append_time.time_since_epoch().count();
+  if (const auto marker = parse_marker(stored->batch, stored->header))
+    state.add_marker(stored->header, *marker, time);
+  else
+    state.add_batch(stored->header, time, window);
+  return whole;
+}
+
+Result<RecoveredProducers> load_producer_snapshot(Volume& volume, const std::string& name,
+                                                  const PartitionLog& log) {
   RecoveredProducers recovered{{}, log.start_offset()};
+  if (recovered.snapshot_offset > 0) recovered.state.reset_sequences();
   const auto snapshot = read_snapshot(volume, name);
   std::int64_t offset = 0;
   auto state = snapshot ? ProducerState::decode(*snapshot, offset) : std::nullopt;
@@ -56,6 +65,12 @@ Result<RecoveredProducers> recover_producers(Volume& volume, const std::string& 
     // It would look valid once the log has grown to its offset.
     VARVE_TRY(remove_producer_snapshot(volume, name));
   }
+  return recovered;
+}
+
+Result<RecoveredProducers> recover_producers(Volume& volume, const std::string& name,
+                                             const PartitionLog& log) {
+  VARVE_TRY_ASSIGN(RecoveredProducers recovered, load_producer_snapshot(volume, name, log));
   VARVE_TRY(replay_producers(log, recovered.snapshot_offset, recovered.state));
   return recovered;
 }

@@ -16,8 +16,17 @@ struct RecoveredProducers {
   std::int64_t known_end = 0;  // the log had reached this offset; above its end, records are lost
 };
 
-// Loads the snapshot named `name` and replays the batches after it. A snapshot is only a cache: if
-// it is missing, damaged or outside the log, all of the log is replayed.
+// Loads the snapshot named `name`. A snapshot is only a cache: if it is missing, damaged or outside
+// the log, the result is the empty state at the log's start.
+Result<RecoveredProducers> load_producer_snapshot(Volume& volume, const std::string& name,
+                                                  const PartitionLog& log);
+
+// Applies the next batch of the log to `state`, which has seen the offsets below `end`. Returns
+// false if compaction has removed or rewritten batches, so that their producers are unknown.
+bool replay_batch(ProducerState& state, const BatchView& view, std::int64_t end,
+                  std::size_t window);
+
+// Loads the snapshot and replays the batches after it.
 Result<RecoveredProducers> recover_producers(Volume& volume, const std::string& name,
                                              const PartitionLog& log);
 

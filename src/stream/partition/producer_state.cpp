@@ -10,7 +10,7 @@
 namespace varve::inline v0::stream {
 namespace {
 
-constexpr std::size_t batches_remembered = 5;
+constexpr std::int32_t sequence_unknown = -2;
 
 // Sequences wrap to 0 after the greatest 32-bit signed number.
 std::int32_t sequence_after(std::int32_t sequence, std::int32_t count) {
@@ -33,7 +33,8 @@ ProducerState::Verdict ProducerState::check(const BatchHeader& batch) const {
     if (same_epoch && known.first_sequence == batch.base_sequence && known.count == batch.count)
       return {{}, known.base_offset};
   }
-  const std::int32_t expected = same_epoch ? entry.next_sequence : 0;
+  const std::int32_t expected =
+      same_epoch || entry.next_sequence == sequence_unknown ? entry.next_sequence : 0;
   if (expected >= 0 && batch.base_sequence != expected) {
     return {{Errc::out_of_order_sequence_number,
              fmt::format("producer {} sent sequence {}, but {} is next", batch.producer.id,
@@ -42,6 +43,20 @@ ProducerState::Verdict ProducerState::check(const BatchHeader& batch) const {
   if (entry.transaction_first_offset >= 0 && !batch.transactional())
     return {{Errc::invalid_txn_state, "a write outside the producer's open transaction"}};
   return {};
+}
+
+Status ProducerState::check_marker(ProducerId producer, std::int32_t coordinator_epoch) const {
+  const auto found = producers_.find(producer.id);
+  if (found == producers_.end()) return {};
+  const Entry& entry = found->second;
+  if (coordinator_epoch < entry.coordinator_epoch) {
+    return {Errc::transaction_coordinator_fenced,
+            fmt::format("the coordinator's epoch is {}, not {}", entry.coordinator_epoch,
+                        coordinator_epoch)};
+  }
+  if (producer.epoch >= entry.epoch) return {};
+  return {Errc::invalid_producer_epoch, fmt::format("producer {} has epoch {}, not {}", producer.id,
+                                                    entry.epoch, producer.epoch)};
 }
 
 ProducerState::Entry& ProducerState::entry_at_epoch(ProducerId producer, std::int64_t now_ms) {
@@ -55,10 +70,10 @@ ProducerState::Entry& ProducerState::entry_at_epoch(ProducerId producer, std::in
   return entry;
 }
 
-void ProducerState::add_batch(const BatchHeader& batch, std::int64_t now_ms) {
+void ProducerState::add_batch(const BatchHeader& batch, std::int64_t now_ms, std::size_t window) {
   if (batch.producer.id < 0) return;
   Entry& entry = entry_at_epoch(batch.producer, now_ms);
-  if (entry.batches.size() == batches_remembered) entry.batches.erase(entry.batches.begin());
+  if (entry.batches.size() >= window) entry.batches.erase(entry.batches.begin());
   entry.batches.push_back({batch.base_sequence, batch.count, batch.base_offset});
   entry.next_sequence = sequence_after(batch.base_sequence, batch.count);
   if (batch.transactional() && entry.transaction_first_offset < 0) {
@@ -67,14 +82,15 @@ void ProducerState::add_batch(const BatchHeader& batch, std::int64_t now_ms) {
   }
 }
 
-void ProducerState::add_marker(const BatchHeader& marker, bool commit, std::int64_t now_ms) {
-  Entry& entry = entry_at_epoch(marker.producer, now_ms);
+void ProducerState::add_marker(const BatchHeader& header, Marker marker, std::int64_t now_ms) {
+  Entry& entry = entry_at_epoch(header.producer, now_ms);
+  entry.coordinator_epoch = std::max(entry.coordinator_epoch, marker.coordinator_epoch);
   const std::int64_t first = std::exchange(entry.transaction_first_offset, -1);
   if (first < 0) return;
   open_.erase(first);
-  if (commit) return;
+  if (marker.commit) return;
   aborted_.push_back(
-      {{marker.producer.id, first}, marker.base_offset, stable_offset(marker.base_offset + 1)});
+      {{header.producer.id, first}, header.base_offset, stable_offset(header.base_offset + 1)});
 }
 
 void ProducerState::add_failure(const BatchHeader& batch, std::int64_t now_ms) {
@@ -83,7 +99,30 @@ void ProducerState::add_failure(const BatchHeader& batch, std::int64_t now_ms) {
 }
 
 void ProducerState::reset_sequences() {
-  for (auto& [id, entry] : producers_) entry.next_sequence = -1;
+  for (auto& [id, entry] : producers_) entry.next_sequence = sequence_unknown;
+  partial_ = true;
+}
+
+// Transactions are left as they are: they depend on where this replica's log begins.
+void ProducerState::complete_from(const ProducerState& other, std::int64_t offset) {
+  for (const auto& [id, theirs] : other.producers_) {
+    Entry& own = producers_[id];
+    own.coordinator_epoch = std::max(own.coordinator_epoch, theirs.coordinator_epoch);
+    own.last_write_ms = std::max(own.last_write_ms, theirs.last_write_ms);
+    if (own.epoch > theirs.epoch) continue;
+    std::erase_if(own.batches, [&](const Batch& batch) { return batch.base_offset < offset; });
+    if (own.batches.empty()) own.next_sequence = theirs.next_sequence;
+    own.epoch = theirs.epoch;
+    own.batches.insert(own.batches.begin(), theirs.batches.begin(), theirs.batches.end());
+    if (own.batches.size() > replica_window)
+      own.batches.erase(own.batches.begin(), own.batches.end() - std::ptrdiff_t{replica_window});
+  }
+  partial_ = false;
+}
+
+void ProducerState::copy_producer(const ProducerState& from, std::int64_t producer_id) {
+  const auto found = from.producers_.find(producer_id);
+  if (found != from.producers_.end()) producers_.try_emplace(producer_id, found->second);
 }
 
 void ProducerState::expire(std::int64_t idle_since_ms, std::int64_t log_start) {
@@ -116,16 +155,32 @@ bool ProducerState::is_aborted(std::int64_t producer_id, std::int64_t offset) co
                      [&](const AbortedTransaction& one) { return one.producer_id == producer_id; });
 }
 
+std::optional<ProducerDescription> ProducerState::describe(std::int64_t producer_id) const {
+  const auto found = producers_.find(producer_id);
+  if (found == producers_.end()) return std::nullopt;
+  const Entry& entry = found->second;
+  const std::int32_t last =
+      entry.batches.empty()
+          ? -1
+          : sequence_after(entry.batches.back().first_sequence, entry.batches.back().count - 1);
+  return ProducerDescription{{producer_id, entry.epoch},
+                             last,
+                             entry.last_write_ms,
+                             entry.coordinator_epoch,
+                             entry.transaction_first_offset};
+}
+
 std::vector<ProducerDescription> ProducerState::describe() const {
   std::vector<ProducerDescription> all;
-  for (const auto& [id, entry] : producers_) {
-    const std::int32_t last =
-        entry.batches.empty()
-            ? -1
-            : sequence_after(entry.batches.back().first_sequence, entry.batches.back().count - 1);
-    all.push_back(
-        {{id, entry.epoch}, last, entry.last_write_ms, 0, entry.transaction_first_offset});
-  }
+  for (const auto& [id, entry] : producers_)
+    if (const auto one = describe(id)) all.push_back(*one);
+  return all;
+}
+
+std::vector<ProducerDescription> ProducerState::open_transactions() const {
+  std::vector<ProducerDescription> all;
+  for (const auto& [first_offset, id] : open_)
+    if (const auto one = describe(id)) all.push_back(*one);
   return all;
 }
 
@@ -142,6 +197,11 @@ std::string ProducerState::encode(std::int64_t end_offset) const {
   for (const Aborted& one : aborted_) {
     out.i64(one.transaction.producer_id).i64(one.transaction.first_offset);
     out.i64(one.marker_offset).i64(one.stable_offset);
+  }
+  const auto has_coordinator = [](const auto& item) { return item.second.coordinator_epoch != 0; };
+  if (partial_ || std::any_of(producers_.begin(), producers_.end(), has_coordinator)) {
+    out.flag(partial_);
+    for (const auto& [id, entry] : producers_) out.i32(entry.coordinator_epoch);
   }
   const std::string body = out.take();
   return body + WireWriter().i64(static_cast<std::int64_t>(detail::checksum(bytes(body)))).take();
@@ -165,6 +225,10 @@ std::optional<ProducerState> ProducerState::decode(std::string_view snapshot,
   }
   for (std::size_t left = in.count(); left > 0 && in.ok(); --left)
     state.aborted_.push_back({{in.i64(), in.i64()}, in.i64(), in.i64()});
+  if (!in.done()) {
+    state.partial_ = in.flag();
+    for (auto& [id, entry] : state.producers_) entry.coordinator_epoch = in.i32();
+  }
   if (!in.done()) return std::nullopt;
   return state;
 }

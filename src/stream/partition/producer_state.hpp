@@ -17,6 +17,11 @@ namespace varve::inline v0::stream {
 // It is a function of the batch headers in the log, so it can be rebuilt from them.
 class ProducerState {
  public:
+  // How many batches of a producer are recognized as duplicates. Kafka clients have five in flight,
+  // and a node that forwards batches to the leader has more.
+  static constexpr std::size_t local_window = 5;
+  static constexpr std::size_t replica_window = 32;
+
   struct Verdict {
     Status status{};
     std::optional<std::int64_t> duplicate_of{};  // the base offset of the original
@@ -24,16 +29,26 @@ class ProducerState {
 
   // Whether a client's batch may be appended.
   Verdict check(const BatchHeader& batch) const;
+  // Errors: Errc::invalid_producer_epoch, Errc::transaction_coordinator_fenced.
+  Status check_marker(ProducerId producer, std::int32_t coordinator_epoch) const;
 
   // Records a batch or a transaction marker that is in the log at its base offset.
-  void add_batch(const BatchHeader& batch, std::int64_t now_ms);
-  void add_marker(const BatchHeader& marker, bool commit, std::int64_t now_ms);
+  void add_batch(const BatchHeader& batch, std::int64_t now_ms, std::size_t window = local_window);
+  void add_marker(const BatchHeader& header, Marker marker, std::int64_t now_ms);
 
   // A valid batch could not be stored. The producer's later batches must wait for its retry.
   void add_failure(const BatchHeader& batch, std::int64_t now_ms);
 
   // For a replay that meets damage, or batches that lost their header in compaction.
   void reset_sequences();
+  // Whether that has happened, so that some duplicates would not be recognized.
+  bool is_partial() const { return partial_; }
+  // Takes the sequences from the state of another replica at `offset`. This state must have seen
+  // all batches from there to its own end.
+  void complete_from(const ProducerState& other, std::int64_t offset);
+
+  // Copies what `from` knows of a producer, unless this state knows the producer.
+  void copy_producer(const ProducerState& from, std::int64_t producer_id);
 
   // Deletes producers without a write since `idle_since_ms`, and transactions that ended before
   // `log_start`.
@@ -47,6 +62,8 @@ class ProducerState {
   bool is_aborted(std::int64_t producer_id, std::int64_t offset) const;
 
   std::vector<ProducerDescription> describe() const;
+  std::optional<ProducerDescription> describe(std::int64_t producer_id) const;
+  std::vector<ProducerDescription> open_transactions() const;  // the oldest first
 
   // A snapshot of the state after all batches below `end_offset`, with a checksum.
   std::string encode(std::int64_t end_offset) const;
@@ -60,10 +77,11 @@ class ProducerState {
   };
   struct Entry {
     std::int16_t epoch = -1;
-    std::int32_t next_sequence = -1;  // -1: any
+    std::int32_t next_sequence = -1;  // -1: any; -2: any, also in a later epoch
     std::int64_t last_write_ms = 0;
     std::int64_t transaction_first_offset = -1;
-    std::vector<Batch> batches{};  // the latest five
+    std::vector<Batch> batches{};  // the latest ones
+    std::int32_t coordinator_epoch = 0;
   };
   struct Aborted {
     AbortedTransaction transaction{};
@@ -76,6 +94,7 @@ class ProducerState {
   std::map<std::int64_t, Entry> producers_;
   std::map<std::int64_t, std::int64_t> open_;  // first offset -> producer id
   std::deque<Aborted> aborted_;                // ordered by marker offset
+  bool partial_ = false;
 };
 
 }  // namespace varve::inline v0::stream

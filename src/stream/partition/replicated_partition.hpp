@@ -1,0 +1,141 @@
+// ReplicatedPartition: one replica of a partition. See docs/internals/replicated-partition.md.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "stream/partition/append_queue.hpp"
+#include "stream/partition/partition.hpp"
+
+namespace varve::inline v0::stream {
+
+// Its state is derived from committed batches only, so nothing is ever rolled back. A leader has
+// one compare-and-append in flight, which fails unless the log ends where that state does.
+class ReplicatedPartition final : public Partition {
+ public:
+  ReplicatedPartition(Context& context, const PartitionPorts& ports, TopicPartition id,
+                      const Uuid& topic_id, std::shared_ptr<const TopicSettings> settings)
+      : Partition(context, ports, std::move(id), topic_id, std::move(settings)) {}
+
+  // Begins to open the log.
+  void start();
+
+  void produce(ProduceRequest request, Done<ProduceResult> done) override;
+  void write_marker(ProducerId producer, bool commit, std::int32_t coordinator_epoch,
+                    Done<Status> done) override;
+  void delete_records(std::int64_t offset, Done<OffsetResult> done) override;
+  void configure(std::shared_ptr<const TopicSettings> settings, Done<Status> done) override;
+  void settle(Done<Status> done) override;
+  void close(Status reason, Done<Status> done) override;
+  bool is_unsettled(std::int64_t offset, bool impatient) const override;
+  void set_start_offset(std::int64_t offset) override;
+  ReplicaStatus replica_status() const override;
+
+ private:
+  using Self = ReplicatedPartition;
+  class Rolls;
+
+  // Whether a leader may submit.
+  enum class Writes : std::uint8_t {
+    open,
+    held,     // after an error, until the whole log is committed and applied
+    refused,  // the same, but the write quorum is missing
+  };
+
+  // Producer state of the leader, for a replica that has not seen all batches.
+  struct Donation {
+    ProducerState state{};
+    std::int64_t offset = 0;
+  };
+
+  std::shared_ptr<Self> shared() { return std::static_pointer_cast<Self>(shared_from_this()); }
+
+  // Runs `work` on the strand. If it runs out of memory, the replica is reopened.
+  static void post(std::shared_ptr<Self> self, std::function<void(Self&)> work);
+  void post_after(Millis delay, std::function<void(Self&)> work);
+  // A callback for any thread that passes its argument to `work` on the strand, unless the replica
+  // has been closed or reopened.
+  template <class T>
+  std::function<void(const T&)> while_open(std::function<void(Self&, const T&)> work) {
+    return [weak = std::weak_ptr(shared()), opening = opening_, work](const T& value) {
+      post(weak.lock(), [opening, work, value](Self& self) {
+        if (self.opening_ == opening) work(self, value);
+      });
+    };
+  }
+
+  // All that follows runs on the strand.
+
+  // Opening and leadership (replicated_partition.cpp).
+  void open();
+  Result<void> load();
+  Result<void> apply_settings();
+  void go_offline(const Error& error);
+  Result<void> shut_down(const Status& reason);
+  void on_changed(const Replication& state);
+  void stop_serving(const Status& reason);
+  void request_barrier();
+  void on_barrier(const Result<Offset>& result);
+  void serve();
+  void report();
+
+  // Committed batches (replicated_partition_replay.cpp).
+  void catch_up();
+  Result<void> replay(std::int64_t until);
+  void skip_to(std::int64_t offset);
+  void on_replay_error(const Error& error);
+  void after_apply();
+  void store_snapshot();
+  void trim(Millis retry_after);
+  void request_donation();
+  void use_donation();
+
+  // Writes (replicated_partition_append.cpp).
+  void enqueue(QueuedAppend request);
+  void refuse(QueuedAppend& request, Status status);
+  void submit_next();
+  void start_round(const std::shared_ptr<AppendRound>& round);
+  void complete_round(AppendRound& round);
+  void fail_round(AppendRound& round, const Error& error);
+  void await_whole_log();
+  void watch_transactions();
+  void check_orphans();
+
+  std::shared_ptr<Replicator> replicator_;
+  std::optional<Pin> pin_;  // keeps retention below the last stable offset
+  std::uint64_t opening_ = 0;
+  bool offline_ = false;
+  bool closed_ = false;
+
+  std::uint64_t leadership_ = 0;          // changes whenever this replica stops serving
+  std::optional<std::int64_t> serve_at_;  // the first barrier's offset, until it is applied
+  std::vector<Done<Status>> settling_;    // for the next barrier
+  bool barrier_running_ = false;
+
+  std::atomic<bool> catch_up_due_{false};
+  std::int64_t sealed_end_ = 0;  // a snapshot is due once it is applied
+  std::int64_t skipped_to_ = 0;  // the last offset before which batches were missing
+  std::optional<Donation> donation_;
+  bool donation_requested_ = false;
+  bool replay_failing_ = false;
+  bool trimming_ = false;
+
+  AppendQueue queue_;
+  Writes writes_ = Writes::open;
+  bool submit_posted_ = false;
+  bool round_running_ = false;
+  bool awaiting_log_ = false;
+  bool watching_transactions_ = false;
+  std::int64_t orphans_below_ = 0;  // transactions that began below it are old enough to check
+
+  // Under the lock. Only the strand changes them.
+  Replication replication_;
+  bool leads_ = false;  // it serves once `status_` is success
+  bool damaged_ = false;
+};
+
+}  // namespace varve::inline v0::stream

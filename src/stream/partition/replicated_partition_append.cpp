@@ -1,0 +1,227 @@
+// The leader's write path.
+#include <algorithm>
+#include <utility>
+
+#include <fmt/core.h>
+
+#include "stream/partition/replicated_partition.hpp"
+
+namespace varve::inline v0::stream {
+namespace {
+
+constexpr Millis submit_retry{10};
+constexpr Millis orphan_interval_max{10'000};
+
+// For an error after which nothing was appended.
+Status submit_refusal(const Error& error) {
+  if (error == varve::Errc::batch_too_large) return {Errc::message_too_large, error.context()};
+  if (error == varve::Errc::not_leader || error == varve::Errc::closed)
+    return {Errc::not_leader_or_follower, error.message()};
+  return to_status(error);
+}
+
+Status quorum_missing(std::uint32_t quorum) {
+  return {Errc::not_enough_replicas,
+          fmt::format("fewer than {} replicas are storing records; restore or replace the others, "
+                      "or lower write.quorum and min.insync.replicas",
+                      quorum)};
+}
+
+}  // namespace
+
+void ReplicatedPartition::produce(ProduceRequest request, Done<ProduceResult> done) {
+  post(shared(), [request = std::move(request), done = std::move(done)](Self& self) mutable {
+    ProduceResult refused{self.status_};
+    std::optional<StoredBatch> batch;
+    if (self.leads_ && !detail::guarded([&] { batch = self.accept(request, refused); }))
+      refused = {{Errc::storage_error, "out of memory"}};
+    request.owner.reset();
+    if (batch) return self.enqueue({*std::move(batch), std::move(done)});
+    ++self.context_.counters.batches_refused;
+    done(std::move(refused));
+  });
+}
+
+void ReplicatedPartition::write_marker(ProducerId producer, bool commit,
+                                       std::int32_t coordinator_epoch, Done<Status> done) {
+  post(shared(),
+       [producer, marker = Marker{commit, coordinator_epoch}, done = std::move(done)](Self& self) {
+         if (!self.leads_) return done(self.status_);
+         // With a newer producer epoch in the log the transaction has ended, and no retry would help.
+         const auto reply = [done](ProduceResult result) {
+           done(result.status.code == Errc::invalid_producer_epoch ? Status()
+                                                                   : std::move(result.status));
+         };
+         self.enqueue({make_stored_marker(producer, marker.commit, self.context_.now_ms(),
+                                          marker.coordinator_epoch),
+                       reply, marker});
+       });
+}
+
+void ReplicatedPartition::enqueue(QueuedAppend request) {
+  if (writes_ == Writes::refused) return refuse(request, quorum_missing(settings_->write_quorum));
+  queue_.add(std::move(request));
+  // Behind the requests that are already on the strand, so that they go along.
+  if (round_running_ || std::exchange(submit_posted_, true)) return;
+  post(shared(), [](Self& self) {
+    self.submit_posted_ = false;
+    self.submit_next();
+  });
+}
+
+void ReplicatedPartition::refuse(QueuedAppend& request, Status status) {
+  if (!request.marker) ++context_.counters.batches_refused;
+  request.done({std::move(status)});
+}
+
+void ReplicatedPartition::submit_next() {
+  if (!status_.ok() || round_running_) return;
+  if (writes_ != Writes::open) return await_whole_log();
+  if (queue_.empty()) return;
+  std::vector<Confirmation> ask;
+  auto round = std::make_shared<AppendRound>(queue_.take(producers_, end_, leader_epoch_, ask));
+  for (const Confirmation& one : ask) {
+    ports_.confirm_transaction(one.producer, id_,
+                               while_open<Errc>([one](Self& self, const Errc& result) {
+                                 self.queue_.confirm(one, result);
+                                 self.submit_next();
+                               }));
+  }
+  if (!round->requests.empty()) start_round(round);
+}
+
+// Duplicates wait for the write quorum like their originals. Refusals wait too, because those of a
+// deposed leader could be wrong, and clients do not retry them.
+void ReplicatedPartition::start_round(const std::shared_ptr<AppendRound>& round) {
+  std::vector<EncodedBatch> batches;
+  bool has_duplicates = false;
+  for (const QueuedAppend& request : round->requests) {
+    if (request.is_appended()) batches.push_back(request.batch.encoded());
+    has_duplicates = has_duplicates || request.verdict.duplicate_of;
+  }
+  const auto finish = [owner = shared(), round](const auto& result) {
+    post(owner, [round, outcome = result ? Result<void>() : result.error()](Self& self) {
+      self.round_running_ = false;
+      outcome ? self.complete_round(*round) : self.fail_round(*round, outcome.error());
+      self.submit_next();
+    });
+  };
+  const Offset end{static_cast<std::uint64_t>(end_)};
+  round_running_ = true;
+  Result<void> started = Error(std::make_error_code(std::errc::not_enough_memory));
+  (void)detail::guarded([&] {
+    if (!batches.empty()) {
+      started = log_->local()->submit(batches, end, Ack::quorum, finish);
+      return;
+    }
+    has_duplicates ? replicator_->await_write_quorum(end, finish)
+                   : replicator_->submit_barrier(finish);
+    started = {};
+  });
+  if (!started) finish(started);
+}
+
+void ReplicatedPartition::complete_round(AppendRound& round) {
+  // Otherwise this replica was deposed meanwhile, and replays the batches from the log.
+  if (status_.ok() && end_ == round.base_offset) {
+    const std::lock_guard lock(mutex_);
+    for (const QueuedAppend& request : round.requests) {
+      if (!request.is_appended()) continue;
+      apply_append(producers_, request);
+      end_ = high_watermark_ = request.batch.header.end_offset();
+    }
+  } else {
+    catch_up();
+  }
+  ++context_.counters.flushes;
+  for (QueuedAppend& request : round.requests) {
+    const BatchHeader& header = request.batch.header;
+    if (!request.verdict.status.ok()) {
+      refuse(request, request.verdict.status);
+      continue;
+    }
+    if (request.verdict.duplicate_of)
+      ++context_.counters.batches_duplicate;
+    else if (!request.marker)
+      count_append(header);
+    request.done(produced(header, request.verdict.duplicate_of.value_or(header.base_offset)));
+  }
+  after_apply();
+}
+
+void ReplicatedPartition::fail_round(AppendRound& round, const Error& error) {
+  const bool unknown = error == varve::Errc::indeterminate;
+  const bool conflict = error.code() == std::errc::resource_unavailable_try_again;
+  if (status_.ok()) writes_ = unknown ? Writes::refused : Writes::held;
+  queue_.expect_retries();
+  if (conflict && leads_) return queue_.put_back(std::move(round));
+  if (error == varve::Errc::no_space) ++context_.counters.storage_errors;
+  const Status refusal = unknown || conflict ? Status{Errc::not_leader_or_follower, error.message()}
+                                             : submit_refusal(error);
+  for (QueuedAppend& request : round.requests) {
+    const bool may_be_stored = unknown && request.verdict.status.ok();
+    refuse(request, may_be_stored ? Status{Errc::request_timed_out, error.message()} : refusal);
+  }
+  if (writes_ == Writes::refused) {
+    for (QueuedAppend& request : queue_.take_all())
+      refuse(request, quorum_missing(settings_->write_quorum));
+  }
+  catch_up();
+}
+
+// After an error the log may end in batches that are not applied. Until the write quorum has them,
+// more batches would only add copies of what clients retry.
+void ReplicatedPartition::await_whole_log() {
+  if (std::exchange(awaiting_log_, true)) return;
+  const auto resume = [leadership = leadership_](Self& self, const Result<Offset>& result) {
+    self.awaiting_log_ = false;
+    if (self.leadership_ != leadership) return self.submit_next();
+    self.catch_up();
+    if (self.leadership_ != leadership) return;
+    if (result) {
+      if (self.end_ >= static_cast<std::int64_t>(result->value)) self.writes_ = Writes::open;
+    } else {
+      self.writes_ = Writes::refused;
+      for (QueuedAppend& request : self.queue_.take_all())
+        self.refuse(request, quorum_missing(self.settings_->write_quorum));
+    }
+    self.queue_.expect_retries();
+    self.submit_next();
+  };
+  replicator_->await_write_quorum(
+      log_->local()->end_offset(), [owner = shared(), resume](const Result<Offset>& result) {
+        owner->post_after(submit_retry, [resume, result](Self& self) { resume(self, result); });
+      });
+}
+
+void ReplicatedPartition::watch_transactions() {
+  if (!status_.ok() || producers_.stable_offset(end_) == end_ ||
+      std::exchange(watching_transactions_, true))
+    return;
+  orphans_below_ = end_;
+  post_after(std::min(context_.options.expiration_interval, orphan_interval_max), [](Self& self) {
+    self.watching_transactions_ = false;
+    if (self.status_.ok()) self.check_orphans();
+    self.watch_transactions();
+  });
+}
+
+// A transaction that no coordinator knows would block read-committed consumers forever. That takes
+// a confirmation by a deposed coordinator, or a forced recovery of the coordinator's log.
+void ReplicatedPartition::check_orphans() {
+  for (const ProducerDescription& open : producers_.open_transactions()) {
+    if (open.transaction_first_offset >= orphans_below_) break;
+    const auto abort = [open](Self& self, const Result<bool>& owed) {
+      if (!owed.has_value() || *owed || !self.status_.ok()) return;
+      const auto log = [&self, open](const ProduceResult& result) {
+        if (result.status.ok()) self.log_orphan(open.transaction_first_offset);
+      };
+      self.enqueue(
+          {make_stored_marker(open.producer, false, self.context_.now_ms(), open.coordinator_epoch),
+           log, Marker{false, open.coordinator_epoch}, open});
+    };
+    ports_.confirm_marker_owed(open.producer.id, id_, while_open<Result<bool>>(abort));
+  }
+}
+
+}  // namespace varve::inline v0::stream
