@@ -15,8 +15,9 @@ namespace varve::inline v0 {
 using SnapshotSource = std::function<Result<std::shared_ptr<StorageBackend>>()>;
 
 // Makes `to`, which must be empty, a log with the records of all the snapshots, from `start` on.
-// Each snapshot (see SnapshotOptions::offsets) must begin where the one before it ends. They may
-// come from different logs. Segments are copied without being verified.
+// Each snapshot (see SnapshotOptions::offsets) must continue the one before it. They may come from
+// different logs, and may overlap if those have the same batches, as replicas do. Segments are
+// copied without being verified.
 //
 // Errors: Errc::invalid_argument (there is no snapshot, they are not consecutive, or one is not a
 // snapshot), ENOTEMPTY, Errc::locked, Errc::no_space, those of `next`, or the system's. What was

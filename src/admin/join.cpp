@@ -10,6 +10,7 @@
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/manifest/manifest.hpp"
 #include "varve/detail/segment/segment.hpp"
+#include "varve/detail/segment/segment_walk.hpp"
 #include "varve/detail/store/filename.hpp"
 
 namespace varve::inline v0::detail {
@@ -63,23 +64,48 @@ class Joiner {
     return {};
   }
 
-  // Compaction may have merged the segments of earlier snapshots into the first one of `part`.
+  // Compaction may have merged the segments of earlier snapshots into the first one of `part`, and
+  // replicas begin their segments at different offsets.
   Result<void> make_way(const Manifest& part, const StorageBackend& from) {
     const std::uint64_t base = part.segments.front().base_offset;
-    if (part.start_offset > joined_.next_offset ||
-        (base != joined_.next_offset && !joined_.lists(base) &&
-         base > joined_.segments.front().base_offset)) {
-      return Error(Errc::invalid_argument,
-                   from.describe() + ": its first segment begins at offset " +
-                       std::to_string(base) + ", but the snapshot before it ends at " +
-                       std::to_string(joined_.next_offset));
-    }
+    const Error misfit(Errc::invalid_argument,
+                       from.describe() + ": its first segment begins at offset " +
+                           std::to_string(base) + ", but the snapshot before it ends at " +
+                           std::to_string(joined_.next_offset));
+    if (part.start_offset > joined_.next_offset || part.next_offset < joined_.next_offset)
+      return misfit;
     while (!joined_.segments.empty() && joined_.segments.back().base_offset >= base) {
       VARVE_TRY(to_.remove(joined_.segments.back().name()));
       (void)to_.remove(index_name({joined_.segments.back().base_offset}));
       joined_.segments.pop_back();
     }
-    return {};
+    if (joined_.segments.empty() || joined_.segments.back().end_offset == base) return {};
+    VARVE_TRY_ASSIGN(const bool cut, shorten(joined_.segments.back(), base));
+    return cut ? Result<void>() : misfit;
+  }
+
+  // Makes a copied segment end at `end`. Returns false unless a batch ends there.
+  Result<bool> shorten(SegmentMeta& meta, std::uint64_t end) {
+    if (meta.is_compacted() || meta.end_offset < end) return false;
+    {
+      VARVE_TRY_ASSIGN(const auto file, map_listed(to_, meta, joined_.log));
+      MappedSource source = file->source({meta.end_position});
+      SegmentWalk walk(FrameReader(source, file->header.salt), meta.start());
+      while (walk.state().next_offset < end) {
+        VARVE_TRY_ASSIGN(const Frame frame, walk.read());
+        if (!frame.good() || (frame.state == FrameState::open && frame.count == 0))
+          return damage_error(meta.name(),
+                              "a frame before offset " + std::to_string(end) + " is damaged");
+        walk.accept(frame);
+      }
+      if (walk.state().next_offset != end) return false;
+      meta.end_at(walk.state());
+    }
+    (void)to_.remove(index_name({meta.base_offset}));
+    VARVE_TRY_ASSIGN(const auto target, to_.open(meta.name(), OpenMode::write));
+    VARVE_TRY(target->resize(meta.end_position));
+    VARVE_TRY(target->sync());
+    return true;
   }
 
   Result<void> copy(StorageBackend& from, LogId log, SegmentMeta meta) {

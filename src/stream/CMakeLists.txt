@@ -53,7 +53,8 @@ set(sources
     tiering/tiering.cpp)
 set(requires core compress)
 if(TARGET varve_tier)
-  list(APPEND sources tiering/bucket.cpp tiering/tier_manager.cpp tiering/tiered_partition.cpp)
+  list(APPEND sources tiering/bucket.cpp tiering/tier_manager.cpp tiering/tier_records.cpp
+       tiering/tiered_partition.cpp tiering/tiered_replica.cpp)
   list(APPEND requires tier)
 else()
   list(APPEND sources tiering/no_tiering.cpp)

@@ -109,6 +109,7 @@ Result<void> ReplicatedPartition::load() {
 Result<void> ReplicatedPartition::apply_settings() {
   VARVE_TRY(replicator_->set_write_quorum(settings_->write_quorum));
   auto applied = apply_policies();
+  if (archive_) (void)archive_->truncate_prefix(std::min(deleted_below_.load(), end_));
   if (applied || !settings_->compaction || applied.error() != varve::Errc::invalid_argument)
     return applied;
   // The replicator does not support it. Keeping all records is better than serving none.
@@ -263,6 +264,7 @@ void ReplicatedPartition::on_barrier(const Result<Offset>& result) {
 
 void ReplicatedPartition::serve() {
   serve_at_.reset();
+  if (archive_) archive_->begin_leading();
   {
     const std::lock_guard lock(mutex_);
     status_ = {};

@@ -36,7 +36,7 @@ Error newer_object(const tier::ObjectStore& store, std::string_view key) {
           fmt::format("{}/{} has an unknown format; upgrade varve", store.describe(), key)};
 }
 
-bool has_tiered_topics(Table& metadata) {
+bool has_tiered_topics(const TierRecords& metadata) {
   const auto topics = metadata.scan(topic_prefix);
   return !metadata.scan(archive_start_key("")).empty() ||
          std::any_of(topics.begin(), topics.end(), [](const KeyValue& entry) {
@@ -82,27 +82,53 @@ Result<std::optional<TopicMetadata>> Bucket::read_topic(const std::string& key) 
   return topic;
 }
 
-Result<void> Bucket::open() {
-  bool confirmed = false;
-  id_ = context_.broker.random_uuid();
-  if (const auto binding = context_.metadata.get(binding_key)) {
-    WireReader in = WireReader::versioned(*binding);
-    id_ = in.uuid();
-    confirmed = in.flag();
-    url_ = in.string();
-    if (!in.done()) return context_.metadata.undecodable();
+// Returns whether the store is known to have this owner.
+Result<bool> Bucket::load_binding() {
+  const auto binding = context_.metadata->get(binding_key);
+  if (!binding) {
+    id_ = context_.broker.random_uuid();
+    return false;
   }
+  WireReader in = WireReader::versioned(*binding);
+  id_ = in.uuid();
+  const bool confirmed = in.flag();
+  url_ = in.string();
+  if (!in.done()) return context_.metadata->undecodable();
+  return confirmed;
+}
+
+// Missing permissions should show at the start, not at the first upload or expiry.
+Result<void> Bucket::probe() {
+  VARVE_TRY(store_.put(probe_object, tier::Body(), {}));
+  VARVE_TRY(store_.remove(probe_object, {}));
+  return store_.list(probe_object, {}).and_then([](auto&&) { return Result<void>(); });
+}
+
+// The id is committed before the store gets it, so the next controller continues with the same one.
+Result<bool> Bucket::join(bool is_controller) {
+  if (joined_) return true;
+  VARVE_TRY_ASSIGN(joined_, load_binding());
+  if (joined_ || !is_controller) return joined_;
+  VARVE_TRY_ASSIGN(const auto owner, read_owner());
+  if (owner && owner->id != id_) {
+    return wrong_store(store_.describe() +
+                       " belongs to another broker or cluster; use another prefix");
+  }
+  VARVE_TRY(store_binding(false));
+  if (!owner) VARVE_TRY(write_owner(0));
+  VARVE_TRY(store_binding(true));
+  return joined_ = true;
+}
+
+Result<void> Bucket::open(Table& metadata) {
+  VARVE_TRY_ASSIGN(bool confirmed, load_binding());
   const auto owner = read_owner();
   Result<void> opened = owner.has_value() ? Result<void>() : owner.error();
   // A broker that has nothing in its old store may move to an empty one.
-  if (opened && !*owner && url_ != store_.describe() && !has_tiered_topics(context_.metadata))
+  if (opened && !*owner && url_ != store_.describe() && !has_tiered_topics(*context_.metadata))
     confirmed = false;
-  if (opened) opened = confirmed ? check_same(*owner) : take_over(*owner);
-  // Missing permissions should show now, not at the first upload or expiry.
-  if (opened) opened = store_.put(probe_object, tier::Body(), {});
-  if (opened) opened = store_.remove(probe_object, {});
-  if (opened)
-    opened = store_.list(probe_object, {}).and_then([](auto&&) { return Result<void>(); });
+  if (opened) opened = confirmed ? check_same(*owner) : take_over(*owner, metadata);
+  if (opened) opened = probe();
   if (opened) return confirmed && url_ == store_.describe() ? Result<void>() : store_binding(true);
   if (!confirmed || opened.error().code() != std::errc::resource_unavailable_try_again)
     return opened;
@@ -113,7 +139,7 @@ Result<void> Bucket::open() {
 Result<void> Bucket::store_binding(bool confirmed) {
   url_ = store_.describe();
   std::string value = WireWriter::versioned().uuid(id_).flag(confirmed).string(url_).take();
-  return context_.metadata.write_now({{binding_key, std::move(value)}}).result();
+  return context_.metadata->write({{binding_key, std::move(value)}});
 }
 
 Result<void> Bucket::check_same(const std::optional<Owner>& owner) const {
@@ -137,7 +163,7 @@ Result<void> Bucket::check_owner() {
 }
 
 // Every step can be repeated after a crash. The store's owner changes last.
-Result<void> Bucket::take_over(const std::optional<Owner>& previous) {
+Result<void> Bucket::take_over(const std::optional<Owner>& previous, Table& metadata) {
   if (previous && previous->id == id_) return {};
   const bool restore = context_.broker.options.tier.restore;
   if (previous && !restore) {
@@ -152,9 +178,13 @@ Result<void> Bucket::take_over(const std::optional<Owner>& previous) {
   if (previous) {
     VARVE_TRY(restore_topics());
     // A reused producer id could be mistaken for that of an aborted transaction in the archive.
-    VARVE_TRY(ProducerIds::start_at(context_.metadata, rebuilds << 40));
+    VARVE_TRY(ProducerIds::start_at(metadata, rebuilds << 40));
   }
   VARVE_TRY(store_binding(false));
+  return write_owner(rebuilds);
+}
+
+Result<void> Bucket::write_owner(std::int64_t rebuilds) {
   return write_object(
       owner_object, owner_magic,
       WireWriter::versioned().uuid(id_).i32(static_cast<std::int32_t>(rebuilds)).take());
@@ -170,7 +200,7 @@ Result<void> Bucket::restore_topics() {
     entries[topic_key(*topic)] = encode_topic(*topic);
     topics.push_back(*std::move(topic));
   }
-  for (const KeyValue& existing : context_.metadata.scan(topic_prefix)) {
+  for (const KeyValue& existing : context_.metadata->scan(topic_prefix)) {
     if (entries[existing.key] == existing.value) continue;  // from an interrupted rebuild
     return wrong_store(context_.broker.volume->describe() +
                        " already has topics; rebuild into an empty directory");
@@ -178,7 +208,7 @@ Result<void> Bucket::restore_topics() {
   for (const TopicMetadata& topic : topics) {
     for (std::int32_t i = 0; i < std::ssize(topic.partitions); ++i)
       VARVE_TRY(restore_partition(Partition::folder_name({topic.name, i}, topic.id)));
-    VARVE_TRY(context_.metadata.write_now({{topic_key(topic), encode_topic(topic)}}).result());
+    VARVE_TRY(context_.metadata->write({{topic_key(topic), encode_topic(topic)}}));
     context_.broker.log(LogLevel::info, "topic_restored",
                         {{"topic", topic.name}, {"partitions", std::ssize(topic.partitions)}});
   }
@@ -205,14 +235,19 @@ Result<void> Bucket::restore_partition(const std::string& folder) {
   VARVE_TRY(log.close());
   std::string start =
       WireWriter::versioned().i64(static_cast<std::int64_t>(offsets.begin.value)).take();
-  return context_.metadata.write_now({{archive_start_key(folder), std::move(start)}}).result();
+  return context_.metadata->write({{archive_start_key(folder), std::move(start)}});
 }
 
 Result<void> Bucket::describe_topics(const std::vector<TopicPtr>& topics) {
   for (const TopicPtr& topic : topics) {
-    if (!is_tiered(topic->config) || described_[topic->name] == topic) continue;
-    VARVE_TRY(write_object(topic_object(topic->name), topic_magic, encode_topic(*topic)));
-    described_[topic->name] = topic;
+    if (!is_tiered(topic->config)) continue;
+    auto& described = described_[topic->name];
+    if (described.first == topic) continue;
+    // In a cluster each change of a leader makes a new TopicMetadata.
+    std::string value = encode_topic(*topic);
+    if (value != described.second)
+      VARVE_TRY(write_object(topic_object(topic->name), topic_magic, value));
+    described = {topic, std::move(value)};
   }
   return {};
 }
@@ -232,7 +267,8 @@ Result<void> Bucket::erase_partitions(const TopicMetadata& topic) const {
     const std::string folder = Partition::folder_name({topic.name, i}, topic.id);
     VARVE_TRY_ASSIGN(const auto objects, store_.list(archive_prefix(folder), stop));
     for (const tier::ObjectInfo& object : objects) VARVE_TRY(store_.remove(object.key, stop));
-    VARVE_TRY(context_.metadata.write_now({{archive_start_key(folder)}}).result());
+    if (context_.metadata->get(archive_start_key(folder)))
+      VARVE_TRY(context_.metadata->write({{archive_start_key(folder)}}));
   }
   return {};
 }

@@ -18,13 +18,22 @@ class Bucket {
 
   // Takes an empty store, recognizes the broker's own, or rebuilds from another's. An outage is no
   // error for a broker that already owns the store.
-  Result<void> open();
+  Result<void> open(Table& metadata);
+
+  // For a node of a cluster, in place of open(). The controller takes an empty store for the
+  // cluster. Returns false until that has happened.
+  Result<bool> join(bool is_controller);
+
+  // Fails unless objects can be stored, listed and deleted.
+  Result<void> probe();
 
   // Fails if the store is not this broker's any more. Asks at most once a minute.
   Result<void> check_owner();
 
   // Stores the descriptions of tiered topics that have changed.
   Result<void> describe_topics(const std::vector<TopicPtr>& topics);
+  // Another node stores the descriptions, so the next describe_topics() stores all of them.
+  void reset_descriptions() { described_.clear(); }
 
   // A deleted topic's description goes first, so that a rebuild never finds half a topic.
   Result<void> withdraw_topic(const TopicMetadata& topic);
@@ -41,7 +50,9 @@ class Bucket {
   Result<std::optional<Owner>> read_owner();
   Result<std::optional<TopicMetadata>> read_topic(const std::string& key);
   Result<void> check_same(const std::optional<Owner>& owner) const;
-  Result<void> take_over(const std::optional<Owner>& previous);
+  Result<bool> load_binding();
+  Result<void> take_over(const std::optional<Owner>& previous, Table& metadata);
+  Result<void> write_owner(std::int64_t rebuilds);
   Result<void> store_binding(bool confirmed);
   Result<void> restore_topics();
   Result<void> restore_partition(const std::string& folder);
@@ -50,8 +61,9 @@ class Bucket {
   tier::ObjectStore& store_;
   Uuid id_{};
   std::string url_;  // where the broker last found its data
+  bool joined_ = false;
   Clock::time_point check_at_{};
-  std::map<std::string, TopicPtr> described_;
+  std::map<std::string, std::pair<TopicPtr, std::string>> described_;  // and its encoding
 };
 
 }  // namespace varve::inline v0::stream

@@ -7,16 +7,16 @@
 #include <string>
 #include <string_view>
 
-#include "stream/base/table.hpp"
+#include "stream/tiering/tier_records.hpp"
 #include "varve/tier/archive.hpp"
 
 namespace varve::inline v0::stream {
 
 struct TierContext {
   Context& broker;
-  Table& metadata;
   const std::shared_ptr<tier::ObjectStore> store;
   std::stop_source stop{};
+  std::unique_ptr<TierRecords> metadata{};
   Executor executor{};  // uploads are its flushes, so two threads stay free for lookups
   std::atomic<std::uint64_t> uploads{0};
   std::atomic<std::uint64_t> uploaded_bytes{0};

@@ -1,21 +1,29 @@
-// The tiering of a single broker: its threads, and the round that gives them work.
+// The tiering of a broker or of a cluster's node: its threads, and the round that gives them work.
 #include <map>
 #include <mutex>
 
 #include "stream/catalog.hpp"
 #include "stream/tiering/bucket.hpp"
-#include "stream/tiering/tiered_partition.hpp"
+#include "stream/tiering/tiered_replica.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {
 namespace {
 
 constexpr std::string_view cache_folder = "_tier_cache";
+// Time for the other nodes to hear of a deletion and end their uploads.
+constexpr std::uint64_t rounds_before_erasure = 10;
 
 class TierManager final : public Tiering {
  public:
   TierManager(Context& broker, Table& metadata)
-      : context_{broker, metadata, broker.options.tier.store} {}
+      : context_{broker, broker.options.tier.store}, table_(&metadata) {
+    context_.metadata = local_tier_records(metadata);
+  }
+  TierManager(Context& broker, ClusterTierPorts ports)
+      : context_{broker, broker.options.tier.store}, is_controller_(ports.is_controller) {
+    context_.metadata = cluster_tier_records(std::move(ports), context_.stop.get_token());
+  }
   ~TierManager() override { TierManager::stop(); }
 
   Result<void> open() {
@@ -26,7 +34,7 @@ class TierManager final : public Tiering {
       return Error(varve::Errc::invalid_argument,
                    "BrokerOptions::tier needs 1 to 64 threads and an interval of 1 ms to 24 h");
     }
-    VARVE_TRY(bucket_.open());
+    VARVE_TRY(in_cluster() ? check_store() : bucket_.open(*table_));
     VARVE_TRY_ASSIGN(auto folder, context_.broker.volume->open(cache_folder, true));
     cache_ = std::make_shared<tier::Cache>(
         tier::CacheOptions{options.cache_bytes, std::move(folder), options.download_threads});
@@ -55,12 +63,15 @@ class TierManager final : public Tiering {
                                                    const std::string& folder) override {
     const std::lock_guard lock(mutex_);
     auto& attached = partitions_[folder];
-    attached = std::make_shared<TieredPartition>(context_, cache_, std::move(partition), folder);
+    if (in_cluster())
+      attached = std::make_shared<TieredReplica>(context_, cache_, std::move(partition), folder);
+    else
+      attached = std::make_shared<TieredPartition>(context_, cache_, std::move(partition), folder);
     return attached;
   }
 
   Result<void> remove_topic(const TopicMetadata& topic) override {
-    return context_.metadata.write_now({tier_erasure(topic)}).result();
+    return context_.metadata->write({tier_erasure(topic)});
   }
 
   TierMetrics metrics() const override {
@@ -84,6 +95,20 @@ class TierManager final : public Tiering {
   }
 
  private:
+  bool in_cluster() const { return table_ == nullptr; }
+
+  Result<void> check_store() {
+    if (context_.broker.options.tier.restore) {
+      return Error(varve::Errc::invalid_argument,
+                   "a cluster cannot be rebuilt with --tier-restore (TierOptions::restore); "
+                   "rebuild a single node, and import its directory");
+    }
+    auto probed = bucket_.probe();
+    if (probed || probed.error().code() != std::errc::resource_unavailable_try_again) return probed;
+    context_.broker.log(LogLevel::warn, "tier_unreachable", {{"error", probed.error().message()}});
+    return {};
+  }
+
   std::vector<std::shared_ptr<TieredPartition>> partitions() const {
     std::vector<std::shared_ptr<TieredPartition>> all;
     const std::lock_guard lock(mutex_);
@@ -97,7 +122,9 @@ class TierManager final : public Tiering {
       if (context_.stop.stop_requested()) return;
       schedule_round(context_.broker.options.tier.interval);
       if (round_.claim())
-        context_.executor.post([this] { round_.finish([this] { return run_round(); }); });
+        context_.executor.post([this] {
+          round_.finish([this] { return in_cluster() ? run_cluster_round() : run_round(); });
+        });
     });
   }
 
@@ -105,19 +132,45 @@ class TierManager final : public Tiering {
   Result<void> run_round() {
     const auto due = partitions();
     VARVE_TRY(bucket_.check_owner());
-    const auto deleted = context_.metadata.scan(erasure_prefix);
+    VARVE_TRY(update_topics());
+    for (const auto& partition : due) partition->schedule();
+    return {};
+  }
+
+  // Every node uploads for the partitions that it leads. The controller also does the rest.
+  Result<void> run_cluster_round() {
+    {
+      const std::lock_guard lock(mutex_);  // replicas that have moved away
+      std::erase_if(partitions_, [](const auto& item) {
+        return item.second->is_detached() && !item.second->is_running();
+      });
+    }
+    const bool controls = is_controller_();
+    VARVE_TRY_ASSIGN(const bool joined, bucket_.join(controls));
+    if (!joined) return {};
+    VARVE_TRY(bucket_.check_owner());
+    for (const auto& partition : partitions()) partition->schedule();
+    if (controls) return update_topics();
+    bucket_.reset_descriptions();
+    deletion_rounds_.clear();
+    return {};
+  }
+
+  // Erases deleted topics, and describes the others.
+  Result<void> update_topics() {
+    const auto deleted = context_.metadata->scan(erasure_prefix);
+    if (deleted.empty()) deletion_rounds_.clear();
     std::vector<std::pair<std::string, TopicMetadata>> erasable;
     for (const KeyValue& entry : deleted) {
       auto topic = decode_topic(*entry.value);
-      if (!topic) return context_.metadata.undecodable();
+      if (!topic) return context_.metadata->undecodable();
+      if (in_cluster() && ++deletion_rounds_[entry.key] < rounds_before_erasure) continue;
       if (!release_partitions(*topic)) continue;
       VARVE_TRY(bucket_.withdraw_topic(*topic));
       erasable.emplace_back(entry.key, *std::move(topic));
     }
     start_erasure(erasable);  // first, because a full store refuses the descriptions
-    VARVE_TRY(bucket_.describe_topics(topics_()));
-    for (const auto& partition : due) partition->schedule();
-    return {};
+    return bucket_.describe_topics(topics_());
   }
 
   // A large topic takes long, so the round does not wait for it.
@@ -127,7 +180,7 @@ class TierManager final : public Tiering {
       erasure_.finish([&]() -> Result<void> {
         for (const auto& [key, topic] : erasable) {
           VARVE_TRY(bucket_.erase_partitions(topic));
-          VARVE_TRY(context_.metadata.write_now({{key}}).result());
+          VARVE_TRY(context_.metadata->write({{key}}));
         }
         return {};
       });
@@ -148,10 +201,13 @@ class TierManager final : public Tiering {
   }
 
   TierContext context_;
+  Table* const table_ = nullptr;  // of a single node
+  const std::function<bool()> is_controller_;
   Bucket bucket_{context_};
   TierTask round_{context_, "broker"};
   TierTask erasure_{context_, "deletion"};
   std::function<std::vector<TopicPtr>()> topics_;
+  std::map<std::string, std::uint64_t> deletion_rounds_;  // by key; for the round only
 
   mutable std::mutex mutex_;
   std::shared_ptr<tier::Cache> cache_;
@@ -167,10 +223,11 @@ Result<std::unique_ptr<Tiering>> open_tiering(Context& context, Table& metadata)
   return std::unique_ptr<Tiering>(std::move(manager));
 }
 
-Result<std::unique_ptr<Tiering>> open_cluster_tiering(Context& context,
-                                                      ClusterTierPorts /*ports*/) {
+Result<std::unique_ptr<Tiering>> open_cluster_tiering(Context& context, ClusterTierPorts ports) {
   if (!context.options.tier.store) return std::unique_ptr<Tiering>();
-  return Error(varve::Errc::invalid_argument, "a cluster does not support BrokerOptions::tier");
+  auto manager = std::make_unique<TierManager>(context, std::move(ports));
+  VARVE_TRY(manager->open());
+  return std::unique_ptr<Tiering>(std::move(manager));
 }
 
 }  // namespace varve::inline v0::stream

@@ -38,8 +38,8 @@ std::optional<std::vector<AbortedTransaction>> decode_aborted(std::string_view a
 
 TieredPartition::TieredPartition(TierContext& context, std::shared_ptr<tier::Cache> cache,
                                  std::weak_ptr<Partition> partition, std::string folder)
-    : context_(context),
-      partition_(std::move(partition)),
+    : partition_(std::move(partition)),
+      context_(context),
       folder_(std::move(folder)),
       task_(context, folder_),
       cache_(std::move(cache)) {}
@@ -53,24 +53,27 @@ Result<void> TieredPartition::configure(PartitionLog& log, const Retention& tota
     if (created) pin = *created;
     if (!created && local.start_offset() == first) return created.error();
   }
-  if (const auto stored = context_.metadata.get(archive_start_key(folder_)); !stored) {
-    VARVE_TRY(truncate_prefix(log.start_offset()));
-  } else if (start_ < 0) {
-    WireReader in = WireReader::versioned(*stored);
-    start_ = in.i64();
-    if (!in.done()) return context_.metadata.undecodable();
-  }
+  VARVE_TRY(load_start(log));
   archived_end_ = pin->offset.value;
   const std::lock_guard lock(mutex_);
   total_ = total;
   return {};
 }
 
+Result<void> TieredPartition::load_start(const PartitionLog& log) {
+  const auto stored = context_.metadata->get(archive_start_key(folder_));
+  if (!stored) return truncate_prefix(log.start_offset());
+  if (start_ >= 0) return {};
+  WireReader in = WireReader::versioned(*stored);
+  start_ = in.i64();
+  return in.done() ? Result<void>() : context_.metadata->undecodable();
+}
+
 Result<void> TieredPartition::truncate_prefix(std::int64_t offset) {
   const std::lock_guard lock(start_mutex_);
   if (offset <= start_) return {};
   std::string value = WireWriter::versioned().i64(offset).take();
-  VARVE_TRY(context_.metadata.write_now({{archive_start_key(folder_), std::move(value)}}).result());
+  VARVE_TRY(context_.metadata->write({{archive_start_key(folder_), std::move(value)}}));
   start_ = offset;
   return {};
 }
@@ -91,19 +94,31 @@ std::optional<tier::Archive> TieredPartition::listed() const {
 
 Result<tier::Archive> TieredPartition::list() {
   const std::lock_guard one_listing(listing_mutex_);
-  tier::ArchiveOptions options{.prefix = archive_prefix(folder_), .stop = stop_.get_token()};
-  {
-    const std::lock_guard lock(mutex_);
+  for (;;) {
+    tier::ArchiveOptions options{.prefix = archive_prefix(folder_), .stop = stop_.get_token()};
+    std::unique_lock lock(mutex_);
     if (archive_) return *archive_;
     options.cache = cache_;
+    const std::uint64_t dropped = listings_dropped_;
+    lock.unlock();
+    if (!options.cache) return varve::Errc::closed;
+    options.codecs = compress::all_codecs();
+    options.codecs.push_back(batch_codec());
+    VARVE_TRY_ASSIGN(tier::Archive archive,
+                     tier::Archive::open(context_.store, std::move(options)));
+    on_listed(archive);
+    const std::lock_guard storing(mutex_);
+    if (dropped != listings_dropped_) continue;
+    if (cache_) archive_ = archive;
+    return archive;
   }
-  if (!options.cache) return varve::Errc::closed;
-  options.codecs = compress::all_codecs();
-  options.codecs.push_back(batch_codec());
-  auto archive = tier::Archive::open(context_.store, std::move(options));
+}
+
+void TieredPartition::drop_listing() {
+  std::optional<tier::Archive> archive;  // released without the lock
   const std::lock_guard lock(mutex_);
-  if (archive && cache_) archive_ = *archive;
-  return archive;
+  archive.swap(archive_);
+  ++listings_dropped_;
 }
 
 void TieredPartition::list_for_fetches() {
@@ -175,13 +190,13 @@ void TieredPartition::schedule() {
   if (!task_.claim()) return;
   context_.executor.post_flush([self = shared_from_this()] {
     bool more = false;
-    self->task_.finish([&] { return self->take_turn(more); });
+    self->task_.finish(
+        [&] { return self->is_detached() ? Result<void>() : self->take_turn(more); });
     if (more) self->schedule();
   });
 }
 
 Result<void> TieredPartition::take_turn(bool& more) {
-  if (stop_.stop_requested()) return {};
   const auto partition = partition_.lock();
   const PartitionView view = partition ? partition->view() : PartitionView();
   if (!view.log || !view.archive) return {};
@@ -198,8 +213,19 @@ Result<void> TieredPartition::take_turn(bool& more) {
     if (segment.sealed && segment.offsets.end > end && ++due == segments_per_turn)
       options.until = std::min(*options.until, segment.offsets.end);
   }
+  // Taken now, because a replica that stops leading during the upload may rebuild its state.
+  std::vector<AbortedTransaction> aborted;
+  if (due != 0) aborted = partition->aborted(as_number(end), as_number(*options.until));
+  if (due == 0) options.until = end;
+  const PartitionView after = partition->view();
+  if (after.log != view.log || after.leader_epoch != view.leader_epoch) return {};
   options.attach = [&](OffsetRange offsets) {
-    return encode_aborted(partition->aborted(as_number(offsets.begin), as_number(offsets.end)));
+    std::vector<AbortedTransaction> overlapping = aborted;
+    std::erase_if(overlapping, [&](const AbortedTransaction& one) {
+      return one.marker_offset < as_number(offsets.begin) ||
+             one.first_offset >= as_number(offsets.end);
+    });
+    return encode_aborted(overlapping);
   };
   // If objects were lost, the disk must not fill because of it. Reads of the gap fail.
   options.allow_gap = true;
@@ -243,7 +269,7 @@ void TieredPartition::add_metrics(TierMetrics& metrics) const {
   metrics.failing += task_.is_failing() ? 1u : 0u;
   if (const auto archive = listed()) metrics.archived_bytes += archive->bytes();
   const auto partition = partition_.lock();
-  const auto log = partition ? partition->view().log : nullptr;
+  const auto log = partition ? partition->replica_view().log : nullptr;
   if (!log) return;
   for (const SegmentInfo& segment : log->local()->segments())
     if (segment.sealed && segment.offsets.end.value > archived_end_)

@@ -13,8 +13,8 @@
 
 namespace varve::inline v0::stream {
 
-class TieredPartition final : public PartitionArchive,
-                              public std::enable_shared_from_this<TieredPartition> {
+class TieredPartition : public PartitionArchive,
+                        public std::enable_shared_from_this<TieredPartition> {
  public:
   TieredPartition(TierContext& context, std::shared_ptr<tier::Cache> cache,
                   std::weak_ptr<Partition> partition, std::string folder);
@@ -31,26 +31,36 @@ class TieredPartition final : public PartitionArchive,
 
   // Starts a turn of uploads and expiry, unless one is running.
   void schedule();
+  bool is_detached() const { return stop_.stop_requested(); }
   bool is_running() const { return task_.is_running(); }
   void add_metrics(TierMetrics& metrics) const;
 
+ protected:
+  virtual Result<void> load_start(const PartitionLog& log);
+  // Called before a new listing is used.
+  virtual void on_listed(const tier::Archive& /*archive*/) {}
+  virtual Result<void> take_turn(bool& more);
+
+  Result<tier::Archive> list();
+  // The next list() asks the store again.
+  void drop_listing();
+  Result<void> expire(tier::Archive& archive, const Log& log);
+
+  const std::weak_ptr<Partition> partition_;
+  std::mutex start_mutex_;  // to change `start_`, which is stored first
+  std::atomic<std::int64_t> start_{-1};
+  std::atomic<std::uint64_t> archived_end_{0};
+
  private:
   std::optional<tier::Archive> listed() const;
-  Result<tier::Archive> list();
   void list_for_fetches();
   Result<ArchivedPart> to_part(const tier::Archive& archive, std::int64_t offset,
                                Result<std::shared_ptr<const tier::LoadedSegment>> loaded) const;
-  Result<void> take_turn(bool& more);
-  Result<void> expire(tier::Archive& archive, const Log& log);
 
   TierContext& context_;
-  const std::weak_ptr<Partition> partition_;
   const std::string folder_;
   std::stop_source stop_;
   TierTask task_;
-
-  std::mutex start_mutex_;  // to change `start_`, which is stored first
-  std::atomic<std::int64_t> start_{-1};
   std::mutex listing_mutex_;
 
   mutable std::mutex mutex_;
@@ -60,7 +70,7 @@ class TieredPartition final : public PartitionArchive,
   bool listing_for_fetches_ = false;
   std::vector<Task> waiting_fetches_;
   std::optional<Error> listing_error_;  // until a fetch has reported it
-  std::atomic<std::uint64_t> archived_end_{0};
+  std::uint64_t listings_dropped_ = 0;
 };
 
 }  // namespace varve::inline v0::stream

@@ -45,6 +45,9 @@ class PartitionArchive {
   virtual Result<std::int64_t> find(Timestamp time, PartitionLog& local) = 0;
   virtual Result<std::optional<Timestamp>> max_timestamp() = 0;
 
+  // A replica is about to serve as the leader. Never blocks.
+  virtual void begin_leading() {}
+
   // The partition is closed for good. Ends its transfers.
   virtual void detach() = 0;
 };

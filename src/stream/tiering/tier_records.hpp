@@ -1,0 +1,32 @@
+// TierRecords: the keys of the broker's metadata that tiering uses.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <stop_token>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "stream/tiering/tiering.hpp"
+
+namespace varve::inline v0::stream {
+
+// Any thread.
+class TierRecords {
+ public:
+  virtual ~TierRecords() = default;
+
+  virtual std::vector<KeyValue> scan(std::string_view prefix) const = 0;
+  virtual std::optional<std::string> get(std::string_view key) const = 0;
+  // Blocks. In a cluster only the controller can write.
+  virtual Result<void> write(std::vector<KeyValue> changes) = 0;
+  // For a value that this build cannot decode.
+  virtual Error undecodable() const = 0;
+};
+
+std::unique_ptr<TierRecords> local_tier_records(Table& metadata);
+// A write that waits ends with Errc::closed when `stop` is requested.
+std::unique_ptr<TierRecords> cluster_tier_records(ClusterTierPorts ports, std::stop_token stop);
+
+}  // namespace varve::inline v0::stream
