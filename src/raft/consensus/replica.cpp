@@ -1,6 +1,7 @@
 #include "raft/consensus/replica.hpp"
 
 #include <algorithm>
+#include <cstring>
 #include <string>
 #include <utility>
 
@@ -270,6 +271,7 @@ void Replica::settle_all() {
       note_applied();
       pump();
       confirm_barriers();
+      release_quorum_waits();
     }
     if (!failure_) keep();
     start_writing();
@@ -310,6 +312,7 @@ void Replica::was_deposed(const char* why) {
   led_ = false;
   leave_open(why);
   waiting_.clear();
+  release_quorum_waits();
   answer_queue(not_leader());
   for (auto& change : std::exchange(early_changes_, {})) answer(std::move(change));
   for (Barrier& one : std::exchange(barriers_, {}))
@@ -369,14 +372,15 @@ void Replica::note_applied() {
 void Replica::resize_window() {
   if (raft_.snapshot.pending.term != 0) return;  // it is about to let go of what it was told to
   const std::uint64_t usual = settings_.window_entries / 2;
-  if (tail_.bytes() <= settings_.window_bytes) {
+  const std::uint64_t window_bytes = host_.window_bytes(settings_.window_bytes);
+  if (tail_.bytes() <= window_bytes) {
     raft_set_snapshot_threshold(&raft_, static_cast<unsigned>(usual));
     raft_set_snapshot_trailing(&raft_, static_cast<unsigned>(usual));
     return;
   }
   std::uint64_t kept = 0;
   while (kept < usual && applied_ - kept > tail_.first_index() &&
-         tail_.bytes_after(applied_ - kept - 1) < settings_.window_bytes / 2)
+         tail_.bytes_after(applied_ - kept - 1) < window_bytes / 2)
     ++kept;
   raft_set_snapshot_trailing(&raft_, static_cast<unsigned>(std::max<std::uint64_t>(kept, 1)));
   raft_set_snapshot_threshold(&raft_, 1);
@@ -517,13 +521,57 @@ void Replica::append(std::vector<Proposal> proposals) {
                 "the leader's disk is full and it is transferring leadership; try again");
   else if (nobody_stores())
     why.emplace(Errc::no_space, no_majority);
+  if (!why && !proposals.empty() && proposals.front().expected_end) {
+    std::uint64_t end = tail_.last().end_offset;
+    for (const Proposal& queued : queue_) {
+      std::uint32_t records = 0;
+      std::memcpy(&records, queued.batch.bytes().data(), sizeof records);
+      end += records;
+    }
+    if (end != proposals.front().expected_end->value)
+      why.emplace(std::make_error_code(std::errc::resource_unavailable_try_again),
+                  "the log ends at offset " + std::to_string(end));
+  }
   for (Proposal& one : proposals) {
+    if (write_quorum_ > 1 && one.ack == Ack::quorum)
+      one.done = [this, done = std::move(one.done)](const Result<OffsetRange>& range) {
+        if (!range) return done(range);
+        await_write_quorum(range->end, [done, range](const Result<void>& stored) {
+          done(stored ? range : Error(Errc::indeterminate, stored.error().context()));
+        });
+      };
     if (why)
       answer([done = std::move(one.done), error = *why] { done(error); });
     else
       queue_.push_back(std::move(one));
   }
   settle();
+}
+
+void Replica::await_write_quorum(Offset end, Done<void> done) {
+  if (!leads()) return done(not_leader());
+  std::uint64_t index = tail_.last_index();
+  while (index > tail_.first_index() && tail_.find(index - 1)->end_offset >= end.value) --index;
+  quorum_waits_.push_back({index, host_.now_ms(), std::move(done)});
+  settle();
+}
+
+void Replica::release_quorum_waits() {
+  constexpr std::uint64_t timeout_ms = 10'000;
+  std::erase_if(quorum_waits_, [&](QuorumWait& wait) {
+    unsigned stored = 0;
+    for (unsigned i = 0; leads() && i < raft_.configuration.n; ++i) {
+      const bool self = raft_.configuration.servers[i].id == state_.id;
+      if ((self ? raft_.last_stored : raft_.leader_state.progress[i].match_index) >= wait.index)
+        ++stored;
+    }
+    const bool reached = leads() && applied_ >= wait.index && stored >= write_quorum_;
+    if (!reached && leads() && host_.now_ms() - wait.since_ms < timeout_ms) return false;
+    answer([done = std::move(wait.done), reached] {
+      done(reached ? Result<void>() : Error(Errc::indeterminate, "no write quorum"));
+    });
+    return true;
+  });
 }
 
 // Gives libraft what it may have.

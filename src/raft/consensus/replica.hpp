@@ -60,6 +60,12 @@ class ReplicaHost {
   virtual void keep(std::function<void()> work, std::function<void()> done) {
     run(std::move(work), std::move(done), false);
   }
+
+  // Budgets that the replicas of a node share.
+  virtual bool may_scrub() { return true; }
+  virtual std::uint64_t window_bytes(std::uint64_t configured) { return configured; }
+  virtual bool begin_catch_up() { return true; }
+  virtual void end_catch_up() noexcept {}
 };
 
 // An entry on its way to libraft, which takes over its memory.
@@ -137,7 +143,10 @@ class Replica {
     EntryBuffer batch;
     Ack ack{};
     Done<OffsetRange> done{};
+    std::optional<Offset> expected_end{};  // of the first; on a mismatch all fail with EAGAIN
   };
+  void set_write_quorum(unsigned members) { write_quorum_ = members; }
+  void await_write_quorum(Offset end, Done<void> done);
   // Those that are given together travel together.
   void append(std::vector<Proposal> proposals);
   void read_barrier(Done<Offset> done);
@@ -465,6 +474,15 @@ class Replica {
   std::array<End, 2> ends_{};      // where the log ended at two times before
   bool lacks_room_ = false;        // on the disk, since it was tried last,
   std::uint64_t retry_at_ms_ = 0;  // and is tried again then; 0: it is under way
+
+  struct QuorumWait {
+    std::uint64_t index = 0;
+    std::uint64_t since_ms = 0;
+    Done<void> done{};
+  };
+  void release_quorum_waits();
+  unsigned write_quorum_ = 0;
+  std::deque<QuorumWait> quorum_waits_;
 
   bool led_ = false;
   std::uint64_t own_term_index_ = 0;                 // of the leader's first entry

@@ -51,6 +51,7 @@ Replica::Stretch Replica::read_stretch(const ReplicaPoint& from, std::uint64_t u
 
 void Replica::scrub() {
   if (!started_ || scrubbing_ || host_.now_ms() < scrub_again_ms_) return;
+  if (!host_.may_scrub()) return;
   scrub_again_ms_ = host_.now_ms() + settings_.scrub_every_ms;
   scrubbing_ = true;
   const auto stretch = std::make_shared<Stretch>();
