@@ -2,6 +2,7 @@
 #include <chrono>
 #include <mutex>
 #include <utility>
+#include <vector>
 
 #include "log/log_impl.hpp"
 #include "varve/detail/append/encoded_frames.hpp"
@@ -11,12 +12,42 @@ namespace varve::inline v0 {
 
 using namespace detail;
 
+namespace {
+
+// The Replicator stores the entries through ReplicaWriter, on this replica as on the others.
+Result<void> submit_replicated(LogCore& core, const BatchEncoder& encoder,
+                               std::span<const EncodedBatch> batches, Offset expected_end,
+                               SubmitHandler done) {
+  const auto called = std::chrono::steady_clock::now();
+  ThreadBuffer<EncodedFrames> buffer;
+  VARVE_TRY_ASSIGN(const auto frames, encoder.wrap(*buffer, batches));
+  std::vector<ReplicaEntry> entries;
+  entries.reserve(frames.size());
+  for (const FrameBody& frame : frames)
+    entries.push_back({{}, frame.records, frame.check, frame.bytes});
+  // No callback runs after Replicator::stop(), so `core` outlives this one.
+  return core.options.replicator->submit(
+      entries, expected_end,
+      [&core, called, done = std::move(done)](const Result<OffsetRange>& offsets) {
+        if (offsets)
+          core.counters.durable_append_time.add(std::chrono::steady_clock::now() - called);
+        else
+          core.counters.refused.fetch_add(1, std::memory_order_relaxed);
+        if (done) done(offsets);
+      });
+}
+
+}  // namespace
+
 Result<void> Log::submit(std::span<const EncodedBatch> batches, Offset expected_end, Ack ack,
                          SubmitHandler done) {
   VARVE_TRY(impl_->check_writable());
-  if (impl_->replica)
-    return Error(std::make_error_code(std::errc::not_supported),
-                 "Log::submit is not supported on a replicated log; use Log::append");
+  if (impl_->replica) {
+    auto submitted =
+        submit_replicated(*impl_->core, *impl_->encoder, batches, expected_end, std::move(done));
+    if (!submitted) impl_->note_refused(submitted.error());
+    return submitted;
+  }
   SubmitQueue::Submissions submission;
   submission.push_back({{expected_end, expected_end},
                         ack != Ack::os,

@@ -12,14 +12,21 @@ set(sources
   consensus/replica_messages.cpp
   consensus/replica_scrub.cpp
   consensus/state_keeper.cpp
+  node/caller.cpp
   node/cluster.cpp
   node/group.cpp
+  node/group_members.cpp
   node/group_origin.cpp
+  node/group_submit.cpp
+  node/job_pool.cpp
   node/mesh.cpp
   node/node.cpp
+  node/node_control.cpp
   node/peer_connection.cpp
+  node/peer_dialer.cpp
   node/recover.cpp
-  node/replica_events.cpp)
+  node/replica_events.cpp
+  node/shared.cpp)
 file(GLOB headers CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/include/varve/raft/*.hpp")
 
 varve_add_component(

@@ -71,12 +71,12 @@ TEST_CASE("submit appends nothing if the end or any batch is wrong", "[submit]")
   CHECK_FALSE(called);
 }
 
-TEST_CASE("a replicated log refuses submit", "[submit]") {
+TEST_CASE("submit is refused by a replicator that does not implement it", "[submit]") {
   Options options = with_app_codec();
   options.replicator = std::make_shared<LoneReplicator>();
   Log log = open_log(make_memory_storage(), options);
   CHECK(fails_with(Encoded(Encoded::Pairs{{"a", "1"}}).submit(log), std::errc::not_supported,
-                   {"replicated"}));
+                   {"Replicator", "submit"}));
 }
 
 TEST_CASE("submit does not flush; its handlers run in order after one flush", "[submit]") {

@@ -23,7 +23,7 @@ namespace {
 // That of all names in ".test", which are this machine's.
 class NameServer {
  public:
-  enum class Way { answers, answers_two, fails, hangs };
+  enum class Way { answers, answers_two, answers_other, fails, hangs };
 
   void be(const std::string& name, Way way) {
     const std::lock_guard lock(mutex_);
@@ -62,7 +62,8 @@ extern "C" int getaddrinfo(const char* name, const char* service, const addrinfo
     return system(name, service, hints, found);
   const Way way = varve::test::name_server.answer(name);
   if (way == Way::fails) return EAI_AGAIN;
-  const int error = system("127.0.0.1", service, hints, found);
+  const int error =
+      system(way == Way::answers_other ? "127.0.0.2" : "127.0.0.1", service, hints, found);
   if (error != 0 || way != Way::answers_two) return error;
   addrinfo* const second = *found;
   if (const int failed = system("127.0.0.2", service, hints, found); failed != 0) return failed;
@@ -105,6 +106,37 @@ TEST_CASE("raft: a peer is found where it was while no name server answers, if i
   }));
   node.start(options);
   CHECK(comes_true([&] { return dialer.reaches(address); }));
+}
+
+TEST_CASE("raft: a peer is found once its name resolves, and followed to a new IP address",
+          "[raft][node]") {
+  Machine first;
+  first.start();
+  const std::string address = "pod.test" + port_of(first);
+  raft::NodeOptions elsewhere;
+  elsewhere.listen = "127.0.0.2" + port_of(first);
+  asio::io_context io{1};
+  bool heard = false;
+  raft::Mesh second(io, elsewhere,
+                    [&](const auto&, const auto&, Bytes, const auto&) { heard = true; });
+  REQUIRE(second.listen());
+
+  Dialer dialer;
+  name_server.be("pod.test", Way::fails);
+  REQUIRE(comes_true(
+      [&] { return !dialer.reaches(address) && !dialer.mesh.troubles().list().empty(); }));
+  name_server.be("pod.test", Way::answers);
+  REQUIRE(comes_true([&] { return dialer.reaches(address); }));
+
+  // The connection to the old IP address stays open.
+  name_server.be("pod.test", Way::answers_other);
+  CHECK(comes_true([&] {
+    (void)dialer.reaches(address);
+    io.restart();
+    io.poll();
+    return heard;
+  }));
+  second.close();
 }
 
 TEST_CASE("raft: a name is looked up once a second, however many logs wait for it",

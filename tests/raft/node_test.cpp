@@ -159,8 +159,8 @@ TEST_CASE("raft: where no thread can be started, that is the answer", "[raft][no
   {
     const NoThreads none_left;
     CHECK(fails_with(raft::Node::start(), none));
-    CHECK(fails_with(Log::open(member.directory.path(), options), none));
-    // It needs none.
+    // These need none.
+    CHECK(Log::open(member.directory.path(), options));
     CHECK(fails_with(raft::Cluster("localhost:1").status("test"), std::errc::connection_refused));
   }
   Log log = open_log(member.directory.path(), options);

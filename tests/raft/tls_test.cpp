@@ -176,6 +176,7 @@ TEST_CASE("raft: those who only ask keep nobody out", "[raft][tls]") {
   Machine node;
   raft::NodeOptions options = patient();
   options.logger = refused;
+  options.connections_max = 256;
   node.start(options);
   node.open({});
   const std::string address = GENERATE("", "127.0.0.1:1");  // and members have none to give way

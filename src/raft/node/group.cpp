@@ -19,23 +19,19 @@ namespace {
 constexpr std::uint64_t look_again_ms = 100;
 constexpr std::uint64_t connect_every_ms = 100;
 
-Error closed_error() { return {Errc::closed, "the replicated log is not open"}; }
+std::uint64_t in_ms(std::chrono::milliseconds duration) noexcept {
+  return static_cast<std::uint64_t>(duration.count());
+}
 
 }  // namespace
 
-void Shared::call(const auto& what) noexcept {
-  net::insist([&] {
-    const net::Pending<void> done;
-    asio::post(io, [&what, answer = done.answer()] {
-      what();
-      answer({});
-    });
-    (void)done.get();
-  });
-}
-
-Group::Group(std::shared_ptr<Shared> shared, std::string log, Origin origin)
-    : shared_(std::move(shared)), log_(std::move(log)), origin_(std::move(origin)) {}
+Group::Group(std::shared_ptr<Shared> shared, std::string log, Origin origin,
+             std::optional<Founding> founding)
+    : shared_(std::move(shared)),
+      log_(std::move(log)),
+      origin_(std::move(origin)),
+      given_(std::move(founding)),
+      election_timer_(in_ms(shared_->options.election), in_ms(shared_->options.heartbeat)) {}
 
 // ---- hosts' threads ----------------------------------------------------------------------------
 
@@ -43,47 +39,60 @@ Result<void> Group::start(ReplicaLog& log) {
   if (::getpid() != shared_->process)
     return Error(Errc::closed,
                  "the Node belongs to the parent process; start another after fork()");
-  if (writer_)
+  if (replica_log_ != nullptr)
     return Error(Errc::invalid_argument,
                  "this replicator is already in use; call Node::replicator once for each log");
   if (auto valid = check_origin(); !valid) return valid;
+  // Here, for the node's other logs must not wait until this one is read.
+  auto replica = open_replica(log);
+  if (!replica) return replica.error();
+  writes_.emplace(shared_->writers);
+  reads_.emplace(shared_->readers);
+  replica_log_ = &log;
+  Result<void> started = Error(std::make_error_code(std::errc::not_enough_memory));
+  shared_->call([&] { started = attach(*replica); });
+  if (!started) stop();
+  return started;
+}
+
+Result<std::unique_ptr<Replica>> Group::open_replica(ReplicaLog& log) {
   ReplicaSettings settings;
   settings.address = shared_->mesh.address();
   settings.election_ms = static_cast<unsigned>(shared_->options.election.count());
   settings.heartbeat_ms = static_cast<unsigned>(shared_->options.heartbeat.count());
+  if (given_)
+    if (auto assumed = assume_given_id(log); !assumed) return assumed.error();
   auto replica = std::make_unique<Replica>(*this, log, std::move(settings));
-  // Here, for the node's other logs must not wait until this one is read.
-  if (auto opened = replica->open(); !opened) return opened;
-  if (replica->is_new()) {
-    if (auto told = check_told(); !told) return told;
+  if (auto opened = replica->open(); !opened) return opened.error();
+  if (replica->is_new())
+    if (auto told = given_ ? found_as_given(*replica) : check_told(); !told) return told.error();
+  return replica;
+}
+
+// On the node's thread.
+Result<void> Group::attach(std::unique_ptr<Replica>& replica) {
+  if (!shared_->groups.emplace(log_, this).second)
+    return Error(Errc::invalid_argument, "the log '" + log_ + "' is already open on this node");
+  replica_ = std::move(replica);
+  opened_ms_ = steady_ms();
+  if (!replica_->is_new()) {
+    auto started = replica_->start();
+    begun_ = true;
+    if (!started) return started;
+    joining_ = !origin_.invited;  // it may have been stopped before it was what it is to be
   }
-  try {
-    writer_ = std::make_unique<net::Worker>();
-  } catch (const std::system_error& error) {
-    return Error(error.code(), "start the thread that writes the log");
-  }
-  Result<void> started = Error(std::make_error_code(std::errc::not_enough_memory));
-  shared_->call([&] {
-    if (!shared_->groups.emplace(log_, this).second) {
-      started =
-          Error(Errc::invalid_argument, "the log '" + log_ + "' is already open on this node");
-      return;
-    }
-    replica_ = std::move(replica);
-    opened_ms_ = now_ms();
-    Result<void> ready;
-    if (!replica_->is_new()) {
-      ready = replica_->start();
-      begun_ = true;
-      joining_ = !origin_.invited;  // it may have been stopped before it was what it is to be
-    }
-    if (ready) find_origin();
-    started = std::move(ready);
+  find_origin();
+  if (given_ && given_->members.front().id == replica_->id() && replica_->term() == 1)
+    election_timer_.lead_first(1, opened_ms_);
+  {
     const std::lock_guard lock(mutex_);
-    open_ = started.has_value();
-  });
-  if (!started) stop();
-  return started;
+    open_ = true;
+  }
+  // After that, so that no call of set_write_quorum() or watch() is missed.
+  if (begun_) replica_->set_write_quorum(write_quorum_);
+  adopt_listeners();
+  tell_changes(true);
+  return {};
 }
 
 Result<void> Group::check_origin() const {
@@ -111,21 +120,28 @@ Result<void> Group::check_told() const {
 }
 
 void Group::stop() noexcept {
-  if (!writer_) return;
+  if (replica_log_ == nullptr) return;
   shared_->call([this] {
     const std::lock_guard lock(mutex_);
     open_ = false;
     const auto known = shared_->groups.find(log_);
     if (known != shared_->groups.end() && known->second == this) shared_->groups.erase(known);
   });
-  writer_->stop();
-  shared_->reader.finish(this);
+  writes_->close();
+  reads_->close();
   // After whatever these two have posted.
   shared_->call([this] {
     replica_.reset();
     for (const Replica::Proposal& one : std::exchange(proposals_, {})) one.done(closed_error());
+    // Jobs that never ran may own callbacks.
+    writes_.reset();
+    reads_.reset();
   });
-  writer_.reset();
+  replica_log_ = nullptr;
+  election_timer_.cancel();
+  scrub_turn_.reset();
+  watchers_ = {};
+  summary_ = {};
   begun_ = joining_ = false;
   founding_.reset();
   refused_.clear();
@@ -134,13 +150,18 @@ void Group::stop() noexcept {
   events_ = {};
 }
 
-Result<OffsetRange> Group::append(const ReplicaEntry& batch, Ack ack) {
+Result<void> Group::check_size(const ReplicaEntry& batch) {
   constexpr std::size_t envelope_bytes = 4096;  // what else a message has
   if (batch.body.size() > PeerConnection::payload_bytes_max - envelope_bytes)
     return Error(Errc::batch_too_large,
                  "a batch of " + std::to_string(batch.body.size()) +
                      " bytes exceeds the replication message limit of " +
                      std::to_string(PeerConnection::payload_bytes_max - envelope_bytes));
+  return {};
+}
+
+Result<OffsetRange> Group::append(const ReplicaEntry& batch, Ack ack) {
+  if (auto fits = check_size(batch); !fits) return fits.error();
   const net::Pending<OffsetRange> range(
       Error(Errc::indeterminate, "out of memory while waiting for the result of the append"));
   Replica::Proposal proposal{EntryBuffer(batch), ack, range.answer()};
@@ -161,6 +182,10 @@ void Group::take_proposals() {
     const std::lock_guard lock(mutex_);
     proposals.swap(proposals_);
   }
+  propose(std::move(proposals));
+}
+
+void Group::propose(std::vector<Replica::Proposal> proposals) {
   // One that failed before it had begun says so, too.
   if (replica_ && (begun_ || (!founding_ && replica_->failure())))
     return replica_->append(std::move(proposals));
@@ -187,7 +212,7 @@ Replication Group::status() const {
 
 // ---- the node's thread -------------------------------------------------------------------------
 
-std::uint64_t Group::now_ms() {
+std::uint64_t Group::steady_ms() noexcept {
   return static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::milliseconds>(
                                         std::chrono::steady_clock::now().time_since_epoch())
                                         .count());
@@ -200,17 +225,14 @@ std::uint64_t Group::random() {
   return bits;
 }
 
-Replication Group::current_status() const { return founding_ ? *founding_ : replica_->status(); }
-
 bool Group::send(const Member& to, std::vector<std::byte> message) {
   return shared_->mesh.send(to.address,
                             {Kind::replica, log_, replica_->id(), to.id, replica_->group()},
                             std::move(message));
 }
 
-void Group::run(std::function<void()> work, std::function<void()> done, bool aside) {
-  net::Worker& worker = aside ? shared_->reader : *writer_;
-  worker.run(this, [this, work = std::move(work), done = std::move(done)] {
+std::function<void()> Group::job_of(std::function<void()> work, std::function<void()> done) {
+  return [this, work = std::move(work), done = std::move(done)] {
     const bool worked = detail::guarded(work);
     // Posted before stop() goes on, so the replica is still there, and waits for this.
     net::insist([&] {
@@ -219,31 +241,58 @@ void Group::run(std::function<void()> work, std::function<void()> done, bool asi
         tell_changes();
       });
     });
-  });
+  };
 }
 
-// Has the replica do something.
-void Group::drive(const auto& call) {
-  if (!detail::guarded(call)) replica_->lack_memory();
+void Group::run(std::function<void()> work, std::function<void()> done, bool aside) {
+  if (!aside) shared_->budgets.note_catch_up_progress(this, steady_ms());
+  (aside ? reads_ : writes_)->run(job_of(std::move(work), std::move(done)));
 }
+
+// Elections wait for these.
+void Group::keep(std::function<void()> work, std::function<void()> done) {
+  writes_->run(job_of(std::move(work), std::move(done)), /*urgent=*/true);
+}
+
+// The repair of known damage advances with each step, and must not wait for the other logs.
+bool Group::may_scrub() {
+  return replica_->damage() || shared_->budgets.may_scrub(scrub_turn_, steady_ms());
+}
+
+std::uint64_t Group::window_bytes(std::uint64_t configured) {
+  return std::min(configured, shared_->budgets.window_share());
+}
+
+bool Group::begin_catch_up() { return shared_->budgets.begin_catch_up(this, steady_ms()); }
+
+void Group::end_catch_up() noexcept { shared_->budgets.end_catch_up(this); }
 
 void Group::tick() {
   if (!replica_ || founding_) return;
-  if (begun_) drive([this] { replica_->tick(); });
+  const std::uint64_t now = steady_ms();
+  if (begun_ && election_timer_.before_tick(replica_->term(), now))
+    drive([this] { replica_->tick(); });
   if (begun_ && !joining_) arrive();
-  if (begun_ && now_ms() - connected_ms_ >= connect_every_ms) {
+  if (begun_ &&
+      now - connected_ms_ >= std::max(connect_every_ms, in_ms(shared_->options.election) / 2)) {
     // Followers have nothing to say to each other until the leader is gone, and then there is no
     // time to lose.
-    connected_ms_ = now_ms();
+    connected_ms_ = now;
     for (const Member& member : replica_->members())
       if (member.id != replica_->id()) shared_->mesh.connect_to(member.address);
   }
-  if ((!begun_ || joining_) && now_ms() - looked_ms_ >= look_again_ms) find_origin();
-  tell_changes();
+  if ((!begun_ || joining_) && now - looked_ms_ >= look_again_ms) find_origin();
+  tell_changes(true);
 }
 
-void Group::tell_changes() {
-  if (replica_) events_.tell(shared_->options.logger.get(), log_, *replica_, begun_);
+bool Group::peer_gone(const std::string& address) {
+  if (!begun_ || replica_->leads() || replica_->leader() != address) return false;
+  const Members members = replica_->members();
+  const auto before = std::count_if(members.begin(), members.end(), [&](const Member& one) {
+    return one.role == MemberRole::voter && one.address != address && one.id < replica_->id();
+  });
+  election_timer_.leader_lost(replica_->term(), static_cast<std::uint64_t>(before), steady_ms());
+  return true;
 }
 
 void Group::handle(const std::string& address, const Envelope& envelope, Bytes payload) {
@@ -291,59 +340,6 @@ void Group::handle(const std::string& address, const Envelope& envelope, Bytes p
 // Who was taken in by others is what they made it.
 void Group::arrive() {
   if (!replica_->has_arrived() && committed_role()) drive([this] { replica_->arrive(); });
-}
-
-// ---- who looks after the cluster ---------------------------------------------------------------
-
-void Group::ask(const Ask& ask, std::function<void(Answer)> done) {
-  const auto told = [this, done](const Result<void>& result) {
-    Answer answer;
-    if (!result) {
-      if (replica_ && !founding_) answer.status.leader = replica_->leader();
-      answer.code = number_of(result.error().code());
-      answer.text = result.error().context();
-    }
-    done(std::move(answer));
-  };
-  if (ask.request == Request::status) {
-    Answer answer;
-    answer.status = current_status();
-    return done(std::move(answer));
-  }
-  if (founding_) return told(not_begun());
-  if (ask.request == Request::identify) {
-    if (!begun_ && !joining_)
-      return told(Error(Errc::invalid_argument,
-                        shared_->mesh.address() + " is about to create the log '" + log_ +
-                            "' with the other initial members in Origin::founders"));
-    Answer answer;
-    answer.self = self();
-    answer.is_new = replica_->is_new();
-    return done(std::move(answer));
-  }
-  const Members members = replica_->members();
-  const auto member = std::find_if(members.begin(), members.end(), [&](const Member& one) {
-    return one.address == ask.member.address;
-  });
-  if (!replica_->leads()) {
-    const std::string leader = replica_->leader();
-    return told(
-        Error(Errc::not_leader, leader.empty() ? "no leader is known" : "the leader is " + leader));
-  }
-  if (ask.request == Request::add) {
-    if (const auto joins = check_joins(ask.member, ask.is_new); !joins) return told(joins);
-    return replica_->add(ask.member, told);
-  }
-  if (member == members.end() && !(ask.request == Request::transfer && ask.member.address.empty()))
-    return told(
-        Error(Errc::invalid_argument, ask.member.address + " is not a member of '" + log_ + "'"));
-  if (ask.request == Request::remove) return replica_->remove(member->id, told);
-  if (ask.member.address.empty()) return replica_->hand_over(0, told);
-  if (member->id == replica_->id()) return told({});
-  if (member->role != MemberRole::voter)
-    return told(Error(Errc::invalid_argument,
-                      member->address + " is not a voter, so it cannot become the leader"));
-  replica_->hand_over(member->id, told);
 }
 
 }  // namespace varve::inline v0::raft

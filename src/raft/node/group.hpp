@@ -2,10 +2,6 @@
 // they ask.
 #pragma once
 
-#include <sys/types.h>
-#include <unistd.h>
-
-#include <asio/io_context.hpp>
 #include <atomic>
 #include <map>
 #include <memory>
@@ -15,31 +11,20 @@
 #include <string>
 #include <vector>
 
-#include "net/pending.hpp"
-#include "net/worker.hpp"
 #include "raft/consensus/replica.hpp"
-#include "raft/node/mesh.hpp"
+#include "raft/node/election_timer.hpp"
 #include "raft/node/replica_events.hpp"
+#include "raft/node/shared.hpp"
+#include "raft/node/watchers.hpp"
+#include "varve/detail/base/guard.hpp"
 #include "varve/raft/node.hpp"
 
 namespace varve::inline v0::raft {
 
-// What all groups of a node share.
-struct Shared {
-  asio::io_context& io;
-  Mesh& mesh;
-  net::Worker& reader;  // reads for followers that lack much
-  const NodeOptions& options;
-  std::map<std::string, class Group*>& groups;  // that are open, by their logs' names
-  const pid_t process = ::getpid();             // whose threads do the work
-
-  // Runs `call` on the node's thread, and waits for it.
-  void call(const auto& call) noexcept;
-};
-
 class Group final : public Replicator, public ReplicaHost {
  public:
-  Group(std::shared_ptr<Shared> shared, std::string log, Origin origin);
+  Group(std::shared_ptr<Shared> shared, std::string log, Origin origin,
+        std::optional<Founding> founding = std::nullopt);
   ~Group() override { stop(); }
 
   // ---- by any thread ----
@@ -48,20 +33,69 @@ class Group final : public Replicator, public ReplicaHost {
   Result<OffsetRange> append(const ReplicaEntry& batch, Ack ack) override;
   Result<Offset> read_barrier(std::chrono::milliseconds timeout) override;
   Replication status() const override;
+  Result<void> submit(std::span<const ReplicaEntry> entries, Offset expected_end,
+                      std::function<void(const Result<OffsetRange>&)> done) override;
+  void submit_barrier(OffsetHandler done) override;
+  Result<void> set_write_quorum(std::uint32_t members) override;
+  void await_write_quorum(Offset end, OffsetHandler done) override;
+  Result<void> watch(ReplicationListener listener) override;
 
   // ---- by the node's thread ----
   void tick();
   void handle(const std::string& address, const Envelope& envelope, Bytes payload);
-  void ask(const Ask& ask, std::function<void(Answer)> done);
+  // Hastens an election if that node was the leader, and returns whether it was.
+  bool peer_gone(const std::string& address);
+  std::uint64_t window_used() const noexcept { return begun_ ? replica_->tail().bytes() : 0; }
+  void introduce(const NodeControl::Listener& listener);  // tells it the current state
 
-  std::uint64_t now_ms() override;
+  // Administration: see NodeControl. `done` may be called inside the call.
+  void ask(const Ask& ask, const std::function<void(Answer)>& done);
+  void measure(const Replica::Done<Replication>& done);
+  Result<void> check_leads() const;
+  Result<Member> find_member(const std::string& address) const;  // on the leader
+  void add(const Member& member, bool is_new, const Replica::Done<void>& done);
+  void set_role(const std::string& address, bool votes, const Replica::Done<void>& done);
+  void remove(const std::string& address, const Replica::Done<void>& done);
+  void transfer(const std::string& address, const Replica::Done<void>& done);
+
+  // The replica's host.
+  std::uint64_t now_ms() override { return steady_ms() + election_timer_.ahead_ms(); }
   std::uint64_t random() override;
   bool send(const Member& to, std::vector<std::byte> message) override;
   void run(std::function<void()> work, std::function<void()> done, bool aside) override;
+  void keep(std::function<void()> work, std::function<void()> done) override;
+  bool may_scrub() override;
+  std::uint64_t window_bytes(std::uint64_t configured) override;
+  bool begin_catch_up() override;
+  void end_catch_up() noexcept override;
 
  private:
+  // What can be compared after every message.
+  struct Summary {
+    std::uint64_t term = 0;
+    std::uint64_t leader = 0;
+    bool failed = false;
+    friend bool operator==(const Summary&, const Summary&) = default;
+  };
+
+  static std::uint64_t steady_ms() noexcept;
+  static Error closed_error() { return {Errc::closed, "the replicated log is not open"}; }
+  static Result<void> check_size(const ReplicaEntry& batch);
+  Result<std::unique_ptr<Replica>> open_replica(ReplicaLog& log);
+  Result<void> attach(std::unique_ptr<Replica>& replica);
+  bool post_if_open(auto job);
   void take_proposals();
-  void drive(const auto& call);
+  void propose(std::vector<Replica::Proposal> proposals);
+  std::function<void()> job_of(std::function<void()> work, std::function<void()> done);
+  // Has the replica do something.
+  void drive(auto&& call) {
+    if (!detail::guarded(call)) replica_->lack_memory();
+  }
+  Replica::Done<void> after_telling(Replica::Done<void> done);
+  void adopt_listeners();
+  Replication tell_state();
+  Result<void> assume_given_id(ReplicaLog& log) const;
+  Result<void> found_as_given(Replica& replica) const;
   Result<void> check_origin() const;
   Result<void> check_told() const;
   void find_origin();
@@ -79,19 +113,26 @@ class Group final : public Replicator, public ReplicaHost {
   void note_refused(const Member& who, const Error& why, std::uint64_t patience_ms);
   Result<void> check_joins(const Member& member, bool is_new) const;
   void begin();
-  void tell_changes();
+  void tell_changes(bool thorough = false);
   Member self() const;
 
   const std::shared_ptr<Shared> shared_;
   const std::string log_;
   Origin origin_;
+  const std::optional<Founding> given_;
+  std::atomic<std::uint32_t> write_quorum_{0};
 
   std::mutex mutex_;
-  std::vector<Replica::Proposal> proposals_;  // until the node's thread has looked
+  std::vector<Replica::Proposal> proposals_;        // until the node's thread has looked
+  std::vector<ReplicationListener> new_listeners_;  // likewise
   bool open_ = false;
 
+  ReplicaLog* replica_log_ = nullptr;  // from start() until stop()
+  std::optional<JobPool::Queue> writes_;
+  std::optional<JobPool::Queue> reads_;
+  ElectionTimer election_timer_;
+  std::optional<std::uint64_t> scrub_turn_;
   std::unique_ptr<Replica> replica_;
-  std::unique_ptr<net::Worker> writer_;
   bool begun_ = false;    // the replica takes part
   bool joining_ = false;  // it must ask to be a member, or to vote
   // Set while the first entry is being written, when nobody else may use the replica: how it fared
@@ -105,6 +146,8 @@ class Group final : public Replicator, public ReplicaHost {
   // Who asks to join, and cannot: since when; 0: that was told.
   std::map<std::uint64_t, std::uint64_t> refused_;
   ReplicaEvents events_;
+  Watchers watchers_;
+  Summary summary_;
 };
 
 }  // namespace varve::inline v0::raft

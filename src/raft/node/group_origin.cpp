@@ -7,6 +7,7 @@
 #include "net/address.hpp"
 #include "net/insist.hpp"
 #include "net/log_event.hpp"
+#include "raft/consensus/state_keeper.hpp"
 #include "raft/node/group.hpp"
 #include "varve/detail/base/guard.hpp"
 
@@ -33,10 +34,46 @@ Error Group::not_begun() const {
 void Group::begin() {
   if (const auto started = replica_->start(); !started) return replica_->fail(started.error());
   begun_ = true;
+  replica_->set_write_quorum(write_quorum_);
+}
+
+// Before the replica is opened, which would choose a random id.
+Result<void> Group::assume_given_id(ReplicaLog& log) const {
+  std::uint64_t own = 0;
+  std::set<std::uint64_t> ids;
+  std::set<std::string> addresses;
+  bool has_voter = false;
+  for (const Founding::Member& member : given_->members) {
+    if (auto valid = net::check_address("a member's address", member.address); !valid) return valid;
+    if (member.id == 0 || member.id >> 63 != 0 || !ids.insert(member.id).second ||
+        !addresses.insert(member.address).second)
+      return Error(Errc::invalid_argument,
+                   "the initial members of '" + log_ +
+                       "' need distinct addresses, and distinct ids from 1 to 2^63 - 1");
+    if (member.address == shared_->mesh.address()) own = member.id;
+    has_voter = has_voter || member.votes;
+  }
+  if (own == 0 || !has_voter)
+    return Error(Errc::invalid_argument, "the initial members of '" + log_ +
+                                             "' must include a voter, and this node, " +
+                                             shared_->mesh.address());
+  if (!log.saved().empty() || log.end() != ReplicaPoint{}) return {};
+  return log.save(encode(PersistentState{.id = own}));
+}
+
+Result<void> Group::found_as_given(Replica& replica) const {
+  Members members;
+  for (const Founding::Member& member : given_->members)
+    members.push_back(
+        {member.id, member.address, member.votes ? MemberRole::voter : MemberRole::standby});
+  // A replica that was first opened in another way has another id, or may have voted since.
+  const bool listed = std::any_of(members.begin(), members.end(),
+                                  [&](const Member& one) { return one.id == replica.id(); });
+  return listed && replica.status().epoch.value <= 1 ? replica.bootstrap(members) : Result<void>();
 }
 
 void Group::find_origin() {
-  looked_ms_ = now_ms();
+  looked_ms_ = steady_ms();
   if (replica_->failure()) return;
   if (joining_) ask_to_join();
   if (begun_) return;
@@ -148,7 +185,7 @@ Result<void> Group::check_joins(const Member& member, bool is_new) const {
 // Told once, when it was so for that long.
 void Group::note_refused(const Member& who, const Error& why, std::uint64_t patience_ms) {
   constexpr std::size_t noted_max = 64;
-  const std::uint64_t now = now_ms();
+  const std::uint64_t now = steady_ms();
   if (refused_.size() == noted_max && refused_.count(who.id) == 0) refused_.clear();
   std::uint64_t& since = refused_.emplace(who.id, now).first->second;
   if (since == 0 || now - since < patience_ms) return;

@@ -1,50 +1,52 @@
 #include "raft/node/mesh.hpp"
 
 #include <algorithm>
+#include <new>
 #include <utility>
 
 #include "net/address.hpp"
 #include "net/log_event.hpp"
-#include "raft/node/peer_tls.hpp"
 
 namespace varve::inline v0::raft {
 namespace {
 
 constexpr std::chrono::milliseconds dial_again{50};
-constexpr std::chrono::milliseconds dial_max{1000};  // then anew: TCP itself would wait ever longer
+constexpr std::chrono::seconds check_every{5};
 
 // Nodes come and go, and each may have several addresses: one that nobody has wanted for so long is
 // forgotten, with its connection and what trouble there was.
 constexpr std::chrono::minutes forgotten_after{1};
 
-net::ListenerOptions listener_options() {
-  return {.connections_max = 256,  // peers must not use up the application's descriptors
+net::ListenerOptions listener_options(const NodeOptions& options) {
+  net::StreamOptions stream = PeerConnection::stream_options();
+  stream.queued_bytes_max = 8 * call_bytes_max;  // replies cannot be sent again
+  return {.connections_max = options.connections_max,
           .connections_per_host_max = 0,
-          .untrusted_max = 0,
+          .untrusted_max = 256,  // strangers must not use up the application's descriptors
           // Handshakes take time from the thread that sends heartbeats.
           .handshake_burst = 16,
           .handshake_interval = std::chrono::milliseconds(5),
-          .stream = PeerConnection::stream_options()};
+          .stream = stream};
 }
 
 }  // namespace
 
-Mesh::Mesh(asio::io_context& io, const NodeOptions& options, Heard heard)
+Mesh::Mesh(asio::io_context& io, const NodeOptions& options, Heard heard, Gone gone)
     : io_(io),
       options_(options),
       heard_(std::move(heard)),
+      gone_(std::move(gone)),
+      dialer_(io, options.insecure),
       listener_(
-          io, listener_options(), [this](const auto& stream) { greet(stream); },
+          io, listener_options(options), [this](const auto& stream) { greet(stream); },
           [this](const auto& peer, const auto& why) { tell_refused(peer, why); }) {}
 
 Result<void> Mesh::listen() {
-  auto tls = make_tls(options_.tls);
-  if (!tls) return tls.error();
-  tls_ = *std::move(tls);
+  if (auto loaded = dialer_.load(options_.tls); !loaded) return loaded;
   const auto found = net::resolve_listen_address("NodeOptions::listen", options_.listen);
   if (!found) return found.error();
   const asio::ip::tcp::endpoint& endpoint = *found;
-  if (!tls_ && !options_.insecure && !endpoint.address().is_loopback())
+  if (!options_.tls && !options_.insecure && !endpoint.address().is_loopback())
     return Error(
         Errc::invalid_argument,
         "NodeOptions::listen is " + options_.listen +
@@ -54,13 +56,14 @@ Result<void> Mesh::listen() {
                  "NodeOptions::listen is " + options_.listen +
                      ", which peers cannot connect to; set NodeOptions::address to this node's "
                      "reachable address");
-  if (auto listening = listener_.listen(endpoint, tls_.get()); !listening) return listening;
+  if (auto listening = listener_.listen(endpoint, dialer_.tls()); !listening) return listening;
   address_ = options_.address.empty() ? net::to_text(listener_.endpoint()) : options_.address;
   return {};
 }
 
 void Mesh::close() {
   closed_ = true;
+  dialer_.close();
   listener_.close();
   for (auto& [address, peer] : peers_)
     if (const auto connection = std::exchange(peer.connection, nullptr)) connection->close("");
@@ -70,14 +73,32 @@ void Mesh::close() {
 
 void Mesh::tick(std::chrono::steady_clock::time_point now) {
   listener_.resume();
-  for (const std::string& address : names_.take_answered(now - forgotten_after))
-    connect_to(address);
+  for (const std::string& address : dialer_.names().take_answered(now - forgotten_after)) {
+    const auto peer = peers_.find(address);
+    if (peer == peers_.end()) continue;
+    peer->second.connection ? check(address, peer->second) : connect_to(address);
+  }
+  for (auto& [address, peer] : peers_)
+    if (peer.connection && now - peer.checked >= check_every) {
+      peer.checked = now;
+      check(address, peer);
+    }
+  troubles_.clear_before(now - forgotten_after);
   std::erase_if(peers_, [&](const auto& one) {
     const Peer& peer = one.second;
     if (!peer.dialing.expired() || now - peer.wanted <= forgotten_after) return false;
     if (peer.connection) peer.connection->close("");
     return true;
   });
+}
+
+// A name can move while its old IP address still accepts messages, for example as another pod's.
+void Mesh::check(const std::string& address, Peer& peer) {
+  if (peer.checked > peer.connected) troubles_.clear(address, PeerTrouble::Kind::refused_us);
+  if (!dialer_.has_moved(address, *peer.connection)) return;
+  const auto connection = peer.connection;
+  peer.speaks = false;  // says nothing about its process
+  connection->close("the name now has another IP address");
 }
 
 // Its first message must say who it is. Whatever else it says goes unheard if it is refused.
@@ -107,11 +128,11 @@ void Mesh::greet(const std::shared_ptr<net::Stream>& stream) {
                               : std::string("the peer uses another protocol");
         if (why.empty()) {
           *peer = hello.address;
-          note_speaking(hello.address);
+          note_greeting(hello.address, remote);
           return from->stream().trust(hello.address.empty() ? net::Trust::limited
                                                             : net::Trust::full);
         }
-        tell_refused(hello.address.empty() ? remote : hello.address, why);
+        tell_refused(hello.address.empty() ? remote : hello.address, why, !hello.address.empty());
         from->write(encode(Envelope{Kind::refusal, {}, 0, 0}), encode(Refusal{why}));
         *refused = true;  // it is closed by who was, once that has read why, or in a moment
       },
@@ -125,10 +146,12 @@ void Mesh::greet(const std::shared_ptr<net::Stream>& stream) {
 // Who was refused tries again at once, from another port, and a load balancer looks every few
 // seconds whether there is one: the same refusal is told once while it is remembered. Nor does the
 // logger hear of ever more reasons that somebody makes up.
-void Mesh::tell_refused(const std::string& peer, const std::string& why) {
+void Mesh::tell_refused(const std::string& peer, const std::string& why, bool identified) {
   constexpr std::size_t remembered_max = 32;
   constexpr std::chrono::minutes remembered_for{1};
-  const std::string what = net::split_address(peer).host + ": " + why;
+  const std::string host = net::split_address(peer).host;
+  troubles_.note(identified ? peer : host, PeerTrouble::Kind::refused_by_us, why);
+  const std::string what = host + ": " + why;
   if (std::any_of(refused_.begin(), refused_.end(),
                   [&](const auto& one) { return one.first == what; }))
     return;
@@ -175,64 +198,26 @@ void Mesh::connect_to(const std::string& address, const std::string& host) {
   Peer& peer = peers_[address];
   peer.wanted = std::chrono::steady_clock::now();
   if (peer.connection || !peer.dialing.expired() || closed_ || peer.wanted < peer.next_try) return;
-  step(address, [&] {
-    const net::Names::Name& name = names_.find(address);
-    if (name.is_looked_up()) return;  // tick() goes on
-    // Without name servers a peer is looked for where it was, if its certificate tells it from
-    // whoever may be there by now.
-    if (!name.error().empty() && (!tls_ || name.endpoints().empty()))
-      return lost(address, name.error());
-    const auto begun = std::make_shared<const Dial>(
-        Dial{address, host.empty() ? net::split_address(address).host : host});
-    peer.dialing = begun;
-    connect(begun, name.endpoints());
-  });
-}
-
-// Takes a step on the way to a peer. asio throws where it lacks memory or descriptors.
-void Mesh::step(const std::string& address, const auto& call) {
   try {
-    call();
-  } catch (const std::exception& error) {
+    // If the name is still being looked up, tick() continues.
+    peer.dialing = dialer_.dial(address, host, [this, address](const auto& connection) {
+      connection ? greet_peer(address, *connection) : lost(address, connection.error().context());
+    });
+  } catch (const std::bad_alloc& error) {
     lost(address, error.what());
   }
 }
 
-void Mesh::connect(const std::shared_ptr<const Dial>& dial, const net::Endpoints& endpoints) {
-  if (!tls_ && !options_.insecure)
-    if (const auto allowed = allow_plain_text(endpoints); !allowed)
-      return lost(dial->address, allowed.error().context());
-  net::connect(io_, endpoints, dial_max,
-               [this, dial](const asio::error_code& error, asio::ip::tcp::socket socket) {
-                 if (closed_) return;
-                 step(dial->address, [&] {
-                   error ? lost(dial->address, error.message()) : secure(dial, std::move(socket));
-                 });
-               });
-}
-
-void Mesh::secure(const std::shared_ptr<const Dial>& dial, asio::ip::tcp::socket socket) {
-  const auto connection = std::make_shared<PeerConnection>(std::move(socket), tls_.get());
-  connection->stream().handshake(net::Stream::Side::client, dial->host,
-                                 [this, dial, connection](const std::string& why) {
-                                   if (closed_) return;
-                                   step(dial->address, [&] {
-                                     if (why.empty()) return greet_peer(dial->address, connection);
-                                     connection->close(why);
-                                     lost(dial->address, why);
-                                   });
-                                 });
-}
-
 void Mesh::greet_peer(const std::string& address,
                       const std::shared_ptr<PeerConnection>& connection) {
-  connection->stream().trust();
   Peer& peer = peers_[address];
   peer.dialing.reset();
-  peer.connected = std::chrono::steady_clock::now();
+  peer.checked = peer.connected = std::chrono::steady_clock::now();
   peer.connection = connection;
   connection->write(encode(Envelope{Kind::hello, {}, 0, 0}),
                     encode(Hello{protocol_version, options_.cluster, address_}));
+  connection->coalesce(io_);
+  troubles_.clear(address, PeerTrouble::Kind::unreachable);
   connection->read(
       [address, weak = std::weak_ptr(connection)](Bytes, Bytes payload) {
         // Nothing else comes this way.
@@ -240,11 +225,19 @@ void Mesh::greet_peer(const std::string& address,
         Decoder decoder(payload);
         decoder(refusal);
         if (const auto open = weak.lock())
-          open->close(address + " refused the connection: " + refusal.why);
+          open->close(address + PeerTroubles::refused_text + refusal.why);
       },
       [this, address](const std::string& ended) {
         if (!ended.empty()) lost(address, ended);  // else it was closed here
       });
+}
+
+void Mesh::note_greeting(const std::string& address, const std::string& remote) {
+  note_speaking(address);
+  troubles_.clear(address, PeerTrouble::Kind::refused_by_us);
+  troubles_.clear(net::split_address(remote).host, PeerTrouble::Kind::refused_by_us);
+  // It may have restarted elsewhere, so its name is checked at the next tick.
+  if (const auto peer = peers_.find(address); peer != peers_.end()) peer->second.checked = {};
 }
 
 void Mesh::note_speaking(const std::string& address) {
@@ -256,12 +249,15 @@ void Mesh::lost(const std::string& address, const std::string& why) {
   // Who refuses a certificate lets its owner connect first, and for a process that hangs its system
   // does: neither has been there meanwhile.
   constexpr std::chrono::seconds lasting{1};
-  if (peer.connection && std::chrono::steady_clock::now() - peer.connected > lasting &&
-      std::exchange(peer.speaks, false))
-    peer.trouble.clear();
+  const bool worked = peer.connection &&
+                      std::chrono::steady_clock::now() - peer.connected > lasting &&
+                      std::exchange(peer.speaks, false);
+  if (worked) peer.trouble.clear();
   peer.connection.reset();
   peer.dialing.reset();
   peer.next_try = std::chrono::steady_clock::now() + dial_again;
+  if (worked && gone_) gone_(address);
+  troubles_.note_outgoing(address, why);
   if (std::exchange(peer.trouble, why) == why) return;
   net::log_event(options_.logger.get(), LogLevel::warn, "replication_peer_lost",
                  {{"node", std::string_view(address_)},
@@ -271,7 +267,8 @@ void Mesh::lost(const std::string& address, const std::string& why) {
 
 std::vector<std::string> Mesh::addresses_of(const std::string& address) {
   std::vector<std::string> all;
-  for (const auto& one : names_.find(address).endpoints()) all.push_back(net::to_text(one));
+  for (const auto& one : dialer_.names().find(address).endpoints())
+    all.push_back(net::to_text(one));
   return all;
 }
 

@@ -14,9 +14,9 @@
 #include <vector>
 
 #include "net/listener.hpp"
-#include "net/names.hpp"
-#include "net/tls_context.hpp"
 #include "raft/node/peer_connection.hpp"
+#include "raft/node/peer_dialer.hpp"
+#include "raft/node/peer_troubles.hpp"
 #include "raft/protocol/envelope.hpp"
 #include "varve/raft/node.hpp"
 
@@ -28,7 +28,10 @@ class Mesh {
   using Heard = std::function<void(const std::string& address, const Envelope& envelope,
                                    Bytes payload, const std::shared_ptr<PeerConnection>& reply)>;
 
-  Mesh(asio::io_context& io, const NodeOptions& options, Heard heard);
+  // A working connection to that node has ended, most likely because its process did.
+  using Gone = std::function<void(const std::string& address)>;
+
+  Mesh(asio::io_context& io, const NodeOptions& options, Heard heard, Gone gone = {});
   Mesh(const Mesh&) = delete;
   Mesh& operator=(const Mesh&) = delete;
 
@@ -47,42 +50,40 @@ class Mesh {
   // All that HOST:PORT stands for, as far as that is known yet: ask again.
   std::vector<std::string> addresses_of(const std::string& address);
 
+  PeerDialer& dialer() noexcept { return dialer_; }
+  PeerTroubles& troubles() noexcept { return troubles_; }
+
   void tick(std::chrono::steady_clock::time_point now = std::chrono::steady_clock::now());
   void close();
 
  private:
-  // On the way to a peer. Whatever is to happen next holds it: where memory runs out asio forgets
-  // that, and the peer can be dialed again.
-  struct Dial {
-    std::string address{};
-    std::string host{};  // to expect in the certificate
-  };
   struct Peer {
     std::shared_ptr<PeerConnection> connection{};  // null: there is none
-    std::weak_ptr<const Dial> dialing{};
+    PeerDialer::Attempt dialing{};
     std::chrono::steady_clock::time_point wanted{};  // last
     std::chrono::steady_clock::time_point next_try{};
     std::chrono::steady_clock::time_point connected{};
+    std::chrono::steady_clock::time_point checked{};  // its name and its troubles
     bool speaks = false;    // it has said something since a connection to it was lost
     std::string trouble{};  // that was told last
   };
 
   void greet(const std::shared_ptr<net::Stream>& stream);
   std::string refuse(const Hello& hello, const PeerConnection& connection) const;
-  void tell_refused(const std::string& peer, const std::string& why);
-  void step(const std::string& address, const auto& call);
-  void connect(const std::shared_ptr<const Dial>& dial, const net::Endpoints& endpoints);
-  void secure(const std::shared_ptr<const Dial>& dial, asio::ip::tcp::socket socket);
+  void tell_refused(const std::string& peer, const std::string& why, bool identified = false);
+  void check(const std::string& address, Peer& peer);
   void greet_peer(const std::string& address, const std::shared_ptr<PeerConnection>& connection);
+  void note_greeting(const std::string& address, const std::string& remote);
   void note_speaking(const std::string& address);
   void lost(const std::string& address, const std::string& why);
 
   asio::io_context& io_;
   const NodeOptions options_;
   const Heard heard_;
-  net::TlsContext tls_;
+  const Gone gone_;
+  PeerDialer dialer_;
+  PeerTroubles troubles_;
   net::Listener listener_;
-  net::Names names_;
   std::string address_;
   std::map<std::string, Peer> peers_;
   std::deque<std::pair<std::string, std::chrono::steady_clock::time_point>> refused_;  // and why

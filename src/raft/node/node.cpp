@@ -13,38 +13,32 @@
 #include "raft/node/check_name.hpp"
 #include "raft/node/group.hpp"
 #include "raft/node/node_control.hpp"
+#include "raft/node/shared.hpp"
 #include "varve/detail/base/service_thread.hpp"
 
 namespace varve::inline v0::raft {
 
 struct Node::Impl {
-  explicit Impl(NodeOptions with)
-      : options(std::move(with)),
-        mesh(io, options,
-             [this](const std::string& address, const Envelope& envelope, Bytes payload,
-                    const std::shared_ptr<PeerConnection>& reply) {
-               handle(address, envelope, payload, reply);
-             }),
-        shared{io, mesh, reader, options, groups} {}
+  explicit Impl(NodeOptions options) : shared(std::move(options)) {}
   Impl(const Impl&) = delete;
   Impl& operator=(const Impl&) = delete;
   ~Impl() {
     if (!thread) return;
     net::insist([this] {
-      asio::post(io, [this] {
-        mesh.close();
-        io.stop();  // whatever is still being waited for
+      asio::post(shared.io, [this] {
+        detail::guarded([this] { shared.close(); });
+        shared.io.stop();  // whatever is still being waited for
       });
     });
     thread.reset();
   }
 
   void start() {
-    tick();
+    shared.start();
     const auto run = [this] {
       for (;;) {
         try {
-          io.run();
+          shared.io.run();
           return;
         } catch (const std::exception&) {
           // For want of memory, or of what asio needs of the system. It is tried again: messages
@@ -55,49 +49,32 @@ struct Node::Impl {
     thread = detail::ServiceThread::start("varve-raft", run).value();
   }
 
-  void tick() {
-    next_tick = std::max(next_tick + options.heartbeat, std::chrono::steady_clock::now());
-    ticker.expires_at(next_tick);
-    ticker.async_wait([this](const asio::error_code& error) {
-      if (error) return;
-      tick();  // first: whatever happens now, there is a next one
-      mesh.tick();
-      for (const auto& [log, group] : groups) group->tick();
-    });
-  }
-
-  void handle(const std::string& address, const Envelope& envelope, Bytes payload,
-              const std::shared_ptr<PeerConnection>& reply) {
-    const auto group = groups.find(envelope.log);
-    if (envelope.kind != Kind::ask) {
-      if (group != groups.end() && !address.empty())
-        group->second->handle(address, envelope, payload);
-      return;
-    }
-    const auto answer = [reply](Answer what) {
-      reply->write(encode(Envelope{Kind::answer, {}, 0, 0}), encode(std::move(what)));
-    };
-    Ask ask;
-    Decoder decoder(payload);
-    decoder(ask);
-    if (group == groups.end() || !decoder.done())
-      return answer({static_cast<std::int32_t>(Errc::invalid_argument),
-                     mesh.address() + " has no log '" + envelope.log + "' open",
-                     {}});
-    group->second->ask(ask, answer);
-  }
-
-  const NodeOptions options;
-  asio::io_context io{1};
-  asio::executor_work_guard<asio::io_context::executor_type> work{io.get_executor()};
-  asio::steady_timer ticker{io};
-  std::chrono::steady_clock::time_point next_tick = std::chrono::steady_clock::now();
-  std::map<std::string, Group*> groups;
-  net::Worker reader;
-  Mesh mesh;
   Shared shared;
+  asio::executor_work_guard<asio::io_context::executor_type> work{shared.io.get_executor()};
   std::unique_ptr<detail::ServiceThread> thread;
 };
+
+namespace {
+
+Result<void> check_limits(const NodeOptions& options) {
+  constexpr std::uint32_t write_threads_max = 1024;
+  if (options.write_threads > write_threads_max)
+    return Error(Errc::invalid_argument,
+                 "NodeOptions::write_threads must be at most " + std::to_string(write_threads_max));
+  const std::pair<const char*, std::uint64_t> limits[] = {
+      {"write_threads", options.write_threads},
+      {"window_bytes", options.window_bytes},
+      {"scrub_bytes_per_second", options.scrub_bytes_per_second},
+      {"catch_ups_max", options.catch_ups_max},
+      {"connections_max", options.connections_max}};
+  for (const auto& [name, value] : limits)
+    if (value == 0)
+      return Error(Errc::invalid_argument,
+                   std::string("NodeOptions::") + name + " must be at least 1");
+  return {};
+}
+
+}  // namespace
 
 Result<Node> Node::start(NodeOptions options) {
   if (options.heartbeat.count() < 1)
@@ -105,6 +82,7 @@ Result<Node> Node::start(NodeOptions options) {
   if (options.election < 2 * options.heartbeat)
     return Error(Errc::invalid_argument,
                  "NodeOptions::election must be at least twice NodeOptions::heartbeat");
+  if (auto valid = check_limits(options); !valid) return valid.error();
   if (auto valid = check_name("NodeOptions::cluster", options.cluster); !valid)
     return valid.error();
   if (auto valid = net::check_address("NodeOptions::listen", options.listen, 0); !valid)
@@ -118,7 +96,7 @@ Result<Node> Node::start(NodeOptions options) {
     const std::shared_ptr<Impl> impl(new Impl(std::move(options)), [](const Impl* one) {
       if (::getpid() == one->shared.process) delete one;
     });
-    if (auto listening = impl->mesh.listen(); !listening) return listening.error();
+    if (auto listening = impl->shared.mesh.listen(); !listening) return listening.error();
     impl->start();
     return Node(impl);
   } catch (const std::system_error& error) {  // there are no more threads, or descriptors
@@ -131,11 +109,13 @@ Node::Node(Node&&) noexcept = default;
 Node& Node::operator=(Node&&) noexcept = default;
 Node::~Node() = default;
 
-const std::string& Node::address() const noexcept { return impl_->mesh.address(); }
+const std::string& Node::address() const noexcept { return impl_->shared.mesh.address(); }
 
 std::shared_ptr<Replicator> Node::replicator(std::string log, Origin origin) {
   return std::make_shared<Group>(std::shared_ptr<Shared>(impl_, &impl_->shared), std::move(log),
                                  std::move(origin));
 }
+
+NodeControl::NodeControl(const Node& node) : shared_(node.impl_, &node.impl_->shared) {}
 
 }  // namespace varve::inline v0::raft

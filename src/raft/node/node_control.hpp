@@ -34,11 +34,21 @@ struct PeerTrouble {
   enum class Kind : std::uint8_t {
     unreachable,    // no connection: unknown name, nothing listens, connection lost
     refused_by_us,  // its cluster name, protocol version or certificate
-    refused_us,     // likewise; also any failed TLS handshake that this node started
+    refused_us,     // likewise; also if this node dialed it and rejected its certificate
   };
-  std::string peer{};  // its address; HOST:PORT of the socket if it did not identify itself
+  std::string peer{};  // its address; only the host if it did not identify itself
   Kind kind{};
   std::string reason{};
+};
+
+// The initial members of a group whose creation is coordinated elsewhere, the same on each of them.
+struct Founding {
+  struct Member {
+    std::uint64_t id = 0;  // 1 to 2^63 - 1, distinct; their sum identifies the group
+    std::string address{};
+    bool votes = true;
+  };
+  std::vector<Member> members{};  // includes this node; the first one is the preferred leader
 };
 
 // Copies share the node and keep it running, so do not let a callback own one. Members may be called
@@ -52,6 +62,17 @@ class VARVE_EXPORT NodeControl {
 
   explicit NodeControl(const Node& node);
 
+  // Like Node::replicator. A new log takes the id that `founding` gives this node's address and
+  // starts with these members at once; a majority of the voters can elect a leader. An existing log
+  // opens as with Origin::invited. A replica that may have lost its disk must NOT be opened this
+  // way: it would vote again under its old id. Log::open reports invalid members.
+  std::shared_ptr<Replicator> found(std::string log, Founding founding) const;
+
+  // Sets the listener that gets ReplicationListener::on_changed of every log, starting with the
+  // current states; empty removes it. Blocks until the previous listener no longer runs.
+  using Listener = std::function<void(const std::string& log, const Replication& state)>;
+  void watch(Listener listener) const;
+
   // ---- the logs that are open on this node; Errc::closed for any other ----
 
   // This replica's view. On the leader, every member with a `lag` has `lag_records` too.
@@ -62,7 +83,8 @@ class VARVE_EXPORT NodeControl {
 
   // Adds the replica at `member`, which has the log open, new and with Origin::invited. A voter has
   // caught up when this completes. Replaces an earlier replica at that address that lost its disk.
-  // Errc::invalid_argument: it does not have the log open (yet), or has another log of that name.
+  // Errc::invalid_argument: it does not have the log open (yet). EEXIST: it has entries, but is no
+  // member; it must start again with an empty directory. Also the errors of call().
   void add(std::string log, std::string member, bool votes, Done<void> done) const;
 
   // Promotes or demotes a member. A leader that is to lose its vote, or to be removed, transfers
@@ -85,8 +107,13 @@ class VARVE_EXPORT NodeControl {
   // After any other error the handler never got it: Errc::timed_out or a system error (no
   // connection), EACCES (refused, with the reason), EAGAIN (too much is queued, or the node has no
   // handler), Errc::batch_too_large, Errc::invalid_argument (the address), Errc::closed.
+  //
+  // `host` is the name to expect in the certificate, if it is not the host of `address`.
   void call(std::string address, Payload request, std::chrono::milliseconds timeout,
-            Done<Payload> done) const;
+            Done<Payload> done, std::string host = {}) const;
+
+  // Looks up HOST:PORT and reports every IP:PORT that it stands for.
+  void resolve(std::string address, Done<std::vector<std::string>> done) const;
 
   // Sets the handler, which runs on the node's thread; empty removes it. Blocks until the previous
   // handler no longer runs.
@@ -94,7 +121,7 @@ class VARVE_EXPORT NodeControl {
 
   // ---- diagnostics; these block briefly ----
 
-  // One entry per peer and kind, until a connection works again.
+  // One entry per peer and kind, until a connection works again or the last try is a minute old.
   std::vector<PeerTrouble> troubles() const;
 
  private:

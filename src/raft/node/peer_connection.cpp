@@ -3,6 +3,7 @@
 #define XXH_INLINE_ALL
 #include <algorithm>
 #include <array>
+#include <asio/post.hpp>
 #include <chrono>
 #include <cstring>
 #include <span>
@@ -15,6 +16,7 @@ namespace {
 
 constexpr std::size_t head_bytes = 12;
 constexpr std::size_t read_bytes = 64u << 10;
+constexpr std::size_t coalesced_bytes_max = 1u << 10;
 constexpr std::size_t greeting_bytes_max = 4u << 10;
 constexpr std::size_t question_bytes_max = 64u << 10;  // from a client that is not a node
 
@@ -27,6 +29,11 @@ struct OutgoingMessage {
 std::uint32_t check_of(Bytes envelope, Bytes payload) noexcept {
   const XXH64_hash_t first = XXH3_64bits(envelope.data(), envelope.size());
   return static_cast<std::uint32_t>(XXH3_64bits_withSeed(payload.data(), payload.size(), first));
+}
+
+std::array<std::uint32_t, 3> head_of(Bytes envelope, Bytes payload) noexcept {
+  return {static_cast<std::uint32_t>(envelope.size()), static_cast<std::uint32_t>(payload.size()),
+          check_of(envelope, payload)};
 }
 
 // One large message must not cost its memory for as long as the connection lives.
@@ -109,13 +116,34 @@ bool PeerConnection::take_messages() {
 }
 
 bool PeerConnection::write(std::vector<std::byte> envelope, std::vector<std::byte> payload) {
+  if (io_ != nullptr && payload.size() <= coalesced_bytes_max)
+    return add_to_batch(envelope, payload);
+  flush();
   const auto message = std::make_shared<OutgoingMessage>();
-  message->head = {static_cast<std::uint32_t>(envelope.size()),
-                   static_cast<std::uint32_t>(payload.size()), check_of(envelope, payload)};
+  message->head = head_of(envelope, payload);
   message->envelope = std::move(envelope);
   message->payload = std::move(payload);
   return stream_->write(
       {std::as_bytes(std::span(message->head)), message->envelope, message->payload}, message);
+}
+
+bool PeerConnection::add_to_batch(Bytes envelope, Bytes payload) {
+  if (!stream_->is_open() || stream_->queued_bytes() > stream_options().queued_bytes_max)
+    return false;
+  if (batch_.empty()) asio::post(*io_, [self = shared_from_this()] { self->flush(); });
+  // Reserved first, so that a message is never added in part.
+  const std::size_t size = batch_.size() + head_bytes + envelope.size() + payload.size();
+  if (size > batch_.capacity()) batch_.reserve(2 * size);
+  const auto head = head_of(envelope, payload);
+  for (const Bytes part : {Bytes(std::as_bytes(std::span(head))), envelope, payload})
+    batch_.insert(batch_.end(), part.begin(), part.end());
+  return true;
+}
+
+void PeerConnection::flush() {
+  if (batch_.empty()) return;
+  const auto batch = std::make_shared<const std::vector<std::byte>>(std::exchange(batch_, {}));
+  stream_->write({Bytes(*batch)}, batch);
 }
 
 }  // namespace varve::inline v0::raft

@@ -5,6 +5,7 @@
 // The checksum is for plain text: TCP's own lets a wrong bit through now and then.
 #pragma once
 
+#include <asio/io_context.hpp>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -43,18 +44,26 @@ class PeerConnection : public std::enable_shared_from_this<PeerConnection> {
   // Queues a message. Returns false if the queue is full or the connection is closed.
   bool write(std::vector<std::byte> envelope, std::vector<std::byte> payload);
 
+  // From now on, copies the small messages of one turn of `io` into one buffer, so that the
+  // heartbeats of any number of logs take one write. Such messages are lost if memory runs out.
+  void coalesce(asio::io_context& io) noexcept { io_ = &io; }
+
   void close(const std::string& why) { stream_->close(why); }
 
  private:
   std::size_t bytes_max() const noexcept;
   void read_more();
   bool take_messages();
+  bool add_to_batch(Bytes envelope, Bytes payload);
+  void flush();
 
   const std::shared_ptr<net::Stream> stream_;
   Received received_;
   std::vector<std::byte> in_;
   std::size_t filled_ = 0;
   std::size_t awaited_ = 0;  // size of the incomplete message at the start of `in_`, if known
+  asio::io_context* io_ = nullptr;
+  std::vector<std::byte> batch_;
 };
 
 }  // namespace varve::inline v0::raft

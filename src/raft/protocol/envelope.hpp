@@ -13,7 +13,19 @@ namespace varve::inline v0::raft {
 
 inline constexpr std::uint32_t protocol_version = 7;
 
-enum class Kind : std::uint8_t { hello, refusal, replica, meet, join, leader, ask, answer };
+// Nodes ignore kinds that they do not know, so adding one needs no new protocol version.
+enum class Kind : std::uint8_t {
+  hello,
+  refusal,
+  replica,
+  meet,
+  join,
+  leader,
+  ask,
+  answer,
+  call,
+  reply
+};
 
 // In front of every message.
 struct Envelope {
@@ -24,6 +36,20 @@ struct Envelope {
 };
 void io(auto& archive, Envelope& envelope) {
   archive(envelope.kind, envelope.log, envelope.from, envelope.to, envelope.group);
+}
+
+// A call and its reply travel on the caller's connection, and carry the call's id in `from`.
+enum class CallTarget : std::uint64_t {
+  probe,     // gets an empty reply
+  identify,  // the payload is a log's name, and the reply an Answer to Request::identify
+  handler,   // NodeControl::serve
+};
+inline Envelope call_envelope(std::uint64_t id, CallTarget target) {
+  return {Kind::call, {}, id, static_cast<std::uint64_t>(target)};
+}
+// `code` is 0, or number_of() an error whose text is the payload.
+inline Envelope reply_envelope(std::uint64_t id, std::int32_t code) {
+  return {Kind::reply, {}, id, static_cast<std::uint32_t>(code)};
 }
 
 // The first message of a connection, from who made it.

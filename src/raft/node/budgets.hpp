@@ -1,0 +1,88 @@
+// Budgets: divides a node's limits for memory, scrubbing and catch-up among its replicas.
+#pragma once
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+
+#include "varve/raft/node.hpp"
+
+namespace varve::inline v0::raft {
+
+// One thread. Times are monotonic milliseconds.
+class Budgets {
+ public:
+  explicit Budgets(const NodeOptions& options) noexcept
+      : window_bytes_(options.window_bytes),
+        window_share_(options.window_bytes),
+        scrub_step_us_(scrub_step_bytes * 1'000'000 / options.scrub_bytes_per_second),
+        catch_ups_max_(options.catch_ups_max) {}
+
+  // ---- window memory ----
+
+  // What one replica may keep.
+  std::uint64_t window_share() const noexcept { return window_share_; }
+
+  // Replicas with very small windows keep them; the others divide the rest equally.
+  void divide_window(const auto& replicas, const auto& bytes_of) noexcept {
+    const std::uint64_t small = window_bytes_ / (4 * std::max<std::size_t>(replicas.size(), 1));
+    std::uint64_t rest = window_bytes_;
+    std::uint64_t large = 0;
+    for (const auto& replica : replicas) {
+      const std::uint64_t bytes = bytes_of(replica);
+      if (bytes > small)
+        ++large;
+      else
+        rest -= bytes;
+    }
+    window_share_ = rest / std::max<std::uint64_t>(large, 1);
+  }
+
+  // ---- scrubbing ----
+
+  // Whether a replica may scrub one step now. `turn` is its reservation, which it keeps between
+  // calls, so that replicas are served in the order in which they first asked.
+  bool may_scrub(std::optional<std::uint64_t>& turn, std::uint64_t now_ms) noexcept {
+    if (!turn) {
+      scrub_free_us_ = std::max(scrub_free_us_, now_ms * 1000);
+      turn = scrub_free_us_ / 1000;
+      scrub_free_us_ += scrub_step_us_;
+    }
+    if (now_ms < *turn) return false;
+    turn.reset();
+    return true;
+  }
+
+  // ---- catching up ----
+
+  // A catch-up that stores nothing for so long has lost its source or its disk, and stops counting.
+  static constexpr std::uint64_t catch_up_stalled_ms = 10'000;
+
+  bool begin_catch_up(const void* replica, std::uint64_t now_ms) {
+    const auto active = std::count_if(catch_ups_.begin(), catch_ups_.end(), [&](const auto& one) {
+      return now_ms - one.second < catch_up_stalled_ms;
+    });
+    if (static_cast<std::size_t>(active) >= catch_ups_max_) return false;
+    catch_ups_[replica] = now_ms;
+    return true;
+  }
+  void note_catch_up_progress(const void* replica, std::uint64_t now_ms) noexcept {
+    if (const auto found = catch_ups_.find(replica); found != catch_ups_.end())
+      found->second = now_ms;
+  }
+  void end_catch_up(const void* replica) noexcept { catch_ups_.erase(replica); }
+
+ private:
+  static constexpr std::uint64_t scrub_step_bytes = 1u << 20;
+
+  const std::uint64_t window_bytes_;
+  std::uint64_t window_share_;
+  const std::uint64_t scrub_step_us_;
+  std::uint64_t scrub_free_us_ = 0;  // when the next reservation starts
+  const std::size_t catch_ups_max_;
+  std::map<const void*, std::uint64_t> catch_ups_;  // when each made progress last
+};
+
+}  // namespace varve::inline v0::raft

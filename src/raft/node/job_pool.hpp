@@ -1,0 +1,79 @@
+// JobPool: a fixed number of threads that do the disk work of all logs of a node.
+#pragma once
+
+#include <condition_variable>
+#include <cstddef>
+#include <deque>
+#include <functional>
+#include <list>
+#include <memory>
+#include <mutex>
+#include <vector>
+
+#include "varve/detail/base/service_thread.hpp"
+
+namespace varve::inline v0::raft {
+
+// Any thread may call the members. Jobs must not throw.
+class JobPool {
+ public:
+  // The jobs of one log. They run one at a time, in order. Queues take turns job by job, and those
+  // with an urgent job go first.
+  class Queue {
+   public:
+    explicit Queue(JobPool& pool) : pool_(pool) {}
+    Queue(const Queue&) = delete;
+    Queue& operator=(const Queue&) = delete;
+    ~Queue() { close(); }
+
+    void run(std::function<void()> work, bool urgent = false);
+
+    // Waits for the running job, but not for other queues. No other job runs afterwards.
+    void close() noexcept;
+
+   private:
+    friend class JobPool;
+    using Line = std::list<Queue*>;
+    struct Job {
+      std::function<void()> work;
+      bool urgent;
+    };
+
+    void move_to(Line& line) noexcept;
+    void line_up() noexcept;
+
+    JobPool& pool_;
+    std::deque<Job> jobs_;
+    std::size_t urgent_jobs_ = 0;
+    bool running_ = false;
+    bool closed_ = false;
+    // One list node moves between this list and the pool's, so scheduling never allocates.
+    Line parked_{this};
+    Line::iterator node_ = parked_.begin();
+    Line* line_ = &parked_;
+  };
+
+  // Starts `threads` + `reserved` threads. At most `threads` run queues without an urgent job.
+  // Throws varve::Exception if a thread cannot be started.
+  JobPool(const char* name, std::size_t threads, std::size_t reserved);
+  JobPool(const JobPool&) = delete;
+  JobPool& operator=(const JobPool&) = delete;
+  ~JobPool() { stop(); }  // after all queues
+
+ private:
+  bool has_work() const noexcept;
+  void work();
+  void stop() noexcept;
+
+  const std::size_t ordinary_max_;
+  std::mutex mutex_;
+  std::condition_variable more_;
+  std::condition_variable job_ended_;
+  Queue::Line urgent_;
+  Queue::Line ordinary_;
+  std::size_t ordinary_running_ = 0;
+  bool stopped_ = false;
+  std::vector<std::unique_ptr<detail::ServiceThread>> threads_;
+};
+
+}  // namespace varve::inline v0::raft

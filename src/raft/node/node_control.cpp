@@ -1,0 +1,130 @@
+#include "raft/node/node_control.hpp"
+
+#include <system_error>
+#include <utility>
+
+#include "raft/node/group.hpp"
+#include "raft/node/once.hpp"
+#include "raft/node/shared.hpp"
+
+namespace varve::inline v0::raft {
+namespace {
+
+// On the node's thread: calls action(group, done) if the log is open.
+void with_group(Shared& shared, const std::string& log, const auto& done, const auto& action) {
+  const auto group = shared.groups.find(log);
+  if (group != shared.groups.end()) return action(*group->second, done);
+  done(Error(Errc::closed, "the log '" + log + "' is not open on this node"));
+}
+
+// The same from any thread. The node runs all posted work before it stops.
+template <class T>
+void post_to_group(Shared& shared, std::string log, NodeControl::Done<T> done, auto action) {
+  asio::post(shared.io,
+             [&shared, log = std::move(log), done = once<T>(std::move(done), Errc::closed),
+              action = std::move(action)] { with_group(shared, log, done, action); });
+}
+
+Result<Answer> decode_identity(const std::string& address, const Result<Payload>& reply) {
+  if (!reply) return reply.error();
+  Answer answer;
+  Decoder decoder(*reply);
+  decoder(answer);
+  if (!decoder.done()) return Error(std::make_error_code(std::errc::protocol_error), address);
+  if (answer.code != 0) return error_of(answer.code, answer.text);
+  if (answer.self.address != address)
+    return Error(Errc::invalid_argument, "the node at " + address + " has the address " +
+                                             answer.self.address + "; use that address");
+  return answer;
+}
+
+}  // namespace
+
+std::shared_ptr<Replicator> NodeControl::found(std::string log, Founding founding) const {
+  return std::make_shared<Group>(shared_, std::move(log), Origin{.invited = true},
+                                 std::move(founding));
+}
+
+void NodeControl::watch(Listener listener) const {
+  shared_->call([&] {
+    for (const auto& [log, group] : shared_->groups) group->introduce(listener);
+    shared_->listener.swap(listener);
+  });
+}
+
+void NodeControl::status(std::string log, Done<Replication> done) const {
+  post_to_group(*shared_, std::move(log), std::move(done),
+                [](Group& group, const auto& finish) { group.measure(finish); });
+}
+
+void NodeControl::add(std::string log, std::string member, bool votes, Done<void> done) const {
+  constexpr std::chrono::seconds identify_max{5};
+  Shared& shared = *shared_;
+  const auto identify = [&shared, log, member = std::move(member), votes, identify_max](
+                            Group& leader, const Done<void>& finish) {
+    if (const auto leads = leader.check_leads(); !leads) return finish(leads);
+    const auto identified = [&shared, log, member, votes, finish](const Result<Payload>& reply) {
+      auto identity = decode_identity(member, reply);
+      if (!identity) return finish(identity.error());
+      identity->self.role = votes ? MemberRole::voter : MemberRole::standby;
+      with_group(shared, log, finish, [&](Group& group, const Done<void>& added) {
+        group.add(identity->self, identity->is_new, added);
+      });
+    };
+    const Bytes name = bytes(log);
+    shared.caller.call({member, "", CallTarget::identify, Payload(name.begin(), name.end()),
+                        identify_max, identified});
+  };
+  post_to_group(shared, std::move(log), std::move(done), identify);
+}
+
+void NodeControl::set_role(std::string log, std::string member, bool votes, Done<void> done) const {
+  post_to_group(*shared_, std::move(log), std::move(done),
+                [member = std::move(member), votes](Group& group, const auto& finish) {
+                  group.set_role(member, votes, finish);
+                });
+}
+
+void NodeControl::remove(std::string log, std::string member, Done<void> done) const {
+  post_to_group(*shared_, std::move(log), std::move(done),
+                [member = std::move(member)](Group& group, const auto& finish) {
+                  if (group.check_leads() && !group.find_member(member)) return finish({});
+                  group.remove(member, finish);
+                });
+}
+
+void NodeControl::transfer(std::string log, std::string member, Done<void> done) const {
+  post_to_group(*shared_, std::move(log), std::move(done),
+                [member = std::move(member)](Group& group, const auto& finish) {
+                  group.transfer(member, finish);
+                });
+}
+
+void NodeControl::call(std::string address, Payload request, std::chrono::milliseconds timeout,
+                       Done<Payload> done, std::string host) const {
+  Call one{
+      std::move(address), std::move(host), CallTarget::handler,
+      std::move(request), timeout,         once<Payload>(std::move(done), Errc::indeterminate)};
+  asio::post(shared_->io, [shared = shared_.get(), one = std::move(one)]() mutable {
+    shared->caller.call(std::move(one));
+  });
+}
+
+void NodeControl::resolve(std::string address, Done<std::vector<std::string>> done) const {
+  asio::post(shared_->io, [shared = shared_.get(), address = std::move(address),
+                           finish = once<std::vector<std::string>>(std::move(done), Errc::closed)] {
+    shared->resolve(address, finish);
+  });
+}
+
+void NodeControl::serve(CallHandler handler) const {
+  shared_->call([&] { shared_->handler.swap(handler); });
+}
+
+std::vector<PeerTrouble> NodeControl::troubles() const {
+  std::vector<PeerTrouble> all;
+  shared_->call([&] { all = shared_->mesh.troubles().list(); });
+  return all;
+}
+
+}  // namespace varve::inline v0::raft

@@ -1,0 +1,152 @@
+#include "raft/node/shared.hpp"
+
+#include <algorithm>
+#include <system_error>
+
+#include "net/address.hpp"
+#include "raft/node/group.hpp"
+#include "raft/node/once.hpp"
+
+namespace varve::inline v0::raft {
+namespace {
+
+constexpr std::size_t vote_threads = 2;  // so that votes are stored while all writers are busy
+constexpr std::size_t read_threads = 2;
+
+void write_reply(PeerConnection& connection, std::uint64_t id, Result<Payload> reply) {
+  const std::int32_t code = reply ? 0 : number_of(reply.error().code());
+  if (!reply) {
+    const Bytes why = bytes(reply.error().context());
+    reply = Payload(why.begin(), why.end());
+  }
+  if (!connection.write(encode(reply_envelope(id, code)), *std::move(reply)))
+    connection.close("the peer does not read its replies");
+}
+
+}  // namespace
+
+Shared::Shared(NodeOptions with)
+    : options(std::move(with)),
+      writers("varve-write", options.write_threads, vote_threads),
+      readers("varve-read", read_threads, 0),
+      mesh(
+          io, options,
+          [this](const std::string& address, const Envelope& envelope, Bytes payload,
+                 const std::shared_ptr<PeerConnection>& connection) {
+            handle(address, envelope, payload, connection);
+          },
+          [this](const std::string& address) { peer_gone(address); }),
+      replies_(std::make_shared<net::Mailbox>([this] {
+        asio::post(io, [this] {
+          for (const auto& job : replies_->take()) detail::guarded(job);
+        });
+      })) {}
+
+void Shared::start() {
+  caller.identify({protocol_version, options.cluster, mesh.address()},
+                  [this](CallTarget target, Payload request, Respond respond) {
+                    serve(mesh.address(), target, std::move(request), std::move(respond));
+                  });
+  schedule_tick(std::chrono::steady_clock::now() + options.heartbeat);
+}
+
+void Shared::close() {
+  replies_->close();
+  mesh.close();
+  caller.close();
+  lookups_.clear();
+}
+
+// ---- time --------------------------------------------------------------------------------------
+
+void Shared::schedule_tick(std::chrono::steady_clock::time_point at) {
+  ticker_.expires_at(at);
+  ticker_.async_wait([this, at](const asio::error_code& error) {
+    if (error) return;
+    // First, so that there is a next tick even if this one throws.
+    schedule_tick(std::max(at + options.heartbeat, std::chrono::steady_clock::now()));
+    tick();
+  });
+}
+
+void Shared::tick() {
+  mesh.tick();
+  caller.tick();
+  for (auto& [address, done] : std::exchange(lookups_, {})) resolve(address, std::move(done));
+  budgets.divide_window(groups, [](const auto& one) { return one.second->window_used(); });
+  for (const auto& [log, group] : groups) group->tick();
+}
+
+void Shared::peer_gone(const std::string& address) {
+  // The other followers need a moment to notice it too, or they would refuse their votes.
+  constexpr std::chrono::milliseconds grace{5};
+  bool led = false;
+  for (const auto& [log, group] : groups) led = group->peer_gone(address) || led;
+  if (led) schedule_tick(std::chrono::steady_clock::now() + std::min(grace, options.heartbeat));
+}
+
+void Shared::resolve(std::string address, NodeControl::Done<std::vector<std::string>> done) {
+  if (const auto valid = net::check_address("the node's address", address); !valid)
+    return done(valid.error());
+  const net::Names::Name& name = mesh.dialer().names().find(address);
+  if (name.is_looked_up()) return (void)lookups_.emplace_back(std::move(address), std::move(done));
+  if (!name.error().empty())
+    return done(
+        Error(std::make_error_code(std::errc::host_unreachable), address + ": " + name.error()));
+  std::vector<std::string> all;
+  for (const auto& endpoint : name.endpoints()) all.push_back(net::to_text(endpoint));
+  done(std::move(all));
+}
+
+// ---- incoming messages -------------------------------------------------------------------------
+
+void Shared::handle(const std::string& address, const Envelope& envelope, Bytes payload,
+                    const std::shared_ptr<PeerConnection>& connection) {
+  if (envelope.kind == Kind::ask)
+    return ask(envelope.log, payload, [connection](Answer answer) {
+      connection->write(encode(Envelope{Kind::answer, {}, 0, 0}), encode(std::move(answer)));
+    });
+  if (envelope.kind == Kind::call)
+    return serve(address, CallTarget{envelope.to}, Payload(payload.begin(), payload.end()),
+                 [weak = std::weak_ptr(connection), id = envelope.from](Result<Payload> reply) {
+                   if (const auto open = weak.lock()) write_reply(*open, id, std::move(reply));
+                 });
+  if (const auto group = groups.find(envelope.log); group != groups.end() && !address.empty())
+    group->second->handle(address, envelope, payload);
+}
+
+void Shared::ask(const std::string& log, Bytes payload, const std::function<void(Answer)>& done) {
+  Ask question;
+  Decoder decoder(payload);
+  decoder(question);
+  const auto group = groups.find(log);
+  if (group != groups.end() && decoder.done()) return group->second->ask(question, done);
+  done({static_cast<std::int32_t>(Errc::invalid_argument),
+        mesh.address() + " has no log '" + log + "' open",
+        {}});
+}
+
+void Shared::serve(const std::string& from, CallTarget target, Payload request, Respond respond) {
+  const auto finish = once<Payload>(
+      Respond([replies = replies_, respond = std::move(respond)](Result<Payload> reply) {
+        replies->post([respond, reply = std::move(reply)]() mutable { respond(std::move(reply)); });
+      }),
+      Errc::indeterminate);
+  if (target == CallTarget::probe) return finish(Payload());
+  if (target == CallTarget::identify)
+    return ask(std::string(text(Bytes(request))), encode(Ask{Request::identify}),
+               [finish](Answer answer) { finish(encode(std::move(answer))); });
+  if (target != CallTarget::handler || !handler)
+    return finish(Error(std::make_error_code(std::errc::resource_unavailable_try_again),
+                        mesh.address() + " is not serving such requests"));
+  detail::guarded([&] {
+    handler(from, std::move(request), [finish](Payload reply) {
+      if (reply.size() <= call_bytes_max) return finish(std::move(reply));
+      finish(Error(Errc::indeterminate, "a reply of " + std::to_string(reply.size()) +
+                                            " bytes exceeds the limit of " +
+                                            std::to_string(call_bytes_max)));
+    });
+  });
+}
+
+}  // namespace varve::inline v0::raft

@@ -1,0 +1,83 @@
+// Shared: the parts of a node that all its groups use, and the work that is not any one group's.
+#pragma once
+
+#include <sys/types.h>
+#include <unistd.h>
+
+#include <asio/io_context.hpp>
+#include <asio/post.hpp>
+#include <asio/steady_timer.hpp>
+#include <chrono>
+#include <functional>
+#include <memory>
+#include <string>
+#include <unordered_map>
+#include <utility>
+#include <vector>
+
+#include "net/insist.hpp"
+#include "net/mailbox.hpp"
+#include "net/pending.hpp"
+#include "raft/node/budgets.hpp"
+#include "raft/node/caller.hpp"
+#include "raft/node/job_pool.hpp"
+#include "raft/node/mesh.hpp"
+#include "raft/node/node_control.hpp"
+#include "varve/raft/node.hpp"
+
+namespace varve::inline v0::raft {
+
+class Group;
+
+// The node's thread only, except for the constants, the pools and call().
+struct Shared {
+  explicit Shared(NodeOptions with);
+
+  // Starts ticking and serving requests, after Mesh::listen().
+  void start();
+  // Closes all connections and fails what is pending.
+  void close();
+
+  // Runs `what` on the node's thread, and waits for it.
+  void call(const auto& what) noexcept {
+    net::insist([&] {
+      const net::Pending<void> done;
+      asio::post(io, [&what, answer = done.answer()] {
+        what();
+        answer({});
+      });
+      (void)done.get();
+    });
+  }
+
+  void resolve(std::string address, NodeControl::Done<std::vector<std::string>> done);
+
+  const NodeOptions options;
+  const pid_t process = ::getpid();  // whose threads do the work
+  asio::io_context io{1};
+  JobPool writers;
+  JobPool readers;  // for scrubbing, and for followers that are far behind
+  Budgets budgets{options};
+  std::unordered_map<std::string, Group*> groups;  // that are open, by their logs' names
+  Mesh mesh;
+  Caller caller{io, mesh.dialer(), mesh.troubles()};
+  CallHandler handler;
+  NodeControl::Listener listener;
+
+ private:
+  using Respond = std::function<void(Result<Payload>)>;
+
+  void schedule_tick(std::chrono::steady_clock::time_point at);
+  void tick();
+  void peer_gone(const std::string& address);
+  void handle(const std::string& address, const Envelope& envelope, Bytes payload,
+              const std::shared_ptr<PeerConnection>& connection);
+  void ask(const std::string& log, Bytes payload, const std::function<void(Answer)>& done);
+  void serve(const std::string& from, CallTarget target, Payload request, Respond respond);
+
+  asio::steady_timer ticker_{io};
+  std::shared_ptr<net::Mailbox> replies_;  // outlives the node if a handler keeps a Reply
+  std::vector<std::pair<std::string, NodeControl::Done<std::vector<std::string>>>> lookups_;
+};
+
+}  // namespace varve::inline v0::raft

@@ -1,0 +1,150 @@
+// What the logs of one node share: threads and budgets.
+#include <atomic>
+#include <deque>
+#include <filesystem>
+#include <future>
+#include <numeric>
+
+#include "brokers.hpp"
+#include "raft/node/budgets.hpp"
+#include "raft/node/election_timer.hpp"
+#include "raft/node/job_pool.hpp"
+
+namespace varve::test {
+namespace {
+
+using raft::JobPool;
+
+TEST_CASE("job pool: the jobs of a queue run in order, one at a time", "[raft][pool]") {
+  constexpr int jobs = 500;
+  JobPool pool("varve-test", 3, 1);
+  std::vector<std::vector<int>> orders(5);
+  std::deque<JobPool::Queue> queues;
+  for (std::size_t i = 0; i < orders.size(); ++i) queues.emplace_back(pool);
+  std::atomic<std::size_t> done{0};
+  for (int job = 0; job < jobs; ++job)
+    for (std::size_t i = 0; i < queues.size(); ++i)
+      queues[i].run(
+          [&, i, job] {
+            orders[i].push_back(job);
+            ++done;
+          },
+          job % 7 == 0);
+  REQUIRE(comes_true([&] { return done == jobs * queues.size(); }));
+  std::vector<int> expected(jobs);
+  std::iota(expected.begin(), expected.end(), 0);
+  for (const auto& order : orders) CHECK(order == expected);
+}
+
+TEST_CASE("job pool: urgent jobs run while every ordinary thread is stalled", "[raft][pool]") {
+  std::atomic<int> stalled{0};
+  std::atomic<int> ordinary{0};
+  std::atomic<bool> voted{false};
+  JobPool pool("varve-test", 1, 1);
+  JobPool::Queue slow(pool);
+  JobPool::Queue waiting(pool);
+  JobPool::Queue closed(pool);
+  JobPool::Queue voting(pool);
+  std::promise<void> go_on;
+  slow.run([&, until = go_on.get_future().share()] {
+    ++stalled;
+    until.wait();
+  });
+  REQUIRE(comes_true([&] { return stalled == 1; }));
+  closed.run([&] { ordinary += 100; });
+  waiting.run([&] { ++ordinary; });
+  voting.run([] {});
+  voting.run([&] { voted = true; }, true);
+  CHECK(comes_true([&] { return voted.load(); }));
+  CHECK(ordinary == 0);
+  closed.close();
+  go_on.set_value();
+  CHECK(comes_true([&] { return ordinary == 1; }));
+}
+
+TEST_CASE("budgets: busy logs share the window memory that quiet logs leave", "[raft][budgets]") {
+  raft::Budgets budgets({.window_bytes = 1600});
+  const auto itself = [](std::uint64_t bytes) { return bytes; };
+  budgets.divide_window(std::vector<std::uint64_t>{0, 100, 900, 5000}, itself);
+  CHECK(budgets.window_share() == 750);
+  budgets.divide_window(std::vector<std::uint64_t>{}, itself);
+  CHECK(budgets.window_share() == 1600);
+}
+
+TEST_CASE("budgets: all logs are scrubbed in turn, at the node's rate", "[raft][budgets]") {
+  raft::Budgets budgets({.scrub_bytes_per_second = 2u << 20});
+  std::vector<std::optional<std::uint64_t>> turns(10);
+  std::vector<int> steps(turns.size());
+  for (std::uint64_t now_ms = 0; now_ms < 20'000; now_ms += 100)
+    for (std::size_t i = 0; i < turns.size(); ++i)
+      steps[i] += budgets.may_scrub(turns[i], now_ms) ? 1 : 0;
+  CHECK(steps == std::vector<int>(turns.size(), 4));
+}
+
+TEST_CASE("budgets: catch-ups are limited, and a stalled one gives way", "[raft][budgets]") {
+  constexpr std::uint64_t stalled = raft::Budgets::catch_up_stalled_ms;
+  raft::Budgets budgets({.catch_ups_max = 1});
+  const int replicas[3]{};
+  CHECK(budgets.begin_catch_up(&replicas[0], 0));
+  CHECK_FALSE(budgets.begin_catch_up(&replicas[1], 0));
+  budgets.end_catch_up(&replicas[0]);
+  CHECK(budgets.begin_catch_up(&replicas[1], 0));
+  budgets.note_catch_up_progress(&replicas[1], stalled);
+  CHECK_FALSE(budgets.begin_catch_up(&replicas[2], 2 * stalled - 1));
+  CHECK(budgets.begin_catch_up(&replicas[2], 2 * stalled));
+}
+
+TEST_CASE("election timer: a voter waits for its turn, unless a new term begins", "[raft][node]") {
+  raft::ElectionTimer timer(1000, 100);
+  timer.leader_lost(5, 1, 0);
+  CHECK(timer.ahead_ms() == 1000);
+  CHECK_FALSE(timer.before_tick(5, 249));
+  const bool elected_meanwhile = GENERATE(false, true);
+  CHECK(timer.before_tick(elected_meanwhile ? 6 : 5, 250));
+  CHECK(timer.before_tick(5, 900));
+  CHECK(timer.ahead_ms() == (elected_meanwhile ? 1000u : 3000u));
+}
+
+TEST_CASE("raft: a limit of zero is refused by name", "[raft][node]") {
+  const std::pair<raft::NodeOptions, const char*> cases[] = {
+      {{.write_threads = 0}, "write_threads"},
+      {{.write_threads = 100'000}, "write_threads"},
+      {{.window_bytes = 0}, "window_bytes"},
+      {{.scrub_bytes_per_second = 0}, "scrub_bytes_per_second"},
+      {{.catch_ups_max = 0}, "catch_ups_max"},
+      {{.connections_max = 0}, "connections_max"}};
+  for (const auto& [options, name] : cases)
+    CHECK(fails_with(raft::Node::start(options), Errc::invalid_argument, {name}));
+}
+
+TEST_CASE("raft: many logs catch up within small limits, on a fixed number of threads",
+          "[raft][node]") {
+  constexpr std::size_t count = 24;
+  const auto threads = [] {
+    return std::distance(std::filesystem::directory_iterator("/proc/self/task"), {});
+  };
+  raft::NodeOptions limits = patient({.write_threads = 1, .window_bytes = 1, .catch_ups_max = 1});
+  limits.election = std::chrono::milliseconds(100);  // there is one voter
+  const Host source(limits);
+  const Host copy(limits);
+  const auto before = threads();
+  Options options = small_log();
+  options.background = Background::manual;
+  std::vector<Log> sources;
+  std::vector<Log> copies;
+  for (std::size_t i = 0; i < count; ++i) {
+    const raft::Founding founding{{{1, source.address}, {2, copy.address, false}}};
+    options.replicator = source.control->found(std::to_string(i), founding);
+    Log& log = sources.emplace_back(open_log(make_memory_storage(), options));
+    for (int record = 0; record < 5; ++record)
+      REQUIRE(comes_true([&] { return append_text(log, "x", {}).has_value(); }));
+    options.replicator = copy.control->found(std::to_string(i), founding);
+    copies.push_back(open_log(make_memory_storage(), options));
+  }
+  for (const Log& log : copies)
+    CHECK(comes_true([&] { return log.high_watermark() == Offset{5}; }));
+  CHECK(threads() <= before);
+}
+
+}  // namespace
+}  // namespace varve::test
