@@ -49,6 +49,9 @@ PUBLIC_MAY_INCLUDE = {f"{DETAIL}/base/varint.hpp", f"{DETAIL}/store/record_curso
 # The only third-party headers that installed headers include.
 THIRD_PARTY = {f"{PUBLIC}/fmt.hpp": {"fmt/format.h"}}
 
+# The implementations of RaftEngine. No other file includes libraft or one of their headers.
+LIBRAFT = "src/raft/consensus/libraft/"
+
 INCLUDE = re.compile(r'^\s*#\s*include\s*([<"])([^">]+)[">]', re.MULTILINE)
 STANDARD = re.compile(r"[a-z_0-9]+")
 GENERATED = re.compile(r".*\.(pb\.h|inc)")
@@ -114,6 +117,9 @@ def check_file(path: str, errors: list[str]) -> list[str]:
     targets = []
     for quote, name in INCLUDE.findall(text):
         target = resolve(path, name)
+        if not path.startswith(LIBRAFT) and (re.fullmatch(r"raft(/\w+)?\.h", name)
+                                             or (target or "").startswith(LIBRAFT)):
+            errors.append(f"{path}: includes {name}; use libraft only through RaftEngine")
         if target is not None:
             targets.append(target)
             if not may_include(path, target):

@@ -4,14 +4,6 @@
 find_package(raft 0.15 EXACT REQUIRED)
 
 set(sources
-  consensus/engine.cpp
-  consensus/replica.cpp
-  consensus/replica_install.cpp
-  consensus/replica_io.cpp
-  consensus/replica_members.cpp
-  consensus/replica_messages.cpp
-  consensus/replica_scrub.cpp
-  consensus/state_keeper.cpp
   node/caller.cpp
   node/cluster.cpp
   node/group.cpp
@@ -27,13 +19,14 @@ set(sources
   node/recover.cpp
   node/replica_events.cpp
   node/shared.cpp)
+include(consensus/sources.cmake)
 file(GLOB headers CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/include/varve/raft/*.hpp")
 
 varve_add_component(
   raft
   TARGET varve_raft
   DESCRIPTION "Logs of varve's that are replicated by Raft"
-  SOURCES ${sources}
+  SOURCES ${consensus_sources} ${sources}
   HEADERS ${headers}
   REQUIRES core
   FIND_STATIC_DEPENDENCIES "raft 0.15 EXACT" "OpenSSL 3"

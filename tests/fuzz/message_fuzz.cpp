@@ -139,7 +139,7 @@ std::map<std::string, Buffer> fuzz::seeds() {
   answer.status.failure = Error(std::make_error_code(std::errc::io_error), "b:1");
   // As libraft writes it, after the kind of entry.
   Buffer change(8);
-  change[0] = std::byte{RAFT_CHANGE};
+  change[0] = std::byte{entry_change};
   put_number(change, std::uint8_t{1});
   put_number(change, std::uint64_t{1});
   put_number(change, std::uint64_t{7});

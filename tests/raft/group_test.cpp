@@ -141,7 +141,7 @@ TEST_CASE("replica: who has no vote asks whether it was removed when no leader i
   Members changed = copy.founders;
   changed[0].role = MemberRole::standby;
   const std::vector<std::byte> body = encode_members(changed);
-  copy.handle(2, AppendEntries{1, 1, 1, 1, {{1, RAFT_CHANGE, body}}});
+  copy.handle(2, AppendEntries{1, 1, 1, 1, {{1, entry_change, body}}});
   copy.finish_storing();
   copy.handle(2, AppendEntries{1, 2, 1, 2, {}});
   copy.pass(500);

@@ -12,7 +12,7 @@ extern "C" const char* __lsan_default_suppressions() { return "leak:libraft"; }
 namespace varve::test {
 namespace {
 
-constexpr std::uint8_t change = RAFT_CHANGE;
+constexpr std::uint8_t change = entry_change;
 
 Rules without(Rule rule) {
   Rules rules;

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "net/pending.hpp"
+#include "raft/consensus/libraft/api.hpp"
 #include "raft/node/mesh.hpp"
 #include "script.hpp"
 #include "support/certificates.hpp"

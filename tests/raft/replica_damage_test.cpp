@@ -25,7 +25,7 @@ TEST_CASE("replica: damage to what a restart reads is passed over where nobody c
     const std::vector<std::byte> body(16);
     const std::vector<std::byte> members = encode_members(script.founders);
     std::vector<std::byte> founding(own_head_bytes);
-    founding[0] = std::byte{RAFT_CHANGE};
+    founding[0] = std::byte{entry_change};
     founding.insert(founding.end(), members.begin(), members.end());
     script.handle(3, Fetched{0, 0, {{1, 0, 0, founding}, {3, 0, 0, body}}});
     script.finish_storing();
@@ -84,7 +84,8 @@ TEST_CASE("replica: what lost is taken back before others replace damage in it",
           "[raft][replica]") {
   Script script;
   static constexpr std::byte large[208]{};
-  script.handle(2, AppendEntries{2, 1, 1, 1, std::vector<WireEntry>(20, {2, RAFT_BARRIER, large})});
+  script.handle(2,
+                AppendEntries{2, 1, 1, 1, std::vector<WireEntry>(20, {2, entry_barrier, large})});
   script.finish_storing();
   constexpr std::uint64_t entry_bytes = 56 + 8 + sizeof large;
   const std::uint64_t end = script.log->segments().front().bytes;

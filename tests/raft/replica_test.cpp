@@ -201,7 +201,7 @@ TEST_CASE("replica: who fetches a log knows its members as the leader does", "[r
   Script script;
   const std::vector<std::byte> members = encode_members(script.founders);
   std::vector<std::byte> founding(own_head_bytes);
-  founding[0] = std::byte{RAFT_CHANGE};
+  founding[0] = std::byte{entry_change};
   founding.insert(founding.end(), members.begin(), members.end());
   script.lose_disk();
   const Members moved{{2, "moved", MemberRole::voter}};  // alone, which no entry says
@@ -453,10 +453,10 @@ TEST_CASE("replica: what makes no sense is not heard", "[raft][replica]") {
     CHECK_FALSE(script.replica->failure());
     return script.replica->tail().last_index() > 1;
   };
-  CHECK_FALSE(takes(RAFT_COMMAND, {}));
-  CHECK_FALSE(takes(RAFT_COMMAND, Bytes(records).first(3)));
-  CHECK_FALSE(takes(RAFT_COMMAND, bytes));  // no records
-  CHECK_FALSE(takes(RAFT_CHANGE, bytes));
+  CHECK_FALSE(takes(entry_command, {}));
+  CHECK_FALSE(takes(entry_command, Bytes(records).first(3)));
+  CHECK_FALSE(takes(entry_command, bytes));  // no records
+  CHECK_FALSE(takes(entry_change, bytes));
   CHECK_FALSE(takes(77, bytes));
 
   SECTION("nor a term that no epoch can be") {
@@ -515,7 +515,7 @@ TEST_CASE("replica: who its members are counts once it is agreed on", "[raft][re
   Members changed = script.founders;
   changed[0].role = MemberRole::standby;
   const std::vector<std::byte> body = encode_members(changed);
-  script.handle(2, AppendEntries{1, 1, 1, 1, {{1, RAFT_CHANGE, body}}});
+  script.handle(2, AppendEntries{1, 1, 1, 1, {{1, entry_change, body}}});
   script.finish_storing();
   REQUIRE(script.replica->members() == changed);
   CHECK(script.replica->committed_members() == script.founders);

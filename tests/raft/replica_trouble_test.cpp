@@ -15,7 +15,7 @@ TEST_CASE("replica: an entry that is not what its check says is not taken", "[ra
   SECTION("from a leader whose memory changed it") {
     std::vector<std::byte> command(100);
     command[0] = std::byte{1};  // a record
-    script.handle(2, AppendEntries{2, 1, 1, 1, {{2, RAFT_COMMAND, command}}});
+    script.handle(2, AppendEntries{2, 1, 1, 1, {{2, entry_command, command}}});
     CHECK(script.replica->tail().last_index() == 1);
   }
   SECTION("from whoever was asked for what is missing") {
@@ -111,7 +111,7 @@ TEST_CASE("replica: a large entry does not stay in memory for long", "[raft][rep
   const auto follow = [&](std::size_t bytes) {
     const std::vector<std::byte> body(bytes);
     const std::uint64_t term = last == 1 ? 1 : 2;
-    script.handle(2, AppendEntries{2, last, term, last, {{2, RAFT_BARRIER, body}}});
+    script.handle(2, AppendEntries{2, last, term, last, {{2, entry_barrier, body}}});
     ++last;
     script.finish_storing();
   };

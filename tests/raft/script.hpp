@@ -130,7 +130,7 @@ class Script final : public ReplicaHost {
   // Entries without a meaning, of that term.
   static std::vector<WireEntry> entries(std::uint64_t term, std::size_t count) {
     static constexpr std::byte zeros[8]{};
-    return std::vector<WireEntry>(count, {term, RAFT_BARRIER, zeros});
+    return std::vector<WireEntry>(count, {term, entry_barrier, zeros});
   }
 
   std::uint64_t now = 1000;

@@ -1,32 +1,15 @@
-// Members as libraft has them: its configurations, and the bytes that they are in its entries.
+// The bytes of a member list in an entry, in libraft's encoding.
 #pragma once
 
 #include <algorithm>
 #include <cstring>
 #include <optional>
+#include <string_view>
 #include <vector>
 
-#include "raft/consensus/engine.hpp"
 #include "raft/protocol/messages.hpp"
 
 namespace varve::inline v0::raft {
-
-inline Members members_of(const struct raft_configuration& configuration) {
-  Members members;
-  for (unsigned i = 0; i < configuration.n; ++i) {
-    const struct raft_server& server = configuration.servers[i];
-    members.push_back({server.id, server.address, static_cast<MemberRole>(server.role)});
-  }
-  return members;
-}
-
-// Makes an empty configuration one of these members. False: no memory, or they make no sense.
-inline bool fill(struct raft_configuration& configuration, const Members& members) noexcept {
-  return std::all_of(members.begin(), members.end(), [&](const Member& member) {
-    return raft_configuration_add(&configuration, member.id, member.address.c_str(),
-                                  static_cast<int>(member.role)) == 0;
-  });
-}
 
 // What libraft makes of a configuration: u8 version (1), u64 count, then u64 id, the address with a
 // zero after it, and u8 role of each; zeros up to a multiple of 8.
@@ -61,22 +44,27 @@ inline std::optional<EncodedMembers> decode_members(Bytes in) {
   return found;
 }
 
-// The same the other way; empty: there is no memory, or they make no sense.
+// Returns an empty vector if there are no members, or two have the same id or address.
 inline std::vector<std::byte> encode_members(const Members& members) {
-  struct raft_configuration configuration;
-  raft_configuration_init(&configuration);
-  struct raft_buffer made {};
-  const bool good = fill(configuration, members) && configuration.n > 0 &&
-                    raft_configuration_encode(&configuration, &made) == 0;
-  raft_configuration_close(&configuration);
-  if (!good) return {};
-  const auto* const begin = static_cast<const std::byte*>(made.base);
-  std::vector<std::byte> bytes(made.len);
-  // libraft leaves what pads them as it was.
-  if (const auto used = decode_members({begin, made.len}))
-    std::copy(begin, begin + used->bytes, bytes.begin());
-  raft_free(made.base);
-  return bytes;
+  if (members.empty()) return {};
+  std::vector<std::byte> out;
+  Encoder encoder(out);
+  std::uint8_t version = 1;
+  std::uint64_t count = members.size();
+  encoder(version, count);
+  for (Member member : members) {
+    const auto same = std::count_if(members.begin(), members.end(), [&](const Member& other) {
+      return other.id == member.id || other.address == member.address;
+    });
+    if (same > 1) return {};
+    encoder(member.id);
+    const Bytes address = bytes(std::string_view(member.address.c_str()));  // as C sees it
+    out.insert(out.end(), address.begin(), address.end());
+    out.push_back(std::byte{0});
+    encoder(member.role);
+  }
+  out.resize((out.size() + 7) / 8 * 8);
+  return out;
 }
 
 // An entry of the log that has no records is the engine's own: u64 type, then what it has of it.
@@ -84,7 +72,7 @@ constexpr std::size_t own_head_bytes = 8;
 
 // The members in such an entry; nullopt if it has none.
 inline std::optional<Members> decode_change(Bytes body) {
-  if (body.size() < own_head_bytes || body[0] != std::byte{RAFT_CHANGE}) return std::nullopt;
+  if (body.size() < own_head_bytes || body[0] != std::byte{entry_change}) return std::nullopt;
   auto decoded = decode_members(body.subspan(own_head_bytes));
   if (!decoded) return std::nullopt;
   return std::move(decoded->members);

@@ -61,6 +61,7 @@ class StateKeeper {
   // or nobody may hear anything of this replica until it is durable.
   void promised() noexcept { promised_ = ++version_; }
   bool keeps_promises() const noexcept { return durable_ >= promised_; }
+  bool is_durable() const noexcept { return durable_ == version_; }
 
   // Puts the state in line to be written, if it changed. True: write_next() is to be called once
   // more. False: an earlier call has not begun yet, and will write this state instead. So a slow

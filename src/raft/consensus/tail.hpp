@@ -2,6 +2,7 @@
 // the offsets after them.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -28,6 +29,10 @@ class Tail {
   std::uint64_t last_index() const noexcept { return base_index_ + entries_.size(); }
   std::uint64_t bytes() const noexcept { return bytes_after(base_index_); }
   const Entry& last() const noexcept { return entries_.empty() ? base_ : entries_.back(); }
+
+  // The last entry that is committed and visible to readers. reset() does not change it.
+  std::uint64_t committed() const noexcept { return committed_; }
+  void set_committed(std::uint64_t index) noexcept { committed_ = index; }
 
   // Null: not known (any more, or yet).
   const Entry* find(std::uint64_t index) const noexcept {
@@ -69,7 +74,18 @@ class Tail {
     return index;
   }
 
+  // Returns the first known entry that ends at `offset` or later; nullopt if the log ends earlier.
+  std::optional<std::uint64_t> first_reaching(std::uint64_t offset) const noexcept {
+    if (offset <= base_.end_offset) return base_index_;
+    const auto found =
+        std::partition_point(entries_.begin(), entries_.end(),
+                             [&](const Entry& entry) { return entry.end_offset < offset; });
+    if (found == entries_.end()) return std::nullopt;
+    return base_index_ + 1 + static_cast<std::uint64_t>(found - entries_.begin());
+  }
+
  private:
+  std::uint64_t committed_ = 0;
   std::uint64_t base_index_ = 0;
   Entry base_{};
   std::deque<Entry> entries_;

@@ -1,0 +1,55 @@
+// How the parts of a replica report a failure, and how they defer callbacks.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <utility>
+#include <vector>
+
+#include "varve/error.hpp"
+
+namespace varve::inline v0::raft {
+
+inline constexpr std::uint64_t full_disk_retry_ms = 200;
+
+class ReplicaControl {
+ public:
+  virtual bool failed() const noexcept = 0;
+  // Stops the replica until it is reopened. It sends and stores nothing more.
+  virtual void fail(Error error) = 0;
+  // Like fail(), but allocates nothing.
+  virtual void lack_memory() noexcept = 0;
+  // Acts on everything that has changed and runs the completions. Must follow each event.
+  virtual void settle() = 0;
+
+ protected:
+  ~ReplicaControl() = default;
+};
+
+// Callbacks that run once the replica's state is consistent and libraft is off the stack.
+class Completions {
+ public:
+  explicit Completions(ReplicaControl& control) noexcept : control_(control) {}
+
+  // Also called from within libraft, which no exception may pass.
+  void post(auto call) noexcept {
+    try {
+      calls_.push_back(std::move(call));
+    } catch (...) {
+      control_.lack_memory();
+    }
+  }
+
+  bool empty() const noexcept { return calls_.empty(); }
+
+  // Runs the callbacks posted so far. Those that they post wait for the next call.
+  void run() {
+    for (auto& call : std::exchange(calls_, {})) call();
+  }
+
+ private:
+  ReplicaControl& control_;
+  std::vector<std::function<void()>> calls_;
+};
+
+}  // namespace varve::inline v0::raft

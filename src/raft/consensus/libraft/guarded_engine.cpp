@@ -1,0 +1,262 @@
+#include "raft/consensus/libraft/guarded_engine.hpp"
+
+#include <algorithm>
+#include <string>
+#include <system_error>
+
+namespace varve::inline v0::raft {
+namespace {
+
+// While a write is running, a follower drops entries beyond this. The leader resends them.
+constexpr std::uint64_t storing_bytes_max = 32u << 20;
+
+// The most bytes of entries in a probe, and in any other AppendEntries.
+constexpr std::size_t probe_bytes = 64u << 10;
+constexpr std::size_t message_bytes = 1u << 20;
+
+// Terms in a log never decrease, and never exceed the leader's.
+bool has_valid_entries(const AppendEntries& message) {
+  std::uint64_t previous = std::max<std::uint64_t>(message.prev_term, 1);
+  return std::all_of(message.entries.begin(), message.entries.end(), [&](const WireEntry& entry) {
+    return entry.term >= std::exchange(previous, entry.term) && entry.term <= message.term &&
+           is_valid(entry);
+  });
+}
+
+}  // namespace
+
+void GuardedEngine::configure() {
+  const ReplicaSettings& settings = context_.settings;
+  raft_set_election_timeout(&raft_, settings.election_ms);
+  raft_set_heartbeat_timeout(&raft_, settings.heartbeat_ms);
+  raft_set_install_snapshot_timeout(&raft_, 3 * settings.election_ms);
+  raft_set_pre_vote(&raft_, true);
+  raft_set_max_catch_up_round_duration(&raft_, 100 * settings.election_ms);
+  const auto half = static_cast<unsigned>(settings.window_entries / 2);
+  set_window(half, half);
+}
+
+void GuardedEngine::mark_stopped() noexcept {
+  running_ = false;
+  asked_to_lead_.reset();
+}
+
+void GuardedEngine::fail_stopped(const char* reason) {
+  context_.control.fail({std::make_error_code(std::errc::state_not_recoverable),
+                         "the replication engine stopped: " + std::string(reason)});
+}
+
+// ---- input -------------------------------------------------------------------------------------
+
+// A candidate states the length of its log, so all of it must be stored. Time also stands still
+// while its messages are held: otherwise nobody would win where a flush takes an election timeout.
+void GuardedEngine::tick() {
+  const bool unstored = context_.writes.storing() && has(Rule::store_before_vote);
+  const bool waits = unstored || !context_.state.keeps_promises();
+  if (role() == EngineRole::leader || !waits) run_timers();
+}
+
+// Removes the entries that the log already has. Returns whether the rest follow an entry of it.
+bool GuardedEngine::drop_known(AppendEntries& message) const {
+  std::vector<WireEntry>& entries = message.entries;
+  std::size_t known = 0;
+  // Entries before the tail are committed, so they match the leader's.
+  if (const std::uint64_t first = tail_.first_index(); message.prev_index <= first) {
+    known = std::min<std::size_t>(entries.size(), first - message.prev_index);
+    message.prev_index = first;
+    message.prev_term = *tail_.term_of(first);
+  }
+  if (tail_.term_of(message.prev_index) != message.prev_term) return false;
+  while (known < entries.size() && tail_.term_of(message.prev_index + 1) == entries[known].term) {
+    message.prev_term = entries[known++].term;
+    ++message.prev_index;
+  }
+  entries.erase(entries.begin(), entries.begin() + static_cast<std::ptrdiff_t>(known));
+  return true;
+}
+
+bool GuardedEngine::receive(const Member& from, AppendEntries& message) {
+  // Nobody else can lead in this replica's own term.
+  if ((leads() && message.term == term()) || !has_valid_entries(message)) return false;
+  const bool current = message.term >= term();
+  const bool follows = current && drop_known(message);
+  const WriteQueue& writes = context_.writes;
+  const bool truncates = tail_.last_index() > message.prev_index;
+  const bool must_wait =
+      (truncates && writes.storing() && has(Rule::store_before_truncation)) ||
+      (writes.has_job() && tail_.bytes() > storing_bytes_max + context_.settings.window_bytes);
+  if (!follows || must_wait) message.entries.clear();
+  // Local entries after these may not match the leader's.
+  if (follows)
+    message.commit =
+        std::min<std::uint64_t>(message.commit, message.prev_index + message.entries.size());
+  deliver(from, message, follows);
+  return current;
+}
+
+void GuardedEngine::receive(const Member& from, const RequestVote& message) {
+  // A candidate counts voters by its own log. The one vote that it lacks may be that of a member
+  // that has not received its promotion yet.
+  const bool helps = has(Rule::vote_anyway) && role() == EngineRole::follower;
+  struct raft_server* server = helps ? find_server(self()) : nullptr;
+  if (server != nullptr && server->role == RAFT_VOTER) server = nullptr;
+  // libraft refuses to vote while it has a leader. It notices that the leader is gone only by
+  // standing for election, which a non-voter and a follower with pending writes never do.
+  RequestVote request = message;
+  if (helps && context_.contacts.leader_silence_ms() >= context_.settings.election_ms)
+    request.disrupt = true;
+  const int real_role = server != nullptr ? std::exchange(server->role, RAFT_VOTER) : 0;
+  deliver(from, request);
+  if (server != nullptr) server->role = real_role;
+}
+
+// TimeoutNow usually arrives right after the last entries, and only once.
+void GuardedEngine::receive(const Member& from, const TimeoutNow& message) {
+  const bool unguarded =
+      context_.settings.without[static_cast<std::size_t>(Rule::store_before_vote)];
+  if (context_.writes.storing() && !unguarded)
+    asked_to_lead_ = {from, message};
+  else
+    deliver(from, message);
+}
+
+void GuardedEngine::on_synced(std::size_t appends) {
+  complete_appends(appends);
+  if (!context_.writes.storing() && asked_to_lead_) {
+    const auto [from, message] = *std::exchange(asked_to_lead_, std::nullopt);
+    deliver(from, message);
+  }
+}
+
+// Two uncommitted changes, of this leader and an earlier one, could have disjoint majorities.
+bool GuardedEngine::may_change_members() const noexcept {
+  return tail_.committed() >= first_of_term_ || !has(Rule::known_members);
+}
+
+// ---- output ------------------------------------------------------------------------------------
+
+void GuardedEngine::store(std::span<const WireEntry> entries) {
+  for (const WireEntry& entry : entries) note_entry(tail_, context_.membership, entry);
+  context_.writes.append(entries, tail_.last_index());
+}
+
+bool GuardedEngine::truncate(std::uint64_t index) {
+  tail_.truncate(index);
+  context_.writes.truncate(index);
+  return context_.membership.truncate(index);
+}
+
+void GuardedEngine::note_snapshot(std::uint64_t index, Configuration configuration) {
+  context_.state.set_committed(tail_, index, std::move(configuration));
+  context_.state.checkpoint_if_large(tail_);
+}
+
+// libraft limits the number of entries; varve limits their size.
+void GuardedEngine::resize_window() {
+  const auto usual = static_cast<unsigned>(context_.settings.window_entries / 2);
+  const std::uint64_t limit = context_.host.window_bytes(context_.settings.window_bytes);
+  if (tail_.bytes() <= limit) return set_window(usual, usual);
+  const std::uint64_t committed = tail_.committed();
+  unsigned kept = 0;
+  while (kept < usual && committed - kept > tail_.first_index() &&
+         tail_.bytes_after(committed - kept - 1) < limit / 2)
+    ++kept;
+  set_window(1, std::max(kept, 1u));
+}
+
+bool GuardedEngine::send_entries(const Member& to, const AppendEntries& head,
+                                 std::span<const WireEntry> entries, bool probe) {
+  AppendEntries part = head;
+  std::size_t bytes = 0;
+  for (const WireEntry& entry : entries) {
+    if (bytes > 0 && bytes + entry.data.size() > (probe ? probe_bytes : message_bytes)) {
+      if (probe) break;
+      if (!context_.outbox.send(to, part)) return false;
+      part.prev_term = part.entries.back().term;
+      part.prev_index += part.entries.size();
+      part.entries.clear();
+      bytes = 0;
+    }
+    part.entries.push_back(entry);
+    bytes += entry.data.size();
+  }
+  return context_.outbox.send(to, std::move(part));
+}
+
+// After a rejection libraft's leader goes back one entry per round trip. The follower knows where
+// the conflicting term begins.
+bool GuardedEngine::send_result(const Member& to, AppendResult result) {
+  if (result.rejected > 0 && tail_.term_of(result.rejected))
+    result.last_index = std::max(tail_.before_run(result.rejected), tail_.committed());
+  return context_.outbox.send(to, result);
+}
+
+// libraft refuses a pre-vote in the candidate's term, so the candidate would not learn a later one.
+bool GuardedEngine::send_vote(const Member& to, VoteResult result) {
+  if (!result.granted) result.term = std::max(result.term, term());
+  return context_.outbox.send(to, result);
+}
+
+// ---- state -------------------------------------------------------------------------------------
+
+EngineRole GuardedEngine::role() const noexcept {
+  if (!running_) return EngineRole::stopped;
+  const int state = ::raft_state(&raft_);
+  return state == RAFT_LEADER      ? EngineRole::leader
+         : state == RAFT_CANDIDATE ? EngineRole::candidate
+         : state == RAFT_FOLLOWER  ? EngineRole::follower
+                                   : EngineRole::stopped;
+}
+
+bool GuardedEngine::leads() const noexcept {
+  return role() == EngineRole::leader && !context_.control.failed();
+}
+
+// Every change of libraft's term goes through the state.
+std::uint64_t GuardedEngine::term() const noexcept { return context_.state->term; }
+
+Member GuardedEngine::leader() const {
+  raft_id id = 0;
+  const char* address = nullptr;
+  if (running_) ::raft_leader(&raft_, &id, &address);
+  return {id, address != nullptr ? address : "", MemberRole::voter};
+}
+
+Members GuardedEngine::members() const {
+  return running_ ? members_of(raft_.configuration) : context_.state->members;
+}
+
+RaftEngine::Peer GuardedEngine::peer_at(unsigned place) const noexcept {
+  const struct raft_server& server = raft_.configuration.servers[place];
+  Peer peer{server.id, server.address, static_cast<MemberRole>(server.role), 0};
+  if (leads()) peer.stored = server.id == self() ? stored() : match_index(place);
+  return peer;
+}
+
+std::vector<RaftEngine::Peer> GuardedEngine::peers() const {
+  std::vector<Peer> all;
+  for (unsigned i = 0; running_ && i < raft_.configuration.n; ++i) all.push_back(peer_at(i));
+  return all;
+}
+
+struct raft_server* GuardedEngine::find_server(std::uint64_t id) const noexcept {
+  const struct raft_configuration& all = raft_.configuration;
+  for (unsigned i = 0; running_ && i < all.n; ++i)
+    if (all.servers[i].id == id) return &all.servers[i];
+  return nullptr;
+}
+
+std::optional<RaftEngine::Peer> GuardedEngine::find(std::uint64_t id) const noexcept {
+  const struct raft_server* const server = find_server(id);
+  if (server == nullptr) return std::nullopt;
+  return peer_at(static_cast<unsigned>(server - raft_.configuration.servers));
+}
+
+std::size_t GuardedEngine::voters() const noexcept {
+  std::size_t count = 0;
+  for (unsigned i = 0; running_ && i < raft_.configuration.n; ++i)
+    if (raft_.configuration.servers[i].role == RAFT_VOTER) ++count;
+  return count;
+}
+
+}  // namespace varve::inline v0::raft

@@ -1,0 +1,63 @@
+// Outbox: sends a replica's messages, and holds them while a term or vote is not yet durable.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <utility>
+#include <vector>
+
+#include "raft/consensus/state_store.hpp"
+
+namespace varve::inline v0::raft {
+
+enum class EngineRole : std::uint8_t { stopped, follower, candidate, leader };
+
+class Outbox {
+ public:
+  struct Standing {
+    std::uint64_t term = 0;
+    EngineRole role = EngineRole::stopped;
+    friend bool operator==(const Standing&, const Standing&) = default;
+  };
+  static constexpr std::size_t held_max = 1000;
+
+  // `standing` returns the replica's current term and role.
+  Outbox(ReplicaHost& host, const ReplicaControl& control, const StateStore& state,
+         std::function<Standing()> standing)
+      : host_(host), control_(control), state_(state), standing_(std::move(standing)) {}
+
+  // Returns false if the message was neither sent nor held. A failed replica discards it.
+  bool send_encoded(const Member& to, std::vector<std::byte> message) {
+    if (control_.failed()) return true;
+    if (state_.keeps_promises()) return host_.send(to, std::move(message));
+    if (held_.size() == held_max) return false;
+    held_.push_back({to, std::move(message), standing_()});
+    return true;
+  }
+  bool send(const Member& to, Message message) {
+    return send_encoded(to, encode_message(std::move(message)));
+  }
+
+  // Sends the held messages of the current term and role. Others are dropped: a candidate that has
+  // since followed a leader may no longer have the entries that it claimed.
+  void release() {
+    for (Held& one : std::exchange(held_, {}))
+      if (one.standing == standing_()) (void)host_.send(one.to, std::move(one.message));
+  }
+
+ private:
+  struct Held {
+    Member to{};
+    std::vector<std::byte> message{};
+    Standing standing{};
+  };
+
+  ReplicaHost& host_;
+  const ReplicaControl& control_;
+  const StateStore& state_;
+  std::function<Standing()> standing_;
+  std::vector<Held> held_;
+};
+
+}  // namespace varve::inline v0::raft

@@ -1,0 +1,29 @@
+// The parts below the engine, as the engine and the parts above it see them. Replica owns them.
+#pragma once
+
+#include "raft/consensus/completions.hpp"
+#include "raft/consensus/members.hpp"
+#include "raft/consensus/membership.hpp"
+#include "raft/consensus/outbox.hpp"
+#include "raft/consensus/replica_host.hpp"
+#include "raft/consensus/state_store.hpp"
+#include "raft/consensus/tail.hpp"
+#include "raft/consensus/write_queue.hpp"
+
+namespace varve::inline v0::raft {
+
+struct ReplicaContext {
+  ReplicaHost& host;
+  ReplicaLog& log;
+  const ReplicaSettings& settings;
+  ReplicaControl& control;
+  Completions& completions;
+  StateStore& state;
+  Tail& tail;
+  Membership& membership;
+  Contacts& contacts;
+  Outbox& outbox;
+  WriteQueue& writes;
+};
+
+}  // namespace varve::inline v0::raft

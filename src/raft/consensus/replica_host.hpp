@@ -1,0 +1,84 @@
+// What a replica needs from the program that runs it: a clock, randomness, a network, threads for
+// disk work, budgets and settings.
+#pragma once
+
+#include <bitset>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "raft/protocol/messages.hpp"
+#include "varve/result.hpp"
+
+namespace varve::inline v0::raft {
+
+// The guard rules. docs/internals/raft.md says which fault of libraft each one corrects.
+enum class Rule : std::size_t {
+  commit_own_term,          // entries of earlier terms commit only with one of the current term
+  acknowledge_matching,     // a follower acknowledges only the prefix that matches the leader
+  store_before_vote,        // a replica with pending writes does not stand for election
+  store_before_truncation,  // the suffix is not truncated while writes are pending
+  known_members,            // a truncated membership change is rolled back, and none builds on it
+  vote_anyway,              // a member that has not learned of its promotion still votes
+  count,
+};
+using Rules = std::bitset<static_cast<std::size_t>(Rule::count)>;
+
+class ReplicaHost {
+ public:
+  virtual ~ReplicaHost() = default;
+
+  virtual std::uint64_t now_ms() = 0;  // monotonic
+  virtual std::uint64_t random() = 0;
+
+  // Returns false if the message was not sent; the engine then retries. A sent message may be lost.
+  virtual bool send(const Member& to, std::vector<std::byte> message) = 0;
+
+  // Runs `work` on a thread that may block, and then `done` on the replica's thread. Jobs run in
+  // order, except those that are `aside`.
+  virtual void run(std::function<void()> work, std::function<void()> done, bool aside) = 0;
+
+  // Like run(), in order, for writing the term and vote.
+  virtual void keep(std::function<void()> work, std::function<void()> done) {
+    run(std::move(work), std::move(done), false);
+  }
+
+  // Budgets that the replicas of a node share.
+
+  // Asked before the scrubber reads about 1 MiB. After false it asks again at the next tick.
+  virtual bool may_scrub() { return true; }
+  // Returns how many bytes of entries this replica may keep in memory now. It keeps
+  // Replica::tail().bytes(), and releases entries only when another one commits.
+  virtual std::uint64_t window_bytes(std::uint64_t configured) { return configured; }
+  // Asked before this replica starts to copy another's log. After false the leader offers it again.
+  virtual bool begin_catch_up() { return true; }
+  // Called once for each begin_catch_up() that returned true, at the latest by ~Replica.
+  virtual void end_catch_up() noexcept {}
+};
+
+struct ReplicaSettings {
+  std::string address{};  // by which the others reach this replica
+  unsigned election_ms = 100;
+  unsigned heartbeat_ms = 10;
+  std::uint64_t window_bytes = 8u << 20;  // of entries kept in memory for followers that lag
+  std::size_t window_entries = 65536;
+  // After `idle_ms` without an append, the window shrinks to `idle_bytes`.
+  std::uint64_t idle_ms = 5000;
+  std::uint64_t idle_bytes = 64u << 10;
+  // Of entries in one reply to a follower that catches up. Appends to other logs on its disk wait
+  // for their flush.
+  std::size_t fetched_bytes = 512u << 10;
+  std::uint64_t checkpoint_every_ms = 10'000;  // the commit index is persisted this often
+  std::uint64_t scrub_every_ms = 1000;         // the scrubber reads 1 MiB this often
+  Rules without{};                             // guard rules that a test turns off
+  // How long a committed entry waits for the write quorum.
+  std::uint64_t write_quorum_timeout_ms = 10'000;
+};
+
+template <class T>
+using Done = std::function<void(Result<T>)>;
+
+}  // namespace varve::inline v0::raft

@@ -1,0 +1,170 @@
+#include "raft/consensus/scrubber.hpp"
+
+#include <memory>
+#include <system_error>
+#include <utility>
+#include <vector>
+
+namespace varve::inline v0::raft {
+namespace {
+
+constexpr int attempts_before_start = 3;
+
+}  // namespace
+
+void Scrubber::tick() {
+  if (asked_before_start_) ask_again();
+  scrub();
+}
+
+void Scrubber::on_start_failed(const LogSuffix::Damage& damage) {
+  position_ = damage.position;
+  damage_ = damage.error;
+  if (damage.precedes) asked_before_start_ = 0;
+}
+
+void Scrubber::scrub() {
+  if (!engine_.running() || scrubbing_ || context_.host.now_ms() < next_at_ms_) return;
+  if (!damage_ && !context_.host.may_scrub()) return;
+  next_at_ms_ = context_.host.now_ms() + context_.settings.scrub_every_ms;
+  scrubbing_ = true;
+  const auto range = std::make_shared<ScannedRange>();
+  // A damaged entry is read again until it is repaired, or deleted here or on the other replicas.
+  const ReplicaPoint next = std::exchange(others_begin_, {}).value_or(position_);
+  context_.host.run(
+      [this, range, from = next, until = context_.tail.committed()] {
+        const auto start = context_.log.start();
+        const bool deleted = start && start->index > from.index;
+        *range = scan_range(context_.log, deleted ? *start : from, until);
+      },
+      [this, range] {
+        scrubbing_ = false;
+        if (engine_.running()) note_scrubbed(*range);
+      },
+      true);
+}
+
+void Scrubber::note_scrubbed(const ScannedRange& range) {
+  position_ = range.end;
+  damage_ = range.damage;
+  if (damage_) return ask_for_damaged();
+  skipped_ = 0;
+  if (range.last) position_ = {};  // start over, even if entries keep arriving
+  if (engine_.leads() || range.end.index == range.begin.index) return;
+  if (const Member leader = leaders_.leader(); !leader.address.empty())
+    context_.outbox.send(
+        leader, Compare{range.begin.index, range.begin.offset.value, range.end.index, range.sum});
+}
+
+// A leader should have every entry, so it transfers leadership. Its successor may be damaged too,
+// so the repair does not wait for that.
+void Scrubber::ask_for_damaged() {
+  if (engine_.leads() && engine_.voters() > 1) changes_.transfer(0, [](const Result<void>&) {});
+  for (const Member& member : engine_.members())
+    if (member.id != context_.state->id && member.role != MemberRole::spare)
+      context_.outbox.send(member, Fetch{position_.index, position_.offset.value});
+}
+
+void Scrubber::ask_again() {
+  if (scrubbing_ || context_.host.now_ms() < next_at_ms_) return;
+  next_at_ms_ = context_.host.now_ms() + context_.settings.scrub_every_ms;
+  ++*asked_before_start_;
+  ask_for_damaged();
+}
+
+bool Scrubber::note_deleted(const Forgotten& message) {
+  if (scrubbing_ || is_starting()) return false;
+  if (asked_before_start_ && *asked_before_start_ > attempts_before_start) {
+    asked_before_start_.reset();
+    position_ = context_.state->point();
+    return true;
+  }
+  // Continue where the earliest other log begins: damage after that can still be repaired.
+  const bool first = !others_begin_ || message.index < others_begin_->index;
+  if (message.index > position_.index && first) others_begin_ = {message.index, {message.offset}};
+  return false;
+}
+
+void Scrubber::repair(const FetchedEntry& intact) {
+  if (scrubbing_ || is_starting()) return;
+  scrubbing_ = true;
+  const auto body =
+      std::make_shared<std::vector<std::byte>>(intact.body.begin(), intact.body.end());
+  const auto result = std::make_shared<Result<void>>();
+  const ReplicaEntry entry{{intact.epoch}, intact.records, intact.check, *body};
+  const ReplicaPoint after{position_.index + 1, position_.offset + intact.records};
+  context_.host.run(
+      [this, body, result, entry, from = position_] {
+        *result = context_.log.repair(from, {&entry, 1});
+      },
+      [this, result, after] { note_repair(*result, after); }, false);
+}
+
+void Scrubber::note_repair(const Result<void>& result, const ReplicaPoint& after) {
+  scrubbing_ = false;
+  others_begin_.reset();
+  if (result) {
+    ++repaired_;
+    unrepaired_ = 0;
+    next_at_ms_ = 0;  // more damage is likely nearby
+  }
+  if (std::exchange(asked_before_start_, std::nullopt)) {
+    // A segment without its header block does not even give the entry's position.
+    if (!result && result.error() == Errc::corrupt && ++unrepaired_ == attempts_before_start)
+      return context_.control.fail(
+          {Errc::corrupt, result.error().context() +
+                              "; delete this replica's directory and join the group again to "
+                              "resynchronize"});
+    return lifecycle_.restart_engine([](const Member&) {});
+  }
+  if (!engine_.running()) return;  // damage_ may now describe an entry that a restart reads
+  damage_.reset();
+  if (result) return;
+  if (result.error().code() == std::errc::io_error)
+    position_ = after;  // the device cannot read there
+  else
+    skip(after);
+}
+
+// The repair may have failed because of new damage before the entry, so scrub from the start once.
+// Otherwise the whole segment is unreadable: search for the next one in growing steps.
+void Scrubber::skip(const ReplicaPoint& after) {
+  const bool known = unreadable_ != 0 && after.index >= unreadable_;
+  if (!known) {
+    unreadable_ = after.index;
+    skipped_ = 0;
+    position_ = {};
+    return;
+  }
+  skipped_ = 2 * skipped_ + 1;
+  position_ = {unreadable_ + skipped_, after.offset};
+  next_at_ms_ = 0;
+}
+
+void Scrubber::receive(const Member& from, const Compare& message) {
+  if (!engine_.running() || comparing_ || message.end > context_.tail.committed() ||
+      message.index >= message.end)
+    return;
+  comparing_ = true;  // one at a time: requests may arrive faster than the disk reads
+  const auto own = std::make_shared<ScannedRange>();
+  context_.host.run(
+      [this, own, message] {
+        *own = scan_range(context_.log, {message.index, {message.offset}}, message.end);
+      },
+      [this, own, message, from] {
+        comparing_ = false;
+        // A range that is deleted or damaged here cannot be compared.
+        if (!engine_.running() || own->end.index != message.end || own->sum == message.sum) return;
+        const Differs differs{message.index, message.end};
+        context_.outbox.send(from, differs);
+        receive(differs);
+      },
+      true);
+}
+
+void Scrubber::receive(const Differs& message) noexcept {
+  ++differences_;
+  difference_ = message;
+}
+
+}  // namespace varve::inline v0::raft

@@ -1,0 +1,87 @@
+// Scrubber: rereads the committed log a little at a time. It replaces damaged entries with another
+// replica's, and compares intact ranges with the leader's.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include "raft/consensus/engine_lifecycle.hpp"
+#include "raft/consensus/leader_tracker.hpp"
+#include "raft/consensus/log_scan.hpp"
+#include "raft/consensus/member_changes.hpp"
+#include "raft/consensus/raft_engine.hpp"
+
+namespace varve::inline v0::raft {
+
+class Scrubber {
+ public:
+  Scrubber(const ReplicaContext& context, const RaftEngine& engine, const LeaderTracker& leaders,
+           MemberChanges& changes, EngineLifecycle& lifecycle) noexcept
+      : context_(context),
+        engine_(engine),
+        leaders_(leaders),
+        changes_(changes),
+        lifecycle_(lifecycle) {}
+
+  void tick();
+  bool busy() const noexcept { return scrubbing_ || comparing_; }
+
+  // The damage of the entry after position(), until it is repaired.
+  const std::optional<Error>& damage() const noexcept { return damage_; }
+  const ReplicaPoint& position() const noexcept { return position_; }
+  void clear_damage() noexcept { damage_.reset(); }
+
+  // The engine cannot start. The scrubber repairs damage that precedes the checkpoint and then
+  // restarts the engine; CatchUp replaces other damage.
+  void on_start_failed(const LogSuffix::Damage& damage);
+  void on_started() noexcept { unrepaired_ = 0; }
+  bool blocks_start() const noexcept { return asked_before_start_.has_value(); }
+
+  // Writes another replica's copy over the damaged entry.
+  void repair(const FetchedEntry& intact);
+  // Another replica has deleted the damaged entry. Returns true if the scrubber gives up on damage
+  // that blocks the start; CatchUp must then take over.
+  bool note_deleted(const Forgotten& message);
+
+  void receive(const Member& from, const Compare& message);
+  void receive(const Differs& message) noexcept;
+
+  // Counts since the replica was opened.
+  std::uint64_t repaired() const noexcept { return repaired_; }
+  void count_repair() noexcept { ++repaired_; }
+  std::uint64_t differences() const noexcept { return differences_; }
+  const Differs& difference() const noexcept { return difference_; }  // the last one
+
+ private:
+  void scrub();
+  void note_scrubbed(const ScannedRange& range);
+  void ask_for_damaged();
+  void ask_again();
+  void note_repair(const Result<void>& result, const ReplicaPoint& after);
+  void skip(const ReplicaPoint& after);
+  // The damage is repaired and the engine is about to restart.
+  bool is_starting() const noexcept { return !engine_.running() && !asked_before_start_; }
+
+  const ReplicaContext& context_;
+  const RaftEngine& engine_;
+  const LeaderTracker& leaders_;
+  MemberChanges& changes_;
+  EngineLifecycle& lifecycle_;
+
+  ReplicaPoint position_{};
+  std::uint64_t next_at_ms_ = 0;
+  bool scrubbing_ = false;
+  bool comparing_ = false;
+  std::optional<Error> damage_{};
+  std::optional<int> asked_before_start_{};     // requests for an entry that blocks the start
+  std::optional<ReplicaPoint> others_begin_{};  // the earliest start of another log after it
+  int unrepaired_ = 0;                          // failed repairs in a row before a start
+  // An entry in an unreadable segment, and how far after it the search for the next segment is.
+  std::uint64_t unreadable_ = 0;
+  std::uint64_t skipped_ = 0;
+  std::uint64_t repaired_ = 0;
+  std::uint64_t differences_ = 0;
+  Differs difference_{};
+};
+
+}  // namespace varve::inline v0::raft

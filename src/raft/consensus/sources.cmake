@@ -1,0 +1,20 @@
+# The sources of this folder, relative to src/raft.
+set(consensus_sources
+  consensus/catch_up.cpp
+  consensus/entries.cpp
+  consensus/fetch_server.cpp
+  consensus/leader_tracker.cpp
+  consensus/log_scan.cpp
+  consensus/member_changes.cpp
+  consensus/proposal_queue.cpp
+  consensus/replica.cpp
+  consensus/replica_messages.cpp
+  consensus/scrubber.cpp
+  consensus/state_keeper.cpp
+  consensus/state_store.cpp
+  consensus/write_queue.cpp
+  consensus/write_quorum.cpp
+  consensus/libraft/api.cpp
+  consensus/libraft/callback_engine.cpp
+  consensus/libraft/callback_io.cpp
+  consensus/libraft/guarded_engine.cpp)

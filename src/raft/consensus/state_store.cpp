@@ -1,0 +1,92 @@
+#include "raft/consensus/state_store.hpp"
+
+#include <memory>
+
+namespace varve::inline v0::raft {
+
+void StateStore::enter_term(std::uint64_t term) noexcept {
+  state_.enter(term);
+  promised();
+}
+
+void StateStore::vote_for(std::uint64_t id) noexcept {
+  state_.vote = id;
+  promised();
+}
+
+void StateStore::flush() {
+  if (!keeper_.queue(state_)) return;
+  const auto written = std::make_shared<StateKeeper::Written>();
+  host_.keep([this, written] { *written = keeper_.write_next(); },
+             [this, written] {
+               if (control_.failed()) return;
+               if (written->result || written->result.error() != Errc::no_space)
+                 note_written(*written);
+               else  // until the retry nothing is sent or stored
+                 retry_at_ms_ = host_.now_ms() + full_disk_retry_ms;
+               control_.settle();
+             });
+}
+
+void StateStore::flush_first() {
+  promised();
+  flush();
+}
+
+void StateStore::tick() {
+  if (retry_at_ms_ == 0 || host_.now_ms() < retry_at_ms_) return;
+  retry_at_ms_ = 0;
+  changed();
+}
+
+void StateStore::note_written(const StateKeeper::Written& written) {
+  if (!written.result) return control_.fail(written.result.error());
+  keeper_.note(written);
+  checkpoint_ = written.point;
+  log_.release(checkpoint_);
+  if (keeps_promises()) on_durable_();
+}
+
+void StateStore::reset_checkpoint() noexcept {
+  checkpoint_ = state_.point();
+  checkpoint_bytes_ = 0;
+}
+
+void StateStore::set_committed(const Tail& tail, std::uint64_t index, Configuration configuration) {
+  const Tail::Entry& last = *tail.find(index);
+  state_.index = index;
+  state_.index_term = last.term;
+  state_.offset = last.end_offset;
+  state_.configuration_index = configuration.index;
+  state_.members = std::move(configuration.members);
+}
+
+void StateStore::set_committed(const Tail& tail, const Membership& membership) {
+  set_committed(tail, tail.committed(), membership.empty() ? Configuration{} : membership.oldest());
+}
+
+bool StateStore::checkpoint_is_due(std::uint64_t bytes) const noexcept {
+  return state_.index - checkpoint_.index >= 8 * settings_.window_entries ||
+         bytes >= 8 * settings_.window_bytes;
+}
+
+void StateStore::checkpoint_if_large(const Tail& tail) {
+  const std::uint64_t bytes = tail.find(state_.index)->total_bytes;
+  if (!checkpoint_is_due(bytes - checkpoint_bytes_)) return;
+  changed();
+  checkpoint_bytes_ = bytes;
+}
+
+void StateStore::checkpoint_if_old(const Tail& tail, const Membership& membership,
+                                   std::uint64_t stored) {
+  const std::uint64_t now_ms = host_.now_ms();
+  if (now_ms - checkpoint_ms_ < settings_.checkpoint_every_ms) return;
+  checkpoint_ms_ = now_ms;
+  // An entry can commit before the local disk has it.
+  if (tail.committed() <= checkpoint_.index || stored < tail.committed()) return;
+  set_committed(tail, membership);
+  changed();
+  checkpoint_bytes_ = tail.find(tail.committed())->total_bytes;
+}
+
+}  // namespace varve::inline v0::raft

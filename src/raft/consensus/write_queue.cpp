@@ -1,0 +1,111 @@
+#include "raft/consensus/write_queue.hpp"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "raft/consensus/entries.hpp"
+
+namespace varve::inline v0::raft {
+
+void WriteQueue::append(std::span<const WireEntry> entries, std::uint64_t last_index) {
+  has_appended_ = true;
+  Write write;
+  write.last_index = last_index;
+  write.entries.reserve(entries.size());
+  for (const WireEntry& entry : entries) {
+    if (entry.type == entry_command) {
+      write.entries.push_back(batch_of(entry));
+    } else {
+      const Bytes body = write.bodies.emplace_back(own_body(entry));
+      write.entries.push_back({{static_cast<std::uint32_t>(entry.term)}, 0, 0, body});
+    }
+    write.bytes += write.entries.back().body.size();
+  }
+  writes_.push_back(std::move(write));
+}
+
+void WriteQueue::truncate(std::uint64_t index) {
+  Write& write = writes_.emplace_back();
+  write.truncate = index;
+  write.last_index = index - 1;
+}
+
+void WriteQueue::start(bool reports_written) {
+  auto job = std::make_shared<Job>();
+  auto after = writes_.begin();
+  for (std::uint64_t bytes = 0; after != writes_.end() && bytes < batch_bytes_max; ++after)
+    bytes += after->bytes;
+  job->last_index = std::prev(after)->last_index;
+  job->writes.assign(std::make_move_iterator(writes_.begin()), std::make_move_iterator(after));
+  writes_.erase(writes_.begin(), after);
+  job->reports_written = reports_written;
+  job_ = std::move(job);
+  job_since_ms_ = host_.now_ms();
+  run();
+}
+
+void WriteQueue::tick() {
+  if (retry_at_ms_ == 0 || host_.now_ms() < retry_at_ms_) return;
+  retry_at_ms_ = 0;
+  run();
+}
+
+void WriteQueue::clear() noexcept {
+  writes_.clear();
+  job_.reset();
+  disk_is_full_ = false;
+  retry_at_ms_ = 0;
+}
+
+void WriteQueue::run() {
+  host_.run([this, job = job_] { write(*job); },
+            [this, job = job_] {
+              if (job != job_ || control_.failed()) return;
+              finish(*job);
+              control_.settle();
+            },
+            false);
+}
+
+// Runs on the host's disk thread. A retry continues where the disk was full.
+void WriteQueue::write(Job& job) {
+  job.result = state_.check();
+  if (!job.result) return;
+  if (!job.written) {
+    for (Write& write : job.writes) {
+      if (write.truncate) {
+        job.result = log_.truncate(*write.truncate - 1);
+        if (job.result) write.truncate.reset();
+      } else if (write.appended < write.entries.size()) {
+        const std::uint64_t before = log_.end().index;
+        job.result = log_.append(std::span(write.entries).subspan(write.appended));
+        write.appended += log_.end().index - before;
+      }
+      if (!job.result) return;
+    }
+    job.written = true;
+    if (job.reports_written) return;
+  }
+  job.result = log_.sync();
+}
+
+void WriteQueue::finish(Job& job) {
+  if (!job.result) {
+    if (job.result.error() != Errc::no_space) return control_.fail(job.result.error());
+    disk_is_full_ = true;
+    retry_at_ms_ = host_.now_ms() + full_disk_retry_ms;
+    return listener_.on_disk_full();
+  }
+  disk_is_full_ = false;
+  if (std::exchange(job.reports_written, false)) {
+    listener_.on_written(job.last_index);
+    return run();
+  }
+  job_.reset();
+  const auto appends = std::count_if(job.writes.begin(), job.writes.end(),
+                                     [](const Write& write) { return !write.entries.empty(); });
+  listener_.on_synced(job.last_index, static_cast<std::size_t>(appends));
+}
+
+}  // namespace varve::inline v0::raft
