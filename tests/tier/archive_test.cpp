@@ -257,6 +257,32 @@ TEST_CASE("archive: a restored log is intact and continues the archive", "[tier]
   CHECK(verify(dir.path() / "again").value().intact());
 }
 
+TEST_CASE("archive: objects of replicas that seal at different offsets are restored", "[tier]") {
+  ArchiveRig rig;
+  Log other = Log::open(make_memory_storage(), tiny_segments()).value();
+  for (Log* log : {&rig.log, &other}) {
+    for (int i = 0; i < 60; ++i) {
+      append_archived(*log, 1);
+      if (log == &other && i == 4) log->roll().value();
+    }
+  }
+  tier::Archive deposed = rig.open();
+  rig.archive.push(rig.log, {.until = Offset{25}}).value();
+  if (GENERATE(false, true)) deposed.refresh().value();
+  deposed.push(other, {.until = Offset{45}}).value();
+  rig.archive.push(rig.log).value();
+
+  const tier::Archive archive = rig.open();
+  const TempDir dir;
+  CHECK(archive.restore(dir.path()).value().offsets == archive.offsets());
+  CHECK(archive.offsets().end > Offset{45});
+  CHECK(verify(dir.path()).value().intact());
+  const Log restored = Log::open(dir.path(), tiny_segments()).value();
+  Reader reader = restored.reader({0});
+  CHECK(read_archived(reader) == archive.offsets().end.value);
+  CHECK(restored.find(archived_time(20)).value() == Offset{20});
+}
+
 TEST_CASE("archive: the cache stays within its limit, and each object is downloaded once",
           "[tier]") {
   ArchiveRig rig;

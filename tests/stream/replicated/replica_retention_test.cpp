@@ -1,0 +1,151 @@
+// Deletion, compaction and tiering in a replicated partition, and replicas that join afterwards.
+#include "stream/replicated/replicas.hpp"
+#include "support/temp_dir.hpp"
+
+#ifdef VARVE_TEST_TIER
+#include "varve/stream/codec.hpp"
+#include "varve/tier/archive.hpp"
+#include "varve/tier/stores.hpp"
+#endif
+
+namespace varve::stream {
+namespace {
+
+void await_trimmed(Replicas& group, std::int64_t offset) {
+  REQUIRE(comes_true([&] {
+    for (std::size_t i = 0; i < Replicas::count; ++i) {
+      if (!group.at(i)) continue;
+      const auto log = group.at(i)->replica_view().log;
+      if (!log || log->start_offset() < offset) return false;
+    }
+    return true;
+  }));
+}
+
+TEST_CASE("replica: DeleteRecords holds on every replica", "[stream]") {
+  Replicas group;
+  const std::size_t absent = group.follower();
+  group.stop(absent);
+  group.fill(12);
+  const auto remove = [&](std::int64_t offset) {
+    return group.on_leader([&](std::size_t i) {
+      return wait_for<OffsetResult>([&](auto done) { group.at(i)->delete_records(offset, done); });
+    });
+  };
+  CHECK(remove(13).status.code == Errc::offset_out_of_range);
+  CHECK(remove(7).offset == 7);
+  CHECK(remove(3).offset == 7);
+  CHECK(group.fetch(6).status.code == Errc::offset_out_of_range);
+  group.start(absent);
+  group.make_leader(absent);
+  CHECK(group.offset(ListOffsetRequest::earliest).offset == 7);
+  CHECK(group.read().size() == 5);
+  await_trimmed(group, 7);
+}
+
+TEST_CASE("replica: one that joins a trimmed log has the right producers and transactions",
+          "[stream]") {
+  Replicas group(TopicConfig{{"retention.bytes", "20000"}});
+  group.produce(idempotent("trimmed", 1, 0));
+  group.produce(in_transaction("ends while it is away", {2, 0}, 0));
+  const std::size_t joiner = group.follower();
+  group.await_applied(joiner, 2);
+  GENERATE(false, true) ? group.wipe(joiner) : group.stop(joiner);
+  group.mark({2, 0}, true);
+  group.fill(40);
+  await_trimmed(group, 20);
+  // After a restart the others no longer have the entries in memory.
+  for (const std::size_t other : {(joiner + 1) % 3, (joiner + 2) % 3}) group.stop(other);
+  for (const std::size_t other : {(joiner + 1) % 3, (joiner + 2) % 3}) group.start(other);
+  group.produce(in_transaction("aborted", {3, 0}, 0));
+  group.mark({3, 0}, false);
+  const std::int64_t open = group.produce(in_transaction("open", {4, 0}, 0)).base_offset;
+
+  group.start(joiner);
+  group.await_applied(joiner, open + 1);
+  CHECK(group.at(joiner)->replica_view().local_start >= 20);
+  group.make_leader(joiner);
+  CHECK(group.offset(ListOffsetRequest::latest, Isolation::read_committed).offset == open);
+  CHECK(group.produce(idempotent("trimmed", 1, 0)).base_offset == 0);
+  group.mark({4, 0}, true);
+  Strings values = group.read();
+  std::erase(values, std::string(3000, 'f'));
+  CHECK(values == Strings{"open"});
+}
+
+TEST_CASE("replica: a new segment size reopens the replicas", "[stream]") {
+  Replicas group;
+  group.fill(3);
+  group.configure("segment.bytes", "1048576");
+  CHECK(group.produce(idempotent(std::string(100'000, 'x'), 1, 0)).base_offset == 3);
+  CHECK(group.read().size() == 4);
+}
+
+#ifdef VARVE_TEST_TIER
+
+TopicConfig tiered_topic() {
+  return {{"remote.storage.enable", "true"}, {"local.retention.bytes", "1"}};
+}
+
+TEST_CASE("replica: leaders take turns uploading, and a new replica reads the archive",
+          "[stream]") {
+  const test::TempDir dir;
+  const auto store = tier::open_store("file://" + (dir.path() / "store").string()).value();
+  Replicas group(tiered_topic(), nullptr, {.store = store, .interval = 10ms});
+  group.produce(in_transaction("aborted", {1, 0}, 0));
+  group.fill(2);
+  group.mark({1, 0}, false);
+  std::int64_t end = 0;
+  for (std::size_t turn = 0; turn < Replicas::count; ++turn) {
+    group.make_leader(turn);
+    // So that the replicas seal at different offsets.
+    group.at((turn + 1) % 3)->replica_view().log->local()->roll().value();
+    end = group.fill(13);
+    await_trimmed(group, end - 10);
+  }
+  group.wipe(0);
+  group.start(0);
+  group.await_applied(0, end);
+  group.make_leader(0);
+  CHECK(group.offset(ListOffsetRequest::earliest).offset == 0);
+  CHECK(group.read() == Strings(41, std::string(3000, 'f')));
+
+  const auto archive =
+      tier::Archive::open(store, {.prefix = "partitions/" + group.folder()}).value();
+  const auto restored = archive.restore(dir.path() / "log").value();
+  CHECK(restored.offsets.begin == Offset{0});
+  CHECK(restored.offsets.end.value >= static_cast<std::uint64_t>(end - 10));
+  CHECK(verify(dir.path() / "log").value().intact());
+  const Log log = Log::open(dir.path() / "log", {.codecs = {batch_codec()}}).value();
+  Offset next{};
+  Reader reader = log.reader({});
+  for (const RecordView& record : reader) CHECK(record.offset.value == next.value++);
+  CHECK(next == restored.offsets.end);
+
+  group.delete_topic();
+  for (std::size_t i = 0; i < Replicas::count; ++i)
+    wait_for<Status>([&](auto done) { group.at(i)->close(unknown_topic("t"), done); });
+  CHECK(comes_true([&] { return store->list("", {}).value().size() == 1; }));  // the owner
+}
+
+TEST_CASE("replica: nothing is uploaded to another's store, or deleted from the disk", "[stream]") {
+  const test::TempDir dir;
+  const auto store = tier::open_store("file://" + (dir.path() / "store").string()).value();
+  const Rig owner([&](BrokerOptions& options) {
+    options.tier.store = store;
+    options.environment.reset();
+  });
+  Replicas group(tiered_topic(), nullptr, {.store = store, .interval = 10ms});
+  const std::int64_t end = group.fill(20);
+  CHECK(comes_true([&] { return group.events->count("tier_failed") > 0; }));
+  for (std::size_t i = 0; i < Replicas::count; ++i) {
+    group.await_applied(i, end);
+    CHECK(group.at(i)->replica_view().local_start == 0);
+  }
+  CHECK(store->list("", {}).value().size() == 1);
+}
+
+#endif
+
+}  // namespace
+}  // namespace varve::stream
