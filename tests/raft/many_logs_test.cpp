@@ -123,24 +123,28 @@ TEST_CASE("raft: many logs catch up within small limits, on a fixed number of th
   const auto threads = [] {
     return std::distance(std::filesystem::directory_iterator("/proc/self/task"), {});
   };
-  raft::NodeOptions limits = patient({.write_threads = 1, .window_bytes = 1, .catch_ups_max = 1});
-  limits.election = std::chrono::milliseconds(100);  // there is one voter
+  // No leader repeats a refused offer within the test's time.
+  raft::NodeOptions limits = Hosts::without_timeouts();
+  limits.write_threads = limits.catch_ups_max = 1;
+  limits.window_bytes = 1;
   const Host source(limits);
   const Host copy(limits);
   const auto before = threads();
-  Options options = small_log();
-  options.background = Background::manual;
+  const auto open = [&](const Host& host, std::size_t number) {
+    Options options = small_log();
+    options.background = Background::manual;
+    options.replicator = host.control->found(std::to_string(number),
+                                             {{{1, source.address}, {2, copy.address, false}}});
+    return open_log(make_memory_storage(), options);
+  };
   std::vector<Log> sources;
   std::vector<Log> copies;
   for (std::size_t i = 0; i < count; ++i) {
-    const raft::Founding founding{{{1, source.address}, {2, copy.address, false}}};
-    options.replicator = source.control->found(std::to_string(i), founding);
-    Log& log = sources.emplace_back(open_log(make_memory_storage(), options));
+    Log& log = sources.emplace_back(open(source, i));
     for (int record = 0; record < 5; ++record)
       REQUIRE(comes_true([&] { return append_text(log, "x", {}).has_value(); }));
-    options.replicator = copy.control->found(std::to_string(i), founding);
-    copies.push_back(open_log(make_memory_storage(), options));
   }
+  for (std::size_t i = 0; i < count; ++i) copies.push_back(open(copy, i));
   for (const Log& log : copies)
     CHECK(comes_true([&] { return log.high_watermark() == Offset{5}; }));
   CHECK(threads() <= before);

@@ -60,11 +60,14 @@ class Budgets {
   // A catch-up that stores nothing for so long has lost its source or its disk, and stops counting.
   static constexpr std::uint64_t catch_up_stalled_ms = 10'000;
 
-  bool begin_catch_up(const void* replica, std::uint64_t now_ms) {
+  bool may_catch_up(std::uint64_t now_ms) const noexcept {
     const auto active = std::count_if(catch_ups_.begin(), catch_ups_.end(), [&](const auto& one) {
       return now_ms - one.second < catch_up_stalled_ms;
     });
-    if (static_cast<std::size_t>(active) >= catch_ups_max_) return false;
+    return static_cast<std::size_t>(active) < catch_ups_max_;
+  }
+  bool begin_catch_up(const void* replica, std::uint64_t now_ms) {
+    if (!may_catch_up(now_ms)) return false;
     catch_ups_[replica] = now_ms;
     return true;
   }

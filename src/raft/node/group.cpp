@@ -140,6 +140,7 @@ void Group::stop() noexcept {
   replica_log_ = nullptr;
   election_timer_.cancel();
   scrub_turn_.reset();
+  offer_.reset();
   watchers_ = {};
   summary_ = {};
   begun_ = joining_ = false;
@@ -212,12 +213,6 @@ Replication Group::status() const {
 
 // ---- the node's thread -------------------------------------------------------------------------
 
-std::uint64_t Group::steady_ms() noexcept {
-  return static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::milliseconds>(
-                                        std::chrono::steady_clock::now().time_since_epoch())
-                                        .count());
-}
-
 std::uint64_t Group::random() {
   std::uint64_t bits = 0;
   while (::getrandom(&bits, sizeof bits, 0) != sizeof bits) {
@@ -263,9 +258,27 @@ std::uint64_t Group::window_bytes(std::uint64_t configured) {
   return std::min(configured, shared_->budgets.window_share());
 }
 
-bool Group::begin_catch_up() { return shared_->budgets.begin_catch_up(this, steady_ms()); }
+bool Group::begin_catch_up() {
+  catch_up_refused_ = !shared_->budgets.begin_catch_up(this, steady_ms());
+  if (!catch_up_refused_) offer_.reset();
+  return !catch_up_refused_;
+}
 
-void Group::end_catch_up() noexcept { shared_->budgets.end_catch_up(this); }
+void Group::end_catch_up() noexcept { shared_->end_catch_up(*this); }
+
+// The leader repeats a refused offer only after three election timeouts, so a node with many short
+// catch-ups would mostly wait. To the replica, a kept offer is just a late message.
+void Group::receive(const std::string& address, const Envelope& envelope, Bytes payload) {
+  drive([&] { replica_->receive(envelope.from, address, envelope.group, payload); });
+  if (!std::exchange(catch_up_refused_, false)) return;
+  if (!offer_) shared_->awaiting_catch_up.push_back(log_);
+  offer_ = Offer{address, envelope, {payload.begin(), payload.end()}};
+}
+
+void Group::resume_catch_up() {
+  if (const auto offer = std::exchange(offer_, std::nullopt))
+    handle(offer->address, offer->envelope, offer->payload);
+}
 
 void Group::tick() {
   if (!replica_ || founding_) return;
@@ -306,7 +319,7 @@ void Group::handle(const std::string& address, const Envelope& envelope, Bytes p
         if (replica_->is_new()) note_living_at(address);
       } else if (begun_ || joining_) {
         if (!begun_) begin();
-        drive([&] { replica_->receive(envelope.from, address, envelope.group, payload); });
+        receive(address, envelope, payload);
       }
       return tell_changes();
     case Kind::meet: {

@@ -45,6 +45,8 @@ class Group final : public Replicator, public ReplicaHost {
   void handle(const std::string& address, const Envelope& envelope, Bytes payload);
   // Hastens an election if that node was the leader, and returns whether it was.
   bool peer_gone(const std::string& address);
+  // Delivers the offer again that begin_catch_up() refused last.
+  void resume_catch_up();
   std::uint64_t window_used() const noexcept { return begun_ ? replica_->tail().bytes() : 0; }
   void introduce(const NodeControl::Listener& listener);  // tells it the current state
 
@@ -78,12 +80,19 @@ class Group final : public Replicator, public ReplicaHost {
     friend bool operator==(const Summary&, const Summary&) = default;
   };
 
-  static std::uint64_t steady_ms() noexcept;
+  // A leader's message that would have started a catch-up.
+  struct Offer {
+    std::string address{};
+    Envelope envelope{};
+    std::vector<std::byte> payload{};
+  };
+
   static Error closed_error() { return {Errc::closed, "the replicated log is not open"}; }
   static Result<void> check_size(const ReplicaEntry& batch);
   Result<std::unique_ptr<Replica>> open_replica(ReplicaLog& log);
   Result<void> attach(std::unique_ptr<Replica>& replica);
   bool post_if_open(auto job);
+  void receive(const std::string& address, const Envelope& envelope, Bytes payload);
   void take_proposals();
   void propose(std::vector<Replica::Proposal> proposals);
   std::function<void()> job_of(std::function<void()> work, std::function<void()> done);
@@ -132,6 +141,8 @@ class Group final : public Replicator, public ReplicaHost {
   std::optional<JobPool::Queue> reads_;
   ElectionTimer election_timer_;
   std::optional<std::uint64_t> scrub_turn_;
+  bool catch_up_refused_ = false;  // during the current message
+  std::optional<Offer> offer_;
   std::unique_ptr<Replica> replica_;
   bool begun_ = false;    // the replica takes part
   bool joining_ = false;  // it must ask to be a member, or to vote

@@ -75,6 +75,22 @@ void Shared::tick() {
   for (auto& [address, done] : std::exchange(lookups_, {})) resolve(address, std::move(done));
   budgets.divide_window(groups, [](const auto& one) { return one.second->window_used(); });
   for (const auto& [log, group] : groups) group->tick();
+  resume_catch_ups();
+}
+
+void Shared::end_catch_up(const Group& group) noexcept {
+  budgets.end_catch_up(&group);
+  if (!awaiting_catch_up.empty())
+    detail::guarded(
+        [this] { asio::post(io, [this] { resume_catch_ups(); }); });  // else tick() does
+}
+
+void Shared::resume_catch_ups() {
+  while (!awaiting_catch_up.empty() && budgets.may_catch_up(steady_ms())) {
+    const auto group = groups.find(awaiting_catch_up.front());
+    awaiting_catch_up.pop_front();
+    if (group != groups.end()) group->second->resume_catch_up();
+  }
 }
 
 void Shared::peer_gone(const std::string& address) {

@@ -8,6 +8,8 @@
 #include <asio/post.hpp>
 #include <asio/steady_timer.hpp>
 #include <chrono>
+#include <cstdint>
+#include <deque>
 #include <functional>
 #include <memory>
 #include <string>
@@ -28,6 +30,12 @@
 namespace varve::inline v0::raft {
 
 class Group;
+
+inline std::uint64_t steady_ms() noexcept {
+  return static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::milliseconds>(
+                                        std::chrono::steady_clock::now().time_since_epoch())
+                                        .count());
+}
 
 // The node's thread only, except for the constants, the pools and call().
 struct Shared {
@@ -52,6 +60,9 @@ struct Shared {
 
   void resolve(std::string address, NodeControl::Done<std::vector<std::string>> done);
 
+  // Passes the group's place on to the next one in `awaiting_catch_up`.
+  void end_catch_up(const Group& group) noexcept;
+
   const NodeOptions options;
   const pid_t process = ::getpid();  // whose threads do the work
   asio::io_context io{1};
@@ -59,6 +70,7 @@ struct Shared {
   JobPool readers;  // for scrubbing, and for followers that are far behind
   Budgets budgets{options};
   std::unordered_map<std::string, Group*> groups;  // that are open, by their logs' names
+  std::deque<std::string> awaiting_catch_up;       // logs, oldest first
   Mesh mesh;
   Caller caller{io, mesh.dialer(), mesh.troubles()};
   CallHandler handler;
@@ -69,6 +81,7 @@ struct Shared {
 
   void schedule_tick(std::chrono::steady_clock::time_point at);
   void tick();
+  void resume_catch_ups();
   void peer_gone(const std::string& address);
   void handle(const std::string& address, const Envelope& envelope, Bytes payload,
               const std::shared_ptr<PeerConnection>& connection);
