@@ -29,14 +29,22 @@ def wait_until(happened, what: str) -> None:
 
 
 class Trial:
-    def __init__(self, seed: int, program: Path, directory: Path, network: Loopback | Namespaces):
+    def __init__(
+        self,
+        seed: int,
+        program: Path,
+        directory: Path,
+        network: Loopback | Namespaces,
+        other: Path | None = None,
+    ):
+        programs = [other or program] + [program] * (NODES - 1)
         self.seed = seed
         self.random = random.Random(seed)
         self.network = network
         self.disks = make_disks(directory, NODES)
         places = [disk.directory for disk in self.disks] or [directory] * NODES
         self.nodes = [
-            Node(program, places[i] / f"log{i}", self.disks[i] if self.disks else None, network, i)
+            Node(programs[i], places[i] / f"log{i}", self.disks[i] if self.disks else None, network, i)
             for i in range(NODES)
         ]
         self.leader = self.nodes[0]  # who is asked first
@@ -218,9 +226,11 @@ class Trial:
                 self.history.violations.append(f"{node.name} closed with {code}: {node.errors.read_text()}")
 
 
-def try_one(seed: int, seconds: float, program: Path, network: Loopback | Namespaces) -> bool:
+def try_one(
+    seed: int, seconds: float, program: Path, network: Loopback | Namespaces, other: Path | None
+) -> bool:
     with tempfile.TemporaryDirectory(prefix="varve-processes-") as directory:
-        trial = Trial(seed, program, Path(directory), network)
+        trial = Trial(seed, program, Path(directory), network, other)
         try:
             trial.run(seconds)
             trial.finish()
@@ -247,12 +257,16 @@ def main() -> int:
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # having cleaned up
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("program", type=Path, help="what node.cpp was made into")
+    parser.add_argument("--other", type=Path, help="the program of another release, for one node")
     parser.add_argument("--seed", type=int, nargs="+", default=[random.randrange(1 << 32)])
     parser.add_argument("--seconds", type=float, default=10, help="for each seed")
     arguments = parser.parse_args()
     network = make_network(NODES)
     try:
-        good = [try_one(seed, arguments.seconds, arguments.program, network) for seed in arguments.seed]
+        good = [
+            try_one(seed, arguments.seconds, arguments.program, network, arguments.other)
+            for seed in arguments.seed
+        ]
     finally:
         network.close()
     return 0 if all(good) else 1
