@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "varve/detail/base/service_thread.hpp"
+#include "varve/export.hpp"
 #include "varve/result.hpp"
 
 namespace varve::inline v0::stream {
@@ -22,7 +23,7 @@ using Clock = std::chrono::steady_clock;
 
 // Callbacks that were collected under a lock, to be run after it is released. Declare it before the
 // lock guard.
-class Deferred {
+class VARVE_EXPORT Deferred {
  public:
   Deferred() = default;
   Deferred(const Deferred&) = delete;
@@ -43,7 +44,7 @@ class Deferred {
   std::vector<Task> tasks_;
 };
 
-class Executor {
+class VARVE_EXPORT Executor {
  public:
   using Timer = std::pair<Clock::time_point, std::uint64_t>;
 
@@ -94,7 +95,7 @@ class Executor {
 };
 
 // Runs tasks on the pool one at a time, in order. Copies share the queue.
-class Strand {
+class VARVE_EXPORT Strand {
  public:
   explicit Strand(Executor& executor);
   void post(Task task) const;

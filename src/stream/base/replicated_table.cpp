@@ -226,8 +226,16 @@ Result<void> ReplicatedTable::catch_up() {
   }
   if (!progress.checkpoint) return {};
   log_bytes_ = values_.live_bytes();
-  (void)log_->truncate_prefix(*progress.checkpoint);  // the next checkpoint tries again
+  trim_to_ = *progress.checkpoint;
+  if (!trimming_) trim();
   return {};
+}
+
+// The replicator releases committed entries only now and then.
+void ReplicatedTable::trim() {
+  if (log_) (void)log_->truncate_prefix(trim_to_);
+  trimming_ = log_ && log_->start_offset() < trim_to_;
+  if (trimming_) post_after(table_retry_pause, [](ReplicatedTable& self) { self.trim(); });
 }
 
 // Reads up to the high watermark, which is never inside a write.

@@ -127,6 +127,7 @@ class VARVE_EXPORT ReplicatedTable : public std::enable_shared_from_this<Replica
   void pause();
   Result<void> catch_up();
   Result<void> read_committed(Progress& progress);
+  void trim();
   void finish_reload();
   void publish(Changes changes);
   bool take_over(Offset barrier);
@@ -150,6 +151,8 @@ class VARVE_EXPORT ReplicatedTable : public std::enable_shared_from_this<Replica
   std::optional<Epoch> leading_;  // the epoch in which the replicator says that this replica leads
   Offset next_{};                 // to read
   Offset own_end_{};              // of what this Leadership has submitted
+  Offset trim_to_{};              // where the last complete copy begins
+  bool trimming_ = false;
   std::uint64_t log_bytes_ = 0;
   std::optional<Reload> reload_;
   std::optional<Rewrite> rewrite_;
