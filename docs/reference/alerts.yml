@@ -26,6 +26,42 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Partitions of {{ $labels.instance }} are recovering or waiting for the disk"
+      - alert: VarveNoController
+        expr: varve_cluster_has_controller == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} is cut off, or a majority of the metadata voters is down"
+      - alert: VarveNoCoordinator
+        expr: max by (job) (varve_cluster_has_coordinator) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Consumer groups and transactions of {{ $labels.job }} are unavailable"
+      - alert: VarvePartitionsLeaderless
+        expr: max by (job) (varve_cluster_partitions_leaderless) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} partitions of {{ $labels.job }} have no leader"
+      - alert: VarvePartitionsUnderReplicated
+        expr: max by (job) (varve_cluster_partitions_under_replicated) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} partitions of {{ $labels.job }} have replicas out of sync"
+      - alert: VarveNodesDown
+        expr: max by (job) (varve_cluster_nodes_down) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} nodes of {{ $labels.job }} do not respond"
+      - alert: VarveNodeNotReady
+        expr: varve_cluster_ready == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has not joined its cluster; see its log"
       - alert: VarveRequestErrors
         expr: |
           sum by (job, instance, gateway, kind) (rate(varve_gateway_errors_total{kind!="other"}[5m]))

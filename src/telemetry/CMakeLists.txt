@@ -12,7 +12,7 @@ varve_add_component(
   telemetry
   TARGET varve_telemetry
   DESCRIPTION "Prometheus metrics and OpenTelemetry traces for varve's broker"
-  SOURCES broker_metrics.cpp
+  SOURCES broker_metrics.cpp cluster_metrics.cpp
           collector.cpp
           monitor.cpp
           otlp.cpp

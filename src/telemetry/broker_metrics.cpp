@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "telemetry/cluster_metrics.hpp"
 #include "varve/version.hpp"
 
 namespace varve::inline v0::telemetry {
@@ -70,6 +71,10 @@ class Family {
   PrometheusText text_;
 };
 
+bool is_elsewhere(stream::Errc code) {
+  return code == stream::Errc::not_leader_or_follower || code == stream::Errc::leader_not_available;
+}
+
 // A callback that may outlive the scrape, and the future that it completes.
 template <class T>
 stream::Done<T> completing(std::future<T>& future) {
@@ -86,7 +91,8 @@ class Scrape {
       : series_max_(options.series_max),
         deadline_(std::chrono::steady_clock::now() + options.timeout) {
     if (series_max_ == 0) return;
-    ask_topics(service);
+    // A node of a cluster reports the partitions that it leads, and groups if it coordinates them.
+    ask_topics(service.direct());
     ask_groups(service);
   }
 
@@ -178,7 +184,7 @@ class Scrape {
         sum.bytes_out += one.bytes_out;
         sum.size_bytes += one.size_bytes;
         if (!one.status.ok()) {
-          ++failed;
+          if (!is_elsewhere(one.status.code)) ++failed;
           continue;
         }
         const std::string labels = with_partition(topic.label, one.id.partition);
@@ -236,6 +242,7 @@ void write_broker_metrics(stream::Service& service, const MetricsOptions& option
                   prometheus_label("cluster_id", service.cluster_id()),
               1);
   write_counters(service.counters(), text);
+  write_cluster_metrics(service, text);
   if (service.options().tier.store) text.append(stream::prometheus_text(service.tier_metrics()));
   Scrape(service, options).write(text);
 }

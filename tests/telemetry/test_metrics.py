@@ -77,11 +77,13 @@ class Metrics(unittest.TestCase):
             served = dict(re.findall(r"^# TYPE varve_(\w+) (\w+)$", metrics_page(server), re.M))
         manual = (REFERENCE / "metrics.md").read_text().split("## Broker metrics")[1]
         documented = re.findall(r"^\| `(\w+)` \| (counter|gauge|histogram) ", manual, re.M)
-        self.assertEqual(dict(documented), served)
+        # tests/cluster compares the metrics of a cluster with the manual.
+        self.assertEqual({name: kind for name, kind in documented
+                          if not name.startswith("cluster_")}, served)
         for name in ("grafana-broker.json", "alerts.yml"):
             used = {one[len("varve_"):] for one in metric_names((REFERENCE / name).read_text())}
-            self.assertEqual({one for one in used - served.keys() if not one.startswith("tier_")},
-                             set())
+            self.assertEqual({one for one in used - dict(documented).keys()
+                              if not one.startswith("tier_")}, set())
 
 
 if __name__ == "__main__":

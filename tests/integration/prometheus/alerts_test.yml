@@ -21,3 +21,18 @@ tests:
           - {labels: '{alertname="VarveGroupLagGrowing",group="slow"}', value: 1}
           - {labels: '{alertname="VarveGroupStalled",group="stuck"}', value: 1}
           - {labels: '{alertname="VarveRequestErrors",gateway="http"}', value: 1}
+  - interval: 1m
+    input_series:
+      - {series: 'varve_cluster_nodes_down{job="a",instance="1"}', values: 1+0x40}
+      - {series: 'varve_cluster_nodes_down{job="a",instance="2"}', values: 1+0x40}
+      - {series: 'varve_cluster_partitions_under_replicated{job="a",instance="1"}', values: 4+0x40}
+      - {series: 'varve_cluster_partitions_leaderless{job="a",instance="1"}', values: 0+0x40}
+      - {series: 'varve_cluster_has_controller{job="a",instance="1"}', values: 1+0x40}
+      - {series: 'varve_cluster_has_controller{job="b",instance="3"}', values: 0+0x40}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="VarveNodesDown",job="a"}', value: 1}
+          - {labels: '{alertname="VarvePartitionsUnderReplicated",job="a"}', value: 1}
+          - {labels: '{alertname="VarveNoController",job="b"}', value: 1}

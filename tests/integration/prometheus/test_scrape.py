@@ -65,7 +65,7 @@ class Scrape(unittest.TestCase):
         for target in (target for panel in dashboard["panels"] for target in panel["targets"]):
             expression = (target["expr"].replace("$__rate_interval", "5m")
                           .replace("$instance", ".*").replace("$topic", ".*"))
-            if "varve_tier_" not in expression:
+            if "varve_tier_" not in expression and "varve_cluster_" not in expression:
                 self.assertTrue(self.query(expression))
 
 
