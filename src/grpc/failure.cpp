@@ -32,6 +32,8 @@ grpc_status_code status_code_of(stream::Errc code) {
       return GRPC_STATUS_FAILED_PRECONDITION;
     case Code::broker_not_available:
     case Code::storage_error:
+    case Code::not_controller:
+    case Code::not_enough_replicas_after_append:
       return GRPC_STATUS_UNAVAILABLE;
     case Code::unknown_server_error:
       return GRPC_STATUS_INTERNAL;

@@ -8,6 +8,7 @@
 #include <grpcpp/server_builder.h>
 
 #include <mutex>
+#include <optional>
 #include <utility>
 
 #include "grpc/acceptor.hpp"
@@ -118,7 +119,8 @@ class Server::Impl {
         ::grpc::ServerBuilder::experimental_type::ExternalConnectionType::FROM_FD, credentials);
     server_ = build_with_health(builder);
     if (!server_) return Error(Errc::invalid_argument, "gRPC refused the listener's settings");
-    server_->GetHealthCheckService()->SetServingStatus("varve.v1.Broker", true);
+    context_.service->advertise("grpc", context_.advertised);
+    report_health();
     return acceptor_.start([this](int listener, int socket) { adopt(listener, socket); },
                            [this] { tick(); });
   }
@@ -150,7 +152,17 @@ class Server::Impl {
     intake_->HandleNewConnection(&connection);
   }
 
+  // A node serves once it has joined its cluster.
+  void report_health() {
+    const stream::ClusterViewPtr cluster = context_.service->cluster();
+    const bool ready = !cluster || cluster->ready;
+    if (std::exchange(serving_, ready) == ready) return;
+    for (const char* service : {"", "varve.v1.Broker"})
+      server_->GetHealthCheckService()->SetServingStatus(service, ready);
+  }
+
   void tick() {
+    report_health();
     if (context_.service->is_closed()) server_->GetHealthCheckService()->Shutdown();
     context_.forget_idle_hosts();
     const auto now = SteadyClock::now();
@@ -158,6 +170,7 @@ class Server::Impl {
   }
 
   Context context_;
+  std::optional<bool> serving_;
   std::unique_ptr<::grpc::Service> service_;
   std::unique_ptr<::grpc::experimental::ExternalConnectionAcceptor> intake_;
   std::unique_ptr<::grpc::Server> server_;

@@ -2,6 +2,7 @@
 #include <vector>
 
 #include "grpc/handlers.hpp"
+#include "stream/client/topic_replication.hpp"
 #include "varve/v1/broker.pb.h"
 
 namespace varve::inline v0::grpc {
@@ -15,8 +16,46 @@ void require_topic_change(const stream::Status& status) {
     case stream::Errc::invalid_partitions:
     case stream::Errc::policy_violation:
       return require_ok(status, "partition_count");
+    case stream::Errc::invalid_replication_factor:
+      return require_ok(status, "replicas");
     default:
       return require_ok(status, "topic");
+  }
+}
+
+stream::CreateTopicRequest creation_request(const stream::Service& service,
+                                            const v1::CreateTopicRequest& request) {
+  if (request.partition_count() < 0) throw invalid("partition_count", "must not be negative");
+  if (request.replicas() < 0) throw invalid("replicas", "must not be negative");
+  if (request.write_quorum() < 0) throw invalid("write_quorum", "must not be negative");
+  if (!v1::Quorum_IsValid(request.quorum())) throw invalid("quorum", "is not a known preset");
+  stream::TopicOptions options;
+  for (const auto& entry : request.config()) options.config.emplace(entry.first, entry.second);
+  options.replicas = static_cast<std::uint32_t>(request.replicas());
+  options.write_quorum = static_cast<std::uint32_t>(request.write_quorum());
+  if (request.quorum() == v1::QUORUM_WRITE_OPTIMIZED)
+    options.quorum = stream::Quorum::write_optimized;
+  if (request.quorum() == v1::QUORUM_READ_OPTIMIZED)
+    options.quorum = stream::Quorum::read_optimized;
+  auto create = stream::make_create_request(service, request.topic(), options);
+  if (!create) throw to_failure(stream::to_status(create.error()), "quorum");
+  create->partitions = request.partition_count() > 0 ? request.partition_count() : -1;
+  return *std::move(create);
+}
+
+void add_replication(const stream::TopicReplication& replication, v1::DescribeTopicResponse& to) {
+  to.set_replicas(static_cast<std::int32_t>(replication.replicas));
+  to.set_write_quorum(static_cast<std::int32_t>(replication.write_quorum));
+  to.set_read_quorum(static_cast<std::int32_t>(replication.read_quorum));
+  for (v1::Partition& partition : *to.mutable_partitions()) {
+    const auto& placed = replication.partitions.at(static_cast<std::size_t>(partition.partition()));
+    partition.set_leader(placed.leader.value_or(-1));
+    for (const stream::ReplicaInfo& replica : placed.replicas) {
+      v1::Replica& added = *partition.add_replicas();
+      added.set_node(replica.node);
+      added.set_in_sync(replica.in_sync);
+      if (replica.lag) added.set_lag(static_cast<std::int64_t>(*replica.lag));
+    }
   }
 }
 
@@ -33,10 +72,7 @@ stream::Done<stream::Status> reply_when_changed(Call& call) {
 void create_topic(Call& call) {
   const auto request = call.request<v1::CreateTopicRequest>();
   call.authorize_creation(request.topic());
-  if (request.partition_count() < 0) throw invalid("partition_count", "must not be negative");
-  stream::CreateTopicRequest create{.name = request.topic()};
-  if (request.partition_count() > 0) create.partitions = request.partition_count();
-  for (const auto& entry : request.config()) create.config.emplace(entry.first, entry.second);
+  stream::CreateTopicRequest create = creation_request(call.service(), request);
   const auto created = [&call](const stream::TopicResult& result) {
     require_topic_change(result.status);
     v1::CreateTopicResponse response;
@@ -80,9 +116,11 @@ void describe_topic(Call& call) {
       added.set_start_offset(one.log_start_offset);
       added.set_end_offset(one.high_watermark);
       added.set_size_bytes(static_cast<std::int64_t>(one.size_bytes));
-      added.set_leader(topic->partitions.at(static_cast<std::size_t>(one.id.partition)).leader);
       if (!one.status.ok()) added.set_error(to_utf8(one.status.error().message()));
     }
+    add_replication(stream::describe_replication(call.service(),
+                                                 *stream::latest_metadata(call.service(), topic)),
+                    response);
     if (call.allows(Operation::describe_configs, ResourceType::topic, topic->name))
       for (const stream::ConfigEntry& entry : call.service().describe_config(*topic))
         (*response.mutable_config())[entry.name] = to_utf8(entry.value);
@@ -115,9 +153,22 @@ void get_servers(Call& call) {
   call.request<v1::GetServersRequest>();
   v1::GetServersResponse response;
   response.set_cluster_id(call.service().cluster_id());
-  v1::Server& server = *response.add_servers();
-  server.set_id(stream::single_node_id);
-  server.set_address(to_utf8(call.context.advertised));
+  const auto add = [&](std::int32_t id, const std::string& address) {
+    v1::Server& server = *response.add_servers();
+    server.set_id(id);
+    server.set_address(to_utf8(address));
+  };
+  if (const stream::ClusterViewPtr cluster = call.service().cluster()) {
+    for (const stream::NodeInfo& node : cluster->nodes) {
+      const auto endpoint = node.endpoints.find("grpc");
+      if (node.id == cluster->self)
+        add(node.id, call.context.advertised);
+      else if (node.alive && endpoint != node.endpoints.end())
+        add(node.id, endpoint->second);
+    }
+  } else {
+    add(stream::single_node_id, call.context.advertised);
+  }
   call.reply(response);
 }
 
