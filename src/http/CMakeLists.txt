@@ -32,6 +32,7 @@ set(sources
     page_reader.cpp
     record_body.cpp
     routes.cpp
+    handlers/cluster.cpp
     handlers/groups.cpp
     handlers/records.cpp
     handlers/status.cpp

@@ -17,6 +17,8 @@ std::string_view operation_name(Operation operation) {
       return "Create";
     case Operation::remove:
       return "Delete";
+    case Operation::alter:
+      return "Alter";
     default:
       return "Describe";
   }

@@ -10,10 +10,13 @@ unsigned status_for(stream::Errc code) {
   switch (code) {
     case stream::Errc::unknown_topic_or_partition:
     case stream::Errc::group_id_not_found:
+    case stream::Errc::broker_id_not_registered:
       return 404;
     case stream::Errc::topic_already_exists:
     case stream::Errc::non_empty_group:
     case stream::Errc::policy_violation:
+    case stream::Errc::reassignment_in_progress:
+    case stream::Errc::no_reassignment_in_progress:
       return 409;
     case stream::Errc::message_too_large:
       return 413;
@@ -24,6 +27,8 @@ unsigned status_for(stream::Errc code) {
       return 500;
     case stream::Errc::storage_error:
     case stream::Errc::broker_not_available:
+    case stream::Errc::not_controller:
+    case stream::Errc::not_enough_replicas_after_append:
       return 503;
     default:
       return stream::is_retriable(code) ? 503 : 400;
@@ -36,6 +41,7 @@ Failure::Failure(const stream::Status& failed, std::string at)
     : Failure(status_for(failed.code), std::string(stream::to_text(failed.code)), failed.message,
               std::move(at)) {
   if (failed.code == stream::Errc::unknown_topic_or_partition) code = "unknown_topic";
+  if (failed.code == stream::Errc::broker_id_not_registered) code = "unknown_node";
   if (message.empty()) message = stream::make_error_code(failed.code).message();
 }
 

@@ -22,6 +22,12 @@ std::int64_t visible_end(const PageRequest& request, const stream::FetchedPartit
                                                                 : fetched.high_watermark;
 }
 
+bool has_leader(const stream::Service& service, const stream::TopicPartition& of) {
+  const stream::TopicPtr topic = service.topic(of.topic);
+  const auto index = static_cast<std::size_t>(of.partition);
+  return !topic || index >= topic->partitions.size() || topic->partitions[index].leader >= 0;
+}
+
 void fill_page(Page& page, const PageRequest& request, stream::FetchedPartition fetched,
                std::size_t bytes_max) {
   page.status = std::move(fetched.status);
@@ -102,12 +108,14 @@ void PageReader::resume() {
 // The broker may call back after the server is gone. The mailbox is closed then.
 void PageReader::start(const std::shared_ptr<Read>& read) {
   const PageRequest& request = read->request;
+  // A read that waits for an election must not hold up other partitions.
+  read->counted = !request.wait && has_leader(service_, request.from);
   const auto format = [this, read](stream::FetchedPartition fetched) {
     // Archived records are being downloaded. Waiting for them must not hold up other reads.
     if (!read->request.wait && fetched.status.ok() && fetched.batches.empty() &&
         read->request.offset < visible_end(read->request, fetched)) {
       read->request.wait = true;
-      --running_;
+      if (read->counted) --running_;
       start(read);
       return resume();
     }
@@ -126,11 +134,11 @@ void PageReader::start(const std::shared_ptr<Read>& read) {
                      format(std::move(fetched));
                    });
                  });
-  if (!request.wait) ++running_;
+  if (read->counted) ++running_;
 }
 
 void PageReader::finish(const Read& read, const PagePtr& page) {
-  if (!read.request.wait) --running_;
+  if (read.counted) --running_;
   read.done(page);
   resume();
 }

@@ -77,6 +77,7 @@ class PageReader {
   struct Read {
     PageRequest request;
     Done done;
+    bool counted = false;  // in `running_`
   };
   using Position = std::tuple<stream::Uuid, std::int32_t, std::int64_t, stream::Isolation, bool>;
 

@@ -3,8 +3,11 @@
 /**
  * @typedef {string | {base64: string} | null} Data
  * @typedef {{name: string, partition_count: number, partitions_offline: number, size_bytes: number,
- *   record_count: number, records_in: number, bytes_in: number, bytes_out: number}} Topic
+ *   record_count: number, records_in: number, bytes_in: number, bytes_out: number,
+ *   replicas: number, write_quorum: number, read_quorum: number,
+ *   partitions_under_replicated: number}} Topic
  * @typedef {{partition: number, start_offset: number, end_offset: number, size_bytes: number,
+ *   leader: number | null, replicas: {node: number, in_sync: boolean, lag: number | null}[],
  *   error?: string}} Partition
  * @typedef {{name: string, value: string, is_default: boolean, help: string}} Setting
  * @typedef {Topic & {partitions: Partition[], config: Setting[]}} TopicDetail
@@ -18,6 +21,14 @@
  * @typedef {{topic: string, partition: number, offset: number, end_offset: number,
  *   lag: number}} GroupOffset
  * @typedef {Group & {members: Member[], offsets: GroupOffset[]}} GroupDetail
+ * @typedef {{id: number, address: string, rack: string, state: string, alive: boolean,
+ *   replicas: number, leaders: number, replicas_out_of_sync: number, replicas_adding: number,
+ *   replicas_removing: number}} ClusterNode
+ * @typedef {{clustered: boolean, ready: boolean, node: number | null, controller: number | null,
+ *   coordinator: number | null, partition_count: number, partitions_under_replicated: number,
+ *   partitions_leaderless: number, partitions_moving: number, nodes: ClusterNode[]}} Cluster
+ * @typedef {{topic: string, partition: number, leader: number | null, replicas: number[],
+ *   in_sync: number[], adding: number[], removing: number[]}} UnsettledPartition
  */
 
 /** @param {string} name */

@@ -1,5 +1,6 @@
 // Shows the page that the URL's fragment names, such as #/topics/orders/settings.
 import { request } from './api.js';
+import { clusterPage } from './cluster.js';
 import { card, h, notice } from './dom.js';
 import { groupPage, groupsPage } from './groups.js';
 import { overviewPage } from './overview.js';
@@ -20,6 +21,7 @@ function page(signal, [section, name, tab]) {
   if (!section) return overviewPage(signal);
   if (section === 'topics') return name ? topicPage(signal, name, tab) : topicsPage(signal);
   if (section === 'groups') return name ? groupPage(signal, name) : groupsPage(signal);
+  if (section === 'cluster') return clusterPage(signal);
   return card('', notice('Page not found', 'Choose a section from the menu.'));
 }
 

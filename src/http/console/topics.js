@@ -1,5 +1,6 @@
 // The list of topics, and the page of one topic.
 import { listTopics, request, topicPath } from './api.js';
+import { leaderCell, replicaBadges } from './cluster.js';
 import { createTopic, deleteTopic, produceRecord } from './dialogs.js';
 import { badge, button, card, h, heading, link, notice, poll, show, stack, stats, table } from './dom.js';
 import { count, size } from './format.js';
@@ -18,7 +19,8 @@ export function topicTable(topics) {
     {
       title: 'Name',
       cell: (topic) => h('span', {}, link('topics', topic.name), ' ',
-        topic.partitions_offline ? badge(`${topic.partitions_offline} offline`, 'bad') : ''),
+        topic.partitions_offline ? badge(`${topic.partitions_offline} offline`, 'bad') : '', ' ',
+        topic.partitions_under_replicated ? badge(`${topic.partitions_under_replicated} under-replicated`, 'warn') : ''),
     },
     { title: 'Partitions', numeric: true, cell: (topic) => count(topic.partition_count) },
     { title: 'Records', numeric: true, cell: (topic) => count(topic.record_count) },
@@ -50,6 +52,8 @@ export function topicsPage(signal) {
 const partitionTable = (topic) => card('', table(topic.partitions, [
   { title: 'Partition', cell: (row) => `${row.partition}` },
   { title: 'Status', cell: (row) => (row.error ? h('span', { class: 'bad' }, row.error) : badge('online', 'good')) },
+  { title: 'Leader', cell: (row) => leaderCell(row.leader) },
+  { title: 'Replicas', cell: (row) => replicaBadges(row.replicas) },
   { title: 'Start offset', numeric: true, cell: (row) => (row.error ? '' : count(row.start_offset)) },
   { title: 'End offset', numeric: true, cell: (row) => (row.error ? '' : count(row.end_offset)) },
   { title: 'Size', numeric: true, cell: (row) => size(row.size_bytes) },
@@ -93,6 +97,9 @@ export function topicPage(signal, name, tab = 'records') {
       Partitions: count(topic.partition_count),
       Records: count(topic.record_count),
       Size: size(topic.size_bytes),
+      ...(topic.replicas > 1 && {
+        'Replicas / write / read quorum': `${topic.replicas} / ${topic.write_quorum} / ${topic.read_quorum}`,
+      }),
     }), tabs.cloneNode(true)));
     if (tab === 'partitions') show(content, stack(throughput.render(), partitionTable(topic)));
     else if (tab === 'settings') show(content, settingTable(topic));

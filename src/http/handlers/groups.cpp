@@ -92,42 +92,63 @@ void require_group_ok(stream::Errc code, const std::string& group) {
   require_ok({code});
 }
 
-}  // namespace
+// Runs `next` as a step, with the lags in the topics that the client may see.
+void measure_group(Exchange& exchange, const std::string& name,
+                   const std::function<void(const stream::GroupDescription&, const Lags&)>& next) {
+  const auto measured = [&exchange, name, next](Lags lags) {
+    hide_denied_topics(exchange, lags);
+    const auto described = [next, lags](const stream::GroupDescription& group) {
+      next(group, lags);
+    };
+    exchange.service().describe_group_async(name,
+                                            exchange.then<stream::GroupDescription>(described));
+  };
+  exchange.service().group_lag(name, exchange.then<Lags>(measured));
+}
 
-void list_groups(Exchange& exchange) {
-  const bool sees_all =
-      exchange.allows(Operation::describe, ResourceType::cluster, auth::cluster_name);
-  std::vector<stream::GroupDescription> groups = exchange.service().list_groups();
-  std::erase_if(groups, [&](const stream::GroupDescription& group) {
-    return !sees_all && !exchange.allows(Operation::describe, ResourceType::group, group.group);
-  });
+void summarize_groups(Exchange& exchange, const std::vector<stream::GroupDescription>& groups) {
   if (groups.empty()) return exchange.respond(200, {{"groups", Json::array()}});
   const auto list = std::make_shared<std::vector<Json>>(groups.size());
   const auto missing = std::make_shared<std::size_t>(groups.size());
   for (std::size_t i = 0; i < groups.size(); ++i) {
-    const auto measured = [&exchange, list, missing, i, group = groups[i].group](Lags lags) {
-      hide_denied_topics(exchange, lags);
-      (*list)[i] = group_summary(exchange.service().describe_group(group), lags);
+    const auto add = [&exchange, list, missing, i](const stream::GroupDescription& group,
+                                                   const Lags& lags) {
+      require_ok({group.error});
+      (*list)[i] = group_summary(group, lags);
       if (--*missing == 0) exchange.respond(200, {{"groups", std::move(*list)}});
     };
-    exchange.service().group_lag(groups[i].group, exchange.then<Lags>(measured));
+    measure_group(exchange, groups[i].group, add);
   }
+}
+
+}  // namespace
+
+void list_groups(Exchange& exchange) {
+  using Groups = stream::Listing<stream::GroupDescription>;
+  const auto listed = [&exchange](Groups groups) {
+    require_ok({groups.error});
+    if (!exchange.allows(Operation::describe, ResourceType::cluster, auth::cluster_name)) {
+      std::erase_if(groups.items, [&](const stream::GroupDescription& group) {
+        return !exchange.allows(Operation::describe, ResourceType::group, group.group);
+      });
+    }
+    summarize_groups(exchange, groups.items);
+  };
+  exchange.service().list_groups_async(exchange.then<Groups>(listed));
 }
 
 void get_group(Exchange& exchange) {
   const std::string name = exchange.variable("group");
   exchange.authorize(Operation::describe, ResourceType::group, name);
-  const auto measured = [&exchange, name](Lags lags) {
-    const stream::GroupDescription group = exchange.service().describe_group(name);
-    require_group_ok(group.error, name);
-    if (group.state == stream::GroupState::dead) throw unknown_group(name);
-    hide_denied_topics(exchange, lags);
-    Json detail = group_summary(group, lags);
-    detail["members"] = group_members(group);
-    detail["offsets"] = group_offsets(lags);
-    exchange.respond(200, detail);
-  };
-  exchange.service().group_lag(name, exchange.then<Lags>(measured));
+  measure_group(exchange, name,
+                [&exchange](const stream::GroupDescription& group, const Lags& lags) {
+                  require_group_ok(group.error, group.group);
+                  if (group.state == stream::GroupState::dead) throw unknown_group(group.group);
+                  Json detail = group_summary(group, lags);
+                  detail["members"] = group_members(group);
+                  detail["offsets"] = group_offsets(lags);
+                  exchange.respond(200, detail);
+                });
 }
 
 void delete_group(Exchange& exchange) {

@@ -14,6 +14,14 @@ void get_readiness(Exchange& exchange);
 void get_metrics(Exchange& exchange);
 void get_broker(Exchange& exchange);
 
+// cluster.cpp
+void get_cluster(Exchange& exchange);
+void list_unsettled_partitions(Exchange& exchange);
+void decommission_node(Exchange& exchange);
+void remove_node(Exchange& exchange);
+void reassign_partition(Exchange& exchange);
+void rebalance_cluster(Exchange& exchange);
+
 // topics.cpp
 void list_topics(Exchange& exchange);
 void create_topic(Exchange& exchange);

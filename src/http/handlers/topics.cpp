@@ -1,17 +1,28 @@
 // Topics.
+#include <algorithm>
 #include <span>
 
 #include <nlohmann/json.hpp>
 
 #include "http/fields.hpp"
 #include "http/handlers/handlers.hpp"
+#include "stream/client/topic_replication.hpp"
 
 namespace varve::inline v0::http {
 namespace {
 
 using Descriptions = std::vector<stream::PartitionDescription>;
 
-Json topic_summary(const stream::TopicMetadata& topic,
+Json replicas_json(const stream::PartitionReplicas& partition) {
+  Json list = Json::array();
+  for (const stream::ReplicaInfo& one : partition.replicas)
+    list.push_back({{"node", one.node},
+                    {"in_sync", one.in_sync},
+                    {"lag", one.lag ? Json(*one.lag) : Json(nullptr)}});
+  return list;
+}
+
+Json topic_summary(const stream::TopicMetadata& topic, const stream::TopicReplication& replication,
                    std::span<const stream::PartitionDescription> partitions) {
   stream::PartitionDescription sum;
   std::int64_t records = 0;
@@ -24,6 +35,8 @@ Json topic_summary(const stream::TopicMetadata& topic,
     sum.bytes_in += one.bytes_in;
     sum.bytes_out += one.bytes_out;
   }
+  const auto under_replicated = std::ranges::count_if(
+      topic.partitions, [&](const auto& one) { return one.in_sync.size() < replication.replicas; });
   return {{"name", topic.name},
           {"partition_count", partitions.size()},
           {"partitions_offline", offline},
@@ -31,17 +44,25 @@ Json topic_summary(const stream::TopicMetadata& topic,
           {"record_count", records},
           {"records_in", sum.records_in},
           {"bytes_in", sum.bytes_in},
-          {"bytes_out", sum.bytes_out}};
+          {"bytes_out", sum.bytes_out},
+          {"replicas", replication.replicas},
+          {"write_quorum", replication.write_quorum},
+          {"read_quorum", replication.read_quorum},
+          {"partitions_under_replicated", under_replicated}};
 }
 
 Json topic_detail(const Exchange& exchange, const stream::TopicMetadata& topic,
                   const Descriptions& described) {
+  const auto replication = stream::describe_replication(exchange.service(), topic);
   Json partitions = Json::array();
   for (const stream::PartitionDescription& one : described) {
+    const auto& placed = replication.partitions.at(partitions.size());
     Json entry = {{"partition", one.id.partition},
                   {"start_offset", one.log_start_offset},
                   {"end_offset", one.high_watermark},
-                  {"size_bytes", one.size_bytes}};
+                  {"size_bytes", one.size_bytes},
+                  {"leader", placed.leader ? Json(*placed.leader) : Json(nullptr)},
+                  {"replicas", replicas_json(placed)}};
     if (!one.status.ok()) entry["error"] = Failure(one.status).message;
     partitions.push_back(std::move(entry));
   }
@@ -53,7 +74,7 @@ Json topic_detail(const Exchange& exchange, const stream::TopicMetadata& topic,
                         {"is_default", entry.source != stream::ConfigSource::topic},
                         {"help", std::string(entry.help)}});
   }
-  Json detail = topic_summary(topic, described);
+  Json detail = topic_summary(topic, replication, described);
   detail["partitions"] = std::move(partitions);
   detail["config"] = std::move(config);
   return detail;
@@ -73,9 +94,29 @@ stream::TopicConfig topic_config_of(const Fields& request) {
   return config;
 }
 
+stream::CreateTopicRequest creation_request(const stream::Service& service, const Fields& fields) {
+  fields.allow_only({"name", "partitions", "config", "replicas", "write_quorum", "quorum"});
+  const std::string name = fields.required_text("name");
+  const auto partitions = fields.integer("partitions", 1, INT32_MAX).value_or(-1);
+  const auto count = [&](const char* field) {
+    return static_cast<std::uint32_t>(fields.integer(field, 1, INT32_MAX).value_or(0));
+  };
+  const auto preset = stream::parse_quorum(fields.text("quorum").value_or("balanced"));
+  if (!preset) throw invalid_field("quorum", "must be balanced, write-optimized or read-optimized");
+  const stream::TopicOptions options{.config = topic_config_of(fields),
+                                     .replicas = count("replicas"),
+                                     .quorum = *preset,
+                                     .write_quorum = count("write_quorum")};
+  auto request = stream::make_create_request(service, name, options);
+  if (!request) throw Failure(stream::to_status(request.error()), "quorum");
+  request->partitions = static_cast<std::int32_t>(partitions);
+  return *std::move(request);
+}
+
 std::string creation_field(stream::Errc code) {
   if (code == stream::Errc::invalid_config) return "config";
   if (code == stream::Errc::invalid_partitions) return "partitions";
+  if (code == stream::Errc::invalid_replication_factor) return "replicas";
   const bool named =
       code == stream::Errc::invalid_topic || code == stream::Errc::topic_already_exists;
   return named ? "name" : "";
@@ -95,7 +136,8 @@ void list_topics(Exchange& exchange) {
     Json list = Json::array();
     std::span<const stream::PartitionDescription> rest(partitions);
     for (const stream::TopicPtr& topic : topics) {
-      list.push_back(topic_summary(*topic, rest.first(topic->partitions.size())));
+      list.push_back(topic_summary(*topic, stream::describe_replication(exchange.service(), *topic),
+                                   rest.first(topic->partitions.size())));
       rest = rest.subspan(topic->partitions.size());
     }
     exchange.respond(200, {{"topics", std::move(list)}});
@@ -106,13 +148,7 @@ void list_topics(Exchange& exchange) {
 
 void create_topic(Exchange& exchange) {
   const InputJson body = parse_input(without_bom(exchange.request.body));
-  const Fields fields(body);
-  fields.allow_only({"name", "partitions", "config"});
-  stream::CreateTopicRequest request;
-  request.name = fields.required_text("name");
-  request.partitions =
-      static_cast<std::int32_t>(fields.integer("partitions", 1, INT32_MAX).value_or(-1));
-  request.config = topic_config_of(fields);
+  stream::CreateTopicRequest request = creation_request(exchange.service(), Fields(body));
   exchange.authorize_creation(request.name);
   const auto created = [&exchange](const stream::TopicResult& result) {
     if (!result.topic) throw Failure(result.status, creation_field(result.status.code));
@@ -127,7 +163,9 @@ void get_topic(Exchange& exchange) {
   const stream::TopicPtr topic =
       exchange.find_topic(Operation::describe, exchange.variable("topic"));
   const auto described = [&exchange, topic](const Descriptions& partitions) {
-    exchange.respond(200, topic_detail(exchange, *topic, partitions));
+    exchange.respond(
+        200,
+        topic_detail(exchange, *stream::latest_metadata(exchange.service(), topic), partitions));
   };
   exchange.service().describe_partitions(partitions_of(*topic), false,
                                          exchange.then<Descriptions>(described));

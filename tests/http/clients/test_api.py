@@ -165,5 +165,23 @@ class Api(GatewayTest):
         self.assertEqual(self.call("GET", "/readyz"), self.call("GET", "/healthz"))
 
 
+class SingleNode(GatewayTest):
+    def test_it_is_a_cluster_of_one_that_cannot_move_replicas(self):
+        self.serve()
+        self.call("POST", "/v1/topics", {"name": "t", "replicas": 3, "quorum": "READ_OPTIMIZED"},
+                  status=201)
+        topic = self.call("GET", "/v1/topics/t")
+        self.assertEqual((topic["replicas"], topic["write_quorum"]), (1, 1))
+        self.assertEqual(topic["partitions"][0]["replicas"],
+                         [{"node": 1, "in_sync": True, "lag": 0}])
+        for wrong in [{"quorum": "fast"}, {"quorum": "read-optimized", "write_quorum": 1}]:
+            error = self.call("POST", "/v1/topics", {"name": "u", **wrong}, status=400)["error"]
+            self.assertEqual(error["field"], "quorum")
+        cluster = self.call("GET", "/v1/cluster")
+        self.assertEqual((cluster["clustered"], cluster["nodes"][0]["leaders"]), (False, 1))
+        self.assertEqual(self.call("GET", "/v1/cluster/partitions")["total"], 0)
+        self.refused(409, "not_a_cluster", "POST", "/v1/cluster/rebalance")
+
+
 if __name__ == "__main__":
     unittest.main()

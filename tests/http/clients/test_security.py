@@ -18,7 +18,7 @@ COMMIT = {"offsets": [{"topic": "t", "partition": 0, "offset": 0}]}
 
 
 def every_route():
-    names = {"topic": "t", "partition": "0", "group": "g", "file": "main.js"}
+    names = {"topic": "t", "partition": "0", "group": "g", "file": "main.js", "node": "1"}
     for pattern, item in OPENAPI["paths"].items():
         for method, operation in item.items():
             path = re.sub(r"\{(\w+)\}", lambda found: names[found[1]], pattern)

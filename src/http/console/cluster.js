@@ -1,0 +1,98 @@
+// The nodes of the cluster, and the partitions that need attention.
+import { request } from './api.js';
+import { badge, card, h, heading, link, notice, poll, show, stack, stats, table } from './dom.js';
+import { count } from './format.js';
+
+/**
+ * @typedef {import('./api.js').Cluster} Cluster
+ * @typedef {import('./api.js').ClusterNode} ClusterNode
+ * @typedef {import('./api.js').UnsettledPartition} UnsettledPartition
+ */
+
+/** @param {...(Node | string | false)} items */
+const spaced = (...items) => h('span', {}, ...items.flatMap((item) => (item ? [item, ' '] : [])));
+
+/** @param {number | null} node */
+export const leaderCell = (node) => (node === null ? badge('none', 'bad') : `${node}`);
+
+/** @param {{node: number, in_sync: boolean, lag?: number | null}[]} replicas */
+export const replicaBadges = (replicas) => spaced(...replicas.map((replica) => (replica.in_sync
+  ? badge(`${replica.node}`, 'good')
+  : badge(`${replica.node}: ${replica.lag ? `${count(replica.lag)} behind` : 'out of sync'}`, 'warn'))));
+
+/** @param {ClusterNode} node */
+function nodeStatus(node) {
+  const gone = node.state === 'decommissioned';
+  return spaced(node.alive ? badge('up', 'good') : badge('down', gone ? 'muted' : 'bad'),
+    node.state !== 'active' && badge(node.state, gone ? 'muted' : 'warn'));
+}
+
+/** @type {(adding: string, removing: string) => string} */
+const moves = (adding, removing) =>
+  [adding && `adding ${adding}`, removing && `removing ${removing}`].filter(Boolean).join(', ');
+
+/** @param {Cluster} cluster */
+const nodeTable = (cluster) => table(cluster.nodes, [
+  { title: 'Node', cell: (node) => spaced(`${node.id}`, node.id === cluster.node && badge('this node', 'muted')) },
+  { title: 'Status', cell: nodeStatus },
+  {
+    title: 'Role',
+    cell: (node) => spaced(node.id === cluster.controller && badge('controller', 'muted'),
+      node.id === cluster.coordinator && badge('coordinator', 'muted')),
+  },
+  { title: 'Address', cell: (node) => h('code', {}, node.address) },
+  { title: 'Rack', cell: (node) => node.rack },
+  { title: 'Moves', cell: (node) => moves(`${node.replicas_adding || ''}`, `${node.replicas_removing || ''}`) },
+  { title: 'Replicas', numeric: true, cell: (node) => count(node.replicas) },
+  { title: 'Leaders', numeric: true, cell: (node) => count(node.leaders) },
+  { title: 'Out of sync', numeric: true, cell: (node) => count(node.replicas_out_of_sync) },
+]);
+
+/** @param {{partitions: UnsettledPartition[], total: number}} reply */
+function unsettledTable({ partitions, total }) {
+  if (!total) return notice('All partitions are healthy', 'Each has a leader and all its replicas in sync.');
+  return h('div', {}, table(partitions, [
+    { title: 'Topic', cell: (row) => link('topics', row.topic) },
+    { title: 'Partition', cell: (row) => `${row.partition}` },
+    { title: 'Leader', cell: (row) => leaderCell(row.leader) },
+    {
+      title: 'Replicas',
+      cell: (row) => replicaBadges(row.replicas.map((node) => ({ node, in_sync: row.in_sync.includes(node) }))),
+    },
+    { title: 'Moves', cell: (row) => moves(row.adding.join(' '), row.removing.join(' ')) },
+  ]), total > partitions.length ? h('div', { class: 'padded muted' }, `Showing ${partitions.length} of ${total}.`) : '');
+}
+
+/** @type {(value: number, style: string) => HTMLElement} */
+const alarm = (value, style) => h('span', { class: value ? style : '' }, count(value));
+
+/** @param {AbortSignal} signal */
+export function clusterPage(signal) {
+  const content = stack();
+  const status = poll(signal, async () => {
+    /** @type {[Cluster, {partitions: UnsettledPartition[], total: number}]} */
+    const [cluster, unsettled] = await Promise.all([
+      request('v1/cluster', { signal }), request('v1/cluster/partitions', { signal })]);
+    if (!cluster.clustered) {
+      show(content, card('', notice('This broker is a single node', 'Start it with --cluster to replicate its topics.')));
+      return;
+    }
+    if (!cluster.ready) {
+      show(content, card('', notice('This node has not joined its cluster yet', 'Its log says what it waits for.')));
+      return;
+    }
+    show(content, stack(
+      cluster.controller === null
+        ? h('div', { class: 'alert', role: 'alert' }, 'This node knows no controller, so this page may be out of date.') : '',
+      stats({
+        'Nodes up': `${cluster.nodes.filter((node) => node.alive).length} of ${cluster.nodes.length}`,
+        Partitions: count(cluster.partition_count),
+        'Under-replicated': alarm(cluster.partitions_under_replicated, 'warn'),
+        'Without a leader': alarm(cluster.partitions_leaderless, 'bad'),
+        Moving: count(cluster.partitions_moving),
+      }),
+      card('Nodes', nodeTable(cluster)),
+      card('Under-replicated, leaderless and moving partitions', unsettledTable(unsettled))));
+  });
+  return stack(heading('Cluster'), status, content);
+}

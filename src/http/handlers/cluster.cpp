@@ -1,0 +1,153 @@
+// The nodes of a cluster, and requests that move replicas.
+#include <fmt/core.h>
+#include <nlohmann/json.hpp>
+
+#include "http/fields.hpp"
+#include "http/handlers/handlers.hpp"
+#include "stream/client/cluster_health.hpp"
+
+namespace varve::inline v0::http {
+namespace {
+
+constexpr std::size_t replica_list_max = 1000;
+
+Json node_or_null(std::int32_t node) { return node < 0 ? Json(nullptr) : Json(node); }
+
+// A single node is described as a cluster of one.
+stream::ClusterView view_of(const stream::Service& service) {
+  if (const stream::ClusterViewPtr view = service.cluster()) return *view;
+  stream::ClusterView alone;
+  alone.ready = true;
+  alone.self = alone.controller = alone.coordinator = stream::single_node_id;
+  stream::NodeInfo& node = alone.nodes.emplace_back();
+  node.id = stream::single_node_id;
+  node.alive = true;
+  return alone;
+}
+
+Json node_json(const stream::NodeInfo& node, const stream::NodeLoad& load) {
+  Json endpoints = Json::object();
+  for (const auto& [listener, address] : node.endpoints) endpoints[listener] = address;
+  return {{"id", node.id},
+          {"address", node.address},
+          {"rack", node.rack},
+          {"endpoints", std::move(endpoints)},
+          {"state", std::string(stream::to_text(node.state))},
+          {"alive", node.alive},
+          {"replicas", load.replicas},
+          {"leaders", load.leaders},
+          {"replicas_out_of_sync", load.out_of_sync},
+          {"replicas_adding", load.adding},
+          {"replicas_removing", load.removing}};
+}
+
+void authorize_change(const Exchange& exchange) {
+  exchange.authorize(Operation::alter, ResourceType::cluster, auth::cluster_name);
+  if (!exchange.service().cluster())
+    throw Failure(409, "not_a_cluster", stream::not_a_cluster().message);
+}
+
+std::int32_t node_in_path(const Exchange& exchange) {
+  const auto id = to_integer(exchange.variable("node"));
+  if (!id || *id < 0 || *id > INT32_MAX) throw invalid_field("node", "must be the id of a node");
+  return static_cast<std::int32_t>(*id);
+}
+
+std::vector<std::int32_t> replica_list(const Fields& fields) {
+  const InputJson* const list = fields.find("replicas");
+  const auto invalid = [] { return invalid_field("replicas", "must be an array of node ids"); };
+  if (list == nullptr || !list->is_array() || list->size() > replica_list_max) throw invalid();
+  std::vector<std::int32_t> nodes;
+  for (const InputJson& item : *list) {
+    if (!item.is_number_unsigned() || item.get<std::uint64_t>() > INT32_MAX) throw invalid();
+    nodes.push_back(item.get<std::int32_t>());
+  }
+  return nodes;
+}
+
+stream::Done<stream::Status> respond_when_stored(Exchange& exchange, unsigned status) {
+  return exchange.then<stream::Status>([&exchange, status](const stream::Status& stored) {
+    // The request is well-formed, so the controller has refused it for the cluster's state.
+    if (stored.code == stream::Errc::invalid_request ||
+        stored.code == stream::Errc::invalid_replication_factor)
+      throw Failure(409, std::string(stream::to_text(stored.code)), stored.message);
+    require_ok(stored);
+    if (status == 204) return exchange.respond(Response{status});
+    exchange.respond(status, {{"status", "accepted"}});
+  });
+}
+
+}  // namespace
+
+void get_cluster(Exchange& exchange) {
+  exchange.authorize(Operation::describe, ResourceType::cluster, auth::cluster_name);
+  const stream::ClusterView view = view_of(exchange.service());
+  stream::ClusterHealth health = stream::summarize_cluster(exchange.service());
+  Json nodes = Json::array();
+  for (const stream::NodeInfo& node : view.nodes)
+    nodes.push_back(node_json(node, health.nodes[node.id]));
+  exchange.respond(200, {{"cluster_id", exchange.service().cluster_id()},
+                         {"clustered", exchange.service().cluster() != nullptr},
+                         {"ready", view.ready},
+                         {"node", node_or_null(view.self)},
+                         {"controller", node_or_null(view.controller)},
+                         {"coordinator", node_or_null(view.coordinator)},
+                         {"partition_count", health.partitions},
+                         {"partitions_under_replicated", health.under_replicated},
+                         {"partitions_leaderless", health.leaderless},
+                         {"partitions_moving", health.moving},
+                         {"nodes", std::move(nodes)}});
+}
+
+void list_unsettled_partitions(Exchange& exchange) {
+  exchange.authorize(Operation::describe, ResourceType::cluster, auth::cluster_name);
+  const auto max = static_cast<std::size_t>(exchange.number("max", 1, 100'000).value_or(100));
+  const stream::ClusterHealth health = stream::summarize_cluster(exchange.service());
+  Json list = Json::array();
+  for (const stream::UnsettledPartition& one : health.unsettled) {
+    if (list.size() == max) break;
+    const stream::Reassignment move = one.move.value_or(stream::Reassignment());
+    list.push_back({{"topic", one.id.topic},
+                    {"partition", one.id.partition},
+                    {"leader", node_or_null(one.placement.leader)},
+                    {"replicas", one.placement.replicas},
+                    {"in_sync", one.placement.in_sync},
+                    {"under_replicated", one.under_replicated},
+                    {"adding", move.adding},
+                    {"removing", move.removing}});
+  }
+  exchange.respond(200, {{"partitions", std::move(list)}, {"total", health.unsettled.size()}});
+}
+
+void decommission_node(Exchange& exchange) {
+  authorize_change(exchange);
+  exchange.service().decommission_node(node_in_path(exchange), respond_when_stored(exchange, 202));
+}
+
+void remove_node(Exchange& exchange) {
+  authorize_change(exchange);
+  exchange.service().remove_node(node_in_path(exchange), respond_when_stored(exchange, 204));
+}
+
+void reassign_partition(Exchange& exchange) {
+  authorize_change(exchange);
+  const InputJson body = parse_input(without_bom(exchange.request.body));
+  const Fields fields(body);
+  fields.allow_only({"topic", "partition", "replicas"});
+  const std::string name = fields.required_text("topic");
+  const stream::TopicPtr topic = exchange.service().topic(name);
+  if (!topic)
+    throw Failure(404, "unknown_topic",
+                  fmt::format("the topic {} does not exist", in_quotes(name)));
+  const std::int32_t partition =
+      existing_partition(*topic, fields.required_integer("partition", 0, INT32_MAX));
+  exchange.service().reassign({{name, partition}, replica_list(fields)},
+                              respond_when_stored(exchange, 202));
+}
+
+void rebalance_cluster(Exchange& exchange) {
+  authorize_change(exchange);
+  exchange.service().rebalance(respond_when_stored(exchange, 202));
+}
+
+}  // namespace varve::inline v0::http
