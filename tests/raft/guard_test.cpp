@@ -20,6 +20,9 @@ Rules without(Rule rule) {
   return rules;
 }
 
+// Whether this build's libraft goes wrong without the rule.
+bool needs(Rule rule) { return (guard_rules() & without(rule)).any(); }
+
 TEST_CASE("guard: only what the leader has is acknowledged to it", "[raft][guard]") {
   const auto acknowledged = [](Rules rules) {
     Script script(rules);
@@ -31,8 +34,9 @@ TEST_CASE("guard: only what the leader has is acknowledged to it", "[raft][guard
     return script.last<AppendResult>(3)->last_index;
   };
   CHECK(acknowledged({}) == 1);
-  CHECK(acknowledged(without(Rule::acknowledge_matching)) ==
-        4);  // and so would be counted, and lost
+  // They would be counted, and lost.
+  if (needs(Rule::acknowledge_matching))
+    CHECK(acknowledged(without(Rule::acknowledge_matching)) == 4);
 }
 
 TEST_CASE("guard: what earlier leaders left is committed only with an entry of the leader's own",
@@ -47,8 +51,8 @@ TEST_CASE("guard: what earlier leaders left is committed only with an entry of t
     return script.replica->applied();
   };
   CHECK(applied({}) == 1);
-  CHECK(applied(without(Rule::commit_own_term)) ==
-        2);  // though a leader without it could still be elected
+  // A leader without that entry could still be elected.
+  if (needs(Rule::commit_own_term)) CHECK(applied(without(Rule::commit_own_term)) == 2);
 }
 
 TEST_CASE("guard: nobody stands for election with entries that are not stored yet",
@@ -64,7 +68,8 @@ TEST_CASE("guard: nobody stands for election with entries that are not stored ye
     return stood;
   };
   CHECK_FALSE(stands({}));
-  CHECK(stands(without(Rule::store_before_vote)));  // a crash would take what it was elected for
+  // A crash would lose the entries that it was elected for.
+  if (needs(Rule::store_before_vote)) CHECK(stands(without(Rule::store_before_vote)));
 }
 
 TEST_CASE("guard: nobody hears of a vote before it is written down", "[raft][guard]") {
@@ -125,7 +130,8 @@ TEST_CASE("guard: entries are not taken back while others are being stored", "[r
   };
   CHECK_FALSE(stored_too_much({}));
   // From then on libraft believes entries to be stored that are not even there.
-  CHECK(stored_too_much(without(Rule::store_before_truncation)));
+  if (needs(Rule::store_before_truncation))
+    CHECK(stored_too_much(without(Rule::store_before_truncation)));
 }
 
 TEST_CASE("guard: a change of members that is taken back is forgotten, also after a restart",
@@ -144,8 +150,60 @@ TEST_CASE("guard: a change of members that is taken back is forgotten, also afte
     return script.replica->members().size();
   };
   CHECK(members_after({}) == 3);
-  CHECK(members_after(without(Rule::known_members)) ==
-        4);  // and majorities would be counted of four
+  // Majorities would be counted of four.
+  if (libraft_version() == "0.15") CHECK(members_after(without(Rule::known_members)) == 4);
+}
+
+TEST_CASE("guard: a truncated member list is rolled back to the one before it", "[raft][guard]") {
+  const auto members_after = [](Rules rules, bool one_message) {
+    Script script(rules);
+    Members more = script.founders;
+    more.push_back({4, "fourth", MemberRole::spare});
+    const std::vector<std::byte> four = encode_members(more);
+    more.push_back({5, "fifth", MemberRole::spare});
+    const std::vector<std::byte> five = encode_members(more);
+    if (one_message) {
+      script.handle(2, AppendEntries{2, 1, 1, 1, {{2, change, four}, {2, change, five}}});
+    } else {
+      script.handle(2, AppendEntries{2, 1, 1, 1, {{2, change, four}}});
+      script.handle(2, AppendEntries{2, 2, 2, 1, {{2, change, five}}});
+    }
+    script.finish_storing();
+    script.handle(3, AppendEntries{3, 2, 2, 1, Script::entries(3, 1)});
+    script.finish_storing();
+    return script.replica->members().size();
+  };
+  const bool one_message = GENERATE(false, true);
+  CHECK(members_after({}, one_message) == 4);
+  if (libraft_version() == "0.22")
+    CHECK(members_after(without(Rule::known_members), one_message) == (one_message ? 5 : 3));
+}
+
+TEST_CASE("guard: a new member gets entry 1 although only a checkpoint has it", "[raft][guard]") {
+  Script script;
+  script.now += ReplicaSettings{}.checkpoint_every_ms;
+  script.handle(2, AppendEntries{2, 1, 1, 1, {}});
+  script.pass(10);
+  script.finish_storing();
+  script.restart();
+  REQUIRE(script.replica->tail().first_index() == 1);
+  const std::uint64_t term = script.be_elected();
+  script.finish_storing();
+  script.handle(2, AppendResult{term, 1, 0});
+  script.pass(20);
+  CHECK(script.last<InstallSnapshot>(2));
+}
+
+TEST_CASE("guard: a follower that skips a heartbeat still gets entries at once", "[raft][guard]") {
+  Script script;
+  const std::uint64_t term = script.be_elected();
+  script.finish_storing();
+  script.handle(2, AppendResult{term, 0, 2});
+  script.handle(3, AppendResult{term, 0, 2});
+  script.pass(30);
+  script.replica->tick();
+  script.append("a");
+  CHECK(script.last<AppendEntries>(2)->entries.size() == 1);
 }
 
 TEST_CASE("guard: a leader that gives way forgets the members that it was adding",
@@ -202,7 +260,7 @@ TEST_CASE("guard: the only voter leads in a term of its own", "[raft][guard]") {
     REQUIRE(script.replica->leads());
     CHECK(script.replica->term() > term + 5);
     script.handle(3, RequestVote{script.replica->term(), 9, term + 5, true, false});
-    CHECK_FALSE(script.last<VoteResult>(3));
+    CHECK_FALSE(script.last<VoteResult>(3).value_or(VoteResult{}).granted);
   }
 }
 

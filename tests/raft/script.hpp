@@ -35,7 +35,10 @@ class Script final : public ReplicaHost {
     REQUIRE(replica->start());
     finish_storing();
   }
-  ~Script() override { jobs_.clear(); }
+  ~Script() override {
+    jobs_.clear();
+    replica.reset();  // it calls end_catch_up()
+  }
 
   void restart() {
     replica.reset();
@@ -70,6 +73,9 @@ class Script final : public ReplicaHost {
     work();
     done();
   }
+
+  bool begin_catch_up() override { return catch_ups_left > 0 && --catch_ups_left >= 0; }
+  void end_catch_up() noexcept override { ++catch_ups_left; }
 
   void handle(std::uint64_t from, Message message) {
     const auto bytes = encode_message(std::move(message));
@@ -135,6 +141,7 @@ class Script final : public ReplicaHost {
 
   std::uint64_t now = 1000;
   bool keeps_later = false;  // what is promised: when it has stored what came before
+  int catch_ups_left = 1;
   std::uint64_t self = 0;
   std::uint64_t group = 0;  // of the others
   Members founders;

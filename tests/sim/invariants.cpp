@@ -3,6 +3,16 @@
 #include "world.hpp"
 
 namespace varve::sim {
+namespace {
+
+// No other member can be elected, so every entry on its disk is committed.
+bool is_sole_voter(const Replica& leader) {
+  const Members members = leader.members();
+  return std::count_if(members.begin(), members.end(),
+                       [](const Member& one) { return one.role == MemberRole::voter; }) == 1;
+}
+
+}  // namespace
 
 // A lie loses nothing by itself, but sooner or later: here it shows at once. The engine is on the
 // stack, which no exception may pass: step() throws it.
@@ -48,7 +58,7 @@ void World::check(Node& node) {
       replica.stored() > replica.tail().last_index())
     violate(node.address() + " believes to have stored more than there is");
   if (!plan_.forgive_lies && replica.leads() && replica.applied() > node.applied &&
-      replica.tail().term_of(replica.applied()) != replica.term())
+      replica.tail().term_of(replica.applied()) != replica.term() && !is_sole_voter(replica))
     violate(node.address() + " agrees on what another leader left, with none of its own");
   node.applied = replica.applied();
   if (node.replica->failure()) {
@@ -111,12 +121,11 @@ void World::check_end() {
   for (const Acknowledged& one : acknowledged_)
     if (one.offset >= agreed_.size() || agreed_[one.offset] != one.value)
       violate("offset " + std::to_string(one.offset) + " was acknowledged, and is another record");
-  const Replication status = leader->replica->status();
-  std::vector<Node*> voters;
+  const Members members = leader->replica->members();
+  std::vector<Node*> voters;  // and standbys
   for (const auto& node : nodes_)
-    if (node->runs() &&
-        std::any_of(status.members.begin(), status.members.end(), [&](const auto& one) {
-          return one.votes && one.id == std::to_string(node->replica->id());
+    if (node->runs() && std::any_of(members.begin(), members.end(), [&](const Member& one) {
+          return one.role != MemberRole::spare && one.id == node->id;
         }))
       voters.push_back(node.get());
   for (Node* const node : voters) {

@@ -27,7 +27,9 @@ int usage() {
       "                 [--forgive-lies]   only what comes of them counts\n"
       "                 [--until-wrong]   ends well at the first violation, and badly without one\n"
       "rules:");
-  for (const std::string_view rule : rules) std::fprintf(stderr, " %s", std::string(rule).c_str());
+  for (std::size_t rule = 0; rule < std::size(rules); ++rule)
+    if (varve::raft::guard_rules()[rule])
+      std::fprintf(stderr, " %s", std::string(rules[rule]).c_str());
   std::fprintf(stderr, "\n");
   return 2;
 }
@@ -96,7 +98,7 @@ int main(int count, char** arguments) {
     } else if (name == "--without") {
       bool known = false;
       for (std::size_t rule = 0; rule < std::size(rules); ++rule) {
-        if (value != rules[rule] && value != "all") continue;
+        if ((value != rules[rule] && value != "all") || !varve::raft::guard_rules()[rule]) continue;
         plan.without.set(rule);
         known = true;
       }
@@ -113,6 +115,8 @@ int main(int count, char** arguments) {
     const varve::sim::Outcome one = plan.without.any() ? run_apart(plan) : varve::sim::run(plan);
     all.faults += one.faults;
     all.acknowledged += one.acknowledged;
+    all.quorum_checks += one.quorum_checks;
+    all.conflicts += one.conflicts;
     all.elections += one.elections;
     all.installations += one.installations;
     all.changes += one.changes;
@@ -129,6 +133,7 @@ int main(int count, char** arguments) {
   const auto print = [](std::uint64_t number, const char* what) {
     std::printf("%llu %s", static_cast<unsigned long long>(number), what);
   };
+  std::printf("libraft %s: ", std::string(varve::raft::libraft_version()).c_str());
   print(seeds, "runs, ");
   print(all.events, "events, ");
   print(all.faults, "faults, ");
@@ -137,6 +142,8 @@ int main(int count, char** arguments) {
   print(all.installations, "followers that fetched, ");
   print(all.rotten, "damaged entries, ");
   print(all.acknowledged, "acknowledged appends, ");
+  print(all.quorum_checks, "write quorums, ");
+  print(all.conflicts, "refused conditional appends, ");
   print(violations, "violations; ");
   std::printf("hash %016llx\n", static_cast<unsigned long long>(all.hash));
   return (violations == 0) == until_wrong ? 1 : 0;

@@ -12,7 +12,6 @@ Node::Node(World& in, std::size_t which)
 // Whoever founds a group must know the others before it begins.
 std::uint64_t Node::make_id() {
   open();
-  const std::uint64_t id = replica->id();
   halt();
   return id;
 }
@@ -47,10 +46,25 @@ void Node::open() {
   settings.idle_ms = world.weather().window;
   settings.idle_bytes = 1000;
   settings.scrub_every_ms = world.weather().rots ? 30 : 300;
+  settings.write_quorum_timeout_ms = 700;
   settings.without = world.plan().without;
   replica = std::make_unique<Replica>(*this, handle->log(), settings);
   if (const auto ready = replica->open(); !ready)
     violate(address() + " cannot open its replica: " + ready.error().message());
+  id = replica->id();
+  replica->set_write_quorum(world.write_quorum());
+  note_durable();
+}
+
+void Node::note_durable() {
+  Offset& greatest = durable_in[log->epoch()];
+  greatest = std::max(greatest, log->durable_offset());
+}
+
+// A log whose last entry is of that epoch or a later one is a prefix of a log with these records.
+bool Node::has_stored(Offset end, Epoch epoch) const {
+  return std::any_of(durable_in.lower_bound(epoch), durable_in.end(),
+                     [&](const auto& one) { return one.second >= end; });
 }
 
 void Node::halt() {
@@ -59,6 +73,7 @@ void Node::halt() {
   log.reset();
   led = shunned = false;
   applied = 0;
+  unanswered = 0;
 }
 
 void Node::crash(double kept) {
@@ -75,10 +90,12 @@ void Node::replace() {
   storage = std::make_shared<FaultyStorage>(make_memory_storage());
   founder = false;
   seen = 0;
+  id = 0;
 }
 
 std::uint64_t Node::now_ms() {
-  return static_cast<std::uint64_t>(static_cast<double>(world.now) * drift) / millisecond + 1000;
+  return static_cast<std::uint64_t>(static_cast<double>(world.now) * drift) / millisecond + 1000 +
+         ahead_ms;
 }
 
 std::uint64_t Node::random() { return world.random().bits(); }
@@ -97,7 +114,9 @@ void Node::run(std::function<void()> work, std::function<void()> done, bool asid
       std::min(begin + usual * slow, std::max(begin, world.healed_at()) + usual);
   if (!aside) disk_free_us = end;
   world.at(begin + (end - begin) / 2, [this, which = life, work = std::move(work)] {
-    if (which == life) work();
+    if (which != life) return;
+    work();
+    note_durable();
   });
   world.at(end, [this, which = life, done = std::move(done)] {
     if (which != life) return;

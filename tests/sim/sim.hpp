@@ -24,6 +24,8 @@ struct Outcome {
   std::uint64_t events = 0;
   std::uint64_t faults = 0;
   std::uint64_t acknowledged = 0;
+  std::uint64_t quorum_checks = 0;  // acknowledgements checked against a write quorum above 1
+  std::uint64_t conflicts = 0;      // refused conditional appends
   std::uint64_t elections = 0;
   std::uint64_t installations = 0;
   std::uint64_t changes = 0;  // of members

@@ -13,7 +13,7 @@ void World::fault() {
   const auto restart = [this](Node& one, std::uint64_t most_ms) {
     at(now + random_.between(1, most_ms) * millisecond, [&one] { one.boot(); });
   };
-  switch (random_.below(10)) {
+  switch (random_.below(11)) {
     case 0:  // the process is killed, the system lives
       node.crash(1);
       return restart(node, 300);
@@ -56,6 +56,9 @@ void World::fault() {
       if (!weather_.changes_members || voters() < 3 || std::exchange(one_lost_, true)) return;
       node.replace();
       return restart(node, 300);
+    case 9:  // its clock jumps, as when a node hastens an election
+      node.ahead_ms += random_.between(1, 3) * 100;
+      return;
     default:  // its disk is full for a while
       node.storage->inject({.ops = {StorageOp::allocate},
                             .times = 1'000'000,
@@ -208,12 +211,16 @@ void World::change_one(Node& leader) {
   const auto counted = [this](const Result<void>& done) {
     if (done) ++outcome.changes;
   };
-  switch (random_.below(4)) {
+  switch (random_.below(5)) {
     case 0:
       if (voters() > 3) leader.replica->remove(node.replica->id(), counted);
       break;
     case 1:
       leader.replica->hand_over(0, counted);
+      break;
+    case 2:
+      if (voters() > 3)
+        leader.replica->add({node.replica->id(), node.address(), MemberRole::standby}, counted);
       break;
     default:
       leader.replica->add({node.replica->id(), node.address(), MemberRole::voter}, counted);

@@ -1,7 +1,6 @@
 #include "world.hpp"
 
 #include "varve/detail/base/checksum.hpp"
-#include "varve/detail/store/batch_packer.hpp"
 
 namespace varve::sim {
 
@@ -61,72 +60,21 @@ std::ptrdiff_t World::voters() {
                        [](const Member& member) { return member.role == MemberRole::voter; });
 }
 
-void World::append() {
-  if (now > quiet_) return;
-  // Once the faults are over it only matters that it goes on.
-  constexpr std::uint64_t calm_us = 20000;
-  const std::uint64_t every = std::max(weather_.append_every_us, calm_ ? calm_us : 0);
-  at(now + random_.between(1, 2 * every), [this] { append(); });
-  Node* const leader = any_leader();
-  if (leader == nullptr || leader->shunned) return;
-  if (random_.one_in(6)) {
-    const std::uint64_t least = acknowledged_end_;
-    leader->replica->read_barrier([least](const Result<Offset>& end) {
-      if (end && end->value < least)
-        violate("a read would miss what was acknowledged before: " + std::to_string(end->value) +
-                " < " + std::to_string(least));
-    });
-    return;
-  }
-  propose(*leader);
-  check(*leader);
-}
-
-void World::propose(Node& leader) {
-  if (!leader.runs() || leader.shunned) return;
-  std::vector<std::string> values(random_.one_in(5) ? random_.between(2, 5) : 1);
-  for (std::string& value : values)
-    value = std::to_string(next_value_++) + std::string(random_.below(300), '.');
-  std::vector<Record> records;
-  std::vector<detail::RecordSize> sizes;
-  std::uint64_t bytes_all = 0;
-  for (const std::string& value : values) {
-    records.push_back({.value = bytes(value)});
-    sizes.push_back(detail::measure(records.back()));
-    bytes_all += sizes.back().total;
-  }
-  detail::BatchPacker packer;
-  packer.pack_stored(records, sizes, bytes_all, static_cast<std::int64_t>(leader.now_ms()));
-  const ReplicaEntry batch{
-      {}, static_cast<std::uint32_t>(records.size()), packer.check(), packer.body()};
-  std::vector<std::uint64_t> hashes;
-  for (const std::string& value : values) hashes.push_back(detail::checksum(bytes(value)));
-  std::vector<Replica::Proposal> proposals;
-  proposals.push_back(
-      {raft::EntryBuffer(batch), Ack::quorum, [this, hashes](const Result<OffsetRange>& range) {
-         trace(4, range ? range->begin.value : 0);
-         if (!range) return;
-         if (range->end - range->begin != hashes.size())
-           violate("a batch got another number of offsets");
-         for (std::size_t i = 0; i < hashes.size(); ++i)
-           acknowledged_.push_back({range->begin.value + i, hashes[i]});
-         acknowledged_end_ = std::max(acknowledged_end_, range->end.value);
-         outcome.acknowledged += hashes.size();
-       }});
-  leader.replica->append(std::move(proposals));
-}
-
 Outcome World::run() {
+  const std::size_t initial = weather_.founders + weather_.standbys;
   const std::size_t spares = weather_.changes_members ? 2 : 0;
-  for (std::size_t i = 0; i < weather_.founders + spares; ++i) {
+  for (std::size_t i = 0; i < initial + spares; ++i) {
     nodes_.push_back(std::make_unique<Node>(*this, i));
-    nodes_.back()->founder = i < weather_.founders;
+    nodes_.back()->founder = i < initial;
   }
   try {
     // Ids are made when a replica is opened first; founders must know each other's before they
     // begin.
     for (const auto& node : nodes_)
-      if (node->founder) founders_.push_back({node->make_id(), node->address(), MemberRole::voter});
+      if (node->founder)
+        founders_.push_back(
+            {node->make_id(), node->address(),
+             node->number < weather_.founders ? MemberRole::voter : MemberRole::standby});
     for (const auto& node : nodes_) {
       node->boot();
       at(random_.below(10 * millisecond), [this, &node] { tick(*node); });
@@ -146,6 +94,7 @@ Outcome World::run() {
     while (events_.top().when < healed + 3000 * millisecond) step();
     if (acknowledged_end_ == before) violate("nothing is acknowledged any more");
     check_end();
+    check_refused();
   } catch (const Violation& violation) {
     outcome.violation = violation.what;
     say("VIOLATION: " + violation.what);

@@ -56,19 +56,26 @@ struct Weather {
         forgets(random.one_in(3)),
         hasty(random.one_in(2)) {
     if (confiding) fault_every_ms = 1000;  // else it is over before it becomes interesting
+    // A sole voter's damaged entries may exist nowhere else.
+    if (!confiding && !rots && random.one_in(8)) founders = 1;
+    standbys = founders == 1 ? 2 : random.one_in(3) ? random.between(1, 2) : 0;
+    if (random.one_in(2))
+      write_quorum = static_cast<unsigned>(random.between(1, founders + standbys));
   }
 
-  std::size_t founders;
+  std::size_t founders;  // that vote
   double lossy, duplicating;
   bool reorders;
   std::uint64_t latency_us, disk_us, fault_every_ms, append_every_us;
   bool changes_members;
-  bool stormy;         // leaders come and go faster than slow disks store what they say
-  bool confiding;      // entries reach one slow disk only, while leaders come and go
-  bool rots;           // what is on a disk changes by itself
-  std::size_t window;  // entries in memory: few, and followers must fetch what they lack
-  bool forgets;        // replicas remove what is old, each for itself
-  bool hasty;          // promises are written down at once, whatever is being stored
+  bool stormy;                // leaders come and go faster than slow disks store what they say
+  bool confiding;             // entries reach one slow disk only, while leaders come and go
+  bool rots;                  // what is on a disk changes by itself
+  std::size_t window;         // entries in memory: few, and followers must fetch what they lack
+  bool forgets;               // replicas remove what is old, each for itself
+  bool hasty;                 // promises are written down at once, whatever is being stored
+  std::size_t standbys = 0;   // initial members without a vote
+  unsigned write_quorum = 0;  // 0: a majority of the voters is enough
 };
 
 class World;
@@ -84,6 +91,11 @@ class Node final : public raft::ReplicaHost {
   void replace();  // its disk is lost, and so is who it was
   void halt();
   void open();
+
+  // Records how far the log is durable.
+  void note_durable();
+  // Whether a disk of this node has held the records below `end` that a leader of `epoch` wrote.
+  bool has_stored(Offset end, Epoch epoch) const;
 
   bool runs() const { return replica != nullptr; }
   std::string address() const { return "node" + std::to_string(number); }
@@ -105,7 +117,11 @@ class Node final : public raft::ReplicaHost {
   std::uint64_t disk_free_us = 0;
   std::uint64_t slow = 1;
   double drift = 1;
-  std::uint64_t seen = 0;  // offsets that were compared with the others'
+  std::uint64_t ahead_ms = 0;          // its clock has jumped by so much
+  std::uint64_t id = 0;                // of its replica, also while it is down
+  std::size_t unanswered = 0;          // appends
+  std::map<Epoch, Offset> durable_in;  // the greatest durable offset while the log had that epoch
+  std::uint64_t seen = 0;              // offsets that were compared with the others'
   std::uint64_t applied = 0;
   Offset checked_start{};
   bool led = false;
@@ -140,6 +156,7 @@ class World {
   std::uint64_t healed_at() const { return plan_.milliseconds * millisecond; }
   Random& random() { return random_; }
   const Members& founders() const { return founders_; }
+  unsigned write_quorum() const { return write_quorum_; }
 
   std::uint64_t now = 0;
   Outcome outcome{};
@@ -157,6 +174,12 @@ class World {
     std::uint64_t offset;
     std::uint64_t value;
   };
+  struct Batch {
+    std::vector<std::uint64_t> values{};  // hashed
+    Epoch epoch{};
+    std::optional<Offset> expected_end{};
+    bool must_fit = false;  // the expectation is known to be right
+  };
 
   void step();
   std::vector<std::size_t> everybody() const;
@@ -165,6 +188,13 @@ class World {
   void tick(Node& node);
   void append();
   void propose(Node& leader);
+  Replica::Proposal make_proposal(Node& leader, std::optional<Offset>& expected_end, bool must_fit);
+  void note_result(const Batch& batch, const Result<OffsetRange>& range);
+  void await_quorum(Node& leader);
+  void fit_write_quorum(const Node& leader);
+  void check_write_quorum(Offset end, Epoch epoch);
+  void check_refused() const;
+  void report(std::string violation);
   void fault();
   void storm();
   void disturb(Node& leader);
@@ -200,6 +230,8 @@ class World {
   std::vector<std::uint64_t> agreed_;  // value by offset, as the first replica to agree had it
   std::vector<Acknowledged> acknowledged_;
   std::uint64_t acknowledged_end_ = 0;
+  std::set<std::uint64_t> refused_;  // values that were reported as not appended
+  unsigned write_quorum_ = weather_.write_quorum;
   std::set<Offset> trimmed_to_{Offset{0}};  // where truncating may have left a first segment
   std::map<std::uint64_t, std::size_t> leader_of_;  // by term
 };
