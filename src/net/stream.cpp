@@ -1,6 +1,7 @@
 #include "net/stream.hpp"
 
 #include <netinet/tcp.h>
+#include <openssl/err.h>
 #include <openssl/x509v3.h>
 #include <sys/socket.h>
 
@@ -9,6 +10,7 @@
 #include <asio/post.hpp>
 #include <asio/ssl.hpp>
 #include <asio/write.hpp>
+#include <memory>
 #include <utility>
 
 #include "net/socket.hpp"
@@ -33,6 +35,30 @@ std::string describe(X509_STORE_CTX& checked, const std::string& host) {
   return "the certificate of '" + std::string(name.data()) + "': " +
          (reason == X509_V_ERR_HOSTNAME_MISMATCH ? "it does not name " + host
                                                  : X509_verify_cert_error_string(reason));
+}
+
+enum class NameKind { dns, ip };
+
+// The handshake has verified the chain, so the certificate is its own trust anchor here and only the
+// name is in question. OpenSSL 4.1 deprecates X509_check_host in favour of this.
+bool has_name(X509& certificate, const std::string& host, NameKind kind) {
+  const std::unique_ptr<X509_STORE, decltype(&X509_STORE_free)> store(X509_STORE_new(),
+                                                                      X509_STORE_free);
+  const std::unique_ptr<X509_STORE_CTX, decltype(&X509_STORE_CTX_free)> check(X509_STORE_CTX_new(),
+                                                                              X509_STORE_CTX_free);
+  bool named = false;
+  // An empty name would turn the check off.
+  if (!host.empty() && store && check && X509_STORE_add_cert(store.get(), &certificate) == 1 &&
+      X509_STORE_CTX_init(check.get(), store.get(), &certificate, nullptr) == 1) {
+    X509_VERIFY_PARAM* const wanted = X509_STORE_CTX_get0_param(check.get());
+    X509_VERIFY_PARAM_set_flags(wanted, X509_V_FLAG_PARTIAL_CHAIN | X509_V_FLAG_NO_CHECK_TIME);
+    const int set = kind == NameKind::dns
+                        ? X509_VERIFY_PARAM_set1_host(wanted, host.c_str(), host.size())
+                        : X509_VERIFY_PARAM_set1_ip_asc(wanted, host.c_str());
+    named = set == 1 && X509_verify_cert(check.get()) == 1;
+  }
+  ERR_clear_error();  // or the next TLS call on this thread reports it
+  return named;
 }
 
 asio::ip::tcp::endpoint unmapped(const asio::ip::tcp::endpoint& endpoint) {
@@ -129,8 +155,8 @@ std::optional<CertificateIdentity> Stream::peer_certificate() const {
 bool Stream::certificate_names(const std::string& host) const {
   if (!tls_) return true;
   X509* const shown = SSL_get0_peer_certificate(tls_->stream.native_handle());
-  return shown != nullptr && (X509_check_host(shown, host.c_str(), host.size(), 0, nullptr) == 1 ||
-                              X509_check_ip_asc(shown, host.c_str(), 0) == 1);
+  return shown != nullptr &&
+         (has_name(*shown, host, NameKind::dns) || has_name(*shown, host, NameKind::ip));
 }
 
 std::string Stream::remote() const { return to_text(remote_); }

@@ -47,6 +47,24 @@ TEST_CASE("net: unauthenticated connections have a limit of their own", "[net]")
   CHECK(site.served.at(1)->closed);
 }
 
+TEST_CASE("net: a peer's certificate names exactly its own hosts", "[net]") {
+  const Authority authority;
+  Site site({},
+            net::make_tls_context({authority.issue("IP:127.0.0.1"), ClientCertificates::required})
+                .value());
+  const Tls peer = authority.issue("DNS:a.test,DNS:*.pods.test,IP:127.0.0.2,IP:::1");
+  site.connect(net::make_tls_context({peer}).value().get());
+  const net::Stream& stream = *site.served.at(0)->stream;
+  for (const char* host : {"a.test", "A.TEST", "x.pods.test", "127.0.0.2", "::1"}) {
+    CAPTURE(host);
+    CHECK(stream.certificate_names(host));
+  }
+  for (const char* host : {"", "b.test", "x.a.test", "x.y.pods.test", "127.0.0.1", "::2"}) {
+    CAPTURE(host);
+    CHECK_FALSE(stream.certificate_names(host));
+  }
+}
+
 TEST_CASE("net: client certificates are off, optional or required", "[net]") {
   const auto mode = GENERATE(ClientCertificates::none, ClientCertificates::optional,
                              ClientCertificates::required);
