@@ -6,6 +6,7 @@
 
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "terminal.hpp"
 
@@ -48,42 +49,31 @@ std::string help_row(const std::string& name, const std::string& description, st
   return wrap_after(fmt::format("{:<{}}", head, column), description);
 }
 
-std::string flag_row(const CLI::Option& option) {
-  std::string name;
-  for (const std::string& letter : option.get_snames()) name += "-" + letter + ", ";
-  for (const std::string& word : option.get_lnames()) name += "--" + word + ", ";
-  name.resize(name.size() - 2);
-  if (option.get_expected_max() > 0) name += " " + option.get_type_name();
-  std::string description = option.get_description();
-  if (option.get_required()) description += " (required)";
-  if (!option.get_envname().empty()) description += " [variable: " + option.get_envname() + "]";
-  return help_row(name, description, help_description_column);
+ParameterInfo describe_flag(const CLI::Option& option) {
+  ParameterInfo flag{.help = option.get_description()};
+  for (const std::string& letter : option.get_snames()) flag.names.push_back("-" + letter);
+  for (const std::string& word : option.get_lnames()) flag.names.push_back("--" + word);
+  if (option.get_expected_max() > 0) flag.form = option.get_type_name();
+  if (option.get_required()) flag.help += " (required)";
+  if (!option.get_envname().empty()) flag.help += " [variable: " + option.get_envname() + "]";
+  flag.repeatable = option.get_multi_option_policy() == CLI::MultiOptionPolicy::TakeAll;
+  return flag;
 }
 
-std::string help_of(const CLI::App& app, const std::string& path) {
-  std::string usage;
-  std::string arguments;
-  std::string flags;
-  std::string commands;
-  for (const CLI::Option* option : app.get_options()) {
-    if (option->get_group().empty()) continue;
-    if (option->nonpositional()) {
-      flags += flag_row(*option);
-      continue;
-    }
-    const std::string name = option->get_name(true) + (option->get_expected_max() > 1 ? "..." : "");
-    usage += option->get_required() ? " " + name : " [" + name + "]";
-    arguments += help_row(name, option->get_description(), help_description_column);
+std::string help_of(const CommandInfo& command) {
+  std::string help = wrap_lines(command.summary) + "\nUsage: " + command.usage + '\n';
+  if (!command.commands.empty()) help += "\nCommands:\n";
+  for (const CommandInfo& below : command.commands) help += help_row(below.name, below.summary, 14);
+  if (!command.arguments.empty()) help += "\nArguments:\n";
+  for (const ParameterInfo& argument : command.arguments)
+    help += help_row(argument.form, argument.help, help_description_column);
+  help += "\nOptions:\n";
+  for (const ParameterInfo& flag : command.flags) {
+    const std::string name =
+        fmt::format("{}{}{}", fmt::join(flag.names, ", "), flag.form.empty() ? "" : " ", flag.form);
+    help += help_row(name, flag.help, help_description_column);
   }
-  for (const CLI::App* command : app.get_subcommands({}))
-    commands += help_row(command->get_name(), command->get_description(), 14);
-  if (!commands.empty()) usage += " COMMAND";
-  std::string help = wrap_lines(app.get_description());
-  help += "\nUsage: " + path + usage + " [OPTIONS]\n";
-  if (!commands.empty()) help += "\nCommands:\n" + commands;
-  if (!arguments.empty()) help += "\nArguments:\n" + arguments;
-  help += "\nOptions:\n" + flags;
-  if (!app.get_footer().empty()) help += '\n' + wrap_lines(app.get_footer());
+  if (!command.footer.empty()) help += '\n' + wrap_lines(command.footer);
   return help;
 }
 
@@ -188,6 +178,28 @@ void Command::footer(const std::string& text) { app_->footer(text); }
 
 void Command::on_run(std::function<Exit()> run) { run_ = std::move(run); }
 
+CommandInfo Command::describe() const {
+  CommandInfo info{.name = app_->get_name(),
+                   .path = path_,
+                   .usage = path_,
+                   .summary = app_->get_description(),
+                   .footer = app_->get_footer()};
+  for (const CLI::Option* option : std::as_const(*app_).get_options()) {
+    if (option->get_group().empty()) continue;
+    if (option->nonpositional()) {
+      info.flags.push_back(describe_flag(*option));
+      continue;
+    }
+    const bool repeatable = option->get_expected_max() > 1;
+    const std::string form = option->get_name(true) + (repeatable ? "..." : "");
+    info.usage += option->get_required() ? " " + form : " [" + form + "]";
+    info.arguments.push_back({{}, form, option->get_description(), repeatable});
+  }
+  for (const auto& command : commands_) info.commands.push_back(command->describe());
+  info.usage += commands_.empty() ? " [OPTIONS]" : " COMMAND [OPTIONS]";
+  return info;
+}
+
 const Command& Command::chosen() const {
   for (const auto& command : commands_)
     if (command->app_->parsed()) return command->chosen();
@@ -213,7 +225,7 @@ Exit Command::run(int argc, const char* const* argv) {
   } catch (const CLI::CallForVersion& version) {
     return print_help(version.what());
   } catch (const CLI::Success&) {
-    return print_help(help_of(*chosen().app_, chosen().path_));
+    return print_help(help_of(chosen().describe()));
   } catch (const CLI::ParseError& error) {
     complain(fmt::format("{} (see '{} --help')",
                          chosen().usage_error(error.get_exit_code(), error.what()),

@@ -26,6 +26,26 @@ class Option;
 
 namespace varve::cli {
 
+// A flag or an argument, as the help shows it.
+struct ParameterInfo {
+  std::vector<std::string> names{};  // "-f", "--follow"; empty for an argument
+  std::string form{};                // "SIZE"; empty for a flag without a value
+  std::string help{};
+  bool repeatable = false;
+};
+
+// A command and those below it, as the help shows them.
+struct CommandInfo {
+  std::string name{};   // "create"
+  std::string path{};   // "varve topic create"
+  std::string usage{};  // "varve topic create TOPIC [OPTIONS]"
+  std::string summary{};
+  std::string footer{};
+  std::vector<ParameterInfo> arguments{};
+  std::vector<ParameterInfo> flags{};
+  std::vector<CommandInfo> commands{};
+};
+
 // A declared flag or argument. The Command owns it; this handle adds constraints.
 class Flag {
  public:
@@ -107,6 +127,9 @@ class Command {
 
   // What the command does after all its flags were parsed.
   void on_run(std::function<Exit()> run);
+
+  // Everything that was declared, without hidden flags.
+  CommandInfo describe() const;
 
   // Parses the command line and runs the chosen command, or prints help or a usage error.
   Exit run(int argc, const char* const* argv);

@@ -6,6 +6,7 @@
 #include "command_line.hpp"
 #include "commands.hpp"
 #include "exit.hpp"
+#include "manual.hpp"
 #include "varve/version.hpp"
 
 namespace varve::cli {
@@ -49,6 +50,7 @@ void add_commands(Command& varve) {
 #ifdef VARVE_CLI_RAFT
   add_cluster_commands(varve);
 #endif
+  add_manual_commands(varve);
 }
 
 Exit run_command_line(int argc, char** argv) {
