@@ -2,12 +2,66 @@ import os
 import re
 
 from conan import ConanFile
+from conan.errors import ConanInvalidConfiguration
 from conan.tools.build import check_min_cppstd
 from conan.tools.cmake import CMake, CMakeDeps, CMakeToolchain, cmake_layout
 from conan.tools.files import copy, load, rmdir
 from conan.tools.system.package_manager import Apt
 
 required_conan_version = ">=2.0"
+
+JSON = ["date", "fmt", "nlohmann_json", "utfcpp"]
+
+# For each with_NAME option: the modules that it turns on, and the packages that it needs.
+PARTS = {
+    "cli": ([], ["cli11", *JSON]),
+    "compress": ([], ["lz4", "snappy", "zlib", "zstd"]),
+    "raft": ([], ["asio", "openssl"]),
+    "tier": ([], ["fmt", "libcurl", "nlohmann_json", "openssl", "pugixml"]),
+    "stream": (["compress"], ["fmt", "isa-l"]),
+    "cluster": (["raft", "stream"], ["asio", "fmt", "openssl"]),
+    "auth": (["stream"], ["openssl"]),
+    "telemetry": (["stream"], ["libcurl", "nlohmann_json"]),
+    "kafka": (["auth"], ["asio", "fmt", "openssl"]),
+    "grpc": (["auth"], ["asio", "fmt", "grpc", "openssl", "protobuf", "utfcpp"]),
+    "http": (["auth"], ["asio", "boost", "openssl", *JSON]),
+}
+
+# gRPC and spdlog come before the packages whose versions they pin.
+VERSIONS = {
+    "grpc": ">=1.50 <2",
+    "spdlog": ">=1.10 <2",
+    "librdkafka": ">=2 <3",
+    "libcurl": ">=7.88 <9",
+    "asio": ">=1.22 <2",
+    "boost": ">=1.81 <2",
+    "cli11": ">=2.1 <3",
+    "date": ">=3.0.1 <4",
+    "fmt": ">=9",
+    "isa-l": ">=2.30 <3",
+    "lz4": ">=1.9 <2",
+    "nlohmann_json": ">=3.11 <4",
+    "openssl": ">=3 <4",
+    "protobuf": ">=3.21",
+    "pugixml": ">=1.11 <2",
+    "snappy": ">=1.1 <2",
+    "utfcpp": ">=3.2 <5",
+    "xxhash": ">=0.8.1 <1",
+    "zlib": ">=1.2.11 <2",
+    "zstd": ">=1.4 <2",
+}
+
+# Only varve's sources include these, and nothing links them.
+HEADERS_ONLY = {"asio", "boost", "xxhash"}
+
+# The components to link, where that is not the whole package.
+COMPONENTS = {
+    "boost": ["headers"],
+    "grpc": ["grpc++", "grpc++_reflection"],
+    "librdkafka": ["rdkafka"],
+    "openssl": ["ssl"],
+    "protobuf": ["libprotobuf"],
+}
 
 
 class VarveConan(ConanFile):
@@ -20,19 +74,33 @@ class VarveConan(ConanFile):
     options = {
         "shared": [True, False],
         "fPIC": [True, False],
-        "with_cli": [True, False],
-        "with_compress": [True, False],
-        "with_raft": [True, False],
+        **{f"with_{part}": [True, False] for part in PARTS},
     }
     default_options = {
         "shared": False,
         "fPIC": True,
-        "with_cli": False,
-        "with_compress": False,
-        "with_raft": False,
+        **{f"with_{part}": False for part in PARTS},
+        "librdkafka/*:ssl": True,
+        "librdkafka/*:zlib": True,
+        "librdkafka/*:zstd": True,
     }
     implements = ["auto_shared_fpic"]
-    exports_sources = "CMakeLists.txt", "cmake/*", "include/*", "src/*", "LICENSE"
+    exports_sources = ("CMakeLists.txt", "cmake/*", "include/*", "proto/*", "src/*", "LICENSE",
+                       "packaging/varve.json", "packaging/systemd/*")
+
+    @staticmethod
+    def _enabled(options):
+        """The parts that the options name, and the modules that those need."""
+        parts = {part for part in PARTS if options.get_safe(f"with_{part}")}
+        for part in reversed(PARTS):
+            if part in parts:
+                parts.update(PARTS[part][0])
+        return [part for part in PARTS if part in parts]
+
+    def _packages(self, part):
+        if part == "cli" and "kafka" in self._enabled(self.options):
+            return [*PARTS[part][1], "librdkafka", "spdlog"]
+        return PARTS[part][1]
 
     def set_version(self):
         header = load(self, os.path.join(self.recipe_folder, "include/varve/version.hpp"))
@@ -41,43 +109,44 @@ class VarveConan(ConanFile):
     def layout(self):
         cmake_layout(self)
 
+    def package_id(self):
+        for part in self._enabled(self.info.options):
+            setattr(self.info.options, f"with_{part}", True)
+
     def validate(self):
+        if self.settings.os != "Linux":
+            raise ConanInvalidConfiguration("varve supports only Linux")
         check_min_cppstd(self, 20)
 
     def system_requirements(self):
-        # There is no recipe of libraft, so it has to be there. If it is not, Conan says so, or installs it if it may.
-        if self.options.with_raft:
+        # libraft has no recipe. If the system lacks it, Conan says so, or installs it if it may.
+        if "raft" in self._enabled(self.options):
             Apt(self).install(["libraft-dev"], check=True)
 
     def requirements(self):
-        # Only its header, and only by our sources.
-        self.requires("xxhash/[>=0.8.1 <1]", headers=True, libs=False)
-        if self.options.with_cli:
-            self.requires("cli11/[>=2.1 <3]")
-            self.requires("date/[>=3.0.1 <4]")
-            self.requires("fmt/[>=9 <12]")
-            self.requires("nlohmann_json/[>=3.11 <4]")
-            self.requires("utfcpp/[>=3.2 <5]")
-        if self.options.with_compress:
-            self.requires("lz4/[>=1.9 <2]")
-            self.requires("snappy/[>=1.1 <2]")
-            self.requires("zlib/[>=1.2.11 <2]")
-            self.requires("zstd/[>=1.4 <2]")
-        if self.options.with_raft:
-            self.requires("asio/[>=1.22 <2]", headers=True, libs=False)
-            self.requires("openssl/[>=3 <4]")
+        needed = {"xxhash"}.union(*map(self._packages, self._enabled(self.options)))
+        for package, versions in VERSIONS.items():
+            if package in needed:
+                traits = {"headers": True, "libs": False} if package in HEADERS_ONLY else {}
+                self.requires(f"{package}/[{versions}]", **traits)
+
+    def build_requirements(self):
+        if self.options.with_grpc:
+            self.tool_requires("protobuf/<host_version>")
 
     def generate(self):
         toolchain = CMakeToolchain(self)
-        toolchain.cache_variables["VARVE_BUILD_CLI"] = bool(self.options.with_cli)
-        toolchain.cache_variables["VARVE_WITH_COMPRESS"] = bool(self.options.with_compress)
-        toolchain.cache_variables["VARVE_WITH_RAFT"] = bool(self.options.with_raft)
+        enabled = self._enabled(self.options)
+        for part in PARTS:
+            variable = "VARVE_BUILD_CLI" if part == "cli" else f"VARVE_WITH_{part.upper()}"
+            toolchain.cache_variables[variable] = part in enabled
         toolchain.cache_variables["VARVE_BUILD_TESTS"] = False
         toolchain.cache_variables["VARVE_BUILD_EXAMPLES"] = False
         toolchain.generate()
         dependencies = CMakeDeps(self)
-        # CMakeLists.txt asks for 9 or later, as fmt's own package understands it.
-        dependencies.set_property("fmt", "cmake_config_version_compat", "AnyNewerVersion")
+        # The versions in CMakeLists.txt are minimums, also across major versions.
+        for package in ("fmt", "libcurl"):
+            dependencies.set_property(package, "cmake_config_version_compat", "AnyNewerVersion")
         dependencies.generate()
 
     def build(self):
@@ -92,34 +161,31 @@ class VarveConan(ConanFile):
         rmdir(self, os.path.join(self.package_folder, "lib", "cmake"))
         rmdir(self, os.path.join(self.package_folder, "lib", "pkgconfig"))
 
+    def _add_library(self, name, library, requires):
+        component = self.cpp_info.components[name]
+        component.set_property("cmake_target_name", f"varve::{name}")
+        component.set_property("pkg_config_name", library.replace("_", "-"))
+        component.libs = [library]
+        component.requires = requires
+        if self.options.shared:
+            component.defines = ["VARVE_SHARED"]
+
     def package_info(self):
         self.cpp_info.set_property("cmake_file_name", "varve")
-        core = self.cpp_info.components["core"]
-        core.set_property("cmake_target_name", "varve::core")
-        core.set_property("pkg_config_name", "varve")
-        core.libs = ["varve"]
-        core.requires = ["xxhash::xxhash"]
-        if self.options.with_cli:
-            core.requires += ["cli11::cli11", "fmt::fmt", "nlohmann_json::nlohmann_json"]
-            core.requires += ["date::date", "utfcpp::utfcpp"]
-        if self.options.shared:
-            core.defines = ["VARVE_SHARED"]
-        if self.settings.os in ("Linux", "FreeBSD"):
-            core.system_libs = ["pthread"]
-        if self.options.with_compress:
-            compress = self.cpp_info.components["compress"]
-            compress.set_property("cmake_target_name", "varve::compress")
-            compress.set_property("pkg_config_name", "varve-compress")
-            compress.libs = ["varve_compress"]
-            compress.requires = ["core", "lz4::lz4", "snappy::snappy", "zlib::zlib", "zstd::zstd"]
-            if self.options.shared:
-                compress.defines = ["VARVE_SHARED"]
-        if self.options.with_raft:
-            raft = self.cpp_info.components["raft"]
-            raft.set_property("cmake_target_name", "varve::raft")
-            raft.set_property("pkg_config_name", "varve-raft")
-            raft.libs = ["varve_raft"]
-            raft.requires = ["core", "asio::asio", "openssl::ssl"]
-            raft.system_libs = ["raft"]
-            if self.options.shared:
-                raft.defines = ["VARVE_SHARED"]
+        self.cpp_info.set_property("cmake_config_version_compat", "AnyNewerVersion")
+        components = self.cpp_info.components
+        self._add_library("core", "varve", ["xxhash::xxhash"])
+        components["core"].system_libs = ["dl", "pthread"]
+        enabled = self._enabled(self.options)
+        for part in enabled:
+            requires = ["core", *PARTS[part][0]]
+            for package in self._packages(part):
+                requires += [f"{package}::{one}" for one in COMPONENTS.get(package, [package])]
+            if part == "stream" and "tier" in enabled:
+                requires.append("tier")
+            if part == "cli":
+                components[part].requires = requires
+            else:
+                self._add_library(part, f"varve_{part}", requires)
+        if "raft" in enabled:
+            components["raft"].system_libs = ["raft"]

@@ -1,0 +1,30 @@
+"""Every module is a Conan option and a vcpkg feature."""
+
+import json
+import re
+import unittest
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+PORT = ROOT / "packaging/vcpkg/ports/varve"
+MODULES = re.findall(r"^option\(VARVE_WITH_(\w+)", (ROOT / "CMakeLists.txt").read_text(), re.M)
+PARTS = {"cli", *map(str.lower, MODULES)}
+
+
+class Recipes(unittest.TestCase):
+    def test_conan(self):
+        recipe = (ROOT / "conanfile.py").read_text()
+        self.assertEqual(set(re.findall(r'^    "(\w+)": \(\[', recipe, re.M)), PARTS)
+
+    def test_vcpkg(self):
+        features = json.loads((PORT / "vcpkg.json").read_text())["features"]
+        self.assertEqual(set(features), PARTS)
+        for module in MODULES:
+            self.assertIn(f"{module.lower()} VARVE_WITH_{module}",
+                          (PORT / "portfile.cmake").read_text())
+        own = json.loads((ROOT / "vcpkg.json").read_text())["features"]
+        self.assertEqual({part: own[part] for part in PARTS}, features)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,15 @@
+# Fetches varve from the git URL in REPOSITORY.
+cmake_minimum_required(VERSION 3.23)
+project(consumer LANGUAGES CXX)
+
+include(FetchContent)
+set(VARVE_WITH_COMPRESS ON)
+FetchContent_Declare(varve GIT_REPOSITORY "${REPOSITORY}" GIT_TAG main GIT_SHALLOW ON)
+FetchContent_MakeAvailable(varve)
+
+if(TARGET varve_cli OR TARGET varve_test_support OR TARGET varve_demo)
+  message(FATAL_ERROR "varve added more than its libraries")
+endif()
+
+add_executable(compressed "${varve_SOURCE_DIR}/examples/compressed.cpp")
+target_link_libraries(compressed PRIVATE varve::compress)
