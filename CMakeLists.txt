@@ -17,6 +17,7 @@ option(VARVE_BUILD_TESTS "Build the tests" ${PROJECT_IS_TOP_LEVEL})
 option(VARVE_BUILD_EXAMPLES "Build the examples" ${PROJECT_IS_TOP_LEVEL})
 option(VARVE_BUILD_BENCH "Build the benchmarks (needs Google Benchmark)" OFF)
 option(VARVE_INSTALL "Generate install rules" ${PROJECT_IS_TOP_LEVEL})
+option(VARVE_PACKAGE "Generate CPack settings for Debian packages and a tarball" OFF)
 option(VARVE_WITH_COMPRESS "Build varve::compress (needs zstd, lz4, Snappy and zlib)" OFF)
 option(VARVE_WITH_RAFT "Build varve::raft (needs libraft)" OFF)
 option(VARVE_WITH_TIER "Build varve::tier (needs libcurl, pugixml, OpenSSL, nlohmann JSON and fmt)" OFF)
@@ -27,12 +28,18 @@ option(VARVE_WITH_TELEMETRY "Build varve::telemetry (needs VARVE_WITH_STREAM, li
 option(VARVE_WITH_KAFKA "Build varve::kafka (needs VARVE_WITH_AUTH and Asio)" OFF)
 option(VARVE_WITH_GRPC "Build varve::grpc (needs VARVE_WITH_AUTH, Asio, gRPC and protobuf)" OFF)
 option(VARVE_WITH_HTTP "Build varve::http (needs VARVE_WITH_AUTH, Asio and Boost.Beast)" OFF)
+option(VARVE_SKIP_UNAVAILABLE "Skip an enabled module whose libraries are missing, instead of failing" OFF)
 option(VARVE_FAST_COMPILE "For development: optimize only the core and Raft" OFF)
 option(VARVE_WERROR "Treat warnings as errors" OFF)
 
 list(PREPEND CMAKE_MODULE_PATH "${PROJECT_SOURCE_DIR}/cmake") # before modules of a host's that are called the same
 include(VarveWarnings)
 include(VarveComponent)
+
+set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME development)
+
+# varve has no C++20 modules, and scanning for them turns off unity builds.
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 
 if(PROJECT_IS_TOP_LEVEL)
   if(NOT CMAKE_BUILD_TYPE AND NOT CMAKE_CONFIGURATION_TYPES)
@@ -52,6 +59,16 @@ if(NOT TARGET xxHash::xxhash)
   find_package(xxHash 0.8 REQUIRED)
 endif()
 
+# At -Og, gcc fails on functions that xxHash 0.8.2 and later force inline.
+string(TOUPPER "CMAKE_CXX_FLAGS_${CMAKE_BUILD_TYPE}" varve_type_flags)
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU"
+   AND "${CMAKE_CXX_FLAGS} ${${varve_type_flags}}" MATCHES "-Og"
+   AND NOT xxHash_VERSION VERSION_EQUAL 0.8.1)
+  add_compile_definitions(XXH_NO_INLINE_HINTS=1)
+  set(varve_checksum_options -O2) # so that it still inlines them where speed matters
+  set_source_files_properties(src/runtime/checksum.cpp PROPERTIES COMPILE_OPTIONS -O2)
+endif()
+
 file(GLOB varve_headers CONFIGURE_DEPENDS include/varve/*.hpp include/varve/detail/*/*.hpp)
 
 varve_add_component(
@@ -60,15 +77,18 @@ varve_add_component(
   DESCRIPTION "An embeddable, durable commit log"
   HEADERS ${varve_headers}
   FIND_DEPENDENCIES "Threads"
-  PKG_CONFIG_LIBS "-pthread")
-target_link_libraries(varve PUBLIC Threads::Threads)
+  PKG_CONFIG_LIBS "-pthread" "-ldl")
+# dladdr and dlopen are in libdl before glibc 2.34.
+target_link_libraries(varve PUBLIC Threads::Threads PRIVATE ${CMAKE_DL_LIBS})
 foreach(folder IN ITEMS runtime storage append read maintenance admin log)
   add_subdirectory(src/${folder})
 endforeach()
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")
   # Called only where the processor has them.
-  set_source_files_properties(src/runtime/checksum_avx2.cpp PROPERTIES COMPILE_OPTIONS "-mavx2")
-  set(varve_avx512_options "-mavx512f")
+  set(varve_avx2_options -mavx2 ${varve_checksum_options})
+  set_source_files_properties(src/runtime/checksum_avx2.cpp PROPERTIES COMPILE_OPTIONS
+                                                               "${varve_avx2_options}")
+  set(varve_avx512_options -mavx512f ${varve_checksum_options})
   if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU") # gcc 12 warns of its own header
     list(APPEND varve_avx512_options "-Wno-maybe-uninitialized" "-Wno-uninitialized")
   endif()
@@ -79,6 +99,13 @@ endif()
 target_include_directories(
   varve SYSTEM PRIVATE $<TARGET_PROPERTY:xxHash::xxhash,INTERFACE_INCLUDE_DIRECTORIES>)
 
+# The optional modules, each after those that it needs.
+set(varve_modules compress net raft tier stream cluster auth telemetry kafka grpc http)
+file(REMOVE "${PROJECT_BINARY_DIR}/skipped-modules.txt")
+if(VARVE_SKIP_UNAVAILABLE)
+  add_subdirectory(cmake/skip_unavailable)
+endif()
+
 # Not an option: the modules that open sockets need it.
 if(VARVE_WITH_RAFT OR VARVE_WITH_KAFKA OR VARVE_WITH_GRPC OR VARVE_WITH_HTTP)
   set(VARVE_WITH_NET ON)
@@ -88,8 +115,6 @@ if(VARVE_BUILD_CLI OR VARVE_WITH_HTTP)
   add_subdirectory(src/json)
 endif()
 
-# The optional modules, each after those that it needs.
-set(varve_modules compress net raft tier stream cluster auth telemetry kafka grpc http)
 foreach(module IN LISTS varve_modules)
   string(TOUPPER "${module}" upper)
   if(VARVE_WITH_${upper})
@@ -124,4 +149,8 @@ if(VARVE_BUILD_BENCH)
 endif()
 if(VARVE_INSTALL)
   varve_install_package()
+  include(VarveInstallFiles)
+endif()
+if(VARVE_PACKAGE)
+  include(VarvePackage)
 endif()

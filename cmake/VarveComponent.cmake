@@ -79,7 +79,7 @@ macro(varve_install_component)
     TARGETS ${target}
     EXPORT varve-${name}
     RUNTIME DESTINATION "${CMAKE_INSTALL_BINDIR}"
-    LIBRARY DESTINATION "${CMAKE_INSTALL_LIBDIR}"
+    LIBRARY DESTINATION "${CMAKE_INSTALL_LIBDIR}" COMPONENT runtime NAMELINK_COMPONENT development
     ARCHIVE DESTINATION "${CMAKE_INSTALL_LIBDIR}"
     FILE_SET HEADERS DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}")
   install(
@@ -161,7 +161,7 @@ function(varve_install_package)
   write_basic_package_version_file(
     "${PROJECT_BINARY_DIR}/varveConfigVersion.cmake"
     VERSION ${PROJECT_VERSION}
-    COMPATIBILITY SameMinorVersion)
+    COMPATIBILITY AnyNewerVersion) # a release adds to the API and removes nothing
   install(FILES "${PROJECT_BINARY_DIR}/varveConfig.cmake"
                 "${PROJECT_BINARY_DIR}/varveConfigVersion.cmake" DESTINATION "${package_dir}")
 endfunction()

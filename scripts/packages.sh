@@ -2,15 +2,19 @@
 # What varve needs from Debian, conda-forge and npm, and the functions that install it.
 # ./dev and the integration suites source this file.
 
+# Debian 12's default Boost is too old for varve::http. Later releases have no package of this name.
+boost_package=libboost-dev
+if grep -qsx VERSION_CODENAME=bookworm /etc/os-release; then boost_package=libboost1.81-dev; fi
+
 build_packages=(g++ cmake ninja-build ccache pkg-config libfmt-dev libxxhash-dev libcli11-dev
   nlohmann-json3-dev libhowardhinnant-date-dev libutfcpp-dev)
 module_packages=(libzstd-dev liblz4-dev libsnappy-dev zlib1g-dev libraft-dev libasio-dev libssl-dev
-  libcurl4-openssl-dev libpugixml-dev libisal-dev libspdlog-dev librdkafka-dev libboost1.81-dev
+  libcurl4-openssl-dev libpugixml-dev libisal-dev libspdlog-dev librdkafka-dev "$boost_package"
   libgrpc++-dev libprotobuf-dev protobuf-compiler protobuf-compiler-grpc)
 test_packages=(btrfs-progs e2fsprogs curl netcat-openbsd python3-jsonschema
   catch2 iproute2 openssl python3 python3-xxhash kcat python3-confluent-kafka
   python3-kafka python3-lz4 python3-snappy python3-zstandard
-  python3-grpcio python3-protobuf)
+  python3-grpcio python3-protobuf groff-base zsh)
 bench_packages=(curl libbenchmark-dev librocksdb-dev libleveldb-dev liblmdb-dev libsqlite3-dev python3
   libnats-dev nats-server)
 lint_packages=(clang clang-tidy flake8 git libbenchmark-dev libnats-dev mypy python3 shellcheck)
@@ -24,13 +28,14 @@ die() {
   exit 1
 }
 
+is_installed() { [[ $(dpkg-query -W -f '${db:Status-Status}' "$1" 2>/dev/null) == installed ]]; }
+
 # need PACKAGE..: installs those that are missing.
 need() {
   command -v dpkg-query >/dev/null || return 0 # not a Debian: CMake will name what is missing
   local missing=() package
   for package in "$@"; do
-    [[ $(dpkg-query -W -f '${db:Status-Status}' "$package" 2>/dev/null) == installed ]] ||
-      missing+=("$package")
+    is_installed "$package" || missing+=("$package")
   done
   ((${#missing[@]})) || return 0
 
@@ -51,6 +56,23 @@ need() {
   "${apt[@]}" install --no-install-recommends "${missing[@]}" ||
     { "${apt[@]}" update && "${apt[@]}" install --no-install-recommends "${missing[@]}"; } ||
     die "apt-get could not install: ${missing[*]}"
+}
+
+# want PACKAGE..: installs those that are missing and that this system offers, and names the others.
+want() {
+  command -v dpkg-query >/dev/null || return 0
+  local offered=() package
+  for package in "$@"; do
+    if is_installed "$package"; then
+      continue
+    elif LC_ALL=C apt-cache policy "$package" | grep 'Candidate: [0-9]' >/dev/null ||
+      [[ -z $(apt-get indextargets) ]]; then
+      offered+=("$package")
+    else
+      say "this system offers no package $package; continuing without it"
+    fi
+  done
+  (need "${offered[@]}") || say "continuing without ${offered[*]}"
 }
 
 # need_unpacked PACKAGE: adds the programs of a Debian package to PATH without installing it, because

@@ -48,7 +48,7 @@ varve_consumer_test(
   SETTINGS -DCOMPONENTS=nonesuch
   REFUSED "without its component 'nonesuch'")
 varve_consumer_test(
-  "another minor version is refused" INSTALLED
+  "a version above the installed one is refused" INSTALLED
   SOURCE "${CMAKE_CURRENT_SOURCE_DIR}/find_package"
   SETTINGS "-DWANTED_VERSION=${PROJECT_VERSION_MAJOR}.99"
   REFUSED "requested version \"${PROJECT_VERSION_MAJOR}.99\"")
@@ -77,11 +77,35 @@ if(TARGET varve_raft)
                          ENVIRONMENT "PKG_CONFIG_PATH=${CMAKE_CURRENT_SOURCE_DIR}/other_packages")
   endif()
 endif()
+set(modules "")
+foreach(module IN LISTS varve_modules)
+  if(TARGET varve::${module})
+    list(APPEND modules ${module})
+  endif()
+endforeach()
+list(JOIN modules "," modules)
+varve_consumer_test("every module brings its dependencies" INSTALLED LONG RUN hello
+                    SOURCE "${CMAKE_CURRENT_SOURCE_DIR}/modules" SETTINGS "-DMODULES=${modules}")
 varve_consumer_test("the examples alone" INSTALLED LONG SOURCE "${PROJECT_SOURCE_DIR}/examples" RUN hello)
 varve_consumer_test("a host's own dependencies are taken" SOURCE "${CMAKE_CURRENT_SOURCE_DIR}/own_targets")
 # Each file by itself, as hosts build it, which nothing else does here; once is enough.
 varve_consumer_test("add_subdirectory" LONG SOURCE "${CMAKE_CURRENT_SOURCE_DIR}/add_subdirectory" RUN hello
                     SETTINGS "-DCMAKE_UNITY_BUILD=${BUILD_SHARED_LIBS}")
+
+function(varve_script_test name script)
+  add_test(NAME "consumer: ${name}"
+           COMMAND ${CMAKE_COMMAND} -D "source=${PROJECT_SOURCE_DIR}"
+                   -D "binary=${CMAKE_CURRENT_BINARY_DIR}/${script}" -D "generator=${CMAKE_GENERATOR}"
+                   -D "compiler=${CMAKE_CXX_COMPILER}" -P "${CMAKE_CURRENT_SOURCE_DIR}/${script}.cmake")
+  set_tests_properties("consumer: ${name}" PROPERTIES LABELS consumer)
+endfunction()
+varve_script_test("a later version satisfies a request for 0.1" later_version)
+if(TARGET varve_auth)
+  varve_script_test("a module without its library is skipped on request" skipped_modules)
+endif()
+add_test(NAME "consumer: Conan and vcpkg offer every module"
+         COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/check_recipes.py")
+set_tests_properties("consumer: Conan and vcpkg offer every module" PROPERTIES LABELS consumer)
 
 find_program(VARVE_PKG_CONFIG NAMES pkg-config pkgconf)
 mark_as_advanced(VARVE_PKG_CONFIG)

@@ -1,5 +1,6 @@
 // What a process that was forked beside an open log can do, and what it cannot.
 #include <fcntl.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <chrono>
@@ -19,7 +20,7 @@ using namespace std::chrono_literals;
 
 bool others_sleep() {
   for (const auto& task : std::filesystem::directory_iterator("/proc/self/task")) {
-    if (task.path().filename() == std::to_string(::gettid())) continue;
+    if (task.path().filename() == std::to_string(::syscall(SYS_gettid))) continue;
     std::string stat;
     std::getline(std::ifstream(task.path() / "stat"), stat);
     if (stat.substr(stat.rfind(')') + 1, 3) != " S ") return false;

@@ -151,6 +151,15 @@ TEST_CASE("metrics: as Prometheus reads them", "[metrics]") {
   }
 }
 
+TEST_CASE("metrics: the duration of compaction is also exported in seconds", "[metrics]") {
+  std::vector<LogMetrics> logs{{"a\xff", {}}};
+  logs[0].metrics.compaction_milliseconds = 1250;
+  const std::string text = prometheus_text(logs);
+  CHECK(text.find(R"(varve_compaction_duration_seconds{log="a\\xff"} 1.25)") != std::string::npos);
+  CHECK(text.find(R"(varve_compaction_milliseconds{log="a\\xff"} 1250)") != std::string::npos);
+  CHECK(prometheus_text(logs, MetricKinds::gauges).find("duration") == std::string::npos);
+}
+
 TEST_CASE("metrics: how replicas fare, as Prometheus reads it", "[metrics][replica]") {
   using std::chrono::milliseconds;
   std::vector<LogReplication> logs{{"led", {}}, {"followed", {}}};
