@@ -39,7 +39,9 @@ set(sources
     transaction/transaction_coordinator.cpp
     transaction/transaction_record.cpp
     coordinator/coordinator.cpp
+    basic_service.cpp
     batch_check.cpp
+    topic_rules.cpp
     catalog.cpp
     local_service.cpp
     client/broker.cpp

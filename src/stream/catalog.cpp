@@ -58,31 +58,6 @@ std::optional<TopicMetadata> decode_topic(std::string_view value) {
   return topic;
 }
 
-Status check_topic_name(std::string_view name) {
-  constexpr std::size_t size_max = 249;
-  const bool legal = std::all_of(name.begin(), name.end(), [](char c) {
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '.' ||
-           c == '_' || c == '-';
-  });
-  if (!legal || name.empty() || name.size() > size_max) {
-    return {Errc::invalid_topic,
-            "a topic name must have 1 to 249 ASCII letters, digits, '.', '_' and '-'"};
-  }
-  if (name == "." || name == "..") return {Errc::invalid_topic, "'.' and '..' are not topic names"};
-  return {};
-}
-
-Status unknown_topic(std::string_view name) {
-  if (!check_topic_name(name).ok()) return {Errc::unknown_topic_or_partition, "no such topic"};
-  return {Errc::unknown_topic_or_partition, fmt::format("topic '{}' does not exist", name)};
-}
-
-Status unknown_partition(const TopicPartition& id) {
-  if (!check_topic_name(id.topic).ok()) return unknown_topic(id.topic);
-  return {Errc::unknown_topic_or_partition,
-          fmt::format("partition {} of topic '{}' does not exist", id.partition, id.topic)};
-}
-
 Catalog::Catalog(Context& context, Table& metadata, const PartitionPorts& ports,
                  std::function<void(const Uuid&)> on_deleted)
     : context_(context),
@@ -179,20 +154,6 @@ void Catalog::count(BrokerCounters& counters) const {
   counters.partitions = partition_count_;
 }
 
-Status Catalog::check_count(std::int32_t total, std::size_t existing) const {
-  if (total <= 0 || static_cast<std::size_t>(total) <= existing) {
-    return {Errc::invalid_partitions,
-            fmt::format("the number of partitions must be above {}, not {}", existing, total)};
-  }
-  if (partition_count_ - existing + static_cast<std::size_t>(total) >
-      context_.options.partitions_max) {
-    return {Errc::policy_violation,
-            fmt::format("the broker is limited to {} partitions and has {}; raise partitions_max",
-                        context_.options.partitions_max, partition_count_)};
-  }
-  return {};
-}
-
 // Deleting a topic and lowering its retention are the remedies for a full disk.
 Status Catalog::write_urgently(const Table::Changes& changes) {
   Status status = metadata_.write_now(changes);
@@ -203,15 +164,10 @@ Status Catalog::write_urgently(const Table::Changes& changes) {
 
 Result<TopicPtr> Catalog::update(TopicMetadata topic, bool validate_only) {
   if (context_.closed) return closed_status().error();
-  VARVE_TRY_ASSIGN(const TopicSettings settings, resolve_settings(topic.config, context_.options));
   const TopicPtr old = this->topic(topic.name);
-  if (old && is_tiered(old->config) && !settings.tiered) {
-    return Error(
-        Errc::invalid_config,
-        "remote.storage.enable must stay true, because the topic's history is in the store");
-  }
-  // Stored with the topic, so that a change of the broker's defaults cannot hide its history.
-  if (settings.tiered) topic.config["remote.storage.enable"] = "true";
+  VARVE_TRY_ASSIGN(
+      const TopicSettings settings,
+      accept_config(topic.config, old ? old->config : TopicConfig(), context_.options));
   auto next = std::make_shared<const TopicMetadata>(std::move(topic));
   if (validate_only) return next;
   const Table::Changes changes{{topic_key(*next), encode_topic(*next)}};
@@ -239,10 +195,10 @@ void Catalog::create(CreateTopicRequest request, Done<TopicResult> done) {
   if (request.partitions == -1)
     request.partitions = static_cast<std::int32_t>(context_.options.default_partitions);
   strand_.post([this, request = std::move(request), done = std::move(done)] {
-    if (topic(request.name))
-      return done(
-          {{Errc::topic_already_exists, fmt::format("topic '{}' already exists", request.name)}});
-    if (Status status = check_count(request.partitions, 0); !status.ok())
+    if (topic(request.name)) return done({topic_exists(request.name)});
+    if (Status status =
+            check_partition_count(request.partitions, 0, partition_count_, context_.options);
+        !status.ok())
       return done({std::move(status)});
     TopicMetadata next{request.name, request.validate_only ? Uuid() : context_.random_uuid(),
                        std::vector<PartitionMetadata>(static_cast<std::size_t>(request.partitions)),
@@ -262,7 +218,9 @@ void Catalog::add_partitions(std::string name, std::int32_t total, bool validate
   strand_.post([this, name = std::move(name), total, validate_only, done = std::move(done)] {
     const TopicPtr old = topic(name);
     if (!old) return done(unknown_topic(name));
-    if (Status status = check_count(total, old->partitions.size()); !status.ok())
+    if (Status status = check_partition_count(total, old->partitions.size(), partition_count_,
+                                              context_.options);
+        !status.ok())
       return done(std::move(status));
     TopicMetadata next = *old;
     next.partitions.resize(static_cast<std::size_t>(total));

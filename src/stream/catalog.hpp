@@ -12,6 +12,7 @@
 
 #include "stream/base/table.hpp"
 #include "stream/partition/partition.hpp"
+#include "stream/topic_rules.hpp"
 
 namespace varve::inline v0::stream {
 
@@ -51,7 +52,6 @@ class Catalog {
   };
 
   // On the strand, or in load().
-  Status check_count(std::int32_t total, std::size_t existing) const;
   Status write_urgently(const Table::Changes& changes);
   Result<TopicPtr> update(TopicMetadata topic, bool validate_only);
   void install(const TopicPtr& topic, const TopicSettings& settings);
@@ -75,9 +75,6 @@ class Catalog {
 inline constexpr std::string_view topic_prefix = "topic/";
 std::string topic_key(const TopicMetadata& topic);
 std::string encode_topic(const TopicMetadata& topic);
-std::optional<TopicMetadata> decode_topic(std::string_view value);
-
-Status unknown_topic(std::string_view name);
-Status unknown_partition(const TopicPartition& id);
+VARVE_EXPORT std::optional<TopicMetadata> decode_topic(std::string_view value);
 
 }  // namespace varve::inline v0::stream

@@ -1,79 +1,25 @@
 #include "stream/local_service.hpp"
 
-#include <algorithm>
-#include <limits>
 #include <utility>
 
 #include "stream/base/missing_folder.hpp"
+#include "stream/basic_service.hpp"
 #include "stream/catalog.hpp"
 #include "stream/format/wire.hpp"
 #include "stream/group/group_coordinator.hpp"
-#include "stream/partition/fetch.hpp"
 #include "stream/transaction/transaction_coordinator.hpp"
-#include "varve/detail/base/clock.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {
 namespace {
 
 constexpr const char* cluster_key = "cluster";
-constexpr std::size_t values_bytes_max = 256u << 10;
-
-std::string value_key(std::string_view space, std::string_view key) {
-  return "value/" + std::string(space) + "/" + std::string(key);
-}
-
-class SystemEnvironment final : public Environment {
- public:
-  Timestamp now() noexcept override {
-    return Timestamp(Millis(detail::now_ms(nullptr, detail::Precision::exact)));
-  }
-  std::uint64_t random() noexcept override { return detail::random_bits(nullptr); }
-};
-
-Result<void> check_broker_options(const BrokerOptions& options) {
-  const auto bad = [](const std::string& what) {
-    return Error(varve::Errc::invalid_argument, "BrokerOptions::" + what);
-  };
-  constexpr std::uint32_t count_max = std::numeric_limits<std::int32_t>::max();
-  if (options.threads < 3 || options.threads > 1024) return bad("threads must be 3 to 1024");
-  if (options.default_partitions == 0 ||
-      options.default_partitions > std::min(options.partitions_max, count_max))
-    return bad("default_partitions must be 1 to partitions_max");
-  if (options.uncompressed_batch_bytes_max > records_bytes_limit)
-    return bad("uncompressed_batch_bytes_max must be at most 256 MiB");
-  if (options.expiration_interval <= Millis(0)) return bad("expiration_interval must be positive");
-  const std::pair<const char*, Millis> times[] = {
-      {"flush_delay", options.flush_delay},
-      {"expiration_interval", options.expiration_interval},
-      {"groups.initial_rebalance_delay", options.groups.initial_rebalance_delay},
-      {"groups.session_timeout_min", options.groups.session_timeout_min},
-      {"groups.session_timeout_max", options.groups.session_timeout_max},
-      {"groups.offset_retention", options.groups.offset_retention},
-      {"transactions.timeout_max", options.transactions.timeout_max},
-      {"transactions.id_expiration", options.transactions.id_expiration},
-      {"transactions.producer_expiration", options.transactions.producer_expiration}};
-  for (const auto& [name, time] : times) {
-    if (time < Millis(0) || time > std::chrono::hours(100 * 366 * 24))
-      return bad(std::string(name) + " must be between zero and 100 years");
-  }
-  if (const auto settings = resolve_settings({}, options); !settings)
-    return bad("topic_defaults: " + settings.error().context());
-  return {};
-}
 
 // Connects the catalog and the coordinators, and routes each request to one of them.
-class LocalService final : public Service {
+class LocalService final : public BasicService {
  public:
   LocalService(std::shared_ptr<Volume> volume, BrokerOptions options, OpenPartitionLog open_log)
-      : context_{std::move(options), std::move(volume), {}, {}, {}, {}},
-        partition_ports_{std::move(open_log),
-                         [this](auto producer, const auto& id) {
-                           return transactions_.check_write(producer, id);
-                         },
-                         [this](auto producer, const auto& id) {
-                           return transactions_.owes_marker(producer, id);
-                         }},
+      : BasicService(std::move(volume), std::move(options)),
         catalog_(context_, metadata_, partition_ports_,
                  [this](const Uuid& id) { groups_.drop_topic(id); }),
         groups_(context_, group_table_,
@@ -91,10 +37,24 @@ class LocalService final : public Service {
                        },
                        [this](const auto& group, auto producer, bool commit, auto done) {
                          groups_.complete_transaction(group, producer.id, commit, std::move(done));
-                       }}) {}
+                       }}) {
+    partition_ports_.open_log = std::move(open_log);
+    partition_ports_.check_transaction = [this](auto producer, const auto& id) {
+      return transactions_.check_write(producer, id);
+    };
+    partition_ports_.owes_marker = [this](auto producer, const auto& id) {
+      return transactions_.owes_marker(producer, id);
+    };
+  }
   ~LocalService() override { (void)LocalService::close(); }
 
   Result<void> open() {
+    if (context_.volume->open(node_folder, false)) {
+      return Error(varve::Errc::invalid_argument,
+                   location() +
+                       " belongs to a node of a cluster; start it with its cluster "
+                       "address (--cluster, or cluster::open_broker)");
+    }
     // These are created after the metadata, so the directory is not a new one.
     for (const char* folder : {"_groups", "_transactions", "_producers", "_reserve"})
       if (context_.volume->open(folder, false))
@@ -129,52 +89,20 @@ class LocalService final : public Service {
     return closed_;
   }
 
-  const BrokerOptions& options() const override { return context_.options; }
   std::string cluster_id() const override { return cluster_id_; }
-  std::string location() const override { return context_.volume->describe(); }
 
   BrokerCounters counters() const override {
-    const Counters& now = context_.counters;
-    BrokerCounters all{now.records_in,
-                       now.batches_in,
-                       now.bytes_in,
-                       now.bytes_out,
-                       now.batches_refused,
-                       now.batches_duplicate,
-                       now.fetches,
-                       now.flushes,
-                       now.storage_errors,
-                       now.rebalances,
-                       now.offset_commits,
-                       now.transactions_committed,
-                       now.transactions_aborted};
+    BrokerCounters all = basic_counters();
     catalog_.count(all);
-    all.partitions_offline = now.partitions_offline;
     all.groups = groups_.size();
     all.transactions_open = transactions_.open_count();
-    all.fetches_waiting = now.fetches_waiting;
     return all;
   }
-
-  TierMetrics tier_metrics() const override {
-    return partition_ports_.tiering ? partition_ports_.tiering->metrics() : TierMetrics();
-  }
-
-  bool is_closed() const override { return context_.closed; }
 
   std::vector<TopicPtr> topics() const override { return catalog_.topics(); }
   TopicPtr topic(std::string_view name) const override { return catalog_.topic(name); }
   TopicPtr topic(const Uuid& id) const override { return catalog_.topic(id); }
 
-  void resolve_topic(std::string name, bool create, Done<TopicResult> done) override {
-    if (TopicPtr found = catalog_.topic(name)) return done({{}, std::move(found)});
-    if (Status status = check_topic_name(name); !status.ok()) return done({std::move(status)});
-    if (!create || !context_.options.auto_create_topics) return done({unknown_topic(name)});
-    catalog_.create({name}, [this, name, done = std::move(done)](TopicResult result) {
-      if (result.status.code != Errc::topic_already_exists) return done(std::move(result));
-      resolve_topic(name, false, done);
-    });
-  }
   void create_topic(CreateTopicRequest request, Done<TopicResult> done) override {
     catalog_.create(std::move(request), std::move(done));
   }
@@ -185,61 +113,8 @@ class LocalService final : public Service {
                       Done<Status> done) override {
     catalog_.add_partitions(std::move(name), total, validate_only, std::move(done));
   }
-  std::vector<ConfigEntry> describe_config(const TopicMetadata& topic) const override {
-    return describe_settings(topic.config, context_.options);
-  }
-  std::vector<ConfigEntry> describe_broker_config() const override {
-    return describe_broker_settings(context_.options);
-  }
   void alter_config(AlterConfigRequest request, Done<Status> done) override {
     catalog_.alter(std::move(request), std::move(done));
-  }
-
-  void produce(ProduceRequest request, Done<ProduceResult> done) override {
-    const auto partition = catalog_.partition(request.to);
-    if (partition) return partition->produce(std::move(request), std::move(done));
-    ++context_.counters.batches_refused;
-    done({unknown_partition(request.to)});
-  }
-
-  Cancel fetch(FetchRequest request, Done<FetchResult> done) override {
-    Catalog::Partitions partitions;
-    for (const FetchPartition& one : request.partitions)
-      partitions.push_back(catalog_.partition(one.from));
-    return start_fetch(context_, std::move(request), std::move(partitions), std::move(done));
-  }
-
-  void list_offset(ListOffsetRequest request, Done<OffsetResult> done) override {
-    const auto partition = catalog_.partition(request.of);
-    if (!partition) return done({unknown_partition(request.of)});
-    partition->list_offset(std::move(request), std::move(done));
-  }
-
-  void end_of_epoch(TopicPartition of, std::int32_t epoch, std::int32_t current_epoch,
-                    Done<OffsetResult> done) override {
-    const auto partition = catalog_.partition(of);
-    if (!partition) return done({unknown_partition(of)});
-    partition->end_of_epoch(epoch, current_epoch, std::move(done));
-  }
-
-  void delete_records(TopicPartition of, std::int64_t offset, Done<OffsetResult> done) override {
-    const auto partition = catalog_.partition(of);
-    if (!partition) return done({unknown_partition(of)});
-    partition->delete_records(offset, std::move(done));
-  }
-
-  void describe_partitions(std::vector<TopicPartition> partitions, bool with_producers,
-                           Done<std::vector<PartitionDescription>> done) override {
-    const Gather<PartitionDescription> all(partitions.size(), std::move(done));
-    for (std::size_t i = 0; i < partitions.size(); ++i) {
-      if (const auto partition = catalog_.partition(partitions[i])) {
-        partition->settle([partition, with_producers, slot = all.slot(i)](const Status&) {
-          slot(partition->describe(with_producers));
-        });
-      } else {
-        all.slot(i)({partitions[i], unknown_partition(partitions[i])});
-      }
-    }
   }
 
   void join_group(JoinRequest request, Done<JoinResult> done) override {
@@ -271,21 +146,6 @@ class LocalService final : public Service {
     groups_.remove_offsets(group, partitions, std::move(done));
   }
 
-  void group_lag(std::string group, Done<std::vector<PartitionLag>> done) override {
-    groups_.fetch(
-        {std::move(group)}, [this, done = std::move(done)](const FetchOffsetsResult& fetched) {
-          const Gather<PartitionLag> all(fetched.offsets.size(), done);
-          std::size_t index = 0;
-          for (const CommittedOffset& one : fetched.offsets) {
-            with_view(one.partition, [one, slot = all.slot(index++)](const PartitionView& view) {
-              if (!view.status.ok()) return slot({one.partition, one.offset});
-              const std::int64_t next = std::clamp(one.offset, view.start, view.high_watermark);
-              slot({one.partition, one.offset, view.high_watermark, view.high_watermark - next});
-            });
-          }
-        });
-  }
-
   void init_producer(InitProducerRequest request, Done<InitProducerResult> done) override {
     transactions_.init(request, std::move(done));
   }
@@ -311,24 +171,11 @@ class LocalService final : public Service {
   std::optional<std::string> value(std::string_view space, std::string_view key) const override {
     return metadata_.get(value_key(space, key));
   }
-  std::vector<KeyValue> values(std::string_view space) const override {
-    const std::string prefix = value_key(space, "");
-    std::vector<KeyValue> found = metadata_.scan(prefix);
-    for (KeyValue& one : found) one.key.erase(0, prefix.size());
-    return found;
-  }
   std::uint64_t values_revision() const override { return values_revision_; }
 
   void write_values(std::string space, std::vector<KeyValue> changes, Done<Status> done) override {
-    if (space.empty() || space.find('/') != std::string::npos)
-      return done({Errc::invalid_request, "a space needs a name without '/'"});
-    std::size_t size = 0;
-    for (KeyValue& change : changes) {
-      size += change.key.size() + (change.value ? change.value->size() : 0);
-      change.key = value_key(space, change.key);
-    }
-    if (size > values_bytes_max)
-      return done({Errc::message_too_large, "one write of values is limited to 256 KiB"});
+    if (Status refused = prepare_values(space, changes); !refused.ok())
+      return done(std::move(refused));
     metadata_.write(std::move(changes), [this, done = std::move(done)](Status status) {
       if (status.ok()) ++values_revision_;
       done(std::move(status));
@@ -348,37 +195,30 @@ class LocalService final : public Service {
     return {};
   }
 
-  // Calls `use` on a worker, when all that was appended before is visible.
-  void with_view(const TopicPartition& id, std::function<void(const PartitionView&)> use) {
-    const auto partition = catalog_.partition(id);
-    if (!partition) return use({unknown_partition(id)});
-    partition->with_view(std::move(use));
-  }
-
   void write_marker(const TopicPartition& id, ProducerId producer, bool commit, Done<Status> done) {
     const auto partition = catalog_.partition(id);
     if (!partition) return done({});  // the topic was deleted
     partition->write_marker(producer, commit, 0, std::move(done));
   }
 
-  void schedule_expiration() {
-    context_.executor.at(Clock::now() + context_.options.expiration_interval, [this] {
-      context_.executor.post([this] {
-        schedule_expiration();
-        if (!catalog_.topics().empty()) context_.reserve.keep(*context_.volume);
-        groups_.expire();
-        transactions_.expire();
-        for (const auto& partition : catalog_.partitions()) partition->expire_producers();
-      });
-    });
+  std::shared_ptr<Partition> find_partition(const TopicPartition& id) const override {
+    return catalog_.partition(id);
+  }
+  std::vector<KeyValue> scan_metadata(std::string_view prefix) const override {
+    return metadata_.scan(prefix);
   }
 
-  Context context_;
+  void expire() override {
+    if (!catalog_.topics().empty()) context_.reserve.keep(*context_.volume);
+    groups_.expire();
+    transactions_.expire();
+    for (const auto& partition : catalog_.partitions()) partition->expire_producers();
+  }
+
   Table metadata_{context_, "_metadata"};
   Table group_table_{context_, "_groups", &metadata_};
   Table transaction_table_{context_, "_transactions", &metadata_};
   ProducerIds producer_ids_{metadata_};
-  PartitionPorts partition_ports_;
   Catalog catalog_;
   GroupCoordinator groups_;
   TransactionCoordinator transactions_;
@@ -394,8 +234,7 @@ Result<std::shared_ptr<Service>> open_local_service(std::shared_ptr<Volume> volu
                                                     BrokerOptions options,
                                                     OpenPartitionLog open_log) {
   if (!volume) return Error(varve::Errc::invalid_argument, "the broker's volume is null");
-  VARVE_TRY(check_broker_options(options));
-  if (!options.environment) options.environment = std::make_shared<SystemEnvironment>();
+  VARVE_TRY_ASSIGN(options, prepare_options(std::move(options)));
   auto service =
       std::make_shared<LocalService>(std::move(volume), std::move(options), std::move(open_log));
   VARVE_TRY(service->open());
