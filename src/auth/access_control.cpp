@@ -24,6 +24,14 @@ Result<void> store(stream::Service& service, std::vector<stream::KeyValue> chang
   return stream::wait_for<stream::Status>(start).result();
 }
 
+Result<void> load_all(const stream::Service& service, UserSet& users, AclSet& acls) {
+  if (const auto view = service.cluster(); view && !view->ready)
+    return Error(stream::Errc::broker_not_available, "this node has not joined its cluster yet");
+  for (const stream::KeyValue& entry : service.values(stored::space))
+    VARVE_TRY(stored::load(entry.key, entry.value.value_or(""), users, acls));
+  return {};
+}
+
 Error not_found(std::string context) {
   return {std::make_error_code(std::errc::no_such_file_or_directory), std::move(context)};
 }
@@ -52,19 +60,57 @@ Result<std::shared_ptr<AccessControl>> AccessControl::open(stream::Broker& broke
     impl->super_users.insert(std::move(name));
   }
   impl->users.decoy_key = random_bytes(32);  // stored with the first user
-  for (const stream::KeyValue& entry : impl->service->values(stored::space))
-    VARVE_TRY(stored::load(entry.key, entry.value.value_or(""), impl->users, impl->acls));
+  impl->replicated = impl->service->cluster() != nullptr;
+  if (!impl->replicated) VARVE_TRY(load_all(*impl->service, impl->users, impl->acls));
   return std::shared_ptr<AccessControl>(new AccessControl(std::move(impl)));
 }
 
 AccessControl::AccessControl(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 AccessControl::~AccessControl() = default;
 
+void AccessControl::Impl::refresh() {
+  if (!replicated || revision == service->values_revision()) return;
+  const std::lock_guard reloading(reload_mutex);
+  const std::uint64_t loading = service->values_revision();
+  if (revision == loading) return;
+  UserSet next_users{{}, users.decoy_key};
+  AclSet next_acls;
+  const auto loaded = load_all(*service, next_users, next_acls);
+  if (!loaded) {
+    next_users.users.clear();
+    next_acls = {};
+  }
+  {
+    const std::unique_lock lock(mutex);
+    std::swap(users, next_users);
+    std::swap(acls, next_acls);
+    unavailable = loaded ? std::nullopt : std::optional(loaded.error());
+  }
+  for (const auto& [name, old] : next_users.users) {
+    const auto now = users.users.find(name);
+    if (now == users.users.end() || now->second != old) passwords.invalidate(name);
+  }
+  revision = loading;
+}
+
+Result<void> AccessControl::Impl::check_current() {
+  refresh();
+  const std::shared_lock lock(mutex);
+  return unavailable ? Result<void>(*unavailable) : Result<void>();
+}
+
+void AccessControl::Impl::publish(const std::function<void()>& change) {
+  if (replicated) return refresh();
+  const std::unique_lock lock(mutex);
+  change();
+}
+
 // ---- users -------------------------------------------------------------------------------------
 
 Result<void> AccessControl::Impl::store_user(std::string_view user,
                                              std::vector<Credential> credentials) {
   const std::string name(user);
+  std::shared_lock lock(mutex);
   if (users.users.size() >= users_max && !users.users.contains(name))
     return Error(Errc::invalid_argument, "there are already 100,000 users; delete some first");
   std::vector<stream::KeyValue> changes{{stored::user_key(name), std::nullopt}};
@@ -72,15 +118,15 @@ Result<void> AccessControl::Impl::store_user(std::string_view user,
   if (users.users.empty())
     changes.push_back(
         {std::string(stored::decoy_key_name), stored::decoy_key_value(users.decoy_key)});
+  lock.unlock();
   VARVE_TRY(store(*service, std::move(changes)));
-  {
-    const std::unique_lock lock(mutex);
+  publish([&] {
     if (credentials.empty()) {
       users.users.erase(name);
     } else {
       users.users[name] = std::move(credentials);
     }
-  }
+  });
   passwords.invalidate(name);
   return {};
 }
@@ -96,9 +142,12 @@ Result<void> AccessControl::alter_user(std::string_view user, std::span<const Cr
   VARVE_TRY(validate_user_name(user));
   for (const Credential& credential : set) VARVE_TRY(validate(credential));
   const std::lock_guard changing(impl_->change_mutex);
+  VARVE_TRY(impl_->check_current());
   std::map<Mechanism, Credential> next;
+  std::shared_lock lock(impl_->mutex);
   if (const auto found = impl_->users.users.find(user); found != impl_->users.users.end())
     for (const Credential& credential : found->second) next[credential.mechanism] = credential;
+  lock.unlock();
   for (const Mechanism mechanism : remove)
     if (next.erase(mechanism) == 0)
       return not_found("the user '" + std::string(user) + "' has no " +
@@ -112,12 +161,14 @@ Result<void> AccessControl::alter_user(std::string_view user, std::span<const Cr
 
 Result<void> AccessControl::remove_user(std::string_view user) {
   const std::lock_guard changing(impl_->change_mutex);
-  if (!impl_->users.users.contains(user))
+  VARVE_TRY(impl_->check_current());
+  if (const std::shared_lock lock(impl_->mutex); !impl_->users.users.contains(user))
     return not_found("there is no user '" + std::string(user) + "'");
   return impl_->store_user(user, {});
 }
 
 std::vector<UserInfo> AccessControl::users() const {
+  impl_->refresh();
   const std::shared_lock lock(impl_->mutex);
   std::vector<UserInfo> all;
   for (const auto& [name, credentials] : impl_->users.users) {
@@ -130,6 +181,7 @@ std::vector<UserInfo> AccessControl::users() const {
 
 void AccessControl::check_password(std::string_view user, std::string_view password,
                                    std::string_view host, std::function<void(PasswordCheck)> done) {
+  impl_->refresh();
   impl_->passwords.check(user, password, host, std::move(done));
 }
 
@@ -138,22 +190,27 @@ void AccessControl::check_password(std::string_view user, std::string_view passw
 Result<void> AccessControl::add_acls(std::span<const Acl> acls) {
   for (const Acl& acl : acls) VARVE_TRY(validate(acl));
   const std::lock_guard changing(impl_->change_mutex);
+  VARVE_TRY(impl_->check_current());
   std::vector<stream::KeyValue> changes;
+  std::shared_lock lock(impl_->mutex);
   for (const Acl& acl : acls)
     if (!impl_->acls.contains(acl)) changes.push_back({stored::acl_key(acl), stored::acl_value()});
   if (changes.empty()) return {};
   if (impl_->acls.size() + changes.size() > acls_max)
     return Error(Errc::invalid_argument, "there would be more than 100,000 ACLs; use prefixes");
+  lock.unlock();
   VARVE_TRY(store(*impl_->service, std::move(changes)));
-  const std::unique_lock lock(impl_->mutex);
-  for (const Acl& acl : acls) impl_->acls.insert(acl);
+  impl_->publish([&] {
+    for (const Acl& acl : acls) impl_->acls.insert(acl);
+  });
   return {};
 }
 
 Result<std::vector<Acl>> AccessControl::remove_acls(const AclFilter& filter) {
   VARVE_TRY(validate(filter));
   const std::lock_guard changing(impl_->change_mutex);
-  std::vector<Acl> found = impl_->acls.select(filter);
+  VARVE_TRY(impl_->check_current());
+  std::vector<Acl> found = acls(filter);
   // A large removal takes several writes. Denies go last, so that an interruption grants nothing.
   std::stable_partition(found.begin(), found.end(),
                         [](const Acl& acl) { return acl.permission == Permission::allow; });
@@ -164,13 +221,15 @@ Result<std::vector<Acl>> AccessControl::remove_acls(const AclFilter& filter) {
       bytes += changes.back().key.size() + 32;
     }
     VARVE_TRY(store(*impl_->service, std::move(changes)));
-    const std::unique_lock lock(impl_->mutex);
-    for (std::size_t i = first; i < last; ++i) impl_->acls.erase(found[i]);
+    impl_->publish([&] {
+      for (std::size_t i = first; i < last; ++i) impl_->acls.erase(found[i]);
+    });
   }
   return found;
 }
 
 std::vector<Acl> AccessControl::acls(const AclFilter& filter) const {
+  impl_->refresh();
   const std::shared_lock lock(impl_->mutex);
   return impl_->acls.select(filter);
 }
@@ -180,6 +239,7 @@ bool AccessControl::enforces_acls() const noexcept { return impl_->enforce_acls;
 bool AccessControl::allows(const Principal& principal, Operation operation, ResourceType type,
                            std::string_view name) const {
   if (impl_->is_exempt(principal)) return true;
+  impl_->refresh();
   const std::shared_lock lock(impl_->mutex);
   return impl_->acls.allows(principal, operation, type, name);
 }
@@ -187,6 +247,7 @@ bool AccessControl::allows(const Principal& principal, Operation operation, Reso
 bool AccessControl::allows_any(const Principal& principal, Operation operation,
                                ResourceType type) const {
   if (impl_->is_exempt(principal)) return true;
+  impl_->refresh();
   const std::shared_lock lock(impl_->mutex);
   return impl_->acls.allows_any(principal, operation, type);
 }

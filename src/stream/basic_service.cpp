@@ -22,7 +22,7 @@ class SystemEnvironment final : public Environment {
   std::uint64_t random() noexcept override { return detail::random_bits(nullptr); }
 };
 
-Result<void> check_broker_options(const BrokerOptions& options) {
+Result<void> check_broker_options(const BrokerOptions& options, std::uint32_t replicas) {
   const auto bad = [](const std::string& what) {
     return Error(varve::Errc::invalid_argument, "BrokerOptions::" + what);
   };
@@ -48,15 +48,15 @@ Result<void> check_broker_options(const BrokerOptions& options) {
     if (time < Millis(0) || time > std::chrono::hours(100 * 366 * 24))
       return bad(std::string(name) + " must be between zero and 100 years");
   }
-  if (const auto settings = resolve_settings({}, options); !settings)
+  if (const auto settings = resolve_settings({}, options, replicas); !settings)
     return bad("topic_defaults: " + settings.error().context());
   return {};
 }
 
 }  // namespace
 
-Result<BrokerOptions> prepare_options(BrokerOptions options) {
-  VARVE_TRY(check_broker_options(options));
+Result<BrokerOptions> prepare_options(BrokerOptions options, std::uint32_t replicas) {
+  VARVE_TRY(check_broker_options(options, replicas));
   if (!options.environment) options.environment = std::make_shared<SystemEnvironment>();
   return options;
 }

@@ -15,8 +15,10 @@ namespace varve::inline v0::stream {
 // Only the directory of a cluster's node has this folder.
 inline constexpr const char* node_folder = "_node";
 
-// Validates `options` and supplies the system's Environment if they have none.
-VARVE_EXPORT Result<BrokerOptions> prepare_options(BrokerOptions options);
+// Validates `options` and supplies the system's Environment if they have none. The topic defaults
+// must suit a topic with `replicas` replicas.
+VARVE_EXPORT Result<BrokerOptions> prepare_options(BrokerOptions options,
+                                                   std::uint32_t replicas = 1);
 
 // The key of a value in the metadata table.
 VARVE_EXPORT std::string value_key(std::string_view space, std::string_view key);

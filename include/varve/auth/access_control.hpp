@@ -46,6 +46,9 @@ enum class PasswordCheck : std::uint8_t {
 
 // Thread-safe. Queries use memory only, so a socket thread may call them. Changes block until they
 // are on disk and then apply to all connections; a change that fails has no effect.
+//
+// In a cluster, a change reaches the other nodes a moment later, and one that times out may still
+// take effect. A node knows no user and no ACL until it is ready.
 class VARVE_EXPORT AccessControl {
  public:
   // Loads the users and ACLs from the broker's metadata. Open one per broker. After the broker is
