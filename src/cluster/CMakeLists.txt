@@ -8,7 +8,33 @@ if(NOT TARGET fmt::fmt)
 endif()
 
 set(sources
+    admin/admin.cpp
+    admin/recover.cpp
+    broker.cpp
+    controller/controller.cpp
     controller/placement.cpp
+    controller/planner.cpp
+    controller/planner_moves.cpp
+    controller/planner_topics.cpp
+    direct_service.cpp
+    metadata/metadata.cpp
+    node/admission.cpp
+    node/agent.cpp
+    node/agent_messages.cpp
+    node/commands.cpp
+    node/descriptions.cpp
+    node/disk_watch.cpp
+    node/gossip.cpp
+    node/local_state.cpp
+    node/metadata_replica.cpp
+    node/next_step.cpp
+    node/recovery.cpp
+    node/replicas.cpp
+    node/startup.cpp
+    node/steward.cpp
+    node/transport.cpp
+    node/views.cpp
+    protocol/messages.cpp
     routing/append_lanes.cpp
     routing/calls.cpp
     routing/peers.cpp

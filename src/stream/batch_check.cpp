@@ -1,16 +1,17 @@
 #include "stream/batch_check.hpp"
 
 #include "stream/partition/topic_settings.hpp"
+#include "stream/topic_rules.hpp"
 
 namespace varve::inline v0::stream {
 
 std::size_t batch_bytes_max(const Service& service, const TopicMetadata& topic) {
-  const auto settings = resolve_settings(topic.config, service.options());
+  const auto settings = resolve_settings(topic.config, service.options(), any_replicas);
   return settings ? settings->rules.bytes_max : BatchRules().bytes_max;
 }
 
 ProduceResult check_batch(const Service& service, const TopicMetadata& topic, Bytes batch) {
-  const auto settings = resolve_settings(topic.config, service.options());
+  const auto settings = resolve_settings(topic.config, service.options(), any_replicas);
   if (!settings) return {to_status(settings.error())};
   ProduceResult result;
   const auto now = service.options().environment->now().time_since_epoch().count();

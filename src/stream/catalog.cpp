@@ -13,7 +13,6 @@
 namespace varve::inline v0::stream {
 namespace {
 
-constexpr std::string_view deleted_prefix = "deleted/";  // until the topic's files are gone
 constexpr std::size_t concurrent_opens = 2;
 
 std::string deleted_key(const TopicMetadata& topic) {

@@ -73,6 +73,7 @@ class Catalog {
 
 // A topic as the metadata table and the tier store hold it.
 inline constexpr std::string_view topic_prefix = "topic/";
+inline constexpr std::string_view deleted_prefix = "deleted/";  // until the topic's files are gone
 std::string topic_key(const TopicMetadata& topic);
 std::string encode_topic(const TopicMetadata& topic);
 VARVE_EXPORT std::optional<TopicMetadata> decode_topic(std::string_view value);

@@ -3,12 +3,16 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <limits>
 #include <string_view>
 
 #include "stream/api/topics.hpp"
 #include "stream/partition/topic_settings.hpp"
 
 namespace varve::inline v0::stream {
+
+// For resolve_settings(), where the quorums do not matter.
+inline constexpr std::uint32_t any_replicas = std::numeric_limits<std::int32_t>::max();
 
 VARVE_EXPORT Status unknown_topic(std::string_view name);
 VARVE_EXPORT Status unknown_partition(const TopicPartition& id);

@@ -76,6 +76,7 @@ class Decoder {
 
   bool ok() const { return in_.ok(); }
   bool done() const { return in_.done(); }
+  void fail() { in_.fail(); }
 
  private:
   static bool is_valid(stream::Errc) { return true; }

@@ -5,6 +5,7 @@
 #include "stream/client/consumer_impl.hpp"
 #include "stream/client/producer_impl.hpp"
 #include "stream/partition/topic_settings.hpp"
+#include "stream/topic_rules.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {
@@ -66,7 +67,8 @@ Result<std::pair<Producer::Impl::Topic*, std::int32_t>> Producer::Impl::route(
   }
   Topic& topic = topics_[metadata->name];
   if (topic.metadata != metadata) {
-    VARVE_TRY_ASSIGN(const auto settings, resolve_settings(metadata->config, service_->options()));
+    VARVE_TRY_ASSIGN(const auto settings,
+                     resolve_settings(metadata->config, service_->options(), any_replicas));
     // Compression may also make a batch larger.
     const std::size_t fits =
         std::min(settings.rules.bytes_max, settings.rules.uncompressed_bytes_max) / 4 * 3;

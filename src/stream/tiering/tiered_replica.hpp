@@ -4,6 +4,7 @@
 #include <atomic>
 #include <cstdint>
 
+#include "stream/partition/partition_reader.hpp"
 #include "stream/tiering/tiered_partition.hpp"
 
 namespace varve::inline v0::stream {

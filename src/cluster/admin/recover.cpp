@@ -1,0 +1,43 @@
+// Forced recovery of the metadata, on a node that is stopped.
+#include "cluster/admin/stopped_directory.hpp"
+#include "cluster/node/local_state.hpp"
+#include "varve/cluster/broker.hpp"
+#include "varve/raft/node.hpp"
+
+namespace varve::inline v0::cluster {
+namespace {
+
+Result<Identity> open_member(const stream::Context& context, LocalState& local) {
+  Identity identity;
+  if (context.volume->open(stream::node_folder, false)) {
+    VARVE_TRY(local.open());
+    VARVE_TRY_ASSIGN(identity, local.identity());
+  }
+  if (identity.is_member() && !identity.removed && !identity.importing) return identity;
+  return Error(varve::Errc::invalid_argument,
+               context.volume->describe() + " does not belong to a member of a cluster");
+}
+
+}  // namespace
+
+Result<MetadataPosition> metadata_position(const std::filesystem::path& directory) {
+  VARVE_TRY_ASSIGN(const auto context, stopped_context(directory));
+  LocalState local(*context);
+  VARVE_TRY_ASSIGN(const Identity identity, open_member(*context, local));
+  VARVE_TRY_ASSIGN(const auto last, raft::last_entry(directory / metadata_folder));
+  return MetadataPosition{identity.generation, last.epoch.value, last.index};
+}
+
+// The other nodes replace their copies when they hear of the new generation, so it is stored last.
+Result<void> recover(const std::filesystem::path& directory) {
+  VARVE_TRY_ASSIGN(const auto context, stopped_context(directory));
+  LocalState local(*context);
+  VARVE_TRY_ASSIGN(Identity identity, open_member(*context, local));
+  VARVE_TRY(raft::recover_alone(directory / metadata_folder));
+  ++identity.generation;
+  identity.founding = false;
+  VARVE_TRY(local.store(identity));
+  return local.close();
+}
+
+}  // namespace varve::inline v0::cluster

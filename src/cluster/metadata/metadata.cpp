@@ -1,0 +1,178 @@
+#include "cluster/metadata/metadata.hpp"
+
+#include <charconv>
+#include <utility>
+
+#include <fmt/core.h>
+
+#include "cluster/metadata/record_format.hpp"
+#include "stream/basic_service.hpp"
+#include "varve/cluster/admin.hpp"
+
+namespace varve::inline v0::cluster {
+namespace {
+
+constexpr std::string_view cluster_key = "cluster";
+constexpr std::string_view node_prefix = "node/";
+constexpr std::string_view topic_prefix = "topic/";
+constexpr std::string_view group_prefix = "group/";
+
+std::string key_of(const NodeRecord& node) { return fmt::format("{}{}", node_prefix, node.id); }
+std::string key_of(const TopicRecord& topic) { return std::string(topic_prefix) + topic.name; }
+std::string key_of(const GroupId& group) { return std::string(group_prefix) + to_text(group); }
+
+bool apply_node(const KeyValue& change, std::map<NodeId, NodeRecord>& nodes) {
+  NodeId id = -1;
+  const char* const end = change.key.data() + change.key.size();
+  if (std::from_chars(change.key.data() + node_prefix.size(), end, id).ptr != end) return false;
+  nodes.erase(id);
+  return !change.value || decode_record(*change.value, nodes[id]);
+}
+
+template <class Map, class Key>
+auto* find_shared(const Map& map, const Key& key) {
+  const auto found = map.find(key);
+  return found == map.end() ? nullptr : found->second.get();
+}
+
+}  // namespace
+
+std::string to_text(const GroupId& group) {
+  return fmt::format("{}/{}", stream::to_text(group.topic), group.partition);
+}
+
+KeyValue put(const ClusterRecord& cluster) {
+  return {std::string(cluster_key), encode_record(cluster)};
+}
+KeyValue put(const NodeRecord& node) { return {key_of(node), encode_record(node)}; }
+KeyValue put(const TopicRecord& topic) { return {key_of(topic), encode_record(topic)}; }
+KeyValue put(const GroupId& group, const Assignment& assignment) {
+  return {key_of(group), encode_record(group, assignment)};
+}
+
+KeyValue erase(const NodeRecord& node) { return {key_of(node)}; }
+
+Changes erase(const TopicRecord& topic) {
+  Changes changes{{key_of(topic)}};
+  for (std::int32_t i = 0; i < topic.partitions; ++i)
+    changes.push_back({key_of(GroupId{topic.id, i})});
+  return changes;
+}
+
+std::string receipt_key(std::uint64_t command) {
+  constexpr std::uint64_t slots = 1024;
+  return fmt::format("receipt/{}", command % slots);
+}
+
+std::optional<MetadataDelta> Metadata::apply(const Changes& changes, std::uint64_t position) {
+  MetadataDelta delta;
+  std::map<Uuid, Assignments> edited;
+  for (const KeyValue& change : changes) {
+    bool known = true;
+    if (change.key == cluster_key) {
+      known = change.value && decode_record(*change.value, cluster_.emplace());
+    } else if (change.key.starts_with(node_prefix)) {
+      known = apply_node(change, nodes_);
+      delta.nodes = true;
+    } else if (change.key.starts_with(topic_prefix)) {
+      known = apply_topic(change, delta);
+    } else if (change.key.starts_with(stream::value_prefix)) {
+      delta.values = true;
+    } else if (change.key.starts_with(group_prefix) && change.value) {  // deleted with its topic
+      GroupId group;
+      auto assignment = std::make_shared<Assignment>();
+      if (!decode_record(*change.value, group, *assignment) || group.partition < 0)
+        return std::nullopt;
+      const auto [entry, is_new] = edited.try_emplace(group.topic);
+      if (const auto* old = find_shared(assignments_, group.topic); old && is_new)
+        entry->second = *old;
+      const auto index = static_cast<std::size_t>(group.partition);
+      if (index >= entry->second.size()) entry->second.resize(index + 1);
+      entry->second[index] = std::move(assignment);
+      delta.groups.insert(group);
+    }
+    if (!known) return std::nullopt;
+  }
+  for (auto& [id, all] : edited)
+    assignments_[id] = std::make_shared<const Assignments>(std::move(all));
+  for (const Uuid& id : delta.deleted_topics) assignments_.erase(id);
+  position_ = position;
+  return delta;
+}
+
+bool Metadata::apply_topic(const KeyValue& change, MetadataDelta& delta) {
+  const auto touch = [&](const TopicRecord& one) {
+    for (std::int32_t i = 0; i < one.partitions; ++i) delta.groups.insert({one.id, i});
+  };
+  auto next = std::make_shared<TopicRecord>();
+  if (change.value && !decode_record(*change.value, *next)) return false;
+  // After a reload, a topic may be replaced without a deletion in between.
+  const auto old = topics_.find(std::string_view(change.key).substr(topic_prefix.size()));
+  if (old != topics_.end() && old->second->id != next->id) {
+    touch(*old->second);
+    delta.deleted_topics.push_back(old->second->id);
+    topics_by_id_.erase(old->second->id);
+    topics_.erase(old);
+  }
+  if (!change.value) return true;
+  touch(*next);
+  topics_by_id_[next->id] = topics_[next->name] = next;
+  return true;
+}
+
+const NodeRecord* Metadata::node(NodeId id) const {
+  const auto found = nodes_.find(id);
+  return found == nodes_.end() ? nullptr : &found->second;
+}
+
+const NodeRecord* Metadata::node_at(std::string_view address) const {
+  for (const auto& [id, record] : nodes_)
+    if (record.address == address) return &record;
+  return nullptr;
+}
+
+const TopicRecord* Metadata::topic(std::string_view name) const {
+  return find_shared(topics_, name);
+}
+const TopicRecord* Metadata::topic(const Uuid& id) const { return find_shared(topics_by_id_, id); }
+
+const Assignment* Metadata::assignment(const GroupId& group) const {
+  const Assignments* const all = find_shared(assignments_, group.topic);
+  const auto index = static_cast<std::size_t>(group.partition);
+  return all != nullptr && index < all->size() ? (*all)[index].get() : nullptr;
+}
+
+std::vector<const TopicRecord*> Metadata::topics() const {
+  std::vector<const TopicRecord*> all;
+  all.reserve(topics_.size());
+  for (const auto& [name, record] : topics_) all.push_back(record.get());
+  return all;
+}
+
+std::size_t Metadata::partition_count() const {
+  std::size_t count = 0;
+  for (const auto& [name, record] : topics_) count += static_cast<std::size_t>(record->partitions);
+  return count;
+}
+
+std::optional<GroupId> Metadata::find(const TopicPartition& partition) const {
+  const TopicRecord* const found = topic(partition.topic);
+  if (found == nullptr || partition.partition < 0 || partition.partition >= found->partitions)
+    return std::nullopt;
+  return GroupId{found->id, partition.partition};
+}
+
+TopicPartition Metadata::name_of(const GroupId& group) const {
+  if (group.is_internal())
+    return {std::string(group == metadata_group ? metadata_topic : coordinator_topic), 0};
+  const TopicRecord* const found = topic(group.topic);
+  return {found != nullptr ? found->name : stream::to_text(group.topic), group.partition};
+}
+
+void Metadata::for_each_group(const Visitor& visit) const {
+  for (const auto& [id, all] : assignments_)
+    for (std::size_t i = 0; i < all->size(); ++i)
+      if ((*all)[i]) visit({id, static_cast<std::int32_t>(i)}, *(*all)[i]);
+}
+
+}  // namespace varve::inline v0::cluster

@@ -1,0 +1,80 @@
+// Metadata: the decoded contents of the metadata table at one position.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "cluster/metadata/records.hpp"
+
+namespace varve::inline v0::cluster {
+
+using Changes = std::vector<KeyValue>;
+
+// What a batch of changes has touched.
+struct MetadataDelta {
+  std::set<GroupId> groups{};  // also all those of a topic whose record has changed
+  std::vector<Uuid> deleted_topics{};
+  bool nodes = false;
+  bool values = false;
+};
+
+// A value: copies share the records, which are immutable.
+class VARVE_EXPORT Metadata {
+ public:
+  using Assignments = std::vector<std::shared_ptr<const Assignment>>;
+  using Visitor = std::function<void(const GroupId&, const Assignment&)>;
+
+  // Nullopt: a record has a format that this build does not know.
+  std::optional<MetadataDelta> apply(const Changes& changes, std::uint64_t position);
+
+  std::uint64_t position() const { return position_; }
+  const std::optional<ClusterRecord>& cluster() const { return cluster_; }  // none before founding
+
+  // The pointers are null for what does not exist.
+  const std::map<NodeId, NodeRecord>& nodes() const { return nodes_; }
+  const NodeRecord* node(NodeId id) const;
+  const NodeRecord* node_at(std::string_view address) const;
+  const TopicRecord* topic(std::string_view name) const;
+  const TopicRecord* topic(const Uuid& id) const;
+  const Assignment* assignment(const GroupId& group) const;
+
+  std::vector<const TopicRecord*> topics() const;  // ordered by name
+  std::size_t partition_count() const;
+  std::optional<GroupId> find(const TopicPartition& partition) const;  // of a real topic
+  // For people: internal groups have the names in varve/cluster/admin.hpp.
+  TopicPartition name_of(const GroupId& group) const;
+  void for_each_group(const Visitor& visit) const;  // the internal ones first
+
+ private:
+  bool apply_topic(const KeyValue& change, MetadataDelta& delta);
+
+  std::uint64_t position_ = 0;
+  std::optional<ClusterRecord> cluster_;
+  std::map<NodeId, NodeRecord> nodes_;
+  std::map<std::string, std::shared_ptr<const TopicRecord>, std::less<>> topics_;
+  std::map<Uuid, std::shared_ptr<const TopicRecord>> topics_by_id_;
+  std::map<Uuid, std::shared_ptr<const Assignments>> assignments_;
+};
+using MetadataPtr = std::shared_ptr<const Metadata>;
+
+// The changes that store or delete a record.
+VARVE_EXPORT KeyValue put(const ClusterRecord& cluster);
+VARVE_EXPORT KeyValue put(const NodeRecord& node);
+VARVE_EXPORT KeyValue put(const TopicRecord& topic);
+VARVE_EXPORT KeyValue put(const GroupId& group, const Assignment& assignment);
+KeyValue erase(const NodeRecord& node);
+Changes erase(const TopicRecord& topic);  // with its assignments
+
+// Receipts share a fixed number of keys, so a newer one may replace an older one.
+std::string receipt_key(std::uint64_t command);
+
+std::string to_text(const GroupId& group);
+
+}  // namespace varve::inline v0::cluster

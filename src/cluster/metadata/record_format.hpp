@@ -1,0 +1,91 @@
+// The stored form of records: a version byte, then the fields as Encoder writes them.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "cluster/metadata/records.hpp"
+#include "cluster/routing/encoding.hpp"
+
+namespace varve::inline v0::cluster::routing {
+
+using TextMap = std::map<std::string, std::string, std::less<>>;
+
+inline void fields(Encoder& out, TextMap& map) {
+  out(static_cast<std::uint32_t>(map.size()));
+  for (const auto& [key, value] : map) out(key, value);
+}
+inline void fields(Decoder& in, TextMap& map) {
+  std::uint32_t left = 0;
+  for (in(left); left > 0 && in.ok(); --left) {
+    std::string key;
+    in(key);
+    in(map[key]);
+  }
+}
+
+// One byte, for an enumeration whose last value is `last`.
+template <class Enum>
+void small_enum(Encoder& out, Enum value, Enum /*last*/) {
+  out(static_cast<std::uint8_t>(value));
+}
+template <class Enum>
+void small_enum(Decoder& in, Enum& value, Enum last) {
+  std::uint8_t number = 0;
+  in(number);
+  if (number > static_cast<std::uint8_t>(last)) return in.fail();
+  value = static_cast<Enum>(number);
+}
+
+// A change to any of these lists needs a new record version.
+void fields(auto& io, GroupId& v) { io(v.topic, v.partition); }
+void fields(auto& io, ClusterRecord& v) { io(v.next_node); }
+void fields(auto& io, NodeRecord& v) {
+  io(v.id, v.address, v.directory, v.rack);
+  small_enum(io, v.state, NodeState::decommissioned);
+}
+void fields(auto& io, TopicRecord& v) { io(v.name, v.id, v.partitions, v.config); }
+void fields(auto& io, Founder& v) { io(v.member, v.address, v.directory, v.votes); }
+void fields(auto& io, Assignment& v) {
+  io(v.replicas, v.factor, v.voters, v.write_quorum, v.version, v.moving, v.leaving, v.previous,
+     v.previous_factor, v.founders, v.generation, v.survivor, v.restarts_empty, v.start_offset);
+}
+void fields(auto& io, Receipt& v) { io(v.command, v.result); }
+void fields(auto& io, Identity& v) {
+  io(v.directory, v.cluster, v.name, v.address, v.node, v.generation, v.founders, v.founding,
+     v.importing, v.removed);
+}
+void fields(auto& io, LocalReplica& v) {
+  io(v.group, v.topic, v.generation, v.metadata_generation, v.discarded);
+}
+
+}  // namespace varve::inline v0::cluster::routing
+
+namespace varve::inline v0::cluster {
+
+inline constexpr std::uint8_t record_version = 1;
+
+template <class... T>
+std::string encode_record(const T&... parts) {
+  routing::Encoder out;
+  out(record_version, parts...);
+  return std::string(text(out.take()));
+}
+
+// Returns false if `value` has another version or other fields.
+template <class... T>
+bool decode_record(std::string_view value, T&... parts) {
+  routing::Decoder in(bytes(value));
+  std::uint8_t version = 0;
+  in(version);
+  if (version != record_version) return false;
+  in(parts...);
+  return in.done();
+}
+
+}  // namespace varve::inline v0::cluster

@@ -1,0 +1,135 @@
+// The records of the cluster's metadata, and those that each node stores for itself.
+#pragma once
+
+#include <algorithm>
+#include <compare>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "cluster/controller/placement.hpp"
+#include "stream/api/cluster.hpp"
+#include "stream/api/topics.hpp"
+#include "stream/base/executor.hpp"
+
+namespace varve::inline v0::cluster {
+
+using stream::Clock;
+using stream::Done;
+using stream::KeyValue;
+using stream::Millis;
+using stream::NodeState;
+using stream::Status;
+using stream::TopicPartition;
+using stream::Uuid;
+
+inline bool contains(const NodeIds& nodes, NodeId node) {
+  return std::find(nodes.begin(), nodes.end(), node) != nodes.end();
+}
+
+// A Raft group: a partition or, without a topic, one of the cluster's own logs.
+struct GroupId {
+  Uuid topic{};
+  std::int32_t partition = 0;
+
+  bool is_internal() const { return topic == Uuid(); }
+  friend auto operator<=>(const GroupId&, const GroupId&) = default;
+};
+inline constexpr GroupId metadata_group{{}, 0};
+inline constexpr GroupId coordinator_group{{}, 1};
+
+struct ClusterRecord {
+  NodeId next_node = 1;  // ids are not reused
+};
+
+struct NodeRecord {
+  NodeId id = -1;
+  std::string address{};
+  std::uint64_t directory = 0;  // random; another one at the same address means a wiped disk
+  std::string rack{};
+  NodeState state = NodeState::active;
+};
+
+struct TopicRecord {
+  std::string name{};
+  Uuid id{};
+  std::int32_t partitions = 0;
+  stream::TopicConfig config{};
+};
+
+// A member in the first configuration of a group.
+struct Founder {
+  std::uint64_t member = 0;  // its Raft id
+  std::string address{};
+  std::uint64_t directory = 0;  // only this directory may use that id
+  bool votes = true;
+};
+
+// Where a group should be. Only the group itself knows where it is.
+struct Assignment {
+  NodeIds replicas{};        // the preferred leader, the other voters, then the standbys
+  std::uint32_t factor = 0;  // how many there should be
+  std::uint32_t voters = 0;
+  std::uint32_t write_quorum = 0;
+  std::uint64_t version = 0;  // grows when the wanted members or their roles change
+
+  // Set from a change of `replicas` until the leader reports that the group matches.
+  bool moving = false;
+  NodeIds leaving{};   // they keep their copies until then
+  NodeIds previous{};  // what a cancellation restores
+  std::uint32_t previous_factor = 0;
+
+  std::vector<Founder> founders{};  // emptied once the group is known to exist
+
+  // Forced recoveries so far. In the last one, all replicas but the survivor's were discarded.
+  std::uint32_t generation = 0;
+  NodeId survivor = -1;
+  bool restarts_empty = false;  // no copy was left, so the survivor creates an empty one
+
+  std::int64_t start_offset = 0;  // from DeleteRecords
+
+  bool has_host(NodeId node) const { return contains(replicas, node) || contains(leaving, node); }
+  NodeIds hosts() const {
+    NodeIds all = replicas;
+    all.insert(all.end(), leaving.begin(), leaving.end());
+    return all;
+  }
+  bool votes(NodeId node) const {
+    const auto found = std::find(replicas.begin(), replicas.end(), node);
+    return found != replicas.end() && found - replicas.begin() < std::int64_t{voters};
+  }
+};
+
+// Lets the controller recognize a command that is sent again.
+struct Receipt {
+  std::uint64_t command = 0;
+  std::uint32_t result = 0;
+};
+
+// Who a directory is.
+struct Identity {
+  std::uint64_t directory = 0;
+  // The rest is empty until the node has founded or joined a cluster.
+  Uuid cluster{};
+  std::string name{};
+  std::string address{};
+  NodeId node = -1;
+  std::uint32_t generation = 0;        // of the metadata: its forced recoveries
+  std::vector<NodeRecord> founders{};  // if this node is one of them
+  bool founding = false;               // it may still create the metadata log
+  bool importing = false;
+  bool removed = false;
+
+  bool is_member() const { return node >= 0; }
+};
+
+// A replica whose folder may exist on this node. It is stored before the folder is created.
+struct LocalReplica {
+  GroupId group{};
+  std::string topic{};
+  std::uint32_t generation = 0;
+  std::uint32_t metadata_generation = 0;
+  bool discarded = false;  // it has lost its state, so it must not be a founder again
+};
+
+}  // namespace varve::inline v0::cluster

@@ -1,0 +1,330 @@
+// The life of a node: starting, becoming ready, following the metadata, and closing.
+#include "cluster/node/agent.hpp"
+
+#include <utility>
+
+#include "cluster/node/startup.hpp"
+#include "varve/detail/base/try.hpp"
+
+namespace varve::inline v0::cluster {
+
+Agent::Agent(stream::Context& context, Options options, const stream::PartitionPorts& ports,
+             stream::Coordinator& coordinator)
+    : ports_(ports),
+      coordinator_(coordinator),
+      core_(context, std::move(options)),
+      gossip_(core_, gossip_ports()),
+      views_(core_, gossip_),
+      steward_(core_, gossip_, [this](const GroupId& group) { return serves(group); }),
+      replicas_(core_, steward_, views_, ports, coordinator),
+      metadata_(core_, metadata_ports()),
+      controller_(core_, gossip_, metadata_),
+      commands_(core_, metadata_, [this] { return controller_address(); }),
+      admission_(core_, metadata_, admission_ports()),
+      disk_(core_, [this] {
+        gossip_.broadcast();
+        on_health();
+      }) {
+  core_.receive = [this](const std::string& from, stream::Buffer request, raft::Reply reply) {
+    receive(from, std::move(request), std::move(reply));
+  };
+}
+
+Gossip::Ports Agent::gossip_ports() {
+  const auto on_report = [this](const GroupReport& report, bool routing) {
+    if (routing) views_.touch(report.group.topic);
+    views_.set_lags(report);
+    const Assignment* const assignment = core_.metadata->assignment(report.group);
+    if (report.settled && assignment != nullptr &&
+        (assignment->moving || !assignment->founders.empty()))
+      controller_.wake();
+  };
+  return {[this] { on_health(); }, on_report, [this](const Status& why) { fail(why.error()); }};
+}
+
+MetadataReplica::Ports Agent::metadata_ports() {
+  return {[this](const Changes& changes, std::uint64_t position) { apply(changes, position); },
+          [this](std::optional<stream::Leadership> leadership) {
+            controller_.set_leadership(leadership);
+            steward_.review(metadata_group);
+          },
+          [this](const Replication& state) { steward_.update(metadata_group, state); }};
+}
+
+Admission::Ports Agent::admission_ports() {
+  return {[this] { return controller_address(); },
+          [this](const Identity& identity) { open_metadata(identity, false); },
+          [this](std::uint32_t generation) { reset_metadata(generation); },
+          [this] { become_ready(); },
+          [this](const std::string& reason) { on_waiting(reason); },
+          [this](const Error& error) { fail(error); }};
+}
+
+Result<void> Agent::open() {
+  VARVE_TRY(claim_directory(core_));
+  return replicas_.load();
+}
+
+Result<void> Agent::start(raft::CallHandler handler) {
+  const std::uint32_t threads = replicas_.jobs_max() + 3;  // and the strand, and other disk work
+  const Identity identity = core_.identity;
+  if (identity.is_member())
+    steward_.track(metadata_group, log_name(metadata_folder, identity.generation), 0);
+  VARVE_TRY(core_.executor.start(threads));
+  started_ = true;
+  if (identity.is_member()) VARVE_TRY(metadata_.open(identity));
+  core_.broker.reserve.keep(*core_.broker.volume);
+  core_.transport.serve(std::move(handler));
+  stream::wait_for<bool>([this](const Done<bool>& done) {
+    core_.post([this, done] {
+      set_ready(false);
+      if (!failed_) admission_.start();
+      tick();
+      done(true);
+    });
+  });
+  const NodeStatus status = views_.status();
+  return status.failure ? Result<void>(*status.failure) : Result<void>();
+}
+
+void Agent::tick() {
+  if (failed_) return;
+  core_.post_after(core_.tick(), [this] { tick(); });
+  gossip_.tick();
+  steward_.tick();
+  disk_.tick();
+}
+
+void Agent::apply(const Changes& changes, std::uint64_t position) {
+  if (failed_) return;
+  auto next = std::make_shared<Metadata>(*core_.metadata);
+  const auto delta = next->apply(changes, position);
+  if (!delta) {
+    return fail({varve::Errc::unsupported_format,
+                 "the cluster's metadata has an entry that this version of varve cannot read; use "
+                 "a newer version"});
+  }
+  core_.metadata = std::move(next);
+  if (core_.ready && core_.metadata->node(core_.self()) == nullptr)
+    return fail({stream::Errc::broker_id_not_registered, "this node was removed from the cluster"});
+  for (const GroupId& group : delta->groups) views_.touch(group.topic);
+  if (delta->nodes) {
+    gossip_.broadcast();
+    on_health();
+  }
+  views_.flush();
+  if (delta->values) ++values_revision_;
+  for (const Uuid& id : delta->deleted_topics) coordinator_.drop_topic(id);
+  for (const GroupId& group : delta->groups) {
+    replicas_.reconcile(group);
+    steward_.review(group);
+  }
+  if (delta->nodes || !delta->groups.empty()) controller_.wake();
+}
+
+void Agent::on_health() {
+  views_.touch_all();
+  steward_.review_all();
+  controller_.wake();
+}
+
+void Agent::on_waiting(const std::string& reason) {
+  constexpr std::chrono::seconds quiet{5};
+  views_.set_waiting(reason);
+  if (Clock::now() - logged_at_ < (reason == logged_reason_ ? 12 * quiet : quiet)) return;
+  logged_at_ = Clock::now();
+  logged_reason_ = reason;
+  core_.broker.log(LogLevel::warn, "node_waiting", {{"reason", reason}});
+}
+
+void Agent::set_ready(bool ready) {
+  core_.ready = ready;
+  on_health();
+  views_.flush();
+  ++values_revision_;
+  gossip_.broadcast();
+}
+
+void Agent::become_ready() {
+  if (failed_ || core_.stopping) return;
+  if (core_.identity.founding) {
+    core_.identity.founding = false;
+    // After a failure, the next start tries again.
+    return core_.on_disk([this, identity = core_.identity] { return core_.local.store(identity); },
+                         [this](const Result<void>&) {
+                           if (!resetting_) become_ready();
+                         });
+  }
+  if (ports_.tiering && !std::exchange(tiering_started_, true)) {
+    if (auto started = ports_.tiering->start([this] { return views_.topics(); }); !started)
+      return fail(started.error());
+  }
+  core_.broker.log(LogLevel::info, "node_ready",
+                   {{"node", std::int64_t{core_.self()}},
+                    {"address", core_.address()},
+                    {"cluster_id", stream::to_text(core_.identity.cluster)}});
+  set_ready(true);
+  replicas_.reconcile_all();
+}
+
+// The old copy is deleted before the new identity is stored, so that it is never opened under it.
+void Agent::open_metadata(const Identity& identity, bool discard) {
+  resetting_ = true;
+  steward_.track(metadata_group, log_name(metadata_folder, identity.generation), 0);
+  const auto prepare = [this, identity, old = core_.identity, discard]() -> Result<void> {
+    if (discard) {
+      Identity joining = old;
+      joining.founding = false;
+      VARVE_TRY(core_.local.store(joining));
+      VARVE_TRY(core_.broker.volume->remove(metadata_folder));
+    }
+    return core_.local.store(identity);
+  };
+  core_.on_disk(prepare, [this, identity](const Result<void>& stored) {
+    if (!stored) return fail(stored.error());
+    core_.identity = identity;
+    set_ready(false);
+    core_.on_disk([this, identity] { return metadata_.open(identity); },
+                  [this](const Result<void>& opened) {
+                    if (!opened) return fail(opened.error());
+                    resetting_ = false;
+                    if (!failed_) admission_.start();
+                  });
+  });
+}
+
+// The replicas are closed first. To them, missing metadata would look like deleted topics.
+void Agent::reset_metadata(std::uint32_t generation) {
+  if (failed_ || std::exchange(resetting_, true)) return;
+  core_.broker.log(LogLevel::warn, "metadata_discarded",
+                   {{"generation", std::int64_t{generation}}});
+  admission_.stop();
+  set_ready(false);
+  const auto replace = [this, generation](const Result<void>&) {
+    controller_.set_leadership(std::nullopt);
+    steward_.untrack(metadata_group);
+    core_.metadata = std::make_shared<const Metadata>();
+    gossip_.clear();
+    set_ready(false);
+    Identity identity = core_.identity;
+    identity.generation = generation;
+    identity.founding = false;
+    if (!failed_) open_metadata(identity, true);
+  };
+  for (const auto& [id, node] : core_.metadata->nodes()) admission_.note_claim(node.address);
+  replicas_.suspend(
+      [this, replace] { core_.on_disk([this] { return metadata_.close(); }, replace); });
+}
+
+void Agent::fail(const Error& error) {
+  if (core_.broker.closed || std::exchange(failed_, true)) return;
+  core_.broker.log(LogLevel::error, "node_refused", {{"error", error.message()}});
+  admission_.stop();
+  set_ready(false);
+  commands_.close({stream::Errc::broker_not_available, error.message()});
+  core_.identity.removed = error == stream::Errc::broker_id_not_registered;
+  const auto leave = [this, identity = core_.identity] {
+    if (identity.removed) (void)core_.local.store(identity);
+    return metadata_.close();
+  };
+  replicas_.suspend([this, leave, error] {
+    core_.on_disk(leave, [this, error](const Result<void>&) {
+      controller_.set_leadership(std::nullopt);
+      steward_.untrack(metadata_group);
+      views_.set_failure(error);
+    });
+  });
+}
+
+bool Agent::serves(const GroupId& group) const {
+  if (group == metadata_group) return controller_.leads();
+  if (!core_.ready) return false;
+  if (group == coordinator_group) return coordinator_.refusal() == stream::Errc::none;
+  const auto partition = replicas_.find(group);
+  return partition && partition->view().status.ok();
+}
+
+std::string Agent::controller_address() const {
+  const Replication* const state = steward_.state(metadata_group, 0);
+  if (state != nullptr && !state->leader.empty()) return state->leader;
+  const Gossip::Hint* const hint = gossip_.leader(metadata_group);
+  return hint != nullptr ? core_.metadata->node(hint->node)->address : std::string();
+}
+
+void Agent::poll(std::function<bool()> is_done, Clock::time_point deadline, stream::Task done) {
+  if (Clock::now() >= deadline || is_done()) return done();
+  core_.post_after(Millis(10), [this, is_done = std::move(is_done), deadline,
+                                done = std::move(done)] { poll(is_done, deadline, done); });
+}
+
+void Agent::submit(Command command, Done<Response<Outcome>> done) {
+  core_.post([this, command = std::move(command),
+              tell = at_least_once(std::move(done), {stream::closed_status()})]() mutable {
+    commands_.submit(std::move(command), std::move(tell));
+  });
+}
+
+void Agent::await_leaders(const std::string& topic, Done<stream::TopicPtr> done) {
+  const auto has_leaders = [this, topic] {
+    const stream::TopicPtr found = views_.topic(topic);
+    return !found || std::all_of(found->partitions.begin(), found->partitions.end(),
+                                 [](const auto& one) { return one.leader >= 0; });
+  };
+  core_.post(
+      [this, topic, has_leaders, tell = at_least_once(std::move(done), views_.topic(topic))] {
+        poll(has_leaders, Clock::now() + core_.node_timeout(),
+             [this, topic, tell] { tell(views_.topic(topic)); });
+      });
+}
+
+void Agent::advertise(const std::string& listener, const std::string& endpoint) {
+  core_.post([this, listener, endpoint] { gossip_.advertise(listener, endpoint); });
+}
+
+void Agent::on_replication(const GroupId& group, const Replication& state) {
+  core_.post([this, group, state] { steward_.update(group, state); });
+}
+
+void Agent::hand_over() {
+  if (!started_) return;
+  stream::wait_for<bool>([this](const Done<bool>& done) {
+    core_.post([this, done] {
+      core_.stopping = true;
+      admission_.stop();
+      if (core_.options.handover_timeout <= Millis(0)) return done(true);
+      gossip_.broadcast();
+      steward_.review_all();
+      poll([this] { return !steward_.is_handing_over(); },
+           Clock::now() + core_.options.handover_timeout, [done] { done(true); });
+    });
+  });
+}
+
+Result<void> Agent::close_replicas() {
+  if (started_) {
+    stream::wait_for<bool>([this](const Done<bool>& done) {
+      core_.post([this, done] {
+        commands_.close(stream::closed_status());
+        replicas_.stop([this, done] {
+          core_.closed = true;
+          done(true);
+        });
+      });
+    });
+  }
+  views_.set_failure(stream::closed_status().error());
+  core_.transport.serve(nullptr);
+  Result<void> closed = replicas_.close_all();
+  if (auto table = metadata_.close(); closed) closed = std::move(table);
+  core_.transport.close();
+  core_.executor.stop();
+  return closed;
+}
+
+Result<void> Agent::close() {
+  Result<void> closed = core_.local.close();
+  if (failed_ && !core_.identity.is_member()) release_directory(core_);
+  return closed;
+}
+
+}  // namespace varve::inline v0::cluster

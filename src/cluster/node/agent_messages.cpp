@@ -1,0 +1,209 @@
+// The messages that a node serves, and those that it sends for other parts of the broker.
+#include <utility>
+
+#include <fmt/core.h>
+
+#include "cluster/node/agent.hpp"
+#include "cluster/node/recovery.hpp"
+#include "stream/topic_rules.hpp"
+
+namespace varve::inline v0::cluster {
+namespace {
+
+template <class... Kinds, class Variant>
+bool is_any_of(const Variant& variant) {
+  return (std::holds_alternative<Kinds>(variant) || ...);
+}
+
+}  // namespace
+
+void Agent::receive(const std::string& from, stream::Buffer request, raft::Reply reply) {
+  core_.post([this, from, request = std::move(request), reply = std::move(reply)] {
+    dispatch(from, request, reply);
+  });
+}
+
+void Agent::dispatch(const std::string& from, const stream::Buffer& request,
+                     const raft::Reply& reply) {
+  const auto envelope = decode_request(request);
+  const Status status = envelope ? admit(from, *envelope) : stream::to_status(envelope.error());
+  if (!status.ok()) return reply(encode_refusal(status));
+  std::visit(
+      [&]<class M>(const M& message) {
+        using T = typename M::Response;
+        handle(from, message, Respond<T>([reply](const Response<T>& response) {
+                 reply(encode_response(response));
+               }));
+      },
+      envelope->message);
+}
+
+Status Agent::admit(const std::string& from, const Envelope& envelope) {
+  using namespace message;
+  const Message& kind = envelope.message;
+  if (is_any_of<Hello>(kind)) return {};
+  const bool for_operators = is_any_of<Submit, Describe, ListPartitions, Recover>(kind);
+  if (!for_operators && from.empty())
+    return {stream::Errc::invalid_request, "only a node may send this request"};
+  if (is_any_of<Report>(kind) && !core_.identity.is_member()) admission_.note_claim(from);
+  if (failed_ || !core_.identity.is_member() ||
+      (!core_.ready && !is_any_of<Execute, Report, Discard>(kind))) {
+    const NodeStatus status = views_.status();
+    return {stream::Errc::broker_not_available,
+            fmt::format("{} is not ready: {}", core_.address(),
+                        status.failure ? status.failure->message() : status.waiting_for)};
+  }
+  const auto* const execute = std::get_if<Execute>(&kind);
+  const bool joins = execute != nullptr && is_any_of<command::Register>(execute->command) &&
+                     envelope.cluster == Uuid();
+  if (for_operators || joins || envelope.cluster == core_.identity.cluster) return {};
+  return {stream::Errc::inconsistent_cluster_id,
+          fmt::format("{} belongs to another cluster", core_.address())};
+}
+
+void Agent::handle(const std::string& from, const message::Hello& /*hello*/,
+                   const Respond<Greeting>& done) {
+  done({{}, make_greeting(core_, from, controller_address())});
+}
+
+void Agent::handle(const std::string& from, const message::Execute& execute,
+                   const Respond<Outcome>& done) {
+  const auto* const joining = std::get_if<command::Register>(&execute.command);
+  if (joining != nullptr && joining->node.address != from)
+    return done({{stream::Errc::invalid_request, "a node can only register its own address"}});
+  controller_.execute(execute, done);
+}
+
+void Agent::handle(const std::string& /*from*/, const message::Submit& request,
+                   const Respond<Outcome>& done) {
+  if (is_any_of<command::Register, command::RecoverGroup>(request.command))
+    return done({{stream::Errc::invalid_request, "only a node may send this command"}});
+  commands_.submit(request.command, done);
+}
+
+void Agent::handle(const std::string& from, const message::Report& report,
+                   const Respond<ReportAck>& done) {
+  if (report.generation != core_.identity.generation) {
+    if (report.generation > core_.identity.generation) {
+      admission_.note_claim(from);
+      reset_metadata(report.generation);
+    }
+    return done({{stream::Errc::broker_not_available, "the metadata has been recovered"}});
+  }
+  const NodeRecord* const node = core_.metadata->node(report.node);
+  if (node != nullptr ? node->address == from
+                      : !core_.ready || report.node >= core_.metadata->cluster()->next_node)
+    return done({{}, gossip_.receive(report)});
+  done({{stream::Errc::broker_id_not_registered,
+         fmt::format("node {} at {} was removed from the cluster; to add it again, start it with "
+                     "an empty directory",
+                     report.node, from)}});
+}
+
+// A leader that has been deposed without knowing it must not destroy a member's copy.
+void Agent::handle(const std::string& /*from*/, const message::Discard& discard,
+                   const Respond<bool>& done) {
+  const Replication* const state = steward_.state(discard.group, discard.generation);
+  const bool agrees = state != nullptr && state->role != Replication::Role::leader &&
+                      (state->epoch.value <= discard.epoch || state->leader.empty());
+  if (agrees && discard.group == metadata_group) reset_metadata(core_.identity.generation);
+  if (agrees && discard.group != metadata_group) replicas_.discard(discard.group);
+  done({{}, agrees});
+}
+
+void Agent::handle(const std::string& /*from*/, const message::Elect& request,
+                   const Respond<bool>& done) {
+  steward_.elect(request.group, [done](Status status) { done({std::move(status)}); });
+}
+
+void Agent::handle(const std::string& /*from*/, const message::FetchProducers& fetch,
+                   const Respond<std::string>& done) {
+  const auto partition = replicas_.find(fetch.group);
+  if (!partition) return done({{stream::Errc::not_leader_or_follower}});
+  core_.broker.executor.post([partition, done] {
+    auto state = partition->export_producers();
+    if (!state) return done({stream::to_status(state.error())});
+    done({{}, *std::move(state)});
+  });
+}
+
+void Agent::handle(const std::string& /*from*/, const message::Probe& probe,
+                   const Respond<ProbeResult>& done) {
+  const Replication* const state = steward_.state(probe.group, probe.generation);
+  if (state == nullptr) {
+    return done({{stream::Errc::leader_not_available,
+                  fmt::format("the replica on node {} is not open; try again or, if it is damaged, "
+                              "delete its folder",
+                              core_.self())}});
+  }
+  ProbeResult result;
+  const NodeRecord* const leader = core_.metadata->node_at(state->leader);
+  const Gossip::Hint* const hint = gossip_.leader(probe.group);
+  // A standby remembers a leader that is long gone.
+  result.has_leader = state->role == Replication::Role::leader ||
+                      (leader != nullptr && hint != nullptr && hint->node == leader->id);
+  for (const Replication::Member& member : state->members) {
+    result.is_member = result.is_member || member.address == core_.address();
+    if (member.votes) result.voters.push_back(member.address);
+  }
+  if (result.has_leader || !result.is_member) return done({{}, std::move(result)});
+  replicas_.find_last_entry(probe.group,
+                            [result, done](const Result<raft::LastEntry>& last) mutable {
+                              // A replica that was in the middle of a resynchronization has no usable copy.
+                              if (!last && last.error() != varve::Errc::invalid_argument)
+                                return done({stream::to_status(last.error())});
+                              result.is_member = last.has_value();
+                              result.last_epoch = last ? last->epoch.value : 0;
+                              result.last_index = last ? last->index : 0;
+                              done({{}, std::move(result)});
+                            });
+}
+
+void Agent::handle(const std::string& /*from*/, const message::Describe& /*describe*/,
+                   const Respond<ClusterDescription>& done) {
+  done({{}, describe_cluster(core_, gossip_)});
+}
+
+void Agent::handle(const std::string& /*from*/, const message::ListPartitions& list,
+                   const Respond<std::vector<PartitionDescription>>& done) {
+  auto all = describe_partitions(core_, gossip_, list.topic);
+  if (!all) return done({stream::to_status(all.error())});
+  done({{}, *std::move(all)});
+}
+
+void Agent::handle(const std::string& /*from*/, const message::Recover& request,
+                   const Respond<std::vector<PartitionRecovery>>& done) {
+  // This node's metadata must show the removals that came before.
+  commands_.submit(command::Sync{}, [this, request, done](const Response<Outcome>& synced) {
+    if (!synced.status.ok()) return done({synced.status});
+    recover_groups(core_, gossip_, commands_, request.dry_run, done);
+  });
+}
+
+void Agent::elect(const TopicPartition& partition, Done<Status> done) {
+  core_.post([this, partition, tell = at_least_once(std::move(done), stream::closed_status())] {
+    const auto group = core_.metadata->find(partition);
+    if (!group) return tell(stream::unknown_partition(partition));
+    const Gossip::Hint* const hint = gossip_.leader(*group);
+    if (hint == nullptr)
+      return tell({stream::Errc::preferred_leader_not_available, "the partition has no leader"});
+    core_.send(core_.metadata->node(hint->node)->address, message::Elect{*group},
+               core_.options.request_timeout,
+               [tell](const Response<bool>& response) { tell(response.status); });
+  });
+}
+
+void Agent::fetch_producers(const std::string& leader, const GroupId& group,
+                            Done<Result<std::string>> done) {
+  const auto tell =
+      at_least_once(std::move(done), Result<std::string>(stream::closed_status().error()));
+  core_.post([this, leader, group, tell] {
+    core_.send(leader, message::FetchProducers{group}, core_.options.request_timeout,
+               [tell](Response<std::string> response) {
+                 if (!response.status.ok()) return tell(response.status.error());
+                 tell(std::move(response.value));
+               });
+  });
+}
+
+}  // namespace varve::inline v0::cluster

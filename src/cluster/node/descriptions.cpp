@@ -1,0 +1,108 @@
+// The cluster as operators see it.
+#include <algorithm>
+
+#include "cluster/node/views.hpp"
+#include "stream/topic_rules.hpp"
+
+namespace varve::inline v0::cluster {
+namespace {
+
+PartitionDescription describe_group(const NodeCore& core, const Gossip& gossip,
+                                    const GroupId& group, const Assignment& assignment) {
+  const TopicPartition name = core.metadata->name_of(group);
+  const Gossip::Hint* const hint = gossip.hint(group);
+  const Gossip::Hint* const leader = gossip.leader(group);
+  PartitionDescription described{
+      name.topic,
+      name.partition,
+      leader != nullptr ? leader->node : -1,
+      hint != nullptr ? static_cast<std::int32_t>(hint->report.epoch) : 0,
+      assignment.factor,
+      assignment.write_quorum,
+      assignment.moving};
+  const NodeIds in_sync = in_sync_nodes(gossip, group, assignment);
+  for (const NodeId node : assignment.hosts()) {
+    const bool removing = contains(assignment.leaving, node);
+    const bool adding = assignment.moving && !removing && !contains(assignment.previous, node);
+    ReplicaDescription& replica = described.replicas.emplace_back(ReplicaDescription{
+        node, assignment.votes(node), contains(in_sync, node), adding, removing});
+    if (leader == nullptr) continue;
+    for (const ReplicaLag& lag : leader->report.lags)
+      if (lag.node == node) replica.lag_records = lag.records;
+  }
+  return described;
+}
+
+}  // namespace
+
+NodeIds in_sync_nodes(const Gossip& gossip, const GroupId& group, const Assignment& assignment) {
+  const Gossip::Hint* const hint = gossip.hint(group);
+  if (hint == nullptr) return {};
+  const bool has_leader = gossip.leader(group) != nullptr;
+  NodeIds nodes = assignment.hosts();
+  std::erase_if(nodes, [&](NodeId node) {
+    return !contains(hint->report.in_sync, node) || (!has_leader && !gossip.is_alive(node));
+  });
+  return nodes;
+}
+
+ClusterDescription describe_cluster(const NodeCore& core, const Gossip& gossip) {
+  ClusterDescription all{stream::to_text(core.identity.cluster)};
+  std::map<NodeId, NodeDescription> nodes;
+  core.metadata->for_each_group([&](const GroupId& group, const Assignment& assignment) {
+    const Gossip::Hint* const leader = gossip.leader(group);
+    all.moving += assignment.moving ? 1 : 0;
+    if (leader != nullptr && group.is_internal())
+      (group == metadata_group ? all.controller : all.coordinator) = leader->node;
+    if (in_sync_nodes(gossip, group, assignment).size() < assignment.factor) ++all.under_replicated;
+    if (group == metadata_group) {
+      for (const NodeId node : assignment.replicas) nodes[node].votes = true;
+      return;
+    }
+    ++all.partitions;
+    ++(leader != nullptr ? nodes[leader->node].leaders : all.leaderless);
+
+    for (const NodeId node : assignment.hosts()) ++nodes[node].replicas;
+  });
+  for (const auto& [id, node] : core.metadata->nodes()) {
+    all.nodes.push_back({id, node.address, node.rack, gossip.endpoints(id),
+                         std::string(stream::to_text(node.state)), gossip.is_alive(id),
+                         gossip.is_full(id), nodes[id].votes, nodes[id].replicas,
+                         nodes[id].leaders});
+  }
+  return all;
+}
+
+Result<std::vector<PartitionDescription>> describe_partitions(const NodeCore& core,
+                                                              const Gossip& gossip,
+                                                              std::string_view topic) {
+  const Metadata& metadata = *core.metadata;
+  std::vector<PartitionDescription> all;
+  const auto add = [&](const GroupId& group) {
+    all.push_back(describe_group(core, gossip, group, *metadata.assignment(group)));
+  };
+  for (const GroupId& group : {coordinator_group, metadata_group})
+    if (topic.empty() || topic == metadata.name_of(group).topic) add(group);
+  for (const TopicRecord* record : metadata.topics()) {
+    if (!topic.empty() && topic != record->name) continue;
+    for (std::int32_t i = 0; i < record->partitions; ++i) add({record->id, i});
+  }
+  if (all.empty()) return stream::unknown_topic(topic).error();
+  return all;
+}
+
+std::vector<stream::Reassignment> list_reassignments(const Metadata& metadata) {
+  std::vector<stream::Reassignment> all;
+  for (const TopicRecord* topic : metadata.topics()) {
+    for (std::int32_t i = 0; i < topic->partitions; ++i) {
+      const Assignment& assignment = *metadata.assignment({topic->id, i});
+      if (!assignment.moving) continue;
+      NodeIds adding = assignment.replicas;
+      std::erase_if(adding, [&](NodeId node) { return contains(assignment.previous, node); });
+      all.push_back({{topic->name, i}, assignment.hosts(), std::move(adding), assignment.leaving});
+    }
+  }
+  return all;
+}
+
+}  // namespace varve::inline v0::cluster

@@ -1,0 +1,84 @@
+#include "cluster/node/disk_watch.hpp"
+
+#include <algorithm>
+#include <atomic>
+#include <utility>
+
+#include "varve/detail/base/try.hpp"
+
+namespace varve::inline v0::cluster {
+namespace {
+
+constexpr const char* probe_folder = "_probe";
+constexpr std::uint64_t probe_bytes = 4u << 20;  // more than releasing the reserve frees
+
+Result<void> allocate_probe(stream::Volume& volume) {
+  VARVE_TRY_ASSIGN(const auto storage, volume.open(probe_folder, true));
+  VARVE_TRY_ASSIGN(const auto file, storage->open("space", OpenMode::create));
+  return file->allocate(probe_bytes);
+}
+
+}  // namespace
+
+class DiskWatch::Listener final : public Logger {
+ public:
+  explicit Listener(std::shared_ptr<Logger> next) : next_(std::move(next)) {}
+
+  LogLevel level() const noexcept override {
+    return next_ ? std::min(next_->level(), LogLevel::warn) : LogLevel::warn;
+  }
+  void log(const LogEvent& event) override {
+    if (event.name == "no_space") ++shortages;
+    if (next_ && event.level >= next_->level()) next_->log(event);
+  }
+
+  std::atomic<std::uint64_t> shortages{0};
+
+ private:
+  const std::shared_ptr<Logger> next_;
+};
+
+DiskWatch::DiskWatch(NodeCore& core, stream::Task on_change)
+    : core_(core),
+      on_change_(std::move(on_change)),
+      listener_(std::make_shared<Listener>(core.broker.options.logger)) {
+  core.broker.options.logger = listener_;
+}
+
+void DiskWatch::tick() {
+  const std::uint64_t errors = core_.broker.counters.storage_errors + listener_->shortages;
+  const bool has_failed = errors != errors_ && !core_.disk_full;
+  if (checking_ || (!has_failed && Clock::now() - checked_ < std::chrono::seconds(1))) return;
+  errors_ = errors;
+  checking_ = true;
+  const auto use = [this](const Result<void>& result) {
+    checking_ = false;
+    checked_ = Clock::now();
+    const bool full = !result && result.error() == varve::Errc::no_space;
+    if (std::exchange(core_.disk_full, full) == full) return;
+    core_.broker.log(full ? LogLevel::error : LogLevel::info,
+                     full ? "node_disk_full" : "node_disk_available",
+                     {{"directory", core_.broker.volume->describe()}});
+    on_change_();
+  };
+  core_.on_disk([this, suspect = has_failed || core_.disk_full] { return check(suspect); }, use);
+}
+
+// The free space does not show quotas, so after an error this allocates a file to find out.
+Result<void> DiskWatch::check(bool suspect) const {
+  stream::Volume& volume = *core_.broker.volume;
+  VARVE_TRY_ASSIGN(const auto storage, volume.open(stream::node_folder, false));
+  Result<void> result;
+  if (storage->available_bytes().value_or(probe_bytes) < probe_bytes) {
+    result = varve::Errc::no_space;
+  } else if (suspect) {
+    result = allocate_probe(volume);
+    (void)volume.remove(probe_folder);
+  }
+  // The metadata must keep growing, or this node would not learn that a topic has been deleted.
+  if (!result && result.error() == varve::Errc::no_space)
+    (void)core_.broker.reserve.release(volume);
+  return result;
+}
+
+}  // namespace varve::inline v0::cluster

@@ -1,0 +1,33 @@
+// DiskWatch: notices that this node's disk is full, and that it has space again.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+
+#include "cluster/node/node_core.hpp"
+
+namespace varve::inline v0::cluster {
+
+class DiskWatch {
+ public:
+  // `on_change` is called after NodeCore::disk_full has changed. Construct it before any log is
+  // opened: it adds itself to the broker's logger, because only there does a follower report a lack
+  // of space.
+  DiskWatch(NodeCore& core, stream::Task on_change);
+
+  void tick();
+
+ private:
+  class Listener;
+
+  Result<void> check(bool suspect) const;
+
+  NodeCore& core_;
+  const stream::Task on_change_;
+  const std::shared_ptr<Listener> listener_;
+  std::uint64_t errors_ = 0;
+  bool checking_ = false;
+  Clock::time_point checked_{};
+};
+
+}  // namespace varve::inline v0::cluster

@@ -1,0 +1,202 @@
+#include "cluster/node/gossip.hpp"
+
+#include <tuple>
+#include <utility>
+
+namespace varve::inline v0::cluster {
+
+void Gossip::tick() {
+  const Clock::time_point now = Clock::now();
+  bool changed = false;
+  for (auto& [id, peer] : peers_) {
+    if (peer.down || now - peer.heard <= core_.node_timeout()) continue;
+    peer.down = changed = true;
+  }
+  if (changed) ports_.on_health();
+  prune();
+  broadcast();
+}
+
+// A report can arrive before its topic, so those of unknown groups are kept for a while.
+void Gossip::prune() {
+  constexpr std::chrono::minutes patience{1};
+  const Clock::time_point now = Clock::now();
+  if (!core_.ready || now - pruned_ < patience) return;
+  pruned_ = now;
+  const Metadata& metadata = *core_.metadata;
+  std::erase_if(hints_, [&](const auto& one) {
+    return metadata.assignment(one.first) == nullptr && now - one.second.received > 10 * patience;
+  });
+  std::erase_if(own_, [&](const auto& one) { return metadata.assignment(one.first) == nullptr; });
+  std::erase_if(peers_, [&](const auto& one) {
+    return metadata.node(one.first) == nullptr && one.second.down;
+  });
+}
+
+void Gossip::clear() {
+  peers_.clear();
+  own_.clear();
+  hints_.clear();
+}
+
+void Gossip::advertise(const std::string& listener, const std::string& endpoint) {
+  endpoints_[listener] = endpoint;
+  ports_.on_health();
+  broadcast();
+}
+
+void Gossip::publish(const GroupReport& report) {
+  Own& own = own_[report.group];
+  if (own.report == report) return;
+  own = {report, ++sequence_};
+  learn(core_.self(), report);
+  broadcast();
+}
+
+void Gossip::broadcast() {
+  if (std::exchange(broadcast_posted_, true)) return;
+  core_.post([this] {
+    broadcast_posted_ = false;
+    if (core_.identity.removed) return;
+    for (const auto& [id, node] : core_.metadata->nodes())
+      if (id != core_.self()) send(id);
+  });
+}
+
+// One report per peer is under way at a time, and the next one carries all that changed meanwhile.
+void Gossip::send(NodeId id) {
+  const NodeRecord* const node = core_.metadata->node(id);
+  if (node == nullptr) return;
+  Peer& peer = peers_[id];
+  peer.due = std::exchange(peer.sending, true);
+  if (peer.due) return;
+  // A node that is down gets the groups once it has replied again.
+  const std::uint64_t upto = peer.down ? peer.acknowledged : sequence_;
+  message::Report report{core_.self(), core_.boot,        core_.identity.generation,
+                         core_.ready,  core_.stopping,    core_.disk_full,
+                         endpoints_,   peer.acknowledged, upto};
+  if (peer.acknowledged < upto) {
+    for (const auto& [group, own] : own_)
+      if (own.sequence > peer.acknowledged) report.groups.push_back(own.report);
+  }
+  core_.send(node->address, std::move(report), core_.node_timeout(),
+             [this, id](const Response<ReportAck>& ack) { on_ack(id, ack); });
+}
+
+void Gossip::on_ack(NodeId id, const Response<ReportAck>& ack) {
+  Peer& peer = peers_[id];
+  peer.sending = false;
+  if (ack.status.ok()) {
+    peer.acknowledged = ack.value.sequence;
+    // A node without the metadata sends no reports, because it knows no addresses.
+    if (peer.down || !peer.ready) {
+      peer.heard = Clock::now();
+      peer.ready = peer.stopping = false;
+      if (std::exchange(peer.down, false)) ports_.on_health();
+    }
+    if (peer.due || (!peer.down && peer.acknowledged < sequence_)) send(id);
+    return;
+  }
+  if (ack.status.code == stream::Errc::broker_id_not_registered)
+    return ports_.on_removed(ack.status);
+  // There is no need to wait for the timeout if its process has ended.
+  const bool has_ended = peer.stopping || (ack.transport == std::errc::connection_refused &&
+                                           Clock::now() - peer.heard > 2 * core_.tick());
+  if (has_ended && peer.boot != 0 && !std::exchange(peer.down, true)) ports_.on_health();
+}
+
+ReportAck Gossip::receive(const message::Report& report) {
+  Peer& peer = peers_[report.node];
+  const bool could_lead = may_lead(report.node);
+  const bool restarted = std::exchange(peer.boot, report.boot) != report.boot;
+  const bool changed =
+      restarted || peer.down ||
+      std::tie(peer.ready, peer.stopping, peer.disk_full, peer.endpoints) !=
+          std::tie(report.ready, report.stopping, report.disk_full, report.endpoints);
+  if (restarted) {
+    peer.received = 0;
+    for (auto& [group, hint] : hints_)
+      if (hint.node == report.node) hint.report.leads = false;
+  }
+  peer.heard = Clock::now();
+  if (restarted || !could_lead) peer.fit_since = peer.heard;
+  peer.down = false;
+  peer.ready = report.ready;
+  peer.stopping = report.stopping;
+  peer.disk_full = report.disk_full;
+  peer.endpoints = report.endpoints;
+  for (const GroupReport& group : report.groups) learn(report.node, group);
+  if (report.since <= peer.received) peer.received = std::max(peer.received, report.sequence);
+  if (changed) {
+    ports_.on_health();
+    send(report.node);
+  }
+  return {peer.received};
+}
+
+void Gossip::learn(NodeId from, const GroupReport& report) {
+  Hint& hint = hints_[report.group];
+  const GroupReport& old = hint.report;
+  if (report.generation < old.generation) return;
+  hint.version_max = std::max(hint.version_max, report.version);
+  if (report.generation == old.generation && report.epoch < old.epoch) return;
+  const bool routing = from != hint.node ||
+                       std::tie(report.generation, report.epoch, report.leads, report.in_sync) !=
+                           std::tie(old.generation, old.epoch, old.leads, old.in_sync);
+  hint.node = from;
+  hint.report = report;
+  hint.received = Clock::now();
+  ports_.on_report(report, routing);
+}
+
+const Gossip::Peer* Gossip::find(NodeId node) const {
+  const auto found = peers_.find(node);
+  return found == peers_.end() ? nullptr : &found->second;
+}
+
+bool Gossip::is_alive(NodeId node) const {
+  if (node == core_.self()) return core_.ready;
+  const Peer* const peer = find(node);
+  return peer != nullptr && peer->ready && !peer->down && core_.metadata->node(node) != nullptr;
+}
+
+bool Gossip::is_down(NodeId node) const {
+  const Peer* const peer = find(node);
+  return node != core_.self() && peer != nullptr && peer->down;
+}
+
+bool Gossip::is_full(NodeId node) const {
+  if (node == core_.self()) return core_.disk_full;
+  const Peer* const peer = find(node);
+  return peer != nullptr && peer->disk_full;
+}
+
+bool Gossip::may_lead(NodeId node) const {
+  if (!is_alive(node) || is_full(node)) return false;
+  return !(node == core_.self() ? core_.stopping : find(node)->stopping);
+}
+
+bool Gossip::may_lead_since(NodeId node, Millis duration) const {
+  return may_lead(node) &&
+         (node == core_.self() || Clock::now() - find(node)->fit_since >= duration);
+}
+
+Endpoints Gossip::endpoints(NodeId node) const {
+  if (node == core_.self()) return endpoints_;
+  const Peer* const peer = find(node);
+  return peer != nullptr ? peer->endpoints : Endpoints();
+}
+
+const Gossip::Hint* Gossip::hint(const GroupId& group) const {
+  const Assignment* const assignment = core_.metadata->assignment(group);
+  const auto found = hints_.find(group);
+  if (assignment == nullptr || found == hints_.end()) return nullptr;
+  return found->second.report.generation == assignment->generation ? &found->second : nullptr;
+}
+
+const Gossip::Hint* Gossip::leader(const GroupId& group) const {
+  const Hint* const found = hint(group);
+  return found != nullptr && found->report.leads && is_alive(found->node) ? found : nullptr;
+}
+
+}  // namespace varve::inline v0::cluster

@@ -1,0 +1,54 @@
+#include "cluster/node/local_state.hpp"
+
+#include "cluster/metadata/metadata.hpp"
+#include "cluster/metadata/record_format.hpp"
+#include "stream/coordinator/coordinator.hpp"
+
+namespace varve::inline v0::cluster {
+namespace {
+
+constexpr const char* identity_key = "identity";
+constexpr const char* replica_prefix = "replica/";
+
+}  // namespace
+
+Result<Identity> LocalState::identity() const {
+  Identity identity;
+  const auto value = table_.get(identity_key);
+  if (value && !decode_record(*value, identity)) return table_.undecodable();
+  return identity;
+}
+
+Result<void> LocalState::store(const Identity& identity) {
+  return table_.write_now({{identity_key, encode_record(identity)}}).result();
+}
+
+Result<std::vector<LocalReplica>> LocalState::replicas() const {
+  std::vector<LocalReplica> all;
+  for (const KeyValue& entry : table_.scan(replica_prefix))
+    if (!decode_record(*entry.value, all.emplace_back())) return table_.undecodable();
+  return all;
+}
+
+Result<void> LocalState::store(const std::vector<LocalReplica>& replicas) {
+  Changes changes;
+  for (const LocalReplica& one : replicas)
+    changes.push_back({replica_prefix + to_text(one.group), encode_record(one)});
+  return table_.write_now(std::move(changes)).result();
+}
+
+Result<void> LocalState::erase(const GroupId& group) {
+  return table_.write_now({{replica_prefix + to_text(group)}}).result();
+}
+
+std::string folder_of(const LocalReplica& replica) {
+  if (replica.group == coordinator_group) return stream::Coordinator::folder;
+  return stream::Partition::folder_name({replica.topic, replica.group.partition},
+                                        replica.group.topic);
+}
+
+std::string log_name(const std::string& folder, std::uint32_t generation) {
+  return generation == 0 ? folder : folder + "." + std::to_string(generation);
+}
+
+}  // namespace varve::inline v0::cluster

@@ -1,0 +1,40 @@
+// LocalState: what a node stores for itself. Its log is also the lock of the directory.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "cluster/metadata/records.hpp"
+#include "stream/base/table.hpp"
+#include "stream/basic_service.hpp"
+
+namespace varve::inline v0::cluster {
+
+inline constexpr const char* metadata_folder = "_cluster";
+
+// Any thread. All members block.
+class LocalState {
+ public:
+  explicit LocalState(stream::Context& context) : table_(context, stream::node_folder) {}
+
+  Result<void> open() { return table_.open(true); }
+  Result<void> close() { return table_.close(); }
+
+  // Without a directory id if none is stored.
+  Result<Identity> identity() const;
+  Result<void> store(const Identity& identity);
+
+  Result<std::vector<LocalReplica>> replicas() const;
+  Result<void> store(const std::vector<LocalReplica>& replicas);
+  Result<void> erase(const GroupId& group);
+
+ private:
+  stream::Table table_;
+};
+
+// The folder of a replica, and the name of its log in Raft. Replicas of different generations must
+// not talk to each other, so their logs have different names.
+std::string folder_of(const LocalReplica& replica);
+std::string log_name(const std::string& folder, std::uint32_t generation);
+
+}  // namespace varve::inline v0::cluster

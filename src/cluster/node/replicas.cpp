@@ -1,0 +1,347 @@
+#include "cluster/node/replicas.hpp"
+
+#include <utility>
+
+#include "stream/topic_rules.hpp"
+#include "varve/detail/base/try.hpp"
+
+namespace varve::inline v0::cluster {
+namespace {
+
+constexpr Millis replica_retry{1000};
+
+Status replica_closed() {
+  return {stream::Errc::not_leader_or_follower, "this node no longer has the partition open"};
+}
+
+}  // namespace
+
+Replicas::Replicas(NodeCore& core, Steward& steward, const Views& views,
+                   const stream::PartitionPorts& ports, stream::Coordinator& coordinator)
+    : core_(core), steward_(steward), views_(views), ports_(ports), coordinator_(coordinator) {}
+
+Result<void> Replicas::load() {
+  directory_ = core_.identity.directory;
+  VARVE_TRY_ASSIGN(const auto records, core_.local.replicas());
+  for (const LocalReplica& record : records) slots_[record.group].record = record;
+  return {};
+}
+
+void Replicas::reconcile(const GroupId& group) {
+  const Assignment* const wanted = core_.metadata->assignment(group);
+  if (group == metadata_group || !core_.ready ||
+      (!slots_.contains(group) && (wanted == nullptr || !wanted->has_host(core_.self()))))
+    return;
+  // Not behind other work, because a DeleteRecords request is waiting for it.
+  if (Slot& slot = slots_[group]; wanted != nullptr && slot.open && !slot.busy && !stopped_)
+    configure(group, slot, *wanted);
+  due_.insert(group);
+  drain();
+}
+
+void Replicas::reconcile_all() {
+  suspended_ = false;
+  for (const auto& [group, slot] : slots_) due_.insert(group);
+  core_.metadata->for_each_group(
+      [this](const GroupId& group, const Assignment&) { reconcile(group); });
+  drain();
+}
+
+void Replicas::discard(const GroupId& group) {
+  if (const auto found = slots_.find(group); found != slots_.end()) found->second.discard = true;
+  reconcile(group);
+}
+
+void Replicas::find_last_entry(const GroupId& group,
+                               std::function<void(Result<raft::LastEntry>)> done) {
+  const auto found = slots_.find(group);
+  if (found == slots_.end() || !found->second.record || found->second.on_last_entry)
+    return done(Error(varve::Errc::locked, "the replica is in use; try again"));
+  found->second.on_last_entry = std::move(done);
+  reconcile(group);
+}
+
+void Replicas::suspend(stream::Task done) {
+  suspended_ = true;
+  on_idle_.push_back(std::move(done));
+  for (const auto& [group, slot] : slots_) due_.insert(group);
+  drain();
+}
+
+void Replicas::stop(stream::Task done) {
+  stopped_ = true;
+  on_idle_ = {std::move(done)};
+  drain();
+}
+
+void Replicas::drain() {
+  if (stopped_) due_.clear();
+  while (running_ < jobs_max() && !due_.empty()) {
+    const GroupId group = due_.extract(due_.begin()).value();
+    const auto found = slots_.find(group);
+    if (found == slots_.end() || found->second.busy) continue;
+    step(group, found->second);
+    const Assignment* const wanted = core_.metadata->assignment(group);
+    if (!found->second.busy && !found->second.record &&
+        (wanted == nullptr || !wanted->has_host(core_.self())))
+      slots_.erase(found);
+  }
+  if (running_ > 0) return;
+  for (const stream::Task& task : std::exchange(on_idle_, {})) task();
+}
+
+void Replicas::step(const GroupId& group, Slot& slot) {
+  if (suspended_ || slot.on_last_entry) {
+    if (slot.open) return start_close(group, slot, replica_closed());
+    if (slot.on_last_entry) start_last_entry(group, slot);
+    return;
+  }
+  if (!core_.ready || Clock::now() < slot.retry_at) return;
+  const Assignment* const wanted = core_.metadata->assignment(group);
+  if (wanted != nullptr && wanted->has_host(core_.self())) return step_wanted(group, slot, *wanted);
+  if (slot.record) step_unwanted(group, slot);
+}
+
+void Replicas::step_unwanted(const GroupId& group, Slot& slot) {
+  const LocalReplica record = *slot.record;
+  if (slot.open) {
+    const bool deleted = core_.metadata->assignment(group) == nullptr;
+    return start_close(group, slot,
+                       deleted ? stream::unknown_topic(record.topic) : replica_closed());
+  }
+  // The recovered metadata may merely lack the entry that put it here.
+  if (record.metadata_generation < core_.identity.generation) {
+    if (!std::exchange(slot.warned, true)) log(LogLevel::warn, "replica_orphaned", record);
+    return;
+  }
+  const auto erase = [this, record]() -> Result<void> {
+    VARVE_TRY(erase_files(record));
+    return core_.local.erase(record.group);
+  };
+  run(group, slot, erase, [this, record](Slot& done) {
+    done = {};
+    log(LogLevel::info, "replica_deleted", record);
+  });
+}
+
+void Replicas::step_wanted(const GroupId& group, Slot& slot, const Assignment& wanted) {
+  const bool outdated =
+      slot.record && (slot.discard || slot.record->generation != wanted.generation);
+  if (slot.open) {
+    return outdated ? start_close(group, slot, replica_closed()) : configure(group, slot, wanted);
+  }
+  if (!outdated) return start_open(group, slot, wanted);
+  LocalReplica record = *slot.record;
+  if (record.generation > wanted.generation) {
+    if (!std::exchange(slot.warned, true)) log(LogLevel::warn, "replica_orphaned", record);
+    return;
+  }
+  const bool recovers = record.generation < wanted.generation;
+  const bool survives = recovers && wanted.survivor == core_.self();
+  record.generation = wanted.generation;
+  record.discarded = !recovers;
+  // Each order leaves a state from which the work is repeated, or is not needed, after a crash.
+  const auto renew = [this, record, recovers, survives]() -> Result<void> {
+    if (!recovers) VARVE_TRY(core_.local.store(std::vector{record}));
+    if (survives) {
+      VARVE_TRY_ASSIGN(const auto path, path_of(record));
+      VARVE_TRY(raft::recover_alone(path));
+    } else {
+      VARVE_TRY(erase_files(record));
+    }
+    return recovers ? core_.local.store(std::vector{record}) : Result<void>();
+  };
+  run(group, slot, renew, [this, record, survives](Slot& done) {
+    done.record = record;
+    done.discard = false;
+    if (!survives) log(LogLevel::warn, "replica_discarded", record);
+  });
+}
+
+void Replicas::start_close(const GroupId& group, Slot& slot, Status reason) {
+  const auto close = [this, group, reason = std::move(reason)] {
+    // The replica is closed even after an error, and the next opening reports what is wrong.
+    if (const PartitionPtr partition = find(group)) {
+      stream::wait_for<Status>([&](auto done) { partition->close(reason, std::move(done)); });
+    } else {
+      (void)coordinator_.close_replica();
+    }
+    const std::lock_guard lock(mutex_);
+    opened_.erase(group);
+    return Result<void>();
+  };
+  run(group, slot, close, [this, group](Slot& done) {
+    done.open = false;
+    steward_.untrack(group);
+  });
+}
+
+void Replicas::start_open(const GroupId& group, Slot& slot, const Assignment& wanted) {
+  const TopicRecord* const topic = core_.metadata->topic(group.topic);
+  std::shared_ptr<const stream::TopicSettings> settings;
+  if (topic != nullptr) {
+    slot.applied = {topic->config, wanted.factor, wanted.write_quorum};
+    auto resolved = resolve(slot.applied);
+    if (!resolved) return fail(group, slot, resolved.error());
+    settings = *std::move(resolved);
+  }
+  const LocalReplica record{group, topic != nullptr ? topic->name : "", wanted.generation,
+                            core_.identity.generation, slot.record && slot.record->discarded};
+  if (!slot.record || slot.record->metadata_generation != record.metadata_generation) {
+    return run(
+        group, slot, [this, record] { return core_.local.store(std::vector{record}); },
+        [record](Slot& done) { done.record = record; });
+  }
+  slot.discard = false;
+  slot.start_offset = wanted.start_offset;
+  steward_.track(group, log_name(folder_of(record), record.generation), record.generation);
+  run(
+      group, slot,
+      [this, record, settings, start = wanted.start_offset] {
+        return open_replica(record, settings, start);
+      },
+      [](Slot& done) { done.open = true; });
+}
+
+Result<void> Replicas::open_replica(const LocalReplica& replica,
+                                    const std::shared_ptr<const stream::TopicSettings>& settings,
+                                    std::int64_t start_offset) {
+  {
+    const std::lock_guard lock(mutex_);
+    opened_[replica.group] = {replica};
+  }
+  if (replica.group == coordinator_group) return coordinator_.open_replica();
+  const PartitionPtr partition =
+      stream::make_partition(core_.broker, ports_, {replica.topic, replica.group.partition},
+                             replica.group.topic, settings);
+  partition->set_start_offset(start_offset);
+  {
+    const std::lock_guard lock(mutex_);
+    opened_[replica.group].partition = partition;
+  }
+  // This only waits for the first attempt. After a failure the partition retries by itself.
+  stream::wait_for<Status>([&](auto done) { partition->configure(settings, std::move(done)); });
+  return {};
+}
+
+void Replicas::start_last_entry(const GroupId& group, Slot& slot) {
+  const auto tell =
+      core_.on_strand<Result<raft::LastEntry>>(std::exchange(slot.on_last_entry, nullptr));
+  const auto read = [this, record = *slot.record, tell] {
+    tell(path_of(record).and_then([](const auto& path) { return raft::last_entry(path); }));
+    return Result<void>();
+  };
+  run(group, slot, read, [](Slot&) {});
+}
+
+Result<std::shared_ptr<const stream::TopicSettings>> Replicas::resolve(
+    const Applied& applied) const {
+  VARVE_TRY_ASSIGN(stream::TopicSettings settings,
+                   stream::resolve_settings(applied.config, core_.broker.options, applied.factor));
+  settings.write_quorum = applied.write_quorum;
+  return std::make_shared<const stream::TopicSettings>(std::move(settings));
+}
+
+void Replicas::configure(const GroupId& group, Slot& slot, const Assignment& wanted) {
+  const PartitionPtr partition = find(group);
+  if (!partition || slot.record->generation != wanted.generation) return;
+  if (std::exchange(slot.start_offset, wanted.start_offset) != wanted.start_offset)
+    partition->set_start_offset(wanted.start_offset);
+  Applied next{core_.metadata->topic(group.topic)->config, wanted.factor, wanted.write_quorum};
+  if (next == slot.applied) return;
+  slot.applied = std::move(next);
+  const auto settings = resolve(slot.applied);
+  if (!settings) return fail(group, slot, settings.error());
+  partition->configure(*settings, [](const Status&) {});
+}
+
+void Replicas::run(const GroupId& group, Slot& slot, Work work,
+                   std::function<void(Slot&)> on_success) {
+  slot.busy = true;
+  ++running_;
+  core_.on_disk(std::move(work),
+                [this, group, on_success = std::move(on_success)](const Result<void>& result) {
+                  Slot& done = slots_[group];
+                  --running_;
+                  done.busy = false;
+                  result ? on_success(done) : fail(group, done, result.error());
+                  due_.insert(group);
+                  drain();
+                });
+}
+
+void Replicas::fail(const GroupId& group, Slot& slot, const Error& error) {
+  ++core_.broker.counters.storage_errors;
+  slot.retry_at = Clock::now() + replica_retry;
+  core_.post_after(replica_retry, [this, group] { reconcile(group); });
+  if (std::exchange(slot.warned, true)) return;
+  const TopicPartition name = core_.metadata->name_of(group);
+  core_.broker.log(LogLevel::error, "replica_failed",
+                   {{"topic", name.topic},
+                    {"partition", std::int64_t{name.partition}},
+                    {"error", error.message()}});
+}
+
+void Replicas::log(LogLevel level, std::string_view event, const LocalReplica& replica) const {
+  core_.broker.log(level, event, {{"folder", folder_of(replica)}});
+}
+
+Result<void> Replicas::erase_files(const LocalReplica& replica) const {
+  stream::Volume& volume = *core_.broker.volume;
+  if (replica.group == coordinator_group) return volume.remove(folder_of(replica));
+  return stream::erase_partition(volume, {replica.topic, replica.group.partition},
+                                 replica.group.topic);
+}
+
+Result<std::filesystem::path> Replicas::path_of(const LocalReplica& replica) const {
+  VARVE_TRY_ASSIGN(const auto storage, core_.broker.volume->open(folder_of(replica), false));
+  return std::filesystem::path(storage->describe());
+}
+
+Replicas::PartitionPtr Replicas::find(const GroupId& group) const {
+  const std::lock_guard lock(mutex_);
+  const auto found = opened_.find(group);
+  return found == opened_.end() ? nullptr : found->second.partition;
+}
+
+std::vector<Replicas::PartitionPtr> Replicas::partitions() const {
+  std::vector<PartitionPtr> all;
+  const std::lock_guard lock(mutex_);
+  for (const auto& [group, opened] : opened_)
+    if (opened.partition) all.push_back(opened.partition);
+  return all;
+}
+
+// A founder's id may be used by one directory only, and only while it has all that it ever stored.
+Result<std::shared_ptr<Replicator>> Replicas::replicate(const GroupId& group) const {
+  std::unique_lock lock(mutex_);
+  const auto found = opened_.find(group);
+  if (found == opened_.end()) return replica_closed().error();
+  const LocalReplica record = found->second.record;
+  lock.unlock();
+  const MetadataPtr metadata = views_.metadata();
+  const Assignment* const wanted = metadata->assignment(group);
+  const bool founds =
+      wanted != nullptr && wanted->generation == record.generation && !record.discarded &&
+      std::any_of(wanted->founders.begin(), wanted->founders.end(),
+                  [this](const Founder& one) { return one.directory == directory_; });
+  return core_.transport.replicate(log_name(folder_of(record), record.generation),
+                                   founds ? wanted->founders : std::vector<Founder>());
+}
+
+Result<void> Replicas::close_all() {
+  Result<void> closed = coordinator_.close_replica();
+  const std::vector<PartitionPtr> all = partitions();
+  const auto statuses = stream::wait_for<std::vector<Status>>([&](auto done) {
+    const stream::Gather<Status> gather(all.size(), std::move(done));
+    for (std::size_t i = 0; i < all.size(); ++i)
+      all[i]->close(stream::closed_status(), gather.slot(i));
+  });
+  for (const Status& status : statuses)
+    if (closed) closed = status.result();
+  const std::lock_guard lock(mutex_);
+  opened_.clear();
+  return closed;
+}
+
+}  // namespace varve::inline v0::cluster

@@ -1,0 +1,120 @@
+// Replicas: opens, configures and deletes this node's replicas so that they match the metadata.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <set>
+#include <vector>
+
+#include "cluster/node/node_core.hpp"
+#include "cluster/node/steward.hpp"
+#include "cluster/node/views.hpp"
+#include "stream/coordinator/coordinator.hpp"
+#include "stream/partition/partition.hpp"
+#include "varve/raft/node.hpp"
+
+namespace varve::inline v0::cluster {
+
+// It does nothing while the node is not ready, because outdated metadata could make it delete a
+// replica that is needed. The replica of the metadata itself is not among these.
+class Replicas {
+ public:
+  using PartitionPtr = std::shared_ptr<stream::Partition>;
+
+  Replicas(NodeCore& core, Steward& steward, const Views& views,
+           const stream::PartitionPorts& ports, stream::Coordinator& coordinator);
+
+  // How many replicas are opened or closed at a time. Each occupies a worker of the broker.
+  std::uint32_t jobs_max() const { return std::min(core_.broker.options.threads - 2, 8u); }
+
+  // Before the strand runs.
+  Result<void> load();
+
+  // For the strand.
+  void reconcile(const GroupId& group);
+  void reconcile_all();
+  // Deletes the replica's files and opens it again, empty.
+  void discard(const GroupId& group);
+  // Closes the replica for a moment to read how far it goes.
+  void find_last_entry(const GroupId& group, std::function<void(Result<raft::LastEntry>)> done);
+  // Closes all replicas; reconcile_all() opens them again.
+  void suspend(stream::Task done);
+  // Starts no more work. `done` runs when none is under way.
+  void stop(stream::Task done);
+
+  // For any thread.
+  PartitionPtr find(const GroupId& group) const;
+  std::vector<PartitionPtr> partitions() const;
+  Result<std::shared_ptr<Replicator>> replicate(const GroupId& group) const;
+  // After stop(). Blocks.
+  Result<void> close_all();
+
+ private:
+  // What the settings of a partition depend on.
+  struct Applied {
+    stream::TopicConfig config{};
+    std::uint32_t factor = 0;
+    std::uint32_t write_quorum = 0;
+
+    friend bool operator==(const Applied&, const Applied&) = default;
+  };
+  struct Slot {
+    std::optional<LocalReplica> record{};
+    bool open = false;
+    bool busy = false;
+    bool discard = false;
+    bool warned = false;
+    Clock::time_point retry_at{};
+    Applied applied{};
+    std::int64_t start_offset = 0;
+    std::function<void(Result<raft::LastEntry>)> on_last_entry{};
+  };
+  struct Opened {
+    LocalReplica record{};
+    PartitionPtr partition{};  // null for the coordinator
+  };
+  using Work = std::function<Result<void>()>;
+
+  void drain();
+  void step(const GroupId& group, Slot& slot);
+  void step_unwanted(const GroupId& group, Slot& slot);
+  void step_wanted(const GroupId& group, Slot& slot, const Assignment& wanted);
+  void start_close(const GroupId& group, Slot& slot, Status reason);
+  void start_open(const GroupId& group, Slot& slot, const Assignment& wanted);
+  void start_last_entry(const GroupId& group, Slot& slot);
+  void configure(const GroupId& group, Slot& slot, const Assignment& wanted);
+  Result<std::shared_ptr<const stream::TopicSettings>> resolve(const Applied& applied) const;
+  void run(const GroupId& group, Slot& slot, Work work, std::function<void(Slot&)> on_success);
+  void fail(const GroupId& group, Slot& slot, const Error& error);
+  void log(LogLevel level, std::string_view event, const LocalReplica& replica) const;
+
+  // These block.
+  Result<void> open_replica(const LocalReplica& replica,
+                            const std::shared_ptr<const stream::TopicSettings>& settings,
+                            std::int64_t start_offset);
+  Result<void> erase_files(const LocalReplica& replica) const;
+  Result<std::filesystem::path> path_of(const LocalReplica& replica) const;
+
+  NodeCore& core_;
+  Steward& steward_;
+  const Views& views_;
+  const stream::PartitionPorts& ports_;
+  stream::Coordinator& coordinator_;
+  std::uint64_t directory_ = 0;
+
+  std::map<GroupId, Slot> slots_;
+  std::set<GroupId> due_;
+  std::size_t running_ = 0;
+  bool suspended_ = false;
+  bool stopped_ = false;
+  std::vector<stream::Task> on_idle_;
+
+  mutable std::mutex mutex_;
+  std::map<GroupId, Opened> opened_;
+};
+
+}  // namespace varve::inline v0::cluster

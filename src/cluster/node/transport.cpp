@@ -1,0 +1,78 @@
+#include "cluster/node/transport.hpp"
+
+#include "varve/detail/base/guard.hpp"
+
+namespace varve::inline v0::cluster {
+namespace {
+
+// The caller has filled in cluster::Options, so messages should name those.
+Error rename_options(const Error& error) {
+  std::string context = error.context();
+  const std::pair<std::string_view, std::string_view> names[] = {
+      {"NodeOptions::cluster", "cluster::Options::name"}, {"NodeOptions::", "cluster::Options::"}};
+  for (const auto& [from, to] : names)
+    for (auto at = context.find(from); at != std::string::npos; at = context.find(from))
+      context.replace(at, from.size(), to);
+  return {error.code(), std::move(context)};
+}
+
+}  // namespace
+
+Result<void> Transport::start(const Options& options, std::shared_ptr<Logger> logger) {
+  auto node =
+      raft::Node::start({options.name, options.listen, options.address, options.tls,
+                         options.insecure, options.election, options.heartbeat, std::move(logger)});
+  if (!node) return rename_options(node.error());
+  address_ = node->address();
+  control_.emplace(*node);
+  node_.emplace(*std::move(node));
+  return {};
+}
+
+void Transport::serve(raft::CallHandler handler) {
+  if (control_) control_->serve(std::move(handler));
+}
+
+void Transport::close() {
+  serve(nullptr);
+  std::unique_lock lock(state_->mutex);
+  const auto node = std::exchange(node_, std::nullopt);
+  const auto control = std::exchange(control_, std::nullopt);
+  const auto pending = std::exchange(state_->pending, {});
+  state_->idle.wait(lock, [this] { return state_->running == 0; });
+  lock.unlock();
+  for (const auto& [id, fail] : pending) (void)detail::guarded(fail);
+}
+
+void Transport::State::finish(std::uint64_t id, const std::function<void()>& callback) {
+  std::unique_lock lock(mutex);
+  if (pending.erase(id) == 0) return;
+  ++running;
+  lock.unlock();
+  (void)detail::guarded(callback);
+  lock.lock();
+  if (--running == 0) idle.notify_all();
+}
+
+Result<std::shared_ptr<Replicator>> Transport::replicate(std::string log,
+                                                         const std::vector<Founder>& founders) {
+  const std::lock_guard lock(state_->mutex);
+  if (!control_) return closed_error();
+  if (founders.empty()) return node_->replicator(std::move(log), {.invited = true});
+  raft::Founding founding;
+  for (const Founder& one : founders)
+    founding.members.push_back({one.member, one.address, one.votes});
+  return control_->found(std::move(log), std::move(founding));
+}
+
+void Transport::call(std::string address, stream::Buffer request, Millis timeout,
+                     Callback<stream::Buffer> done, std::string host) {
+  run<stream::Buffer>(
+      [&](const raft::NodeControl& control, auto reply) {
+        control.call(std::move(address), std::move(request), timeout, std::move(reply),
+                     std::move(host));
+      },
+      std::move(done));
+}
+
+}  // namespace varve::inline v0::cluster

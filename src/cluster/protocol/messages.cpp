@@ -1,0 +1,174 @@
+#include "cluster/protocol/messages.hpp"
+
+#include <utility>
+
+#include <fmt/core.h>
+
+#include "cluster/metadata/record_format.hpp"
+
+namespace varve::inline v0::cluster::routing {
+
+template <class... T>
+void fields(Encoder& out, std::variant<T...>& v) {
+  out(static_cast<std::uint8_t>(v.index()));
+  std::visit([&](const auto& one) { out(one); }, v);
+}
+template <class... T>
+void fields(Decoder& in, std::variant<T...>& v) {
+  std::uint8_t kind = 0;
+  in(kind);
+  if (kind >= sizeof...(T)) return in.fail();
+  std::uint8_t index = 0;
+  ((index++ == kind ? in(v.template emplace<T>()) : void()), ...);
+}
+
+// A change to any of these lists needs a new version of the control protocol.
+void fields(auto& io, KeyValue& v) { io(v.key, v.value); }
+void fields(auto& io, stream::ConfigChange& v) {
+  io(v.name, v.value);
+  small_enum(io, v.op, stream::ConfigOp::subtract);
+}
+
+void fields(auto& /*io*/, command::Sync& /*v*/) {}
+void fields(auto& io, command::Register& v) { io(v.node, v.boot); }
+void fields(auto& io, command::CreateTopic& v) {
+  auto& r = v.request;
+  io(r.name, r.partitions, r.config, r.validate_only, r.replicas, r.assignments);
+}
+void fields(auto& io, command::DeleteTopic& v) { io(v.name); }
+void fields(auto& io, command::AddPartitions& v) { io(v.name, v.total, v.validate_only); }
+void fields(auto& io, command::AlterConfig& v) {
+  io(v.request.topic, v.request.changes, v.request.replace, v.request.validate_only);
+}
+void fields(auto& io, command::WriteValues& v) { io(v.space, v.changes); }
+void fields(auto& io, command::SetStartOffset& v) { io(v.group, v.offset); }
+void fields(auto& io, command::Reassign& v) { io(v.request.partition, v.request.replicas); }
+void fields(auto& io, command::SetReplicas& v) { io(v.topic, v.factor); }
+void fields(auto& /*io*/, command::Rebalance& /*v*/) {}
+void fields(auto& io, command::Drain& v) { io(v.node, v.undo); }
+void fields(auto& io, command::RemoveNode& v) { io(v.node, v.force); }
+void fields(auto& io, command::RecoverGroup& v) { io(v.group, v.generation, v.survivor); }
+
+void fields(auto& /*io*/, message::Hello& /*v*/) {}
+void fields(auto& io, message::Execute& v) { io(v.id, v.command); }
+void fields(auto& io, message::Submit& v) { io(v.command); }
+void fields(auto& io, ReplicaLag& v) { io(v.node, v.records); }
+void fields(auto& io, GroupReport& v) {
+  io(v.group, v.generation, v.epoch, v.leads, v.version, v.settled, v.in_sync, v.lags);
+}
+void fields(auto& io, message::Report& v) {
+  io(v.node, v.boot, v.generation, v.ready, v.stopping, v.disk_full, v.endpoints, v.since,
+     v.sequence, v.groups);
+}
+void fields(auto& io, message::Discard& v) { io(v.group, v.generation, v.epoch); }
+void fields(auto& io, message::Elect& v) { io(v.group); }
+void fields(auto& io, message::FetchProducers& v) { io(v.group); }
+void fields(auto& io, message::Probe& v) { io(v.group, v.generation); }
+void fields(auto& /*io*/, message::Describe& /*v*/) {}
+void fields(auto& io, message::ListPartitions& v) { io(v.topic); }
+void fields(auto& io, message::Recover& v) { io(v.dry_run); }
+
+void fields(auto& io, Outcome& v) { io(v.position, v.result); }
+void fields(auto& io, Greeting& v) {
+  io(v.address, v.boot, v.rack, v.peers, v.directory, v.cluster, v.generation, v.founders, v.ready,
+     v.knows_caller, v.controller);
+}
+void fields(auto& io, ReportAck& v) { io(v.sequence); }
+void fields(auto& io, ProbeResult& v) {
+  io(v.has_leader, v.is_member, v.voters, v.last_epoch, v.last_index);
+}
+void fields(auto& io, NodeDescription& v) {
+  io(v.id, v.address, v.rack, v.endpoints, v.state, v.alive, v.disk_full, v.votes, v.replicas,
+     v.leaders);
+}
+void fields(auto& io, ClusterDescription& v) {
+  io(v.id, v.controller, v.coordinator, v.nodes, v.partitions, v.leaderless, v.under_replicated,
+     v.moving);
+}
+void fields(auto& io, ReplicaDescription& v) {
+  io(v.node, v.votes, v.in_sync, v.adding, v.removing, v.lag_records);
+}
+void fields(auto& io, cluster::PartitionDescription& v) {
+  io(v.topic, v.partition, v.leader, v.leader_epoch, v.replication_factor, v.write_quorum, v.moving,
+     v.replicas);
+}
+void fields(auto& io, PartitionRecovery& v) { io(v.topic, v.partition, v.survivor); }
+
+}  // namespace varve::inline v0::cluster::routing
+
+namespace varve::inline v0::cluster {
+namespace {
+
+constexpr std::uint8_t control_version = 1;
+
+}  // namespace
+
+stream::Buffer encode_request(const Envelope& envelope) {
+  routing::Encoder out;
+  out(static_cast<std::uint8_t>(control_tag), control_version, envelope.cluster, envelope.message);
+  return out.take();
+}
+
+Result<Envelope> decode_request(Bytes request) {
+  routing::Decoder in(request);
+  std::uint8_t tag = 0;
+  std::uint8_t version = 0;
+  in(tag, version);
+  if (tag == static_cast<std::uint8_t>(control_tag) && version != control_version) {
+    return Error(stream::Errc::invalid_request,
+                 fmt::format("the request has version {} of the cluster protocol, and this node "
+                             "has version {}; use the same release of varve",
+                             version, control_version));
+  }
+  Envelope envelope;
+  in(envelope.cluster, envelope.message);
+  if (tag == static_cast<std::uint8_t>(control_tag) && in.done()) return envelope;
+  return Error(stream::Errc::invalid_request, "this node cannot decode the request");
+}
+
+stream::Buffer encode_refusal(const Status& status) {
+  routing::Encoder out;
+  out(status, false);
+  return out.take();
+}
+
+template <class T>
+stream::Buffer encode_response(const Response<T>& response) {
+  routing::Encoder out;
+  out(response.status, true, response.value);
+  return out.take();
+}
+
+template <class T>
+Response<T> decode_response(const Result<stream::Buffer>& reply) {
+  if (!reply) {
+    const bool sent = reply.error() == varve::Errc::indeterminate;
+    return {{sent ? stream::Errc::request_timed_out : stream::Errc::broker_not_available,
+             reply.error().message()},
+            {},
+            reply.error().code()};
+  }
+  Response<T> response;
+  bool has_value = false;
+  routing::Decoder in(*reply);
+  in(response.status, has_value);
+  if (has_value) in(response.value);
+  if (in.done() && (has_value || !response.status.ok())) return response;
+  return {{stream::Errc::unknown_server_error, "the node's response cannot be decoded"}};
+}
+
+#define VARVE_RESPONSE(T)                                      \
+  template stream::Buffer encode_response(const Response<T>&); \
+  template Response<T> decode_response(const Result<stream::Buffer>&)
+VARVE_RESPONSE(bool);
+VARVE_RESPONSE(std::string);
+VARVE_RESPONSE(Greeting);
+VARVE_RESPONSE(Outcome);
+VARVE_RESPONSE(ReportAck);
+VARVE_RESPONSE(ProbeResult);
+VARVE_RESPONSE(ClusterDescription);
+VARVE_RESPONSE(std::vector<PartitionDescription>);
+VARVE_RESPONSE(std::vector<PartitionRecovery>);
+#undef VARVE_RESPONSE
+
+}  // namespace varve::inline v0::cluster

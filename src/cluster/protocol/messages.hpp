@@ -1,0 +1,232 @@
+// The messages of the control plane. docs/internals/cluster.md describes them.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <system_error>
+#include <variant>
+#include <vector>
+
+#include "cluster/metadata/records.hpp"
+#include "varve/cluster/admin.hpp"
+
+namespace varve::inline v0::cluster {
+
+using Endpoints = std::map<std::string, std::string, std::less<>>;
+
+// Commands ask the controller to change the metadata.
+namespace command {
+
+struct Sync {};  // changes nothing; its position covers all earlier commands
+struct Register {
+  NodeRecord node{};  // without an id if the directory is new
+  std::uint64_t boot = 0;
+};
+struct CreateTopic {
+  stream::CreateTopicRequest request{};
+};
+struct DeleteTopic {
+  std::string name{};
+};
+struct AddPartitions {
+  std::string name{};
+  std::int32_t total = 0;
+  bool validate_only = false;
+};
+struct AlterConfig {
+  stream::AlterConfigRequest request{};
+};
+struct WriteValues {
+  std::string space{};
+  std::vector<KeyValue> changes{};
+};
+struct SetStartOffset {
+  GroupId group{};
+  std::int64_t offset = 0;
+};
+struct Reassign {
+  stream::ReassignRequest request{};
+};
+struct SetReplicas {
+  std::string topic{};
+  std::uint32_t factor = 0;
+};
+struct Rebalance {};
+struct Drain {
+  NodeId node = -1;
+  bool undo = false;
+};
+struct RemoveNode {
+  NodeId node = -1;
+  bool force = false;
+};
+struct RecoverGroup {
+  GroupId group{};
+  std::uint32_t generation = 0;  // in which the replicas were examined
+  NodeId survivor = -1;
+};
+
+}  // namespace command
+
+// Add alternatives at the end: the index is on the wire.
+using Command =
+    std::variant<command::Sync, command::Register, command::CreateTopic, command::DeleteTopic,
+                 command::AddPartitions, command::AlterConfig, command::WriteValues,
+                 command::SetStartOffset, command::Reassign, command::SetReplicas,
+                 command::Rebalance, command::Drain, command::RemoveNode, command::RecoverGroup>;
+
+struct Outcome {
+  std::uint64_t position = 0;  // of the metadata that shows the command's effect or refusal
+  std::uint32_t result = 0;    // Register: the node's id; Rebalance: the partitions that change
+};
+
+struct ReplicaLag {
+  NodeId node = -1;
+  std::int64_t records = 0;
+
+  friend bool operator==(const ReplicaLag&, const ReplicaLag&) = default;
+};
+
+// What a leader says about its group. It is a hint: only the group decides who leads.
+struct GroupReport {
+  GroupId group{};
+  std::uint32_t generation = 0;
+  std::uint32_t epoch = 0;
+  bool leads = false;         // false: it has stepped down
+  std::uint64_t version = 0;  // of the assignment that it follows
+  bool settled = false;       // the committed members match that assignment
+  NodeIds in_sync{};
+  std::vector<ReplicaLag> lags{};
+
+  friend bool operator==(const GroupReport&, const GroupReport&) = default;
+};
+
+struct Greeting {
+  std::string address{};
+  std::uint64_t boot = 0;  // random for each start
+  std::string rack{};
+  std::vector<std::string> peers{};
+  std::uint64_t directory = 0;
+  Uuid cluster{};
+  std::uint32_t generation = 0;
+  std::vector<NodeRecord> founders{};
+  bool ready = false;
+  bool knows_caller = false;  // the caller's address is that of a node of the cluster
+  std::string controller{};
+};
+
+struct ReportAck {
+  std::uint64_t sequence = 0;  // the receiver has all of this boot's reports up to here
+};
+
+// The state of a replica whose group may have lost its majority.
+struct ProbeResult {
+  bool has_leader = false;
+  bool is_member = false;  // false: it has no usable copy
+  std::vector<std::string> voters{};
+  std::uint32_t last_epoch = 0;
+  std::uint64_t last_index = 0;
+};
+
+// Each message names the type of its result. A Status comes with it.
+namespace message {
+
+struct Hello {
+  using Response = Greeting;
+};
+struct Execute {  // by the controller
+  using Response = Outcome;
+  std::uint64_t id = 0;
+  Command command{};
+};
+struct Submit {  // any node passes it to the controller
+  using Response = Outcome;
+  Command command{};
+};
+struct Report {
+  using Response = ReportAck;
+  NodeId node = -1;
+  std::uint64_t boot = 0;
+  std::uint32_t generation = 0;
+  bool ready = false;
+  bool stopping = false;
+  bool disk_full = false;
+  Endpoints endpoints{};
+  // The groups whose reports have changed after `since`, up to `sequence`.
+  std::uint64_t since = 0;
+  std::uint64_t sequence = 0;
+  std::vector<GroupReport> groups{};
+};
+struct Discard {  // a replica that is no member, so that it can be added again
+  using Response = bool;
+  GroupId group{};
+  std::uint32_t generation = 0;
+  std::uint32_t epoch = 0;
+};
+struct Elect {  // the preferred leader
+  using Response = bool;
+  GroupId group{};
+};
+struct FetchProducers {
+  using Response = std::string;
+  GroupId group{};
+};
+struct Probe {
+  using Response = ProbeResult;
+  GroupId group{};
+  std::uint32_t generation = 0;
+};
+struct Describe {
+  using Response = ClusterDescription;
+};
+struct ListPartitions {
+  using Response = std::vector<PartitionDescription>;
+  std::string topic{};
+};
+struct Recover {
+  using Response = std::vector<PartitionRecovery>;
+  bool dry_run = false;
+};
+
+}  // namespace message
+
+// Add alternatives at the end: the index is on the wire.
+using Message =
+    std::variant<message::Hello, message::Execute, message::Submit, message::Report,
+                 message::Discard, message::Elect, message::FetchProducers, message::Probe,
+                 message::Describe, message::ListPartitions, message::Recover>;
+
+struct Envelope {
+  Uuid cluster{};  // the sender's; none if it is no member
+  Message message{};
+};
+
+template <class T>
+struct Response {
+  Status status{};
+  T value{};
+  std::error_code transport{};  // why there was no reply; not encoded
+};
+
+// The first byte of every request.
+inline constexpr std::byte control_tag{'C'};
+
+VARVE_EXPORT stream::Buffer encode_request(const Envelope& envelope);
+// Errors: stream::Errc::invalid_request.
+VARVE_EXPORT Result<Envelope> decode_request(Bytes request);
+
+// For the Response of each message.
+template <class T>
+VARVE_EXPORT stream::Buffer encode_response(const Response<T>& response);
+// An error of the transport becomes stream::Errc::request_timed_out if the request may have been
+// delivered, and otherwise stream::Errc::broker_not_available.
+template <class T>
+VARVE_EXPORT Response<T> decode_response(const Result<stream::Buffer>& reply);
+
+// A response without a value, to any message.
+VARVE_EXPORT stream::Buffer encode_refusal(const Status& status);
+
+}  // namespace varve::inline v0::cluster

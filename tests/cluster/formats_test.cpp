@@ -1,0 +1,138 @@
+// golden/control_v1.txt holds version 1 of the control plane's records and messages, one a line: a
+// name, then the bytes in hexadecimal. It never changes once released.
+#include <fstream>
+#include <map>
+
+#include <fmt/core.h>
+
+#include "cluster/metadata/metadata.hpp"
+#include "cluster/metadata/record_format.hpp"
+#include "cluster/protocol/messages.hpp"
+#include "support/catch.hpp"
+#include "support/paths.hpp"
+
+namespace varve::cluster {
+namespace {
+
+using Samples = std::map<std::string, std::string>;
+
+constexpr Uuid sample_id{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16};
+constexpr GroupId sample_group{sample_id, 0};
+
+NodeRecord sample_node() { return {2, "b:1", 77, "r", NodeState::draining}; }
+
+Changes sample_metadata() {
+  const Assignment assignment{{1, 2}, 2,  3,    4, 5, true, {6}, {7}, 8, {{9, "a:1", 10, true}},
+                              11,     12, true, 13};
+  return {put(ClusterRecord{3}), put(sample_node()),
+          put(TopicRecord{"t", sample_id, 1, {{"k", "v"}}}), put(sample_group, assignment)};
+}
+
+std::vector<Message> sample_messages() {
+  using namespace message;
+  std::vector<Message> all{Hello{},
+                           Submit{command::Sync{}},
+                           Report{1,
+                                  2,
+                                  3,
+                                  true,
+                                  false,
+                                  true,
+                                  {{"kafka", "a:9"}},
+                                  4,
+                                  5,
+                                  {{sample_group, 6, 7, true, 8, false, {1}, {{2, 9}}}}},
+                           Discard{sample_group, 1, 2},
+                           Elect{sample_group},
+                           FetchProducers{sample_group},
+                           Probe{sample_group, 1},
+                           Describe{},
+                           ListPartitions{"t"},
+                           Recover{true}};
+  for (const Command& one : std::vector<Command>{
+           command::Register{sample_node(), 1},
+           command::CreateTopic{{"t", 1, {{"k", "v"}}, true, 2, {{3, 4}}}},
+           command::DeleteTopic{"t"}, command::AddPartitions{"t", 2, true},
+           command::AlterConfig{{"t", {{"k", stream::ConfigOp::append, "v"}}, true, false}},
+           command::WriteValues{"s", {{"k", "v"}, {"gone"}}},
+           command::SetStartOffset{sample_group, 1}, command::Reassign{{{"t", 1}, {2}}},
+           command::SetReplicas{"t", 1}, command::Rebalance{}, command::Drain{1, true},
+           command::RemoveNode{1, true}, command::RecoverGroup{sample_group, 1, 2}})
+    all.emplace_back(Execute{5, one});
+  return all;
+}
+
+template <class T>
+std::string sample_response(T value) {
+  const stream::Buffer encoded = encode_response(Response<T>{{}, std::move(value)});
+  CHECK(encode_response(decode_response<T>(encoded)) == encoded);
+  return std::string(text(encoded));
+}
+
+Samples make_samples() {
+  Samples all;
+  for (const KeyValue& record : sample_metadata()) all[record.key] = *record.value;
+  all["receipt"] = encode_record(Receipt{1, 2});
+  all["identity"] =
+      encode_record(Identity{1, sample_id, "n", "a:1", 2, 3, {sample_node()}, true, false, true});
+  all["replica"] = encode_record(LocalReplica{sample_group, "t", 1, 2, true});
+  int number = 0;
+  for (const Message& one : sample_messages())
+    all[fmt::format("request-{:02}", number++)] = text(encode_request({sample_id, one}));
+  all["refusal"] = text(encode_refusal({stream::Errc::not_controller, "why"}));
+  all["greeting"] = sample_response(
+      Greeting{"a:1", 1, "r", {"b:1"}, 2, sample_id, 3, {sample_node()}, true, false, "c:1"});
+  all["outcome"] = sample_response(Outcome{1, 2});
+  all["acknowledgement"] = sample_response(ReportAck{1});
+  all["probe"] = sample_response(ProbeResult{false, true, {"a:1"}, 1, 2});
+  all["description"] = sample_response(
+      ClusterDescription{"id",
+                         1,
+                         2,
+                         {{3, "a:1", "r", {{"k", "a:9"}}, "active", true, false, true, 4, 5}},
+                         6,
+                         7,
+                         8,
+                         9});
+  all["partitions"] = sample_response(std::vector<PartitionDescription>{
+      {"t", 1, 2, 3, 4, 5, true, {{6, true, false, true, false, 7}}}});
+  all["recoveries"] = sample_response(std::vector<PartitionRecovery>{{"t", 1, 2}});
+  return all;
+}
+
+}  // namespace
+
+TEST_CASE("cluster: records and messages keep their version 1 encoding", "[formats]") {
+  std::string lines;
+  for (const auto& [name, value] : make_samples()) {
+    lines += name + " ";
+    for (const char byte : value) lines += fmt::format("{:02x}", static_cast<unsigned char>(byte));
+    lines += "\n";
+  }
+  std::ifstream file(test::tests_dir / "cluster/golden/control_v1.txt");
+  CHECK(lines == std::string(std::istreambuf_iterator<char>(file), {}));
+}
+
+TEST_CASE("cluster: a request is decoded whole or refused", "[formats]") {
+  for (const Message& one : sample_messages()) {
+    stream::Buffer encoded = encode_request({sample_id, one});
+    CHECK(encode_request(decode_request(encoded).value()) == encoded);
+    for (std::size_t size = 0; size < encoded.size(); ++size)
+      REQUIRE_FALSE(decode_request({encoded.data(), size}));
+    encoded[1] = std::byte{2};
+    CHECK(decode_request(encoded).error().context().starts_with("the request has version 2"));
+  }
+}
+
+TEST_CASE("cluster: metadata of a later version is not misread", "[formats]") {
+  Metadata metadata;
+  REQUIRE(metadata.apply(sample_metadata(), 4));
+  CHECK(metadata.node_at("b:1")->state == NodeState::draining);
+  CHECK(metadata.assignment(metadata.find({"t", 0}).value())->start_offset == 13);
+  for (KeyValue record : sample_metadata()) {
+    record.value->front() = 2;
+    CHECK_FALSE(Metadata().apply({record}, 1));
+  }
+}
+
+}  // namespace varve::cluster

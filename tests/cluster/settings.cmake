@@ -1,0 +1,5 @@
+if(TARGET varve_auth)
+  target_link_libraries(${target} PRIVATE varve::auth)
+else()
+  set_source_files_properties("${folder}/access_test.cpp" PROPERTIES HEADER_FILE_ONLY ON)
+endif()
