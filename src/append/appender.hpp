@@ -112,6 +112,7 @@ class Appender {
   struct NewEnd {
     LogEnd end{};  // all before it is durable
     std::shared_ptr<SegmentWriter> active{};
+    std::optional<Epoch> epoch{};  // of the last entry, if change_end() brought new ones
   };
 
   // Has `change` make the log end elsewhere, while nothing is flushed, and goes on there. Nobody

@@ -65,6 +65,7 @@ Result<void> Appender::change_end(const std::function<Result<NewEnd>(bool& begun
       core_->fail(changed.error());
       return core_->failure.answer();
     }
+    if (changed->epoch) epoch_.store(changed->epoch->value, std::memory_order_relaxed);
     continue_at(*std::move(changed));
   }
   mark_end();

@@ -314,7 +314,7 @@ Result<Appender::NewEnd> ReplicaWriter::replace_by_image(std::vector<SegmentMeta
   VARVE_TRY_ASSIGN(const auto removed, remove_dropped(*core_->storage, manifest, manifest.dropped));
   manifest_->forget_dropped(removed);
   commit({end.next_offset});
-  return Appender::NewEnd{end, nullptr};
+  return Appender::NewEnd{end, nullptr, Epoch{manifest.epoch()}};
 }
 
 // ---- damage ------------------------------------------------------------------------------------

@@ -72,12 +72,15 @@ void Cleaner::resume(bool log_replaced) {
   core_.compaction_suspended.store(false);
 }
 
-// A replica keeps the entries that its replicator needs, which include all uncommitted ones.
+// A replica keeps the entries that its replicator needs. A record that readers cannot see yet must
+// not supersede one that they can, even if it was released.
 std::span<const SegmentMeta> Cleaner::compactable(const Compaction& how,
                                                   std::span<const SegmentMeta> sealed) const {
   if (core_.replicated) {
     const std::uint64_t needed = core_.needed_entry.load();
-    while (!sealed.empty() && sealed.back().end_sequence > needed)
+    const std::uint64_t committed = core_.marks.committed.load();
+    while (!sealed.empty() &&
+           (sealed.back().end_sequence > needed || sealed.back().end_offset > committed))
       sealed = sealed.first(sealed.size() - 1);
   }
   return below_limit(how, sealed);

@@ -10,6 +10,7 @@ set(sources
   node/group_members.cpp
   node/group_origin.cpp
   node/group_submit.cpp
+  node/import.cpp
   node/job_pool.cpp
   node/mesh.cpp
   node/node.cpp

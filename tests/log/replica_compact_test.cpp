@@ -79,6 +79,16 @@ TEST_CASE("replica compaction: only released entries are compacted", "[replica][
   CHECK(replica.is_intact());
 }
 
+TEST_CASE("replica compaction: stays below the high watermark", "[replica][compact]") {
+  Keyed keyed(1, 10);
+  CompactedReplica replica;
+  replica.replicator->agrees = false;
+  replica.fill(keyed, 100);
+  CHECK(replica.compact(keyed).records_removed == 0);
+  replica.entries().commit(replica.entries().end().offset);
+  CHECK(replica.compact(keyed).records_removed > 0);
+}
+
 TEST_CASE("replica compaction: the replicator must opt in", "[replica][compact]") {
   Keyed keyed(1, 10);
   CompactedReplica replica;
@@ -120,6 +130,7 @@ TEST_CASE("replica image: replaces a stale log, whose readers continue", "[repli
   CHECK(pair.difference(*pair.stale.log).empty());
   CHECK(offsets_of(*pair.stale.log) == offsets_of(*pair.source.log));
   CHECK(entries_of(pair.stale.entries()) == entries_of(pair.source.entries()));
+  CHECK(pair.stale.log->epoch() == pair.source.log->epoch());
   CHECK(files_ending(*pair.stale.storage, ".log") <= pair.stale.log->segments().size() + 1);
 
   pair.stale.replicator->epoch = pair.source.replicator->epoch;

@@ -63,11 +63,15 @@ void CatchUp::receive(const Member& from, const InstallSnapshot& message) {
   session_ = std::move(session);
   scrubber_.clear_damage();  // the scrubber finds it again afterwards
   context_.completions.post([this] {
-    state_.set_committed(context_.tail, context_.membership);
-    lifecycle_.stop_engine();
-    state_.flush_first();
+    stop_engine();
     fetch();
   });
+}
+
+void CatchUp::stop_engine() {
+  state_.set_committed(context_.tail, context_.membership);
+  lifecycle_.stop_engine();
+  state_.flush_first();
 }
 
 // Other replicas know only what was committed there, which can differ if the entries before the
@@ -121,7 +125,9 @@ void CatchUp::report_alive(const Member& leader, std::uint64_t term) {
 // ---- requesting --------------------------------------------------------------------------------
 
 void CatchUp::tick() {
-  if (session_) session_->busy ? fetch_ahead() : wait_for_fetched();
+  if (!session_) return repair_by_image();
+  if (copy_.active()) return copy_.tick();
+  session_->busy ? fetch_ahead() : wait_for_fetched();
 }
 
 void CatchUp::fetch() {
@@ -320,17 +326,24 @@ void CatchUp::receive(const Member& from, const Forgotten& message) {
     if (!message.next.empty() || ++reset->repeats < repeats_max) return ask_for_first(from);
     return continue_at(reset->after, true);
   }
-  // Another replica may still have the entries, above all the leader.
+  if (may_skip_to(from, message)) skip_deleted(from, message, false);
+}
+
+void CatchUp::receive(const Member& from, const Compacted& message) {
+  if (takes_fetched() && may_skip_to(from, message.start)) skip_deleted(from, message.start, true);
+}
+
+// Another replica may still have the entries, above all the leader.
+bool CatchUp::may_skip_to(const Member& from, const Forgotten& start) const noexcept {
   const bool nobody_has_it = damaged() && session_->asked_others > 1;
-  if (message.index > state_->index && !message.members.empty() &&
-      (from.id == session_->source.id || nobody_has_it))
-    skip_deleted(from, message);
+  return start.index > state_->index && !start.members.empty() &&
+         (from.id == session_->source.id || nobody_has_it);
 }
 
 // Continues where the source's log begins. If this log has the same entry there, it also has the
-// earlier ones, possibly damaged, and keeps the later ones. Otherwise it is reset. If the local
-// entry is unreadable, the next one decides.
-void CatchUp::skip_deleted(const Member& from, const Forgotten& message) {
+// earlier ones, possibly damaged, and keeps the later ones. Otherwise it is reset, or replaced by
+// an image if the source is `compacted`. If the local entry is unreadable, the next one decides.
+void CatchUp::skip_deleted(const Member& from, const Forgotten& message, bool compacted) {
   struct Place {
     Forgotten others;
     Result<ReplicaEntries> own = ReplicaEntries{};
@@ -349,14 +362,17 @@ void CatchUp::skip_deleted(const Member& from, const Forgotten& message) {
           place->own = context_.log.read({others.index - 1, {}}, 1);
         }
       },
-      [this, place, from, first_index = message.index - 1] {
+      [this, place, from, compacted, first_index = message.index - 1] {
         if (context_.control.failed()) return;
         session_->busy = false;
+        if (!place->own && compacted) return copy_image(from, context_.log.end().index);
         if (!place->own) return;  // all are damaged: another log may begin elsewhere
         const Forgotten& others = place->others;
         const std::vector<ReplicaEntry>& entries = place->own->entries;
         const bool resets = entries.empty() || entries[0].epoch.value != others.epoch;
-        if (resets && others.offset > state_->offset) {
+        if (resets && compacted) {
+          copy_image(from, others.index);  // local entries from there on were never committed
+        } else if (resets && others.offset > state_->offset) {
           session_->reset = Reset{from.id, first_index, others};
           ask_for_first(from);
         } else {
@@ -406,12 +422,7 @@ void CatchUp::stage_first(const Fetched& message) {
 // Takes everything up to `position` as committed. `resets`: this log does not have that entry.
 void CatchUp::continue_at(const Forgotten& position, bool resets) {
   state_->begins = resets;
-  state_->index = position.index;
-  state_->offset = position.offset;
-  state_->time_ms = position.time_ms;
-  state_->index_term = position.epoch;
-  state_->configuration_index = std::min(position.configuration_index, position.index);
-  state_->members = position.members;
+  move_commit_position(*state_, position);
   session_->reset.reset();  // `position` may be part of it
   state_.flush_first();
   resets ? begin_reset() : rejoin();
@@ -447,6 +458,36 @@ void CatchUp::begin_reset() {
         context_.control.settle();
       },
       false);
+}
+
+// ---- images ------------------------------------------------------------------------------------
+
+// Any local entry may have helped to commit, so the image must reach the last one.
+void CatchUp::repair_by_image() {
+  if (context_.writes.storing()) return;
+  const std::optional<Member> source = scrubber_.image_source();
+  if (!source) return;
+  auto session = std::make_unique<Session>();
+  session->source = *source;
+  session->target.members = engine_.running() ? engine_.members() : state_->members;
+  session->budgeted = context_.host.begin_catch_up();
+  if (!session->budgeted) return;
+  session_ = std::move(session);
+  scrubber_.on_image_started();
+  if (engine_.running()) stop_engine();
+  copy_image(*source, std::max(context_.tail.last_index(), context_.log.end().index));
+}
+
+void CatchUp::copy_image(const Member& source, std::uint64_t least_index) {
+  session_->busy = true;
+  session_->reset.reset();
+  copy_.start(source, least_index);
+}
+
+void CatchUp::on_copied(bool installed) {
+  session_->busy = false;
+  scrubber_.on_image_finished(installed);
+  installed ? fetch() : rejoin();
 }
 
 }  // namespace varve::inline v0::raft

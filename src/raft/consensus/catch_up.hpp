@@ -4,6 +4,7 @@
 // The engine is stopped meanwhile. Fetched entries are committed, so the persistent state follows
 // them one by one. Other local entries were acknowledged and may be committed too, so they stay
 // until a fetched entry conflicts with them. An interrupted catch-up therefore loses nothing.
+// Where the entries are compacted, ImageCopy replaces the whole log.
 #pragma once
 
 #include <cstddef>
@@ -13,6 +14,7 @@
 #include <vector>
 
 #include "raft/consensus/engine_lifecycle.hpp"
+#include "raft/consensus/image_copy.hpp"
 #include "raft/consensus/raft_engine.hpp"
 #include "raft/consensus/scrubber.hpp"
 
@@ -25,12 +27,13 @@ Result<void> reset_log(ReplicaLog& log, const PersistentState& state, Bytes firs
 class CatchUp {
  public:
   CatchUp(const ReplicaContext& context, RaftEngine& engine, Scrubber& scrubber,
-          EngineLifecycle& lifecycle) noexcept
+          EngineLifecycle& lifecycle)
       : context_(context),
         state_(context.state),
         engine_(engine),
         scrubber_(scrubber),
-        lifecycle_(lifecycle) {}
+        lifecycle_(lifecycle),
+        copy_(context, [this](bool installed) { on_copied(installed); }) {}
   CatchUp(const CatchUp&) = delete;
   CatchUp& operator=(const CatchUp&) = delete;
   ~CatchUp() { finish(); }
@@ -45,6 +48,8 @@ class CatchUp {
   void receive(const Member& from, const InstallSnapshot& message);
   void receive(const Member& from, const Fetched& message);  // with valid entries
   void receive(const Member& from, const Forgotten& message);
+  void receive(const Member& from, const Compacted& message);
+  void receive(const Member& from, const ImagePart& message) { copy_.receive(from, message); }
   void receive(const Member& from, const Ended& message);
   // AppendEntries has arrived. Requires active().
   void on_leader_message(const Member& from, std::uint64_t term);
@@ -70,7 +75,7 @@ class CatchUp {
     Member answered{};  // the sender of the last entries
     InstallSnapshot target{};
     bool budgeted = false;  // ReplicaHost::end_catch_up is owed
-    bool busy = false;      // a job is running
+    bool busy = false;      // a job or an image copy is running
     bool storing = false;   // that job stores fetched entries
     Arrived arrived{};      // not yet given to a job
     ReplicaPoint next{};    // after those
@@ -97,7 +102,12 @@ class CatchUp {
   void fetch_ahead();
   void ask_for_next();
   void wait_for_fetched();
-  void skip_deleted(const Member& from, const Forgotten& message);
+  bool may_skip_to(const Member& from, const Forgotten& start) const noexcept;
+  void skip_deleted(const Member& from, const Forgotten& message, bool compacted);
+  void stop_engine();
+  void repair_by_image();
+  void copy_image(const Member& source, std::uint64_t least_index);
+  void on_copied(bool installed);
   void ask_for_first(const Member& from);
   void stage_first(const Fetched& message);
   void continue_at(const Forgotten& position, bool resets);
@@ -113,6 +123,7 @@ class CatchUp {
   RaftEngine& engine_;
   Scrubber& scrubber_;
   EngineLifecycle& lifecycle_;
+  ImageCopy copy_;
   std::unique_ptr<Session> session_;
 };
 

@@ -12,7 +12,7 @@ class FetchServer {
   FetchServer(const ReplicaContext& context, const RaftEngine& engine) noexcept
       : context_(context), engine_(engine) {}
 
-  // Replies with Fetched, Forgotten or Ended, or not at all; the sender repeats its request.
+  // Replies with Fetched, Forgotten, Compacted or Ended, or not at all; the sender repeats its request.
   void receive(const Member& from, const Fetch& message);
   bool busy() const noexcept { return reading_ > 0; }
 

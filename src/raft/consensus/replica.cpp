@@ -43,6 +43,7 @@ Replica::Replica(ReplicaHost& host, ReplicaLog& log, ReplicaSettings settings)
       leaders_(context_, *engine_),
       changes_(context_, *engine_, leaders_),
       fetch_server_(context_, *engine_),
+      image_server_(context_, *engine_),
       scrubber_(context_, *engine_, leaders_, changes_, *this),
       catch_up_(context_, *engine_, scrubber_, *this) {}
 
@@ -70,7 +71,6 @@ Result<void> Replica::open() {
   if (!decoder.done())
     return Error(Errc::corrupt,
                  "REPLICA: the state is invalid; delete the directory and join the group again");
-  const ReplicaPoint committed = state_->point();
   if (state_->begins) {
     const auto first = log_.staged();
     if (!first) return first.error();
@@ -78,7 +78,12 @@ Result<void> Replica::open() {
     state_->begins = false;
     if (auto kept = log_.save(encode(*state_)); !kept) return kept;
   }
+  const auto adopted = adopt_installed_image(log_, *state_);
+  if (!adopted.has_value()) return adopted.error();
+  if (*adopted)
+    if (auto kept = log_.save(encode(*state_)); !kept) return kept;
   (void)log_.stage({});
+  const ReplicaPoint committed = state_->point();
   if (log_.end().index < state_->index)
     return Error(Errc::corrupt, "the log ends at entry " + std::to_string(log_.end().index) +
                                     ", but this replica has committed up to entry " +
@@ -210,6 +215,7 @@ void Replica::tick() {
   if (host_.now_ms() - ends_[1].ms > in_sync_elections * settings_.election_ms / 2)
     ends_ = {ends_[1], {host_.now_ms(), tail_.last_index()}};
   catch_up_.tick();
+  image_server_.tick();
   writes_.tick();
   state_.tick();
   // Nothing is acknowledged before the leader's own disk has it.
@@ -417,7 +423,7 @@ bool Replica::idle() const {
   const std::uint64_t last = tail_.last_index();
   if (!active() || applied() < last || checkpoint().index < last || !state_.is_durable() ||
       writes_.storing() || installing() || damage() || scrubber_.busy() || fetch_server_.busy() ||
-      engine_->transferring())
+      image_server_.busy() || engine_->transferring())
     return false;
   if (!leads()) return !leader().empty();
   if (proposals_.has_queued() || !quorum_.empty() || !barriers_.empty() ||

@@ -17,6 +17,7 @@
 
 #include "raft/consensus/catch_up.hpp"
 #include "raft/consensus/fetch_server.hpp"
+#include "raft/consensus/image_server.hpp"
 #include "raft/consensus/proposal_queue.hpp"
 #include "raft/consensus/raft_engine.hpp"
 #include "raft/consensus/read_barriers.hpp"
@@ -105,8 +106,10 @@ class Replica final : private ReplicaControl,
   bool leads() const noexcept { return engine_->leads(); }
   bool installing() const noexcept { return catch_up_.active(); }
   const std::optional<Error>& failure() const noexcept { return failure_; }
-  // A damaged entry, until another replica has sent it.
-  const std::optional<Error>& damage() const noexcept { return scrubber_.damage(); }
+  // Damage in the log, until it is repaired from another replica.
+  const std::optional<Error>& damage() const noexcept {
+    return scrubber_.damage() ? scrubber_.damage() : scrubber_.compacted_damage();
+  }
   // The address of the last replica of another group that sent a message; empty: none.
   const std::string& stranger() const noexcept { return stranger_; }
   // The leader that reports that this replica was removed; empty: none.
@@ -168,6 +171,9 @@ class Replica final : private ReplicaControl,
   void handle(const Member& from, const Fetch& message);
   void handle(const Member& from, const Fetched& message);
   void handle(const Member& from, const Forgotten& message);
+  void handle(const Member& from, const Compacted& message);
+  void handle(const Member& from, const FetchImage& message);
+  void handle(const Member& from, const ImagePart& message);
   void handle(const Member& from, const Ended& message);
   void handle(const Member& from, const Compare& message);
   void handle(const Member& from, const Differs& message);
@@ -193,6 +199,7 @@ class Replica final : private ReplicaControl,
   LeaderTracker leaders_;
   MemberChanges changes_;
   FetchServer fetch_server_;
+  ImageServer image_server_;
   Scrubber scrubber_;
   CatchUp catch_up_;
 

@@ -76,6 +76,8 @@ struct ReplicaSettings {
   Rules without{};                             // guard rules that a test turns off
   // How long a committed entry waits for the write quorum.
   std::uint64_t write_quorum_timeout_ms = 10'000;
+  // How long an image, and the entries after it, are kept for a member that no longer asks.
+  std::uint64_t image_idle_ms = 30'000;
 };
 
 template <class T>

@@ -89,6 +89,7 @@ void Replica::handle(const Member& from, const InstallSnapshot& message) {
 }
 
 void Replica::handle(const Member& from, const Fetch& message) {
+  image_server_.on_fetch(from, message);
   fetch_server_.receive(from, message);
 }
 
@@ -99,15 +100,30 @@ void Replica::handle(const Member& from, const Fetched& message) {
     return;
   if (installing())
     catch_up_.receive(from, message);
-  else if (damage() && message.index == scrubber_.position().index)
+  else if (scrubber_.damage() && message.index == scrubber_.position().index)
     scrubber_.repair(message.entries.front());
 }
 
 void Replica::handle(const Member& from, const Forgotten& message) {
   if (installing())
     catch_up_.receive(from, message);
-  else if (damage() && scrubber_.note_deleted(message))
+  else if (scrubber_.damage() && scrubber_.note_deleted(message))
     catch_up_.replace_damaged();
+}
+
+void Replica::handle(const Member& from, const Compacted& message) {
+  if (installing())
+    catch_up_.receive(from, message);
+  else if (scrubber_.damage())
+    scrubber_.note_compacted(from);
+}
+
+void Replica::handle(const Member& from, const FetchImage& message) {
+  image_server_.receive(from, message);
+}
+
+void Replica::handle(const Member& from, const ImagePart& message) {
+  catch_up_.receive(from, message);
 }
 
 void Replica::handle(const Member& from, const Ended& message) { catch_up_.receive(from, message); }

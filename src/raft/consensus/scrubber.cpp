@@ -1,5 +1,6 @@
 #include "raft/consensus/scrubber.hpp"
 
+#include <algorithm>
 #include <memory>
 #include <system_error>
 #include <utility>
@@ -9,6 +10,8 @@ namespace varve::inline v0::raft {
 namespace {
 
 constexpr int attempts_before_start = 3;
+constexpr int attempts_before_image = 2;  // a third replica may still have the entry
+constexpr std::size_t compacted_scan_bytes = 1u << 20;
 
 }  // namespace
 
@@ -29,16 +32,20 @@ void Scrubber::scrub() {
   next_at_ms_ = context_.host.now_ms() + context_.settings.scrub_every_ms;
   scrubbing_ = true;
   const auto range = std::make_shared<ScannedRange>();
+  const auto verified = std::make_shared<Result<std::optional<Offset>>>(std::optional<Offset>());
   // A damaged entry is read again until it is repaired, or deleted here or on the other replicas.
   const ReplicaPoint next = std::exchange(others_begin_, {}).value_or(position_);
   context_.host.run(
-      [this, range, from = next, until = context_.tail.committed()] {
+      [this, range, verified, from = next, until = context_.tail.committed(),
+       compacted = compacted_position_] {
+        *verified = context_.log.verify_compacted(compacted, compacted_scan_bytes);
         const auto start = context_.log.start();
         const bool deleted = start && start->index > from.index;
         *range = scan_range(context_.log, deleted ? *start : from, until);
       },
-      [this, range] {
+      [this, range, verified] {
         scrubbing_ = false;
+        if (engine_.running()) note_verified(*verified);
         if (engine_.running()) note_scrubbed(*range);
       },
       true);
@@ -56,9 +63,65 @@ void Scrubber::note_scrubbed(const ScannedRange& range) {
         leader, Compare{range.begin.index, range.begin.offset.value, range.end.index, range.sum});
 }
 
+void Scrubber::note_verified(const Result<std::optional<Offset>>& next) {
+  if (next.has_value()) {
+    compacted_position_ = next->value_or(Offset{});
+    compacted_damage_.reset();
+    return;
+  }
+  if (next.error() != Errc::corrupt && next.error().code() != std::errc::io_error) return;
+  compacted_damage_ = next.error();
+  if (!engine_.leads() || engine_.voters() < 2 || context_.host.now_ms() < next_image_ms_) return;
+  postpone_image();
+  changes_.transfer(0, [](const Result<void>&) {});  // only a follower can replace its log
+}
+
+void Scrubber::note_compacted(const Member& from) {
+  if (!compacted_by_) asked_since_compacted_ = 0;
+  compacted_by_ = from;
+}
+
+bool Scrubber::needs_image() const noexcept {
+  return compacted_damage_ ||
+         (damage_ && compacted_by_ && asked_since_compacted_ >= attempts_before_image);
+}
+
+// A replica does not vote while it copies, so a running one waits until there is a leader.
+std::optional<Member> Scrubber::image_source() const {
+  if (!needs_image() || scrubbing_ || context_.host.now_ms() < next_image_ms_) return std::nullopt;
+  if (!engine_.running()) return blocks_start() ? compacted_by_ : std::nullopt;
+  const Member leader = leaders_.leader();
+  if (engine_.leads() || leader.address.empty()) return std::nullopt;
+  Members sources{leader};  // it may be damaged too
+  for (const Member& member : engine_.members())
+    if (member.id != leader.id && member.id != context_.state->id &&
+        member.role != MemberRole::spare)
+      sources.push_back(member);
+  return sources[image_attempts_ % sources.size()];
+}
+
+void Scrubber::on_image_finished(bool installed) noexcept {
+  if (!installed) return postpone_image();
+  if (damage_ || compacted_damage_) ++repaired_;
+  damage_.reset();
+  compacted_damage_.reset();
+  compacted_by_.reset();
+  others_begin_.reset();
+  position_ = {};
+  compacted_position_ = {};
+  image_attempts_ = next_image_ms_ = 0;
+}
+
+void Scrubber::postpone_image() noexcept {
+  constexpr std::uint64_t doublings_max = 8;
+  next_image_ms_ = context_.host.now_ms() + (2 * context_.settings.scrub_every_ms
+                                             << std::min(image_attempts_++, doublings_max));
+}
+
 // A leader should have every entry, so it transfers leadership. Its successor may be damaged too,
 // so the repair does not wait for that.
 void Scrubber::ask_for_damaged() {
+  if (compacted_by_ && asked_since_compacted_ < attempts_before_image) ++asked_since_compacted_;
   if (engine_.leads() && engine_.voters() > 1) changes_.transfer(0, [](const Result<void>&) {});
   for (const Member& member : engine_.members())
     if (member.id != context_.state->id && member.role != MemberRole::spare)
@@ -106,6 +169,7 @@ void Scrubber::note_repair(const Result<void>& result, const ReplicaPoint& after
   if (result) {
     ++repaired_;
     unrepaired_ = 0;
+    compacted_by_.reset();
     next_at_ms_ = 0;  // more damage is likely nearby
   }
   if (std::exchange(asked_before_start_, std::nullopt)) {

@@ -1,5 +1,6 @@
 // Scrubber: rereads the committed log a little at a time. It replaces damaged entries with another
-// replica's, and compares intact ranges with the leader's.
+// replica's, and compares intact ranges with the leader's. Compacted records differ between
+// replicas, so they are only verified; damage to them is repaired by an image of another log.
 #pragma once
 
 #include <cstdint>
@@ -43,6 +44,16 @@ class Scrubber {
   // that blocks the start; CatchUp must then take over.
   bool note_deleted(const Forgotten& message);
 
+  // Another replica has compacted the damaged entry.
+  void note_compacted(const Member& from);
+
+  const std::optional<Error>& compacted_damage() const noexcept { return compacted_damage_; }
+  // Returns the member whose image should replace this log now, if any.
+  std::optional<Member> image_source() const;
+  void on_image_started() noexcept { asked_before_start_.reset(); }
+  // Also for images that the scrubber did not ask for.
+  void on_image_finished(bool installed) noexcept;
+
   void receive(const Member& from, const Compare& message);
   void receive(const Differs& message) noexcept;
 
@@ -55,6 +66,9 @@ class Scrubber {
  private:
   void scrub();
   void note_scrubbed(const ScannedRange& range);
+  void note_verified(const Result<std::optional<Offset>>& next);
+  bool needs_image() const noexcept;
+  void postpone_image() noexcept;
   void ask_for_damaged();
   void ask_again();
   void note_repair(const Result<void>& result, const ReplicaPoint& after);
@@ -79,6 +93,13 @@ class Scrubber {
   // An entry in an unreadable segment, and how far after it the search for the next segment is.
   std::uint64_t unreadable_ = 0;
   std::uint64_t skipped_ = 0;
+  Offset compacted_position_{};
+  std::optional<Error> compacted_damage_{};  // there
+  // A member that has compacted the damaged entry, and the requests for it since the first did.
+  std::optional<Member> compacted_by_{};
+  int asked_since_compacted_ = 0;
+  std::uint64_t image_attempts_ = 0;  // that have failed in a row
+  std::uint64_t next_image_ms_ = 0;
   std::uint64_t repaired_ = 0;
   std::uint64_t differences_ = 0;
   Differs difference_{};

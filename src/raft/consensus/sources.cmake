@@ -3,6 +3,8 @@ set(consensus_sources
   consensus/catch_up.cpp
   consensus/entries.cpp
   consensus/fetch_server.cpp
+  consensus/image_copy.cpp
+  consensus/image_server.cpp
   consensus/leader_tracker.cpp
   consensus/log_scan.cpp
   consensus/member_changes.cpp

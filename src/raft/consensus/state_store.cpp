@@ -1,5 +1,6 @@
 #include "raft/consensus/state_store.hpp"
 
+#include <algorithm>
 #include <memory>
 
 namespace varve::inline v0::raft {
@@ -42,9 +43,21 @@ void StateStore::tick() {
 void StateStore::note_written(const StateKeeper::Written& written) {
   if (!written.result) return control_.fail(written.result.error());
   keeper_.note(written);
-  checkpoint_ = written.point;
-  log_.release(checkpoint_);
+  checkpoint_ = durable_ = written.point;
+  release_entries();
   if (keeps_promises()) on_durable_();
+}
+
+void StateStore::hold_entries(const std::optional<ReplicaPoint>& point) noexcept {
+  held_ = point;
+  release_entries();
+}
+
+void StateStore::release_entries() noexcept {
+  ReplicaPoint needed = durable_;
+  if (held_)
+    needed = {std::min(needed.index, held_->index), std::min(needed.offset, held_->offset)};
+  log_.release(needed);
 }
 
 void StateStore::reset_checkpoint() noexcept {

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <utility>
 
 #include "raft/consensus/completions.hpp"
@@ -62,9 +63,13 @@ class StateStore {
   // Writes the last committed position every ReplicaSettings::checkpoint_every_ms, so that
   // retention also proceeds in an idle log. `stored`: the last entry on the local disk.
   void checkpoint_if_old(const Tail& tail, const Membership& membership, std::uint64_t stored);
+  // Keeps the entries after `point` from retention and compaction, besides those after the
+  // checkpoint. Entries that were already released stay so.
+  void hold_entries(const std::optional<ReplicaPoint>& point) noexcept;
 
  private:
   void note_written(const StateKeeper::Written& written);
+  void release_entries() noexcept;
 
   ReplicaHost& host_;
   ReplicaLog& log_;
@@ -74,6 +79,8 @@ class StateStore {
   PersistentState state_{};
   StateKeeper keeper_{log_};
   ReplicaPoint checkpoint_{};
+  ReplicaPoint durable_{};  // the last position written; a restart of the engine does not move it
+  std::optional<ReplicaPoint> held_{};
   std::uint64_t checkpoint_bytes_ = 0;  // Tail::Entry::total_bytes there
   std::uint64_t checkpoint_ms_ = 0;
   std::uint64_t retry_at_ms_ = 0;  // 0: the disk was not full

@@ -39,6 +39,7 @@ class Group final : public Replicator, public ReplicaHost {
   Result<void> set_write_quorum(std::uint32_t members) override;
   void await_write_quorum(Offset end, OffsetHandler done) override;
   Result<void> watch(ReplicationListener listener) override;
+  bool supports_compaction() const noexcept override { return true; }
 
   // ---- by the node's thread ----
   void tick();

@@ -63,6 +63,9 @@ Result<Stopped> open_stopped(const std::filesystem::path& directory) {
   if (stopped.state.begins)
     return refuse(
         "this replica was resynchronizing and has an incomplete log; recover another replica");
+  const auto adopted = adopt_installed_image(stopped.idle->log(), stopped.state);
+  if (!adopted.has_value())
+    return Error(adopted.error().code(), directory.string() + ": " + adopted.error().context());
   return stopped;
 }
 

@@ -170,10 +170,37 @@ struct Ended {
 };
 void io(auto& archive, Ended& message) { archive(message.term, message.index); }
 
+// The reply to a Fetch for entries that are compacted. Unlike Forgotten, it says that records before
+// `start` still exist, so a replica that lacks that entry needs an image. Release 0.1 ignores it.
+struct Compacted {
+  Forgotten start{};
+};
+void io(auto& archive, Compacted& message) { archive(message.start); }
+
+// Asks for a part of an image. `image` 0: for the first part of one that reaches `least_index`.
+struct FetchImage {
+  std::uint64_t image = 0, part = 0, least_index = 0;
+};
+void io(auto& archive, FetchImage& message) {
+  archive(message.image, message.part, message.least_index);
+}
+
+struct ImagePart {
+  std::uint64_t image = 0;  // chosen by the source; never 0
+  std::uint64_t part = 0;
+  bool last = false;
+  std::uint64_t term = 0;  // the source's when it made the image
+  Forgotten end{};         // the committed position at which the image ends
+  Bytes data{};            // from ReplicaImage::next
+};
+void io(auto& archive, ImagePart& message) {
+  archive(message.image, message.part, message.last, message.term, message.end, message.data);
+}
+
 // The order is that of the bytes that stand for them: only ever add at the end.
-using Message =
-    std::variant<AppendEntries, AppendResult, RequestVote, VoteResult, InstallSnapshot, TimeoutNow,
-                 Fetch, Fetched, Confirm, Confirmed, Compare, Differs, Removed, Forgotten, Ended>;
+using Message = std::variant<AppendEntries, AppendResult, RequestVote, VoteResult, InstallSnapshot,
+                             TimeoutNow, Fetch, Fetched, Confirm, Confirmed, Compare, Differs,
+                             Removed, Forgotten, Ended, Compacted, FetchImage, ImagePart>;
 
 inline std::vector<std::byte> encode_message(Message message) {
   std::vector<std::byte> out;

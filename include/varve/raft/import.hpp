@@ -1,0 +1,28 @@
+// Copies a log that is not replicated into the first replica of a new group.
+#pragma once
+
+#include <filesystem>
+
+#include "varve/export.hpp"
+#include "varve/options.hpp"
+#include "varve/result.hpp"
+
+namespace varve::inline v0::raft {
+
+// Copies the closed log in `source`, which may be trimmed or compacted, to a new replica in
+// `destination`. Offsets, timestamps, epochs, encoded batches and named pins are kept, and no codec
+// is needed. The replica is the only member of a new group, and takes the address of the node that
+// opens it. Other replicas then join as usual.
+//
+// `source` is only read, and is locked meanwhile. `destination` must not exist, but its parent
+// must. The replica is built in `destination` + ".importing" and renamed when it is durable, so
+// after a crash either `destination` is complete or the call can be repeated. Of `options`, only
+// segment_bytes, index_interval_bytes, file_mode, environment and logger are used.
+//
+// Errors: EEXIST, Errc::locked, Errc::not_a_log, Errc::invalid_argument (`source` is a replica),
+// Errc::corrupt, Errc::no_space, or the system's.
+VARVE_EXPORT Result<void> import_log(const std::filesystem::path& source,
+                                     const std::filesystem::path& destination,
+                                     const Options& options = {});
+
+}  // namespace varve::inline v0::raft
