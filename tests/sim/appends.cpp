@@ -3,7 +3,6 @@
 #include <string>
 #include <system_error>
 
-#include "varve/detail/base/checksum.hpp"
 #include "varve/detail/store/batch_packer.hpp"
 #include "world.hpp"
 
@@ -79,10 +78,13 @@ Replica::Proposal World::make_proposal(Node& leader, std::optional<Offset>& expe
   std::vector<detail::RecordSize> sizes;
   std::uint64_t total_bytes = 0;
   for (const std::string& value : values) {
-    records.push_back({.value = bytes(value)});
-    sizes.push_back(detail::measure(records.back()));
+    Record& record = records.emplace_back();
+    record.value = bytes(value);
+    give_key(record);
+    sizes.push_back(detail::measure(record));
     total_bytes += sizes.back().total;
-    batch.values.push_back(detail::checksum(bytes(value)));
+    batch.values.push_back(
+        fingerprint(record.key, record.value, record.timestamp.value_or(Timestamp())));
   }
   detail::BatchPacker packer;
   packer.pack_stored(records, sizes, total_bytes, static_cast<std::int64_t>(leader.now_ms()));

@@ -1,5 +1,4 @@
 // What must hold whatever happens.
-#include "varve/detail/base/checksum.hpp"
 #include "world.hpp"
 
 namespace varve::sim {
@@ -46,7 +45,8 @@ void World::check_start(Node& node) {
   if (std::exchange(node.checked_start, start) == start) return;
   const std::vector<SegmentInfo> segments = node.log->segments();
   const Offset stored = segments.empty() ? start : segments.front().offsets.begin;
-  if (!trimmed_to_.contains(stored))
+  // An image has the segment boundaries of another replica.
+  if (compacts() ? start > highest_trim_ : !trimmed_to_.contains(stored))
     violate(node.address() + " lacks retained records: it starts at offset " +
             std::to_string(stored.value) + ", where no replica was truncated");
 }
@@ -87,7 +87,7 @@ void World::check(Node& node) {
     ++outcome.installations;
     say(node.address() + " fetches what it lacks");
   }
-  node.was_installing = installing;
+  if (std::exchange(node.was_installing, installing) && !installing) check_keys(node);
   check_start(node);
 
   // What one replica agreed on, all have.
@@ -96,8 +96,11 @@ void World::check(Node& node) {
   node.seen = std::max(node.seen, node.log->start_offset().value);
   Reader reader = node.log->reader({node.seen}, {.until = Offset{watermark}});
   for (const RecordView& record : reader) {
-    const std::uint64_t value = detail::checksum(*record.value);
-    if (record.offset.value == agreed_.size()) agreed_.push_back(value);
+    const std::uint64_t value = fingerprint(record.key, record.value, record.timestamp);
+    if (record.offset.value == agreed_.size()) {
+      agreed_.push_back(value);
+      note_key(record);
+    }
     if (record.offset.value < agreed_.size() && agreed_[record.offset.value] != value)
       violate("offset " + std::to_string(record.offset.value) + " differs on " + node.address());
     if (record.offset.value > agreed_.size())
@@ -137,11 +140,12 @@ void World::check_end() {
       if (other != node) begin = std::min(begin, other->log->start_offset());
     Reader reader = node->log->reader(std::max(begin, node->log->start_offset()));
     for (const RecordView& record : reader)
-      if (agreed_[record.offset.value] != detail::checksum(*record.value))
+      if (agreed_[record.offset.value] != fingerprint(record.key, record.value, record.timestamp))
         violate("offset " + std::to_string(record.offset.value) + " is another on " +
                 node->address());
     if (const auto intact = reader.status(); !intact)
       violate(node->address() + " is damaged in the end: " + intact.error().message());
+    check_keys(*node);
     if (node->log->high_watermark() != leader->log->high_watermark())
       violate(node->address() +
               " does not catch up: " + std::to_string(node->log->high_watermark().value) + " of " +

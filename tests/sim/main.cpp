@@ -121,6 +121,8 @@ int main(int count, char** arguments) {
     all.installations += one.installations;
     all.changes += one.changes;
     all.rotten += one.rotten;
+    all.compactions += one.compactions;
+    all.images += one.images;
     all.events += one.events;
     all.hash = (all.hash ^ one.hash) * 0x100000001B3;
     if (one.violation.empty()) continue;
@@ -141,6 +143,8 @@ int main(int count, char** arguments) {
   print(all.changes, "changes of members, ");
   print(all.installations, "followers that fetched, ");
   print(all.rotten, "damaged entries, ");
+  print(all.compactions, "compactions, ");
+  print(all.images, "images, ");
   print(all.acknowledged, "acknowledged appends, ");
   print(all.quorum_checks, "write quorums, ");
   print(all.conflicts, "refused conditional appends, ");

@@ -45,6 +45,7 @@ void Node::open() {
   settings.checkpoint_every_ms = world.weather().window;
   settings.idle_ms = world.weather().window;
   settings.idle_bytes = 1000;
+  settings.image_idle_ms = 700;
   settings.scrub_every_ms = world.weather().rots ? 30 : 300;
   settings.write_quorum_timeout_ms = 700;
   settings.without = world.plan().without;

@@ -28,8 +28,10 @@ struct Outcome {
   std::uint64_t conflicts = 0;      // refused conditional appends
   std::uint64_t elections = 0;
   std::uint64_t installations = 0;
-  std::uint64_t changes = 0;  // of members
-  std::uint64_t rotten = 0;   // times that one disk changed what it has
+  std::uint64_t changes = 0;      // of members
+  std::uint64_t rotten = 0;       // times that one disk changed what it has
+  std::uint64_t compactions = 0;  // passes that deleted records
+  std::uint64_t images = 0;       // last parts sent
 };
 
 Outcome run(const Plan& plan);

@@ -102,6 +102,7 @@ void World::forget() {
   const Offset start{end - random_.below(end + 1) / 2};
   for (const SegmentInfo& segment : node.log->segments())
     if (segment.offsets.end <= start) trimmed_to_.insert(segment.offsets.end);
+  highest_trim_ = std::max(highest_trim_, start);
   if (!node.log->truncate_prefix(start)) return;
   say(node.address() + " begins at offset " + std::to_string(node.log->start_offset().value));
 }

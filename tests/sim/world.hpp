@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <cstdio>
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -77,6 +78,10 @@ struct Weather {
   std::size_t standbys = 0;   // initial members without a vote
   unsigned write_quorum = 0;  // 0: a majority of the voters is enough
 };
+
+// Identifies a record. `time` counts only for a tombstone.
+std::uint64_t fingerprint(const std::optional<Bytes>& key, const std::optional<Bytes>& value,
+                          Timestamp time);
 
 class World;
 
@@ -181,6 +186,18 @@ class World {
     bool must_fit = false;  // the expectation is known to be right
   };
 
+  struct KeyChange {
+    std::string key;
+    bool sets;  // false: a tombstone
+  };
+
+  // compaction.cpp
+  bool compacts() const { return plan_.seed % 3 == 0; }
+  void give_key(Record& record);
+  void note_key(const RecordView& record);
+  void compact();
+  void check_keys(const Node& node);
+
   void step();
   std::vector<std::size_t> everybody() const;
   void cut_off(const Node& node, const std::vector<std::size_t>& others, bool both_ways = true);
@@ -228,6 +245,9 @@ class World {
   bool one_lost_ = weather_.rots;  // with its disk: nobody can lose more than a minority
   std::uint64_t next_value_ = 1;
   std::vector<std::uint64_t> agreed_;  // value by offset, as the first replica to agree had it
+  std::vector<KeyChange> changes_;     // by offset, if the run compacts
+  std::deque<std::string> keys_;
+  Offset highest_trim_{};
   std::vector<Acknowledged> acknowledged_;
   std::uint64_t acknowledged_end_ = 0;
   std::set<std::uint64_t> refused_;  // values that were reported as not appended
