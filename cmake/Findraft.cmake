@@ -1,5 +1,8 @@
-# Finds C-Raft (libraft), which comes with a pkg-config file and no package of CMake's. Defines raft::raft. Neither Conan nor
-# vcpkg have it, so it is always the system's.
+# Finds a supported libraft (C-Raft): 0.15 or 0.22. Defines raft::raft, raft_VERSION and raft_SERIES
+# ("0.15" or "0.22"). Neither Conan nor vcpkg has it, so it is always the system's, or the one under
+# CMAKE_PREFIX_PATH.
+#
+# The version comes from the header that will be compiled. pkg-config only gives hints.
 
 find_package(PkgConfig QUIET)
 if(PkgConfig_FOUND)
@@ -9,12 +12,51 @@ find_path(raft_INCLUDE_DIR raft.h HINTS ${PC_raft_INCLUDE_DIRS})
 find_library(raft_LIBRARY raft HINTS ${PC_raft_LIBRARY_DIRS})
 mark_as_advanced(raft_INCLUDE_DIR raft_LIBRARY)
 
+# Sets raft_VERSION, and raft_SERIES if varve supports it; otherwise says why in `reason`.
+function(_raft_identify reason)
+  set(header "${raft_INCLUDE_DIR}/raft.h")
+  if(NOT raft_INCLUDE_DIR OR NOT EXISTS "${header}" OR NOT EXISTS "${raft_LIBRARY}")
+    set(${reason} "it is not installed" PARENT_SCOPE)
+    return()
+  endif()
+  file(STRINGS "${header}" parts REGEX "^#define RAFT_VERSION_(MAJOR|MINOR|RELEASE) +[0-9]+")
+  list(TRANSFORM parts REPLACE "^[^0-9]+([0-9]+).*" "\\1")
+  list(JOIN parts "." version)
+  # 0.15 has no version macro, and varve depends on the layout of its structs.
+  file(SHA256 "${header}" digest)
+  if(digest STREQUAL "f50fbcd65cc7646bca2cc82fa7487328e3062ab69675504bfb397037327caa94")
+    set(version 0.15.0)
+  endif()
+  set(raft_VERSION "${version}" PARENT_SCOPE)
+  if(NOT version MATCHES "^(0\\.15|0\\.22)\\.")
+    if(NOT version)
+      set(version "an unknown version")
+    endif()
+    set(${reason} "${header} is of ${version}" PARENT_SCOPE)
+    return()
+  endif()
+  set(series "${CMAKE_MATCH_1}")
+  # A program compiled with the header of 0.15 links with 0.22, and then fails at run time.
+  file(STRINGS "${raft_LIBRARY}" has_step REGEX "raft_step$" LIMIT_COUNT 1)
+  if((has_step AND series STREQUAL "0.15") OR (NOT has_step AND series STREQUAL "0.22"))
+    set(${reason} "${header} is of ${version} and ${raft_LIBRARY} is not" PARENT_SCOPE)
+    return()
+  endif()
+  set(raft_SERIES "${series}" PARENT_SCOPE)
+endfunction()
+
+set(raft_VERSION "")
+set(raft_SERIES "")
+set(_raft_reason "a static varve needs the version that it was built with")
+_raft_identify(_raft_reason)
+
 include(FindPackageHandleStandardArgs)
 find_package_handle_standard_args(
   raft
-  REQUIRED_VARS raft_LIBRARY raft_INCLUDE_DIR
-  VERSION_VAR PC_raft_VERSION
-  REASON_FAILURE_MESSAGE "varve::raft needs C-Raft 0.15, which must be installed (Debian: libraft-dev)")
+  REQUIRED_VARS raft_LIBRARY raft_INCLUDE_DIR raft_SERIES
+  VERSION_VAR raft_VERSION
+  REASON_FAILURE_MESSAGE "varve::raft needs libraft 0.15 or 0.22 (Debian: libraft-dev), but ${_raft_reason}")
+unset(_raft_reason)
 if(raft_FOUND AND NOT TARGET raft::raft)
   add_library(raft::raft UNKNOWN IMPORTED)
   set_target_properties(raft::raft PROPERTIES IMPORTED_LOCATION "${raft_LIBRARY}"

@@ -152,7 +152,7 @@ foreach(folder IN LISTS folders)
     add_dependencies(${target} varve_cli)
   elseif(name STREQUAL "raft")
     find_package(raft REQUIRED) # to tell the engine's stories
-    target_link_libraries(${target} PRIVATE varve::raft raft::raft)
+    target_link_libraries(${target} PRIVATE varve::raft $<LINK_ONLY:raft::raft>)
   elseif(name STREQUAL "compress")
     find_package(ZLIB REQUIRED) # to compare with
     target_link_libraries(${target} PRIVATE varve::compress ZLIB::ZLIB)

@@ -20,7 +20,7 @@ function(varve_first_missing_package result)
 endfunction()
 
 set(compress_packages "zstd MODULE" "lz4 MODULE" Snappy ZLIB)
-set(raft_packages "raft 0.15 EXACT" asio "OpenSSL 3")
+set(raft_packages "raft MODULE" asio "OpenSSL 3")
 set(tier_packages "CURL 7.88" pugixml "OpenSSL 3")
 set(stream_packages "isal MODULE")
 set(auth_packages "OpenSSL 3")

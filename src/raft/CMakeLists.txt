@@ -1,7 +1,9 @@
 # varve::raft: logs that are replicated by Raft.
 
-# The guard knows this engine's inside: another version needs another guard.
-find_package(raft 0.15 EXACT REQUIRED)
+# Each supported version of libraft has its own engine. Findraft.cmake refuses the others.
+find_package(raft MODULE REQUIRED)
+string(REGEX MATCH "[0-9]+$" raft_minor "${raft_SERIES}")
+math(EXPR raft_next_minor "${raft_minor} + 1")
 
 set(sources
   node/caller.cpp
@@ -30,13 +32,13 @@ varve_add_component(
   SOURCES ${consensus_sources} ${sources}
   HEADERS ${headers}
   REQUIRES core
-  FIND_STATIC_DEPENDENCIES "raft 0.15 EXACT" "OpenSSL 3"
+  FIND_STATIC_DEPENDENCIES "raft ${raft_SERIES} EXACT" "OpenSSL 3"
   FIND_MODULES Findraft.cmake
-  PKG_CONFIG_STATIC_REQUIRES "raft >= 0.15" "raft < 0.16" "libssl" "libcrypto")
+  PKG_CONFIG_STATIC_REQUIRES "raft >= ${raft_SERIES}" "raft < 0.${raft_next_minor}" "libssl" "libcrypto")
 target_link_libraries(
   varve_raft
   PUBLIC varve::core
-  PRIVATE raft::raft)
+  PRIVATE $<LINK_ONLY:raft::raft>)
 varve_use_net(varve_raft)
 # Headers only, which our sources alone include.
 target_include_directories(

@@ -72,9 +72,8 @@ if(TARGET varve_raft)
     varve_consumer_test(
       "another version of the Raft engine is refused" INSTALLED
       SOURCE "${CMAKE_CURRENT_SOURCE_DIR}/raft"
-      REFUSED "version \"0.18.3\", but required is exact version \"0.15\"")
-    set_tests_properties("consumer: another version of the Raft engine is refused" PROPERTIES
-                         ENVIRONMENT "PKG_CONFIG_PATH=${CMAKE_CURRENT_SOURCE_DIR}/other_packages")
+      SETTINGS "-Draft_INCLUDE_DIR=${CMAKE_CURRENT_SOURCE_DIR}/other_packages/raft"
+      REFUSED "version \"0.18.3\", but required is exact version")
   endif()
 endif()
 set(modules "")

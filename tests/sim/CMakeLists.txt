@@ -18,11 +18,15 @@ foreach(first IN ITEMS 1 501 1001 1501)
 endforeach()
 
 # Each rule of the engine's guard is needed: without it one of the same seeds goes wrong. Without any, records are lost.
-foreach(rule commit_own_term acknowledge_matching store_before_vote store_before_truncation known_members vote_anyway)
+set(rules known_members vote_anyway)
+if(raft_SERIES STREQUAL "0.15")
+  list(APPEND rules commit_own_term acknowledge_matching store_before_vote store_before_truncation)
+  varve_sim_test("without its guard the engine loses records" "sim;long"
+                 --seed 1 --seeds 50 --without all --forgive-lies)
+  set_tests_properties("sim: without its guard the engine loses records" PROPERTIES
+                       PASS_REGULAR_EXPRESSION "offset [0-9]+ (differs|was acknowledged)")
+endif()
+foreach(rule IN LISTS rules)
   varve_sim_test("without ${rule} something goes wrong" "sim;long"
                  --seed 1 --seeds 2000 --until-wrong --without ${rule})
 endforeach()
-varve_sim_test("without its guard the engine loses records" "sim;long"
-               --seed 1 --seeds 50 --without all --forgive-lies)
-set_tests_properties("sim: without its guard the engine loses records" PROPERTIES
-                     PASS_REGULAR_EXPRESSION "offset [0-9]+ (differs|was acknowledged)")

@@ -15,8 +15,18 @@ set(consensus_sources
   consensus/state_keeper.cpp
   consensus/state_store.cpp
   consensus/write_queue.cpp
-  consensus/write_quorum.cpp
-  consensus/libraft/api.cpp
-  consensus/libraft/callback_engine.cpp
-  consensus/libraft/callback_io.cpp
-  consensus/libraft/guarded_engine.cpp)
+  consensus/write_quorum.cpp)
+
+set(libraft_sources api.cpp guarded_engine.cpp)
+if(raft_SERIES STREQUAL "0.15")
+  list(APPEND libraft_sources callback_engine.cpp callback_io.cpp)
+else()
+  list(APPEND libraft_sources step_engine.cpp step_messages.cpp)
+endif()
+list(TRANSFORM libraft_sources PREPEND consensus/libraft/)
+# Only these see libraft's header, so the others compile to the same objects with either version.
+set_source_files_properties(${libraft_sources} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+if(NOT raft_INCLUDE_DIR IN_LIST CMAKE_CXX_IMPLICIT_INCLUDE_DIRECTORIES)
+  set_source_files_properties(${libraft_sources} PROPERTIES INCLUDE_DIRECTORIES "${raft_INCLUDE_DIR}")
+endif()
+list(APPEND consensus_sources ${libraft_sources})

@@ -1,0 +1,4 @@
+/* The version macros of an unsupported libraft. */
+#define RAFT_VERSION_MAJOR 0
+#define RAFT_VERSION_MINOR 18
+#define RAFT_VERSION_RELEASE 3
