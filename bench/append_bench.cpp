@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "peers/stores.hpp"
+#include "support/mapped_log.hpp"
 #include "support/process.hpp"
 
 namespace {
@@ -28,6 +29,21 @@ void append(Sample& sample, std::uint64_t records) {
   append_until(warm_up);
   sample.time(records, [&] { append_until(warm_up + records); });
   check_ends(store, payload, number);
+}
+
+// The first appends of a process. Before them the page cache is filled and emptied, so that every
+// contender gets pages that the hypervisor has mapped, whichever ran before it.
+template <class Store>
+void append_fresh(Sample& sample) {
+  const std::uint64_t records = scaled(5'000'000);
+  {
+    const Directory directory;
+    const RawFile file(directory / "raw", O_WRONLY | O_CREAT);
+    const AlignedBuffer block(2u << 20);
+    for (std::uint64_t at = 0; at < records * 128; at += block.size())
+      file.write(block.data(), block.size());
+  }
+  append<Store>(sample, records);
 }
 
 template <class Store>
@@ -169,6 +185,8 @@ const Registration samples([] {
            [](Sample& sample) { append_latency<WriteLog>(sample, scaled(250'000)); });
   add_warm("append/buffer", [](Sample& sample) { append<BufferedLog>(sample, scaled(3'000'000)); });
   add_batches<BufferedLog>("buffer", 3'000'000);
+  add("append_fresh/varve", append_fresh<VarveStore>);
+  add("append_fresh/mapping", append_fresh<MappedLog>);
   add("sustained/varve", sustained);
   add("sustained/odirect", sequential_write);
 });

@@ -1,8 +1,8 @@
 // The pieces that appending and reading a record are made of.
 #include <vector>
 
-#include <varve/detail/checksum.hpp>
-#include <varve/detail/codec.hpp>
+#include <varve/detail/base/checksum.hpp>
+#include <varve/detail/store/codec.hpp>
 
 #include "support/files.hpp"
 #include "support/payload.hpp"

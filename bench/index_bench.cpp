@@ -1,5 +1,5 @@
 // The sparse index of a segment of 64 MiB: adding a frame, finding one.
-#include <varve/detail/index.hpp>
+#include <varve/detail/index/index.hpp>
 
 #include "support/sample.hpp"
 

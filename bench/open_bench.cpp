@@ -93,6 +93,48 @@ void open_killed(Sample& sample) {
   });
 }
 
+// Killed while it appends as fast as it can, with whatever the background has not synced by then.
+void open_flooded(Sample& sample, std::uint64_t records) {
+  const Directory directory;
+  run_killed([&] {
+    VarveStore store(directory / "log", Safety::process);
+    const Payload payload(100);
+    for (std::uint64_t number = 0; number < records; number += 1000)
+      store.append(payload, number, 1000);
+    die_now();
+  });
+  open(sample, directory / "log", {}, [&](const varve::Log& log) {
+    require(log.end_offset().value == records, "not the log that was killed");
+    sample.set("scanned_bytes", static_cast<double>(log.recovery().bytes_scanned));
+  });
+}
+
+// Reads and hashes the first `bytes` of a file, after syncing it.
+void sync_and_read(const RawFile& file, std::uint64_t bytes, const AlignedBuffer& buffer) {
+  file.sync();
+  std::uint64_t sum = 0;
+  for (std::uint64_t at = 0; at < bytes; at += buffer.size()) {
+    file.read_at(at, buffer.data(), buffer.size());
+    for (std::size_t frame = 0; frame < buffer.size(); frame += 4096)
+      sum += plain_hash(buffer.data() + frame, 4096);
+  }
+  benchmark::DoNotOptimize(sum);
+}
+
+// Two segments' worth of bytes that are only in the page cache: synced, then read from the disk.
+void two_segments(Sample& sample) {
+  const std::uint64_t bytes = 2 * std::uint64_t{varve::Options{}.segment_bytes};
+  const Directory directory;
+  const AlignedBuffer buffer(1u << 20);
+  const RawFile written(directory / "raw", O_WRONLY | O_CREAT);
+  for (std::uint64_t at = 0; at < bytes; at += buffer.size())
+    written.write(buffer.data(), buffer.size());
+  const RawFile file(directory / "raw", O_RDONLY | O_DIRECT);
+  const Stopwatch watch;
+  sync_and_read(file, bytes, buffer);
+  took(sample, watch.seconds());
+}
+
 // What cannot be done without: reading and hashing the same bytes. With O_DIRECT from the disk, as
 // recovery must, because after a failed write the page cache shows what the disk never got.
 void read_tail(Sample& sample, int flags) {
@@ -101,14 +143,7 @@ void read_tail(Sample& sample, int flags) {
   const RawFile file(segment_files(directory / "log").back(), O_RDONLY | flags);
   const AlignedBuffer buffer(1u << 20);
   const Stopwatch watch;
-  file.sync();
-  std::uint64_t sum = 0;
-  for (std::uint64_t at = 0; at < killed.tail_bytes; at += buffer.size()) {
-    file.read_at(at, buffer.data(), buffer.size());
-    for (std::size_t frame = 0; frame < buffer.size(); frame += 4096)
-      sum += plain_hash(buffer.data() + frame, 4096);
-  }
-  benchmark::DoNotOptimize(sum);
+  sync_and_read(file, killed.tail_bytes, buffer);
   took(sample, watch.seconds());
 }
 
@@ -142,6 +177,10 @@ const Registration samples([] {
   add("open/varve_closed", open_clean);
   add("open/varve_segments", open_segments);
   add("open/varve_killed", open_killed);
+  for (const std::uint64_t gigabytes : {1u, 3u})
+    add("open/varve_flooded/" + std::to_string(gigabytes),
+        [=](Sample& sample) { open_flooded(sample, gigabytes * fixture_records()); });
+  add("open/two_segments", two_segments);
   add("open/read_tail", [](Sample& sample) { read_tail(sample, O_DIRECT); });
   add("open/read_tail_cached", [](Sample& sample) { read_tail(sample, 0); });
 #ifdef VARVE_BENCH_PEERS

@@ -4,7 +4,7 @@
 #include <type_traits>
 #include <vector>
 
-#include <varve/detail/checksum.hpp>
+#include <varve/detail/base/checksum.hpp>
 
 #include "peers/stores.hpp"
 
@@ -101,8 +101,7 @@ void random_latencies(Sample& sample, std::uint64_t count, Operation&& operation
   sample.set(latencies);
 }
 
-// `batch`: how many records a call appended. To varve it matters: what an append brought it
-// verifies as a whole.
+// `batch`: how many records a call appended, which varve stores as one frame.
 template <class Store>
 void random_read(Sample& sample, Contender<Store> contender, std::size_t batch) {
   const std::uint64_t count = records<Store>(100);
@@ -114,6 +113,23 @@ void random_read(Sample& sample, Contender<Store> contender, std::size_t batch) 
     const std::uint64_t number = random.below(count);
     reader.read(number, [&](std::string_view value) { payload.check(number, value); });
   });
+}
+
+// The first read from each batch since the log was opened, which verifies all of the batch.
+void first_read(Sample& sample, std::size_t batch) {
+  const std::uint64_t count = records<VarveStore>(100);
+  VarveStore store(filled(Contender<VarveStore>{"varve"}, 100, count, batch) / "data",
+                   Safety::process);
+  VarveStore::Reader reader(store);
+  reader.scan([](std::uint64_t, std::string_view) {});  // maps the files
+  const Payload payload(100);
+  Latencies latencies(count / batch);
+  for (std::uint64_t number = batch / 2; number < count; number += batch) {
+    const std::uint64_t begin = ticks();
+    reader.read(number, [&](std::string_view value) { payload.check(number, value); });
+    latencies.add(ticks() - begin);
+  }
+  sample.set(latencies);
 }
 
 void random_pread(Sample& sample) {
@@ -140,8 +156,10 @@ const Registration samples([] {
     const std::size_t batch = std::is_same_v<Store, VarveStore> ? 1 : 100;
     add("random/" + name, [=](Sample& sample) { random_read(sample, contender, batch); });
   });
-  add("random/varve_batched",
-      [](Sample& sample) { random_read(sample, Contender<VarveStore>{"varve"}, 100); });
+  for (const std::size_t batch : {100u, 1000u, 8000u})
+    add("random/varve_batched/" + std::to_string(batch),
+        [=](Sample& sample) { random_read(sample, Contender<VarveStore>{"varve"}, batch); });
+  add("random/varve_first/8000", [](Sample& sample) { first_read(sample, 8000); });
   for (const std::size_t bytes : {100u, 1024u}) {
     const std::string size = std::to_string(bytes);
     add("scan/mapped_frames/" + size,

@@ -10,13 +10,13 @@ import sys
 import time
 from pathlib import Path
 
-from benchlib import report, targets
+from benchlib import page, report, targets
 from benchlib.sampler import Sampler, measure
 
 ROOT = Path(__file__).resolve().parent.parent
 PROGRAMS = ROOT / "build/bench/bench"
 TARGETS = ROOT / "bench/targets.toml"
-PAGE = ROOT / "docs/reference/benchmark-results.md"
+PAGE = ROOT / "docs/reference/benchmarks.md"
 
 ROUNDS = 8
 ROUNDS_QUICK = 3
@@ -27,7 +27,7 @@ def arguments(works: list[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--quick", action="store_true", help="three rounds of small samples")
     parser.add_argument("--json", metavar="FILE", help="write every figure, target and verdict")
-    parser.add_argument("--write-docs", action="store_true", help=f"write {PAGE.name} and its plot")
+    parser.add_argument("--write-docs", action="store_true", help=f"update {PAGE.name} and chart")
     parser.add_argument("--only", nargs="+", metavar="WORK", choices=works, help=", ".join(works))
     parser.add_argument("--rounds", type=int, help=f"{ROUNDS}, or {ROUNDS_QUICK} with --quick")
     return parser.parse_args()
@@ -81,7 +81,7 @@ def main() -> int:
     if options.json:
         report.write_json(Path(options.json), about, figures, lines, failures)
     if options.write_docs:
-        report.write_docs(PAGE, about, figures, lines)
+        page.update(PAGE, suite.targets, lines)
     return 1 if failures else 0
 
 

@@ -16,8 +16,8 @@ test_packages=(btrfs-progs e2fsprogs curl netcat-openbsd python3-jsonschema
   python3-kafka python3-lz4 python3-snappy python3-zstandard
   python3-grpcio python3-protobuf groff-base zsh)
 bench_packages=(curl libbenchmark-dev librocksdb-dev libleveldb-dev liblmdb-dev libsqlite3-dev python3
-  libnats-dev nats-server)
-lint_packages=(clang clang-tidy flake8 git libbenchmark-dev libnats-dev mypy python3 shellcheck)
+  libnats-dev nats-server libuv1-dev)
+lint_packages=(clang clang-tidy flake8 git libbenchmark-dev libnats-dev libuv1-dev mypy python3 shellcheck)
 
 # Programs from conda-forge and npm are installed here, outside the system's directories.
 export VARVE_TOOLS=${VARVE_TOOLS:-${XDG_CACHE_HOME:-$HOME/.cache}/varve}

@@ -32,6 +32,8 @@ class Target:
     comparison: str  # "<=", ">=", or empty if there is no limit
     limit: float | None
     unit: str
+    page: bool = False
+    cause: str = ""
 
 
 @dataclass(frozen=True)
@@ -67,6 +69,8 @@ def expand(group: dict[str, Any]) -> Iterator[Target]:
                 comparison="<=" if "at_most" in entry else ">=" if "at_least" in entry else "",
                 limit=entry.get("at_most", entry.get("at_least")),
                 unit=entry.get("unit", "x"),
+                page=entry.get("page", False),
+                cause=entry.get("cause", ""),
             )
 
 
