@@ -223,6 +223,11 @@ struct Options {
   // doubles as the segment fills. Small values suit thousands of mostly idle logs, at the cost of a
   // few more stalls in each new segment. Zero: 1 MiB, then steps of an eighth of a segment.
   std::uint32_t reserve_bytes = 0;
+
+  // How many bytes of full segments may wait to be synced and sealed; one segment always may. Beyond
+  // that, appends wait for the disk. This bounds what opening must sync and verify after a crash. A
+  // larger value absorbs longer bursts of Ack::os appends that are faster than the disk.
+  std::uint64_t backlog_bytes_max = 128u << 20;
 };
 
 struct AppendOptions {

@@ -37,10 +37,38 @@ void Appender::on_work(std::function<void()> ahead, std::function<void()> chores
 
 // ---- append ------------------------------------------------------------------------------------
 
+// Whether there is an open frame that takes the records as it is, as for nearly every append.
+inline bool Appender::joins(std::uint64_t bytes, std::uint64_t count) const noexcept {
+  return writing_ && active_ && active_->takes(bytes, count) &&
+         count <= offset_max.value - active_->next_offset();
+}
+
+[[gnu::flatten]] Result<bool> Appender::try_join(const Record& record, Offset& offset) {
+  const RecordSize size = measure(record);
+  if (!encoder_.stays_plain(size)) return false;
+  {
+    const std::lock_guard lock(mutex_);
+    if (core_->failure.happened() || core_->closed.load(std::memory_order_relaxed) ||
+        !joins(size.total, 1))
+      return false;
+    tick_clock(Ack::os);
+    if (files_.time_moved()) [[unlikely]]
+      VARVE_TRY(check_files());
+    offset = {active_->next_offset()};
+    active_->append({&record, 1}, {&size, 1}, size.total, timestamp_ms_);
+    VARVE_TRY(check_stored());
+    show({offset, offset + 1}, size.total);
+    if (has_policy_) notice_work();
+  }
+  core_->marks.appended.notify_all();
+  return true;
+}
+
 Result<OffsetRange> Appender::append(const MeasuredBatch& batch, const AppendOptions& options) {
   const Ack ack = options.ack.value_or(Ack::disk);
   const Compression* const how = encoder_.compression_of(options);
-  if (how != nullptr || encoder_.is_large(batch)) [[unlikely]] {
+  if (how != nullptr || (encoder_.is_large(batch) && !streaming_.load(std::memory_order_relaxed)))
+      [[unlikely]] {
     VARVE_TRY_ASSIGN(const std::optional<OffsetRange> range, append_packed(batch, how, ack));
     if (range) return *range;
   }
@@ -55,10 +83,8 @@ Result<OffsetRange> Appender::append(const MeasuredBatch& batch, const AppendOpt
     tick_clock(ack);
     if (files_.time_moved()) [[unlikely]]
       VARVE_TRY(check_files());
-    // Nearly every append finds an open frame that takes it as it is.
-    const bool joins = writing_ && active_ && active_->takes(bytes, records.size()) &&
-                       records.size() <= offset_max.value - active_->next_offset();
-    if (!joins) {
+    const bool joined = joins(bytes, records.size());
+    if (!joined) {
       VARVE_TRY(make_room(bytes, records.size()));
       active_->reserve(records.size());
       if (!active_->has_records()) note_first_append();
@@ -70,7 +96,7 @@ Result<OffsetRange> Appender::append(const MeasuredBatch& batch, const AppendOpt
     if (full) seal_and_open_frame();
     VARVE_TRY(check_stored());
     show(range, bytes);
-    if (!joins || has_policy_) notice_work();
+    if (!joined || has_policy_) notice_work();
   }
   core_->marks.appended.notify_all();
   if (ack != Ack::os) VARVE_TRY(wait_disk(range.end.value, called));
@@ -186,7 +212,7 @@ void Appender::note_first_append() noexcept {
   if (core_->policies.roll_age().count() != 0 && call_chores_) call_chores_();
 }
 
-Error Appender::fail_not_stored() {
+[[gnu::noinline]] Error Appender::fail_not_stored() {
   core_->fail(not_stored(*active_->shared_file()));
   return core_->failure.answer();
 }
@@ -210,13 +236,13 @@ void Appender::tick_clock(Ack ack) noexcept {
 }
 
 // The caller holds mutex_.
-Result<void> Appender::check_files() {
+[[gnu::noinline]] Result<void> Appender::check_files() {
   auto checked = files_.check(active_ ? active_->shared_file().get() : nullptr);
   if (files_.take_sealed_request() && call_chores_) call_chores_();
   return checked;
 }
 
-void Appender::note_clock_behind(std::int64_t clock_ms) noexcept {
+[[gnu::noinline]] void Appender::note_clock_behind(std::int64_t clock_ms) noexcept {
   timestamp_ms_ = default_timestamp(now_ms_, clock_ms);
   // Maintenance logs the warning, because no logger may be called under this lock.
   if (timestamp_ms_ != now_ms_ && std::exchange(skew_noticed_ms_, now_ms_) != now_ms_ &&

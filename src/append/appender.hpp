@@ -55,6 +55,10 @@ class Appender {
   // Not for a replicated log: see append_entries().
   Result<OffsetRange> append(const MeasuredBatch& batch, const AppendOptions& options);
 
+  // The common case of append() with Ack::os and default compression, without its layers: the
+  // record joins the open frame. Returns false, with nothing appended, if it takes more than that.
+  Result<bool> try_join(const Record& record, Offset& offset);
+
   // Appends each body as a frame if the log ends at `end`; EAGAIN otherwise. Advances `frames` and
   // `end` past those that were appended, also when it fails. Does not flush.
   Result<void> append_at(std::span<const FrameBody>& frames, Offset& end);
@@ -140,6 +144,9 @@ class Appender {
   std::size_t rolled_count() const noexcept {
     return rolled_count_.load(std::memory_order_relaxed);
   }
+  std::uint64_t rolled_bytes() const noexcept {
+    return rolled_bytes_.load(std::memory_order_relaxed);
+  }
   bool wants_sync() const;  // SyncPolicy::every_bytes is reached
   bool has_unsynced() const;
   std::shared_ptr<SegmentWriter> active() const;
@@ -155,6 +162,8 @@ class Appender {
   Result<std::optional<OffsetRange>> append_frame(const FrameBody& body, std::uint64_t bytes,
                                                   std::int64_t base_time_ms, Ack ack);
   Result<OffsetRange> place_frame(const FrameBody& body, std::uint64_t counted_bytes);
+  bool joins(std::uint64_t bytes, std::uint64_t count) const noexcept;
+  void count_rolled() noexcept;
   Result<void> check_stored();
   Result<void> check_files();
   Result<void> sync_while_locked();
@@ -222,6 +231,9 @@ class Appender {
   bool list_active_ = false;  // the manifest does not list the active segment yet
   std::vector<RolledSegment> rolled_;
   std::atomic<std::size_t> rolled_count_{0};
+  std::atomic<std::uint64_t> rolled_bytes_{0};
+  // The background makes large pages ahead, so large batches are encoded in place like small ones.
+  std::atomic<bool> streaming_{false};
   std::uint64_t noticed_at_ = 0;  // the active segment's ready() when the chores were last told
   bool writes_bodies_ = false;    // the last append did: nobody need make anything ready ahead
   bool spare_noticed_ = false;

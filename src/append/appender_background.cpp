@@ -20,8 +20,10 @@ std::uint64_t ahead_bytes(SegmentWriter& segment, std::uint64_t unsynced) {
 }  // namespace
 
 // Tells the background, once, when the active segment will soon want something.
-void Appender::notice_work() noexcept {
+[[gnu::noinline]] void Appender::notice_work() noexcept {
   if (!call_chores_) return;
+  streaming_.store(wants_large_pages() && core_->options.background == Background::thread,
+                   std::memory_order_relaxed);
   const std::uint64_t position = active_->end_if_sealed().value;
   const std::uint64_t ready = active_->space().ready();
   bool ahead = false;
@@ -74,6 +76,14 @@ std::vector<RolledSegment> Appender::rolled() const {
 void Appender::forget_rolled(std::size_t count) noexcept {
   const std::lock_guard lock(mutex_);
   rolled_.erase(rolled_.begin(), rolled_.begin() + static_cast<std::ptrdiff_t>(count));
+  count_rolled();
+}
+
+// The caller holds mutex_.
+void Appender::count_rolled() noexcept {
+  std::uint64_t bytes = 0;
+  for (const RolledSegment& one : rolled_) bytes += one.meta.end_position;
+  rolled_bytes_.store(bytes, std::memory_order_relaxed);
   rolled_count_.store(rolled_.size(), std::memory_order_relaxed);
 }
 

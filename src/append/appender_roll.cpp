@@ -70,7 +70,7 @@ void Appender::install(std::shared_ptr<SegmentWriter> next, SegmentList& list) n
     list.sealed.push_back(sealed);
     unsynced_.push_back(active_->shared_file());
     rolled_.push_back({sealed, std::move(active_)});
-    rolled_count_.store(rolled_.size(), std::memory_order_relaxed);
+    count_rolled();
     core_->counters.rolled.add(1);
   } else {
     list_active_ = true;

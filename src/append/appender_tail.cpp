@@ -60,7 +60,7 @@ void Appender::continue_at(NewEnd next) noexcept {
   end_ = next.end;
   active_ = std::move(next.active);
   rolled_.clear();
-  rolled_count_.store(0, std::memory_order_relaxed);
+  count_rolled();
   unsynced_.clear();
   first_append_ms_.reset();
   now_ms_ = std::max<std::int64_t>(end_.append_time_ms, 0);

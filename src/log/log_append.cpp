@@ -12,6 +12,14 @@ namespace varve::inline v0 {
 
 using namespace detail;
 
+namespace {
+Result<Offset> first_offset_of(const Result<OffsetRange>& range) {
+  if (!range) [[unlikely]]
+    return range.error();
+  return range->begin;
+}
+}  // namespace
+
 Result<OffsetRange> Log::Impl::try_append(std::span<const Record> records,
                                           const AppendOptions& options) {
   return encoder->with_measured(
@@ -49,10 +57,16 @@ Result<OffsetRange> Log::Impl::replicate(const MeasuredBatch& batch, const Appen
 }
 
 Result<Offset> Log::append(const Record& record, AppendOptions options) {
-  const auto range = impl_->append({&record, 1}, options);
-  if (!range) [[unlikely]]
-    return range.error();
-  return range->begin;
+  Impl& log = *impl_;
+  if (options.ack == Ack::os && options.compression == nullptr && log.appender && !log.replica &&
+      log.here() && (record.key || !log.core->policies.compacts())) {
+    Offset offset;
+    const auto joined = log.appender->try_join(record, offset);
+    if (!joined.has_value()) [[unlikely]]
+      return first_offset_of(log.settle_failed(joined.error(), {&record, 1}, options));
+    if (*joined) return offset;
+  }
+  return first_offset_of(log.append({&record, 1}, options));
 }
 
 Result<OffsetRange> Log::append(std::span<const Record> records, AppendOptions options) {

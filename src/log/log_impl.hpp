@@ -134,11 +134,8 @@ struct Log::Impl {
 
   // Who records what rolls may lag, or there is nobody. What was appended is: nothing may throw.
   void help_record() const noexcept {
-    const std::size_t rolled_max = core->options.background == Background::manual
-                                       ? detail::Chores::rolled_max
-                                       : detail::Chores::rolled_lag_max;
-    if (appender->rolled_count() >= rolled_max) [[unlikely]]
-      (void)detail::guarded([&] { (void)report_failure(chores->record_rolled()); });
+    if (chores->is_behind()) [[unlikely]]
+      (void)detail::guarded([&] { (void)report_failure(chores->catch_up()); });
   }
 
   void note_refused(const Error& error);

@@ -137,8 +137,25 @@ void Chores::on_sealed(std::function<void()> call) {
   call_sealed_ = std::move(call);
 }
 
-Result<void> Chores::record_rolled() {
-  std::unique_lock lock(structure_.mutex);
+Result<void> Chores::record_rolled() { return record_rolled(std::unique_lock(structure_.mutex)); }
+
+// Does not queue for the lock: the background would take it again for the next segments, and the
+// append would wait for those, too.
+Result<void> Chores::catch_up() {
+  constexpr std::chrono::milliseconds retry{5};  // the holder may be doing something else, or fail
+  while (is_behind()) {
+    if (std::unique_lock lock(structure_.mutex, std::try_to_lock); lock)
+      return record_rolled(std::move(lock));
+    const std::uint32_t key = recorded_.prepare();
+    if (is_behind())
+      recorded_.wait(key, deadline_after(retry));
+    else
+      recorded_.cancel();
+  }
+  return {};
+}
+
+Result<void> Chores::record_rolled(std::unique_lock<std::mutex> lock) {
   std::vector<RolledSegment> rolled = appender_.rolled();
   if (rolled.empty()) return {};
   if (structure_.retired) return Errc::closed;  // the files may be another's by now
@@ -168,6 +185,7 @@ Result<void> Chores::record_rolled() {
   }
   if (recorded) {
     appender_.forget_rolled(rolled.size());
+    recorded_.notify_all();
     // Only a convenience; before, they could take the room that the manifest needs.
     for (const RolledSegment& one : rolled)
       if (auto written = write_index(*one.writer, one.meta); !written) break;

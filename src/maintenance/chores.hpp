@@ -46,6 +46,18 @@ class Chores {
   static constexpr std::size_t rolled_max = 8;
   static constexpr std::size_t rolled_lag_max = 32;
 
+  // Whether more rolled segments wait than the limits above and Options::backlog_bytes_max allow.
+  bool is_behind() const noexcept {
+    const std::size_t count = appender_.rolled_count();
+    if (count <= 1) return false;
+    const bool manual = core_.options.background == Background::manual;
+    return count >= (manual ? rolled_max : rolled_lag_max) ||
+           appender_.rolled_bytes() > core_.options.backlog_bytes_max;
+  }
+
+  // Returns when is_behind() is false. Records segments itself unless another thread does.
+  Result<void> catch_up();
+
   // Records rolled segments as sealed, with their indexes. Also the first step of closing.
   Result<void> record_rolled();
 
@@ -92,6 +104,7 @@ class Chores {
   Result<void> retire(bool all_recorded);
 
  private:
+  Result<void> record_rolled(std::unique_lock<std::mutex> lock);
   Result<void> record_clean();
   Result<void> report(Result<void> result, std::atomic<bool>& told);
   Result<void> get_ready();
@@ -122,6 +135,7 @@ class Chores {
   std::atomic<bool> cannot_record_{false};
   // Position in the log after what was given back; under the structure's lock.
   std::uint64_t cached_from_;
+  EventCount recorded_;  // rolled segments were
   std::mutex sealed_mutex_;
   std::function<void()> call_sealed_;
   std::mutex last_sync_mutex_;

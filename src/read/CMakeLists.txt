@@ -5,4 +5,5 @@ target_sources(
   pin.cpp
   reader.cpp
   reader_batch.cpp
+  reader_seek.cpp
   subscription.cpp)

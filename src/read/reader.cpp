@@ -132,13 +132,13 @@ Result<void> Reader::Impl::enter_segment() {
   if (!frames_ || next < segment_base_ || next >= end_offset_ || entered_version_ != version_ ||
       file_->mapping->faulted())
     VARVE_TRY(open_segment());
-  const auto entry = index_.find(Offset{next});
-  if (in_active_) VARVE_TRY(update_file_size());
+  const auto [entry, after] = index_.around(Offset{next});
   if (entry && entry->position >= segment_header_bytes && entry->position < end_position_.value &&
       entry->position % frame_alignment == 0) {
     position_ = {entry->position};
     expected_ = entry->offset;
     from_index_ = true;
+    if (after) prefetch_between(*entry, *after);
   } else {
     start_of_segment();
   }
@@ -171,7 +171,7 @@ Result<void> Reader::Impl::open_segment() {
     segment_base_ = active.base_offset;
     in_active_ = true;
   } else {
-    const std::optional<SegmentMeta> meta = list_->find(next);
+    const std::optional<SegmentMeta> meta = recent_.find(*list_, version_, next);
     if (!meta) return lose_missing();
     auto opened = core_->segments.open(*meta);
     if (!opened) {
@@ -191,6 +191,7 @@ Result<void> Reader::Impl::open_segment() {
   }
   source_.emplace(*file_->mapping, end_position_, in_active_ ? nullptr : file_->populated.get(),
                   file_->name);
+  if (in_active_) VARVE_TRY(update_file_size());
   frames_.emplace(*source_, file_->header.salt);
   entered_version_ = version_;
   return {};
@@ -290,9 +291,7 @@ Result<void> Reader::Impl::grow() {
     frame_count_ += growth->count;
     return {};
   }
-  in_frame_ = false;  // look at it anew
-  position_ = frame_position_;
-  expected_ = frame_base_;
+  rewind_frame();
   return {};
 }
 
@@ -373,6 +372,8 @@ Result<NativeBody> Reader::Impl::unpack(const Frame& frame) {
 void Reader::Impl::take_header(const FrameHeader& header) noexcept {
   frame_base_ = header.base_offset;
   frame_index_ = 0;
+  frame_check_ = header.body_check;
+  sliced_ = false;
   sparse_.reset();
   frame_position_ = position_;
   record.epoch = {header.epoch};
@@ -395,6 +396,8 @@ Result<bool> Reader::Impl::take_record() {
     VARVE_TRY(check_medium());
     if (growing_) {
       VARVE_TRY(grow());
+    } else if (sliced_) {
+      rewind_frame();
     } else {
       in_frame_ = false;
     }
@@ -520,7 +523,7 @@ Result<bool> Reader::Impl::step() {
       return true;
     }
     if (!in_segment_) VARVE_TRY(enter_segment());
-    VARVE_TRY(enter_frame());
+    VARVE_TRY(slice_records_ != 0 ? enter_frame_near() : enter_frame());
   }
 }
 
@@ -568,6 +571,7 @@ void Reader::seek(Offset offset) noexcept {
   impl_->truncated_at_.reset();
   impl_->next = offset.value;
   impl_->stop = 0;
+  impl_->slice_records_ = 1;
   impl_->verbatim_.reset();  // if next_batch() threw
   if (impl_->error_) impl_->error_.reset();
   impl_->leave_segment();

@@ -39,6 +39,7 @@ Result<std::optional<BatchView>> Reader::Impl::step_batch(std::optional<CodecId>
            encoded_->offsets.begin.value <= next && next < encoded_->offsets.end.value;
   };
   if (in_frame_ && holds_next()) leave_segment();  // next() has decoded it: read it again
+  if (in_frame_ && sliced_) rewind_frame();
   for (;;) {
     if (next >= visible_) {
       if (in_frame_) VARVE_TRY(check_medium());

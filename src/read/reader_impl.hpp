@@ -11,6 +11,7 @@
 
 #include "varve/detail/segment/segment.hpp"
 #include "varve/detail/state/log_core.hpp"
+#include "varve/detail/state/recent_segments.hpp"
 #include "varve/detail/store/frame_reader.hpp"
 #include "varve/detail/store/frame_records.hpp"
 #include "varve/detail/store/growing_frame.hpp"
@@ -64,6 +65,8 @@ struct Reader::Impl : detail::RecordCursor {
   std::optional<Error> error_{};
   std::optional<std::uint64_t> truncated_at_{};  // below `next`; an error until seek()
   std::optional<CodecId> verbatim_{};  // during next_batch(): frames of this codec stay encoded
+  // How many records of a large frame to verify next: one after a seek, then more. 0: all.
+  std::uint32_t slice_records_ = 1;
 
  private:
   Result<bool> see();
@@ -74,6 +77,11 @@ struct Reader::Impl : detail::RecordCursor {
   void start_of_segment() noexcept;
   void skip_to(std::uint64_t offset) noexcept;
   Result<bool> enter_frame();
+  void prefetch_between(const detail::IndexEntry& from,
+                        const detail::IndexEntry& until) const noexcept;
+  Result<bool> enter_frame_near();
+  bool enter_slice(const detail::Frame& frame, std::uint32_t count) noexcept;
+  void rewind_frame() noexcept;
   bool is_fleeting() const noexcept;
   bool copy_body(detail::Frame& frame);
   Error taken_back();
@@ -97,6 +105,7 @@ struct Reader::Impl : detail::RecordCursor {
   std::uint64_t agreed_ = 0;   // by then: what replicas had agreed on
   std::uint64_t version_ = ~std::uint64_t{0};
   std::shared_ptr<const detail::SegmentList> list_{};
+  detail::RecentSegments recent_{};
 
   // The segment last opened.
   bool in_segment_ = false;                            // position_ is a place in it
@@ -123,6 +132,8 @@ struct Reader::Impl : detail::RecordCursor {
   std::int64_t base_time_ms_ = 0;  // what its records' times count from
   std::uint32_t frame_index_ = 0;  // of the next record in it; after that while take() goes on
   std::uint32_t frame_count_ = 0;
+  std::uint64_t frame_check_ = 0;  // of its body
+  bool sliced_ = false;            // it has records after frame_count_, which are not verified
 
   // What record points into in a frame that is compressed, or may be taken back.
   std::vector<std::byte> unpacked_{}, copied_{};

@@ -71,6 +71,11 @@ class BatchEncoder {
     return batch.bytes >= own_frame_bytes_;
   }
 
+  // Whether a single record of that size is within the limit, and the log does not compress.
+  bool stays_plain(const RecordSize& size) const noexcept {
+    return !options_.compression.codec && body_size(size.total, 1) <= body_bytes_max_;
+  }
+
   // Encodes the batch as a frame body that borrows from `packer`. `how` is null or has passed
   // check_compression(). Returns nullopt if the batch is not large and compression does not help.
   // `base_time_ms` is the frame's append time; records without a timestamp get `timestamp_ms`.

@@ -49,12 +49,18 @@ std::optional<IndexEntry> last_not_above(const Entries& entries, std::size_t siz
   return entries(low - 1);
 }
 
+// The entry at which the search for an offset starts, and the one after it.
+struct IndexRange {
+  std::optional<IndexEntry> from{};
+  std::optional<IndexEntry> until{};
+};
+
 // Offsets grow about evenly, so the place can be guessed: that touches two cache lines, where
 // halving the whole would touch ten.
 template <class Entries>
-std::optional<IndexEntry> find_offset(const Entries& entries, std::size_t size, Offset offset) {
+IndexRange find_offset(const Entries& entries, std::size_t size, Offset offset) {
   const auto above = [&](std::size_t i) { return entries(i).offset > offset.value; };
-  if (size == 0 || above(0)) return std::nullopt;
+  if (size == 0 || above(0)) return {};
   const std::uint64_t first = entries(0).offset;
   const std::uint64_t span = entries(size - 1).offset - first;
   const double share =
@@ -76,7 +82,8 @@ std::optional<IndexEntry> find_offset(const Entries& entries, std::size_t size, 
     const std::size_t middle = low + (high - low) / 2;
     (above(middle) ? high : low) = middle;
   }
-  return entries(low);
+  if (high == size) return {entries(low)};
+  return {entries(low), entries(high)};
 }
 
 template <class Entries>
@@ -128,7 +135,8 @@ class GrowingIndex {
     return chunks_[i / chunk_entries].load(std::memory_order_relaxed)->entries[i % chunk_entries];
   }
 
-  std::optional<IndexEntry> find(Offset offset) const { return find_offset(*this, size(), offset); }
+  std::optional<IndexEntry> find(Offset offset) const { return around(offset).from; }
+  IndexRange around(Offset offset) const { return find_offset(*this, size(), offset); }
   std::optional<IndexEntry> find(Timestamp time) const { return find_time(*this, size(), time); }
   std::optional<IndexEntry> find(Position position) const {
     return find_position(*this, size(), position);
@@ -221,17 +229,19 @@ class SealedIndex {
 
   std::size_t size() const noexcept { return size_; }
   IndexEntry operator()(std::size_t i) const noexcept {
-    const std::byte* at = mapping_->data() + index_header_bytes + i * index_entry_bytes;
+    const std::byte* at = entries_ + i * index_entry_bytes;
     return {load_le<std::uint64_t>(at), load_le<std::uint64_t>(at + 8),
             load_le<std::int64_t>(at + 16)};
   }
 
-  std::optional<IndexEntry> find(Offset offset) const { return find_offset(*this, size_, offset); }
+  std::optional<IndexEntry> find(Offset offset) const { return around(offset).from; }
+  IndexRange around(Offset offset) const { return find_offset(*this, size_, offset); }
   std::optional<IndexEntry> find(Timestamp time) const { return find_time(*this, size_, time); }
 
  private:
   bool check(std::size_t file_size, const IndexIdentity& of) {
     const std::byte* at = mapping_->data();
+    entries_ = at + index_header_bytes;
     size_ = load_le<std::uint32_t>(at + 12);
     if (load_le<std::uint64_t>(at) != index_magic ||
         load_le<std::uint32_t>(at + 8) != format_version ||
@@ -245,6 +255,7 @@ class SealedIndex {
   }
 
   std::unique_ptr<StorageMapping> mapping_;
+  const std::byte* entries_ = nullptr;  // in it
   std::size_t size_ = 0;
 };
 
@@ -274,6 +285,11 @@ class Index {
   // after a time. Nullopt: start at the segment's first frame.
   std::optional<IndexEntry> find(Offset offset) const { return look_up(offset); }
   std::optional<IndexEntry> find(Timestamp time) const { return look_up(time); }
+
+  IndexRange around(Offset offset) const {
+    if (sealed_) return sealed_->around(offset);
+    return growing_ ? growing_->around(offset) : IndexRange{};
+  }
 
  private:
   template <class Key>

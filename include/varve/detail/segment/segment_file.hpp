@@ -10,6 +10,7 @@
 
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/segment/segment_meta.hpp"
+#include "varve/detail/store/block_sums.hpp"
 #include "varve/detail/store/byte_source.hpp"
 #include "varve/detail/store/filename.hpp"
 #include "varve/detail/store/format.hpp"
@@ -69,6 +70,7 @@ struct SegmentFile {
   std::unique_ptr<StorageFile> file{};
   std::unique_ptr<StorageMapping> mapping{};     // null until map() is called
   std::unique_ptr<PopulatedBlocks> populated{};  // of it, if it is for reading
+  std::unique_ptr<BlockSums> block_sums{};       // of it
   SegmentHeader header{};
 
   // Opens the file and checks that it is a segment of `log`, and the one called `id` if that is
@@ -107,6 +109,7 @@ struct SegmentFile {
       return Error(std::make_error_code(std::errc::io_error),
                    name + ": StorageFile::map returned fewer bytes than requested");
     if (mode == MapMode::read) populated = std::make_unique<PopulatedBlocks>(mapping->size());
+    block_sums = std::make_unique<BlockSums>(mapping->size());
     return {};
   }
 };

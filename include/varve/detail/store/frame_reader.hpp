@@ -91,6 +91,15 @@ class FrameReader {
     return frame;
   }
 
+  // Reads a sealed frame but verifies only its header. `header_valid` says whether there is one,
+  // of a known kind and within the file. The state stays bad, for the body must not be trusted.
+  Result<Frame> read_unverified(Position position) const {
+    Result<Frame> frame{Frame()};
+    frame->position = position;
+    if (auto looked = look_at_header(*frame); !looked) frame = looked.error();
+    return frame;
+  }
+
   // Whether a sealed frame's header is valid, without looking at its body.
   bool valid_header(const FrameHeader& header, Position position) const noexcept {
     return header.magic == frame_magic_sealed &&
@@ -142,6 +151,23 @@ class FrameReader {
                  source_->name() + " at " + std::to_string(frame.position.value) +
                      ": a frame of version " + std::to_string(header.version) + " with flags " +
                      std::to_string(header.flags) + "; upgrade varve to read it");
+  }
+
+  Result<void> look_at_header(Frame& frame) const {
+    VARVE_TRY_ASSIGN(Bytes bytes, source_->at(frame.position, usual_bytes));
+    if (bytes.size() < frame_header_bytes) return {};
+    frame.header = load_frame_header(bytes.data());
+    if (!valid_header(frame.header, frame.position)) return {};
+    VARVE_TRY(check_known(frame));
+    const std::uint64_t size = frame_header_bytes + std::uint64_t{frame.header.body_bytes};
+    if (size > usual_bytes) {
+      VARVE_TRY_ASSIGN(bytes, source_->at(frame.position, size));
+    }
+    if (bytes.size() < size) return {};
+    frame.body = bytes.subspan(frame_header_bytes, frame.header.body_bytes);
+    frame.count = frame.header.count;
+    frame.header_valid = true;
+    return {};
   }
 
   Result<void> look_at(Frame& frame) const {

@@ -153,6 +153,9 @@ class Store {
   void add(const std::byte* end, bool publishing) noexcept {
     const std::byte* begin = tail();
     const auto size = static_cast<std::size_t>(end - begin);
+    // The next records' cache lines: releasing the appender's lock waits for every store.
+    __builtin_prefetch(end + prefetch_bytes, 1);
+    __builtin_prefetch(end + prefetch_bytes + 64, 1);
     if (publishing) running_ = running_check(running_, checksum({begin, size}));
     open_bytes_ += size;
     ends_.push_back(static_cast<std::uint32_t>(open_bytes_));
@@ -198,6 +201,8 @@ class Store {
   }
 
  private:
+  static constexpr std::size_t prefetch_bytes = 1024;
+
   std::byte* at(Position position) noexcept { return base_ + position.value; }
 
   // Makes a sealed frame of what stands at position_. The order of the stores leaves something
