@@ -117,6 +117,12 @@ void AppendLanes::pump(const LanePtr& lane) {
     lane->sending.pop_front();
     return router_.context().executor.post([self = shared_from_this(), lane] { self->pump(lane); });
   }
+  // A new leader holds back a producer that it does not know unless its sequence begins at 0.
+  const stream::Uuid& topic_id = lane->sending.front().topic_id;
+  const bool is_new_topic = std::exchange(lane->topic_id, topic_id) != topic_id;
+  if ((is_new_topic && lane->producer.id >= 0) ||
+      (lane->has_gap && std::ranges::none_of(lane->sending, is_stamped)))
+    restart_sequence(*lane);
   if (!find_producer(lane)) return;
   router_.attempt(route.node, lane->partition, std::make_shared<const Call>(make_call(*lane)),
                   Router::usual_timeout, [self = shared_from_this(), lane](Reply reply) {

@@ -53,6 +53,7 @@ class AppendLanes : public std::enable_shared_from_this<AppendLanes> {
     bool busy = false;
     // For the thread that has set `busy`.
     Batches sending{};
+    stream::Uuid topic_id{};  // that the sequence belongs to
     stream::ProducerId producer{};
     std::int32_t next_sequence = 0;
     bool has_gap = false;  // a stamped batch of this epoch has failed

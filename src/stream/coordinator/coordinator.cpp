@@ -108,7 +108,9 @@ class Coordinator::Session : public std::enable_shared_from_this<Session> {
   }
 
   Result<void> load() {
-    VARVE_TRY(producer_ids_.load());
+    // A forced recovery may lose reserved ids. It raises the bits of the epoch above the 20th.
+    const std::int64_t recoveries = leadership_.epoch >> 20;
+    VARVE_TRY(producer_ids_.load(recoveries << 48));
     VARVE_TRY(transactions_.load());
     return groups_.load();
   }

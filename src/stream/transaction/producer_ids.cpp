@@ -1,5 +1,6 @@
 #include "stream/transaction/producer_ids.hpp"
 
+#include <algorithm>
 #include <utility>
 
 #include "stream/format/wire.hpp"
@@ -11,11 +12,12 @@ constexpr std::int64_t producer_id_block = 1000;
 
 }  // namespace
 
-Result<void> ProducerIds::load() {
+Result<void> ProducerIds::load(std::int64_t first) {
+  next_ = end_ = first;
   const auto stored = metadata_.get(key);
   if (!stored) return {};
   WireReader in = WireReader::versioned(*stored);
-  next_ = end_ = in.i64();
+  next_ = end_ = std::max(first, in.i64());
   if (!in.done()) return metadata_.undecodable();
   return {};
 }

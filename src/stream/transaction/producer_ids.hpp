@@ -17,8 +17,9 @@ class ProducerIds {
 
   explicit ProducerIds(Store& metadata) : metadata_(metadata) {}
 
-  Result<void> load();
-  // Before load(): no id below `first` is handed out.
+  // No id below `first` is handed out.
+  Result<void> load(std::int64_t first = 0);
+  // Before load(): stores such a lower bound.
   static Result<void> start_at(Table& metadata, std::int64_t first);
 
   // Nullopt: call reserve(), then try again.

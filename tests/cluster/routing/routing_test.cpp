@@ -66,6 +66,18 @@ TEST_CASE("routing: a refused batch does not fail those after it", "[cluster][ro
   CHECK(stored_in(network, 1) == Strings{"a", "b", "c"});
 }
 
+TEST_CASE("routing: a topic that is created again gets a new sequence", "[cluster][routing]") {
+  Network network;
+  for (int round = 0; round < 2; ++round) {
+    REQUIRE(send_routed(network, "a").get().base_offset == 0);
+    const auto described = network.call<std::vector<PartitionDescription>>(
+        &Service::describe_partitions, std::vector<TopicPartition>{{"t", 1}}, true);
+    CHECK(described.at(0).producers.at(0).last_sequence == 0);
+    network.store.broker->remove_topic("t").value();
+    network.store.create("t", 3);
+  }
+}
+
 TEST_CASE("routing: without a producer id, a batch of unknown outcome is not sent again",
           "[cluster][routing]") {
   Network network;

@@ -144,6 +144,40 @@ const steps = {
     await shot('partitions');
   },
 
+  async 'nodes and under-replicated partitions'(page, shot) {
+    await page.goto(`${base}#/cluster`);
+    await page.getByText('This broker is a single node').waitFor();
+    const node = (id, more) => ({
+      id, address: `10.0.0.${id}:7000`, rack: `rack-${id}`, state: 'active', alive: true, replicas: 9, leaders: 4,
+      replicas_out_of_sync: 0, replicas_adding: 0, replicas_removing: 0, ...more,
+    });
+    await page.route('**/v1/cluster', (route) => route.fulfill({
+      json: {
+        clustered: true, ready: true, node: 1, controller: 1, coordinator: 2, partition_count: 12,
+        partitions_under_replicated: 2, partitions_leaderless: 1, partitions_moving: 1,
+        nodes: [node(1), node(2, { rack: MARKUP, replicas_adding: 1 }),
+          node(3, { alive: false, leaders: 0, replicas_out_of_sync: 2 }),
+          node(4, { state: 'draining', replicas_removing: 1 })],
+      },
+    }));
+    const partition = (index, more) => ({
+      topic: 'orders', partition: index, leader: 1, replicas: [1, 2, 3], in_sync: [1, 2], adding: [], removing: [], ...more,
+    });
+    await page.route('**/v1/cluster/partitions', (route) => route.fulfill({
+      json: {
+        total: 3,
+        partitions: [partition(0), partition(1, { leader: null, replicas: [3], in_sync: [] }),
+          partition(2, { replicas: [1, 2, 4], in_sync: [1, 4], adding: [2], removing: [4] })],
+      },
+    }));
+    await page.getByText('3 of 4').waitFor();
+    await page.getByText('adding 2, removing 4').waitFor();
+    assert.equal(await page.getByText('3: out of sync').count(), 2);
+    assert.equal(await page.getByText(MARKUP).count(), 1);
+    await shot('cluster');
+    await page.unrouteAll();
+  },
+
   async 'delete a topic'(page, shot) {
     await page.goto(`${base}#/topics/payments`);
     await page.getByRole('button', { name: 'Delete' }).click();
