@@ -33,12 +33,13 @@ const moves = (adding, removing) =>
 
 /** @param {Cluster} cluster */
 const nodeTable = (cluster) => table(cluster.nodes, [
-  { title: 'Node', cell: (node) => spaced(`${node.id}`, node.id === cluster.node && badge('this node', 'muted')) },
+  { title: 'Node', cell: (node) => `${node.id}` },
   { title: 'Status', cell: nodeStatus },
   {
     title: 'Role',
     cell: (node) => spaced(node.id === cluster.controller && badge('controller', 'muted'),
-      node.id === cluster.coordinator && badge('coordinator', 'muted')),
+      node.id === cluster.coordinator && badge('coordinator', 'muted'),
+      node.id === cluster.node && badge('this node', 'muted')),
   },
   { title: 'Address', cell: (node) => h('code', {}, node.address) },
   { title: 'Rack', cell: (node) => node.rack },
