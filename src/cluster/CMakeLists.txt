@@ -9,6 +9,7 @@ endif()
 
 set(sources
     admin/admin.cpp
+    admin/import.cpp
     admin/recover.cpp
     broker.cpp
     controller/controller.cpp
@@ -29,6 +30,7 @@ set(sources
     node/metadata_replica.cpp
     node/next_step.cpp
     node/recovery.cpp
+    node/replica_files.cpp
     node/replicas.cpp
     node/startup.cpp
     node/steward.cpp

@@ -21,6 +21,7 @@ Result<stream::Broker> open_broker(std::shared_ptr<stream::Volume> volume,
                                    stream::BrokerOptions broker, Options options) {
   if (!volume) return Error(varve::Errc::invalid_argument, "the broker's volume is null");
   VARVE_TRY(check_options(options));
+  options.address = fixed_address(options);
   // Whether a default write quorum fits is checked for each topic.
 
   VARVE_TRY_ASSIGN(broker, stream::prepare_options(std::move(broker), stream::any_replicas));

@@ -72,6 +72,38 @@ TEST_CASE("cluster: a wiped node gets its replicas back", "[cluster][lifecycle]"
   CHECK(all_values(nodes[1], "t") == numbered(0, 20));
 }
 
+TEST_CASE("cluster: a node that once started without its disk can use it again",
+          "[cluster][lifecycle]") {
+  TestCluster nodes;
+  nodes.start();
+  nodes[1].create_topic("t").value();
+  nodes[1].create_topic("single", {.replicas = 1}).value();
+  nodes.admin().reassign("single", 0, {3}).value();
+  append_values(nodes[1], "single", {"x"});
+  nodes.settle();
+  nodes.stop(3);
+  const auto disk = nodes.node(3).directory;
+  nodes.node(3).directory += "-mount-point";
+  REQUIRE(comes_true([&] { return nodes.admin().describe().value().under_replicated == 4; }));
+  nodes.start();
+  append_values(nodes[1], "t", {"y"});
+  REQUIRE(comes_true([&] { return nodes.admin().describe().value().under_replicated == 1; }));
+  nodes.stop(3);
+  nodes.node(3).directory = disk;
+  nodes.start();
+  CHECK(all_values(nodes[1], "single") == Strings{"x"});
+  CHECK(comes_true([&] { return nodes.node(3).events->count("replica_discarded") == 2; }));
+  nodes.settle();
+}
+
+TEST_CASE("cluster: a node is known by the name that it listens on", "[cluster][lifecycle]") {
+  TestCluster nodes(1);
+  Options& options = nodes.node(1).options;
+  options.peers = {options.listen = nodes.node(1).port.address("localhost")};
+  nodes.start();
+  CHECK(status(nodes[1]).address == options.listen);
+}
+
 TEST_CASE("cluster: a wiped sole founder does not found a second cluster", "[cluster][lifecycle]") {
   TestCluster nodes(1);
   nodes.start();

@@ -1,4 +1,6 @@
 // Reassigning partitions, and adding, decommissioning and replacing nodes.
+#include <set>
+
 #include "cluster/test_cluster.hpp"
 
 namespace varve::cluster {

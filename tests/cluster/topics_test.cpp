@@ -81,6 +81,26 @@ TEST_CASE("cluster: an impossible topic is refused and nothing changes", "[clust
   CHECK(admin.describe().value().nodes.at(0).state == "active");
 }
 
+TEST_CASE("cluster: a topic with a thousand partitions works", "[.][many]") {
+  TestCluster nodes;
+  for (const int id : {1, 2, 3}) {
+    nodes.node(id).options.election = Options().election;
+    nodes.node(id).options.heartbeat = Options().heartbeat;
+  }
+  nodes.start();
+  nodes[1].create_topic("t", {.partitions = 1000}).value();
+  REQUIRE(comes_true(
+      [&] {
+        std::this_thread::sleep_for(200ms);
+        const auto now = nodes.admin().describe().value();
+        return now.leaderless + now.under_replicated == 0;
+      },
+      10min));
+  append_values(nodes[2], "t", numbered(0, 100));
+  nodes.stop(1);
+  CHECK(all_values(nodes[3], "t") == numbered(0, 100));
+}
+
 TEST_CASE("cluster: a full disk on one node does not stop the others", "[cluster][topics]") {
   TestCluster nodes;
   std::vector<std::shared_ptr<stream::FaultyVolume>> volumes;

@@ -9,7 +9,8 @@
 namespace varve::inline v0::cluster {
 namespace {
 
-std::size_t metadata_voters(std::size_t nodes) {
+// Of the metadata and of the coordinator.
+std::size_t internal_voters(std::size_t nodes) {
   return nodes >= 5 ? 5 : std::min<std::size_t>(nodes, 3);
 }
 
@@ -31,7 +32,7 @@ std::vector<Founder> metadata_founders(const std::vector<NodeRecord>& nodes) {
   for (const NodeRecord& node : nodes) candidates.push_back({node.id, node.rack});
   Placement placement(candidates);
   NodeIds voters;
-  while (voters.size() < metadata_voters(nodes.size())) voters.push_back(*placement.extend(voters));
+  while (voters.size() < internal_voters(nodes.size())) voters.push_back(*placement.extend(voters));
   std::vector<Founder> founders;
   founders.reserve(nodes.size());
   for (const NodeRecord& node : nodes)
@@ -70,11 +71,10 @@ Placement& Planner::placement() {
   return placement_.emplace(candidates);
 }
 
-std::size_t Planner::internal_factor(const GroupId& group) const {
+std::size_t Planner::internal_factor() const {
   std::size_t active = 0;
   for (const auto& [id, node] : nodes_) active += is_active(id) ? 1u : 0u;
-  active = std::max<std::size_t>(active, 1);
-  return group == metadata_group ? metadata_voters(active) : std::min<std::size_t>(active, 3);
+  return internal_voters(std::max<std::size_t>(active, 1));
 }
 
 Plan Planner::found(const std::vector<NodeRecord>& nodes) {
@@ -92,7 +92,7 @@ Plan Planner::found(const std::vector<NodeRecord>& nodes) {
   set_quorums(metadata_group, own);
 
   Assignment coordinator;
-  while (coordinator.replicas.size() < internal_factor(coordinator_group))
+  while (coordinator.replicas.size() < internal_factor())
     coordinator.replicas.push_back(*placement().extend(coordinator.replicas));
   coordinator.factor = static_cast<std::uint32_t>(coordinator.replicas.size());
   set_quorums(coordinator_group, coordinator);
@@ -132,12 +132,6 @@ Status Planner::add(const command::Register& command) {
                         "with an empty directory",
                         node.id, node.address)};
   }
-  if (node.id >= 0 && known != nullptr && known->directory != node.directory) {
-    return {stream::Errc::duplicate_broker_registration,
-            fmt::format("node {} at {} has been started with another directory since this one was "
-                        "used; start it with that directory, or with an empty one",
-                        node.id, node.address)};
-  }
   if (node.id < 0) node.id = known != nullptr ? known->id : next;
   node.state = known != nullptr ? known->state : NodeState::active;
   plan_.result = static_cast<std::uint32_t>(node.id);
@@ -147,7 +141,15 @@ Status Planner::add(const command::Register& command) {
     plan_.changes.push_back(put(ClusterRecord{node.id + 1}));
     plan_.events.push_back({"node_joined", {}, node.id, node.address});
   } else if (known->directory != node.directory) {
+    // It may also be an earlier directory, whose volume was not mounted for a while. Its replicas
+    // have ids of their own, but must not pass for the survivors of a recovery.
     plan_.events.push_back({"node_disk_replaced", {}, node.id, node.address});
+    metadata_.for_each_group([&](const GroupId& group, const Assignment& old) {
+      if (old.survivor != node.id) return;
+      Assignment renewed = old;
+      renewed.survivor = -1;
+      plan_.changes.push_back(put(group, renewed));
+    });
   }
   return {};
 }

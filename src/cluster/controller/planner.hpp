@@ -82,7 +82,7 @@ class VARVE_EXPORT Planner {
   void repair(const GroupId& group, const Assignment& old);
   void set_quorums(const GroupId& group, Assignment& assignment);
   void set_founders(Assignment& assignment) const;
-  std::size_t internal_factor(const GroupId& group) const;
+  std::size_t internal_factor() const;
 
   bool is_active(NodeId node) const;
   Placement& placement();

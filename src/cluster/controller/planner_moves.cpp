@@ -57,7 +57,7 @@ void Planner::move(const GroupId& group, Assignment next, NodeIds target, std::s
 }
 
 void Planner::repair(const GroupId& group, const Assignment& old) {
-  const std::size_t factor = group.is_internal() ? internal_factor(group) : old.factor;
+  const std::size_t factor = group.is_internal() ? internal_factor() : old.factor;
   NodeIds target = old.replicas;
   // A node that is down would only stall the move.
   const auto choose = [&] {
@@ -112,9 +112,9 @@ Status Planner::add(const command::Reassign& command) {
   if (target.empty()) return cancel_move(*group);
   if (Status status = check_nodes(target); !status.ok()) return status;
   if (Status status = check_quorum(*group, target.size()); !status.ok()) return status;
-  if (is_coordinator && target.size() != internal_factor(*group)) {
+  if (is_coordinator && target.size() != internal_factor()) {
     return {stream::Errc::invalid_replica_assignment,
-            fmt::format("the coordinator must have {} replicas", internal_factor(*group))};
+            fmt::format("the coordinator must have {} replicas", internal_factor())};
   }
   const Assignment& old = *metadata_.assignment(*group);
   if (target != old.replicas || target.size() != old.factor)
@@ -184,7 +184,7 @@ Status Planner::add(const command::RecoverGroup& command) {
   next.restarts_empty = command.survivor < 0;
   next.survivor = next.restarts_empty ? next.replicas.front() : command.survivor;
   next.founders.clear();
-  if (next.restarts_empty) next.start_offset = 0;
+  next.start_offset = 0;  // beyond the survivor's end, it would delete new records
   plan_.changes.push_back(put(command.group, next));
   const TopicPartition name = metadata_.name_of(command.group);
   plan_.events.push_back({"partition_recovered", name.topic, name.partition,

@@ -38,10 +38,10 @@ PartitionDescription describe_group(const NodeCore& core, const Gossip& gossip,
 NodeIds in_sync_nodes(const Gossip& gossip, const GroupId& group, const Assignment& assignment) {
   const Gossip::Hint* const hint = gossip.hint(group);
   if (hint == nullptr) return {};
-  const bool has_leader = gossip.leader(group) != nullptr;
+
   NodeIds nodes = assignment.hosts();
   std::erase_if(nodes, [&](NodeId node) {
-    return !contains(hint->report.in_sync, node) || (!has_leader && !gossip.is_alive(node));
+    return !contains(hint->report.in_sync, node) || !gossip.is_alive(node);
   });
   return nodes;
 }

@@ -7,8 +7,12 @@ namespace varve::inline v0::cluster {
 
 void Gossip::tick() {
   const Clock::time_point now = Clock::now();
+  // After a pause of this process, the silence says nothing about the others.
+  const bool was_paused =
+      now - std::exchange(ticked_, now) > core_.node_timeout() / 2 + core_.tick();
   bool changed = false;
   for (auto& [id, peer] : peers_) {
+    if (was_paused) peer.heard = std::max(peer.heard, now - core_.node_timeout() / 2);
     if (peer.down || now - peer.heard <= core_.node_timeout()) continue;
     peer.down = changed = true;
   }

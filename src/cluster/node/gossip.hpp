@@ -87,6 +87,7 @@ class Gossip {
   std::uint64_t sequence_ = 0;
   std::map<GroupId, Hint> hints_;
   bool broadcast_posted_ = false;
+  Clock::time_point ticked_ = Clock::now();
   Clock::time_point pruned_ = Clock::now();
 };
 

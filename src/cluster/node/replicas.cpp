@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "cluster/node/replica_files.hpp"
 #include "stream/topic_rules.hpp"
 #include "varve/detail/base/try.hpp"
 
@@ -115,7 +116,7 @@ void Replicas::step_unwanted(const GroupId& group, Slot& slot) {
     return;
   }
   const auto erase = [this, record]() -> Result<void> {
-    VARVE_TRY(erase_files(record));
+    VARVE_TRY(erase_replica(*core_.broker.volume, record));
     return core_.local.erase(record.group);
   };
   run(group, slot, erase, [this, record](Slot& done) {
@@ -141,14 +142,11 @@ void Replicas::step_wanted(const GroupId& group, Slot& slot, const Assignment& w
   record.generation = wanted.generation;
   record.discarded = !recovers;
   // Each order leaves a state from which the work is repeated, or is not needed, after a crash.
-  const auto renew = [this, record, recovers, survives]() -> Result<void> {
+  const auto renew = [this, record, recovers, survives,
+                      empty = wanted.restarts_empty]() -> Result<void> {
     if (!recovers) VARVE_TRY(core_.local.store(std::vector{record}));
-    if (survives) {
-      VARVE_TRY_ASSIGN(const auto path, path_of(record));
-      VARVE_TRY(raft::recover_alone(path));
-    } else {
-      VARVE_TRY(erase_files(record));
-    }
+    stream::Volume& volume = *core_.broker.volume;
+    VARVE_TRY(survives ? make_sole_survivor(volume, record, empty) : erase_replica(volume, record));
     return recovers ? core_.local.store(std::vector{record}) : Result<void>();
   };
   run(group, slot, renew, [this, record, survives](Slot& done) {
@@ -228,7 +226,7 @@ void Replicas::start_last_entry(const GroupId& group, Slot& slot) {
   const auto tell =
       core_.on_strand<Result<raft::LastEntry>>(std::exchange(slot.on_last_entry, nullptr));
   const auto read = [this, record = *slot.record, tell] {
-    tell(path_of(record).and_then([](const auto& path) { return raft::last_entry(path); }));
+    tell(last_entry_of(*core_.broker.volume, record));
     return Result<void>();
   };
   run(group, slot, read, [](Slot&) {});
@@ -284,18 +282,6 @@ void Replicas::fail(const GroupId& group, Slot& slot, const Error& error) {
 
 void Replicas::log(LogLevel level, std::string_view event, const LocalReplica& replica) const {
   core_.broker.log(level, event, {{"folder", folder_of(replica)}});
-}
-
-Result<void> Replicas::erase_files(const LocalReplica& replica) const {
-  stream::Volume& volume = *core_.broker.volume;
-  if (replica.group == coordinator_group) return volume.remove(folder_of(replica));
-  return stream::erase_partition(volume, {replica.topic, replica.group.partition},
-                                 replica.group.topic);
-}
-
-Result<std::filesystem::path> Replicas::path_of(const LocalReplica& replica) const {
-  VARVE_TRY_ASSIGN(const auto storage, core_.broker.volume->open(folder_of(replica), false));
-  return std::filesystem::path(storage->describe());
 }
 
 Replicas::PartitionPtr Replicas::find(const GroupId& group) const {

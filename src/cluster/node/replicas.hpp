@@ -92,12 +92,10 @@ class Replicas {
   void fail(const GroupId& group, Slot& slot, const Error& error);
   void log(LogLevel level, std::string_view event, const LocalReplica& replica) const;
 
-  // These block.
+  // Blocks.
   Result<void> open_replica(const LocalReplica& replica,
                             const std::shared_ptr<const stream::TopicSettings>& settings,
                             std::int64_t start_offset);
-  Result<void> erase_files(const LocalReplica& replica) const;
-  Result<std::filesystem::path> path_of(const LocalReplica& replica) const;
 
   NodeCore& core_;
   Steward& steward_;

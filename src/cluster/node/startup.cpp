@@ -83,6 +83,8 @@ Result<void> check_options(const Options& options) {
   if (!options.address.empty()) VARVE_TRY(check_address("the node's address", options.address));
   if (!options.peers.empty() && !options.join.empty())
     return bad_start("give a node either peers or nodes to join, not both");
+  if (options.name.empty() || options.name.size() > 255)
+    return bad_start("the name of a cluster has 1 to 255 bytes");
   constexpr std::size_t addresses_max = 64;
   if (options.peers.size() + options.join.size() > addresses_max)
     return bad_start("list at most 64 peers or nodes to join; more nodes can join later");
@@ -105,6 +107,12 @@ Result<void> check_options(const Options& options) {
       return bad_start(fmt::format("cluster::Options::{} must be between zero and 24 hours", name));
   }
   return {};
+}
+
+std::string fixed_address(const Options& options) {
+  if (!options.address.empty()) return options.address;
+  const bool any_host = options.listen.find_first_not_of("0.:[]") > options.listen.rfind(':');
+  return any_host || !check_address("", options.listen) ? std::string() : options.listen;
 }
 
 Result<void> claim_directory(NodeCore& core) {

@@ -12,6 +12,10 @@ Result<void> check_address(std::string_view what, const std::string& address,
                            bool any_port = false);
 Result<void> check_options(const Options& options);
 
+// The address of a node with these options, as it was written: a DNS name stays a name. Empty if it
+// listens on all interfaces or on any port, and has no other address.
+std::string fixed_address(const Options& options);
+
 // Opens the local state, starts the transport, and sets the identity. A refused directory is left
 // as it was.
 Result<void> claim_directory(NodeCore& core);

@@ -7,10 +7,16 @@ namespace varve::inline v0::cluster {
 void Views::touch(const Uuid& topic) {
   touched_.insert(topic);
   if (std::exchange(flush_posted_, true)) return;
-  core_.post([this] {
+  // A topic is rebuilt as a whole. The pause keeps a stream of reports about a large one from taking
+  // more than a fifth of the strand's time.
+  const auto flush_and_rest = [this] {
+    const Clock::time_point begun = Clock::now();
     flush_posted_ = false;
     flush();
-  });
+    rested_at_ = begun + std::min<Clock::duration>(5 * (Clock::now() - begun), core_.tick());
+  };
+  const auto pause = std::chrono::duration_cast<Millis>(rested_at_ - Clock::now());
+  pause > Millis(0) ? core_.post_after(pause, flush_and_rest) : core_.post(flush_and_rest);
 }
 
 void Views::touch_all() {

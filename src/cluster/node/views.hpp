@@ -46,6 +46,7 @@ class Views {
   const Gossip& gossip_;
   std::set<Uuid> touched_;
   bool flush_posted_ = false;
+  Clock::time_point rested_at_{};
 
   // Only the strand changes these, so it reads them without the lock.
   mutable std::mutex mutex_;
@@ -65,7 +66,7 @@ Result<std::vector<PartitionDescription>> describe_partitions(const NodeCore& co
                                                               std::string_view topic);
 std::vector<stream::Reassignment> list_reassignments(const Metadata& metadata);
 
-// The nodes that are in sync as last reported and, without a leader, still up.
+// The nodes that are in sync as last reported, and are still up.
 NodeIds in_sync_nodes(const Gossip& gossip, const GroupId& group, const Assignment& assignment);
 
 }  // namespace varve::inline v0::cluster

@@ -1,4 +1,6 @@
 // Making a replica the only member of its log.
+#include "raft/node/recover.hpp"
+
 #include <algorithm>
 #include <string>
 #include <utility>
@@ -106,9 +108,14 @@ Result<LastEntry> last_entry(const std::filesystem::path& directory) {
 }
 
 Result<void> recover_alone(const std::filesystem::path& directory) {
+  return recover_alone(directory, Epoch{});
+}
+
+Result<void> recover_alone(const std::filesystem::path& directory, Epoch floor) {
   auto stopped = open_stopped(directory);
   if (!stopped) return stopped.error();
   ReplicaLog& log = stopped->idle->log();
+  if (floor.value > stopped->state.term) stopped->state.enter(floor.value);
   if (const auto alone = make_alone(log, stopped->state); !alone)
     return in_directory(directory, alone.error());
   log.commit({stopped->state.offset});

@@ -176,7 +176,8 @@ void ReplicatedTable::on_changed(const Replication& state) {
   if (leading != leading_) end_leadership();
   leading_ = leading;
   if (ports_.on_replication) ports_.on_replication(state);
-  if (!state.failure) return step();
+  // A removed replica stays open, so that the leader can find it and have it start again.
+  if (!state.failure || state.failure->code() == std::errc::operation_not_permitted) return step();
   log_.reset();
   reopen_later(*state.failure);
 }

@@ -1,0 +1,214 @@
+// Import of a single-node broker. Everything is first copied into a staging folder, which leaves the
+// broker usable after a failure. Moving the staged `_node` into place commits the import, and the
+// steps after that can be repeated.
+#include "varve/raft/import.hpp"
+
+#include <utility>
+
+#include "cluster/admin/stopped_directory.hpp"
+#include "cluster/controller/planner.hpp"
+#include "cluster/node/startup.hpp"
+#include "stream/base/missing_folder.hpp"
+#include "stream/catalog.hpp"
+#include "stream/coordinator/coordinator.hpp"
+#include "stream/format/wire.hpp"
+#include "varve/cluster/broker.hpp"
+#include "varve/file_storage.hpp"
+
+namespace varve::inline v0::cluster {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr const char* staging_folder = "_import";
+constexpr const char* plain_folder = "_plain";  // a table before its conversion
+
+Result<void> move_folder(const fs::path& from, const fs::path& to) {
+  std::error_code error;
+  fs::rename(from, to, error);
+  if (error) return Error(error, "renaming " + from.string());
+  VARVE_TRY_ASSIGN(const auto parent, open_file_storage(to.parent_path(), false));
+  return parent->sync_names();
+}
+
+class Staging {
+ public:
+  Staging(fs::path directory, stream::Context& source, stream::Context& staged, Identity identity)
+      : directory_(std::move(directory)),
+        source_(source),
+        staged_(staged),
+        identity_(std::move(identity)) {}
+
+  Result<void> run(stream::Table& metadata, const std::string& rack) {
+    const std::string stored = metadata.get("cluster").value_or("");
+    stream::WireReader in = stream::WireReader::versioned(stored);
+    identity_.cluster = in.uuid();  // Kafka clients notice a change of it
+    if (!in.done()) return metadata.undecodable();
+
+    Observations seen;
+    seen.is_usable = [](NodeId) { return true; };
+    seen.random = [this] { return source_.options.environment->random(); };
+    const Metadata empty;
+    changes_ = Planner(empty, source_.options, seen)
+                   .found({{identity_.node, identity_.address, identity_.directory, rack}})
+                   .changes;
+    for (const std::string_view prefix : {stream::value_prefix, std::string_view("tier/")})
+      for (KeyValue& entry : metadata.scan(prefix)) changes_.push_back(std::move(entry));
+    VARVE_TRY(add_topics(metadata));
+    VARVE_TRY(stage_coordinator(metadata));
+    VARVE_TRY(stage_table(metadata_folder, [this](auto& table) { return write_changes(table); }));
+    LocalState local(staged_);
+    VARVE_TRY(local.open());
+    VARVE_TRY(local.store(identity_));
+    VARVE_TRY(local.store(replicas_));
+    return local.close();
+  }
+
+ private:
+  Result<void> write_changes(stream::Table& table) const {
+    constexpr std::ptrdiff_t chunk = 16;  // a value has at most 256 KiB
+    for (auto first = changes_.begin(); first != changes_.end();) {
+      const auto last = first + std::min(chunk, changes_.end() - first);
+      VARVE_TRY(table.write_now(Changes(first, last)).result());
+      first = last;
+    }
+    return {};
+  }
+
+  Result<void> add_topics(const stream::Table& metadata) {
+    for (const KeyValue& entry : metadata.scan(stream::topic_prefix)) {
+      const auto topic = stream::decode_topic(*entry.value);
+      if (!topic) return metadata.undecodable();
+      const auto count = static_cast<std::int32_t>(topic->partitions.size());
+      changes_.push_back(put(TopicRecord{topic->name, topic->id, count, topic->config}));
+      for (std::int32_t i = 0; i < count; ++i)
+        VARVE_TRY(add_partition(metadata, {{topic->id, i}, topic->name}));
+    }
+    // Deletions that a crash has interrupted.
+    for (const KeyValue& entry : metadata.scan(stream::deleted_prefix)) {
+      const auto topic = stream::decode_topic(*entry.value);
+      if (!topic) return metadata.undecodable();
+      for (std::int32_t i = 0; i < std::ssize(topic->partitions); ++i)
+        replicas_.push_back({{topic->id, i}, topic->name});
+      if (stream::is_tiered(topic->config)) changes_.push_back(stream::tier_erasure(*topic));
+    }
+    return {};
+  }
+
+  Result<void> add_partition(const stream::Table& metadata, const LocalReplica& replica) {
+    const std::string folder = folder_of(replica);
+    Assignment assignment{{identity_.node}, 1, 1, 1};
+    if (const auto start = metadata.get("tier/start/" + folder))
+      assignment.start_offset = stream::WireReader::versioned(*start).i64();
+    std::error_code error;
+    if (fs::exists(directory_ / folder, error) && !fs::is_empty(directory_ / folder, error)) {
+      VARVE_TRY(raft::import_log(directory_ / folder, directory_ / staging_folder / folder));
+    } else {
+      // A single node creates the log with the first record, and stores a snapshot with it.
+      if (fs::exists(directory_ / "_producers" / folder, error))
+        VARVE_TRY(stream::require_folder(*source_.volume, folder));
+      assignment.founders = {
+          {source_.options.environment->random() >> 1 | 1, identity_.address, identity_.directory}};
+    }
+    changes_.push_back(put(replica.group, assignment));
+    replicas_.push_back(replica);
+    return {};
+  }
+
+  Result<void> stage_coordinator(stream::Table& metadata) {
+    stream::Table groups(source_, "_groups", &metadata);
+    stream::Table transactions(source_, "_transactions", &metadata);
+    VARVE_TRY(groups.open(false));
+    VARVE_TRY(transactions.open(false));
+    replicas_.push_back({coordinator_group});
+    return stage_table(stream::Coordinator::folder, [&](stream::Table& table) {
+      return stream::Coordinator::import_tables(metadata, groups, transactions, table);
+    });
+  }
+
+  Result<void> stage_table(const char* folder,
+                           const std::function<Result<void>(stream::Table&)>& fill) {
+    stream::Table table(staged_, plain_folder);
+    VARVE_TRY(table.open(true));
+    VARVE_TRY(fill(table));
+    VARVE_TRY(table.close());
+    const fs::path staging = directory_ / staging_folder;
+    VARVE_TRY(raft::import_log(staging / plain_folder, staging / folder));
+    return staged_.volume->remove(plain_folder);
+  }
+
+  const fs::path directory_;
+  stream::Context& source_;
+  stream::Context& staged_;
+  Identity identity_;
+  Changes changes_;
+  std::vector<LocalReplica> replicas_;
+};
+
+Result<void> stage_and_commit(const fs::path& directory, stream::Context& context,
+                              const Options& options) {
+  if (!context.volume->open(single_node_folder, false)) {
+    return Error(varve::Errc::invalid_argument,
+                 directory.string() + " does not belong to a single-node broker");
+  }
+  stream::Table metadata(context, single_node_folder);
+  VARVE_TRY(metadata.open(false));  // its lock is the broker's
+  VARVE_TRY(check_options(options));
+  std::string address = fixed_address(options);
+  if (address.empty()) {
+    return Error(varve::Errc::invalid_argument,
+                 "other nodes cannot connect to " + options.listen +
+                     "; give the address that this node will advertise");
+  }
+  Identity identity{context.options.environment->random() | 1,
+                    {},
+                    options.name,
+                    std::move(address),
+                    stream::single_node_id};
+  identity.importing = true;
+
+  VARVE_TRY(context.volume->remove(staging_folder));
+  VARVE_TRY(context.volume->open(staging_folder, true));
+  VARVE_TRY_ASSIGN(const auto staged, stopped_context(directory / staging_folder));
+  Staging staging(directory, context, *staged, std::move(identity));
+  if (auto copied = staging.run(metadata, options.rack); !copied) {
+    (void)context.volume->remove(staging_folder);
+    return copied;
+  }
+  return move_folder(directory / staging_folder / stream::node_folder,
+                     directory / stream::node_folder);
+}
+
+Result<void> install_staged(const fs::path& directory, stream::Volume& volume) {
+  if (const auto staging = volume.open(staging_folder, false)) {
+    VARVE_TRY_ASSIGN(const auto entries, (*staging)->list());
+    for (const FileEntry& entry : entries) {
+      VARVE_TRY(volume.remove(entry.name));
+      VARVE_TRY(move_folder(directory / staging_folder / entry.name, directory / entry.name));
+    }
+  }
+  for (const char* folder : {staging_folder, "_groups", "_transactions", single_node_folder})
+    VARVE_TRY(volume.remove(folder));
+  return {};
+}
+
+}  // namespace
+
+Result<void> import_broker(const fs::path& directory, const Options& options) {
+  VARVE_TRY_ASSIGN(const auto context, stopped_context(directory));
+  if (!context->volume->open(stream::node_folder, false))
+    VARVE_TRY(stage_and_commit(directory, *context, options));
+  LocalState local(*context);
+  VARVE_TRY(local.open());
+  VARVE_TRY_ASSIGN(Identity identity, local.identity());
+  if (!identity.importing) {
+    return Error(varve::Errc::invalid_argument,
+                 directory.string() + " already belongs to a node of a cluster");
+  }
+  VARVE_TRY(install_staged(directory, *context->volume));
+  identity.importing = false;
+  VARVE_TRY(local.store(identity));
+  return local.close();
+}
+
+}  // namespace varve::inline v0::cluster

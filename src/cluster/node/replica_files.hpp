@@ -1,0 +1,17 @@
+// Work on the files of a replica that is closed. All of it blocks.
+#pragma once
+
+#include "cluster/metadata/records.hpp"
+#include "varve/raft/node.hpp"
+#include "varve/stream/volume.hpp"
+
+namespace varve::inline v0::cluster {
+
+Result<void> erase_replica(stream::Volume& volume, const LocalReplica& replica);
+
+// These two need a volume whose folders are directories.
+Result<raft::LastEntry> last_entry_of(stream::Volume& volume, const LocalReplica& replica);
+// Makes it the only member of its generation; with `empty`, of a new log. May be repeated.
+Result<void> make_sole_survivor(stream::Volume& volume, const LocalReplica& replica, bool empty);
+
+}  // namespace varve::inline v0::cluster
