@@ -49,7 +49,8 @@ TEST_CASE("cluster: the write quorum sets the voters", "[cluster][topics]") {
 
   nodes[1].alter_topic("t", {.write_quorum = 2}).value();
   CHECK(nodes.admin().partitions("t").value().at(0).write_quorum == 2);
-  REQUIRE(comes_true([&] { return voters() == 3; }));
+  nodes.settle();
+  CHECK(voters() == 3);
   append_values(nodes[1], "t", numbered(5, 10));
   nodes.stop(nodes.leader("t"));
   CHECK(all_values(nodes[nodes.any()], "t") == numbered(0, 10));

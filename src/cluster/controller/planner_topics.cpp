@@ -145,8 +145,11 @@ Status Planner::add(const command::AlterConfig& command) {
     const Assignment& before = *metadata_.assignment(group);
     Assignment next = before;
     set_quorums(group, next);
-    if (next.version != before.version || next.write_quorum != before.write_quorum)
+    if (next.voters != before.voters) {
+      move(group, before, before.replicas, before.factor);  // so that its progress can be seen
+    } else if (next.write_quorum != before.write_quorum) {
       plan_.changes.push_back(put(group, next));
+    }
   }
   return {};
 }
