@@ -1,22 +1,12 @@
 // `varve serve` with librdkafka, beside its mock broker, NATS JetStream and bare socket loops.
-#include <librdkafka/rdkafka.h>
-#include <nats/nats.h>
-#include <sys/resource.h>
-
-#include <array>
-#include <map>
-#include <memory>
-
 #include <varve/varve.hpp>
 
+#include "support/broker_clients.hpp"
 #include "support/payload.hpp"
 #include "support/server.hpp"
 
 namespace bench {
 namespace {
-
-using Words = std::vector<std::string>;
-constexpr int timeout_ms = 100'000;
 
 Server start_varve(std::uint64_t partitions = 1) {
   return Server([&](const std::string& directory, const std::string& port) {
@@ -31,113 +21,10 @@ Server start_nats() {
   });
 }
 
-// A librdkafka client of one topic.
-class Client {
- public:
-  Client(rd_kafka_type_t type, std::map<std::string, std::string> settings) {
-    std::array<char, 256> error{};
-    rd_kafka_conf_t* conf = rd_kafka_conf_new();
-    settings["log_level"] = "3";
-    for (const auto& [name, value] : settings) {
-      if (rd_kafka_conf_set(conf, name.c_str(), value.c_str(), error.data(), error.size()) != 0)
-        fail(error.data());
-    }
-    rd_kafka_conf_set_opaque(conf, this);
-    rd_kafka_conf_set_dr_msg_cb(conf, [](rd_kafka_t*, const rd_kafka_message_t* sent, void* self) {
-      ++static_cast<Client*>(self)->reports_;
-      if (sent->err != 0) static_cast<Client*>(self)->error_ = sent->err;
-    });
-    client_.reset(rd_kafka_new(type, conf, error.data(), error.size()));
-    if (!client_) fail(error.data());
-    topic_.reset(rd_kafka_topic_new(client_.get(), "bench", nullptr));
-  }
-
-  void send(std::string_view value, std::int32_t partition = 0) {
-    while (rd_kafka_produce(topic_.get(), partition, RD_KAFKA_MSG_F_COPY,
-                            const_cast<char*>(value.data()), value.size(), nullptr, 0,
-                            nullptr) != 0) {
-      require(rd_kafka_last_error() == RD_KAFKA_RESP_ERR__QUEUE_FULL, "produce failed");
-      rd_kafka_poll(client_.get(), 10);
-    }
-    if (++sent_ % 1024 == 0) rd_kafka_poll(client_.get(), 0);
-  }
-
-  // Waits until every record is acknowledged.
-  void flush() {
-    while (reports_ < sent_) require(rd_kafka_poll(client_.get(), timeout_ms) > 0, "no reply");
-    if (error_ != 0) fail(rd_kafka_err2str(error_));
-  }
-
-  // Reads and checks the records that follow the first one.
-  void consume(const Payload& payload, std::uint64_t records) {
-    rd_kafka_consume_start(topic_.get(), 0, 1);
-    for (std::uint64_t i = 0; i < records; ++i) {
-      rd_kafka_message_t* message = rd_kafka_consume(topic_.get(), 0, timeout_ms);
-      require(message != nullptr && message->err == 0, "consume failed");
-      payload.check(i, {static_cast<const char*>(message->payload), message->len});
-      rd_kafka_message_destroy(message);
-    }
-    rd_kafka_consume_stop(topic_.get(), 0);
-  }
-
- private:
-  std::unique_ptr<rd_kafka_t, decltype(&rd_kafka_destroy)> client_{nullptr, rd_kafka_destroy};
-  std::unique_ptr<rd_kafka_topic_t, decltype(&rd_kafka_topic_destroy)> topic_{
-      nullptr, rd_kafka_topic_destroy};
-  std::uint64_t sent_ = 0;
-  std::uint64_t reports_ = 0;
-  rd_kafka_resp_err_t error_ = RD_KAFKA_RESP_ERR_NO_ERROR;
-};
-
-// Connects and creates the topic.
-void warm_up(Client& producer) {
-  producer.send("first");
-  producer.flush();
-}
-
-void produce(Sample& sample, Client& producer, const Payload& payload, std::uint64_t records) {
-  sample.time(records, [&] {
-    for (std::uint64_t i = 0; i < records; ++i) producer.send(payload(i));
-    producer.flush();
-  });
-}
-
 void produce_small(Sample& sample, const std::string& setting, const std::string& value) {
   Client producer(RD_KAFKA_PRODUCER, {{setting, value}, {"acks", "1"}});
   warm_up(producer);
   produce(sample, producer, Payload(100), scaled(1'500'000));
-}
-
-void produce_nats(Sample& sample) {
-  const Server server = start_nats();
-  natsConnection* connection = nullptr;
-  jsCtx* context = nullptr;
-  jsOptions options;
-  jsOptions_Init(&options);
-  options.PublishAsync.MaxPending = 10'000;
-  options.PublishAsync.StallWait = timeout_ms;
-  jsStreamConfig stream;
-  jsStreamConfig_Init(&stream);
-  stream.Name = "bench";
-  require(natsConnection_ConnectTo(&connection, server.address().c_str()) == NATS_OK &&
-              natsConnection_JetStream(&context, connection, &options) == NATS_OK &&
-              js_AddStream(nullptr, context, &stream, nullptr, nullptr) == NATS_OK,
-          "cannot create the NATS stream");
-  const Payload payload(100);
-  const std::uint64_t records = scaled(150'000);
-  sample.time(records, [&] {
-    for (std::uint64_t i = 0; i < records; ++i)
-      require(js_PublishAsync(context, "bench", payload(i).data(), 100, nullptr) == NATS_OK,
-              "publish failed");
-    require(js_PublishAsyncComplete(context, nullptr) == NATS_OK, "publish failed");
-  });
-  jsStreamInfo* info = nullptr;
-  require(js_GetStreamInfo(&info, context, "bench", nullptr, nullptr) == NATS_OK &&
-              info->State.Msgs == records,
-          "NATS did not store every record");
-  jsStreamInfo_Destroy(info);
-  jsCtx_Destroy(context);
-  natsConnection_Destroy(connection);
 }
 
 constexpr std::uint64_t large_record_bytes = 1000;
@@ -258,10 +145,7 @@ void measure_start(Sample& sample, const Server& server) {
 
 // Each partition has one record, and each connection has made one request.
 void idle(Sample& sample, std::int32_t partitions, int connections) {
-  rlimit descriptors{};
-  ::getrlimit(RLIMIT_NOFILE, &descriptors);
-  descriptors.rlim_cur = descriptors.rlim_max;
-  ::setrlimit(RLIMIT_NOFILE, &descriptors);
+  raise_descriptor_limit();
   const Server server = start_varve(static_cast<std::uint64_t>(partitions));
   {
     Client producer(RD_KAFKA_PRODUCER, {{"bootstrap.servers", server.address()}});
@@ -292,7 +176,8 @@ const Registration samples([] {
   });
   add("broker/produce/mock",
       [](Sample& sample) { produce_small(sample, "test.mock.num.brokers", "1"); });
-  add("broker/produce/nats", produce_nats);
+  add("broker/produce/nats",
+      [](Sample& sample) { produce_nats(sample, start_nats(), 1, 100, scaled(150'000)); });
   add("broker/cpu/varve", cpu_varve);
   add("broker/cpu/bare", cpu_bare);
   add("broker/latency/varve", latency_varve);

@@ -4,6 +4,7 @@
 #include <arpa/inet.h>
 #include <fcntl.h>
 #include <netinet/tcp.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 
 #include <chrono>
@@ -86,6 +87,16 @@ inline std::string varve_command() {
   return fs::read_symlink("/proc/self/exe").parent_path() / "../src/cli/varve";
 }
 
+// For the servers that are started afterwards.
+inline void raise_descriptor_limit() {
+  rlimit descriptors{};
+  ::getrlimit(RLIMIT_NOFILE, &descriptors);
+  descriptors.rlim_cur = descriptors.rlim_max;
+  ::setrlimit(RLIMIT_NOFILE, &descriptors);
+}
+
+using Words = std::vector<std::string>;
+
 // A server with an empty directory. It accepts connections once it is constructed.
 class Server {
  public:
@@ -102,6 +113,7 @@ class Server {
 
   std::uint16_t port() const { return port_; }
   std::string address() const { return "127.0.0.1:" + std::to_string(port_); }
+  pid_t pid() const { return child_.pid(); }
   double start_seconds() const { return start_seconds_; }
   double cpu_ns() const { return bench::cpu_ns(child_.pid()); }
   double status(const std::string& field) const {
