@@ -67,6 +67,11 @@ class Server:
         raise RuntimeError("varve serve did not start:\n" + self.log())
 
     def _try_start(self):
+        self.launch()
+        return self.wait_ready()
+
+    def launch(self):
+        """Starts the process without waiting for it."""
         command = [os.environ["VARVE"], "serve", self.directory, "--log-format", "json",
                    "--kafka", self.addresses.get("kafka", "127.0.0.1:0"), *self.arguments]
         for key, value in self.settings.items():
@@ -74,6 +79,9 @@ class Server:
         environment = {k: v for k, v in os.environ.items() if not k.startswith("VARVE_")}
         with self._log.open("w") as log:
             self.process = subprocess.Popen(command, env=environment, stderr=log)
+
+    def wait_ready(self):
+        """Returns False if the process ends first."""
         wait_until(lambda: self.events("ready") or self.process.poll() is not None, "the server")
         if self.process.poll() is not None:
             self.process = None

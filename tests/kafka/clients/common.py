@@ -1,9 +1,12 @@
 """Helpers that the tests with real Kafka clients share."""
 
+import os
 import socket
 import struct
 import subprocess
+import sys
 import unittest
+from pathlib import Path
 
 import confluent_kafka as confluent
 from confluent_kafka.admin import AdminClient, NewTopic
@@ -46,9 +49,9 @@ def results(futures):
     return [future.result(TIMEOUT) for future in futures.values()]
 
 
-def create_topic(address, name, partitions=1, config=None):
+def create_topic(address, name, partitions=1, config=None, replicas=1):
     admin = make_admin(address)
-    results(admin.create_topics([NewTopic(name, partitions, 1, config=config or {})]))
+    results(admin.create_topics([NewTopic(name, partitions, replicas, config=config or {})]))
 
 
 def send(producer, topic, values, **fields):
@@ -104,6 +107,28 @@ def values_of(messages):
 def numbered(count):
     """Values that compress well."""
     return [b"record %06d " % number + b"." * 50 for number in range(count)]
+
+
+class Copier:
+    """Keeps copier.py running."""
+
+    def __init__(self, address, directory, **environment):
+        self.command = [sys.executable, "-B", Path(__file__).with_name("copier.py"), address]
+        self.output = directory / "copier.out"
+        self.output.touch()
+        self.environment = {**os.environ, **environment}
+        self.process = None
+
+    def commits(self):
+        if self.process is None or self.process.poll() is not None:
+            with self.output.open("a") as output:
+                self.process = subprocess.Popen(self.command, stdout=output, env=self.environment)
+        return self.output.read_text().count("\n")
+
+    def kill(self):
+        if self.process:
+            self.process.kill()
+            self.process.wait()
 
 
 class ServerTest(unittest.TestCase):

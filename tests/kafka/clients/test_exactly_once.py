@@ -5,39 +5,15 @@ $KILLS is the number of kills, and $SEED selects their moments.
 
 import os
 import random
-import subprocess
-import sys
 import time
 import unittest
-from pathlib import Path
 
-from common import create_topic, make_consumer, make_producer, read_all, send
+from common import Copier, create_topic, make_consumer, make_producer, read_all, send
 from confluent_kafka import TopicPartition
 from varve_server import TIMEOUT, Server, wait_until
 
 PARTITIONS = 3
 RECORDS_PER_ROUND = 60  # per partition
-
-
-class Copier:
-    """Keeps copier.py running."""
-
-    def __init__(self, server):
-        self.command = [sys.executable, "-B", Path(__file__).with_name("copier.py"), server.address]
-        self.output = server.root / "copier.out"
-        self.output.touch()
-        self.process = None
-
-    def commits(self):
-        if self.process is None or self.process.poll() is not None:
-            with self.output.open("a") as output:
-                self.process = subprocess.Popen(self.command, stdout=output)
-        return self.output.read_text().count("\n")
-
-    def kill(self):
-        if self.process:
-            self.process.kill()
-            self.process.wait()
 
 
 def by_partition(messages):
@@ -53,7 +29,7 @@ class ExactlyOnce(unittest.TestCase):
         for topic in ("source", "target"):
             create_topic(server.address, topic, PARTITIONS)
         feeder = make_producer(server.address, enable_idempotence=True)
-        copier = Copier(server)
+        copier = Copier(server.address, server.root)
         self.addCleanup(copier.kill)
 
         expected = [[] for _ in range(PARTITIONS)]

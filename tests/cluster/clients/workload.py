@@ -1,0 +1,170 @@
+"""Kafka clients that keep working during faults, and the checks of what they were promised.
+
+An idempotent producer writes "source" and the compacted topic "state". A transactional copier
+copies "source" to "target" and aborts some transactions. A read_committed consumer reads "target".
+"""
+
+import collections
+import threading
+import time
+
+from common import Copier, create_topic, make_consumer, make_producer, read_all
+from confluent_kafka import OFFSET_BEGINNING, KafkaException, TopicPartition
+from varve_server import TIMEOUT, wait_until
+
+PARTITIONS = 3
+KEYS = 20
+SMALL_SEGMENTS = {"segment.bytes": "65536"}
+COMPACTED = {**SMALL_SEGMENTS, "cleanup.policy": "compact", "min.compaction.lag.ms": "20000"}
+QUICK = {"topic_metadata_refresh_interval_ms": 1000, "topic_metadata_refresh_fast_interval_ms": 50}
+
+
+def positions(messages):
+    return sorted((one.partition(), one.offset(), one.value()) for one in messages)
+
+
+def values_by_partition(rows):
+    return [[value for partition, _, value in rows if partition == index]
+            for index in range(PARTITIONS)]
+
+
+class Workload:
+    def __init__(self, cluster):
+        self.address = cluster.bootstrap
+        for topic in ("source", "target"):
+            create_topic(self.address, topic, PARTITIONS, SMALL_SEGMENTS, replicas=3)
+        create_topic(self.address, "state", 1, COMPACTED, replicas=3)
+        self.copier = Copier(self.address, cluster.nodes[0].root, ABORT_EVERY="4",
+                             COPY_RECORDS="500")
+        self.acknowledged = collections.defaultdict(list)  # messages by topic
+        self.progress = collections.Counter()  # acknowledgements by partition of "source"
+        self.followed = []
+        self.errors = []
+        self.abandoned = 0
+        self.writing = self.following = True
+        self.threads = [threading.Thread(target=self._guarded, args=(work,), daemon=True)
+                        for work in (self._write, self._follow)]
+        for thread in self.threads:
+            thread.start()
+
+    def _guarded(self, work):
+        try:
+            work()
+        except Exception as error:
+            self.errors.append(error)
+
+    def _delivered(self, error, message):
+        if error:
+            self.errors.append(error)
+        else:
+            self.acknowledged[message.topic()].append(message)
+            self.progress[message.topic(), message.partition()] += 1
+
+    def _write(self):
+        producer = make_producer(self.address, enable_idempotence=True, message_timeout_ms=0,
+                                 **QUICK)
+        number = 0
+        while self.writing:
+            if len(producer) < 2000:
+                for index in range(PARTITIONS):
+                    producer.produce("source", b"%d:%d" % (index, number) + b"." * 200,
+                                     partition=index, on_delivery=self._delivered)
+                producer.produce("state", b"%d" % number + b"." * 200, b"%d" % (number % KEYS),
+                                 on_delivery=self._delivered)
+                number += 1
+            producer.poll(0)
+            time.sleep(0.04)
+        if producer.flush(TIMEOUT) != 0:
+            raise TimeoutError("records were not delivered")
+
+    def _follow(self):
+        consumer = make_consumer(self.address, auto_offset_reset="error", **QUICK)
+        consumer.assign([TopicPartition("target", index, OFFSET_BEGINNING)
+                         for index in range(PARTITIONS)])
+        while self.following:
+            for message in consumer.consume(1000, 0.1):
+                if message.error():
+                    self.errors.append(message.error())
+                else:
+                    self.followed.append(message)
+        consumer.close()
+
+    def abandon_transaction(self):
+        """Leaves a transaction open, which only its timeout can end."""
+        self.abandoned += 1
+        producer = make_producer(self.address, transactional_id=f"abandoned-{self.abandoned}",
+                                 transaction_timeout_ms=3000, **QUICK)
+        try:
+            producer.init_transactions(TIMEOUT)
+            producer.list_topics("target", TIMEOUT)
+            producer.begin_transaction()
+            for index in range(PARTITIONS):
+                producer.produce("target", b"aborted", partition=index)
+            producer.flush(TIMEOUT)
+        except KafkaException:
+            pass  # it timed out first
+
+    def wait_for_progress(self):
+        """Until each partition has acknowledged a record, and a transaction has committed."""
+        before, commits = self.progress.copy(), self.copier.commits()
+
+        def has_advanced():
+            assert not self.errors, self.errors
+            return (self.copier.commits() > commits
+                    and len(self.progress - before) == PARTITIONS + 1)
+
+        try:
+            wait_until(has_advanced, "the clients to make progress")
+        except TimeoutError as error:
+            raise TimeoutError(f"{error}: {self.copier.commits() - commits} transactions, "
+                               f"records {dict(self.progress - before)}") from None
+
+    def check(self, test):
+        self.writing = False
+        self.threads[0].join()
+        test.assertEqual(self.errors, [])
+        source = positions(read_all(self.address, "source", PARTITIONS))
+        test.assertTrue(source == positions(self.acknowledged["source"]),
+                        "'source' is not exactly the acknowledged records at their offsets")
+        for values in values_by_partition(source):
+            numbers = [int(value.rstrip(b".").split(b":")[1]) for value in values]
+            test.assertTrue(numbers == list(range(len(numbers))), "records are out of order")
+        self._check_compacted(test)
+
+        def has_copied():
+            self.copier.commits()
+            return self.errors or len(self.followed) >= len(source)
+
+        wait_until(has_copied, "the end of the copy")
+        wait_until(self._has_no_open_transaction, "all transactions to end")
+        test.assertEqual(self.errors, [])
+        target = positions(read_all(self.address, "target", PARTITIONS))
+        test.assertNotIn(b"aborted", {value for _, _, value in target})
+        test.assertTrue(values_by_partition(target) == values_by_partition(source),
+                        "'target' is not an exact copy of 'source'")
+        test.assertTrue(positions(self.followed) == target,
+                        "the consumer read something other than the committed records")
+        written = read_all(self.address, "target", PARTITIONS, isolation_level="read_uncommitted")
+        test.assertGreater(len(written), len(target))
+        return f"{len(source)} records copied, {len(written) - len(target)} aborted"
+
+    def _check_compacted(self, test):
+        stored = read_all(self.address, "state")
+        acknowledged = self.acknowledged["state"]
+        test.assertLessEqual(set(positions(stored)), set(positions(acknowledged)))
+        test.assertEqual({one.key(): one.offset() for one in stored},
+                         {one.key(): one.offset() for one in acknowledged})
+
+    def _has_no_open_transaction(self):
+        ends = []
+        for isolation in ("read_committed", "read_uncommitted"):
+            consumer = make_consumer(self.address, isolation_level=isolation)
+            ends.append([consumer.get_watermark_offsets(TopicPartition("target", index), TIMEOUT)[1]
+                         for index in range(PARTITIONS)])
+            consumer.close()
+        return ends[0] == ends[1]
+
+    def close(self):
+        self.writing = self.following = False
+        self.copier.kill()
+        self.threads[1].join(TIMEOUT)
