@@ -63,7 +63,8 @@ std::map<std::string, FlagNames> flags_in_reference() {
     FlagNames& flags = sections[heading];
     if (line.starts_with("| `-")) add_flags_in(line.substr(1, line.find(" | ")), flags);
     if (!heading.starts_with("varve")) continue;
-    for (const std::string shared : {"Connection", "Input", "Node", "Topic", "ACL"}) {
+    for (const std::string shared :
+         {"Connection", "Input", "Node", "Topic", "ACL", "Administration"}) {
       std::string anchor = "(#" + shared + "-flags)";
       for (char& c : anchor) c = static_cast<char>(std::tolower(c));
       if (line.find(anchor) == std::string::npos) continue;

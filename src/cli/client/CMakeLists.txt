@@ -1,4 +1,5 @@
-# The commands that connect to a broker: topic, group, produce, consume, acl and user.
+# The commands that connect to a broker: topic, group, produce, consume, acl, user, node and
+# partition.
 if(NOT VARVE_WITH_KAFKA)
   return()
 endif()
@@ -18,12 +19,19 @@ add_library(
   report.cpp
   scram.cpp
   topic.cpp
+  topic_replicas.cpp
   user.cpp
   wire_client.cpp)
 target_include_directories(varve_cli_client PRIVATE "${PROJECT_SOURCE_DIR}/src")
 target_link_libraries(varve_cli_client PRIVATE varve::core fmt::fmt nlohmann_json::nlohmann_json
                                                OpenSSL::SSL RdKafka::rdkafka)
 target_compile_definitions(varve_cli_client PRIVATE VARVE_CLI_CLIENT)
+if(TARGET varve_cluster)
+  target_sources(varve_cli_client PRIVATE admin_request.cpp node.cpp partition.cpp)
+  target_link_libraries(varve_cli_client PRIVATE varve::cluster)
+  target_link_libraries(varve_cli_parts PUBLIC varve::cluster)
+  target_compile_definitions(varve_cli_parts PUBLIC VARVE_CLI_CLUSTER)
+endif()
 set_target_properties(varve_cli_client PROPERTIES CXX_EXTENSIONS OFF)
 varve_set_warnings(varve_cli_client)
 

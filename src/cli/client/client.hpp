@@ -83,6 +83,7 @@ class Client {
   static Result<std::unique_ptr<Client>> connect(const Connection& connection);
 
   rd_kafka_t* handle() const { return handle_.get(); }
+  const Connection& connection() const { return connection_; }
   int timeout_ms() const { return static_cast<int>(connection_.timeout.count()); }
 
   // True once after all connections were lost.

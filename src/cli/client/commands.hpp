@@ -1,4 +1,4 @@
-// The commands that connect to a broker over the Kafka protocol.
+// The commands that connect to a broker.
 #pragma once
 
 #include "../command_line.hpp"
@@ -11,6 +11,8 @@ void add_topic_commands(Command& varve);
 void add_group_commands(Command& varve);
 void add_acl_commands(Command& varve);
 void add_user_commands(Command& varve);
+void add_node_commands(Command& varve);
+void add_partition_commands(Command& varve);
 
 inline void add_client_commands(Command& varve) {
 #ifdef VARVE_CLI_CLIENT
@@ -26,6 +28,14 @@ inline void add_client_commands(Command& varve) {
         name, "Client of a broker",
         "-DVARVE_WITH_COMPRESS=ON -DVARVE_WITH_STREAM=ON -DVARVE_WITH_AUTH=ON "
         "-DVARVE_WITH_KAFKA=ON");
+#endif
+#ifdef VARVE_CLI_CLUSTER
+  add_node_commands(varve);
+  add_partition_commands(varve);
+#else
+  for (const char* name : {"node", "partition"})
+    varve.add_unavailable_command(name, "Client of a cluster",
+                                  "-DVARVE_WITH_KAFKA=ON -DVARVE_WITH_CLUSTER=ON");
 #endif
 }
 

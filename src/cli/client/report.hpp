@@ -45,6 +45,7 @@ class Report {
   void list(const Json& objects, const std::vector<std::string>& columns);
 
   void line(const std::string& text) { output_.line(text); }
+  void flush() { output_.flush(); }
   Exit finish(const Result<void>& result);
 
  private:

@@ -9,6 +9,7 @@
 #include "commands.hpp"
 #include "positions.hpp"
 #include "report.hpp"
+#include "topic_replicas.hpp"
 
 namespace varve::cli {
 namespace {
@@ -21,6 +22,7 @@ struct TopicRequest {
   std::vector<std::string> names{};  // delete
   std::optional<std::uint64_t> partitions{};
   std::optional<std::uint64_t> replicas{};
+  std::optional<QuorumPreset> preset{};
   TopicConfigs configs{};
   std::vector<std::string> resets{};
   bool compact = false;
@@ -67,6 +69,18 @@ void add_config_flags(Command& command, TopicRequest& request) {
       "(retention.bytes)");
   command.flag("--compact", request.compact,
                "Keep only the latest record of each key (cleanup.policy)");
+  const Flag quorum = command.option(
+      "--write-quorum", "W",
+      [&configs](const std::string& text) -> Result<void> {
+        const auto count = parse_count(text, 1, 1000);
+        if (!count.has_value()) return count.error();
+        return set_config(configs, "write.quorum", std::to_string(*count));
+      },
+      "Replicas that store a record before it is acknowledged (write.quorum; default: a majority)");
+  command
+      .option("--preset", "NAME", request.preset, parse_quorum_preset,
+              "Choose W: balanced (a majority), write-optimized (one less) or read-optimized (all)")
+      .excludes(quorum);
   const auto set_pair = [&configs](const std::string& text) -> Result<void> {
     const std::size_t equals = text.find('=');
     if (equals == std::string::npos) return bad_value(text, "is not KEY=VALUE");
@@ -78,8 +92,9 @@ void add_config_flags(Command& command, TopicRequest& request) {
       .repeatable();
 }
 
-TopicConfigs requested_configs(const TopicRequest& request) {
+TopicConfigs requested_configs(const TopicRequest& request, std::int64_t replicas) {
   TopicConfigs configs = request.configs;
+  if (request.preset) configs["write.quorum"] = write_quorum_setting(*request.preset, replicas);
   const bool deletes = configs.contains("retention.ms") || configs.contains("retention.bytes");
   if (request.compact) configs.emplace("cleanup.policy", deletes ? "compact,delete" : "compact");
   return configs;
@@ -96,17 +111,30 @@ Result<bool> topic_outcome(std::span<const rd_kafka_topic_result_t*> results,
   return kafka_error(what, code, rd_kafka_topic_result_error_string(results[0]));
 }
 
+// Replicas that are being added or removed make some partitions larger.
+int replication_factor(const rd_kafka_metadata_topic_t& topic) {
+  int least = 0;
+  for (const auto& partition : span_of(topic.partitions, topic.partition_cnt))
+    if (least == 0 || partition.replica_cnt < least) least = partition.replica_cnt;
+  return least;
+}
+
 Result<void> create_topic(const Client& client, const TopicRequest& request, Report& report) {
   const std::string what = fmt::format("cannot create topic '{}'", request.name);
   const auto or_default = [](std::optional<std::uint64_t> count) {
     return count ? static_cast<int>(*count) : -1;
   };
+  int replicas = or_default(request.replicas);
+  if (request.preset && !request.replicas) {
+    const Result<KafkaMetadata> metadata = client.all_topics();
+    if (!metadata.has_value()) return metadata.error();
+    replicas = std::min((*metadata)->broker_cnt, 3);
+  }
   std::array<char, 256> why{};
-  const Owned<rd_kafka_NewTopic_t, rd_kafka_NewTopic_destroy> topic(
-      rd_kafka_NewTopic_new(request.name.c_str(), or_default(request.partitions),
-                            or_default(request.replicas), why.data(), why.size()));
+  const Owned<rd_kafka_NewTopic_t, rd_kafka_NewTopic_destroy> topic(rd_kafka_NewTopic_new(
+      request.name.c_str(), or_default(request.partitions), replicas, why.data(), why.size()));
   if (!topic) return Error(Errc::invalid_argument, fmt::format("{}: {}", what, why.data()));
-  for (const auto& [key, value] : requested_configs(request))
+  for (const auto& [key, value] : requested_configs(request, replicas))
     rd_kafka_NewTopic_set_config(topic.get(), key.c_str(), value.c_str());
   const auto event = client.request(what, [&](auto* options, auto* queue) {
     auto* one = topic.get();
@@ -127,10 +155,9 @@ Result<void> list_topics(const Client& client, const TopicRequest&, Report& repo
   if (!metadata.has_value()) return metadata.error();
   std::map<std::string, Json> sorted;
   for (const auto& topic : span_of((*metadata)->topics, (*metadata)->topic_cnt))
-    sorted[topic.topic] = {
-        {"topic", json_of(topic.topic)},
-        {"partitions", topic.partition_cnt},
-        {"replicas", topic.partition_cnt > 0 ? topic.partitions->replica_cnt : 0}};
+    sorted[topic.topic] = {{"topic", json_of(topic.topic)},
+                           {"partitions", topic.partition_cnt},
+                           {"replicas", replication_factor(topic)}};
   Json topics = Json::array();
   for (auto& entry : sorted) topics.push_back(std::move(entry.second));
   report.list(topics, {"topic", "partitions", "replicas"});
@@ -171,7 +198,8 @@ Result<DescribedConfigs> configs_of(const Client& client, const std::string& nam
   return configs;
 }
 
-Json partitions_json(const rd_kafka_metadata_topic_t& topic, const PartitionRanges& ranges) {
+Json partitions_json(const rd_kafka_metadata_topic_t& topic, const PartitionRanges& ranges,
+                     const ReplicaLags& lags) {
   const auto ids = [](const std::int32_t* first, int count) {
     return std::vector<std::int32_t>(first, first + count);
   };
@@ -181,10 +209,16 @@ Json partitions_json(const rd_kafka_metadata_topic_t& topic, const PartitionRang
       const auto found = offsets.find({topic.topic, partition.id});
       return found == offsets.end() ? Json() : Json(found->second);
     };
+    Json lag = Json::array();
+    for (const std::int32_t node : span_of(partition.replicas, partition.replica_cnt)) {
+      const auto found = lags.find({partition.id, node});
+      lag.push_back(found == lags.end() ? Json() : Json(found->second));
+    }
     sorted[partition.id] = {{"partition", partition.id},
                             {"leader", partition.leader < 0 ? Json() : Json(partition.leader)},
                             {"replicas", ids(partition.replicas, partition.replica_cnt)},
                             {"in_sync", ids(partition.isrs, partition.isr_cnt)},
+                            {"lag", lag},
                             {"start_offset", offset(ranges.start)},
                             {"end_offset", offset(ranges.end)}};
   }
@@ -206,14 +240,25 @@ Result<void> describe_topic(const Client& client, const TopicRequest& request, R
   const TopicConfigs shown = !configs              ? TopicConfigs()
                              : request.all_configs ? configs->all
                                                    : configs->own;
-  const Json partitions = partitions_json(topic, ranges ? *ranges : PartitionRanges{});
-  report.item({{"topic", json_of(request.name)}, {"configs", shown}, {"partitions", partitions}},
+  const Json partitions = partitions_json(topic, ranges ? *ranges : PartitionRanges{},
+                                          replica_lags(client, **metadata));
+  const int replicas = replication_factor(topic);
+  const auto quorum = write_quorum_of(configs ? configs->all : TopicConfigs(), replicas);
+  report.item({{"topic", json_of(request.name)},
+               {"replication_factor", replicas},
+               {"write_quorum", quorum ? Json(*quorum) : Json()},
+               {"read_quorum", quorum ? Json(replicas - *quorum + 1) : Json()},
+               {"configs", shown},
+               {"partitions", partitions}},
               "topic   " + request.name);
   if (!report.json()) {
+    if (quorum)
+      report.line(
+          fmt::format("quorum  RF={} W={} R={}", replicas, *quorum, replicas - *quorum + 1));
     for (const auto& [key, value] : shown) report.line(fmt::format("config  {}={}", key, value));
     report.line("");
-    report.list(partitions,
-                {"partition", "leader", "replicas", "in_sync", "start_offset", "end_offset"});
+    report.list(partitions, {"partition", "leader", "replicas", "in_sync", "lag", "start_offset",
+                             "end_offset"});
   }
   if (!ranges) return ranges.error();
   if (!configs) return configs.error();
@@ -231,7 +276,9 @@ Result<void> alter_configs(const Client& client, const TopicRequest& request) {
                          fmt::format("--reset: unknown setting '{}'", key).c_str());
     current->own.erase(normalized(key));
   }
-  TopicConfigs configs = requested_configs(request);
+  const Result<KafkaMetadata> metadata = client.topic(request.name);
+  if (!metadata.has_value()) return metadata.error();
+  TopicConfigs configs = requested_configs(request, replication_factor(*(*metadata)->topics));
   configs.merge(current->own);
   const ConfigResource resource(
       rd_kafka_ConfigResource_new(RD_KAFKA_RESOURCE_TOPIC, request.name.c_str()));
@@ -264,7 +311,7 @@ Result<void> add_partitions(const Client& client, const std::string& name, std::
 }
 
 Result<void> alter_topic(const Client& client, const TopicRequest& request, Report& report) {
-  const bool configures = !requested_configs(request).empty() || !request.resets.empty();
+  const bool configures = !requested_configs(request, 1).empty() || !request.resets.empty();
   if (!configures && !request.partitions)
     return Error(Errc::invalid_argument, "nothing to change (see 'varve topic alter --help')");
   const Result<PartitionOffsets> existing = client.partitions({request.name});
@@ -313,7 +360,7 @@ void add_topic_commands(Command& varve) {
   create.option("--partitions", "N", request.partitions, count_between(1, 100'000),
                 "Number of partitions (default: the broker's setting)");
   create.option("--replicas", "N", request.replicas, count_between(1, 1000),
-                "Copies of each partition (default: the broker's setting)");
+                "Copies of each partition (default: 3, or one on each node if there are fewer)");
   add_config_flags(create, request);
   create.flag("--if-not-exists", request.idempotent, "Succeed if the topic exists already");
   on_client(create, request, create_topic);
@@ -321,7 +368,7 @@ void add_topic_commands(Command& varve) {
   on_client(topic.add_command("list", "List the topics"), request, list_topics);
 
   Command& describe =
-      topic.add_command("describe", "Show the settings, partitions and offsets of a topic");
+      topic.add_command("describe", "Show the settings, replicas and offsets of a topic");
   describe.argument("TOPIC", request.name, "Name of the topic");
   describe.flag("--all-configs", request.all_configs, "Also show settings that have their default");
   on_client(describe, request, describe_topic);

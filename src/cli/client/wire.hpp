@@ -1,4 +1,4 @@
-// The "flexible" encoding of Kafka messages, as far as varve acl and varve user need it.
+// The "flexible" encoding of Kafka messages, as far as WireClient's users need it.
 #pragma once
 
 #include <cstdint>

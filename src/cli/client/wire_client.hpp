@@ -1,5 +1,5 @@
 // A blocking connection to one broker, for the requests that librdkafka 2.0 lacks: it has no SCRAM
-// administration, and no ACLs for transactional IDs.
+// administration, no ACLs for transactional IDs, and no DescribeLogDirs.
 #pragma once
 
 #include <openssl/bio.h>

@@ -14,7 +14,8 @@ endif()
 find_package(spdlog REQUIRED)
 target_sources(
   varve_cli_parts
-  PRIVATE config_file.cpp
+  PRIVATE cluster_settings.cpp
+          config_file.cpp
           configuration.cpp
           grpc_listener.cpp
           http_listeners.cpp

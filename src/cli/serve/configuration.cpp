@@ -68,6 +68,7 @@ void declare_broker(Settings& settings, stream::BrokerOptions& broker) {
 Configuration::Configuration() {
   for (const auto& component : components) component->declare(settings);
   security.declare(settings);
+  cluster.declare(settings);
   declare_topics(settings, broker);
   declare_coordinators(settings, broker);
   declare_broker(settings, broker);
@@ -94,6 +95,7 @@ Result<void> Configuration::load(const Sources& sources) {
     if (auto applied = settings.apply(flag.key, {.text = flag.text}); !applied)
       return Error(Errc::invalid_argument, flag.name + ": " + applied.error().context());
   if (auto resolved = security.resolve(); !resolved) return resolved;
+  if (auto resolved = cluster.resolve(security.is_insecure()); !resolved) return resolved;
   for (const auto& component : components)
     if (auto prepared = component->prepare(broker); !prepared) return prepared;
   return {};

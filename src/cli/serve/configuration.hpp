@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "cluster_settings.hpp"
 #include "component.hpp"
 #include "security_settings.hpp"
 #include "server_log.hpp"
@@ -39,6 +40,7 @@ struct Configuration {
 
   stream::BrokerOptions broker;
   SecuritySettings security;
+  ClusterSettings cluster;
   LogFormat log_format = LogFormat::text;
   LogLevel log_level = LogLevel::info;
   std::vector<std::unique_ptr<Component>> components = make_components();

@@ -135,12 +135,16 @@ Result<void> SecuritySettings::resolve() {
   return {};
 }
 
-Result<auth::ListenerSecurity> SecuritySettings::open(stream::Broker& broker,
-                                                      Logger& logger) const {
-  const bool enforce = acls_.value_or(false);
-  auto opened = auth::AccessControl::open(broker, {enforce, super_users_});
+Result<auth::ListenerSecurity> SecuritySettings::open(stream::Broker& broker) const {
+  auto opened = auth::AccessControl::open(broker, {acls_.value_or(false), super_users_});
   if (!opened) return opened.error();
-  auth::AccessControl& access = **opened;
+  auth::ListenerSecurity security = listener_;
+  security.access = *std::move(opened);
+  return security;
+}
+
+Result<void> SecuritySettings::initialize(auth::AccessControl& access, Logger& logger) const {
+  const bool enforce = acls_.value_or(false);
   for (const auto& [user, password] : passwords_)
     if (auto stored = ensure_password(access, user, password); !stored) return stored.error();
 
@@ -157,10 +161,7 @@ Result<auth::ListenerSecurity> SecuritySettings::open(stream::Broker& broker,
   if (enforce && !has_acls && super_users_.empty())
     warn("every request will be denied; set auth.super_users");
   if (listener_.insecure) warn("'insecure' is set, so TLS and authentication are not mandatory");
-
-  auth::ListenerSecurity security = listener_;
-  security.access = *std::move(opened);
-  return security;
+  return {};
 }
 
 }  // namespace varve::cli::serve

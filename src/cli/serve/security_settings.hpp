@@ -20,8 +20,13 @@ class SecuritySettings {
   // Call once the settings are final. Reads the password file and fills in dependent defaults.
   Result<void> resolve();
 
-  // Loads the broker's users and ACLs, and stores the configured passwords.
-  Result<auth::ListenerSecurity> open(stream::Broker& broker, Logger& logger) const;
+  bool is_insecure() const noexcept { return listener_.insecure; }
+
+  // Loads the broker's users and ACLs.
+  Result<auth::ListenerSecurity> open(stream::Broker& broker) const;
+
+  // Stores the configured passwords, and warns of unsafe settings. The broker must be ready.
+  Result<void> initialize(auth::AccessControl& access, Logger& logger) const;
 
  private:
   void declare_users(Settings& settings);

@@ -27,7 +27,8 @@ lists every key. SIGTERM or SIGINT stops the server cleanly.
 Examples:
   varve serve data
   varve serve data --kafka 127.0.0.1:0 --set topics.default_partitions=4
-  varve serve data --config varve.json --log-format json)";
+  varve serve data --config varve.json --log-format json
+  varve serve data --cluster 127.0.0.1:7401 --peers 127.0.0.1:7401,127.0.0.1:7402,127.0.0.1:7403)";
 
 struct ServeCommand {
   std::filesystem::path directory{};
@@ -54,29 +55,61 @@ Result<std::size_t> raise_descriptor_limit() {
 
 // Connections get half of the descriptors, so that they cannot starve the storage.
 void check_storage_descriptors(const stream::Broker& broker, std::size_t limit, Logger& logger) {
-  constexpr std::size_t per_partition = 3;
-  std::size_t storage = 32;  // the broker's own logs
-  if (const auto topics = broker.topics())
-    for (const auto& topic : *topics) storage += per_partition * topic.partitions.size();
+  const std::size_t storage = storage_descriptors(broker);
   if (2 * storage <= limit) return;
   report(logger, LogLevel::warn, "descriptor_limit_low",
          {{"limit", static_cast<std::int64_t>(limit)},
           {"needed", static_cast<std::int64_t>(2 * storage)}});
 }
 
+void wait_for_signal(const StopSignals& signals, int milliseconds) {
+  pollfd signal{signals.descriptor(), POLLIN, 0};
+  ::poll(&signal, 1, milliseconds);
+}
+
+// Returns once this node can serve, or after a signal. Its listeners already run, for health probes.
+Result<void> await_cluster(const Configuration& configuration, const Runtime& runtime,
+                           const StopSignals& signals) {
+  using Clock = std::chrono::steady_clock;
+  auto report_at = Clock::now() + std::chrono::seconds(1);
+  for (; !signals.requested(); wait_for_signal(signals, 20)) {
+    auto reason = waiting_for(runtime.broker);
+    if (!reason.has_value()) return reason.error();
+    if (!*reason) {
+      auto done = configuration.security.initialize(*runtime.security.access, *runtime.logger);
+      if (done || done.error() == Errc::invalid_argument) return done;
+      *reason = done.error().message();
+      wait_for_signal(signals, 500);
+    }
+    if (Clock::now() < report_at) continue;
+    report(*runtime.logger, LogLevel::info, "waiting", {{"reason", reason->value_or("")}});
+    report_at = Clock::now() + std::chrono::seconds(10);
+  }
+  return {};
+}
+
 Result<void> run_components(Configuration& configuration, stream::Broker& broker,
                             std::size_t descriptors, const StopSignals& signals) {
   Logger& logger = *configuration.broker.logger;
-  auto security = configuration.security.open(broker, logger);
+  const bool in_cluster = configuration.cluster.is_on();
+  auto security = configuration.security.open(broker);
   if (!security) return security.error();
+  if (!in_cluster)
+    if (auto done = configuration.security.initialize(*security->access, logger); !done)
+      return done;
   Runtime runtime{broker, *std::move(security), configuration.broker.logger, descriptors / 2};
   for (const auto& component : configuration.components)
     if (auto started = component->start(runtime); !started) return started;
-  report(logger, LogLevel::info, "ready");
-  check_storage_descriptors(broker, descriptors, logger);
+  if (in_cluster)
+    if (auto joined = await_cluster(configuration, runtime, signals); !joined) return joined;
+  if (!signals.requested()) {
+    report(logger, LogLevel::info, "ready");
+    check_storage_descriptors(broker, descriptors, logger);
+  }
 
-  pollfd signal{signals.descriptor(), POLLIN, 0};
-  while (!signals.requested()) ::poll(&signal, 1, -1);
+  // A node that is removed from its cluster ends with an error.
+  for (; !signals.requested(); wait_for_signal(signals, in_cluster ? 500 : -1))
+    if (const auto state = waiting_for(broker); !state.has_value()) return state.error();
   report(logger, LogLevel::info, "stopping", {{"signal", std::int64_t{signals.signal()}}});
   return {};
 }
@@ -104,7 +137,7 @@ Result<void> run_server(const std::filesystem::path& directory, Configuration& c
   for (const std::string& name : configuration.unknown_variables)
     report(logger, LogLevel::warn, "unknown_variable", {{"name", name}});
 
-  auto broker = stream::Broker::open(directory, configuration.broker);
+  auto broker = configuration.cluster.open(directory, configuration.broker);
   if (!broker) return broker.error();
   Result<void> ran = run_components(configuration, *broker, *descriptors, signals);
   std::for_each(configuration.components.rbegin(), configuration.components.rend(),

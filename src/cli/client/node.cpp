@@ -1,0 +1,171 @@
+// varve node list, decommission, recommission, remove, import and recover.
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "admin_request.hpp"
+#include "cli/common_flags.hpp"
+#include "cli/parse.hpp"
+#include "commands.hpp"
+#include "varve/cluster/broker.hpp"
+
+namespace varve::cli {
+namespace {
+
+struct NodeRequest {
+  std::string node{};  // an id or an address
+  bool wait = false;
+  bool force = false;
+  std::filesystem::path directory{};
+  cluster::Options options{};
+  bool yes = false;
+};
+
+Json node_row(const cluster::ClusterDescription& all, const cluster::NodeDescription& node) {
+  Json roles = Json::array();
+  if (node.id == all.controller) roles.push_back("controller");
+  if (node.id == all.coordinator) roles.push_back("coordinator");
+  if (node.votes) roles.push_back("voter");
+  Json endpoints = Json::object();
+  for (const auto& [listener, endpoint] : node.endpoints) endpoints[listener] = json_of(endpoint);
+  const char* const health = node.disk_full ? "disk-full" : "up";
+  return {{"node", node.id},
+          {"address", json_of(node.address)},
+          {"rack", node.rack.empty() ? Json() : json_of(node.rack)},
+          {"state", node.state},
+          {"health", node.alive ? health : "down"},
+          {"replicas", node.replicas},
+          {"leaders", node.leaders},
+          {"roles", roles},
+          {"endpoints", endpoints}};
+}
+
+Result<void> list_nodes(const cluster::Admin& admin, Report& report) {
+  const auto all = admin.describe();
+  if (!all) return all.error();
+  Json rows = Json::array();
+  for (const cluster::NodeDescription& node : all->nodes) rows.push_back(node_row(*all, node));
+  report.list(rows, {"node", "address", "rack", "state", "health", "replicas", "leaders", "roles"});
+  if (!report.json())
+    report.line(fmt::format("\ncluster {}: {} without a leader, {} under-replicated, {} moving",
+                            all->id, all->leaderless, all->under_replicated, all->moving));
+  return {};
+}
+
+Result<std::int32_t> node_id(const cluster::Admin& admin, const std::string& name) {
+  const auto all = admin.describe();
+  if (!all) return all.error();
+  for (const cluster::NodeDescription& node : all->nodes)
+    if (name == node.address || name == std::to_string(node.id)) return node.id;
+  return broker_error(fmt::format("the cluster has no node '{}'; see 'varve node list'", name));
+}
+
+Result<void> decommission(const cluster::Admin& admin, const NodeRequest& request, Report& report,
+                          std::int32_t id) {
+  VARVE_CLI_TRY(admin.decommission_node(id));
+  report.item({{"node", id}, {"state", "draining"}},
+              fmt::format("node {} is draining; stop it once it is decommissioned", id));
+  if (!request.wait) return {};
+  return wait_for_moves(admin, report, [id](const cluster::ClusterDescription& all) {
+    return std::ranges::none_of(all.nodes, [id](const cluster::NodeDescription& node) {
+      return node.id == id && node.state == "draining";
+    });
+  });
+}
+
+Result<void> recommission(const cluster::Admin& admin, const NodeRequest& /*request*/,
+                          Report& report, std::int32_t id) {
+  VARVE_CLI_TRY(admin.recommission_node(id));
+  report.item({{"node", id}, {"state", "active"}},
+              fmt::format("node {} is active; 'varve partition rebalance' gives it replicas", id));
+  return {};
+}
+
+Result<void> remove_node(const cluster::Admin& admin, const NodeRequest& request, Report& report,
+                         std::int32_t id) {
+  VARVE_CLI_TRY(admin.remove_node(id, request.force));
+  report.item({{"node", id}, {"removed", true}}, fmt::format("removed node {}", id));
+  return request.wait ? wait_for_moves(admin, report) : Result<void>();
+}
+
+Command& add_node_change(Command& parent, const std::string& name, const std::string& summary,
+                         NodeRequest& request, decltype(&remove_node) change) {
+  Command& command = parent.add_command(name, summary);
+  on_admin(command, [&request, change](const cluster::Admin& admin, Report& report) {
+    const Result<std::int32_t> id = node_id(admin, request.node);
+    return id ? change(admin, request, report, *id) : Result<void>(id.error());
+  });
+  command.argument("NODE", request.node, "The node's id or cluster address");
+  return command;
+}
+
+Exit import_directory(NodeRequest& request) {
+  if (!request.yes) {
+    complain("the conversion cannot be undone; back up the directory, then add --yes");
+    return Exit::usage;
+  }
+  request.options.listen = request.options.address;
+  if (const auto done = cluster::import_broker(request.directory, request.options); !done)
+    return fail(done.error());
+  Report report(false);
+  report.line(fmt::format("imported; start it with 'varve serve DIR --cluster {0} --peers {0}'",
+                          request.options.address));
+  return report.finish({});
+}
+
+Exit recover_directory(const NodeRequest& request) {
+  const auto position = cluster::metadata_position(request.directory);
+  if (!position) return fail(position.error());
+  Report report(false);
+  report.line(fmt::format("metadata position: recoveries {}, epoch {}, index {}",
+                          position->recoveries, position->epoch, position->index));
+  if (!request.yes) {
+    report.line("nothing was changed; add --yes on the survivor with the greatest position");
+    return report.finish({});
+  }
+  if (const auto done = cluster::recover(request.directory); !done) return fail(done.error());
+  report.line(
+      "this node is now the only voter; start it, run 'varve node remove --force' for each lost "
+      "node, then 'varve partition recover'");
+  return report.finish({});
+}
+
+void add_offline_node_commands(Command& node, NodeRequest& request) {
+  Command& import = node.add_command(
+      "import", "Convert a stopped single-node broker into the first node of a new cluster");
+  import.argument("DIR", request.directory, "The broker's directory");
+  import.argument("ADDRESS", request.options.address, "The node's permanent cluster address");
+  import.option("--cluster", "NAME", request.options.name, "Name of the cluster (default: varve)")
+      .variable("VARVE_CLUSTER_NAME");
+  import.flag("--yes", request.yes, "Confirm; the directory cannot be converted back");
+  import.on_run([&request] { return import_directory(request);
+});
+
+Command& recover = node.add_command(
+    "recover", "Make a stopped node the only metadata voter, after a majority is lost for good");
+recover.argument("DIR", request.directory, "The directory of a surviving node");
+recover.flag("--yes", request.yes,
+             "Confirm, although recent changes may be lost. Without it, the command only reports "
+             "how recent the node's metadata is");
+recover.on_run([&request] { return recover_directory(request); });
+}  // namespace
+
+}  // namespace varve::cli
+
+void add_node_commands(Command& varve) {
+  Command& node = varve.add_command("node", "Manage the nodes of a cluster of brokers");
+  auto& request = node.state<NodeRequest>();
+  const std::string wait_help = "Show the progress until all replicas have moved";
+  on_admin(node.add_command("list", "Show the nodes and their health"), list_nodes);
+  add_node_change(node, "decommission", "Move all replicas off a node", request, decommission)
+      .flag("--wait", request.wait, wait_help);
+  add_node_change(node, "recommission", "Cancel a node's decommissioning", request, recommission);
+  Command& remove =
+      add_node_change(node, "remove", "Delete a node that is decommissioned or down for good",
+                      request, remove_node);
+  remove.flag("--force", request.force, "Also if a partition then has no majority");
+  remove.flag("--wait", request.wait, wait_help);
+  add_offline_node_commands(node, request);
+}
+
+}  // namespace varve::cli

@@ -1,0 +1,197 @@
+// varve partition list, reassign, replicate, rebalance and recover.
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "admin_request.hpp"
+#include "cli/parse.hpp"
+#include "commands.hpp"
+
+namespace varve::cli {
+namespace {
+
+struct PartitionRequest {
+  std::string topic{};
+  std::uint64_t partition = 0;
+  std::uint64_t replicas = 0;
+  std::vector<std::int32_t> nodes{};
+  bool internal = false;
+  bool under_replicated = false;
+  bool moving = false;
+  bool cancel = false;
+  bool wait = false;
+  bool yes = false;
+};
+
+Result<std::vector<std::int32_t>> parse_node_ids(std::string text) {
+  std::ranges::replace_if(
+      text, [](char c) { return c == ',' || c == '[' || c == ']'; }, ' ');
+  std::vector<std::int32_t> ids;
+  for (std::size_t at = 0; (at = text.find_first_not_of(' ', at)) != std::string::npos;) {
+    const std::string word = text.substr(at, text.find(' ', at) - at);
+    at += word.size();
+    const auto id = parse_count(word, 0, INT32_MAX);
+    if (!id) return bad_value(word, "is not a node id; see 'varve node list'");
+    ids.push_back(static_cast<std::int32_t>(*id));
+  }
+  if (ids.empty()) return bad_value(text, "names no node");
+  return ids;
+}
+
+Json partition_row(const cluster::PartitionDescription& partition) {
+  const auto nodes = [&](bool cluster::ReplicaDescription::*wanted) {
+    Json ids = Json::array();
+    for (const cluster::ReplicaDescription& replica : partition.replicas)
+      if (wanted == nullptr || replica.*wanted) ids.push_back(replica.node);
+    return ids;
+  };
+  Json lag = Json::array();
+  for (const cluster::ReplicaDescription& replica : partition.replicas)
+    lag.push_back(replica.lag_records < 0 ? Json() : Json(replica.lag_records));
+  return {{"topic", partition.topic},
+          {"partition", partition.partition},
+          {"leader", node_json(partition.leader)},
+          {"epoch", partition.leader_epoch},
+          {"replication_factor", partition.replication_factor},
+          {"write_quorum", partition.write_quorum},
+          {"read_quorum", partition.replication_factor - partition.write_quorum + 1},
+          {"replicas", nodes(nullptr)},
+          {"voters", nodes(&cluster::ReplicaDescription::votes)},
+          {"in_sync", nodes(&cluster::ReplicaDescription::in_sync)},
+          {"lag", lag},
+          {"moving", partition.moving},
+          {"adding", nodes(&cluster::ReplicaDescription::adding)},
+          {"removing", nodes(&cluster::ReplicaDescription::removing)}};
+}
+
+Result<void> list_partitions(const cluster::Admin& admin, const PartitionRequest& request,
+                             Report& report) {
+  const auto partitions = admin.partitions(request.topic);
+  if (!partitions) return partitions.error();
+  // A problem of the cluster's own logs must not be hidden from someone who looks for problems.
+  const bool shows_internal =
+      request.internal || request.under_replicated || request.moving || !request.topic.empty();
+  Json rows = Json::array();
+  for (const cluster::PartitionDescription& one : *partitions) {
+    const bool is_internal =
+        one.topic == cluster::coordinator_topic || one.topic == cluster::metadata_topic;
+    const auto in_sync = std::ranges::count_if(one.replicas, &cluster::ReplicaDescription::in_sync);
+    if ((is_internal && !shows_internal) || (request.moving && !one.moving) ||
+        (request.under_replicated && one.leader >= 0 && in_sync >= one.replication_factor))
+      continue;
+    rows.push_back(partition_row(one));
+  }
+  report.list(rows, {"topic", "partition", "leader", "epoch", "write_quorum", "replicas", "in_sync",
+                     "lag", "adding", "removing"});
+  return {};
+}
+
+Result<void> reassign_replicas(const cluster::Admin& admin, const PartitionRequest& request,
+                               Report& report) {
+  if (!request.cancel && request.nodes.empty())
+    return Error(Errc::invalid_argument, "give the nodes with --to, or use --cancel");
+  const auto index = static_cast<std::int32_t>(request.partition);
+  VARVE_CLI_TRY(request.cancel ? admin.cancel_reassignment(request.topic, index)
+                               : admin.reassign(request.topic, index, request.nodes));
+  report.item(
+      {{"topic", json_of(request.topic)}, {"partition", index}, {"cancelled", request.cancel}},
+      fmt::format("moving partition {} of {}{}", index, request.topic,
+                  request.cancel ? " back" : ""));
+  return {};
+}
+
+Result<void> replicate_topic(const cluster::Admin& admin, const PartitionRequest& request,
+                             Report& report) {
+  VARVE_CLI_TRY(admin.set_replicas(request.topic, static_cast<std::uint32_t>(request.replicas)));
+  report.item({{"topic", json_of(request.topic)}, {"replication_factor", request.replicas}},
+              fmt::format("changing {} to {} replicas", request.topic, request.replicas));
+  return {};
+}
+
+Result<void> rebalance_replicas(const cluster::Admin& admin, const PartitionRequest& /*request*/,
+                                Report& report) {
+  const Result<std::uint32_t> changed = admin.rebalance();
+  if (!changed) return changed.error();
+  report.item({{"changed", *changed}}, fmt::format("partitions that change: {}", *changed));
+  return {};
+}
+
+Result<void> recover_partitions(const cluster::Admin& admin, const PartitionRequest& request,
+                                Report& report) {
+  const auto lost = admin.recover_partitions(!request.yes);
+  if (!lost) return lost.error();
+  Json rows = Json::array();
+  for (const cluster::PartitionRecovery& one : *lost)
+    rows.push_back({{"topic", one.topic},
+                    {"partition", one.partition},
+                    {"survivor", node_json(one.survivor)},
+                    {"recovered", request.yes}});
+  report.list(rows, {"topic", "partition", "survivor"});
+  if (!request.yes && !rows.empty() && !report.json())
+    report.line("\nnothing was changed; with --yes, a partition without a survivor starts empty");
+  return {};
+}
+
+Command& add_partition_command(Command& parent, const std::string& name, const std::string& summary,
+                               PartitionRequest& request, decltype(&list_partitions) run) {
+  Command& command = parent.add_command(name, summary);
+  on_admin(command, [&request, run](const cluster::Admin& admin, Report& report) {
+    const Result<void> done = run(admin, request, report);
+    return done && request.wait ? wait_for_moves(admin, report) : done;
+  });
+  if (run != list_partitions)
+    command.flag("--wait", request.wait, "Show the progress until all replicas have moved");
+  return command;
+}
+
+}  // namespace
+
+void add_partition_commands(Command& varve) {
+  Command& parent = varve.add_command("partition", "Show and move the replicas in a cluster");
+  auto& request = parent.state<PartitionRequest>();
+
+  Command& list = add_partition_command(parent, "list", "Show leaders, replicas and their lag",
+                                        request, list_partitions);
+  list.option("--topic", "TOPIC", request.topic, "Only the partitions of this topic");
+  list.flag("--under-replicated", request.under_replicated,
+            "Only those that lack a leader or an in-sync replica");
+  list.flag("--moving", request.moving, "Only those whose replicas are moving");
+  list.flag("--internal", request.internal, "Also the cluster's metadata and coordinator logs");
+
+  Command& reassign = add_partition_command(parent, "reassign", "Move a partition to other nodes",
+                                            request, reassign_replicas);
+  reassign.argument("TOPIC", request.topic, "Name of the topic");
+  reassign.argument(
+      "PARTITION",
+      [&request](const std::string& text) -> Result<void> {
+        const auto index = parse_count(text, 0, INT32_MAX);
+        if (!index.has_value()) return index.error();
+        request.partition = *index;
+        return {};
+      },
+      "Number of the partition");
+  const Flag to =
+      reassign.option("--to", "ID,ID,..", request.nodes, parse_node_ids,
+                      "The nodes of all its replicas; the first is the preferred leader");
+  reassign.flag("--cancel", request.cancel, "Cancel a move that is in progress").excludes(to);
+
+  Command& replicate = add_partition_command(
+      parent, "replicate", "Change the replication factor of a topic", request, replicate_topic);
+  replicate.argument("TOPIC", request.topic, "Name of the topic");
+  replicate
+      .option("--replicas", "N", request.replicas, count_between(1, 1000),
+              "Copies of each partition")
+      .required();
+
+  add_partition_command(parent, "rebalance", "Even out replicas and leaders over the nodes",
+                        request, rebalance_replicas);
+
+  add_partition_command(parent, "recover",
+                        "Restart partitions that have lost a majority from their best replica",
+                        request, recover_partitions)
+      .flag("--yes", request.yes,
+            "Confirm, although acknowledged records may be lost. Without it, the command only "
+            "lists the partitions");
+}
+
+}  // namespace varve::cli

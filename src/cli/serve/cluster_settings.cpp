@@ -1,0 +1,132 @@
+#include "cluster_settings.hpp"
+
+#include "component.hpp"
+#include "server_log.hpp"
+
+#ifdef VARVE_CLI_CLUSTER
+#include "varve/cluster/admin.hpp"
+#include "varve/cluster/broker.hpp"
+#endif
+
+namespace varve::cli::serve {
+namespace {
+
+constexpr std::size_t own_log_descriptors = 32;
+
+Setting& add_address_list(Settings& settings, std::string key, std::vector<std::string>& target) {
+  const auto set = [&target](const Value& value) {
+    target = items_of(value);
+    return Result<void>();
+  };
+  return settings.add(
+      {std::move(key), set, [&target] { return nlohmann::json(target); }, Setting::Shape::list});
+}
+
+std::size_t single_node_descriptors(const stream::Broker& broker) {
+  constexpr std::size_t per_partition = 3;
+  std::size_t count = own_log_descriptors;
+  if (const auto topics = broker.topics())
+    for (const auto& topic : *topics) count += per_partition * topic.partitions.size();
+  return count;
+}
+
+}  // namespace
+
+void ClusterSettings::declare(Settings& settings) {
+  settings.add_address("cluster.listen", options_.listen)
+      .add_flag("--cluster", "HOST:PORT", "Be a node of a cluster, and listen here for the others");
+  settings.add_text("cluster.advertise", options_.address)
+      .add_flag(
+          "--cluster-advertise", "HOST:PORT",
+          "The permanent address at which the other nodes reach this one (default: --cluster)");
+  add_address_list(settings, "cluster.peers", options_.peers)
+      .add_flag("--peers", "A,B,C", "The addresses of all nodes that start the cluster together");
+  add_address_list(settings, "cluster.join", options_.join)
+      .add_flag("--join", "HOST:PORT", "Join the cluster of this node; HOST may be a DNS name");
+  settings.add_text("cluster.rack", options_.rack)
+      .add_flag("--rack", "NAME", "The node's rack or zone; replicas are spread over racks");
+  settings.add_text("cluster.name", options_.name)
+      .add_flag("--cluster-name", "NAME", "Refuse nodes with another name (default: varve)");
+  settings.add_path("cluster.certificate", tls_.certificate)
+      .add_flag("--cluster-certificate", "FILE", "The node's certificate for the other nodes");
+  settings.add_path("cluster.key", tls_.key)
+      .add_flag("--cluster-key", "FILE", "The private key of that certificate");
+  settings.add_path("cluster.authority", tls_.authority)
+      .add_flag("--cluster-authority", "FILE", "The CA that signs the certificates of all nodes");
+  settings.add_bool("cluster.insecure", options_.insecure);
+  settings.add_duration("cluster.election_timeout", options_.election);
+  settings.add_duration("cluster.heartbeat_interval", options_.heartbeat);
+  settings.add_bool("cluster.balance_leaders", options_.balance_leaders);
+  settings.add_duration("cluster.balance_delay", options_.balance_delay, {});
+  settings.add_duration("cluster.request_timeout", options_.request_timeout);
+  settings.add_duration("cluster.handover_timeout", options_.handover_timeout, {});
+}
+
+Result<void> ClusterSettings::resolve(bool insecure) {
+  const auto invalid = [](std::string why) {
+    return Error(Errc::invalid_argument, std::move(why));
+  };
+  if (!is_on()) {
+    if (options_.peers.empty() && options_.join.empty() && options_.address.empty()) return {};
+    return invalid("--peers, --join and --cluster-advertise need --cluster HOST:PORT");
+  }
+  const bool has_tls = !tls_.certificate.empty();
+  if (has_tls == tls_.key.empty() || has_tls == tls_.authority.empty())
+    return invalid(
+        "TLS between nodes needs all of --cluster-certificate, --cluster-key and "
+        "--cluster-authority");
+  if (has_tls) options_.tls = tls_;
+  options_.insecure = !has_tls && (options_.insecure || insecure);
+  return {};
+}
+
+#ifdef VARVE_CLI_CLUSTER
+
+Result<stream::Broker> ClusterSettings::open(const std::filesystem::path& directory,
+                                             const stream::BrokerOptions& broker) const {
+  if (!is_on()) return stream::Broker::open(directory, broker);
+  auto opened = cluster::open_broker(directory, broker, options_);
+  if (!opened) return with_remedy(opened.error(), "--cluster");
+  report(*broker.logger, LogLevel::info, "listening",
+         {{"listener", "cluster"}, {"address", cluster::status(*opened).address}});
+  return opened;
+}
+
+Result<std::optional<std::string>> waiting_for(const stream::Broker& broker) {
+  cluster::NodeStatus status = cluster::status(broker);
+  if (status.failure) return *std::move(status.failure);
+  return status.ready ? std::nullopt : std::optional(std::move(status.waiting_for));
+}
+
+std::size_t storage_descriptors(const stream::Broker& broker) {
+  constexpr std::size_t per_replica = 4;
+  const cluster::NodeStatus status = cluster::status(broker);
+  if (status.address.empty()) return single_node_descriptors(broker);
+  std::size_t count = own_log_descriptors;
+  if (const auto described = cluster::Admin(broker).describe()) {
+    for (const cluster::NodeDescription& node : described->nodes)
+      if (node.id == status.id) count += per_replica * node.replicas;
+  }
+  return count;
+}
+
+#else
+
+Result<stream::Broker> ClusterSettings::open(const std::filesystem::path& directory,
+                                             const stream::BrokerOptions& broker) const {
+  if (!is_on()) return stream::Broker::open(directory, broker);
+  return Error(Errc::invalid_argument,
+               "--cluster needs a build with -DVARVE_WITH_RAFT=ON -DVARVE_WITH_CLUSTER=ON");
+}
+
+Result<std::optional<std::string>> waiting_for(const stream::Broker& /*broker*/) {
+  return std::optional<std::string>();
+}
+
+std::size_t storage_descriptors(const stream::Broker& broker) {
+  return single_node_descriptors(broker);
+}
+
+#endif
+
+}  // namespace varve::cli::serve

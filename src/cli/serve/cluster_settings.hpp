@@ -1,0 +1,39 @@
+// Whether `serve` runs a single node or a member of a cluster, and how it opens its broker.
+#pragma once
+
+#include <cstddef>
+#include <filesystem>
+#include <optional>
+#include <string>
+
+#include "settings.hpp"
+#include "varve/cluster/options.hpp"
+#include "varve/stream/broker.hpp"
+
+namespace varve::cli::serve {
+
+class ClusterSettings {
+ public:
+  void declare(Settings& settings);
+
+  // Call once the settings are final. `insecure` is the setting that applies to all listeners.
+  Result<void> resolve(bool insecure);
+
+  bool is_on() const noexcept { return !options_.listen.empty(); }
+
+  // A member of a cluster is not ready when this returns.
+  Result<stream::Broker> open(const std::filesystem::path& directory,
+                              const stream::BrokerOptions& broker) const;
+
+ private:
+  cluster::Options options_;
+  Tls tls_;
+};
+
+// What the node is waiting for; nullopt once it is ready. Fails if the cluster has refused it.
+Result<std::optional<std::string>> waiting_for(const stream::Broker& broker);
+
+// The file descriptors that the broker's logs need.
+std::size_t storage_descriptors(const stream::Broker& broker);
+
+}  // namespace varve::cli::serve
