@@ -3,3 +3,16 @@ if(TARGET varve_auth)
 else()
   set_source_files_properties("${folder}/access_test.cpp" PROPERTIES HEADER_FILE_ONLY ON)
 endif()
+
+# Real clients against several `varve serve` processes.
+if(TARGET varve_cli AND TARGET varve_kafka)
+  set(VARVE_TEST_SYSTEM_PYTHON /usr/bin/python3 CACHE FILEPATH "A Python with the Kafka clients")
+  set(modules "${PROJECT_SOURCE_DIR}/tests/support:${PROJECT_SOURCE_DIR}/tests/kafka/clients")
+  foreach(stem IN ITEMS test_faults test_operations)
+    add_test(NAME "cluster clients: ${stem}" COMMAND "${VARVE_TEST_SYSTEM_PYTHON}" -B
+                                                     "${folder}/clients/${stem}.py" -v)
+    set_tests_properties(
+      "cluster clients: ${stem}" PROPERTIES LABELS cluster TIMEOUT 900 ENVIRONMENT
+                                            "VARVE=$<TARGET_FILE:varve_cli>;PYTHONPATH=${modules}")
+  endforeach()
+endif()

@@ -83,7 +83,8 @@ void on_admin(Command& command, AdminAction run) {
 Result<void> wait_for_moves(
     const cluster::Admin& admin, Report& report,
     const std::function<bool(const cluster::ClusterDescription&)>& is_done) {
-  for (std::uint32_t shown = 0;; std::this_thread::sleep_for(std::chrono::milliseconds(250))) {
+  for (std::optional<std::uint32_t> shown;;
+       std::this_thread::sleep_for(std::chrono::milliseconds(250))) {
     const auto described = admin.describe();
     if (!described)
       return broker_error(
@@ -93,7 +94,10 @@ Result<void> wait_for_moves(
     if (described->moving == 0 && (!is_done || is_done(*described))) break;
     if (described->moving == shown) continue;
     shown = described->moving;
-    report.item({{"moving", shown}}, fmt::format("partitions still moving: {}", shown));
+    report.item({{"moving", described->moving}},
+                described->moving > 0
+                    ? fmt::format("partitions still moving: {}", described->moving)
+                    : "waiting for a node that is up and has space; see 'varve node list'");
     report.flush();
   }
   report.item({{"moving", 0}, {"done", true}}, "done");

@@ -108,8 +108,9 @@ Exit import_directory(NodeRequest& request) {
   if (const auto done = cluster::import_broker(request.directory, request.options); !done)
     return fail(done.error());
   Report report(false);
-  report.line(fmt::format("imported; start it with 'varve serve DIR --cluster {0} --peers {0}'",
-                          request.options.address));
+  report.line(fmt::format(
+      "imported; start it with 'varve serve DIR --cluster {0} --peers {0} --cluster-name {1}'",
+      request.options.address, request.options.name));
   return report.finish({});
 }
 
@@ -131,26 +132,25 @@ Exit recover_directory(const NodeRequest& request) {
 }
 
 void add_offline_node_commands(Command& node, NodeRequest& request) {
-  Command& import = node.add_command(
+  Command& convert = node.add_command(
       "import", "Convert a stopped single-node broker into the first node of a new cluster");
-  import.argument("DIR", request.directory, "The broker's directory");
-  import.argument("ADDRESS", request.options.address, "The node's permanent cluster address");
-  import.option("--cluster", "NAME", request.options.name, "Name of the cluster (default: varve)")
+  convert.argument("DIR", request.directory, "The broker's directory");
+  convert.argument("ADDRESS", request.options.address, "The node's permanent cluster address");
+  convert.option("--cluster", "NAME", request.options.name, "Name of the cluster (default: varve)")
       .variable("VARVE_CLUSTER_NAME");
-  import.flag("--yes", request.yes, "Confirm; the directory cannot be converted back");
-  import.on_run([&request] { return import_directory(request);
-});
+  convert.flag("--yes", request.yes, "Confirm; the directory cannot be converted back");
+  convert.on_run([&request] { return import_directory(request); });
 
-Command& recover = node.add_command(
-    "recover", "Make a stopped node the only metadata voter, after a majority is lost for good");
-recover.argument("DIR", request.directory, "The directory of a surviving node");
-recover.flag("--yes", request.yes,
-             "Confirm, although recent changes may be lost. Without it, the command only reports "
-             "how recent the node's metadata is");
-recover.on_run([&request] { return recover_directory(request); });
+  Command& recover = node.add_command(
+      "recover", "Make a stopped node the only metadata voter, after a majority is lost for good");
+  recover.argument("DIR", request.directory, "The directory of a surviving node");
+  recover.flag("--yes", request.yes,
+               "Confirm, although recent changes may be lost. Without it, the command only reports "
+               "how recent the node's metadata is");
+  recover.on_run([&request] { return recover_directory(request); });
 }  // namespace
 
-}  // namespace varve::cli
+}  // namespace
 
 void add_node_commands(Command& varve) {
   Command& node = varve.add_command("node", "Manage the nodes of a cluster of brokers");

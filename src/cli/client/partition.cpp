@@ -129,6 +129,11 @@ Result<void> recover_partitions(const cluster::Admin& admin, const PartitionRequ
   report.list(rows, {"topic", "partition", "survivor"});
   if (!request.yes && !rows.empty() && !report.json())
     report.line("\nnothing was changed; with --yes, a partition without a survivor starts empty");
+  const auto all = admin.describe();
+  if (!request.yes && all && all->leaderless > rows.size() && !report.json())
+    report.line(
+        "more partitions lack a leader, but may have a replica on a node that is down; if that "
+        "node is lost, run 'varve node remove --force' first");
   return {};
 }
 
