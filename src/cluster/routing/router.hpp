@@ -39,6 +39,8 @@ class Router : public std::enable_shared_from_this<Router> {
     Millis timeout = usual_timeout;      // of one attempt
     std::function<bool(const Reply&)> also_retry{};
   };
+  // For default arguments, which cannot use the member initializers above before the class ends.
+  static Policy usual_policy() { return {}; }
 
   Router(stream::Context& context, stream::Service& direct, RequestServer& server,
          Peers::Ports ports);
@@ -58,7 +60,8 @@ class Router : public std::enable_shared_from_this<Router> {
 
   // Repeats `call`, which must be idempotent, while its error is_moving(). Returns the last reply.
   template <class C>
-  void request(Target target, C call, Done<typename C::Reply> done, Policy policy = {}) {
+  void request(Target target, C call, Done<typename C::Reply> done,
+               Policy policy = usual_policy()) {
     start(std::move(target), std::move(call), std::move(policy),
           [done = std::move(done)](Reply reply) {
             done(std::get<typename C::Reply>(std::move(reply)));
