@@ -107,6 +107,7 @@ class DirectService final : public stream::BasicService {
 
   void init_producer(stream::InitProducerRequest request,
                      Done<stream::InitProducerResult> done) override {
+    if (!request.transactional_id) return peers_.new_producer_id(std::move(done));
     coordinator_.init_producer(std::move(request), std::move(done));
   }
   void add_partitions_to_transaction(stream::TransactionRef transaction,

@@ -47,6 +47,15 @@ void Peers::write_marker(const stream::TopicPartition& partition, stream::Produc
                    std::move(finish), {internal_retry_time});
 }
 
+void Peers::new_producer_id(stream::Done<stream::InitProducerResult> done) {
+  auto finish = [done = std::move(done)](stream::InitProducerResult result) {
+    if (!result.status.ok()) result.status.code = stream::Errc::coordinator_load_in_progress;
+    done(std::move(result));
+  };
+  router_->request(std::nullopt, routing::InitProducerCall{}, std::move(finish),
+                   {internal_retry_time, internal_retry_time});
+}
+
 void Peers::check_transaction(stream::ProducerId producer, const stream::TopicPartition& partition,
                               stream::Done<stream::Errc> done) {
   router_->request(std::nullopt, routing::CheckTransactionCall{producer, partition},

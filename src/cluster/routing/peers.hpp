@@ -60,6 +60,11 @@ class VARVE_EXPORT Peers {
   void write_marker(const stream::TopicPartition& partition, stream::ProducerId producer,
                     bool commit, std::int32_t coordinator_epoch, stream::Done<stream::Status> done);
 
+  // The id of a producer without transactions, which Kafka clients ask any node for. Fails with
+  // Errc::coordinator_load_in_progress, the one error after which they do not look for the
+  // coordinator of a transactional id that they lack.
+  void new_producer_id(stream::Done<stream::InitProducerResult> done);
+
   // For PartitionPorts (confirm_transaction, confirm_marker_owed). They are retried for a few
   // seconds, then fail with Errc::coordinator_not_available.
   void check_transaction(stream::ProducerId producer, const stream::TopicPartition& partition,

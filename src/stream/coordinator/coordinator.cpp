@@ -304,15 +304,16 @@ void Coordinator::join_group(JoinRequest request, Done<JoinResult> done) {
   session->groups().join(std::move(request), std::move(done));
 }
 
+// Kafka clients do not expect Errc::coordinator_load_in_progress here or from a heartbeat.
 void Coordinator::sync_group(SyncRequest request, Done<SyncResult> done) {
   const SessionPtr session = current();
-  if (!session) return done({absence()});
+  if (!session) return done({Errc::not_coordinator});
   session->groups().sync(std::move(request), std::move(done));
 }
 
 Errc Coordinator::heartbeat(const MemberRef& member) {
   const SessionPtr session = current();
-  return session ? session->groups().heartbeat(member) : absence();
+  return session ? session->groups().heartbeat(member) : Errc::not_coordinator;
 }
 
 void Coordinator::leave_group(const std::string& group, const std::vector<LeavingMember>& members,

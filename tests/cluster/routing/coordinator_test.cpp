@@ -85,11 +85,16 @@ TEST_CASE("coordinator: a successor deletes offsets of deleted topics, not of un
   network.knows_topics = false;
   network.metadata_position = 4;
   network.stop_coordinator();
+  std::int32_t node = 0;
   REQUIRE(comes_true([&] {
-    for (std::int32_t node = 0; node < 3; ++node)
+    for (node = 0; node < 3; ++node)
       if (network.coordinator(node).refusal() == Errc::coordinator_load_in_progress) return true;
     return false;
   }));
+  Coordinator& loading = network.coordinator(node);
+  CHECK(loading.heartbeat({"g"}) == Errc::not_coordinator);
+  CHECK(wait_for<SyncResult>([&](auto done) { loading.sync_group({{"g"}}, done); }).error ==
+        Errc::not_coordinator);
   network.store.broker->remove_topic("doomed").value();
   network.store.create("doomed");
   network.knows_topics = true;
