@@ -19,13 +19,17 @@ Coordinator find_coordinator(const Call& call, std::int8_t key_type, std::string
   }
   if (found.error != Code::none) return found;
   const Brokers brokers(call);
-  if (auto broker = brokers.find(brokers.coordinator())) {
-    found.id = broker->id;
-    found.host = std::move(broker->host);
-    found.port = broker->port;
-  } else {
+  // During an election this node stands in, and returns NOT_COORDINATOR to the next request. After
+  // a few COORDINATOR_NOT_AVAILABLE, librdkafka 2.0 stops looking and its transaction hangs.
+  auto broker = brokers.find(brokers.coordinator());
+  if (!broker) broker = brokers.find(brokers.self());
+  if (!broker) {
     found.error = Code::coordinator_not_available;
+    return found;
   }
+  found.id = broker->id;
+  found.host = std::move(broker->host);
+  found.port = broker->port;
   return found;
 }
 
