@@ -110,6 +110,46 @@ TEST_CASE("replica: a catch-up waits for the host's budget and returns it", "[ra
   CHECK(script.catch_ups_left == 1);
 }
 
+TEST_CASE("replica: pauses longer after each image that does not fit", "[raft][replica]") {
+  Script source;
+  REQUIRE(lead_both(source) == 2);
+  source.append("a");
+  source.finish_storing();
+  source.handle(2, AppendResult{2, 0, 3});
+  const ReplicaLog& full = source.replicator->log();
+  Script script;
+  const Forgotten end{3, 1, 2, 1, script.founders, 0, {}};
+  // Returns whether the replica accepted the offer.
+  const auto offer_image = [&] {
+    script.handle(2, InstallSnapshot{2, 3, 2, 1, script.founders});
+    if (!script.replica->installing()) return false;
+    script.handle(2, Compacted{end});
+    script.finish_storing();
+    const auto image = full.image(full.end()).value();
+    for (std::uint64_t part = 0; !image->done(); ++part) {
+      const std::vector<std::byte> data = image->next(1u << 20).value();
+      script.handle(2, ImagePart{1, part, image->done(), 2, end, data});
+      script.finish_storing();
+    }
+    return true;
+  };
+  script.storage->inject({.ops = {StorageOp::write, StorageOp::allocate},
+                          .name = ".compact",
+                          .times = 1000,
+                          .error = std::make_error_code(std::errc::no_space_on_device)});
+  for (const std::uint64_t pause_ms : {200u, 400u, 800u}) {
+    REQUIRE(offer_image());
+    CHECK(script.replica->image_error() == Errc::no_space);
+    script.now += pause_ms - 1;
+    CHECK_FALSE(offer_image());
+    script.now += 1;
+  }
+  script.storage->clear_faults();
+  REQUIRE(offer_image());
+  CHECK(script.log->high_watermark() == Offset{1});
+  CHECK_FALSE(script.replica->image_error());
+}
+
 TEST_CASE("replica: entries whose terms decrease are dropped", "[raft][replica]") {
   Script script;
   std::vector<WireEntry> entries = Script::entries(3, 2);

@@ -55,6 +55,7 @@ void CatchUp::receive(const Member& from, const InstallSnapshot& message) {
   // The log already has that entry; an earlier acknowledgement may have been lost.
   if (message.index <= tail.committed() || tail.term_of(message.index) == message.index_term)
     return engine_.acknowledge(from, message.term, std::max(tail.committed(), message.index));
+  if (copy_.pauses()) return;  // the leader repeats its offer
   auto session = std::make_unique<Session>();
   session->source = from;
   session->target = message;
@@ -330,7 +331,8 @@ void CatchUp::receive(const Member& from, const Forgotten& message) {
 }
 
 void CatchUp::receive(const Member& from, const Compacted& message) {
-  if (takes_fetched() && may_skip_to(from, message.start)) skip_deleted(from, message.start, true);
+  if (!takes_fetched() || copy_.pauses()) return;
+  if (may_skip_to(from, message.start)) skip_deleted(from, message.start, true);
 }
 
 // Another replica may still have the entries, above all the leader.

@@ -41,6 +41,7 @@ class CatchUp {
   bool active() const noexcept { return session_ != nullptr; }
   // Starts to replace the entries up to the scrubber's damaged one. The engine is stopped.
   void replace_damaged();
+  const std::optional<Error>& image_error() const noexcept { return copy_.space_error(); }
   // Ends the catch-up, if any, and returns its source.
   Member finish() noexcept;
 

@@ -75,22 +75,21 @@ void ImageCopy::receive(const Member& from, const ImagePart& message) {
   busy_ = true;
   const auto data =
       std::make_shared<std::vector<std::byte>>(message.data.begin(), message.data.end());
-  const auto stored = std::make_shared<bool>(false);
-  context_.host.run(
-      [this, data, stored] { *stored = context_.log.receive_image(*data).has_value(); },
-      [this, stored, last = message.last, end = message.end, term = message.term] {
-        if (context_.control.failed()) return;
-        busy_ = false;
-        waiting_since_ms_ = context_.host.now_ms();
-        if (!*stored)
-          give_up();
-        else if (last)
-          install(end, term);
-        else
-          ask();
-        context_.control.settle();
-      },
-      false);
+  const auto stored = std::make_shared<Result<void>>();
+  context_.host.run([this, data, stored] { *stored = context_.log.receive_image(*data); },
+                    [this, stored, last = message.last, end = message.end, term = message.term] {
+                      if (context_.control.failed()) return;
+                      busy_ = false;
+                      waiting_since_ms_ = context_.host.now_ms();
+                      if (!*stored)
+                        give_up(*stored);
+                      else if (last)
+                        install(end, term);
+                      else
+                        ask();
+                      context_.control.settle();
+                    },
+                    false);
 }
 
 // Two things are durable first. The source's term keeps an older leader from truncating the image.
@@ -122,7 +121,7 @@ void ImageCopy::install(const Forgotten& end, std::uint64_t term) {
         else if (installed || installed.error() == Errc::no_space ||
                  installed.error() == Errc::invalid_argument ||
                  installed.error().code() == std::errc::device_or_resource_busy)
-          give_up();  // the log is unchanged
+          give_up(job->prepared ? installed : job->prepared);  // the log is unchanged
         else
           context_.control.fail(installed.error());
         context_.control.settle();
@@ -137,10 +136,19 @@ void ImageCopy::note_installed(const Forgotten& end) {
   context_.host.run([this] { (void)(context_.state.check() && context_.log.stage({})); }, [] {},
                     false);
   request_.reset();
+  space_error_.reset();
+  pause_ms_ = 0;
   on_finished_(true);
 }
 
-void ImageCopy::give_up() {
+void ImageCopy::give_up(const Result<void>& stored) {
+  if (!stored && stored.error() == Errc::no_space) {
+    constexpr std::uint64_t pause_elections_max = 512;
+    const std::uint64_t election_ms = context_.settings.election_ms;
+    space_error_ = stored.error();
+    pause_ms_ = std::clamp(2 * pause_ms_, 2 * election_ms, pause_elections_max * election_ms);
+    resume_at_ms_ = context_.host.now_ms() + pause_ms_;
+  }
   context_.host.run([this] { context_.log.discard_image(); }, [] {}, false);
   request_.reset();
   on_finished_(false);

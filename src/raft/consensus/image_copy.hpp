@@ -30,6 +30,11 @@ class ImageCopy {
   void start(const Member& source, std::uint64_t least_index);
   bool active() const noexcept { return request_.has_value(); }
 
+  // Why the last image did not fit on the disk, until one is installed. Each attempt fills the disk
+  // for the node's other logs too, so the pause before the next one doubles.
+  const std::optional<Error>& space_error() const noexcept { return space_error_; }
+  bool pauses() const { return context_.host.now_ms() < resume_at_ms_; }
+
   void tick();
   void receive(const Member& from, const ImagePart& message);
 
@@ -37,7 +42,7 @@ class ImageCopy {
   void ask();
   void install(const Forgotten& end, std::uint64_t term);
   void note_installed(const Forgotten& end);
-  void give_up();
+  void give_up(const Result<void>& stored = {});
 
   const ReplicaContext& context_;
   const std::function<void(bool installed)> on_finished_;
@@ -46,6 +51,9 @@ class ImageCopy {
   bool busy_ = false;  // a job is running
   std::uint64_t waiting_since_ms_ = 0;
   std::uint64_t asked_ms_ = 0;
+  std::optional<Error> space_error_{};
+  std::uint64_t pause_ms_ = 0;
+  std::uint64_t resume_at_ms_ = 0;
 };
 
 }  // namespace varve::inline v0::raft

@@ -110,6 +110,8 @@ class Replica final : private ReplicaControl,
   const std::optional<Error>& damage() const noexcept {
     return scrubber_.damage() ? scrubber_.damage() : scrubber_.compacted_damage();
   }
+  // Why an image of another replica's log did not fit on the disk, until one does.
+  const std::optional<Error>& image_error() const noexcept { return catch_up_.image_error(); }
   // The address of the last replica of another group that sent a message; empty: none.
   const std::string& stranger() const noexcept { return stranger_; }
   // The leader that reports that this replica was removed; empty: none.

@@ -20,6 +20,10 @@ void ReplicaEvents::tell(Logger* logger, std::string_view log, const Replica& re
     net::log_event(logger, LogLevel::warn, "replication_damage",
                    {{"log", log}, {"error", std::string_view(damaged_)}});
   }
+  if (const auto& error = replica.image_error();
+      !std::exchange(lacks_space_, error.has_value()) && error)
+    net::log_event(logger, LogLevel::warn, "replication_no_space",
+                   {{"log", log}, {"error", std::string_view(error->message())}});
   if (std::exchange(differences_, replica.differences()) < replica.differences())
     net::log_event(logger, LogLevel::error, "replication_difference",
                    {{"log", log},

@@ -20,6 +20,7 @@ class ReplicaEvents {
  private:
   // What was told last:
   bool failed_ = false;
+  bool lacks_space_ = false;
   std::string damaged_{};
   std::uint64_t repaired_ = 0;
   std::uint64_t differences_ = 0;
