@@ -73,6 +73,36 @@ TEST_CASE("replica: one that joins a trimmed log has the right producers and tra
   CHECK(values == Strings{"open"});
 }
 
+TEST_CASE("replica: one that joins a compacted log has the right producers", "[stream]") {
+  Replicas group(TopicConfig{{"cleanup.policy", "compact"}, {"min.cleanable.dirty.ratio", "0"}});
+  group.produce(idempotent("kept", 1, 0));
+  const std::size_t joiner = group.follower();
+  group.await_applied(joiner, 1);
+  GENERATE(false, true) ? group.wipe(joiner) : group.stop(joiner);
+  const std::int64_t superseded = group.produce(idempotent("f", 1, 1)).base_offset;
+  group.produce(in_transaction("kept not", {2, 0}, 0));
+  group.mark({2, 0}, false);
+  group.produce(in_transaction("committed", {2, 0}, 1));
+  group.mark({2, 0}, true);
+  const std::int64_t end = group.fill(30);
+  for (const std::size_t other : {(joiner + 1) % 3, (joiner + 2) % 3}) {
+    group.make_leader(other);
+    REQUIRE(comes_true([&] { return group.read().size() < 12; }));
+  }
+  for (const std::size_t other : {(joiner + 1) % 3, (joiner + 2) % 3}) group.stop(other);
+  for (const std::size_t other : {(joiner + 1) % 3, (joiner + 2) % 3}) group.start(other);
+  group.leader();
+
+  group.start(joiner);
+  group.await_applied(joiner, end);
+  group.make_leader(joiner);
+  CHECK(group.produce(idempotent("f", 1, 1)).base_offset == superseded);
+  CHECK(group.produce(idempotent("next", 1, 2)).base_offset == end);
+  Strings values = group.read();
+  std::erase(values, std::string(3000, 'f'));
+  CHECK(values == Strings{"kept", "committed", "next"});
+}
+
 TEST_CASE("replica: a new segment size reopens the replicas", "[stream]") {
   Replicas group;
   group.fill(3);
