@@ -26,13 +26,13 @@ TIMEOUT = 120  # seconds; generous, because the machine may be busy
 FAST_GROUPS = {"groups.initial_rebalance_delay": "0", "groups.session_timeout_min": "1s"}
 
 
-def wait_until(condition, what, timeout=TIMEOUT):
+def wait_until(condition, what, timeout=TIMEOUT, pause=0.02):
     """Returns the first true result of `condition()`, or raises TimeoutError."""
     deadline = time.monotonic() + timeout
     while not (result := condition()):
         if time.monotonic() > deadline:
             raise TimeoutError(f"waited {timeout} s for {what}")
-        time.sleep(0.02)
+        time.sleep(pause)
     return result
 
 

@@ -1,0 +1,131 @@
+{{- range $use, $name := .Values.secrets }}
+{{- if not (or $name $.Values.insecure) }}
+{{- fail (printf "set secrets.%s to the name of a Secret, or set insecure=true for a test" $use) }}
+{{- end }}
+{{- end }}
+{{- $scheme := ternary "HTTPS" "HTTP" (not (empty .Values.secrets.clientTls)) }}
+{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
+{{- /* The operator scales, and a rollback would restore a stored size, so its releases store none.
+       If a release once did, it must go on: Helm would reset a field that disappears to 1. */}}
+{{- $sized := or (not .Values.operator.enabled) (dig "metadata" "annotations" "varve.dev/sized-by-helm" "" $running) }}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ .Release.Name }}
+  labels: {{- include "varve.selector" . | nindent 4 }}
+  {{- if $sized }}
+  annotations: {varve.dev/sized-by-helm: "true"}
+  {{- end }}
+spec:
+  {{- if not .Values.operator.enabled }}
+  replicas: {{ .Values.replicas }}
+  {{- else if $sized }}
+  replicas: {{ $running.spec.replicas }}
+  {{- end }}
+  serviceName: {{ .Release.Name }}-nodes
+  # No node is ready before a majority runs.
+  podManagementPolicy: Parallel
+  selector:
+    matchLabels: {{- include "varve.selector" . | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- include "varve.selector" . | nindent 8 }}
+      annotations:
+        checksum/config: {{ toJson .Values.config | sha256sum }}
+        {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
+    spec:
+      {{- include "varve.podSecurity" . | nindent 6 }}
+      automountServiceAccountToken: false
+      terminationGracePeriodSeconds: 60
+      nodeSelector: {{ toJson .Values.nodeSelector }}
+      tolerations: {{ toJson .Values.tolerations }}
+      {{- $apart := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" (include "varve.selector" . | fromYaml)) }}
+      affinity:
+        podAntiAffinity:
+          {{- if eq .Values.antiAffinity "required" }}
+          requiredDuringSchedulingIgnoredDuringExecution: [{{ toJson $apart }}]
+          {{- else }}
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - {weight: 100, podAffinityTerm: {{ toJson $apart }}}
+          {{- end }}
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {{- include "varve.selector" . | nindent 14 }}
+      containers:
+        - name: varve
+          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          {{- include "varve.containerSecurity" . | nindent 10 }}
+          command:
+            - sh
+            - -c
+            - |
+              case $POD_NAME in *-[012]) origin=--peers ;; *) origin=--join ;; esac
+              exec varve serve /var/lib/varve/data "$origin" {{ include "varve.founders" . }}
+          env:
+            - name: POD_NAME
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            # Empty, and so ignored, unless Kubernetes copies the machine's zone to the pod.
+            - name: VARVE_CLUSTER_RACK
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
+            - {name: VARVE_CONFIG, value: /etc/varve/varve.json}
+            - {name: VARVE_LOG_FORMAT, value: json}
+            - {name: VARVE_INSECURE, value: {{ quote .Values.insecure }}}
+            - {name: VARVE_KAFKA_LISTEN, value: "0.0.0.0:9092"}
+            - {name: VARVE_KAFKA_ADVERTISE, value: "$(POD_NAME).{{ include "varve.domain" . }}"}
+            - {name: VARVE_HTTP_LISTEN, value: "0.0.0.0:8080"}
+            - {name: VARVE_CLUSTER_LISTEN, value: "0.0.0.0:7400"}
+            - {name: VARVE_CLUSTER_ADVERTISE, value: "$(POD_NAME).{{ include "varve.domain" . }}:7400"}
+            {{- include "varve.clusterTlsEnv" . | nindent 12 }}
+            {{- if .Values.secrets.clientTls }}
+            - {name: VARVE_TLS_CERTIFICATE, value: /secrets/clientTls/tls.crt}
+            - {name: VARVE_TLS_KEY, value: /secrets/clientTls/tls.key}
+            {{- else }}
+            {{- $service := printf "%s.%s" .Release.Name .Release.Namespace }}
+            {{- $pod := printf "$(POD_NAME).%s" (include "varve.domain" .) }}
+            - name: VARVE_HTTP_HOSTS
+              value: "{{ $service }},{{ $service }}.svc,{{ $service }}.svc.cluster.local,{{ $pod }},{{ $pod }}.cluster.local"
+            {{- end }}
+            {{- if .Values.secrets.adminPassword }}
+            - {name: VARVE_AUTH_ADMIN_PASSWORD_FILE, value: /secrets/adminPassword/password}
+            {{- end }}
+            {{- with .Values.extraEnv }}{{ toYaml . | nindent 12 }}{{ end }}
+          ports:
+            - {name: kafka, containerPort: 9092}
+            - {name: http, containerPort: 8080}
+            - {name: cluster, containerPort: 7400}
+          startupProbe:
+            httpGet: {path: /healthz, port: http, scheme: {{ $scheme }}}
+            periodSeconds: 2
+            failureThreshold: 300
+          livenessProbe:
+            httpGet: {path: /healthz, port: http, scheme: {{ $scheme }}}
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: {path: /readyz, port: http, scheme: {{ $scheme }}}
+            periodSeconds: 5
+            timeoutSeconds: 5
+            # Not the StatefulSet's minReadySeconds: the disruption budget ignores that, and with
+            # Parallel pods so do the rolling updates of many Kubernetes versions.
+            successThreshold: {{ add1 (div (add .Values.minReadySeconds 4) 5) }}
+          resources: {{ toJson .Values.resources }}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/varve}
+            - {name: config, mountPath: /etc/varve, readOnly: true}
+            {{- include "varve.secretMounts" . | nindent 12 }}
+      volumes:
+        - name: config
+          configMap: {name: {{ .Release.Name }}}
+        {{- include "varve.secretVolumes" . | nindent 8 }}
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources: {requests: {storage: {{ quote .Values.storage.size }}}}

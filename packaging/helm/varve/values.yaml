@@ -1,0 +1,49 @@
+# docs/operations/deployment.md explains the set-up.
+
+# At least 3. Without the operator, decommission a node yourself before you lower this.
+replicas: 3
+
+image:
+  repository: varve
+  tag: ""  # empty: the chart's appVersion
+  pullPolicy: IfNotPresent
+imagePullSecrets: []
+
+# Names of existing Secrets. The certificates must name *.RELEASE-nodes.NAMESPACE.svc.
+secrets:
+  clusterTls: ""  # tls.crt, tls.key and ca.crt for traffic between nodes, from a CA of its own
+  clientTls: ""  # tls.crt, tls.key and ca.crt for clients; must also name RELEASE.NAMESPACE.svc
+  adminPassword: ""  # the key "password", for the super user "admin"
+
+# Allows leaving any of the secrets out. Whatever can reach the pods then has full access.
+insecure: false
+
+# The content of the configuration file; see docs/reference/configuration.md.
+config: {}
+extraEnv: []
+
+# These cannot be changed after the installation.
+storage:
+  size: 20Gi
+  className: ""
+
+resources:
+  requests: {cpu: 500m, memory: 1Gi}
+podAnnotations: {}
+nodeSelector: {}
+tolerations: []
+
+# "required" never puts two nodes on one machine; "preferred" does if it must.
+antiAffinity: required
+
+# How long a restarted node has to catch up before a rolling update or a drain stops the next.
+minReadySeconds: 30
+
+operator:
+  enabled: false
+  image:
+    repository: varve-operator
+    tag: ""
+  rebalance: true  # move replicas to added nodes
+  resources:
+    requests: {cpu: 20m, memory: 128Mi}

@@ -1,0 +1,1 @@
+"""A Kubernetes operator that scales one varve cluster and manages its topics."""
