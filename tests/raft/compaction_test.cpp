@@ -49,7 +49,8 @@ Offset put_at_leader(std::vector<Machine>& machines, const std::string& key,
   REQUIRE(comes_true([&] {
     for (Machine& machine : machines) {
       if (!machine.log || offset) continue;
-      if (const auto appended = machine.log->append(test::Batch(record).front())) offset = *appended;
+      if (const auto appended = machine.log->append(test::Batch(record).front()))
+        offset = *appended;
     }
     return offset.has_value();
   }));
