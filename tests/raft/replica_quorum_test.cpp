@@ -150,6 +150,32 @@ TEST_CASE("replica: pauses longer after each image that does not fit", "[raft][r
   CHECK_FALSE(script.replica->image_error());
 }
 
+TEST_CASE("replica: reports an I/O error while it stores an image", "[raft][replica]") {
+  Script source;
+  REQUIRE(lead_both(source) == 2);
+  source.append("a");
+  source.finish_storing();
+  source.handle(2, AppendResult{2, 0, 3});
+  const ReplicaLog& full = source.replicator->log();
+  Script script;
+  const Forgotten end{3, 1, 2, 1, script.founders, 0, {}};
+  script.storage->inject({.ops = {StorageOp::write, StorageOp::allocate},
+                          .name = ".compact",
+                          .times = 1000,
+                          .error = std::make_error_code(std::errc::io_error)});
+  script.handle(2, InstallSnapshot{2, 3, 2, 1, script.founders});
+  script.handle(2, Compacted{end});
+  script.finish_storing();
+  REQUIRE_FALSE(script.replica->failure());
+  const auto image = full.image(full.end()).value();
+  for (std::uint64_t part = 0; !image->done(); ++part) {
+    const std::vector<std::byte> data = image->next(1u << 20).value();
+    script.handle(2, ImagePart{1, part, image->done(), 2, end, data});
+    script.finish_storing();
+  }
+  CHECK(script.replica->failure());
+}
+
 TEST_CASE("replica: entries whose terms decrease are dropped", "[raft][replica]") {
   Script script;
   std::vector<WireEntry> entries = Script::entries(3, 2);

@@ -76,20 +76,24 @@ void ImageCopy::receive(const Member& from, const ImagePart& message) {
   const auto data =
       std::make_shared<std::vector<std::byte>>(message.data.begin(), message.data.end());
   const auto stored = std::make_shared<Result<void>>();
-  context_.host.run([this, data, stored] { *stored = context_.log.receive_image(*data); },
-                    [this, stored, last = message.last, end = message.end, term = message.term] {
-                      if (context_.control.failed()) return;
-                      busy_ = false;
-                      waiting_since_ms_ = context_.host.now_ms();
-                      if (!*stored)
-                        give_up(*stored);
-                      else if (last)
-                        install(end, term);
-                      else
-                        ask();
-                      context_.control.settle();
-                    },
-                    false);
+  context_.host.run(
+      [this, data, stored] { *stored = context_.log.receive_image(*data); },
+      [this, stored, last = message.last, end = message.end, term = message.term] {
+        if (context_.control.failed()) return;
+        busy_ = false;
+        waiting_since_ms_ = context_.host.now_ms();
+        // After an I/O error the log may have failed, and would store no later image.
+        if (!*stored && stored->error() != Errc::no_space && stored->error() != Errc::corrupt)
+          context_.control.fail(stored->error());
+        else if (!*stored)
+          give_up(*stored);
+        else if (last)
+          install(end, term);
+        else
+          ask();
+        context_.control.settle();
+      },
+      false);
 }
 
 // Two things are durable first. The source's term keeps an older leader from truncating the image.
