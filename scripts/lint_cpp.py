@@ -108,6 +108,12 @@ def check(batch: Batch, build: Path, chosen: set[Path], analyze: bool) -> str:
 def lint(build: Path, files: list[Path], analyze: bool, jobs: int) -> bool:
     """Prints the findings in `files` and returns whether there were none."""
     chosen = set(files)
+    # Each version of libraft has its own engine, which needs that version's header.
+    compiled = reached([file for unit in compiled_units(build) for file in unit.files])
+    for file in sorted(chosen - compiled):
+        if file.parent == ROOT / "src/raft/consensus/libraft":
+            print(f"skipped {file.name}: it is for another version of libraft", flush=True)
+            chosen.remove(file)
     clean = True
     with ThreadPoolExecutor(jobs) as pool:
         for findings in pool.map(lambda batch: check(batch, build, chosen, analyze),

@@ -27,7 +27,7 @@ std::vector<PartitionRecovery> recover_all(const Admin& admin, bool dry_run) {
   std::vector<PartitionRecovery> found;
   REQUIRE(comes_true([&] {
     auto result = admin.recover_partitions(dry_run);
-    if (result) found = *std::move(result);
+    if (result) found = *result;
     return result.has_value();
   }));
   return found;

@@ -100,8 +100,8 @@ class TestCluster {
 
   // The founders are not started, so that a test can change their options first.
   explicit TestCluster(std::int32_t founders = 3) {
-    std::vector<std::string> peers;
-    for (std::int32_t i = 0; i < founders; ++i) peers.push_back(prepare().options.listen);
+    std::vector<std::string> peers(static_cast<std::size_t>(founders));
+    for (std::string& peer : peers) peer = prepare().options.listen;
     for (Node& one : nodes_) one.options.peers = peers;
   }
 

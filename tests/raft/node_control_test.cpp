@@ -67,7 +67,7 @@ TEST_CASE("calls: nodes and clients reach the handler, which knows the caller", 
   const Payload reply = call_from(caller, server.address, large).value();
   REQUIRE(reply.size() == large.size() + caller.address.size());
   CHECK(std::memcmp(reply.data(), large.data(), large.size()) == 0);
-  CHECK(fails_with(raft::call_node(server.address, std::move(large), {.tls = options.tls}),
+  CHECK(fails_with(raft::call_node(server.address, large, {.tls = options.tls}),
                    Errc::batch_too_large));
 }
 

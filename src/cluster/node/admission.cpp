@@ -61,13 +61,14 @@ void Admission::start() {
     greet(std::move(contacts));
   };
   const stream::Gather<Resolved> all(names.size(), in_round<std::vector<Resolved>>(use));
-  for (std::size_t i = 0; i < names.size(); ++i) {
+  std::size_t index = 0;
+  for (const std::string& name : names) {
     // If the name is unknown, the call to it says so.
-    const auto tell = [slot = all.slot(i), name = names[i]](Result<Resolved> found) {
+    const auto tell = [slot = all.slot(index++), name](Result<Resolved> found) {
       slot(std::move(found).value_or(Resolved{name}));
     };
     core_.transport.run<Resolved>(
-        [&](const raft::NodeControl& control, auto done) { control.resolve(names[i], done); },
+        [&](const raft::NodeControl& control, auto done) { control.resolve(name, done); },
         core_.on_strand<Result<Resolved>>(tell));
   }
 }

@@ -58,6 +58,7 @@ struct NodeCore {
   // `done` runs on the strand, and never inside this call.
   template <class M>
   void send(const std::string& to, M message, Millis timeout,
+            // NOLINTNEXTLINE(performance-unnecessary-value-param): it is moved
             Done<Response<typename M::Response>> done, std::string host = {}) {
     stream::Buffer request = encode_request({identity.cluster, std::move(message)});
     auto reply = on_strand<Result<stream::Buffer>>(

@@ -59,6 +59,7 @@ class Router : public std::enable_shared_from_this<Router> {
                Millis timeout, Done<Reply> done);
 
   // Repeats `call`, which must be idempotent, while its error is_moving(). Returns the last reply.
+  // NOLINTBEGIN(performance-unnecessary-value-param): they are moved
   template <class C>
   void request(Target target, C call, Done<typename C::Reply> done,
                Policy policy = usual_policy()) {
@@ -67,6 +68,7 @@ class Router : public std::enable_shared_from_this<Router> {
             done(std::get<typename C::Reply>(std::move(reply)));
           });
   }
+  // NOLINTEND(performance-unnecessary-value-param)
 
   // Runs `task` on a worker after `delay`, or when the router closes.
   void later(Millis delay, stream::Task task);

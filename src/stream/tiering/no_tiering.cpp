@@ -17,9 +17,11 @@ Result<std::unique_ptr<Tiering>> open_tiering(Context& context, Table& /*metadat
   return refuse_store(context);
 }
 
+// NOLINTBEGIN(performance-unnecessary-value-param): the other definition moves it
 Result<std::unique_ptr<Tiering>> open_cluster_tiering(Context& context,
                                                       ClusterTierPorts /*ports*/) {
   return refuse_store(context);
 }
+// NOLINTEND(performance-unnecessary-value-param)
 
 }  // namespace varve::inline v0::stream

@@ -93,9 +93,8 @@ class Network {
           id_(id),
           coordinator(host.context, coordinator_ports()),
           peers(host.context, *this, coordinator,
-                {[&network](const std::string& to, Buffer request, Millis, const auto& done) {
-                   network.deliver(std::stoi(to), std::move(request), done);
-                 },
+                {[&network](const std::string& to, const Buffer& request, Millis,
+                            const auto& done) { network.deliver(std::stoi(to), request, done); },
                  [this](const auto& to, auto, bool commit, std::int32_t epoch, const auto& done) {
                    done(store_marker({to, commit, epoch}));
                  },

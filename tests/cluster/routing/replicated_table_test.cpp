@@ -96,8 +96,9 @@ TEST_CASE("replicated table: every replica reports what a leader wrote", "[clust
             }).ok());
     CHECK(one.content() == TableContent{{"b", "2"}, {"d", "4"}});
   }
+  ReplicatedTable& table = *first->table;
   const auto never =
-      wait_for<Status>([&](auto done) { first->table->await_position(position + 9, 1ms, done); });
+      wait_for<Status>([&](auto done) { table.await_position(position + 9, 1ms, done); });
   CHECK(never.code == Errc::request_timed_out);
 }
 
@@ -146,6 +147,11 @@ TEST_CASE("replicated table: a replica behind the trimmed log reloads in one ste
   for (TableReplica& one : trio.all)
     if (&one != &late)
       REQUIRE(comes_true([&] { return one.inspect().start_offset() > Offset{100}; }));
+  // A leader that still had the deleted entries in memory would send those instead.
+  for (TableReplica& one : trio.all)
+    if (&one != &late) one.close();
+  for (TableReplica& one : trio.all)
+    if (&one != &late) one.open(trio.founders);
 
   late.open(trio.founders);
   CHECK(comes_true([&] { return late.content() == expected; }));
