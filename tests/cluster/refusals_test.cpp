@@ -6,7 +6,8 @@ namespace varve::cluster {
 namespace {
 
 bool is_refused(TestCluster& nodes, std::int32_t id, std::string_view words) {
-  nodes.open(id);
+  // A quick refusal arrives before open_broker() returns.
+  if (const auto opened = nodes.try_open(id); !opened) return fails_with(opened, words);
   const bool refused =
       fails_with(wait_until_ready(nodes[id], patience), words) && status(nodes[id]).failure;
   nodes.stop(id);
