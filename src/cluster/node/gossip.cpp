@@ -119,8 +119,11 @@ ReportAck Gossip::receive(const message::Report& report) {
           std::tie(report.ready, report.stopping, report.disk_full, report.endpoints);
   if (restarted) {
     peer.received = 0;
-    for (auto& [group, hint] : hints_)
-      if (hint.node == report.node) hint.report.leads = false;
+    for (auto& [group, hint] : hints_) {
+      if (hint.node != report.node) continue;
+      hint.report.leads = false;
+      std::erase(hint.report.in_sync, report.node);  // it may have another disk now
+    }
   }
   peer.heard = Clock::now();
   if (restarted || !could_lead) peer.fit_since = peer.heard;
