@@ -9,8 +9,8 @@
 
 #include "kafka/connection_set.hpp"
 #include "kafka/context.hpp"
-#include "kafka/handlers/brokers.hpp"
 #include "kafka/settings.hpp"
+#include "net/address.hpp"
 #include "net/listener.hpp"
 #include "net/socket.hpp"
 #include "net/tls_context.hpp"
@@ -71,7 +71,8 @@ class Server::Impl {
     VARVE_TRY(listener_.listen(endpoint, tls_.get()));
     address_ = net::to_text(listener_.endpoint());
     const std::uint16_t port = advertised_.port.value_or(listener_.endpoint().port());
-    context_.service->advertise(options.listener_name, endpoint_text(advertised_.host, port));
+    // An empty host stands for that of the node's cluster address.
+    context_.service->advertise(options.listener_name, net::join_address(advertised_.host, port));
     if (security.access) context_.worker = std::make_unique<net::Worker>("varve-kafka-acl");
     VARVE_TRY_ASSIGN(thread_, detail::ServiceThread::start("varve-kafka", [this] { run(); }));
     return {};

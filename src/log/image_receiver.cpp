@@ -5,6 +5,7 @@
 
 #include "varve/detail/base/clock.hpp"
 #include "varve/detail/base/try.hpp"
+#include "varve/detail/compaction/compactor.hpp"
 #include "varve/detail/manifest/dropped.hpp"
 #include "varve/detail/segment/control_frame.hpp"
 
@@ -56,12 +57,8 @@ Result<void> ImageReceiver::add_frame(const Frame& frame, const SegmentState& af
 }
 
 Result<void> ImageReceiver::begin_segment(const FrameHeader& first) {
-  Environment* const environment = core_.options.environment.get();
-  SegmentHeader header;
-  header.log = core_.log;
-  header.id = compacted_id | random_bits(environment);
-  header.salt = random_bits(environment);
-  header.created_ms = now_ms(environment, Precision::exact);
+  const SegmentHeader header =
+      compacted_header(core_, now_ms(core_.options.environment.get(), Precision::exact));
   SegmentMeta& meta = segments_.emplace_back();
   meta.id = header.id;
   meta.base_offset = first.base_offset;

@@ -109,12 +109,8 @@ class PrefixCopier {
 Result<Rewritten> copy_segment_prefix(LogCore& core, const SegmentMeta& segment,
                                       std::uint64_t end_offset, std::int64_t append_time_ms) {
   VARVE_TRY_ASSIGN(const auto from, map_listed(*core.storage, segment, core.log));
-  Environment* const environment = core.options.environment.get();
-  SegmentHeader header;
-  header.log = core.log;
-  header.id = compacted_id | random_bits(environment);
-  header.salt = random_bits(environment);
-  header.created_ms = now_ms(environment, Precision::exact);
+  const SegmentHeader header =
+      compacted_header(core, now_ms(core.options.environment.get(), Precision::exact));
 
   Rewritten made;
   made.replaced = {segment};

@@ -18,6 +18,11 @@ HostPort split_address(const std::string& address) {
   return parts;
 }
 
+std::string join_address(const std::string& host, unsigned port) {
+  const bool is_ipv6 = host.find(':') != std::string::npos;
+  return (is_ipv6 ? "[" + host + "]" : host) + ":" + std::to_string(port);
+}
+
 Result<void> check_address(std::string_view what, const std::string& address, unsigned port_min) {
   constexpr unsigned port_max = 65535;
   const auto [host, port] = split_address(address);

@@ -14,6 +14,7 @@ struct HostPort {
 };
 
 HostPort split_address(const std::string& address);
+std::string join_address(const std::string& host, unsigned port);
 
 // Errc::invalid_argument unless it is one. `what`: who says it, for the error. Port 0 is for who
 // listens only.

@@ -36,9 +36,7 @@ Error to_error(const std::error_code& code, std::string context) {
 }
 
 std::string to_text(const asio::ip::tcp::endpoint& endpoint) {
-  const std::string host = endpoint.address().to_string();
-  return (endpoint.address().is_v6() ? "[" + host + "]" : host) + ":" +
-         std::to_string(endpoint.port());
+  return join_address(endpoint.address().to_string(), endpoint.port());
 }
 
 Endpoints look_up(const std::string& address, asio::error_code& error) {

@@ -22,7 +22,7 @@ struct TopicRequest {
   std::vector<std::string> names{};  // delete
   std::optional<std::uint64_t> partitions{};
   std::optional<std::uint64_t> replicas{};
-  std::optional<QuorumPreset> preset{};
+  std::optional<stream::Quorum> preset{};
   TopicConfigs configs{};
   std::vector<std::string> resets{};
   bool compact = false;

@@ -33,18 +33,19 @@ void read_lags(WireReader& response, std::int32_t node, ReplicaLags& lags) {
 
 }  // namespace
 
-Result<QuorumPreset> parse_quorum_preset(std::string_view text) {
+Result<stream::Quorum> parse_quorum_preset(std::string_view text) {
   std::string name = normalized(text);
   std::ranges::replace(name, '_', '-');
-  if (name == "balanced") return QuorumPreset::balanced;
-  if (name == "write-optimized" || name == "write-optimised") return QuorumPreset::write_optimized;
-  if (name == "read-optimized" || name == "read-optimised") return QuorumPreset::read_optimized;
+  if (name == "balanced") return stream::Quorum::balanced;
+  if (name == "write-optimized" || name == "write-optimised")
+    return stream::Quorum::write_optimized;
+  if (name == "read-optimized" || name == "read-optimised") return stream::Quorum::read_optimized;
   return bad_value(text, "is not balanced, write-optimized or read-optimized");
 }
 
-std::string write_quorum_setting(QuorumPreset preset, std::int64_t replicas) {
-  if (preset == QuorumPreset::balanced) return "-1";  // a majority, also after RF changes
-  if (preset == QuorumPreset::read_optimized) return std::to_string(replicas);
+std::string write_quorum_setting(stream::Quorum preset, std::int64_t replicas) {
+  if (preset == stream::Quorum::balanced) return "-1";  // a majority, also after RF changes
+  if (preset == stream::Quorum::read_optimized) return std::to_string(replicas);
   return std::to_string(std::max<std::int64_t>(replicas / 2, 1));
 }
 

@@ -9,15 +9,14 @@
 #include <utility>
 
 #include "client.hpp"
+#include "varve/stream/options.hpp"
 
 namespace varve::cli {
 
-enum class QuorumPreset : std::uint8_t { balanced, write_optimized, read_optimized };
-
-Result<QuorumPreset> parse_quorum_preset(std::string_view text);
+Result<stream::Quorum> parse_quorum_preset(std::string_view text);
 
 // The value of write.quorum for a preset.
-std::string write_quorum_setting(QuorumPreset preset, std::int64_t replicas);
+std::string write_quorum_setting(stream::Quorum preset, std::int64_t replicas);
 
 // W, from all settings of a topic; nullopt if the broker has no write quorums.
 std::optional<std::int64_t> write_quorum_of(const std::map<std::string, std::string>& settings,

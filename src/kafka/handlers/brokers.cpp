@@ -1,14 +1,26 @@
 #include "kafka/handlers/brokers.hpp"
 
+#include <algorithm>
 #include <charconv>
 
 #include "net/address.hpp"
 
 namespace varve::inline v0::kafka {
 
+Brokers::Brokers(const Call& call) : call_(call), view_(call.service().cluster()) {
+  const auto add = [&](std::int32_t id) {
+    if (auto broker = find(id)) alive_.push_back(*std::move(broker));
+  };
+  if (!view_) {
+    add(self());
+    return;
+  }
+  for (const stream::NodeInfo& node : view_->nodes)
+    if (is_alive(node.id)) add(node.id);
+}
+
 std::int32_t Brokers::controller() const {
-  if (view_ && is_alive(view_->controller) && find(view_->controller)) return view_->controller;
-  return self();
+  return view_ && is_listed(view_->controller) ? view_->controller : self();
 }
 
 bool Brokers::is_alive(std::int32_t id) const {
@@ -35,23 +47,8 @@ std::optional<Brokers::Broker> Brokers::find(std::int32_t id) const {
   return broker;
 }
 
-std::vector<Brokers::Broker> Brokers::alive() const {
-  std::vector<Broker> brokers;
-  const auto add = [&](std::int32_t id) {
-    if (auto broker = find(id)) brokers.push_back(*std::move(broker));
-  };
-  if (!view_) {
-    add(self());
-    return brokers;
-  }
-  for (const stream::NodeInfo& node : view_->nodes)
-    if (is_alive(node.id)) add(node.id);
-  return brokers;
-}
-
-std::string endpoint_text(const std::string& host, std::int32_t port) {
-  const bool is_ipv6 = host.find(':') != std::string::npos;
-  return (is_ipv6 ? "[" + host + "]" : host) + ":" + std::to_string(port);
+bool Brokers::is_listed(std::int32_t id) const {
+  return std::ranges::binary_search(alive_, id, {}, &Broker::id);
 }
 
 }  // namespace varve::inline v0::kafka

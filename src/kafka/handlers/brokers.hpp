@@ -19,7 +19,7 @@ class Brokers {
     std::optional<std::string> rack{};
   };
 
-  explicit Brokers(const Call& call) : call_(call), view_(call.service().cluster()) {}
+  explicit Brokers(const Call& call);
 
   std::int32_t self() const noexcept { return view_ ? view_->self : stream::single_node_id; }
   std::int32_t coordinator() const noexcept { return view_ ? view_->coordinator : self(); }
@@ -30,14 +30,13 @@ class Brokers {
   // Nullopt if the node is unknown, or has no listener with the name of the client's.
   std::optional<Broker> find(std::int32_t id) const;
   // The live nodes that find() knows, ordered by id.
-  std::vector<Broker> alive() const;
+  const std::vector<Broker>& alive() const noexcept { return alive_; }
+  bool is_listed(std::int32_t id) const;  // among those
 
  private:
   const Call& call_;
   stream::ClusterViewPtr view_;
+  std::vector<Broker> alive_;
 };
-
-// For Service::advertise(). An empty host stands for that of the node's cluster address.
-std::string endpoint_text(const std::string& host, std::int32_t port);
 
 }  // namespace varve::inline v0::kafka

@@ -9,7 +9,8 @@ namespace {
 
 using Coordinator = wire::FindCoordinatorResponse::Coordinator;
 
-Coordinator find_coordinator(const Call& call, std::int8_t key_type, std::string key) {
+Coordinator find_coordinator(const Call& call, const Brokers& brokers, std::int8_t key_type,
+                             std::string key) {
   Coordinator found{.key = std::move(key)};
   if (key_type == 0 || key_type == 1) {
     const auto type = key_type == 0 ? ResourceType::group : ResourceType::transactional_id;
@@ -18,7 +19,6 @@ Coordinator find_coordinator(const Call& call, std::int8_t key_type, std::string
     set_status(found, {Code::invalid_request, "only groups and transactions have a coordinator"});
   }
   if (found.error != Code::none) return found;
-  const Brokers brokers(call);
   // During an election this node stands in, and returns NOT_COORDINATOR to the next request. After
   // a few COORDINATOR_NOT_AVAILABLE, librdkafka 2.0 stops looking and its transaction hangs.
   auto broker = brokers.find(brokers.coordinator());
@@ -33,8 +33,7 @@ Coordinator find_coordinator(const Call& call, std::int8_t key_type, std::string
   return found;
 }
 
-bool partition_exists(const Call& call, const std::string& name, std::int32_t index) {
-  const stream::TopicPtr topic = call.service().topic(name);
+bool has_partition(const stream::TopicPtr& topic, std::int32_t index) {
   return topic && index >= 0 && static_cast<std::size_t>(index) < topic->partitions.size();
 }
 
@@ -55,7 +54,7 @@ void reassign_partition(Call& call, const std::string& topic,
                         const wire::AlterPartitionReassignmentsRequest::Partition& partition,
                         wire::PartitionOutcome& answer) {
   const auto& replicas = partition.replicas;
-  if (!partition_exists(call, topic, partition.index)) {
+  if (!has_partition(call.service().topic(topic), partition.index)) {
     answer.error = Code::unknown_topic_or_partition;
   } else if (replicas && replicas->empty()) {
     set_status(answer,
@@ -75,10 +74,12 @@ void reassign_partition(Call& call, const std::string& topic,
 
 void handle(Call& call, wire::FindCoordinatorRequest& request,
             wire::FindCoordinatorResponse& response) {
+  const Brokers brokers(call);
   for (std::string& key : request.keys)
-    response.coordinators.push_back(find_coordinator(call, request.key_type, std::move(key)));
+    response.coordinators.push_back(
+        find_coordinator(call, brokers, request.key_type, std::move(key)));
   if (call.version() >= 4) return;
-  Coordinator found = find_coordinator(call, request.key_type, std::move(request.key));
+  Coordinator found = find_coordinator(call, brokers, request.key_type, std::move(request.key));
   response.error = found.error;
   response.message = std::move(found.message);
   response.id = found.id;
@@ -109,7 +110,7 @@ void handle(Call& call, wire::ElectLeadersRequest& request, wire::ElectLeadersRe
   }
   const auto elect = [&](const std::string& name, std::int32_t index, auto& answer) {
     const stream::TopicPtr topic = call.service().topic(name);
-    if (!topic || index < 0 || static_cast<std::size_t>(index) >= topic->partitions.size()) {
+    if (!has_partition(topic, index)) {
       answer.error = Code::unknown_topic_or_partition;
     } else if (!unclean) {
       call.service().elect_leader({name, index}, then_set_status(call, answer));

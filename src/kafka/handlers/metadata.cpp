@@ -23,11 +23,9 @@ bool is_software_name(std::string_view name) {
 template <class Partition>
 void add_leaders(const Brokers& brokers, std::vector<Partition>& to,
                  const stream::TopicMetadata& topic, std::size_t begin, std::size_t end) {
-  std::set<std::int32_t> listed;
-  for (const Brokers::Broker& broker : brokers.alive()) listed.insert(broker.id);
   for (std::size_t index = begin; index < end; ++index) {
     const stream::PartitionMetadata& partition = topic.partitions[index];
-    const bool led = listed.contains(partition.leader);
+    const bool led = brokers.is_listed(partition.leader);
     to.push_back({.error = led ? Code::none : Code::leader_not_available,
                   .index = static_cast<std::int32_t>(index),
                   .leader = led ? partition.leader : -1,

@@ -44,6 +44,17 @@ struct Rewritten {
   std::unique_ptr<GrowingIndex> index{};
 };
 
+// The header of a new compacted segment.
+inline SegmentHeader compacted_header(const LogCore& core, std::int64_t created_ms) {
+  Environment* const environment = core.options.environment.get();
+  SegmentHeader header;
+  header.log = core.log;
+  header.id = compacted_id | random_bits(environment);
+  header.salt = random_bits(environment);
+  header.created_ms = created_ms;
+  return header;
+}
+
 inline Error suspended_for_image() {
   return {std::make_error_code(std::errc::device_or_resource_busy),
           "this replica is being replaced by a copy of another; compact again afterwards"};
@@ -390,12 +401,7 @@ inline void Compactor::form_groups() {
 inline Result<Rewritten> Compactor::rewrite(const Group& group) {
   const SegmentMeta& first = sealed_[group.first];
   const SegmentMeta& last = sealed_[group.last - 1];
-  Environment* const environment = core_.options.environment.get();
-  SegmentHeader header;
-  header.log = core_.log;
-  header.id = compacted_id | random_bits(environment);
-  header.salt = random_bits(environment);
-  header.created_ms = now_ms_;
+  const SegmentHeader header = compacted_header(core_, now_ms_);
 
   Rewritten made;
   made.index = std::make_unique<GrowingIndex>(core_.options.index_interval_bytes);
