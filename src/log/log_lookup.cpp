@@ -102,16 +102,19 @@ class TimeSearch {
 Result<Offset> Log::find(Timestamp time) const {
   LogCore& core = *impl_->core;
   if (core.refresher) VARVE_TRY(core.refresher->refresh());
-  for (int attempt = 1;; ++attempt) {
+  for (int attempt = 1;;) {
     const std::uint64_t version = core.segments.version();
     const std::uint64_t start = core.marks.start.load(std::memory_order_acquire);
     auto found = TimeSearch(*this, core, time).run();
     if (found) return found;
     // The records that were searched may have been truncated or replaced meanwhile.
     if (core.refresher) VARVE_TRY(core.refresher->refresh_structure());
-    const bool changed = core.segments.version() != version ||
-                         core.marks.start.load(std::memory_order_acquire) != start;
-    if (!changed || attempt == attempts_beside_writer) return in_log(*core.storage, found.error());
+    const bool truncated = core.marks.start.load(std::memory_order_acquire) != start;
+    // Truncation may overtake the search any number of times, and that is never an error.
+    if (truncated && found.error() == Errc::offset_out_of_range) continue;
+    const bool changed = truncated || core.segments.version() != version;
+    if (!changed || attempt++ == attempts_beside_writer)
+      return in_log(*core.storage, found.error());
   }
 }
 
