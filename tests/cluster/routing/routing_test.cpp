@@ -36,6 +36,7 @@ TEST_CASE("routing: batches are stored once and in order through lost replies an
   for (int round = 0; round < 30; ++round) {
     // The single-node broker behind the leaders recognizes five batches.
     std::vector<std::future<ProduceResult>> results;
+    results.reserve(5);
     for (int i = 0; i < 5; ++i)
       results.push_back(send_routed(network, expected.emplace_back(std::to_string(round * 5 + i))));
     network.leaders[1] = round % 3;
