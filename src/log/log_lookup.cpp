@@ -27,25 +27,25 @@ class TimeSearch {
   // appended before the next record with a plausible timestamp, so it matches only if that does.
   Result<Offset> run() {
     std::uint64_t from = core_.marks.start.load(std::memory_order_acquire);
-    std::optional<Offset> suspect;
+    Offset suspect = offset_max;
     for (;;) {
       VARVE_TRY_ASSIGN(const OffsetRange range, candidates(from));
       Reader reader = log_.reader(range.begin);
       bool skips = false;
       for (const RecordView& record : reader) {
         if (record.timestamp < time_) {
-          suspect.reset();
+          suspect = offset_max;
           from = record.offset.value;
           skips = record.offset >= range.end;
           if (skips) break;
         } else if (is_from_wrong_clock(record)) {
-          suspect = suspect.value_or(record.offset);
+          suspect = std::min(suspect, record.offset);
         } else {
-          return suspect.value_or(record.offset);
+          return std::min(suspect, record.offset);
         }
       }
       VARVE_TRY(reader.status());
-      if (!skips) return suspect.value_or(reader.next_offset());
+      if (!skips) return std::min(suspect, reader.next_offset());
     }
   }
 
