@@ -1,6 +1,4 @@
 // A replica in want of room or answers, and others that send it what cannot be.
-#include <raft.h>
-
 #include <cstdint>
 #include <string>
 #include <vector>
