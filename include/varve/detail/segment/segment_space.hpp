@@ -113,7 +113,7 @@ class SegmentSpace {
  private:
   static constexpr std::uint64_t step_bytes_min = 1u << 20;
   static constexpr std::uint64_t step_bytes_max = 16u << 20;
-  static constexpr std::uint64_t populate_bytes = 256u << 10;
+  static constexpr std::uint64_t populate_bytes = 128u << 10;
   static constexpr std::uint64_t least_bytes = 16u << 10;
   static constexpr std::uint64_t bulk_bytes = 1u << 20;
   static constexpr std::uint64_t folio_bytes = 64u << 10;
