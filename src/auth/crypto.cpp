@@ -3,7 +3,7 @@
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
-#include <openssl/rand.h>
+#include <sys/random.h>
 
 namespace varve::inline v0::auth {
 namespace {
@@ -50,9 +50,10 @@ std::string salt_password(Mechanism mechanism, std::string_view password, std::s
   return out;
 }
 
+// From the kernel, so that a broker without TLS or users never has to initialize OpenSSL.
 std::string random_bytes(std::size_t size) {
   std::string out(size, '\0');
-  if (RAND_bytes(output(out), length(out)) != 1) out.clear();
+  if (::getentropy(out.data(), out.size()) != 0) out.clear();
   return out;
 }
 

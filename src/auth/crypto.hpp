@@ -22,7 +22,7 @@ std::string hmac(Mechanism mechanism, std::string_view key, std::string_view dat
 std::string salt_password(Mechanism mechanism, std::string_view password, std::string_view salt,
                           std::uint32_t iterations);
 
-std::string random_bytes(std::size_t size);
+std::string random_bytes(std::size_t size);  // at most 256
 
 // Takes the same time wherever the strings differ.
 bool equal_secrets(std::string_view a, std::string_view b) noexcept;
