@@ -208,6 +208,7 @@ void bare(Sample& sample) {
     while (std::max(answers[0], answers[1]) <= at) hear();
     latencies.add(ticks() - begin);
   }
+  while (std::min(answers[0], answers[1]) <= pages) hear();  // or the slower one's send fails
   for (const Wire& wire : wires) wire.hang_up();
   sample.set(latencies);
 }
