@@ -128,7 +128,9 @@ class Tls(GatewayTest):
     def test_certificates_and_passwords(self):
         folder = self.enterContext(tempfile.TemporaryDirectory())
         signed = ["-CA", "ca.pem", "-CAkey", "ca.key"]
-        for name, more in [("ca", []), ("admin", signed),
+        signed += ["-addext", "basicConstraints=CA:FALSE"]
+        # From 3.13 on, Python refuses a CA that does not state its key usage.
+        for name, more in [("ca", ["-addext", "keyUsage=keyCertSign"]), ("admin", signed),
                            ("server", [*signed, "-addext", "subjectAltName=IP:127.0.0.1"])]:
             subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj",
                             f"/CN={name}", "-keyout", f"{name}.key", "-out", f"{name}.pem", *more],
