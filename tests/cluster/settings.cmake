@@ -8,7 +8,11 @@ endif()
 if(TARGET varve_cli AND TARGET varve_kafka)
   set(VARVE_TEST_SYSTEM_PYTHON /usr/bin/python3 CACHE FILEPATH "A Python with the Kafka clients")
   set(modules "${PROJECT_SOURCE_DIR}/tests/support:${PROJECT_SOURCE_DIR}/tests/kafka/clients")
-  foreach(stem IN ITEMS test_faults test_operations)
+  set(stems test_faults test_operations)
+  if(TARGET varve_tier)
+    list(APPEND stems test_tiering)
+  endif()
+  foreach(stem IN LISTS stems)
     add_test(NAME "cluster clients: ${stem}" COMMAND "${VARVE_TEST_SYSTEM_PYTHON}" -B
                                                      "${folder}/clients/${stem}.py" -v)
     set_tests_properties(

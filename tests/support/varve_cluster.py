@@ -5,6 +5,8 @@
         cluster.nodes[0].kill()
 
 The command is $VARVE. If the block fails, the ends of the nodes' logs are printed.
+
+As a program, it runs its arguments with the addresses of three nodes in $VARVE_BROKER.
 """
 
 import json
@@ -167,3 +169,9 @@ class Cluster:
 
     def __exit__(self, kind, *_):
         self.close(failed=kind is not None)
+
+
+if __name__ == "__main__":
+    with Cluster(3) as running:
+        subprocess.run(sys.argv[1:], env={**os.environ, "VARVE_BROKER": running.bootstrap},
+                       check=True)
