@@ -85,7 +85,10 @@ class DirectService final : public stream::BasicService {
     coordinator_.leave_group(group, members, done);
   }
   std::vector<stream::GroupDescription> list_groups() const override {
-    return coordinator_.list_groups();
+    return coordinator_.list_groups().items;
+  }
+  void list_groups_async(const Done<stream::Listing<stream::GroupDescription>>& done) override {
+    done(coordinator_.list_groups());
   }
   stream::GroupDescription describe_group(std::string_view group) const override {
     return coordinator_.describe_group(group);
@@ -126,7 +129,11 @@ class DirectService final : public stream::BasicService {
     coordinator_.end_transaction(std::move(transaction), commit, std::move(done));
   }
   std::vector<stream::TransactionDescription> list_transactions() const override {
-    return coordinator_.list_transactions();
+    return coordinator_.list_transactions().items;
+  }
+  void list_transactions_async(
+      const Done<stream::Listing<stream::TransactionDescription>>& done) override {
+    done(coordinator_.list_transactions());
   }
   stream::TransactionDescription describe_transaction(std::string_view id) const override {
     return coordinator_.describe_transaction(id);

@@ -42,13 +42,6 @@ void RequestServer::receive(Buffer request, std::function<void(Buffer)> reply) {
 
 void RequestServer::run(Call call, Done<Reply> done) {
   stream::Coordinator& to = coordinator_;
-  // A list is empty if the coordinator was absent just before or after it was made.
-  const auto list = [&](auto member) {
-    const Errc before = to.refusal();
-    auto items = (to.*member)();
-    const Errc error = before != Errc::none ? before : to.refusal();
-    done(stream::Listing<typename decltype(items)::value_type>{error, std::move(items)});
-  };
   const CallHandlers handlers{
       [&](ProduceCall& c) { produce(std::move(c), done); },
       [&](FetchCall& c) { fetch(std::move(c), done); },
@@ -67,7 +60,7 @@ void RequestServer::run(Call call, Done<Reply> done) {
       [&](SyncCall& c) { to.sync_group(std::move(c.request), done); },
       [&](HeartbeatCall& c) { done(to.heartbeat(c.member)); },
       [&](LeaveCall& c) { to.leave_group(c.group, c.members, done); },
-      [&](ListGroupsCall&) { list(&stream::Coordinator::list_groups); },
+      [&](ListGroupsCall&) { done(to.list_groups()); },
       [&](DescribeGroupCall& c) { done(to.describe_group(c.group)); },
       [&](DeleteGroupCall& c) { to.delete_group(c.group, done); },
       [&](CommitCall& c) { to.commit_offsets(std::move(c.request), done); },
@@ -79,7 +72,7 @@ void RequestServer::run(Call call, Done<Reply> done) {
       },
       [&](AddOffsetsCall& c) { to.add_offsets_to_transaction(c.transaction, c.group, done); },
       [&](EndTransactionCall& c) { to.end_transaction(c.transaction, c.commit, done); },
-      [&](ListTransactionsCall&) { list(&stream::Coordinator::list_transactions); },
+      [&](ListTransactionsCall&) { done(to.list_transactions()); },
       [&](DescribeTransactionCall& c) { done(to.describe_transaction(c.id)); },
       [&](CheckTransactionCall& c) { to.check_transaction(c.producer, c.partition, done); },
       [&](OwesMarkerCall& c) { to.owes_marker(c.producer_id, c.partition, done); }};

@@ -19,6 +19,14 @@ Brokers::Brokers(const Call& call) : call_(call), view_(call.service().cluster()
     if (is_alive(node.id)) add(node.id);
 }
 
+// Clients add up the lists of all nodes, so an empty one is right only if another node has the items.
+wire::Code Brokers::listing_error(wire::Code local) const {
+  const bool elsewhere =
+      local == wire::Code::not_coordinator && coordinator() != self() && is_listed(coordinator());
+  if (local == wire::Code::none || elsewhere) return wire::Code::none;
+  return wire::Code::coordinator_load_in_progress;  // which clients retry
+}
+
 std::int32_t Brokers::controller() const {
   return view_ && is_listed(view_->controller) ? view_->controller : self();
 }

@@ -23,6 +23,8 @@ class Brokers {
 
   std::int32_t self() const noexcept { return view_ ? view_->self : stream::single_node_id; }
   std::int32_t coordinator() const noexcept { return view_ ? view_->coordinator : self(); }
+  // The error of ListGroups or ListTransactions, given that of this node's coordinator.
+  wire::Code listing_error(wire::Code local) const;
   // Every node forwards administration, so this one stands in while no controller is reachable.
   std::int32_t controller() const;
 

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "kafka/handlers/brokers.hpp"
 #include "kafka/handlers/support.hpp"
 
 namespace varve::inline v0::kafka {
@@ -140,14 +141,20 @@ void handle(Call& call, wire::ListGroupsRequest& request, wire::ListGroupsRespon
   for (const auto state : {stream::GroupState::empty, stream::GroupState::preparing_rebalance,
                            stream::GroupState::completing_rebalance, stream::GroupState::stable})
     if (filter_selects(request.states, to_text(state))) states.insert(state);
-  const bool sees_all = call.allows(Operation::describe, ResourceType::cluster, auth::cluster_name);
-  for (stream::GroupDescription& group : call.service().list_groups()) {
-    if (!states.contains(group.state) ||
-        !(sees_all || call.allows(Operation::describe, ResourceType::group, group.group)))
-      continue;
-    response.groups.push_back({std::move(group.group), std::move(group.protocol_type),
-                               std::string(to_text(group.state)), std::string(group_type)});
-  }
+  using Groups = stream::Listing<stream::GroupDescription>;
+  const auto reply = [&call, &response, states](Groups groups) {
+    response.error = Brokers(call).listing_error(groups.error);
+    const bool sees_all =
+        call.allows(Operation::describe, ResourceType::cluster, auth::cluster_name);
+    for (stream::GroupDescription& group : groups.items) {
+      if (!states.contains(group.state) ||
+          !(sees_all || call.allows(Operation::describe, ResourceType::group, group.group)))
+        continue;
+      response.groups.push_back({std::move(group.group), std::move(group.protocol_type),
+                                 std::string(to_text(group.state)), std::string(group_type)});
+    }
+  };
+  call.service().list_groups_async(call.then<Groups>(reply));
 }
 
 void handle(Call& call, wire::DeleteGroupsRequest& request, wire::DeleteGroupsResponse& response) {

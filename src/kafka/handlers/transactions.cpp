@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <chrono>
 
+#include "kafka/handlers/brokers.hpp"
 #include "kafka/handlers/support.hpp"
 #include "varve/environment.hpp"
 
@@ -132,18 +133,23 @@ void handle(Call& call, wire::DescribeTransactionsRequest& request,
 void handle(Call& call, wire::ListTransactionsRequest& request,
             wire::ListTransactionsResponse& response) {
   const auto states = selected_states(request, response);
-  const std::set producers(request.producer_ids.begin(), request.producer_ids.end());
-  const auto now = std::chrono::duration_cast<stream::Millis>(
-      call.service().options().environment->now().time_since_epoch());
-  for (const stream::TransactionDescription& one : call.service().list_transactions()) {
-    if (!states.contains(one.state) ||
-        (!producers.empty() && !producers.contains(one.producer.id)) ||
-        (request.duration_ms >= 0 && now.count() - one.start_time <= request.duration_ms) ||
-        !call.allows(Operation::describe, ResourceType::transactional_id, one.transactional_id))
-      continue;
-    response.transactions.push_back(
-        {one.transactional_id, one.producer.id, std::string(to_text(one.state))});
-  }
+  using Transactions = stream::Listing<stream::TransactionDescription>;
+  const auto reply = [&call, &request, &response, states](const Transactions& transactions) {
+    response.error = Brokers(call).listing_error(transactions.error);
+    const std::set producers(request.producer_ids.begin(), request.producer_ids.end());
+    const auto now = std::chrono::duration_cast<stream::Millis>(
+        call.service().options().environment->now().time_since_epoch());
+    for (const stream::TransactionDescription& one : transactions.items) {
+      if (!states.contains(one.state) ||
+          (!producers.empty() && !producers.contains(one.producer.id)) ||
+          (request.duration_ms >= 0 && now.count() - one.start_time <= request.duration_ms) ||
+          !call.allows(Operation::describe, ResourceType::transactional_id, one.transactional_id))
+        continue;
+      response.transactions.push_back(
+          {one.transactional_id, one.producer.id, std::string(to_text(one.state))});
+    }
+  };
+  call.service().list_transactions_async(call.then<Transactions>(reply));
 }
 
 }  // namespace varve::inline v0::kafka

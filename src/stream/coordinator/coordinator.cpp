@@ -322,9 +322,10 @@ void Coordinator::leave_group(const std::string& group, const std::vector<Leavin
   done(session ? session->groups().leave(group, members) : refuse_items(absence(), members.size()));
 }
 
-std::vector<GroupDescription> Coordinator::list_groups() const {
+Listing<GroupDescription> Coordinator::list_groups() const {
   const SessionPtr session = current();
-  return session ? session->groups().list() : std::vector<GroupDescription>();
+  if (!session) return {absence()};
+  return {Errc::none, session->groups().list()};
 }
 
 GroupDescription Coordinator::describe_group(std::string_view group) const {
@@ -397,9 +398,10 @@ void Coordinator::end_transaction(TransactionRef transaction, bool commit, Done<
   });
 }
 
-std::vector<TransactionDescription> Coordinator::list_transactions() const {
+Listing<TransactionDescription> Coordinator::list_transactions() const {
   const SessionPtr session = current();
-  return session ? session->transactions().list() : std::vector<TransactionDescription>();
+  if (!session) return {absence()};
+  return {Errc::none, session->transactions().list()};
 }
 
 TransactionDescription Coordinator::describe_transaction(std::string_view id) const {

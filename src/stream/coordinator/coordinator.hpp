@@ -67,13 +67,13 @@ class VARVE_EXPORT Coordinator {
   // Errc::none if this node serves requests now.
   Errc refusal() const;
 
-  // As in Service. The lists are empty unless refusal() is Errc::none.
+  // As in Service.
   void join_group(JoinRequest request, Done<JoinResult> done);
   void sync_group(SyncRequest request, Done<SyncResult> done);
   Errc heartbeat(const MemberRef& member);
   void leave_group(const std::string& group, const std::vector<LeavingMember>& members,
                    const Done<ItemErrors>& done);
-  std::vector<GroupDescription> list_groups() const;
+  Listing<GroupDescription> list_groups() const;
   GroupDescription describe_group(std::string_view group) const;
   void delete_group(const std::string& group, Done<Errc> done);
   void commit_offsets(CommitRequest request, Done<ItemErrors> done);
@@ -85,7 +85,7 @@ class VARVE_EXPORT Coordinator {
                                      std::vector<TopicPartition> partitions, Done<ItemErrors> done);
   void add_offsets_to_transaction(TransactionRef transaction, std::string group, Done<Errc> done);
   void end_transaction(TransactionRef transaction, bool commit, Done<Errc> done);
-  std::vector<TransactionDescription> list_transactions() const;
+  Listing<TransactionDescription> list_transactions() const;
   TransactionDescription describe_transaction(std::string_view id) const;
 
   // For partitions. Both first confirm that this node is still the coordinator.

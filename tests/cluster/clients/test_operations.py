@@ -3,6 +3,8 @@
 import json
 import os
 import shutil
+import socket
+import struct
 import subprocess
 import tempfile
 import unittest
@@ -14,6 +16,9 @@ from varve_cluster import Cluster, Node, free_address, json_lines, varve
 from varve_server import TIMEOUT, Server, wait_until
 
 FAST = {"cluster.election_timeout": "400ms", "cluster.heartbeat_interval": "40ms"}
+LIST_GROUPS = struct.pack(">hhih", 16, 0, 0, -1)
+LIST_TRANSACTIONS = struct.pack(">hhih", 66, 0, 0, -1) + b"\0\1\1\0"
+LOAD_IN_PROGRESS = 14
 
 
 def fill(address, topic, partitions, count=20):
@@ -44,6 +49,16 @@ def committed(address, topic):
 def topic_command(cluster, *arguments, check=True):
     addresses = ",".join(node.address for node in cluster.running())
     return varve("topic", *arguments, "--broker", addresses, "--timeout", "60s", check=check)
+
+
+def listing(node, request):
+    """The error code and the rest of one node's response. Clients merge those of all nodes."""
+    host, port = node.address.rsplit(":", 1)
+    with socket.create_connection((host, port), TIMEOUT) as peer, peer.makefile("rb") as stream:
+        peer.sendall(struct.pack(">i", len(request)) + request)
+        response = stream.read(struct.unpack(">i", stream.read(4))[0])
+    at = 4 if request == LIST_GROUPS else 9
+    return struct.unpack_from(">h", response, at)[0], response[at + 2:]
 
 
 def refusal(node):
@@ -192,6 +207,23 @@ class Procedures(unittest.TestCase):
             self.assertEqual(contents(cluster.bootstrap, "orders", 2), expected)
             fill(cluster.bootstrap, "orders", 2)
             self.assertEqual(len(contents(cluster.bootstrap, "orders", 2)), 2 * len(expected))
+
+    def test_lists_are_not_empty_for_lack_of_a_coordinator(self):
+        with Cluster(3, FAST) as cluster:
+            create_topic(cluster.bootstrap, "orders", replicas=3)
+            commit(cluster.bootstrap, "orders", 0)
+            make_producer(cluster.bootstrap, transactional_id="writer").init_transactions(TIMEOUT)
+
+            def listers(request, name):
+                return [node for node in cluster.nodes if name in listing(node, request)[1]]
+
+            wait_until(lambda: len(listers(LIST_TRANSACTIONS, b"writer")) == 1, "one coordinator")
+            survivor = wait_until(lambda: listers(LIST_GROUPS, b"readers"), "the group")[0]
+            for node in cluster.nodes:
+                if node is not survivor:
+                    node.kill()
+            for request in LIST_GROUPS, LIST_TRANSACTIONS:
+                wait_until(lambda: listing(survivor, request)[0] == LOAD_IN_PROGRESS, "an error")
 
     def test_the_local_cluster_script(self):
         work = self.enterContext(tempfile.TemporaryDirectory())
