@@ -19,6 +19,8 @@ function(varve_set_warnings target)
   if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)
     # Wrong about "literal" + std::string when optimizing: https://gcc.gnu.org/PR105651
     target_compile_options(${target} PRIVATE -Wno-restrict -Wno-stringop-overflow)
+    # At -O3, wrong about the strings in temporary aggregates such as {{}, offset}.
+    target_compile_options(${target} PRIVATE $<$<CONFIG:Release>:-Wno-maybe-uninitialized>)
   endif()
   if(VARVE_WERROR)
     target_compile_options(${target} PRIVATE -Werror)
