@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Runs inside the image: the nodes of the Compose file form a cluster and store a record.
 set -euo pipefail
-trap 'jobs -p | xargs -r kill; wait' EXIT
+# The image has only the shell's own kill.
+trap 'for pid in $(jobs -p); do kill "$pid"; done; wait' EXIT
 
 # shellcheck source=/dev/null
 source /test/nodes.sh
