@@ -1,8 +1,13 @@
 #!/usr/bin/env bash
 # Runs inside the image: the nodes of the Compose file form a cluster and store a record.
 set -euo pipefail
-# The image has only the shell's own kill.
-trap 'for pid in $(jobs -p); do kill "$pid"; done; wait' EXIT
+
+stop_nodes() {
+  local pid
+  for pid in $(jobs -p); do kill "$pid"; done
+  wait
+}
+trap stop_nodes EXIT
 
 # shellcheck source=/dev/null
 source /test/nodes.sh
