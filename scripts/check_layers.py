@@ -120,6 +120,9 @@ def check_file(path: str, errors: list[str]) -> list[str]:
         if not path.startswith(LIBRAFT) and (re.fullmatch(r"raft(/\w+)?\.h", name)
                                              or (target or "").startswith(LIBRAFT)):
             errors.append(f"{path}: includes {name}; use libraft only through RaftEngine")
+        if name == "fmt/core.h":
+            errors.append(f"{path}: includes fmt/core.h, which lacks fmt::format in fmt 12.2; "
+                          "include fmt/format.h")
         if target is not None:
             targets.append(target)
             if not may_include(path, target):

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "stream/topic_rules.hpp"
 #include "varve/detail/base/try.hpp"

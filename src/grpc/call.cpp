@@ -5,7 +5,7 @@
 
 #include <exception>
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 namespace varve::inline v0::grpc {
 namespace {

@@ -3,7 +3,7 @@
 #include <map>
 #include <vector>
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "grpc/handlers.hpp"
 #include "stream/batch_check.hpp"

@@ -7,7 +7,7 @@
 
 #include <array>
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "grpc/handlers.hpp"
 #include "grpc/wire.hpp"

@@ -1,6 +1,6 @@
 #include "http/call.hpp"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "varve/detail/base/guard.hpp"
 

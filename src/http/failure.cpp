@@ -1,6 +1,6 @@
 #include "http/failure.hpp"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
 namespace varve::inline v0::http {

@@ -48,7 +48,8 @@ void Fields::allow_only(std::initializer_list<std::string_view> names) const {
   for (const auto& item : object_.items())
     if (std::find(names.begin(), names.end(), item.key()) == names.end())
       throw invalid_field(path_of(item.key()),
-                          fmt::format("is unknown; the fields are {}", fmt::join(names, ", ")));
+                          fmt::format("is unknown; the fields are {}",
+                                      fmt::join(names.begin(), names.end(), ", ")));
 }
 
 std::string Fields::path_of(std::string_view name) const {

@@ -4,7 +4,7 @@
 #include <boost/beast/http/string_body.hpp>
 #include <utility>
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "http/failure.hpp"
 

@@ -4,7 +4,7 @@
 #include <exception>
 #include <utility>
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "kafka/wire/groups.hpp"
 #include "kafka/wire/records.hpp"

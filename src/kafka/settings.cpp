@@ -1,6 +1,6 @@
 #include "kafka/settings.hpp"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "kafka/frame_reader.hpp"
 #include "net/address.hpp"

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "stream/format/wire.hpp"
 #include "stream/partition/producer_snapshots.hpp"

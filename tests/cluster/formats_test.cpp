@@ -3,7 +3,7 @@
 #include <fstream>
 #include <map>
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "cluster/metadata/metadata.hpp"
 #include "cluster/metadata/record_format.hpp"

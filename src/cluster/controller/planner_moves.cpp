@@ -1,7 +1,7 @@
 // Plans that change where the replicas of a group should be.
 #include <utility>
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "cluster/controller/planner.hpp"
 #include "stream/topic_rules.hpp"

@@ -2,7 +2,7 @@
 #include <set>
 #include <utility>
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "cluster/controller/planner.hpp"
 #include "stream/basic_service.hpp"

@@ -3,7 +3,7 @@
 #include <charconv>
 #include <utility>
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "cluster/metadata/record_format.hpp"
 #include "stream/basic_service.hpp"

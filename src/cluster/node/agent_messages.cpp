@@ -1,7 +1,7 @@
 // The messages that a node serves, and those that it sends for other parts of the broker.
 #include <utility>
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "cluster/node/agent.hpp"
 #include "cluster/node/recovery.hpp"

@@ -1,5 +1,5 @@
 // The nodes of a cluster, and requests that move replicas.
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
 #include "http/fields.hpp"

@@ -1,5 +1,5 @@
 // Consumer groups and their offsets.
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
 #include "http/fields.hpp"

@@ -1,5 +1,5 @@
 // Produce.
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "kafka/handlers/support.hpp"
 

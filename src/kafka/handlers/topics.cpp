@@ -1,7 +1,7 @@
 // Requests that create, grow and delete topics.
 #include <map>
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "kafka/handlers/support.hpp"
 

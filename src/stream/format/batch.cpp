@@ -5,7 +5,7 @@
 #include <cstring>
 #include <limits>
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "stream/format/wire.hpp"
 #include "stream/records.hpp"

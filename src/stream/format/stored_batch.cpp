@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "stream/records.hpp"
 #include "varve/detail/base/endian.hpp"

@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <utility>
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "stream/partition/local_partition.hpp"
 #include "stream/partition/producer_snapshots.hpp"

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <limits>
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "stream/format/stored_batch.hpp"
 #include "stream/records.hpp"

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "stream/format/wire.hpp"
 #include "varve/detail/base/checksum.hpp"

@@ -5,7 +5,7 @@
 #include <limits>
 #include <set>
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "varve/detail/base/try.hpp"
 

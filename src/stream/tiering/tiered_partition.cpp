@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "stream/format/wire.hpp"
 #include "stream/partition/partition.hpp"

@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <set>
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "tier/archive/archive_state.hpp"
 #include "tier/store/text.hpp"

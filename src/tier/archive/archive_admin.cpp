@@ -1,7 +1,7 @@
 // Verifying and restoring an archive.
 #include <algorithm>
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "tier/archive/archive_state.hpp"
 #include "varve/detail/base/try.hpp"

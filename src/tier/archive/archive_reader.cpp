@@ -1,7 +1,7 @@
 // Reading across the boundary between an archive and its log.
 #include <algorithm>
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "tier/archive/archive_state.hpp"
 #include "varve/detail/base/try.hpp"

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "tier/store/text.hpp"
 #include "varve/detail/base/guard.hpp"

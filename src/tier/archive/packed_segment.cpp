@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <array>
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "varve/detail/base/try.hpp"
 #include "varve/memory_storage.hpp"

@@ -1,7 +1,7 @@
 // Archive::push. The order is: verify a copy, upload it, see it listed, move the pin.
 #include <algorithm>
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "tier/archive/archive_state.hpp"
 #include "tier/archive/packed_segment.hpp"

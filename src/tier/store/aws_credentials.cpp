@@ -3,7 +3,7 @@
 #include <fstream>
 #include <pugixml.hpp>
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
 #include "tier/store/text.hpp"

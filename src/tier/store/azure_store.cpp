@@ -7,7 +7,7 @@
 #include <pugixml.hpp>
 
 #include <fmt/chrono.h>
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "tier/store/http_store.hpp"
 #include "tier/store/text.hpp"

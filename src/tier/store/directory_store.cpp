@@ -7,7 +7,7 @@
 #include <mutex>
 #include <shared_mutex>
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "tier/store/text.hpp"
 #include "varve/detail/base/system_error.hpp"

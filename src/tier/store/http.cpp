@@ -5,7 +5,7 @@
 
 #include <memory>
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "tier/store/text.hpp"
 #include "varve/detail/base/guard.hpp"

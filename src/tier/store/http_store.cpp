@@ -4,7 +4,7 @@
 #include <condition_variable>
 #include <pugixml.hpp>
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "tier/store/text.hpp"
 #include "varve/detail/base/system_error.hpp"

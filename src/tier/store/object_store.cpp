@@ -7,7 +7,7 @@
 #include <memory>
 #include <utility>
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "tier/store/text.hpp"
 #include "varve/detail/base/try.hpp"

@@ -1,6 +1,6 @@
 #include <cstdlib>
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "tier/store/directory_store.hpp"
 #include "tier/store/http_store.hpp"

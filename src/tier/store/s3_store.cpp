@@ -1,7 +1,7 @@
 // Amazon S3 and services with its API, including Google Cloud Storage.
 #include <pugixml.hpp>
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "tier/store/aws_credentials.hpp"
 #include "tier/store/http_store.hpp"

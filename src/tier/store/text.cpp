@@ -6,7 +6,7 @@
 #include <ctime>
 #include <random>
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 namespace varve::inline v0::tier {
 
