@@ -143,10 +143,14 @@ class GatewayTest(unittest.TestCase):
             return [json.loads(line) for _ in requests if (line := replies.readline())]
 
     def usage(self):
-        """The server's threads, and its anonymous memory in MiB."""
-        status = Path(f"/proc/{self.server.process.pid}/status").read_text()
-        threads, memory = (int(re.search(name + r":\s*(\d+)", status)[1])
-                           for name in ("Threads", "RssAnon"))
+        """The server's threads, and its anonymous memory in MiB.
+
+        The log's own pools are not counted: they grow when the disk is slow, up to fixed limits.
+        """
+        process = Path(f"/proc/{self.server.process.pid}")
+        names = [path.read_text().strip() for path in process.glob("task/*/comm")]
+        threads = sum(name not in ("varve-ahead", "varve-record") for name in names)
+        memory = int(re.search(r"RssAnon:\s*(\d+)", (process / "status").read_text())[1])
         return threads, memory / 1024
 
     def uses_sanitizer(self):
