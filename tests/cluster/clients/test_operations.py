@@ -3,14 +3,13 @@
 import json
 import os
 import shutil
-import socket
 import struct
 import subprocess
 import tempfile
 import unittest
 from pathlib import Path
 
-from common import create_topic, kcat, make_consumer, make_producer, read_all, send
+from common import create_topic, exchange, kcat, make_consumer, make_producer, read_all, send
 from confluent_kafka import TopicPartition
 from varve_cluster import Cluster, Node, free_address, json_lines, varve
 from varve_server import TIMEOUT, Server, wait_until
@@ -53,10 +52,7 @@ def topic_command(cluster, *arguments, check=True):
 
 def listing(node, request):
     """The error code and the rest of one node's response. Clients merge those of all nodes."""
-    host, port = node.address.rsplit(":", 1)
-    with socket.create_connection((host, port), TIMEOUT) as peer, peer.makefile("rb") as stream:
-        peer.sendall(struct.pack(">i", len(request)) + request)
-        response = stream.read(struct.unpack(">i", stream.read(4))[0])
+    response = exchange(node.address, request)
     at = 4 if request == LIST_GROUPS else 9
     return struct.unpack_from(">h", response, at)[0], response[at + 2:]
 

@@ -12,9 +12,9 @@ from varve_server import wait_until
 TIERED = {"remote.storage.enable": "true", "local.retention.bytes": "1", "segment.bytes": "65536"}
 
 
-def size_of(folder, pattern):
+def size_of(folder):
     total = 0
-    for path in folder.rglob(pattern):
+    for path in folder.rglob("*"):
         try:
             total += path.stat().st_size if path.is_file() else 0
         except FileNotFoundError:
@@ -35,7 +35,7 @@ class Tiering(unittest.TestCase):
         producer = make_producer(self.cluster.bootstrap, enable_idempotence=True, batch_size=8000)
         self.assertEqual(send(producer, "history", values), [])
         self.values += values
-        wait_until(lambda: size_of(self.store, "*") > 2000 * (len(self.values) - 100), "uploads")
+        wait_until(lambda: size_of(self.store) > 2000 * (len(self.values) - 100), "uploads")
 
     def has_first_segment(self, node):
         return any(node.directory.glob("history-0*/" + "0" * 20 + ".log"))
@@ -70,7 +70,7 @@ class Tiering(unittest.TestCase):
         self.assertEqual(values_of(read_all(cluster.bootstrap, "history")), self.values)
 
         topic_command(cluster, "delete", "history")
-        wait_until(lambda: size_of(self.store, "*") < 10_000, "the deletion of the objects")
+        wait_until(lambda: size_of(self.store) < 10_000, "the deletion of the objects")
 
 
 if __name__ == "__main__":

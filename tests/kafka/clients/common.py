@@ -88,16 +88,21 @@ def read_all(address, topic, partitions=1, **config):
     return messages
 
 
+def exchange(address, request):
+    """Sends one encoded request on a new connection. Neither it nor the response has its size."""
+    host, port = address.rsplit(":", 1)
+    with socket.create_connection((host, port), TIMEOUT) as peer, peer.makefile("rb") as stream:
+        peer.sendall(struct.pack(">i", len(request)) + request)
+        return stream.read(struct.unpack(">i", stream.read(4))[0])
+
+
 def stored_codec(address, topic):
     """The codec of the first batch of a topic. Clients fall back to none without saying so."""
     name = topic.encode()
     request = (struct.pack(">hhihiiiibih", 1, 4, 0, -1, -1, 0, 0, 1, 0, 1, len(name)) + name
                + struct.pack(">iiqi", 1, 0, 0, 1))  # Fetch version 4
-    host, port = address.rsplit(":", 1)
-    with socket.create_connection((host, port), TIMEOUT) as peer, peer.makefile("rb") as response:
-        peer.sendall(struct.pack(">i", len(request)) + request)
-        before_batch, attributes = 52 + len(name), 22
-        return CODECS[response.read(before_batch + attributes + 1)[-1] & 7]
+    before_batch, attributes = 48 + len(name), 22
+    return CODECS[exchange(address, request)[before_batch + attributes] & 7]
 
 
 def values_of(messages):
