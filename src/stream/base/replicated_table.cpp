@@ -182,6 +182,17 @@ void ReplicatedTable::on_changed(const Replication& state) {
   reopen_later(*state.failure);
 }
 
+void ReplicatedTable::go_offline(Error why) {
+  post([why = std::move(why)](ReplicatedTable& self) {
+    if (!self.log_) return;
+    self.end_leadership();
+    self.leading_.reset();
+    self.log_.reset();
+    if (self.ports_.on_replication) self.ports_.on_replication({.failure = why});
+    self.reopen_later(why);
+  });
+}
+
 void ReplicatedTable::reopen_later(const Error& why) {
   context_.log(LogLevel::warn, "table_failed", {{"folder", folder_}, {"error", why.message()}});
   post_after(2 * table_retry_pause, [](ReplicatedTable& self) {

@@ -85,6 +85,9 @@ class VARVE_EXPORT ReplicatedTable : public std::enable_shared_from_this<Replica
   // For a value that this build cannot decode.
   Error undecodable() const;
 
+  // Closes the log, which lets another replica lead, and opens it again a little later.
+  void go_offline(Error why);
+
  private:
   struct Write {
     Leadership as;

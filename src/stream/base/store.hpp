@@ -45,6 +45,16 @@ class VARVE_EXPORT Store {
 
   // Wraps a timer's task, so that it does not run after the store's users have been destroyed.
   virtual Task guard(Task task) const { return task; }
+
+  // Checks an invariant of a coordinator, and returns `holds`. A violation is logged when `after`
+  // ends, and from then on refusal() is an error. `rule` must be static text.
+  bool ensure(bool holds, std::string_view rule, Deferred& after) {
+    if (!holds) after.add([this, rule] { go_offline(rule); });
+    return holds;
+  }
+
+ private:
+  virtual void go_offline(std::string_view violated_rule) = 0;
 };
 
 }  // namespace varve::inline v0::stream

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "stream/base/invariant.hpp"
 #include "stream/base/missing_folder.hpp"
 #include "stream/format/wire.hpp"
 #include "varve/detail/base/system_error.hpp"
@@ -62,7 +63,12 @@ Result<void> Table::close() {
 Error Table::undecodable() const { return undecodable_table(context_, folder_); }
 
 Errc Table::refusal() const {
-  return context_.closed ? Errc::coordinator_not_available : Errc::none;
+  return context_.closed || offline_ ? Errc::coordinator_not_available : Errc::none;
+}
+
+void Table::go_offline(std::string_view violated_rule) {
+  offline_ = true;
+  (void)check_invariant(context_, folder_, false, violated_rule);
 }
 
 std::optional<std::string> Table::get(std::string_view key) const {

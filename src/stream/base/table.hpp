@@ -1,6 +1,7 @@
 // Table: a small durable map, replayed from a log.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <mutex>
 #include <optional>
@@ -50,6 +51,7 @@ class VARVE_EXPORT Table final : public Store {
     Status status{};
   };
 
+  void go_offline(std::string_view violated_rule) override;
   Result<void> open_log(bool create);
   Result<void> replay();
   Result<void> make_writable();
@@ -61,6 +63,7 @@ class VARVE_EXPORT Table final : public Store {
   Context& context_;
   const std::string folder_;
   Table* const registry_;
+  std::atomic<bool> offline_{false};  // until the broker is opened again
 
   std::mutex io_mutex_;  // for the log, and to change `values_`
   std::optional<Log> log_;

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "stream/base/invariant.hpp"
 #include "stream/format/wire.hpp"
 #include "stream/group/group_coordinator.hpp"
 #include "stream/transaction/transaction_coordinator.hpp"
@@ -51,6 +52,12 @@ class Coordinator::Session : public std::enable_shared_from_this<Session> {
     Task guard(Task task) const override { return session_.guard(std::move(task)); }
 
    private:
+    void go_offline(std::string_view violated_rule) override {
+      session_.end();
+      session_.table_->go_offline(
+          check_invariant(session_.context_, folder, false, violated_rule).error());
+    }
+
     Session& session_;
     const std::string prefix_;
   };

@@ -44,6 +44,7 @@ class LocalPartition final : public Partition {
   Result<void> abort_orphans();
   Result<void> store_snapshot();
   Status note_failure(const Error& error);
+  void go_offline(const Error& error) override { (void)note_failure(error); }
   Result<void> shut_down(State state, Status reason);
 
   // On the strand (local_partition.cpp).

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "stream/base/invariant.hpp"
 #include "stream/partition/local_partition.hpp"
 #include "stream/partition/producer_snapshots.hpp"
 #include "stream/partition/replicated_partition.hpp"
@@ -171,6 +172,12 @@ void Partition::expire_producers() {
     const std::lock_guard lock(mutex_);
     producers_.expire(idle_since, log_->start_offset());
   });
+}
+
+bool Partition::ensure(bool holds, std::string_view rule) {
+  if (const auto checked = check_invariant(context_, folder_, holds, rule); !checked)
+    strand_.post([self = shared_from_this(), error = checked.error()] { self->go_offline(error); });
+  return holds;
 }
 
 void Partition::with_view(std::function<void(const PartitionView&)> use) {

@@ -8,6 +8,7 @@
 #include <mutex>
 #include <set>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "stream/base/context.hpp"
@@ -66,6 +67,10 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
   // records to be flushed otherwise.
   virtual bool is_unsettled(std::int64_t offset, bool impatient) const = 0;
 
+  // Checks an invariant, and returns `holds`. After a violation, which is logged, the partition goes
+  // offline and rebuilds its state from its files. Any thread, without the partition's lock.
+  bool ensure(bool holds, std::string_view rule);
+
   // Calls `use` on a worker, after settle().
   void with_view(std::function<void(const PartitionView&)> use);
   void list_offset(ListOffsetRequest request, Done<OffsetResult> done);
@@ -98,6 +103,7 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
             std::shared_ptr<const TopicSettings> settings);
 
   // On the strand.
+  virtual void go_offline(const Error& error) = 0;
   PartitionLogSpec log_spec() const;
   Result<void> apply_policies();
   // Validates and converts the request's batch. After an error `result` is the reply.

@@ -74,7 +74,7 @@ class ReplicatedPartition final : public Partition {
   void open();
   Result<void> load();
   Result<void> apply_settings();
-  void go_offline(const Error& error);
+  void go_offline(const Error& error) override;
   Result<void> shut_down(const Status& reason);
   void on_changed(const Replication& state);
   void stop_serving(const Status& reason);

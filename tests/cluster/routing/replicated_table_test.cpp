@@ -166,5 +166,18 @@ TEST_CASE("replicated table: a replica behind the trimmed log reloads in one ste
   CHECK(checkpoint.starts_with(std::string_view("\1\0\0\0\0\0\0", 7)));
 }
 
+TEST_CASE("replicated table: a replica that goes offline stops leading, and returns",
+          "[cluster][table]") {
+  TableTrio trio;
+  trio.write({{"a", "1"}});
+  TableReplica* const failed = trio.leader().first;
+  const Leadership ended = trio.leader().second;
+  failed->table->go_offline(Error(varve::Errc::failed, "a test"));
+  REQUIRE(comes_true([&] { return failed->table->leadership() != ended; }));
+  CHECK(failed->write(ended, {{"a", "stale"}}).code == Errc::not_coordinator);
+  trio.write({{"b", "2"}});
+  CHECK(comes_true([&] { return failed->content() == TableContent{{"a", "1"}, {"b", "2"}}; }));
+}
+
 }  // namespace
 }  // namespace varve::stream
