@@ -13,6 +13,7 @@ set(sources
     admin/recover.cpp
     broker.cpp
     controller/controller.cpp
+    controller/level_survey.cpp
     controller/placement.cpp
     controller/planner.cpp
     controller/planner_moves.cpp

@@ -13,6 +13,32 @@ Status not_controller() {
   return {stream::Errc::not_controller, "this node is not the controller"};
 }
 
+Status unreachable(const std::string& address, const Status& why) {
+  return {stream::Errc::broker_not_available,
+          fmt::format("the controller cannot reach this node at {}: {}", address, why.message)};
+}
+
+Status outdated_release(const std::string& address) {
+  return {
+      stream::Errc::invalid_request,
+      fmt::format("the cluster has been upgraded, and uses formats that the release of varve at "
+                  "{} does not know; run the release that the other nodes run",
+                  address)};
+}
+
+// Executing any of the others at the wrong time could undo a later command.
+bool is_repeatable(const Command& command) {
+  return std::holds_alternative<command::Sync>(command) ||
+         std::holds_alternative<command::Register>(command);
+}
+
+Done<Response<Outcome>> with_refusal(Status refusal, Done<Response<Outcome>> done) {
+  return [refusal = std::move(refusal), done = std::move(done)](Response<Outcome> response) {
+    if (response.status.ok()) response.status = refusal;
+    done(std::move(response));
+  };
+}
+
 }  // namespace
 
 void Controller::set_leadership(std::optional<stream::Leadership> leadership) {
@@ -21,40 +47,65 @@ void Controller::set_leadership(std::optional<stream::Leadership> leadership) {
   pump();
 }
 
-void Controller::execute(message::Execute request, Done<Response<Outcome>> done) {
+void Controller::execute(const std::string& from, message::Execute request,
+                         Done<Response<Outcome>> done) {
   if (!leadership_) return done({not_controller()});
-  if (const auto* joining = std::get_if<command::Register>(&request.command)) {
-    const command::Register node = *joining;
-    const NodeRecord* const known = core_.metadata->node_at(node.node.address);
-    if (known == nullptr || known->directory != node.node.directory)
-      return verify({std::move(request), std::move(done)}, node);
-  }
-  enqueue({std::move(request), std::move(done)});
+  const auto job = std::make_shared<Job>(Job{from, std::move(request), std::move(done)});
+  std::holds_alternative<command::Register>(job->request.command) ? verify_release(job)
+                                                                  : enqueue(job);
+}
+
+void Controller::verify_release(const JobPtr& job) {
+  const auto use = [this, job](const Response<Release>& release) {
+    job->level = level_of(release).value_or(0);
+    const NodeRecord& node = std::get<command::Register>(job->request.command).node;
+    const NodeRecord* const known = core_.metadata->node_at(node.address);
+    if (known != nullptr && known->directory == node.directory) return enqueue(job);
+    if (job->level != 0) return verify_directory(job);
+    job->done({unreachable(job->from, release.status)});
+  };
+  core_.send(job->from, message::AskRelease{}, core_.node_timeout(), use);
 }
 
 // A new directory is accepted only if it is what the cluster reaches at its address.
-void Controller::verify(Job job, const command::Register& node) {
-  const auto check = [this, job = std::move(job), node](const Response<Greeting>& greeting) {
-    const std::string& address = node.node.address;
-    if (!greeting.status.ok()) {
-      return job.done({{stream::Errc::broker_not_available,
-                        fmt::format("the controller cannot reach this node at {}: {}", address,
-                                    greeting.status.message)}});
-    }
-    if (greeting.value.boot == node.boot) return enqueue(job);
-    job.done({{stream::Errc::duplicate_broker_registration,
-               fmt::format("another node is running at {}; give this one an address of its own",
-                           address)}});
+void Controller::verify_directory(const JobPtr& job) {
+  const auto check = [this, job](const Response<Greeting>& greeting) {
+    if (!greeting.status.ok()) return job->done({unreachable(job->from, greeting.status)});
+    if (greeting.value.boot == std::get<command::Register>(job->request.command).boot)
+      return enqueue(job);
+    job->done({{stream::Errc::duplicate_broker_registration,
+                fmt::format("another node is running at {}; give this one an address of its own",
+                            job->from)}});
   };
-  core_.send(node.node.address, message::Hello{}, core_.node_timeout(), check);
+  core_.send(job->from, message::Hello{}, core_.node_timeout(), check);
 }
 
-void Controller::enqueue(Job job) {
+void Controller::enqueue(const JobPtr& job) {
   constexpr std::size_t jobs_max = 10'000;
   if (jobs_.size() >= jobs_max)
-    return job.done({{stream::Errc::broker_not_available, "the controller has too many requests"}});
-  jobs_.push_back(std::move(job));
+    return job->done(
+        {{stream::Errc::broker_not_available, "the controller has too many requests"}});
+  jobs_.push_back(job);
+  if (core_.broker.supports(stream::Feature::confirmed_commands) &&
+      !is_repeatable(job->request.command))
+    confirm(job);
   pump();
+}
+
+// A command that arrives after its sender has given up, or has got its outcome, is dropped. The job
+// keeps its place in the queue meanwhile, so nothing that was requested later can precede it.
+void Controller::confirm(const JobPtr& job) {
+  job->confirming = true;
+  const auto use = [this, job](const Response<bool>& awaited) {
+    job->confirming = false;
+    if (!awaited.status.ok()) {
+      job->obstacle = unreachable(job->from, awaited.status);
+    } else if (!awaited.value) {
+      job->obstacle = {stream::Errc::request_timed_out, "the command has expired"};
+    }
+    pump();
+  };
+  core_.send(job->from, message::IsAwaited{job->request.id}, core_.node_timeout(), use);
 }
 
 void Controller::wake() {
@@ -62,48 +113,93 @@ void Controller::wake() {
   core_.post_after(core_.tick(), [this] {
     wake_posted_ = false;
     maintenance_due_ = true;
+    if (leadership_ && core_.metadata->cluster() &&
+        core_.metadata->level() < stream::protocol_level_latest)
+      survey_.start();
     pump();
   });
 }
 
 void Controller::pump() {
   if (!leadership_) {
-    for (const Job& job : std::exchange(jobs_, {})) job.done({not_controller()});
+    for (const JobPtr& job : std::exchange(jobs_, {})) job->done({not_controller()});
     return;
   }
-  if (writing_) return;
-  if (!core_.metadata->cluster()) {
-    if (!core_.identity.founders.empty()) write(planner().found(core_.identity.founders), nullptr);
-    return;
-  }
+  if (writing_ || !found() || raise_level()) return;
   if (core_.ready && std::exchange(maintenance_due_, false)) {
     if (Plan plan = planner().maintain(); !plan.changes.empty())
       return write(std::move(plan), nullptr);
   }
-  if (jobs_.empty()) return;
-  Job job = std::move(jobs_.front());
-  jobs_.pop_front();
-  start(std::move(job));
+  while (!writing_ && !jobs_.empty() && !jobs_.front()->confirming) {
+    const JobPtr job = std::move(jobs_.front());
+    jobs_.pop_front();
+    job->obstacle.ok() ? start(*job) : job->done({job->obstacle});
+  }
+}
+
+// Returns true once the cluster is founded. It starts at the level of its initial nodes.
+bool Controller::found() {
+  if (core_.metadata->cluster()) return true;
+  if (core_.identity.founders.empty() || survey_.is_running()) return false;
+  if (!std::exchange(founders_surveyed_, true)) {
+    survey_.start();
+    return false;
+  }
+  Plan plan = planner().found(core_.identity.founders);
+  if (const auto level = survey_.take(); level > stream::protocol_level_first)
+    plan.changes.push_back(put(LevelRecord{*level}));
+  write(std::move(plan), nullptr);
+  return false;
+}
+
+// Returns true if it has begun a write.
+bool Controller::raise_level() {
+  const auto level = survey_.take();
+  if (level <= core_.metadata->level()) return false;
+  write({{put(LevelRecord{*level})}}, [this, level](const Response<Outcome>& response) {
+    if (response.status.ok())
+      core_.broker.log(LogLevel::info, "cluster_upgraded", {{"level", std::int64_t{*level}}});
+  });
+  return true;
 }
 
 // Even without changes there is a write. It confirms that no other node has become the controller.
-void Controller::start(Job job) {
-  const std::string key = receipt_key(job.request.id);
-  const auto table = replica_.table();
-  const auto stored = table ? table->get(key) : std::nullopt;
-  if (Receipt old; stored && decode_record(*stored, old) && old.command == job.request.id)
-    return write({{}, old.result}, std::move(job.done));
-  auto plan = planner().plan(job.request.command);
-  if (!plan) {
-    return write({}, [refusal = stream::to_status(plan.error()),
-                      done = std::move(job.done)](Response<Outcome> response) {
-      if (response.status.ok()) response.status = refusal;
-      done(std::move(response));
-    });
+void Controller::start(Job& job) {
+  const std::uint64_t id = job.request.id;
+  const NodeRecord* const sender = core_.metadata->node_at(job.from);
+  const NodeId sender_id = sender != nullptr ? sender->id : -1;
+  if (auto first = find_receipt(sender_id, id))
+    return write({{}, first->value.result}, with_refusal(first->status, std::move(job.done)));
+  if (job.level != 0 && job.level < stream::protocol_level_latest) survey_.invalidate();
+  if (job.level != 0 && job.level < core_.metadata->level())
+    return write({}, with_refusal(outdated_release(job.from), std::move(job.done)));
+
+  auto planned = planner().plan(job.request.command);
+  const Status status = planned ? Status() : stream::to_status(planned.error());
+  Plan plan = std::move(planned).value_or(Plan());
+  const Receipt receipt{id, plan.result};
+  if (!core_.broker.supports(stream::Feature::confirmed_commands)) {
+    if (!plan.changes.empty())
+      plan.changes.push_back({shared_receipt_key(id), encode_record(receipt)});
+  } else if (!is_repeatable(job.request.command)) {
+    // Also of a refusal: a second copy of the command must not succeed where the first has failed.
+    plan.changes.push_back({receipt_key(sender_id, id), encode_record(receipt, status)});
   }
-  if (!plan->changes.empty())
-    plan->changes.push_back({key, encode_record(Receipt{job.request.id, plan->result})});
-  write(*std::move(plan), std::move(job.done));
+  write(std::move(plan), with_refusal(status, std::move(job.done)));
+}
+
+std::optional<Response<Outcome>> Controller::find_receipt(NodeId sender, std::uint64_t id) const {
+  const auto table = replica_.table();
+  if (!table) return std::nullopt;
+  Receipt receipt;
+  Status status;
+  if (const auto own = table->get(receipt_key(sender, id));
+      own && decode_record(*own, receipt, status) && receipt.command == id)
+    return Response<Outcome>{std::move(status), {0, receipt.result}};
+  if (const auto shared = table->get(shared_receipt_key(id));
+      shared && decode_record(*shared, receipt) && receipt.command == id)
+    return Response<Outcome>{{}, {0, receipt.result}};
+  return std::nullopt;
 }
 
 void Controller::write(Plan plan, Done<Response<Outcome>> done) {

@@ -3,8 +3,11 @@
 
 #include <cstdint>
 #include <deque>
+#include <memory>
 #include <optional>
+#include <string>
 
+#include "cluster/controller/level_survey.hpp"
 #include "cluster/controller/planner.hpp"
 #include "cluster/node/gossip.hpp"
 #include "cluster/node/metadata_replica.hpp"
@@ -17,28 +20,38 @@ namespace varve::inline v0::cluster {
 class Controller {
  public:
   Controller(NodeCore& core, const Gossip& gossip, MetadataReplica& replica)
-      : core_(core), gossip_(gossip), replica_(replica) {}
+      : core_(core), gossip_(gossip), replica_(replica), survey_(core, [this] { pump(); }) {}
 
   void set_leadership(std::optional<stream::Leadership> leadership);
   bool leads() const { return leadership_.has_value(); }
 
   // Errors: stream::Errc::not_controller (nothing was done), stream::Errc::request_timed_out (send
   // it again with the same id), or the command's refusal.
-  void execute(message::Execute request, Done<Response<Outcome>> done);
+  void execute(const std::string& from, message::Execute request, Done<Response<Outcome>> done);
 
   // Has assignments checked soon. Call it when anything that plans depend on has changed.
   void wake();
 
  private:
   struct Job {
+    std::string from{};
     message::Execute request{};
     Done<Response<Outcome>> done{};
+    std::uint32_t level = 0;  // of a node that registers; 0: unknown
+    bool confirming = false;
+    Status obstacle{};  // found by that confirmation
   };
+  using JobPtr = std::shared_ptr<Job>;
 
-  void enqueue(Job job);
-  void verify(Job job, const command::Register& node);
+  void verify_release(const JobPtr& job);
+  void verify_directory(const JobPtr& job);
+  void enqueue(const JobPtr& job);
+  void confirm(const JobPtr& job);
   void pump();
-  void start(Job job);
+  bool found();
+  bool raise_level();
+  void start(Job& job);
+  std::optional<Response<Outcome>> find_receipt(NodeId sender, std::uint64_t id) const;
   void write(Plan plan, Done<Response<Outcome>> done);
   Planner planner() const;
   void log(const PlanEvent& event) const;
@@ -47,7 +60,9 @@ class Controller {
   const Gossip& gossip_;
   MetadataReplica& replica_;
   std::optional<stream::Leadership> leadership_;
-  std::deque<Job> jobs_;
+  LevelSurvey survey_;
+  bool founders_surveyed_ = false;
+  std::deque<JobPtr> jobs_;
   bool writing_ = false;
   bool wake_posted_ = false;
   bool maintenance_due_ = false;

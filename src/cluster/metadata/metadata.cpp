@@ -13,6 +13,7 @@ namespace varve::inline v0::cluster {
 namespace {
 
 constexpr std::string_view cluster_key = "cluster";
+constexpr std::string_view level_key = "level";
 constexpr std::string_view node_prefix = "node/";
 constexpr std::string_view topic_prefix = "topic/";
 constexpr std::string_view group_prefix = "group/";
@@ -44,6 +45,8 @@ std::string to_text(const GroupId& group) {
 KeyValue put(const ClusterRecord& cluster) {
   return {std::string(cluster_key), encode_record(cluster)};
 }
+KeyValue put(const LevelRecord& level) { return {std::string(level_key), encode_record(level)}; }
+
 KeyValue put(const NodeRecord& node) { return {key_of(node), encode_record(node)}; }
 KeyValue put(const TopicRecord& topic) { return {key_of(topic), encode_record(topic)}; }
 KeyValue put(const GroupId& group, const Assignment& assignment) {
@@ -59,9 +62,12 @@ Changes erase(const TopicRecord& topic) {
   return changes;
 }
 
-std::string receipt_key(std::uint64_t command) {
-  constexpr std::uint64_t slots = 1024;
-  return fmt::format("receipt/{}", command % slots);
+std::string receipt_key(NodeId sender, std::uint64_t command) {
+  return fmt::format("receipt/{}/{}", sender, command % receipt_slots);
+}
+
+std::string shared_receipt_key(std::uint64_t command) {
+  return fmt::format("receipt/{}", command % receipt_slots);
 }
 
 std::optional<MetadataDelta> Metadata::apply(const Changes& changes, std::uint64_t position) {
@@ -71,6 +77,9 @@ std::optional<MetadataDelta> Metadata::apply(const Changes& changes, std::uint64
     bool known = true;
     if (change.key == cluster_key) {
       known = change.value && decode_record(*change.value, cluster_.emplace());
+    } else if (change.key == level_key) {
+      known = change.value && decode_record(*change.value, level_) &&
+              level_.level <= stream::protocol_level_latest;
     } else if (change.key.starts_with(node_prefix)) {
       known = apply_node(change, nodes_);
       delta.nodes = true;

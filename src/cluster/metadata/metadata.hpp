@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "cluster/metadata/records.hpp"
+#include "stream/base/features.hpp"
 
 namespace varve::inline v0::cluster {
 
@@ -37,6 +38,8 @@ class VARVE_EXPORT Metadata {
   std::uint64_t position() const { return position_; }
   const std::optional<ClusterRecord>& cluster() const { return cluster_; }  // none before founding
 
+  std::uint32_t level() const { return level_.level; }  // of the protocol, that all nodes support
+
   // The pointers are null for what does not exist.
   const std::map<NodeId, NodeRecord>& nodes() const { return nodes_; }
   const NodeRecord* node(NodeId id) const;
@@ -57,6 +60,7 @@ class VARVE_EXPORT Metadata {
 
   std::uint64_t position_ = 0;
   std::optional<ClusterRecord> cluster_;
+  LevelRecord level_{stream::protocol_level_first};
   std::map<NodeId, NodeRecord> nodes_;
   std::map<std::string, std::shared_ptr<const TopicRecord>, std::less<>> topics_;
   std::map<Uuid, std::shared_ptr<const TopicRecord>> topics_by_id_;
@@ -66,14 +70,18 @@ using MetadataPtr = std::shared_ptr<const Metadata>;
 
 // The changes that store or delete a record.
 VARVE_EXPORT KeyValue put(const ClusterRecord& cluster);
+VARVE_EXPORT KeyValue put(const LevelRecord& level);
 VARVE_EXPORT KeyValue put(const NodeRecord& node);
 VARVE_EXPORT KeyValue put(const TopicRecord& topic);
 VARVE_EXPORT KeyValue put(const GroupId& group, const Assignment& assignment);
 KeyValue erase(const NodeRecord& node);
 Changes erase(const TopicRecord& topic);  // with its assignments
 
-// Receipts share a fixed number of keys, so a newer one may replace an older one.
-std::string receipt_key(std::uint64_t command);
+// Each node numbers its commands, and their receipts take turns in so many keys.
+inline constexpr std::uint64_t receipt_slots = 1024;
+std::string receipt_key(NodeId sender, std::uint64_t command);
+// At protocol level 1 all nodes share the keys, so any receipt may replace another.
+std::string shared_receipt_key(std::uint64_t command);
 
 std::string to_text(const GroupId& group);
 

@@ -45,6 +45,7 @@ void small_enum(Decoder& in, Enum& value, Enum last) {
 // A change to any of these lists needs a new record version.
 void fields(auto& io, GroupId& v) { io(v.topic, v.partition); }
 void fields(auto& io, ClusterRecord& v) { io(v.next_node); }
+void fields(auto& io, LevelRecord& v) { io(v.level); }
 void fields(auto& io, NodeRecord& v) {
   io(v.id, v.address, v.directory, v.rack);
   small_enum(io, v.state, NodeState::decommissioned);

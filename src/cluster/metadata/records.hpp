@@ -42,6 +42,11 @@ struct ClusterRecord {
   NodeId next_node = 1;  // ids are not reused
 };
 
+// Stored once all nodes support more than release 0.1, which ignores its key.
+struct LevelRecord {
+  std::uint32_t level = 0;
+};
+
 struct NodeRecord {
   NodeId id = -1;
   std::string address{};

@@ -25,6 +25,7 @@ Agent::Agent(stream::Context& context, Options options, const stream::PartitionP
         gossip_.broadcast();
         on_health();
       }) {
+  context.protocol_level = stream::protocol_level_first;
   core_.receive = [this](const std::string& from, stream::Buffer request, raft::Reply reply) {
     receive(from, std::move(request), std::move(reply));
   };
@@ -105,6 +106,9 @@ void Agent::apply(const Changes& changes, std::uint64_t position) {
                  "a newer version"});
   }
   core_.metadata = std::move(next);
+  // The metadata is empty again while it is copied from another node.
+  core_.broker.protocol_level =
+      std::max(core_.broker.protocol_level.load(), core_.metadata->level());
   if (core_.ready && core_.metadata->node(core_.self()) == nullptr)
     return fail({stream::Errc::broker_id_not_registered, "this node was removed from the cluster"});
   for (const GroupId& group : delta->groups) views_.touch(group.topic);

@@ -97,6 +97,9 @@ class Agent {
               const Respond<std::vector<PartitionDescription>>& done);
   void handle(const std::string& from, const message::Recover& request,
               const Respond<std::vector<PartitionRecovery>>& done);
+  void handle(const std::string& from, const message::AskRelease& ask,
+              const Respond<Release>& done);
+  void handle(const std::string& from, const message::IsAwaited& ask, const Respond<bool>& done);
 
   const stream::PartitionPorts& ports_;
   stream::Coordinator& coordinator_;

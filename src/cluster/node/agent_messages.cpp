@@ -41,7 +41,7 @@ void Agent::dispatch(const std::string& from, const stream::Buffer& request,
 Status Agent::admit(const std::string& from, const Envelope& envelope) {
   using namespace message;
   const Message& kind = envelope.message;
-  if (is_any_of<Hello>(kind)) return {};
+  if (is_any_of<Hello, AskRelease>(kind)) return {};
   const bool for_operators = is_any_of<Submit, Describe, ListPartitions, Recover>(kind);
   if (!for_operators && from.empty())
     return {stream::Errc::invalid_request, "only a node may send this request"};
@@ -71,7 +71,7 @@ void Agent::handle(const std::string& from, const message::Execute& execute,
   const auto* const joining = std::get_if<command::Register>(&execute.command);
   if (joining != nullptr && joining->node.address != from)
     return done({{stream::Errc::invalid_request, "a node can only register its own address"}});
-  controller_.execute(execute, done);
+  controller_.execute(from, execute, done);
 }
 
 void Agent::handle(const std::string& /*from*/, const message::Submit& request,
@@ -178,6 +178,16 @@ void Agent::handle(const std::string& /*from*/, const message::Recover& request,
     if (!synced.status.ok()) return done({synced.status});
     recover_groups(core_, gossip_, commands_, request.dry_run, done);
   });
+}
+
+void Agent::handle(const std::string& /*from*/, const message::AskRelease& /*ask*/,
+                   const Respond<Release>& done) {
+  done({{}, {stream::protocol_level_latest}});
+}
+
+void Agent::handle(const std::string& /*from*/, const message::IsAwaited& ask,
+                   const Respond<bool>& done) {
+  done({{}, commands_.awaits(ask.id)});
 }
 
 void Agent::elect(const TopicPartition& partition, Done<Status> done) {

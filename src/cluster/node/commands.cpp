@@ -25,6 +25,9 @@ void Commands::attempt(std::uint64_t id) {
   const auto found = pending_.find(id);
   if (found == pending_.end()) return;
   if (!core_.ready) return retry(id, "this node has not joined its cluster yet");
+  // Its receipt would replace that of a command which may still be sent again.
+  if (id - pending_.begin()->first >= receipt_slots)
+    return retry(id, "too many requests wait for the controller");
   const std::string controller = controller_();
   if (controller.empty())
     return retry(id, "there is no controller, which needs a majority of the metadata voters");

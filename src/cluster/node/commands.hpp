@@ -21,6 +21,8 @@ class Commands {
   // node's metadata shows the outcome.
   void submit(Command command, Done<Response<Outcome>> done);
 
+  bool awaits(std::uint64_t id) const { return pending_.contains(id); }
+
   // Fails all commands, also later ones.
   void close(const Status& reason);
 

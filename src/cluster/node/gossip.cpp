@@ -111,6 +111,12 @@ void Gossip::on_ack(NodeId id, const Response<ReportAck>& ack) {
 
 ReportAck Gossip::receive(const message::Report& report) {
   Peer& peer = peers_[report.node];
+  // A late report must not replace a newer one, which would not be sent again. One from an earlier
+  // boot looks like a restart, after which all reports are sent again.
+  if (peer.boot != report.boot) peer.newest = 0;
+  if (report.sequence < peer.newest && !report.groups.empty()) return {peer.received};
+  peer.newest = std::max(peer.newest, report.sequence);
+
   const bool could_lead = may_lead(report.node);
   const bool restarted = std::exchange(peer.boot, report.boot) != report.boot;
   const bool changed =

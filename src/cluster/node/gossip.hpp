@@ -55,6 +55,7 @@ class Gossip {
     // What it has told this node.
     std::uint64_t boot = 0;
     std::uint64_t received = 0;
+    std::uint64_t newest = 0;                // the highest sequence number, also after a gap
     Clock::time_point heard = Clock::now();  // at first: when this node learned of it
     Clock::time_point fit_since{};
     bool ready = false;

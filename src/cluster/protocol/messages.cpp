@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "cluster/metadata/record_format.hpp"
+#include "stream/base/features.hpp"
 
 namespace varve::inline v0::cluster::routing {
 
@@ -67,12 +68,15 @@ void fields(auto& io, message::Probe& v) { io(v.group, v.generation); }
 void fields(auto& /*io*/, message::Describe& /*v*/) {}
 void fields(auto& io, message::ListPartitions& v) { io(v.topic); }
 void fields(auto& io, message::Recover& v) { io(v.dry_run); }
+void fields(auto& /*io*/, message::AskRelease& /*v*/) {}
+void fields(auto& io, message::IsAwaited& v) { io(v.id); }
 
 void fields(auto& io, Outcome& v) { io(v.position, v.result); }
 void fields(auto& io, Greeting& v) {
   io(v.address, v.boot, v.rack, v.peers, v.directory, v.cluster, v.generation, v.founders, v.ready,
      v.knows_caller, v.controller);
 }
+void fields(auto& io, Release& v) { io(v.level); }
 void fields(auto& io, ReportAck& v) { io(v.sequence); }
 void fields(auto& io, ProbeResult& v) {
   io(v.has_leader, v.is_member, v.voters, v.last_epoch, v.last_index);
@@ -126,6 +130,12 @@ Result<Envelope> decode_request(Bytes request) {
   return Error(stream::Errc::invalid_request, "this node cannot decode the request");
 }
 
+std::optional<std::uint32_t> level_of(const Response<Release>& response) {
+  if (response.status.ok()) return response.value.level;
+  if (response.status.code == stream::Errc::invalid_request) return stream::protocol_level_first;
+  return std::nullopt;
+}
+
 stream::Buffer encode_refusal(const Status& status) {
   routing::Encoder out;
   out(status, false);
@@ -164,6 +174,7 @@ VARVE_RESPONSE(bool);
 VARVE_RESPONSE(std::string);
 VARVE_RESPONSE(Greeting);
 VARVE_RESPONSE(Outcome);
+VARVE_RESPONSE(Release);
 VARVE_RESPONSE(ReportAck);
 VARVE_RESPONSE(ProbeResult);
 VARVE_RESPONSE(ClusterDescription);

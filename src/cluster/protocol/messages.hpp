@@ -131,6 +131,10 @@ struct ProbeResult {
   std::uint64_t last_index = 0;
 };
 
+struct Release {
+  std::uint32_t level = 0;  // the latest protocol level that the node supports
+};
+
 // Each message names the type of its result. A Status comes with it.
 namespace message {
 
@@ -190,14 +194,22 @@ struct Recover {
   using Response = std::vector<PartitionRecovery>;
   bool dry_run = false;
 };
+// Release 0.1 refuses the messages from here on with stream::Errc::invalid_request.
+struct AskRelease {
+  using Response = Release;
+};
+struct IsAwaited {  // whether the sender of an Execute still waits for its outcome
+  using Response = bool;
+  std::uint64_t id = 0;
+};
 
 }  // namespace message
 
 // Add alternatives at the end: the index is on the wire.
-using Message =
-    std::variant<message::Hello, message::Execute, message::Submit, message::Report,
-                 message::Discard, message::Elect, message::FetchProducers, message::Probe,
-                 message::Describe, message::ListPartitions, message::Recover>;
+using Message = std::variant<message::Hello, message::Execute, message::Submit, message::Report,
+                             message::Discard, message::Elect, message::FetchProducers,
+                             message::Probe, message::Describe, message::ListPartitions,
+                             message::Recover, message::AskRelease, message::IsAwaited>;
 
 struct Envelope {
   Uuid cluster{};  // the sender's; none if it is no member
@@ -210,6 +222,9 @@ struct Response {
   T value{};
   std::error_code transport{};  // why there was no reply; not encoded
 };
+
+// The protocol level of the node that was asked; nullopt if it has not replied.
+VARVE_EXPORT std::optional<std::uint32_t> level_of(const Response<Release>& response);
 
 // The first byte of every request.
 inline constexpr std::byte control_tag{'C'};

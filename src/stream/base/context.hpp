@@ -11,6 +11,7 @@
 #include "stream/api/common.hpp"
 #include "stream/base/disk_reserve.hpp"
 #include "stream/base/executor.hpp"
+#include "stream/base/features.hpp"
 #include "varve/detail/base/guard.hpp"
 #include "varve/stream/options.hpp"
 #include "varve/stream/volume.hpp"
@@ -45,6 +46,12 @@ struct Context {
   std::atomic<bool> closed{false};
   DiskReserve reserve;
   Executor executor;
+  // What all nodes of the cluster support. It never falls once the broker is open.
+  std::atomic<std::uint32_t> protocol_level{protocol_level_latest};
+
+  bool supports(Feature feature) const {
+    return protocol_level >= static_cast<std::uint32_t>(feature);
+  }
 
   std::int64_t now_ms() const { return options.environment->now().time_since_epoch().count(); }
 

@@ -1,0 +1,21 @@
+// Messages and shared formats that a node may use only once every node of its cluster has them.
+#pragma once
+
+#include <cstdint>
+
+namespace varve::inline v0::stream {
+
+// A protocol level stands for the messages and formats of one release. Level 1 is release 0.1.
+inline constexpr std::uint32_t protocol_level_first = 1;
+inline constexpr std::uint32_t protocol_level_latest = 2;
+
+// Each value is the protocol level that introduced the feature. A node accepts all that it knows
+// at any time, because nodes learn of a new level at different moments.
+enum class Feature : std::uint32_t {
+  confirmed_commands = 2,  // the controller asks a command's sender whether it still waits
+  relayed_calls = 2,       // calls go around a broken link
+  replica_rebuilds = 2,    // a leader confirms that a replica's copy is not needed
+  clock_epochs = 2,        // the first epoch after a start is taken from the clock
+};
+
+}  // namespace varve::inline v0::stream
