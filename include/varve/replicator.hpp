@@ -145,6 +145,23 @@ class ReplicaLog {
   // Returns what stage() stored last; empty if there is nothing.
   virtual Result<std::vector<std::byte>> staged() const { return std::vector<std::byte>(); }
 
+  // The index of the last entry that sync() has covered, also before the log was opened this time.
+  // If end() is below it, durable entries were lost. truncate() lowers it to its argument, even if
+  // that deletes nothing. After a power loss it may be lower than it was. Any thread.
+  virtual std::uint64_t synced_index() const noexcept { return 0; }
+
+  // Replaces a few bytes of the replicator's own without waiting for the disk; more than
+  // notes_bytes_max are ignored. notes() returns them, also after the process was killed. After a
+  // power loss it returns an earlier version, or nothing. Any thread.
+  static constexpr std::size_t notes_bytes_max = 3072;
+  virtual void set_notes(Bytes /*notes*/) noexcept {}
+  virtual std::vector<std::byte> notes() const { return {}; }
+
+  // Returns the last offset at which a reader has met damage since the previous call. Any thread.
+  virtual std::optional<Offset> take_damaged_offset() noexcept { return std::nullopt; }
+  // Returns a place at or shortly before `offset` from which to read().
+  virtual Result<ReplicaPoint> point_before(Offset /*offset*/) const { return start(); }
+
   // The members below are for replicators that support compaction.
 
   // Whether compacted records come before start(). A replica that ends before start() then needs
@@ -216,7 +233,10 @@ struct Replication {
   std::uint64_t repaired = 0;
   std::uint64_t differences = 0;
   // Why this replica does not take part any more: it failed, or was removed, as the leader says.
+  // Errc::corrupt: it has lost entries, and must join again with an empty directory. EPROTO: the
+  // leader lacks records that were committed here, so this directory may be their only copy.
   std::optional<Error> failure{};
+  std::string id{};  // of this replica, as in `members`; only in the process that runs it
 };
 
 constexpr std::string_view to_text(Replication::Role role) noexcept {

@@ -18,7 +18,7 @@ constexpr std::chrono::milliseconds file_check_interval{500};
 Error deleted_while_open(const StorageBackend& storage, std::string_view name) {
   return {Errc::corrupt, storage.describe() + "/" + std::string(name) +
                              " was deleted or replaced while the log was open; restore a backup "
-                             "or run `varve salvage`"};
+                             "or run `varve salvage`, unless the log has other replicas"};
 }
 
 bool is_absent(const StorageBackend& storage, std::string_view name) {

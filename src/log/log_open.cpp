@@ -98,9 +98,10 @@ Result<Log> Log::open(const std::filesystem::path& directory, Options options) {
 Result<Log> Log::open(std::shared_ptr<StorageBackend> storage, Options options) {
   if (!storage) return bad_option("Log::open: the storage is null");
   const std::shared_ptr<Logger> logger = options.logger;
+  const bool is_replica = options.replicator != nullptr;
   auto impl = Impl::open(storage, std::move(options));
   if (!impl) {
-    const Error error = in_log(*storage, impl.error());
+    const Error error = in_log(*storage, is_replica ? for_replica(impl.error()) : impl.error());
     EventLog(logger.get(), storage->describe()).write_error(events::open_failed, error);
     return error;
   }

@@ -113,6 +113,24 @@ Result<Segment> ReplicaReader::find(const ReplicaPoint& from) const {
   }
 }
 
+// The segment's start will do if its index does not lead to an intact frame.
+Result<ReplicaPoint> ReplicaReader::point_before(Offset offset) const {
+  const SegmentMeta active = appender_.active_meta();
+  const auto list = core_.segments.list();
+  const std::size_t begun = list->sealed.count_before(
+      [&](const SegmentMeta& one) { return one.base_offset <= offset.value; });
+  const bool is_active = active.id != 0 && active.base_offset <= offset.value;
+  if (!is_active && begun == 0) return start();
+  const ReplicaPoint base = point_of(is_active ? active : list->sealed[begun - 1]);
+  const auto held = find(base);
+  if (!held || offset <= base.offset) return base;
+  const auto near = held->find(Offset{offset.value - 1});
+  if (!near || near->position >= held->meta().end_position) return base;
+  const auto frame = held->frames().read({near->position});
+  if (!frame || !frame->good()) return base;
+  return ReplicaPoint{frame->header.sequence, {frame->header.base_offset}};
+}
+
 // Stands before the entry after that index. Damage on the way there does not matter, but right
 // before the entry: then it is not known where that begins.
 Result<SegmentWalk> ReplicaReader::seek(const Segment& held, const SegmentFrames& frames,

@@ -24,6 +24,7 @@ class ReplicaReader {
   Result<ReplicaPoint> start() const;
   ReplicaPoint end() const;
   Result<ReplicaEntries> read(const ReplicaPoint& from, std::size_t bytes_max) const;
+  Result<ReplicaPoint> point_before(Offset offset) const;
   bool is_compacted() const;
   Result<std::optional<Offset>> verify_compacted(Offset from, std::size_t bytes_max) const;
 

@@ -50,6 +50,7 @@ ReplicaWriter::ReplicaWriter(std::shared_ptr<LogCore> core,
   // when it was replicated anew.
   core_->marks.committed.store(std::min(state_->high_watermark(), core_->marks.end.load()));
   core_->needed_offset.store(core_->marks.start.load());
+  state_->raise_synced_index(end().index);  // recovery has synced what it found
 }
 
 // ---- the end of the log ------------------------------------------------------------------------
@@ -76,7 +77,16 @@ Result<void> ReplicaWriter::append(std::span<const ReplicaEntry> entries) {
   return appended;
 }
 
+Result<void> ReplicaWriter::sync() {
+  const std::uint64_t index = end().index;
+  VARVE_TRY(answer(appender_.sync()));
+  state_->raise_synced_index(index);
+  return {};
+}
+
 Result<void> ReplicaWriter::truncate(std::uint64_t index) {
+  if (index < std::max(end().index, synced_index()))
+    VARVE_TRY(answer_state(state_->lower_synced_index(index)));
   if (index >= end().index) return {};
   return answer(chores_.exclusively([&] {
     return appender_.change_end([&](bool& begun) { return truncate_after(index, begun); });
@@ -84,6 +94,7 @@ Result<void> ReplicaWriter::truncate(std::uint64_t index) {
 }
 
 Result<void> ReplicaWriter::restart(const ReplicaPoint& start) {
+  VARVE_TRY(answer_state(state_->lower_synced_index(start.index)));
   std::vector<SegmentMeta> gone;
   VARVE_TRY(answer(chores_.exclusively([&] {
     return appender_.change_end([&](bool& begun) { return begin_at(start, gone, begun); });
@@ -261,12 +272,14 @@ Result<void> ReplicaWriter::install_image() {
   if (!no_snapshot)
     return Error(std::make_error_code(std::errc::device_or_resource_busy),
                  "a snapshot is in progress");
+  VARVE_TRY(answer_state(state_->lower_synced_index(receiver_->end().next_sequence)));
   std::vector<SegmentMeta> gone;
   const auto replaced = chores_.exclusively([&] {
     return appender_.change_end([&](bool& begun) { return replace_by_image(gone, begun); });
   });
   no_snapshot.unlock();
   VARVE_TRY(answer(replaced));
+  state_->raise_synced_index(end().index);
   receiver_.reset();
   chores_.resume_compaction(true);
   tell_removed(gone);
@@ -324,6 +337,11 @@ Result<void> ReplicaWriter::repair(const ReplicaPoint& from,
   return answer(chores_.exclusively([&] { return repair_.write_over(from, entries); }));
 }
 
+std::optional<Offset> ReplicaWriter::take_damaged_offset() noexcept {
+  const std::uint64_t end = core_->damaged_end.exchange(0, std::memory_order_relaxed);
+  return end != 0 ? std::optional(Offset{end - 1}) : std::nullopt;
+}
+
 // ---- what belongs to the replica ---------------------------------------------------------------
 
 void ReplicaWriter::commit(Offset high_watermark) noexcept {
@@ -344,10 +362,11 @@ void ReplicaWriter::release(const ReplicaPoint& needed) noexcept {
   core_->needed_entry.store(std::max(core_->needed_entry.load(), needed.index));
 }
 
-Result<void> ReplicaWriter::save(Bytes state) {
-  const auto saved = state_->save(state);
-  if (!saved && !is_transient(saved.error())) core_->fail(saved.error());
-  return answer(saved);
+Result<void> ReplicaWriter::save(Bytes state) { return answer_state(state_->save(state)); }
+
+Result<void> ReplicaWriter::answer_state(const Result<void>& written) {
+  if (!written && !is_transient(written.error())) core_->fail(written.error());
+  return answer(written);
 }
 
 }  // namespace varve::inline v0::detail

@@ -29,7 +29,7 @@ class ReplicaWriter final : public ReplicaLog {
   Result<ReplicaPoint> start() const override { return reader_.start(); }
   ReplicaPoint end() const override { return reader_.end(); }
   Result<void> append(std::span<const ReplicaEntry> entries) override;
-  Result<void> sync() override { return answer(appender_.sync()); }
+  Result<void> sync() override;
   Result<void> truncate(std::uint64_t index) override;
   Result<void> restart(const ReplicaPoint& start) override;
   Result<ReplicaEntries> read(const ReplicaPoint& from, std::size_t bytes_max) const override {
@@ -43,6 +43,13 @@ class ReplicaWriter final : public ReplicaLog {
   Bytes saved() const noexcept override { return state_->state(); }
   Result<void> stage(Bytes bytes) override { return answer(store_staged(*core_->storage, bytes)); }
   Result<std::vector<std::byte>> staged() const override { return load_staged(*core_->storage); }
+  std::uint64_t synced_index() const noexcept override { return state_->synced_index(); }
+  void set_notes(Bytes notes) noexcept override { state_->set_notes(notes); }
+  std::vector<std::byte> notes() const override { return state_->notes(); }
+  std::optional<Offset> take_damaged_offset() noexcept override;
+  Result<ReplicaPoint> point_before(Offset offset) const override {
+    return reader_.point_before(offset);
+  }
   bool is_compacted() const override { return reader_.is_compacted(); }
   Result<std::optional<Offset>> verify_compacted(Offset from,
                                                  std::size_t bytes_max) const override {
@@ -55,6 +62,7 @@ class ReplicaWriter final : public ReplicaLog {
 
  private:
   Result<void> answer(const Result<void>& result) const;
+  Result<void> answer_state(const Result<void>& written);
   Result<Appender::NewEnd> truncate_after(std::uint64_t index, bool& begun);
   Result<Appender::NewEnd> begin_at(const ReplicaPoint& start, std::vector<SegmentMeta>& gone,
                                     bool& begun);

@@ -424,7 +424,9 @@ Result<bool> Reader::Impl::take_record() {
 // Tells of lost offsets and moves after them.
 Error Reader::Impl::lose(std::string text, std::uint64_t first, std::uint64_t resume_offset) {
   text += "; offsets [" + std::to_string(first) + ", " + std::to_string(resume_offset) +
-          ") are lost; restore a backup or run `varve salvage`";
+          (core_->replicated ? ") are unreadable on this replica until another one supplies them"
+                             : ") are lost; restore a backup or run `varve salvage`");
+  core_->damaged_end.store(first + 1, std::memory_order_relaxed);
   next = std::max(next, resume_offset);
   return {Errc::corrupt, std::move(text)};
 }

@@ -62,6 +62,8 @@ void World::check(Node& node) {
     violate(node.address() + " agrees on what another leader left, with none of its own");
   node.applied = replica.applied();
   if (node.replica->failure()) {
+    if (const Error failure = *node.replica->failure(); node.tampered && failure == Errc::corrupt)
+      return rebuild(node, failure);
     say(node.address() + " failed: " + node.replica->failure()->message());
     if (node.replica->failure()->code() == std::errc::state_not_recoverable)
       violate(node.address() + ": " + node.replica->failure()->message());
@@ -76,6 +78,8 @@ void World::check(Node& node) {
     const auto [known, first] = leader_of_.emplace(node.replica->term(), node.number);
     if (!first && known->second != node.number)
       violate("two leaders in term " + std::to_string(node.replica->term()));
+    if (node.replica->term() <= abandoned_term_)
+      violate("term " + std::to_string(node.replica->term()) + " is used again after a restore");
     if (!calm_ && weather_.confiding)
       end_reign(node);
     else if (!calm_ && weather_.stormy && !random_.one_in(4))

@@ -123,6 +123,8 @@ int main(int count, char** arguments) {
     all.rotten += one.rotten;
     all.compactions += one.compactions;
     all.images += one.images;
+    all.losses += one.losses;
+    all.restores += one.restores;
     all.events += one.events;
     all.hash = (all.hash ^ one.hash) * 0x100000001B3;
     if (one.violation.empty()) continue;
@@ -145,6 +147,8 @@ int main(int count, char** arguments) {
   print(all.rotten, "damaged entries, ");
   print(all.compactions, "compactions, ");
   print(all.images, "images, ");
+  print(all.losses, "reported losses, ");
+  print(all.restores, "restores, ");
   print(all.acknowledged, "acknowledged appends, ");
   print(all.quorum_checks, "write quorums, ");
   print(all.conflicts, "refused conditional appends, ");

@@ -11,14 +11,18 @@ Node::Node(World& in, std::size_t which)
 
 // Whoever founds a group must know the others before it begins.
 std::uint64_t Node::make_id() {
-  open();
+  open().value();
   halt();
   return id;
 }
 
 void Node::boot() {
   if (runs() || gone) return;
-  open();
+  if (const auto opened = open(); !opened) {
+    if (!tampered || opened.error() != Errc::corrupt)
+      violate(address() + " cannot open its replica: " + opened.error().message());
+    return world.rebuild(*this, opened.error());
+  }
   Result<void> started;
   if (founder && replica->is_new()) started = replica->bootstrap(world.founders());
   if (started) started = replica->start();
@@ -26,7 +30,7 @@ void Node::boot() {
   world.trace(1, number);
 }
 
-void Node::open() {
+Result<void> Node::open() {
   storage->clear_faults();
   slow = 1;
   disk_free_us = world.now;
@@ -36,7 +40,7 @@ void Node::open() {
       std::make_shared<test::SettableEnvironment>(random(), static_cast<std::int64_t>(now_ms()));
   options.replicator = handle;
   auto opened = Log::open(storage, options);
-  if (!opened) violate(address() + " cannot open its log: " + opened.error().message());
+  if (!opened) return opened.error();
   log.emplace(*std::move(opened));
   raft::ReplicaSettings settings;
   settings.address = address();
@@ -48,13 +52,14 @@ void Node::open() {
   settings.image_idle_ms = 700;
   settings.scrub_every_ms = world.weather().rots ? 30 : 300;
   settings.write_quorum_timeout_ms = 700;
+  settings.holdings_every_ms = 100;
   settings.without = world.plan().without;
   replica = std::make_unique<Replica>(*this, handle->log(), settings);
-  if (const auto ready = replica->open(); !ready)
-    violate(address() + " cannot open its replica: " + ready.error().message());
+  if (auto ready = replica->open(); !ready) return ready;
   id = replica->id();
   replica->set_write_quorum(world.write_quorum());
   note_durable();
+  return {};
 }
 
 void Node::note_durable() {
@@ -100,6 +105,10 @@ std::uint64_t Node::now_ms() {
 }
 
 std::uint64_t Node::random() { return world.random().bits(); }
+
+std::uint64_t Node::term_floor() {
+  return world.plan().seed % 2 == 1 ? world.now / millisecond : 0;
+}
 
 bool Node::send(const Member& to, std::vector<std::byte> message) {
   world.deliver(*this, to, std::move(message));

@@ -32,6 +32,8 @@ struct Outcome {
   std::uint64_t rotten = 0;       // times that one disk changed what it has
   std::uint64_t compactions = 0;  // passes that deleted records
   std::uint64_t images = 0;       // last parts sent
+  std::uint64_t losses = 0;       // that a replica has reported
+  std::uint64_t restores = 0;     // of all nodes
 };
 
 Outcome run(const Plan& plan);

@@ -208,7 +208,8 @@ void World::change_members() {
 
 void World::change_one(Node& leader) {
   Node& node = any_node();
-  if (!leader.runs() || !node.runs()) return;
+  // A new member would not know what the tampered one had.
+  if (!leader.runs() || !node.runs() || std::ranges::any_of(nodes_, &Node::tampered)) return;
   const auto counted = [this](const Result<void>& done) {
     if (done) ++outcome.changes;
   };

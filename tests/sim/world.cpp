@@ -19,6 +19,9 @@ void World::deliver(Node& from, const Member& to, std::vector<std::byte> message
     const auto* const entries = std::get_if<raft::AppendEntries>(&*said);
     if (entries != nullptr && entries->prev_index > 0 && !entries->entries.empty()) return;
   }
+  auto& reminder = reminders_[{from.number, (**node).number}];
+  if (std::holds_alternative<raft::Holdings>(*said) && (**node).tampered)
+    reminder = std::make_shared<std::vector<std::byte>>(message);
   if (cut_.contains({from.number, (**node).number})) return;
   if (!calm_ && random_.fraction() < weather_.lossy) return;
   const int copies = !calm_ && random_.fraction() < weather_.duplicating ? 2 : 1;
@@ -26,10 +29,11 @@ void World::deliver(Node& from, const Member& to, std::vector<std::byte> message
     const std::uint64_t takes =
         weather_.reorders ? random_.between(50, weather_.latency_us) : weather_.latency_us / 2;
     at(now + takes, [this, &from, target = node->get(), id = from.replica->id(), to_id = to.id,
-                     address = from.address(), group = from.replica->group(), message] {
+                     address = from.address(), group = from.replica->group(), message, reminder] {
       // Who has another identity by now is not the one that was meant.
       if (!target->runs() || target->replica->id() != to_id) return;
       if (cut_.contains({from.number, target->number})) return;
+      if (reminder) target->replica->receive(id, address, group, std::exchange(*reminder, {}));
       trace(3, detail::checksum(message));
       target->replica->receive(id, address, group, message);
       check(*target);
@@ -77,6 +81,7 @@ Outcome World::run() {
         founders_.push_back(
             {node->make_id(), node->address(),
              node->number < weather_.founders ? MemberRole::voter : MemberRole::standby});
+    plan_losses();
     for (const auto& node : nodes_) {
       node->boot();
       at(random_.below(10 * millisecond), [this, &node] { tick(*node); });

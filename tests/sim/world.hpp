@@ -18,6 +18,7 @@
 #include "raft/consensus/replica.hpp"
 #include "raft/node/idle.hpp"
 #include "sim.hpp"
+#include "support/storage_files.hpp"
 #include "support/workload.hpp"
 #include "varve/faulty_storage.hpp"
 #include "varve/log.hpp"
@@ -87,6 +88,13 @@ class World;
 
 class Node final : public raft::ReplicaHost {
  public:
+  struct Copy {
+    test::Files files{};
+    std::uint64_t id = 0;
+    std::uint64_t last_index = 0;
+    std::map<Epoch, Offset> durable_in{};
+  };
+
   Node(World& world, std::size_t number);
   ~Node() override { halt(); }
 
@@ -95,7 +103,8 @@ class Node final : public raft::ReplicaHost {
   void crash(double kept);
   void replace();  // its disk is lost, and so is who it was
   void halt();
-  void open();
+  Result<void> open();
+  Copy copy() const;  // of its files, as a kill would leave them
 
   // Records how far the log is durable.
   void note_durable();
@@ -107,6 +116,7 @@ class Node final : public raft::ReplicaHost {
 
   std::uint64_t now_ms() override;
   std::uint64_t random() override;
+  std::uint64_t term_floor() override;
   bool send(const Member& to, std::vector<std::byte> message) override;
   void run(std::function<void()> work, std::function<void()> done, bool aside) override;
   void keep(std::function<void()> work, std::function<void()> done) override;
@@ -133,6 +143,7 @@ class Node final : public raft::ReplicaHost {
   bool shunned = false;  // nobody appends while it leads
   bool gone = false;     // for good
   bool was_installing = false;
+  bool tampered = false;  // it may have lost data, and has not reported that
 };
 
 class World {
@@ -154,6 +165,7 @@ class World {
 
   void deliver(Node& from, const Member& to, std::vector<std::byte> message);
   void check(Node& node);
+  void rebuild(Node& node, const Error& reported);
   void check_said(const Node& from, const Node& to, const raft::Message& said);
 
   const Weather& weather() const { return weather_; }
@@ -190,6 +202,25 @@ class World {
     std::string key;
     bool sets;  // false: a tombstone
   };
+
+  struct Backup {
+    std::vector<Node::Copy> copies{};
+    std::size_t agreed = 0;
+    std::size_t acknowledged = 0;
+    std::uint64_t acknowledged_end = 0;
+  };
+
+  // losses.cpp
+  void plan_losses();
+  bool may_lose(const Node& node);
+  bool all_know_more(const Node& node, std::uint64_t index);
+  void cut_tail(Node& node);
+  void go_back(Node& node, const Node::Copy& old);
+  void restart_tampered(Node& node, const test::Files& files);
+  void hold_down(Node& node);
+  void add_again(Node& node);
+  void back_up_all();
+  void restore_all(const Backup& backup);
 
   // compaction.cpp
   bool compacts() const { return plan_.seed % 3 == 0; }
@@ -254,6 +285,9 @@ class World {
   unsigned write_quorum_ = weather_.write_quorum;
   std::set<Offset> trimmed_to_{Offset{0}};  // where truncating may have left a first segment
   std::map<std::uint64_t, std::size_t> leader_of_;  // by term
+  std::uint64_t abandoned_term_ = 0;                // the last one before all nodes were restored
+  // By link. A connection delivers them before whatever follows, however it treats other messages.
+  std::map<std::pair<std::size_t, std::size_t>, std::shared_ptr<std::vector<std::byte>>> reminders_;
 };
 
 }  // namespace varve::sim

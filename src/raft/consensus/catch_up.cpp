@@ -63,6 +63,9 @@ void CatchUp::receive(const Member& from, const InstallSnapshot& message) {
   if (!session->budgeted) return;
   session_ = std::move(session);
   scrubber_.clear_damage();  // the scrubber finds it again afterwards
+  // Only a comparison shows whether the fetched entries continue this log.
+  if (const std::uint64_t end = tail.find(tail.committed())->end_offset; end > 0)
+    scrubber_.check_next(Offset{end - 1});
   context_.completions.post([this] {
     stop_engine();
     fetch();

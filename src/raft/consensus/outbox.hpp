@@ -22,10 +22,15 @@ class Outbox {
   };
   static constexpr std::size_t held_max = 1000;
 
-  // `standing` returns the replica's current term and role.
+  // `standing` returns the replica's current term and role. `remind` may send a message that goes first. It
+  // is called before a member is asked for its vote, given one, or told to catch up.
   Outbox(ReplicaHost& host, const ReplicaControl& control, const StateStore& state,
-         std::function<Standing()> standing)
-      : host_(host), control_(control), state_(state), standing_(std::move(standing)) {}
+         std::function<Standing()> standing, std::function<void(const Member&)> remind = {})
+      : host_(host),
+        control_(control),
+        state_(state),
+        standing_(std::move(standing)),
+        remind_(std::move(remind)) {}
 
   // Returns false if the message was neither sent nor held. A failed replica discards it.
   bool send_encoded(const Member& to, std::vector<std::byte> message) {
@@ -36,6 +41,11 @@ class Outbox {
     return true;
   }
   bool send(const Member& to, Message message) {
+    const bool campaigns =
+        std::holds_alternative<RequestVote>(message) && standing_().role == EngineRole::candidate;
+    if (remind_ && (campaigns || std::holds_alternative<VoteResult>(message) ||
+                    std::holds_alternative<InstallSnapshot>(message)))
+      remind_(to);
     return send_encoded(to, encode_message(std::move(message)));
   }
 
@@ -57,6 +67,7 @@ class Outbox {
   const ReplicaControl& control_;
   const StateStore& state_;
   std::function<Standing()> standing_;
+  std::function<void(const Member&)> remind_;
   std::vector<Held> held_;
 };
 

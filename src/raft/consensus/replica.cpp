@@ -32,11 +32,12 @@ Replica::Replica(ReplicaHost& host, ReplicaLog& log, ReplicaSettings settings)
       outbox_(host, *this, state_,
               [this] {
                 return Outbox::Standing{engine_->running() ? term() : 0, engine_->role()};
-              }),
+              }, [this](const Member& to) { losses_.remind(to); }),
       writes_(host, log, state_, *this, *this),
       context_{host,  log,         settings_, *this,   completions_, state_,
                tail_, membership_, contacts_, outbox_, writes_},
       engine_(make_raft_engine(context_)),
+      losses_(context_, *engine_),
       quorum_(completions_, settings_.write_quorum_timeout_ms),
       proposals_(tail_, quorum_, completions_),
       barriers_(tail_, completions_, patient_elections * settings_.election_ms),
@@ -83,11 +84,8 @@ Result<void> Replica::open() {
   if (*adopted)
     if (auto kept = log_.save(encode(*state_)); !kept) return kept;
   (void)log_.stage({});
+  if (auto intact = losses_.open(); !intact) return intact;
   const ReplicaPoint committed = state_->point();
-  if (log_.end().index < state_->index)
-    return Error(Errc::corrupt, "the log ends at entry " + std::to_string(log_.end().index) +
-                                    ", but this replica has committed up to entry " +
-                                    std::to_string(state_->index));
   log_.release(committed);
   suffix_ = read_suffix(log_, committed);
   return check_address();
@@ -232,6 +230,7 @@ void Replica::tick() {
   if (active()) {
     state_.checkpoint_if_old(tail_, membership_, stored());
     release_window_if_idle();
+    losses_.tick();
   }
   scrubber_.tick();
   settle();
@@ -256,6 +255,7 @@ void Replica::settle_all() {
       leads() ? was_elected() : was_deposed("this replica is no longer the leader");
     if (active()) {
       note_applied();
+      losses_.note_progress();
       submit_proposals();
       release_waiters();
     }
@@ -444,6 +444,7 @@ bool Replica::has_nothing(std::uint64_t id) const noexcept {
 Replication Replica::status() const {
   using Role = Replication::Role;
   Replication now;
+  now.id = std::to_string(id());
   now.failure = failure_;
   if (!failure_ && !removed_by().empty())
     now.failure.emplace(std::make_error_code(std::errc::operation_not_permitted),

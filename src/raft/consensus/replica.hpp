@@ -18,6 +18,7 @@
 #include "raft/consensus/catch_up.hpp"
 #include "raft/consensus/fetch_server.hpp"
 #include "raft/consensus/image_server.hpp"
+#include "raft/consensus/loss_watch.hpp"
 #include "raft/consensus/proposal_queue.hpp"
 #include "raft/consensus/raft_engine.hpp"
 #include "raft/consensus/read_barriers.hpp"
@@ -108,7 +109,7 @@ class Replica final : private ReplicaControl,
   const std::optional<Error>& failure() const noexcept { return failure_; }
   // Damage in the log, until it is repaired from another replica.
   const std::optional<Error>& damage() const noexcept {
-    return scrubber_.damage() ? scrubber_.damage() : scrubber_.compacted_damage();
+    return scrubber_.damage() ? scrubber_.damage() : scrubber_.image_damage();
   }
   // Why an image of another replica's log did not fit on the disk, until one does.
   const std::optional<Error>& image_error() const noexcept { return catch_up_.image_error(); }
@@ -120,6 +121,9 @@ class Replica final : private ReplicaControl,
   std::uint64_t repaired() const noexcept { return scrubber_.repaired(); }
   std::uint64_t differences() const noexcept { return scrubber_.differences(); }
   const Differs& difference() const noexcept { return scrubber_.difference(); }  // the last one
+
+  // The last committed entry that a member is known to have stored; null: none.
+  const Holding* holding(std::uint64_t member) const noexcept { return losses_.find(member); }
 
   const Tail& tail() const noexcept { return tail_; }
   // A restart reads the entries after it.
@@ -179,6 +183,7 @@ class Replica final : private ReplicaControl,
   void handle(const Member& from, const Ended& message);
   void handle(const Member& from, const Compare& message);
   void handle(const Member& from, const Differs& message);
+  void handle(const Member& from, const Holdings& message);
 
   ReplicaHost& host_;
   ReplicaLog& log_;
@@ -195,6 +200,7 @@ class Replica final : private ReplicaControl,
   WriteQueue writes_;
   const ReplicaContext context_;
   const std::unique_ptr<RaftEngine> engine_;
+  LossWatch losses_;
   WriteQuorum quorum_;
   ProposalQueue proposals_;
   ReadBarriers barriers_;

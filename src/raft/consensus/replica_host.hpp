@@ -46,6 +46,10 @@ class ReplicaHost {
     run(std::move(work), std::move(done), false);
   }
 
+  // The least term for the first election after a replica was opened, at most clock_term_max. A
+  // floor that rises with time keeps terms from repeating after all replicas were restored.
+  virtual std::uint64_t term_floor() { return 0; }
+
   // Budgets that the replicas of a node share.
 
   // Asked before the scrubber reads about 1 MiB. After false it asks again at the next tick.
@@ -78,6 +82,8 @@ struct ReplicaSettings {
   std::uint64_t write_quorum_timeout_ms = 10'000;
   // How long an image, and the entries after it, are kept for a member that no longer asks.
   std::uint64_t image_idle_ms = 30'000;
+  // A leader tells the members this often what each of them has stored, if that has changed.
+  std::uint64_t holdings_every_ms = 1000;
 };
 
 template <class T>

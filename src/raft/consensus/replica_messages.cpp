@@ -26,7 +26,8 @@ bool Replica::belongs_to(std::uint64_t group, const std::string& address) {
 // Terms are limited to 32 bits, so accepting an absurd one could end all elections.
 bool Replica::is_possible(const Message& message) const noexcept {
   const std::uint64_t known = term();
-  const std::uint64_t latest = is_new() ? term_max : std::min(term_max, known + missed_terms_max);
+  const std::uint64_t latest = 
+      is_new() ? term_max : std::min(term_max, std::max(known, clock_term_max) + missed_terms_max);
   return std::visit(
       [&](const auto& one) {
         if constexpr (requires { one.term; }) return one.term <= latest;
@@ -51,11 +52,15 @@ void Replica::receive(std::uint64_t from, const std::string& address, std::uint6
 }
 
 void Replica::handle(const Member& from, AppendEntries& message) {
+  if (message.term >= term() && !losses_.admits(from, message)) return;
   if (installing()) return catch_up_.on_leader_message(from, message.term);
   if (engine_->running() && engine_->receive(from, message)) leaders_.on_leader_message();
 }
 
 void Replica::handle(const Member& from, const AppendResult& message) {
+  // Before any entry that would hide from the member what it has lost.
+  if (leads() && message.rejected != 0 && message.rejected <= tail_.last_index())
+    losses_.remind(from);
   if (engine_->running()) engine_->receive(from, message);
 }
 
@@ -68,7 +73,7 @@ void Replica::handle(const Member& from, const VoteResult& message) {
 }
 
 void Replica::handle(const Member& from, const TimeoutNow& message) {
-  if (engine_->running()) engine_->receive(from, message);
+  if (engine_->running() && !damage()) engine_->receive(from, message);
 }
 
 void Replica::handle(const Member& from, const Confirm& message) {
@@ -85,6 +90,7 @@ void Replica::handle(const Member& from, const Removed& message) {
 }
 
 void Replica::handle(const Member& from, const InstallSnapshot& message) {
+  if (message.term >= term() && !losses_.admits(from, message.index, message.index_term)) return;
   catch_up_.receive(from, message);
 }
 
@@ -98,6 +104,9 @@ void Replica::handle(const Member& from, const Fetched& message) {
       !std::all_of(message.entries.begin(), message.entries.end(),
                    [](const FetchedEntry& entry) { return is_valid(entry); }))
     return;
+  std::uint64_t index = message.index;
+  for (const FetchedEntry& entry : message.entries)
+    if (!losses_.admits(from, ++index, entry.epoch)) return;
   if (installing())
     catch_up_.receive(from, message);
   else if (scrubber_.damage() && message.index == scrubber_.position().index)
@@ -105,6 +114,7 @@ void Replica::handle(const Member& from, const Fetched& message) {
 }
 
 void Replica::handle(const Member& from, const Forgotten& message) {
+  if (!losses_.admits(from, message.index, message.epoch)) return;
   if (installing())
     catch_up_.receive(from, message);
   else if (scrubber_.damage() && scrubber_.note_deleted(message))
@@ -112,6 +122,7 @@ void Replica::handle(const Member& from, const Forgotten& message) {
 }
 
 void Replica::handle(const Member& from, const Compacted& message) {
+  if (!losses_.admits(from, message.start.index, message.start.epoch)) return;
   if (installing())
     catch_up_.receive(from, message);
   else if (scrubber_.damage())
@@ -132,6 +143,14 @@ void Replica::handle(const Member& from, const Compare& message) {
   scrubber_.receive(from, message);
 }
 
-void Replica::handle(const Member&, const Differs& message) { scrubber_.receive(message); }
+void Replica::handle(const Member& from, const Differs& message) {
+  scrubber_.receive(message);
+  if (const auto offsets = scrubber_.compared_offsets(message); offsets && !leads())
+    losses_.diverge(from.address, *offsets);
+}
+
+void Replica::handle(const Member& from, const Holdings& message) {
+  losses_.receive(from, message);
+}
 
 }  // namespace varve::inline v0::raft

@@ -11,6 +11,7 @@ namespace {
 
 constexpr int attempts_before_start = 3;
 constexpr int attempts_before_image = 2;  // a third replica may still have the entry
+constexpr std::uint64_t doublings_max = 8;
 constexpr std::size_t compacted_scan_bytes = 1u << 20;
 
 }  // namespace
@@ -28,6 +29,8 @@ void Scrubber::on_start_failed(const LogSuffix::Damage& damage) {
 
 void Scrubber::scrub() {
   if (!engine_.running() || scrubbing_ || context_.host.now_ms() < next_at_ms_) return;
+  if (!damage_ && !suspect_ && !needs_image()) suspect_ = context_.log.take_damaged_offset();
+  if (!damage_ && suspect_) return check_suspect(*std::exchange(suspect_, std::nullopt));
   if (!damage_ && !context_.host.may_scrub()) return;
   next_at_ms_ = context_.host.now_ms() + context_.settings.scrub_every_ms;
   scrubbing_ = true;
@@ -51,16 +54,66 @@ void Scrubber::scrub() {
       true);
 }
 
+// The pass continues where it was, unless there is damage.
+void Scrubber::check_suspect(Offset offset) {
+  scrubbing_ = true;
+  const auto range = std::make_shared<std::optional<ScannedRange>>();
+  const auto is_compacted = std::make_shared<bool>(false);
+  context_.host.run(
+      [this, range, is_compacted, offset, until = context_.tail.committed()] {
+        const auto start = context_.log.start();
+        const auto from = context_.log.point_before(offset);
+        if (!start || !from) return;
+        *is_compacted = offset < start->offset;
+        if (!*is_compacted)
+          *range = scan_range(context_.log, from->index > start->index ? *from : *start, until);
+      },
+      [this, range, is_compacted, offset] {
+        scrubbing_ = false;
+        if (*is_compacted) compacted_position_ = offset;
+        if (!engine_.running() || !*range) return;
+        if ((*range)->damage) return note_scrubbed(**range);
+        compare(**range);
+        next_at_ms_ = context_.host.now_ms() + context_.settings.scrub_every_ms;
+      },
+      true);
+}
+
 void Scrubber::note_scrubbed(const ScannedRange& range) {
   position_ = range.end;
   damage_ = range.damage;
-  if (damage_) return ask_for_damaged();
+  if (damage_) {
+    next_at_ms_ = context_.host.now_ms() + context_.settings.scrub_every_ms;
+    return ask_for_damaged();
+  }
   skipped_ = 0;
-  if (range.last) position_ = {};  // start over, even if entries keep arriving
-  if (engine_.leads() || range.end.index == range.begin.index) return;
-  if (const Member leader = leaders_.leader(); !leader.address.empty())
-    context_.outbox.send(
-        leader, Compare{range.begin.index, range.begin.offset.value, range.end.index, range.sum});
+  if (range.last) {
+    position_ = {};  // start over, even if entries keep arriving
+    if (std::exchange(pass_is_clean_, true)) segment_damage_.reset();
+  }
+  compare(range);
+}
+
+void Scrubber::compare(const ScannedRange& range) {
+  const Member leader = leaders_.leader();
+  if (engine_.leads() || range.end.index == range.begin.index || leader.address.empty()) return;
+  compared_ = range;
+  context_.outbox.send(
+      leader, Compare{range.begin.index, range.begin.offset.value, range.end.index, range.sum});
+}
+
+std::optional<OffsetRange> Scrubber::compared_offsets(const Differs& range) const noexcept {
+  if (range.index != compared_.begin.index || range.end != compared_.end.index) return std::nullopt;
+  return OffsetRange{compared_.begin.offset, compared_.end.offset};
+}
+
+// A leader should have every entry, and only a follower can replace its log. Appends pause during
+// an attempt, and a damaged member refuses to lead, so the attempts become rare.
+void Scrubber::yield_leadership() {
+  const std::uint64_t now_ms = context_.host.now_ms();
+  if (!engine_.leads() || engine_.voters() < 2 || now_ms < next_yield_ms_) return;
+  next_yield_ms_ = now_ms + (context_.settings.scrub_every_ms << std::min(yields_++, doublings_max));
+  changes_.transfer(0, [](const Result<void>&) {});
 }
 
 void Scrubber::note_verified(const Result<std::optional<Offset>>& next) {
@@ -71,9 +124,7 @@ void Scrubber::note_verified(const Result<std::optional<Offset>>& next) {
   }
   if (next.error() != Errc::corrupt && next.error().code() != std::errc::io_error) return;
   compacted_damage_ = next.error();
-  if (!engine_.leads() || engine_.voters() < 2 || context_.host.now_ms() < next_image_ms_) return;
-  postpone_image();
-  changes_.transfer(0, [](const Result<void>&) {});  // only a follower can replace its log
+  yield_leadership();
 }
 
 void Scrubber::note_compacted(const Member& from) {
@@ -82,7 +133,7 @@ void Scrubber::note_compacted(const Member& from) {
 }
 
 bool Scrubber::needs_image() const noexcept {
-  return compacted_damage_ ||
+  return image_damage() ||
          (damage_ && compacted_by_ && asked_since_compacted_ >= attempts_before_image);
 }
 
@@ -102,27 +153,27 @@ std::optional<Member> Scrubber::image_source() const {
 
 void Scrubber::on_image_finished(bool installed) noexcept {
   if (!installed) return postpone_image();
-  if (damage_ || compacted_damage_) ++repaired_;
+  if (damage_ || image_damage()) ++repaired_;
+  segment_damage_.reset();
+  unreadable_ = skipped_ = 0;
   damage_.reset();
   compacted_damage_.reset();
   compacted_by_.reset();
   others_begin_.reset();
   position_ = {};
   compacted_position_ = {};
-  image_attempts_ = next_image_ms_ = 0;
+  image_attempts_ = next_image_ms_ = yields_ = next_yield_ms_ = 0;
 }
 
 void Scrubber::postpone_image() noexcept {
-  constexpr std::uint64_t doublings_max = 8;
   next_image_ms_ = context_.host.now_ms() + (2 * context_.settings.scrub_every_ms
                                              << std::min(image_attempts_++, doublings_max));
 }
 
-// A leader should have every entry, so it transfers leadership. Its successor may be damaged too,
-// so the repair does not wait for that.
+// The next leader may be damaged too, so the repair does not wait for one.
 void Scrubber::ask_for_damaged() {
   if (compacted_by_ && asked_since_compacted_ < attempts_before_image) ++asked_since_compacted_;
-  if (engine_.leads() && engine_.voters() > 1) changes_.transfer(0, [](const Result<void>&) {});
+  yield_leadership();
   for (const Member& member : engine_.members())
     if (member.id != context_.state->id && member.role != MemberRole::spare)
       context_.outbox.send(member, Fetch{position_.index, position_.offset.value});
@@ -169,6 +220,7 @@ void Scrubber::note_repair(const Result<void>& result, const ReplicaPoint& after
   if (result) {
     ++repaired_;
     unrepaired_ = 0;
+    yields_ = next_yield_ms_ = 0;
     compacted_by_.reset();
     next_at_ms_ = 0;  // more damage is likely nearby
   }
@@ -182,8 +234,12 @@ void Scrubber::note_repair(const Result<void>& result, const ReplicaPoint& after
     return lifecycle_.restart_engine([](const Member&) {});
   }
   if (!engine_.running()) return;  // damage_ may now describe an entry that a restart reads
-  damage_.reset();
+  const std::optional<Error> damage = std::exchange(damage_, std::nullopt);
   if (result) return;
+  if (damage && result.error() != Errc::no_space) {
+    segment_damage_ = damage;
+    pass_is_clean_ = false;
+  }
   if (result.error().code() == std::errc::io_error)
     position_ = after;  // the device cannot read there
   else

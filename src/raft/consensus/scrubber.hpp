@@ -1,6 +1,7 @@
 // Scrubber: rereads the committed log a little at a time. It replaces damaged entries with another
 // replica's, and compares intact ranges with the leader's. Compacted records differ between
-// replicas, so they are only verified; damage to them is repaired by an image of another log.
+// replicas, so they are only verified. An image of another log repairs damage to them, and to a
+// segment as a whole.
 #pragma once
 
 #include <cstdint>
@@ -27,6 +28,9 @@ class Scrubber {
   void tick();
   bool busy() const noexcept { return scrubbing_ || comparing_; }
 
+  // Makes the next step read there, out of turn.
+  void check_next(Offset offset) noexcept { suspect_ = offset; }
+
   // The damage of the entry after position(), until it is repaired.
   const std::optional<Error>& damage() const noexcept { return damage_; }
   const ReplicaPoint& position() const noexcept { return position_; }
@@ -47,7 +51,10 @@ class Scrubber {
   // Another replica has compacted the damaged entry.
   void note_compacted(const Member& from);
 
-  const std::optional<Error>& compacted_damage() const noexcept { return compacted_damage_; }
+  // Damage that only an image can repair.
+  const std::optional<Error>& image_damage() const noexcept {
+    return segment_damage_ ? segment_damage_ : compacted_damage_;
+  }
   // Returns the member whose image should replace this log now, if any.
   std::optional<Member> image_source() const;
   void on_image_started() noexcept { asked_before_start_.reset(); }
@@ -56,6 +63,8 @@ class Scrubber {
 
   void receive(const Member& from, const Compare& message);
   void receive(const Differs& message) noexcept;
+  // The offsets of that range, if it is the last one that this replica had compared.
+  std::optional<OffsetRange> compared_offsets(const Differs& range) const noexcept;
 
   // Counts since the replica was opened.
   std::uint64_t repaired() const noexcept { return repaired_; }
@@ -65,6 +74,9 @@ class Scrubber {
 
  private:
   void scrub();
+  void check_suspect(Offset offset);
+  void compare(const ScannedRange& range);
+  void yield_leadership();
   void note_scrubbed(const ScannedRange& range);
   void note_verified(const Result<std::optional<Offset>>& next);
   bool needs_image() const noexcept;
@@ -93,6 +105,13 @@ class Scrubber {
   // An entry in an unreadable segment, and how far after it the search for the next segment is.
   std::uint64_t unreadable_ = 0;
   std::uint64_t skipped_ = 0;
+  std::optional<Error> segment_damage_{};  // until a pass meets no entry that it cannot repair
+  bool pass_is_clean_ = true;
+  std::optional<Offset> suspect_{};
+  ScannedRange compared_{};
+  std::uint64_t yields_ = 0;  // attempts to transfer leadership since the last repair
+  std::uint64_t next_yield_ms_ = 0;
+
   Offset compacted_position_{};
   std::optional<Error> compacted_damage_{};  // there
   // A member that has compacted the damaged entry, and the requests for it since the first did.

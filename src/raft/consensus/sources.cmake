@@ -7,6 +7,7 @@ set(consensus_sources
   consensus/image_server.cpp
   consensus/leader_tracker.cpp
   consensus/log_scan.cpp
+  consensus/loss_watch.cpp
   consensus/member_changes.cpp
   consensus/proposal_queue.cpp
   consensus/replica.cpp

@@ -249,6 +249,15 @@ void Group::keep(std::function<void()> work, std::function<void()> done) {
   writes_->run(job_of(std::move(work), std::move(done)), /*urgent=*/true);
 }
 
+// Seconds since 2026. A clock that is absurdly far ahead would use up all floors, so it gives none.
+std::uint64_t Group::term_floor() {
+  using namespace std::chrono;
+  if (!shared_->clock_epochs) return 0;
+  const auto since = duration_cast<seconds>(system_clock::now() - sys_days(year(2026) / 1 / 1));
+  const auto floor = static_cast<std::uint64_t>(std::max<std::int64_t>(since.count(), 0));
+  return floor <= clock_term_max ? floor : 0;
+}
+
 // The repair of known damage advances with each step, and must not wait for the other logs.
 bool Group::may_scrub() {
   return replica_->damage() || shared_->budgets.may_scrub(scrub_turn_, steady_ms());

@@ -54,6 +54,7 @@ class Group final : public Replicator, public ReplicaHost {
   // Administration: see NodeControl. `done` may be called inside the call.
   void ask(const Ask& ask, const std::function<void(Answer)>& done);
   void measure(const Replica::Done<Replication>& done);
+  void confirm(const Replica::Done<Replication>& done);
   Result<void> check_leads() const;
   Result<Member> find_member(const std::string& address) const;  // on the leader
   void add(const Member& member, bool is_new, const Replica::Done<void>& done);
@@ -67,6 +68,7 @@ class Group final : public Replicator, public ReplicaHost {
   bool send(const Member& to, std::vector<std::byte> message) override;
   void run(std::function<void()> work, std::function<void()> done, bool aside) override;
   void keep(std::function<void()> work, std::function<void()> done) override;
+  std::uint64_t term_floor() override;
   bool may_scrub() override;
   std::uint64_t window_bytes(std::uint64_t configured) override;
   bool begin_catch_up() override;

@@ -50,6 +50,15 @@ void Group::measure(const Replica::Done<Replication>& done) {
       [state, done] { done(*state); }, true);
 }
 
+void Group::confirm(const Replica::Done<Replication>& done) {
+  if (auto leads = check_leads(); !leads) return done(leads.error());
+  drive([&] {
+    replica_->read_barrier([this, done](const Result<Offset>& end) {
+      end ? done(current_status()) : done(end.error());
+    });
+  });
+}
+
 Result<void> Group::check_leads() const {
   if (founding_) return not_begun();
   if (replica_->leads()) return {};

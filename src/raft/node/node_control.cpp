@@ -57,6 +57,13 @@ void NodeControl::status(std::string log, Done<Replication> done) const {
                 [](Group& group, const auto& finish) { group.measure(finish); });
 }
 
+void NodeControl::confirmed_status(std::string log, Done<Replication> done) const {
+  post_to_group(*shared_, std::move(log), std::move(done),
+                [](Group& group, const auto& finish) { group.confirm(finish); });
+}
+
+void NodeControl::use_clock_epochs() const { shared_->clock_epochs = true; }
+
 void NodeControl::add(std::string log, std::string member, bool votes, Done<void> done) const {
   constexpr std::chrono::seconds identify_max{5};
   Shared& shared = *shared_;

@@ -73,10 +73,17 @@ class VARVE_EXPORT NodeControl {
   using Listener = std::function<void(const std::string& log, const Replication& state)>;
   void watch(Listener listener) const;
 
+  // From now on, a group that elects its first leader after a start takes the epoch from the clock,
+  // so that epochs do not repeat after a restore. Release 0.1 ignores messages with such epochs.
+  void use_clock_epochs() const;
+
   // ---- the logs that are open on this node; Errc::closed for any other ----
 
   // This replica's view. On the leader, every member with a `lag` has `lag_records` too.
   void status(std::string log, Done<Replication> done) const;
+
+  // The same on a leader, after a majority of the voters has confirmed it. Errors: Errc::not_leader.
+  void confirmed_status(std::string log, Done<Replication> done) const;
 
   // The changes below work on the leader only (Errc::not_leader), one at a time (EBUSY). They are
   // idempotent: after any error, ask the current leader again.

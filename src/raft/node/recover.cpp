@@ -94,6 +94,8 @@ Result<void> make_alone(ReplicaLog& log, PersistentState& state, const std::stri
   if (state.term == term_max)
     return Error(Errc::invalid_argument, "the replica has reached the maximum epoch");
   state.enter(state.term + 1);
+  // What it has lost is given up, so it does not count as lost at the next start.
+  if (auto accepted = log.truncate(at.index); !accepted) return accepted;
   state.group += state.id;  // another one: what is left of the old group is not to be heard here
   return log.save(encode(state));
 }

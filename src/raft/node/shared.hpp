@@ -7,6 +7,7 @@
 #include <asio/io_context.hpp>
 #include <asio/post.hpp>
 #include <asio/steady_timer.hpp>
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <deque>
@@ -75,6 +76,7 @@ struct Shared {
   Caller caller{io, mesh.dialer(), mesh.troubles()};
   CallHandler handler;
   NodeControl::Listener listener;
+  std::atomic<bool> clock_epochs{false};  // any thread
 
  private:
   using Respond = std::function<void(Result<Payload>)>;

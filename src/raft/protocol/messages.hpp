@@ -17,6 +17,9 @@ enum class MemberRole : std::uint8_t { standby = 0, voter = 1, spare = 2 };  // 
 // An epoch has 32 bits, so no term has more.
 inline constexpr std::uint64_t term_max = 0xFFFFFFFF;
 
+// The highest term that a replica takes from the clock. Kafka's epochs have 31 bits.
+inline constexpr std::uint64_t clock_term_max = 1u << 30;
+
 struct Member {
   std::uint64_t id = 0;
   std::string address{};
@@ -197,10 +200,22 @@ void io(auto& archive, ImagePart& message) {
   archive(message.image, message.part, message.last, message.term, message.end, message.data);
 }
 
+// The last committed entry that a member is known to have stored durably.
+struct Holding {
+  std::uint64_t member = 0, index = 0, term = 0;
+};
+void io(auto& archive, Holding& holding) { archive(holding.member, holding.index, holding.term); }
+
+// What the sender remembers of the members. Release 0.1 ignores it.
+struct Holdings {
+  std::vector<Holding> all{};
+};
+void io(auto& archive, Holdings& message) { archive(message.all); }
+
 // The order is that of the bytes that stand for them: only ever add at the end.
 using Message = std::variant<AppendEntries, AppendResult, RequestVote, VoteResult, InstallSnapshot,
                              TimeoutNow, Fetch, Fetched, Confirm, Confirmed, Compare, Differs,
-                             Removed, Forgotten, Ended, Compacted, FetchImage, ImagePart>;
+                             Removed, Forgotten, Ended, Compacted, FetchImage, ImagePart, Holdings>;
 
 inline std::vector<std::byte> encode_message(Message message) {
   std::vector<std::byte> out;

@@ -1,6 +1,7 @@
 // Errors as somebody with many logs needs them: with the log's name.
 #pragma once
 
+#include <algorithm>
 #include <string>
 #include <system_error>
 
@@ -17,6 +18,23 @@ inline Error in_log(const StorageBackend& storage, const Error& error) {
   const std::string log = storage.describe();
   if (!of_file || error.context().starts_with(log)) return error;
   return {error.code(), log + ": " + error.context()};
+}
+
+// Returns a description of damage without its closing advice. Restoring or salvaging one replica
+// of several is not safe.
+inline std::string without_advice(std::string context) {
+  for (const char* advice : {"; restore ", "; run `varve salvage`", ". Nothing was changed"})
+    context.resize(std::min(context.find(advice), context.size()));
+  return context;
+}
+
+// An error of a log that has other replicas.
+inline Error for_replica(const Error& error) {
+  std::string context = without_advice(error.context());
+  if (error != Errc::corrupt || context == error.context()) return error;
+  return {error.code(), context +
+                            "; once the other replicas have a leader, delete this one's "
+                            "directory and join the group again"};
 }
 
 }  // namespace varve::inline v0::detail

@@ -3,6 +3,8 @@
 //
 //        0  u64 high watermark, u64 cuts, u64 XXH3 of both: stored through a mapping, so that other
 //           processes see them at once
+//       64  u64 index of the last synced entry, u64 XXH3 of it with cuts as the seed
+//      128  u64 XXH3 of what follows, u32 size, the replicator's notes
 //     4096  first copy
 //    20480  second copy
 //
@@ -77,6 +79,16 @@ class ReplicaState {
   void show_truncation() noexcept;
   std::uint64_t high_watermark() const noexcept;
 
+  // See ReplicaLog::synced_index. Any thread.
+  std::uint64_t synced_index() const noexcept;
+  void raise_synced_index(std::uint64_t index) noexcept;
+  // Returns once a higher value cannot reappear after a power loss.
+  Result<void> lower_synced_index(std::uint64_t index);
+
+  // See ReplicaLog::set_notes. Any thread.
+  void set_notes(Bytes notes) noexcept;
+  std::vector<std::byte> notes() const;
+
   // For who only reads the log. Nullopt if it is damaged, or its writer died storing it.
   static Result<std::optional<Shown>> read_shown(const StorageFile& file);
 
@@ -86,6 +98,7 @@ class ReplicaState {
   Result<void> map();
   Result<void> write_copies();
   void show() noexcept;
+  void show_synced_index() noexcept;
 
   std::unique_ptr<StorageFile> file_;
   ReplicaLayout layout_;
@@ -95,6 +108,7 @@ class ReplicaState {
   std::size_t whole_ = 1;  // which of the copies surely is
   mutable std::mutex shown_mutex_;
   Shown shown_{};
+  std::uint64_t synced_index_ = 0;
 };
 
 inline constexpr std::uint64_t replica_state_magic = 0x4C50455245565256;  // "VRVEREPL"
@@ -105,6 +119,9 @@ inline constexpr ReplicaLayout wide_layout{2, {65536, 131072}, 196608};
 inline constexpr std::size_t head_bytes = 32;
 
 inline constexpr std::size_t shown_bytes = 24;
+inline constexpr std::size_t synced_index_at = 64;
+inline constexpr std::size_t notes_at = 128;
+inline constexpr std::size_t notes_head_bytes = 12;
 
 inline Error damaged(const char* what) {
   return {Errc::corrupt, std::string(replica_name) + ": " + what};
@@ -225,6 +242,10 @@ inline Result<void> ReplicaState::map() {
   const auto unheard_of = std::chrono::system_clock::now().time_since_epoch().count();
   shown_ = shown.value_or(Shown{.cuts = static_cast<std::uint64_t>(unheard_of)});
   show();
+  // An earlier release changes `cuts` and not this, so what it has truncated is not taken for lost.
+  const std::byte* const synced = mapping_->data() + synced_index_at;
+  if (checksum({synced, 8}, shown_.cuts) == load_le<std::uint64_t>(synced + 8))
+    synced_index_ = load_le<std::uint64_t>(synced);
   return {};
 }
 
@@ -259,6 +280,56 @@ inline void ReplicaState::show_truncation() noexcept {
   const std::lock_guard lock(shown_mutex_);
   ++shown_.cuts;
   show();
+  show_synced_index();
+}
+
+inline std::uint64_t ReplicaState::synced_index() const noexcept {
+  const std::lock_guard lock(shown_mutex_);
+  return synced_index_;
+}
+
+inline void ReplicaState::raise_synced_index(std::uint64_t index) noexcept {
+  const std::lock_guard lock(shown_mutex_);
+  if (index <= synced_index_) return;
+  synced_index_ = index;
+  show_synced_index();
+}
+
+// It also syncs if the value is low already, because an earlier attempt may have failed.
+inline Result<void> ReplicaState::lower_synced_index(std::uint64_t index) {
+  {
+    const std::lock_guard lock(shown_mutex_);
+    synced_index_ = std::min(synced_index_, index);
+    show_synced_index();
+  }
+  return file_->sync();
+}
+
+inline void ReplicaState::show_synced_index() noexcept {
+  std::byte words[16];
+  store_le(words, synced_index_);
+  store_le(words + 8, checksum(Bytes(words).first(8), shown_.cuts));
+  for (std::size_t at = 0; at < sizeof words; at += 8)
+    store_release(mapping_->data() + synced_index_at + at, load_le<std::uint64_t>(words + at));
+}
+
+inline void ReplicaState::set_notes(Bytes notes) noexcept {
+  if (notes.size() > ReplicaLog::notes_bytes_max) return;
+  const std::lock_guard lock(shown_mutex_);
+  std::byte* const head = mapping_->data() + notes_at;
+  store_le(head + 8, static_cast<std::uint32_t>(notes.size()));
+  std::copy(notes.begin(), notes.end(), head + notes_head_bytes);
+  store_le(head, checksum({head + 8, 4 + notes.size()}));
+}
+
+inline std::vector<std::byte> ReplicaState::notes() const {
+  const std::lock_guard lock(shown_mutex_);
+  const std::byte* const head = mapping_->data() + notes_at;
+  const std::size_t size = load_le<std::uint32_t>(head + 8);
+  if (size > ReplicaLog::notes_bytes_max ||
+      checksum({head + 8, 4 + size}) != load_le<std::uint64_t>(head))
+    return {};
+  return {head + notes_head_bytes, head + notes_head_bytes + size};
 }
 
 inline void ReplicaState::show() noexcept {

@@ -87,6 +87,8 @@ struct LogCore {
   // Neither goes down.
   std::atomic<std::uint64_t> needed_entry{0};
   std::atomic<std::uint64_t> needed_offset{0};
+  // Where a reader has last met damage, plus one; 0 once the replicator has taken it.
+  mutable std::atomic<std::uint64_t> damaged_end{0};
 
   // Up to where a reader sees. After a failure what is not durable may never have been.
   std::uint64_t visible_end(Visible visible) const noexcept {

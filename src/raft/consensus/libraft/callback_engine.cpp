@@ -55,6 +55,7 @@ Result<void> CallbackEngine::start(std::vector<OwnedEntry> entries) {
   int status = raft_init(&raft_, &io_, &fsm_, self(), context_.settings.address.c_str());
   if (status != 0) return engine_error("start", status);
   configure();
+  raise_term_if_alone();
   running_ = true;
   loaded_ = std::move(entries);
   status = raft_start(&raft_);

@@ -54,6 +54,7 @@ void GuardedEngine::tick() {
   const bool unstored = context_.writes.storing() && has(Rule::store_before_vote);
   const bool waits = unstored || !context_.state.keeps_promises();
   if (role() == EngineRole::leader || !waits) run_timers();
+  if (role() == EngineRole::leader) knew_leader_ = true;
 }
 
 // Removes the entries that the log already has. Returns whether the rest follow an entry of it.
@@ -79,6 +80,7 @@ bool GuardedEngine::receive(const Member& from, AppendEntries& message) {
   // Nobody else can lead in this replica's own term.
   if ((leads() && message.term == term()) || !has_valid_entries(message)) return false;
   const bool current = message.term >= term();
+  knew_leader_ = knew_leader_ || current;
   const bool follows = current && drop_known(message);
   const WriteQueue& writes = context_.writes;
   const bool truncates = tail_.last_index() > message.prev_index;
@@ -108,6 +110,44 @@ void GuardedEngine::receive(const Member& from, const RequestVote& message) {
   const int real_role = server != nullptr ? std::exchange(server->role, RAFT_VOTER) : 0;
   deliver(from, request);
   if (server != nullptr) server->role = real_role;
+}
+
+// A group that has never had a leader has no earlier terms to avoid. 0: there is nothing to skip.
+std::uint64_t GuardedEngine::pending_floor() const {
+  if (knew_leader_ || tail_.last().term <= 1) return 0;
+  const std::uint64_t floor = std::min(context_.host.term_floor(), clock_term_max);
+  return floor > term() ? floor : 0;
+}
+
+void GuardedEngine::raise_term_if_alone() {
+  const std::uint64_t floor = pending_floor();
+  if (floor == 0 || context_.membership.empty()) return;
+  if (std::ranges::all_of(context_.membership.latest().members, [this](const Member& one) {
+        return (one.role == MemberRole::voter) == (one.id == self());
+      }))
+    context_.state.enter_term(floor);
+}
+
+// The term skips ahead only when a pre-vote is won, so it deposes no working leader.
+void GuardedEngine::receive(const Member& from, const VoteResult& message) {
+  const bool counts = message.granted && message.pre_vote == is_pre_vote &&
+                      message.term >= term() && message.term <= term() + 1 &&
+                      role() == EngineRole::candidate && raft_.candidate_state.in_pre_vote;
+  const std::uint64_t floor = counts ? pending_floor() : 0;
+  if (floor == 0) return deliver(from, message);
+  const std::uint64_t now_ms = context_.host.now_ms();
+  pre_votes_[from.id] = now_ms;
+  std::erase_if(pre_votes_, [&](const auto& one) {
+    return now_ms - one.second > std::uint64_t{2} * context_.settings.election_ms;
+  });
+  VoteResult result = message;
+  if (pre_votes_.size() + 1 > voters() / 2) {
+    result.term += floor - term();
+    raft_.current_term = floor;
+    raft_.voted_for = 0;
+    context_.state.enter_term(floor);
+  }
+  deliver(from, result);
 }
 
 // TimeoutNow usually arrives right after the last entries, and only once.

@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <span>
 #include <utility>
@@ -25,7 +26,7 @@ class GuardedEngine : public RaftEngine {
   bool receive(const Member& from, AppendEntries& message) final;
   void receive(const Member& from, const AppendResult& message) final { deliver(from, message); }
   void receive(const Member& from, const RequestVote& message) final;
-  void receive(const Member& from, const VoteResult& message) final { deliver(from, message); }
+  void receive(const Member& from, const VoteResult& message) final;
   void receive(const Member& from, const TimeoutNow& message) final;
   void on_synced(std::size_t appends) final;
 
@@ -66,6 +67,8 @@ class GuardedEngine : public RaftEngine {
   std::uint64_t self() const noexcept { return context_.state->id; }
   // Applies the settings to a newly initialized `raft_`.
   void configure();
+  // Call it before libraft is given the term.
+  void raise_term_if_alone();
   void mark_stopped() noexcept;
   void fail_stopped(const char* reason);
   void store(std::span<const WireEntry> entries);
@@ -90,11 +93,14 @@ class GuardedEngine : public RaftEngine {
   std::uint64_t first_of_term_ = 0;
 
  private:
+  std::uint64_t pending_floor() const;
   bool drop_known(AppendEntries& message) const;
   Peer peer_at(unsigned place) const noexcept;
   struct raft_server* find_server(std::uint64_t id) const noexcept;
 
   const Rules rules_;
+  bool knew_leader_ = false;                           // since the replica was opened
+  std::map<std::uint64_t, std::uint64_t> pre_votes_;  // when each member last granted one
   std::optional<std::pair<Member, TimeoutNow>> asked_to_lead_{};  // once all entries are stored
 };
 

@@ -66,6 +66,7 @@ Result<void> StepEngine::start(std::vector<OwnedEntry> entries) {
   raft_seed(&raft_, static_cast<unsigned>(context_.host.random()));
   raft_set_max_inflight_entries(&raft_, std::numeric_limits<unsigned>::max());
   configure();
+  raise_term_if_alone();
   if (is_sole_voter()) {  // see begin_own_term()
     state.enter_term(state->term + 1);
     state.vote_for(self());
