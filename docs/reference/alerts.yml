@@ -50,6 +50,11 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} partitions of {{ $labels.job }} have replicas out of sync"
+      - alert: VarveKeptCopies
+        expr: max by (job) (varve_cluster_kept_copies) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} replicas of {{ $labels.job }} were set aside and may hold lost records"
       - alert: VarveNodesDown
         expr: max by (job) (varve_cluster_nodes_down) > 0
         for: 5m
