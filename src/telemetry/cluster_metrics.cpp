@@ -38,13 +38,16 @@ void write_cluster_metrics(const stream::Service& service, detail::PrometheusTex
 
   std::uint64_t down = 0;
   std::uint64_t draining = 0;
+  std::uint64_t kept = 0;
   for (const stream::NodeInfo& node : view->nodes) {
     if (!node.alive && node.state != stream::NodeState::decommissioned) ++down;
     if (node.state == stream::NodeState::draining) ++draining;
+    kept += node.kept_copies;
   }
   text.single("cluster_nodes", "Nodes of the cluster.", view->nodes.size());
   text.single("cluster_nodes_down", "Nodes that do not respond and are not decommissioned.", down);
   text.single("cluster_nodes_draining", "Nodes whose replicas are moving away.", draining);
+  text.single("cluster_kept_copies", "Replicas set aside that may hold lost records.", kept);
 
   stream::ClusterHealth health = stream::summarize_cluster(service);
   text.single("cluster_partitions_under_replicated", "Partitions with too few replicas in sync.",

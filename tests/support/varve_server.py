@@ -42,6 +42,7 @@ class Server:
     def __init__(self, settings=None, arguments=()):
         self.settings = {**FAST_GROUPS, **(settings or {})}
         self.arguments = list(arguments)
+        self.command = None  # instead of $VARVE
         self._temporary = tempfile.TemporaryDirectory(prefix="varve-")
         self.root = Path(self._temporary.name)
         self.directory = self.root / "data"
@@ -72,8 +73,9 @@ class Server:
 
     def launch(self):
         """Starts the process without waiting for it."""
-        command = [os.environ["VARVE"], "serve", self.directory, "--log-format", "json",
-                   "--kafka", self.addresses.get("kafka", "127.0.0.1:0"), *self.arguments]
+        command = [self.command or os.environ["VARVE"], "serve", self.directory,
+                   "--log-format", "json", "--kafka", self.addresses.get("kafka", "127.0.0.1:0"),
+                   *self.arguments]
         for key, value in self.settings.items():
             command += ["--set", f"{key}={value}"]
         environment = {k: v for k, v in os.environ.items() if not k.startswith("VARVE_")}

@@ -30,6 +30,12 @@ class Volume {
 
   // Durably deletes a folder and its files. Succeeds if it does not exist.
   virtual Result<void> remove(std::string_view folder) = 0;
+
+  // Atomically and durably renames a folder that is not in use. `to` does not exist. A node of a
+  // cluster sets aside replicas this way; without it they stay offline until they are moved by hand.
+  virtual Result<void> rename(std::string_view /*folder*/, std::string_view /*to*/) {
+    return Error(std::make_error_code(std::errc::not_supported), "this Volume cannot rename");
+  }
 };
 
 // Folders are subdirectories of `directory`, which is created if it is missing (its parents are

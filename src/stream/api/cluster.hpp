@@ -31,6 +31,7 @@ struct NodeInfo {
   std::map<std::string, std::string, std::less<>> endpoints{};  // HOST:PORT by listener name
   NodeState state = NodeState::active;
   bool alive = false;
+  std::size_t kept_copies = 0;  // see cluster::NodeDescription
 };
 
 // What one node knows of its cluster. Immutable; a change makes a new one.

@@ -32,6 +32,15 @@ class FileVolume final : public Volume {
     return root_->sync_names();
   }
 
+  Result<void> rename(std::string_view folder, std::string_view to) override {
+    VARVE_TRY(check(folder));
+    VARVE_TRY(check(to));
+    std::error_code error;
+    std::filesystem::rename(path_ / folder, path_ / to, error);
+    if (error) return Error(error, "renaming " + (path_ / folder).string());
+    return root_->sync_names();
+  }
+
  private:
   static Result<void> check(std::string_view folder) {
     if (folder.empty() || folder == "." || folder == ".." ||
@@ -59,6 +68,15 @@ class MemoryVolume final : public Volume {
   Result<void> remove(std::string_view folder) override {
     const std::lock_guard lock(mutex_);
     folders_.erase(std::string(folder));
+    return {};
+  }
+
+  Result<void> rename(std::string_view folder, std::string_view to) override {
+    const std::lock_guard lock(mutex_);
+    auto entry = folders_.extract(std::string(folder));
+    if (!entry) return detail::system_error(ENOENT, std::string(folder));
+    entry.key() = to;
+    folders_.insert(std::move(entry));
     return {};
   }
 
