@@ -52,7 +52,7 @@ class Lz4 final : public Codec {
   static LZ4F_preferences_t preferences(std::size_t bytes, int level) noexcept {
     LZ4F_preferences_t how{};
     how.frameInfo.blockSizeID = bytes > 64 * 1024 ? LZ4F_max256KB : LZ4F_max64KB;
-    how.frameInfo.blockMode = LZ4F_blockLinked;
+    how.frameInfo.blockMode = LZ4F_blockIndependent;  // Kafka's Java client reads no others
     how.frameInfo.contentSize = bytes;
     how.compressionLevel = level;
     return how;

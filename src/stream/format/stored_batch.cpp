@@ -101,6 +101,22 @@ class RecordScan {
   std::int64_t max_timestamp_ = std::numeric_limits<std::int64_t>::min();
 };
 
+// Kafka's Java client refuses an LZ4 frame whose blocks refer to earlier ones. Release 0.1 wrote
+// such frames, and other clients may.
+bool has_linked_blocks(Bytes batch, const BatchHeader& header) noexcept {
+  constexpr std::size_t flags_position = BatchHeader::bytes + 4;  // after the frame's magic
+  constexpr std::byte independent_blocks{0x20};
+  return header.codec() == static_cast<int>(CodecId::lz4) && batch.size() > flags_position &&
+         (batch[flags_position] & independent_blocks) == std::byte{0};
+}
+
+Result<Buffer> unlink_blocks(const StoredView& stored) {
+  Buffer scratch;
+  const auto records = batch_records(stored.batch, stored.header, records_bytes_limit, scratch);
+  if (!records) return Error(varve::Errc::corrupt, records.error().context());
+  return assemble_batch(stored.header, *records, {kafka_codec(stored.header.codec())});
+}
+
 Error batch_too_large(std::size_t size, const BatchRules& rules) {
   return {Errc::message_too_large,
           fmt::format("the batch has {} bytes, but the topic accepts {}; raise max.message.bytes "
@@ -233,11 +249,12 @@ Result<StoredBatch> accept_batch(Bytes batch, const BatchRules& rules, std::int6
   VARVE_TRY(scan.run(records));
   header.max_timestamp = scan.max_timestamp();
 
-  if (rules.codec && *rules.codec != header.codec()) {
-    VARVE_TRY_ASSIGN(const Buffer recoded,
-                     assemble_batch(header, records, {kafka_codec(*rules.codec)}));
-    if (recoded.size() > rules.bytes_max) return batch_too_large(recoded.size(), rules);
-    return store_batch(recoded, scan.native_bytes(), now_ms);
+  const int codec = rules.codec.value_or(header.codec());
+  if (codec != header.codec() || has_linked_blocks(batch, header)) {
+    VARVE_TRY_ASSIGN(const Buffer recoded, assemble_batch(header, records, {kafka_codec(codec)}));
+    if (recoded.size() <= rules.bytes_max) return store_batch(recoded, scan.native_bytes(), now_ms);
+    // A batch that fits only with linked blocks is converted by each fetch.
+    if (codec != header.codec()) return batch_too_large(recoded.size(), rules);
   }
   StoredBatch stored = store_batch(batch, scan.native_bytes(), now_ms);
   if (header.attributes != sent.attributes || header.max_timestamp != sent.max_timestamp) {
@@ -277,7 +294,11 @@ Result<void> append_as_kafka(const BatchView& view, std::int32_t leader_epoch, B
       return Error(varve::Errc::corrupt,
                    fmt::format("offset {} does not hold a RecordBatch", view.offsets.begin.value));
     }
-    append(stored->batch, view.offsets.begin);
+    Buffer converted;
+    if (has_linked_blocks(stored->batch, stored->header)) {
+      VARVE_TRY_ASSIGN(converted, unlink_blocks(*stored));
+    }
+    append(converted.empty() ? stored->batch : Bytes(converted), view.offsets.begin);
     return {};
   }
   constexpr std::uint64_t delta_max = std::numeric_limits<std::int32_t>::max();

@@ -55,7 +55,8 @@ struct StoredView {
 };
 std::optional<StoredView> view_stored(const BatchView& view) noexcept;
 
-// Appends `view` to `out` as RecordBatches. Records that compaction has rewritten are encoded anew.
+// Appends `view` to `out` as RecordBatches. Records that compaction has rewritten are encoded anew,
+// and so are LZ4 frames with linked blocks.
 Result<void> append_as_kafka(const BatchView& view, std::int32_t leader_epoch, Buffer& out);
 
 // Appends a batch without records, which moves a consumer from `begin` towards `end`.
