@@ -16,9 +16,11 @@ varve_add_component(
   DESCRIPTION "Archives of varve's logs in a directory, S3, GCS or Azure"
   SOURCES archive/archive.cpp
           archive/archive_admin.cpp
+          archive/archive_histories.cpp
           archive/archive_reader.cpp
           archive/catalog.cpp
           archive/downloads.cpp
+          archive/histories.cpp
           archive/object_format.cpp
           archive/packed_segment.cpp
           archive/packed_storage.cpp

@@ -32,6 +32,19 @@ struct ArchivedSegment {
   Timestamp last_append{};            // by the log's clock; retention uses this
 };
 
+// One line of records in an archive. An archive has one history until a log that went back in time
+// continues it: see Archive::fork().
+struct ArchiveHistory {
+  std::uint64_t id = 0;      // 0 for the first
+  std::uint64_t parent = 0;  // it shares that history's objects up to `fork`
+  Offset fork{};
+  OffsetRange offsets{};  // with the shared objects
+
+  // Compared with the history of the Archive that was asked:
+  Offset shared_end{};                // both have the same objects below it; offset_max for itself
+  std::uint64_t abandoned_bytes = 0;  // in its own objects that the Archive does not use
+};
+
 // An object in the cache. It stays there while the pointer to it is held.
 struct LoadedSegment {
   ArchivedSegment info;
@@ -46,6 +59,7 @@ struct ArchiveOptions {
   std::uint32_t read_ahead = 2;    // objects downloaded after the one being read, if they fit
   std::vector<std::shared_ptr<const Codec>> codecs{};  // as Options::codecs
   std::stop_token stop{};                              // ends transfers with ECANCELED
+  std::optional<std::uint64_t> history{};              // nullopt: the newest at open()
 };
 
 struct PushOptions {
@@ -64,6 +78,13 @@ struct PushOptions {
   std::function<std::string(OffsetRange)> attach{};
 
   Progress progress{};  // bytes of segments uploaded
+
+  // Set it to false only if you have checked yourself that the archive holds this log's records.
+  // push() then downloads nothing.
+  bool compare = true;
+
+  // Called on the caller's thread after each upload, before the pin moves. An error ends the push.
+  std::function<Result<void>(const ArchivedSegment&)> uploaded{};
 };
 
 struct PushReport {
@@ -114,16 +135,18 @@ class VARVE_EXPORT ArchiveReader {
 // that use the store return its errors too (see ObjectStore).
 class VARVE_EXPORT Archive {
  public:
-  // Lists the archive, which may be empty.
+  // Lists the archive, which may be empty. Errors: Errc::invalid_argument (a bad prefix, or it has
+  // no ArchiveOptions::history).
   static Result<Archive> open(std::shared_ptr<ObjectStore> store, ArchiveOptions options = {});
 
-  // Lists it again, to see the changes of other processes.
+  // Lists it again, to see the changes of other processes. It keeps its history.
   Result<void> refresh() const;
 
   // From the catalog, without a request. The first segment may begin before offsets().begin.
   OffsetRange offsets() const;
   std::vector<ArchivedSegment> segments() const;
   std::uint64_t bytes() const;
+  std::uint64_t abandoned_bytes() const;  // in the objects that only other histories use
 
   // Verifies and uploads, in order, the sealed and committed segments that the archive lacks. Call
   // it periodically; call Log::roll first to include the active segment. It is safe to interrupt.
@@ -171,6 +194,25 @@ class VARVE_EXPORT Archive {
   // Errc::offset_out_of_range (no archived record at `from`), those of join_snapshots().
   Result<SnapshotReport> restore(const std::filesystem::path& directory,
                                  const ArchiveRestoreOptions& options = {}) const;
+
+  // The history that all members above use, and all histories with the newest last. These two and
+  // select() send no request.
+  std::uint64_t history() const;
+  std::vector<ArchiveHistory> histories() const;
+
+  // Another history of the same listing, with the same cache. Errors: Errc::invalid_argument.
+  Result<Archive> select(std::uint64_t history) const;
+
+  // Durably starts a new history, which becomes the newest, and returns it. It shares the objects
+  // of this one that end at or before `at`, and is continued by push(). Use it for a log that was
+  // restored from an old copy, with the offset of the copy's pin. Nothing is deleted or copied.
+  // Releases before 0.2 see only the first history. Errors: Errc::offset_out_of_range if `at` is
+  // beyond offsets().end.
+  Result<Archive> fork(Offset at) const;
+
+  // Lists the archive, and deletes the objects that only other histories use. Returns their bytes.
+  // It is safe to interrupt. Errors: Errc::invalid_argument unless this history is the newest.
+  Result<std::uint64_t> prune();
 
  private:
   explicit Archive(std::shared_ptr<ArchiveState> state) noexcept : state_(std::move(state)) {}

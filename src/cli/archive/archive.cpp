@@ -1,5 +1,7 @@
-// varve archive: pushes a log to an object store, and lists, verifies and restores archives.
+// varve archive: pushes a log to an object store, and lists, verifies, restores and prunes archives.
 #include "varve/tier/archive.hpp"
+
+#include <charconv>
 
 #include <fmt/format.h>
 
@@ -19,6 +21,8 @@ struct ArchiveCommand {
   tier::StoreOptions store{.create = false};
   std::optional<std::uint64_t> keep_bytes{};
   std::optional<Offset> from{};
+  std::optional<std::uint64_t> history{};
+  bool yes = false;
   bool roll = false;
   bool allow_gap = false;
   bool json = false;
@@ -26,6 +30,16 @@ struct ArchiveCommand {
 
 std::string archive_range(OffsetRange offsets) {
   return fmt::format("[{}, {})", offsets.begin.value, offsets.end.value);
+}
+
+std::string history_text(std::uint64_t id) { return fmt::format("{:016x}", id); }
+
+Result<std::uint64_t> parse_history(std::string_view text) {
+  std::uint64_t id = 0;
+  const char* const last = text.data() + text.size();
+  const auto [end, error] = std::from_chars(text.data(), last, id, 16);
+  if (error == std::errc() && end == last) return id;
+  return bad_value(text, "is not the ID of a history; 'varve archive list' shows them");
 }
 
 // The remedies that fail() adds are for local logs.
@@ -44,8 +58,9 @@ Result<std::shared_ptr<tier::ObjectStore>> open_named_store(const ArchiveCommand
 Result<tier::Archive> open_existing_archive(const ArchiveCommand& command) {
   const auto store = open_named_store(command);
   if (!store) return store.error();
-  auto archive = tier::Archive::open(*store, {.codecs = all_codecs()});
-  if (!archive || archive->offsets().end > Offset{}) return archive;
+  auto archive = tier::Archive::open(*store, {.codecs = all_codecs(), .history = command.history});
+  if (!archive || archive->offsets().end > Offset{} || archive->histories().size() > 1)
+    return archive;
   const auto found = tier::find_archives(**store);
   if (!found) return found.error();
   if (!found->empty() && found->front().empty()) return archive;
@@ -132,9 +147,21 @@ Exit run_archive_list(const ArchiveCommand& command) {
                        {"newest_ms", segment.newest ? milliseconds(*segment.newest) : Json()},
                        {"last_append_ms", milliseconds(segment.last_append)}});
   }
+  Json histories = Json::array();
+  for (const tier::ArchiveHistory& one : archive->histories()) {
+    histories.push_back({{"id", history_text(one.id)},
+                         {"offsets", json_of(one.offsets)},
+                         {"abandoned_bytes", one.abandoned_bytes}});
+    if (command.json || one.id == archive->history()) continue;
+    output.line(fmt::format("history {} has offsets {}, and {} bytes of its own after offset {}",
+                            history_text(one.id), archive_range(one.offsets), one.abandoned_bytes,
+                            one.shared_end.value));
+  }
   const Json json = {{"offsets", json_of(archive->offsets())},
                      {"bytes", archive->bytes()},
-                     {"segments", std::move(objects)}};
+                     {"segments", std::move(objects)},
+                     {"history", history_text(archive->history())},
+                     {"histories", std::move(histories)}};
   output.line(command.json ? json.dump()
                            : fmt::format("offsets {}, {} segments, {} bytes",
                                          archive_range(archive->offsets()), segments.size(),
@@ -181,6 +208,28 @@ Exit run_archive_restore(const ArchiveCommand& command) {
   return output.finish(Exit::ok);
 }
 
+Exit run_archive_prune(const ArchiveCommand& command) {
+  auto archive = open_existing_archive(command);
+  if (!archive) return fail_archive(archive.error());
+  const Result<std::uint64_t> bytes = command.yes ? archive->prune() : archive->abandoned_bytes();
+  if (!bytes) return fail_archive(bytes.error());
+  const std::string kept = history_text(archive->history());
+  Output output;
+  if (command.json) {
+    output.line(Json({{"history", kept}, {"bytes", *bytes}, {"deleted", command.yes}}).dump());
+  } else {
+    output.line(fmt::format("{} {} bytes that history {} does not use{}",
+                            command.yes ? "deleted" : "would delete", *bytes, kept,
+                            command.yes || *bytes == 0 ? "" : "; add --yes to delete them"));
+  }
+  return output.finish(Exit::ok);
+}
+
+void add_history_flag(Command& command, ArchiveCommand& settings) {
+  command.option("--history", "ID", settings.history, parse_history,
+                 "Use this history instead of the newest");
+}
+
 void add_archive_url(Command& command, ArchiveCommand& settings) {
   command.argument("URL", settings.url,
                    "file:///PATH, s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or az://CONTAINER/PREFIX");
@@ -217,17 +266,25 @@ void add_archive_commands(Command& varve) {
 
   Command& list = archive.add_command("list", "List the segments of an archive");
   add_archive_url(list, settings);
+  add_history_flag(list, settings);
   list.on_run([&settings] { return run_archive_list(settings); });
 
   Command& check = archive.add_command("verify", "Download an archive and check every record");
   add_archive_url(check, settings);
+  add_history_flag(check, settings);
   check.on_run([&settings] { return run_archive_verify(settings); });
 
   Command& download = archive.add_command("restore", "Download an archive as a local log");
   add_archive_url(download, settings);
+  add_history_flag(download, settings);
   download.argument("DIR", settings.directory, "An empty or missing directory");
   download.option("--from", "OFFSET", settings.from, parse_offset, "The first record to restore");
   download.on_run([&settings] { return run_archive_restore(settings); });
+
+  Command& prune = archive.add_command("prune", "Delete the objects of abandoned histories");
+  add_archive_url(prune, settings);
+  prune.flag("--yes", settings.yes, "Delete them; without it, only their size is shown");
+  prune.on_run([&settings] { return run_archive_prune(settings); });
 }
 
 }  // namespace varve::cli

@@ -64,7 +64,7 @@ Result<void> ArchiveState::mark_start(Offset start) {
   const std::lock_guard writer(writer_mutex);
   if (start < catalog.offsets().begin || (catalog.is_marked() && start == catalog.offsets().begin))
     return {};
-  VARVE_TRY(store->put(options.prefix + marker_name(start), Body(), options.stop));
+  VARVE_TRY(store->put(catalog.folder() + marker_name(start), Body(), options.stop));
   with_catalog([&](Catalog& changed) { changed.set_start(start); });
   return {};
 }
@@ -79,9 +79,11 @@ Result<Archive> Archive::open(std::shared_ptr<ObjectStore> store, ArchiveOptions
   if (!options.cache) options.cache = std::make_shared<Cache>();
   auto state = std::make_shared<ArchiveState>();
   state->store = std::move(store);
+  state->history = options.history;
   state->options = std::move(options);
   Archive archive(std::move(state));
   VARVE_TRY(archive.refresh());
+  VARVE_TRY(archive.state_->check_history(archive.history()));
   return archive;
 }
 
@@ -89,7 +91,8 @@ Result<void> Archive::refresh() const {
   const std::lock_guard writer(state_->writer_mutex);
   const ArchiveOptions& options = state_->options;
   VARVE_TRY_ASSIGN(auto listing, state_->store->list(options.prefix, options.stop));
-  Catalog fresh(options.prefix, std::move(listing));
+  Catalog fresh(options.prefix, std::move(listing), state_->history);
+  state_->history = fresh.history();
   state_->with_catalog([&](Catalog& catalog) { std::swap(catalog, fresh); });
   return {};
 }
@@ -163,8 +166,12 @@ Result<std::vector<std::string>> find_archives(ObjectStore& store) {
   std::set<std::string> prefixes;
   for (const ObjectInfo& object : listing) {
     const std::string_view name = last_part(object.key);
-    if (parse_marker_name(name) || parse_object_name(name))
-      prefixes.emplace(trimmed(object.key.substr(0, object.key.size() - name.size()), "/"));
+    if (!parse_marker_name(name) && !parse_object_name(name)) continue;
+    std::string_view folder =
+        std::string_view(object.key).substr(0, object.key.size() - name.size());
+    const std::size_t last = trimmed(folder, "/").rfind('/') + 1;
+    if (split_history(folder.substr(last)).history != 0) folder = folder.substr(0, last);
+    prefixes.emplace(trimmed(folder, "/"));
   }
   return std::vector<std::string>(prefixes.begin(), prefixes.end());
 }

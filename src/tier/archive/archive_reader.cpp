@@ -15,6 +15,7 @@ struct ArchiveReader::Impl {
   ReadOptions options;
   Offset position;  // while there is no `reader`
   Loaded segment{};
+  Offset segment_end{};            // where `reader` leaves `segment`
   std::optional<Reader> reader{};  // of `segment`, or else of `local`
 
   Offset next_offset() const noexcept { return reader ? reader->next_offset() : position; }
@@ -43,8 +44,10 @@ struct ArchiveReader::Impl {
     }
     if (!loaded) return skip_damage(loaded.error());
     segment = *std::move(loaded);
-    const Offset end = std::min(segment->info.offsets.end, options.until.value_or(offset_max));
-    reader = segment->log.reader(position, {.until = end});
+    // If the log is an old copy, the rest of the object may hold records that it never had.
+    segment_end = std::min({segment->info.offsets.end, options.until.value_or(offset_max),
+                            local != nullptr ? local->start_offset() : offset_max});
+    reader = segment->log.reader(position, {.until = segment_end});
     return true;
   }
 
@@ -83,8 +86,7 @@ Result<std::optional<RecordView>> ArchiveReader::next() & {
     if (self.reader->advance()) return std::optional(self.reader->record());
     const Result<void> status = self.reader->status();
     if (self.segment && status) {
-      self.move_to(
-          std::min(self.segment->info.offsets.end, self.options.until.value_or(offset_max)));
+      self.move_to(self.segment_end);
     } else if (self.segment) {
       self.archive.evict(self.segment->info);
       return Error(status.error().code(), fmt::format("in {}: {}", self.segment->files->describe(),
@@ -132,7 +134,7 @@ Result<Offset> Archive::find(Timestamp time, const Log* local) const {
     if (!candidate || *candidate >= limit) break;
     VARVE_TRY_ASSIGN(const auto loaded, load(*candidate));
     VARVE_TRY_ASSIGN(const Offset first, loaded->log.find(time));
-    Reader records = loaded->log.reader(std::max(first, *candidate));
+    Reader records = loaded->log.reader(std::max(first, *candidate), {.until = limit});
     for (const RecordView& record : records)
       if (record.timestamp >= time) return record.offset;
     VARVE_TRY(records.status());

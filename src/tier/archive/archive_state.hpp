@@ -19,6 +19,7 @@ struct ArchiveState {
   std::mutex push_mutex{};  // before `writer_mutex`
   mutable std::mutex mutex{};
   Catalog catalog{};
+  std::optional<std::uint64_t> history{};  // under `writer_mutex`; fixed by the first listing
 
   template <class Use>
   auto with_catalog(Use use) {
@@ -31,6 +32,9 @@ struct ArchiveState {
 
   // Writes the start marker, unless one at or after `start` exists.
   Result<void> mark_start(Offset start);
+
+  // Errc::invalid_argument unless the catalog has that history.
+  Result<void> check_history(std::uint64_t id) const;
 
   // Errc::corrupt for offsets that no object holds.
   Error gap_error(OffsetRange offsets) const;

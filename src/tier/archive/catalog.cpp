@@ -7,13 +7,25 @@
 
 namespace varve::inline v0::tier {
 
-Catalog::Catalog(std::string prefix, std::vector<ObjectInfo> listing) : prefix_(std::move(prefix)) {
+Catalog::Catalog(std::string prefix, std::vector<ObjectInfo> listing,
+                 std::optional<std::uint64_t> history)
+    : prefix_(std::move(prefix)) {
+  for (const ObjectInfo& object : listing) histories_.add(split_key(object.key));
+  history_ = history.value_or(histories_.newest());
+  if (const auto own = histories_.all().find(history_); own != histories_.all().end())
+    marker_ = own->second.marker;
+  start_ = histories_.start_of(history_);
+
   std::vector<ArchivedSegment> found;
   for (ObjectInfo& object : listing) {
-    const std::string_view name = std::string_view(object.key).substr(prefix_.size());
+    const auto [owner, name] = split_key(object.key);
     if (const auto start = parse_marker_name(name)) {
-      set_start(*start);  // the listing is in ascending order
+      if (owner == history_ && start < marker_) expired_.push_back(std::move(object.key));
     } else if (auto segment = parse_object_name(name)) {
+      if (segment->offsets.end > histories_.inherited_end(history_, owner)) {
+        abandoned_.push_back(std::move(object));
+        continue;
+      }
       segment->key = std::move(object.key);
       segment->bytes = object.bytes;
       found.push_back(*std::move(segment));
@@ -23,7 +35,6 @@ Catalog::Catalog(std::string prefix, std::vector<ObjectInfo> listing) : prefix_(
     return std::tie(a.offsets.begin, b.offsets.end, a.key) <
            std::tie(b.offsets.begin, a.offsets.end, b.key);
   });
-  if (!marked_ && !found.empty()) start_ = found.front().offsets.begin;
   for (ArchivedSegment& segment : found) {
     if (!segments_.empty() && segment.offsets.end <= segments_.back().offsets.end)
       duplicates_.push_back(std::move(segment));
@@ -33,15 +44,32 @@ Catalog::Catalog(std::string prefix, std::vector<ObjectInfo> listing) : prefix_(
   expire();
 }
 
+HistoryKey Catalog::split_key(std::string_view key) const {
+  return split_history(key.substr(prefix_.size()));
+}
+
+std::vector<ObjectInfo> Catalog::listing() const {
+  std::vector<ObjectInfo> all = abandoned_;
+  for (const auto* list : {&segments_, &duplicates_})
+    for (const ArchivedSegment& segment : *list) all.push_back({segment.key, segment.bytes});
+  for (const auto& [id, entry] : histories_.all()) {
+    const std::string folder = prefix_ + history_folder(id);
+    if (id != 0) all.push_back({folder + fork_name(entry.parent, entry.fork)});
+    if (entry.marker) all.push_back({folder + marker_name(*entry.marker)});
+  }
+  return all;
+}
+
 void Catalog::append(ArchivedSegment segment) {
+  histories_.add(split_key(segment.key));
   bytes_ += segment.bytes;
   segments_.push_back(std::move(segment));
 }
 
 void Catalog::set_start(Offset start) {
-  if (marked_) expired_.push_back(prefix_ + marker_name(start_));
-  marked_ = true;
-  start_ = start;
+  if (marker_) expired_.push_back(folder() + marker_name(*marker_));
+  histories_.add({history_, marker_name(start)});
+  marker_ = start_ = start;
   expire();
 }
 

@@ -1,4 +1,4 @@
-// Catalog: what an archive's listing says.
+// Catalog: what an archive's listing says, for one of its histories.
 #pragma once
 
 #include <optional>
@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "tier/archive/histories.hpp"
 #include "varve/tier/archive.hpp"
 
 namespace varve::inline v0::tier {
@@ -14,15 +15,25 @@ namespace varve::inline v0::tier {
 class Catalog {
  public:
   Catalog() = default;
-  // `prefix` is empty or ends with a slash. Keys that are not this archive's are ignored.
-  Catalog(std::string prefix, std::vector<ObjectInfo> listing);
+  // `prefix` is empty or ends with a slash. Keys that are not this archive's are ignored. Without
+  // a `history`, it takes the newest.
+  Catalog(std::string prefix, std::vector<ObjectInfo> listing,
+          std::optional<std::uint64_t> history);
+
+  // What a listing would return now, without the expired keys.
+  std::vector<ObjectInfo> listing() const;
+
+  std::uint64_t history() const { return history_; }
+  const Histories& histories() const { return histories_; }
+  // The prefix of this history's own keys.
+  std::string folder() const { return prefix_ + history_folder(history_); }
 
   // `segment` ends after all others.
   void append(ArchivedSegment segment);
   void set_start(Offset start);
 
-  // Whether a start marker exists.
-  bool is_marked() const { return marked_; }
+  // Whether the start is known even without a segment: from a marker, or from a fork.
+  bool is_marked() const { return marker_ || history_ != 0; }
   OffsetRange offsets() const;
   std::uint64_t bytes() const { return bytes_; }
 
@@ -30,20 +41,26 @@ class Catalog {
   const std::vector<ArchivedSegment>& segments() const { return segments_; }
   // Those that end after `offset`.
   std::span<const ArchivedSegment> from(Offset offset) const;
+  // The segments that only other histories have.
+  const std::vector<ObjectInfo>& abandoned() const { return abandoned_; }
 
   // Keys that can be deleted: old markers, and objects below the start.
   const std::vector<std::string>& expired() const { return expired_; }
   void clear_expired() { expired_.clear(); }
 
  private:
+  HistoryKey split_key(std::string_view key) const;
   void expire();
 
   std::string prefix_;
-  bool marked_ = false;
+  Histories histories_;
+  std::uint64_t history_ = 0;
+  std::optional<Offset> marker_;  // of this history
   Offset start_{};
   std::uint64_t bytes_ = 0;
   std::vector<ArchivedSegment> segments_;
   std::vector<ArchivedSegment> duplicates_;  // within another one, after concurrent uploads
+  std::vector<ObjectInfo> abandoned_;
   std::vector<std::string> expired_;
 };
 

@@ -96,7 +96,8 @@ class Pusher {
 
   // The pin releases everything below the archive's end, so the archive must hold those records.
   Result<void> check_continuation(Offset start, const std::vector<SegmentInfo>& local) const {
-    if (start > archive_.offsets().end && !is_blank()) VARVE_TRY(archive_.refresh());
+    if (options_.compare && start > archive_.offsets().end && !is_blank())
+      VARVE_TRY(archive_.refresh());
     if (is_blank()) return {};
     const Offset end = archive_.offsets().end;
     if (start > end && !options_.allow_gap) {
@@ -115,7 +116,7 @@ class Pusher {
     const auto matches = [&](const SegmentInfo& segment) {
       return segment.sealed && segment.offsets.end == end && segment.newest == last->newest;
     };
-    if (start >= end || !last) return {};
+    if (start >= end || !last || !options_.compare) return {};
     // Two logs can agree in offsets and timestamps, so that alone does not show they are the same.
     const bool similar = std::any_of(local.begin(), local.end(), matches);
     if (similar && (pinned_ == end || changes_nothing(local, end))) return {};
@@ -194,7 +195,7 @@ class Pusher {
 
   Result<void> upload(const PackedSegment& packed) {
     ArchivedSegment info = packed.info;
-    info.key.insert(0, state_.options.prefix);
+    info.key.insert(0, state_.with_catalog([](const Catalog& all) { return all.folder(); }));
     VARVE_TRY(state_.store->put(info.key, packed.body, state_.options.stop));
     VARVE_TRY_ASSIGN(const auto listed, state_.store->list(info.key, state_.options.stop));
     if (listed.empty() || listed.front() != ObjectInfo{info.key, info.bytes}) {
@@ -207,6 +208,7 @@ class Pusher {
       const std::scoped_lock lock(state_.writer_mutex, state_.mutex);
       if (info.offsets.end > state_.catalog.offsets().end) state_.catalog.append(info);
     }
+    if (options_.uploaded) VARVE_TRY(options_.uploaded(info));
     return move_pin(info.offsets.end);
   }
 

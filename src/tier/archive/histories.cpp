@@ -1,0 +1,92 @@
+#include "tier/archive/histories.hpp"
+
+#include <algorithm>
+#include <tuple>
+
+#include <fmt/format.h>
+
+#include "tier/archive/object_format.hpp"
+#include "tier/store/text.hpp"
+
+namespace varve::inline v0::tier {
+namespace {
+
+constexpr std::string_view history_prefix = "history_";
+
+}  // namespace
+
+HistoryKey split_history(std::string_view key) {
+  const std::size_t slash = key.find('/');
+  if (slash == std::string_view::npos || !key.starts_with(history_prefix)) return {0, key};
+  const auto id = to_number<std::uint64_t>(key.substr(0, slash).substr(history_prefix.size()), 16);
+  if (!id || history_number(*id) == 0 || history_folder(*id) != key.substr(0, slash + 1))
+    return {0, key};
+  return {*id, key.substr(slash + 1)};
+}
+
+std::string history_folder(std::uint64_t id) {
+  return id == 0 ? "" : fmt::format("{}{:016x}/", history_prefix, id);
+}
+
+std::string fork_name(std::uint64_t parent, Offset fork) {
+  return fmt::format("fork_{:016x}_{:020}", parent, fork.value);
+}
+
+void Histories::add(HistoryKey key) {
+  if (const auto start = parse_marker_name(key.name)) {
+    Entry& entry = all_[key.history];
+    entry.marker = std::max(entry.marker, start);
+  } else if (const auto segment = parse_object_name(key.name)) {
+    Entry& entry = all_[key.history];
+    entry.first = std::min(entry.first.value_or(offset_max), segment->offsets.begin);
+    entry.end = std::max(entry.end, segment->offsets.end);
+  } else if (const auto parts = split(key.name, '_'); parts.size() == 3) {
+    const auto parent = to_number<std::uint64_t>(parts[1], 16);
+    const auto fork = to_number<std::uint64_t>(parts[2]);
+    if (!parent || !fork || *fork > offset_max.value || fork_name(*parent, {*fork}) != key.name ||
+        history_number(*parent) >= history_number(key.history))
+      return;
+    all_[key.history].parent = *parent;
+    all_[key.history].fork = {*fork};
+  }
+}
+
+// Two forks have the same number if a deposed leader made one. Its successor's grows.
+std::uint64_t Histories::newest() const {
+  const auto rank = [](const auto& item) {
+    return std::tuple(history_number(item.first), item.second.end, item.first);
+  };
+  return std::max_element(all_.begin(), all_.end(),
+                          [&](const auto& a, const auto& b) { return rank(a) < rank(b); })
+      ->first;
+}
+
+Offset Histories::ascend(std::uint64_t& id) const {
+  const auto found = all_.find(id);
+  const Entry entry = found == all_.end() ? Entry() : found->second;
+  id = entry.parent;
+  return entry.fork;
+}
+
+Offset Histories::shared_end(std::uint64_t a, std::uint64_t b) const {
+  Offset end = offset_max;
+  while (a != b) end = std::min(end, ascend(a > b ? a : b));
+  return end;
+}
+
+Offset Histories::inherited_end(std::uint64_t reader, std::uint64_t owner) const {
+  Offset end = offset_max;
+  while (reader > owner) end = std::min(end, ascend(reader));
+  return reader == owner ? end : Offset{};
+}
+
+Offset Histories::start_of(std::uint64_t id) const {
+  Offset start{};
+  for (const auto& [other, entry] : all_) {
+    const Offset unmarked = other == 0 ? entry.first.value_or(Offset{}) : Offset{};
+    start = std::max(start, std::min(entry.marker.value_or(unmarked), shared_end(id, other)));
+  }
+  return start;
+}
+
+}  // namespace varve::inline v0::tier
