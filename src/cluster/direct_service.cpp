@@ -92,6 +92,10 @@ Result<void> DirectService::open_tiering() {
     const auto table = agent_.table();
     return table && table->leadership() && cluster()->ready;
   };
+  ports.mark_tiered = [this](std::string topic, Done<Status> done) {
+    const stream::ConfigChange change{"remote.storage.enable", stream::ConfigOp::set, "true"};
+    submit(command::AlterConfig{{std::move(topic), {change}}}, std::move(done));
+  };
   VARVE_TRY_ASSIGN(partition_ports_.tiering,
                    stream::open_cluster_tiering(context_, std::move(ports)));
   return {};

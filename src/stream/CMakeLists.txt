@@ -19,6 +19,7 @@ set(sources
     format/stored_batch.cpp
     records.cpp
     partition/append_queue.cpp
+    partition/damage_watch.cpp
     partition/fetch.cpp
     partition/local_partition.cpp
     partition/local_partition_open.cpp
@@ -55,8 +56,20 @@ set(sources
     tiering/tiering.cpp)
 set(requires core compress)
 if(TARGET varve_tier)
-  list(APPEND sources tiering/bucket.cpp tiering/tier_manager.cpp tiering/tier_records.cpp
-       tiering/tiered_partition.cpp tiering/tiered_replica.cpp)
+  list(
+    APPEND
+    sources
+    tiering/archive_link.cpp
+    tiering/bucket.cpp
+    tiering/continuation.cpp
+    tiering/fingerprints.cpp
+    tiering/history_match.cpp
+    tiering/log_comparison.cpp
+    tiering/tier_manager.cpp
+    tiering/tier_records.cpp
+    tiering/tiered_partition.cpp
+    tiering/tiered_replica.cpp
+    tiering/uploader.cpp)
   list(APPEND requires tier)
 else()
   list(APPEND sources tiering/no_tiering.cpp)

@@ -99,6 +99,7 @@ BrokerCounters BasicService::basic_counters() const {
                      now.transactions_committed,
                      now.transactions_aborted};
   all.partitions_offline = now.partitions_offline;
+  all.partitions_damaged = now.partitions_damaged;
   all.fetches_waiting = now.fetches_waiting;
   return all;
 }

@@ -282,7 +282,8 @@ void Catalog::erase_files(const TopicMetadata& topic) {
     return context_.log(LogLevel::warn, "topic_files_kept",
                         {{"folder", folder}, {"error", removed.error().message()}});
   }
-  if (is_tiered(topic.config) && !(ports_.tiering && ports_.tiering->remove_topic(topic))) return;
+  // A topic that is not tiered has objects if it was restored from before it became so.
+  if (ports_.tiering ? !ports_.tiering->remove_topic(topic) : is_tiered(topic.config)) return;
   (void)metadata_.write_now({{deleted_key(topic)}});
 }
 

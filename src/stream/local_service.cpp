@@ -38,7 +38,13 @@ class LocalService final : public BasicService {
                        [this](const auto& group, auto producer, bool commit, auto done) {
                          groups_.complete_transaction(group, producer.id, commit, std::move(done));
                        }}) {
-    partition_ports_.open_log = std::move(open_log);
+    partition_ports_.open_log = [this, next = std::move(open_log)](Volume& folders,
+                                                                   PartitionLogSpec spec) {
+      const auto& tiering = partition_ports_.tiering;
+      return (tiering ? tiering->replace_lost_log(spec.folder) : Result<void>()).and_then([&] {
+        return next(folders, std::move(spec));
+      });
+    };
     partition_ports_.check_transaction = [this](auto producer, const auto& id) {
       return transactions_.check_write(producer, id);
     };

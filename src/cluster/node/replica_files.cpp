@@ -2,10 +2,14 @@
 
 #include <algorithm>
 
+#include <fmt/format.h>
+
 #include "cluster/node/local_state.hpp"
 #include "raft/node/recover.hpp"
+#include "varve/compress/codecs.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/raft/import.hpp"
+#include "varve/stream/codec.hpp"
 
 namespace varve::inline v0::cluster {
 namespace {
@@ -15,14 +19,63 @@ Result<std::filesystem::path> path_of(stream::Volume& volume, const std::string&
   return std::filesystem::path(storage->describe());
 }
 
-Result<void> create_empty_replica(stream::Volume& volume, const std::string& folder) {
+// Where a replica waits while a log that continues its archive takes its place.
+std::string superseded_folder(const LocalReplica& replica) { return folder_of(replica) + ".old"; }
+
+Result<void> create_empty_replica(stream::Volume& volume, const LocalReplica& replica,
+                                  stream::Tiering* tiering,
+                                  const std::optional<stream::Continuation>& after) {
+  const std::string folder = folder_of(replica);
   const std::string plain = folder + ".empty";
-  VARVE_TRY_ASSIGN(auto storage, volume.open(plain, true));
-  VARVE_TRY_ASSIGN(Log log, Log::open(std::move(storage)));
-  VARVE_TRY(log.close());
+  VARVE_TRY(erase_replica(volume, replica));
+  VARVE_TRY(volume.remove(plain));
+  if (after) {
+    VARVE_TRY(tiering->create_log(plain, *after));
+  } else {
+    VARVE_TRY_ASSIGN(auto storage, volume.open(plain, true));
+    VARVE_TRY_ASSIGN(Log log, Log::open(std::move(storage)));
+    VARVE_TRY(log.close());
+  }
   VARVE_TRY_ASSIGN(const auto source, path_of(volume, plain));
-  VARVE_TRY(raft::import_log(source, source.parent_path() / folder));
+  varve::Options options;
+  options.segment_bytes = 16u << 10;  // the first segment must not exceed the topic's segment.bytes
+  VARVE_TRY(raft::import_log(source, source.parent_path() / folder, options));
   return volume.remove(plain);
+}
+
+Result<std::optional<stream::Continuation>> compare_with_archive(stream::Volume& volume,
+                                                                 const LocalReplica& replica,
+                                                                 stream::Tiering& tiering) {
+  VARVE_TRY_ASSIGN(auto storage, volume.open(folder_of(replica), false));
+  varve::Options options;
+  options.access = Access::read_only;
+  options.background = Background::manual;
+  options.codecs = compress::all_codecs();
+  options.codecs.push_back(stream::batch_codec());
+  VARVE_TRY_ASSIGN(const Log log, Log::open(std::move(storage), std::move(options)));
+  return tiering.find_continuation(folder_of(replica), &log);
+}
+
+// A survivor that is behind the archive would issue the archive's offsets again.
+Result<void> continue_after_archive(stream::Context& broker, const LocalReplica& replica,
+                                    stream::Tiering& tiering) {
+  stream::Volume& volume = *broker.volume;
+  const std::string folder = folder_of(replica);
+  const std::string old = superseded_folder(replica);
+  if (volume.open(old, false)) {  // an earlier attempt was interrupted
+    VARVE_TRY(volume.remove(folder));
+    VARVE_TRY(volume.rename(old, folder));
+  }
+  VARVE_TRY_ASSIGN(const auto after, compare_with_archive(volume, replica, tiering));
+  if (!after) return {};
+  VARVE_TRY(volume.rename(folder, old));
+  VARVE_TRY(create_empty_replica(volume, replica, &tiering, after));
+  const std::string kept = fmt::format("{}.kept-{}", folder, replica.generation);
+  VARVE_TRY(volume.remove(kept));
+  VARVE_TRY(volume.rename(old, kept));
+  if (after->has_all) return volume.remove(kept);
+  broker.log(LogLevel::warn, "tier_survivor_kept", {{"folder", kept}});
+  return {};
 }
 
 }  // namespace
@@ -38,11 +91,15 @@ Result<raft::LastEntry> last_entry_of(stream::Volume& volume, const LocalReplica
   return raft::last_entry(path);
 }
 
-Result<void> make_sole_survivor(stream::Volume& volume, const LocalReplica& replica, bool empty) {
-  if (empty) {
-    VARVE_TRY(erase_replica(volume, replica));
-    VARVE_TRY(create_empty_replica(volume, folder_of(replica)));
+Result<void> make_sole_survivor(stream::Context& broker, const LocalReplica& replica, bool empty,
+                                stream::Tiering* tiering) {
+  stream::Volume& volume = *broker.volume;
+  std::optional<stream::Continuation> after;
+  if (empty && tiering != nullptr) {
+    VARVE_TRY_ASSIGN(after, tiering->find_continuation(folder_of(replica), nullptr));
   }
+  if (empty) VARVE_TRY(create_empty_replica(volume, replica, tiering, after));
+  if (!empty && tiering != nullptr) VARVE_TRY(continue_after_archive(broker, replica, *tiering));
   VARVE_TRY_ASSIGN(const auto path, path_of(volume, folder_of(replica)));
   // Clients and partitions reject an epoch below one that they have seen. Kafka's has 31 bits.
   return raft::recover_alone(path, Epoch{std::min(replica.generation, 1024u) << 20});

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "cluster/metadata/records.hpp"
+#include "stream/tiering/tiering.hpp"
 #include "varve/raft/node.hpp"
 #include "varve/stream/volume.hpp"
 
@@ -11,7 +12,10 @@ Result<void> erase_replica(stream::Volume& volume, const LocalReplica& replica);
 
 // These two need a volume whose folders are directories.
 Result<raft::LastEntry> last_entry_of(stream::Volume& volume, const LocalReplica& replica);
-// Makes it the only member of its generation; with `empty`, of a new log. May be repeated.
-Result<void> make_sole_survivor(stream::Volume& volume, const LocalReplica& replica, bool empty);
+// Makes it the only member of its generation; with `empty`, of a new log. May be repeated. `tiering`
+// is null unless the topic is tiered. If the archive then goes further than the replica, a new log
+// continues the archive instead.
+Result<void> make_sole_survivor(stream::Context& broker, const LocalReplica& replica, bool empty,
+                                stream::Tiering* tiering);
 
 }  // namespace varve::inline v0::cluster

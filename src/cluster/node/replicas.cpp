@@ -141,12 +141,16 @@ void Replicas::step_wanted(const GroupId& group, Slot& slot, const Assignment& w
   const bool survives = recovers && wanted.survivor == core_.self();
   record.generation = wanted.generation;
   record.discarded = !recovers;
+  const TopicRecord* const topic = core_.metadata->topic(group.topic);
+  const bool tiered = topic != nullptr && stream::is_tiered(topic->config);
   // Each order leaves a state from which the work is repeated, or is not needed, after a crash.
   const auto renew = [this, record, recovers, survives,
+                      tiering = tiered ? ports_.tiering.get() : nullptr,
                       empty = wanted.restarts_empty]() -> Result<void> {
     if (!recovers) VARVE_TRY(core_.local.store(std::vector{record}));
     stream::Volume& volume = *core_.broker.volume;
-    VARVE_TRY(survives ? make_sole_survivor(volume, record, empty) : erase_replica(volume, record));
+    VARVE_TRY(survives ? make_sole_survivor(core_.broker, record, empty, tiering)
+                       : erase_replica(volume, record));
     return recovers ? core_.local.store(std::vector{record}) : Result<void>();
   };
   run(group, slot, renew, [this, record, survives](Slot& done) {

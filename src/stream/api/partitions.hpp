@@ -97,9 +97,19 @@ struct ProducerDescription {
   std::int64_t transaction_first_offset = -1;
 };
 
+// Offsets that a reader has found unreadable.
+struct DamagedRange {
+  std::int64_t begin = 0;
+  std::int64_t end = 0;
+  bool archived = false;  // in the tier store, not on the disk
+  std::string cause{};
+
+  friend bool operator==(const DamagedRange&, const DamagedRange&) = default;
+};
+
 struct PartitionDescription {
   TopicPartition id{};
-  Status status{};
+  Status status{};  // on success, the message is describe_damage() of the leader's damage
   std::int64_t log_start_offset = -1;
   std::int64_t high_watermark = -1;
   std::int64_t last_stable_offset = -1;
@@ -110,6 +120,7 @@ struct PartitionDescription {
   std::uint64_t bytes_in = 0;
   std::uint64_t bytes_out = 0;
   std::vector<ProducerDescription> producers{};  // only if requested
+  std::vector<DamagedRange> damage{};            // of this node's replica; never sent to another
 };
 
 }  // namespace varve::inline v0::stream

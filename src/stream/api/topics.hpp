@@ -112,6 +112,7 @@ struct BrokerCounters {
   std::uint64_t groups = 0;
   std::uint64_t transactions_open = 0;
   std::uint64_t fetches_waiting = 0;
+  std::uint64_t partitions_damaged = 0;
 };
 
 }  // namespace varve::inline v0::stream

@@ -35,6 +35,7 @@ struct Counters {
   Counter transactions_aborted{0};
   Counter partitions_offline{0};
   Counter fetches_waiting{0};
+  Counter partitions_damaged{0};
 };
 
 inline Status closed_status() { return {Errc::broker_not_available, "the broker is closed"}; }

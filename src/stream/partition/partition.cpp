@@ -19,11 +19,15 @@ namespace varve::inline v0::stream {
 std::shared_ptr<Partition> make_partition(Context& context, const PartitionPorts& ports,
                                           TopicPartition id, const Uuid& topic_id,
                                           std::shared_ptr<const TopicSettings> settings) {
-  if (!ports.replicate)
-    return std::make_shared<LocalPartition>(context, ports, std::move(id), topic_id,
-                                            std::move(settings));
+  if (!ports.replicate) {
+    auto local = std::make_shared<LocalPartition>(context, ports, std::move(id), topic_id,
+                                                  std::move(settings));
+    local->damage().attach(local);
+    return local;
+  }
   auto replica = std::make_shared<ReplicatedPartition>(context, ports, std::move(id), topic_id,
                                                        std::move(settings));
+  replica->damage().attach(replica);
   replica->start();
   return replica;
 }
@@ -65,7 +69,10 @@ PartitionLogSpec Partition::log_spec() const {
 
 Result<void> Partition::apply_policies() {
   if (!log_) return {};
-  if (settings_->tiered) return apply_tiering();
+  // A cluster of release 0.1 did not store a tiering default with its topics.
+  const bool was_tiered = ports_.replicate && ports_.tiering && !settings_->compaction &&
+                          ports_.tiering->was_tiered(*log_);
+  if (settings_->tiered || was_tiered) return apply_tiering();
   std::optional<Compaction> compaction = settings_->compaction;
   if (compaction) {
     // The hooks may use `this`, because the log is closed before the partition is destroyed.
@@ -224,6 +231,7 @@ PartitionView Partition::locked_view() const {
                     leader_epoch_};
   now.archive = archive_;
   now.local_start = start;
+  now.damage = damage_;
   now.replicated = ports_.replicate != nullptr;
   if (archive_) now.start = std::min(start, std::max(archive_->start_offset(), deleted));
   return now;
@@ -242,7 +250,9 @@ PartitionDescription Partition::describe(bool with_producers) const {
   description.bytes_in = bytes_in_;
   description.bytes_out = bytes_out_;
   description.size_bytes = now.log ? now.log->size_bytes() : 0;
+  description.damage = damage_->ranges();
   if (!now.status.ok()) return description;
+  description.status.message = describe_damage(description.damage);
   description.log_start_offset = now.start;
   description.high_watermark = now.high_watermark;
   description.last_stable_offset = now.stable;

@@ -81,8 +81,9 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
   // The same, but with the log and the offsets even if this replica does not lead.
   PartitionView replica_view() const;
   std::vector<AbortedTransaction> aborted(std::int64_t begin, std::int64_t end) const;
-  // A follower fills in only the status, the folder, the size and the counters.
+  // A follower fills in only the status, the folder, the size, the counters and the damage.
   PartitionDescription describe(bool with_producers) const;
+  DamageWatch& damage() const { return *damage_; }
   void count_read(std::size_t size) { bytes_out_ += size; }
 
   virtual void watch(std::shared_ptr<Watcher> watcher);
@@ -147,6 +148,7 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
   Result<void> apply_tiering();
   PartitionView locked_view() const;
 
+  const std::shared_ptr<DamageWatch> damage_ = std::make_shared<DamageWatch>(context_, id_);
   std::atomic<std::uint64_t> records_in_{0};
   std::atomic<std::uint64_t> bytes_in_{0};
   std::atomic<std::uint64_t> bytes_out_{0};

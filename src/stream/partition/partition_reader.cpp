@@ -1,6 +1,7 @@
 #include "stream/partition/partition_reader.hpp"
 
 #include <algorithm>
+#include <functional>
 #include <limits>
 
 #include <fmt/format.h>
@@ -31,38 +32,102 @@ void reserve_fetch(const BatchView& first, const ReadLimits& limits, Buffer& out
   out.reserve(batches > limits.bytes_max / size ? limits.bytes_max : batches * size);
 }
 
+Error report_damage(const PartitionView& view, DamagedRange range) {
+  if (range.archived) range.end = std::min(range.end, view.log->start_offset());
+  range.end = std::max(range.end, range.begin + 1);
+  return view.damage ? view.damage->report(std::move(range))
+                     : Error(varve::Errc::corrupt, range.cause);
+}
+
+// As PartitionLog::read(), from `part` or else from the log. Reports damage.
+Result<void> read_part(const PartitionView& view, const ArchivedPart* part, std::int64_t begin,
+                       std::int64_t end, const PartitionLog::Visitor& visit) {
+  std::int64_t resume = begin;
+  const auto track = [&](const BatchView& batch) {
+    auto more = visit(batch);
+    if (more.has_value()) begin = static_cast<std::int64_t>(batch.offsets.end.value);
+    return more;
+  };
+  auto read = (part != nullptr ? part->log : view.log)->read(begin, end, std::ref(track), &resume);
+  if (read || read.error() != varve::Errc::corrupt) return read;
+  // The log's own advice is wrong for an object, and unsafe for a replica.
+  const std::string& context = read.error().context();
+  std::string cause = context.substr(0, context.find("; offsets ["));
+  if (part != nullptr) cause.insert(0, part->name + ": ");
+  return report_damage(view, {begin, resume, part != nullptr, std::move(cause)});
+}
+
+// An object may go on beyond the log's start. After a restore, that part may be of another history.
+std::int64_t end_of_part(const PartitionView& view, const ArchivedPart& part, std::int64_t end) {
+  return std::min({end, part.log->end_offset(), view.log->start_offset()});
+}
+
 // As PartitionLog::read(), from the archive and then the log. Waits for downloads.
 Result<void> read_whole(const PartitionView& view, std::int64_t begin, std::int64_t end,
                         const PartitionLog::Visitor& visit) {
   bool more = true;
   while (view.archive && begin < std::min(end, view.log->start_offset())) {
-    VARVE_TRY_ASSIGN(const ArchivedPart part, view.archive->open(begin));
-    const std::int64_t until = std::min(end, part.log->end_offset());
-    VARVE_TRY(part.log->read(begin, until, [&](const BatchView& batch) {
+    VARVE_TRY_ASSIGN(ArchivedPart part, view.archive->open(begin));
+    if (part.damage) return report_damage(view, *part.damage);
+    const std::int64_t until = end_of_part(view, part, end);
+    auto read = read_part(view, &part, begin, until, [&](const BatchView& batch) {
       return visit(batch).transform([&](bool wanted) { return more = wanted; });
-    }));
-    if (!more || until == end) return {};
+    });
+    if (!read && read.error() == varve::Errc::corrupt) part.evict();
+    if (!read || !more || until == end) return read;
     begin = until;
   }
-  return view.log->read(begin, end, visit);
+  return read_part(view, nullptr, begin, end, visit);
+}
+
+// read_batches() for one source. Errors are those of the source, and only if `out` is empty.
+Result<ReadProgress> copy_batches(const PartitionView& view, const ArchivedPart* part,
+                                  std::int64_t& offset, const ReadLimits& limits, Buffer& out) {
+  bool full = false;
+  const auto copy = [&](const BatchView& batch) -> Result<bool> {
+    const std::size_t before = out.size();
+    const bool must = limits.at_least_one && before == 0;
+    full = !must && batch.encoded &&
+           before + batch.encoded->bytes.size() > limits.bytes_max + stored_prefix_bytes;
+    if (full) return false;
+    reserve_fetch(batch, limits, out);
+    VARVE_TRY(append_as_kafka(batch, epoch_of(view, batch), out));
+    full = out.size() > limits.bytes_max;
+    if (full && !must)
+      out.resize(before);
+    else
+      offset = static_cast<std::int64_t>(batch.offsets.end.value);
+    return !full;
+  };
+  const auto read = read_part(view, part, offset, limits.end, std::ref(copy));
+  if (read) {
+    if (!full && out.empty()) {  // compaction has removed all records up to the end
+      append_gap(offset = std::min(offset, limits.end - 1), limits.end, view.leader_epoch, out);
+      offset = parse_batch_header(out)->end_offset();
+    }
+    return ReadProgress{{}, full};
+  }
+  // A closed log is being reopened, or its partition is about to report why not.
+  if (read.error() == varve::Errc::closed) return ReadProgress();
+  if (!out.empty()) return ReadProgress{{}, true};
+  return read.error();
 }
 
 // A response takes its batches from one object or from the log, never from two of them.
 ReadProgress read_archived(const PartitionView& view, std::int64_t& offset, ReadLimits limits,
                            Buffer& out) {
   if (!out.empty()) return {{}, true};
+  if (offset >= view.log->start_offset()) return {out_of_range(view, offset)};
   auto part = view.archive->try_open(offset, limits.retry);
   if (!part && part.error() == varve::Errc::offset_out_of_range)
     return {out_of_range(view, offset)};
   if (!part) return {to_status(part.error())};
+  if (part->damage) return {to_status(report_damage(view, *part->damage))};
   if (!part->log) return {};
-  PartitionView cold = view;
-  cold.log = part->log;
-  cold.archive = nullptr;
-  limits.end = std::min(limits.end, part->log->end_offset());
+  limits.end = end_of_part(view, *part, limits.end);
   const std::int64_t begin = offset;
-  ReadProgress progress = read_batches(cold, offset, limits, out);
-  if (out.empty()) return progress;
+  const auto progress = copy_batches(view, &*part, offset, limits, out);
+  if (out.empty()) return progress ? *progress : ReadProgress{to_status(progress.error())};
   std::erase_if(part->aborted, [&](const AbortedTransaction& one) {
     return one.marker_offset < begin || one.first_offset >= offset;
   });
@@ -93,10 +158,20 @@ OffsetResult offset_of(const PartitionView& view, const RecordView& record) {
           view.leader_epoch};
 }
 
+// At or before the first record with that time. If damage is in the way, it is before that.
+Result<std::int64_t> search_start(const PartitionView& view, Timestamp time) {
+  auto found = view.archive ? view.archive->find(time, *view.log) : view.log->find(time);
+  if (found || found.error() != varve::Errc::corrupt) return found;
+  for (const SegmentInfo& segment : view.log->local()->segments()) {
+    if (segment.newest >= time)
+      return std::max(static_cast<std::int64_t>(segment.offsets.begin.value), view.local_start);
+  }
+  return found;
+}
+
 Result<OffsetResult> find_by_time(const PartitionView& view, Timestamp time, std::int64_t end) {
   OffsetResult found;
-  VARVE_TRY_ASSIGN(const std::int64_t begin,
-                   view.archive ? view.archive->find(time, *view.log) : view.log->find(time));
+  VARVE_TRY_ASSIGN(const std::int64_t begin, search_start(view, time));
   VARVE_TRY(visit_records(view, std::max(begin, view.start), end, [&](const RecordView& record) {
     if (record.timestamp >= time) found = offset_of(view, record);
     return found.offset < 0;
@@ -138,37 +213,22 @@ ReadProgress read_batches(const PartitionView& view, std::int64_t& offset, const
   const bool unlimited = limits.at_least_one && out.empty();
   if (!unlimited && out.size() + BatchHeader::bytes > limits.bytes_max) return {{}, true};
   if (view.archive && offset < view.local_start) return read_archived(view, offset, limits, out);
+  const auto progress = copy_batches(view, nullptr, offset, limits, out);
+  if (progress) return *progress;
+  if (progress.error() != varve::Errc::offset_out_of_range) return {to_status(progress.error())};
+  // Local retention may have just passed.
+  return view.archive ? read_archived(view, offset, limits, out)
+                      : ReadProgress{out_of_range(view, offset)};
+}
 
-  bool full = false;
-  const auto read = view.log->read(offset, limits.end, [&](const BatchView& batch) -> Result<bool> {
-    const std::size_t before = out.size();
-    const bool must = limits.at_least_one && before == 0;
-    full = !must && batch.encoded &&
-           before + batch.encoded->bytes.size() > limits.bytes_max + stored_prefix_bytes;
-    if (full) return false;
-    reserve_fetch(batch, limits, out);
-    VARVE_TRY(append_as_kafka(batch, epoch_of(view, batch), out));
-    full = out.size() > limits.bytes_max;
-    if (full && !must)
-      out.resize(before);
-    else
-      offset = static_cast<std::int64_t>(batch.offsets.end.value);
-    return !full;
-  });
-  if (read) {
-    if (!full && out.empty()) {  // compaction has removed all records up to the end
-      append_gap(offset = std::min(offset, limits.end - 1), limits.end, view.leader_epoch, out);
-      offset = parse_batch_header(out)->end_offset();
-    }
-    return {{}, full};
-  }
-  // A closed log is being reopened, or its partition is about to report why not.
-  if (read.error() == varve::Errc::closed) return {};
-  if (!out.empty()) return {{}, true};
-  if (read.error() == varve::Errc::offset_out_of_range)  // local retention may have just passed
-    return view.archive ? read_archived(view, offset, limits, out)
-                        : ReadProgress{out_of_range(view, offset)};
-  return {to_status(read.error())};
+bool is_readable(PartitionView view, std::int64_t begin, std::int64_t end) {
+  view.damage = nullptr;
+  return read_whole(view, begin, end,
+                    [](const BatchView& batch) -> Result<bool> {
+                      return !batch.encoded || view_stored(batch) ? Result<bool>(true)
+                                                                  : varve::Errc::corrupt;
+                    })
+      .has_value();
 }
 
 bool searches_archive(const PartitionView& view, const ListOffsetRequest& request) {
@@ -200,22 +260,24 @@ OffsetResult find_epoch_end(const PartitionView& view, std::int32_t epoch) {
   for (std::int64_t limit = view.high_watermark; found.offset < limit;) {
     const std::int64_t middle = found.offset + (limit - found.offset) / 2;
     std::int64_t next_limit = middle;
-    const auto read = view.log->read(middle, limit, [&](const BatchView& batch) -> Result<bool> {
-      if (epoch_of(view, batch) > epoch) return false;
-      found.offset = static_cast<std::int64_t>(batch.offsets.end.value);
-      found.leader_epoch = epoch_of(view, batch);
-      next_limit = limit;
-      return false;
-    });
+    const auto read =
+        read_part(view, nullptr, middle, limit, [&](const BatchView& batch) -> Result<bool> {
+          if (epoch_of(view, batch) > epoch) return false;
+          found.offset = static_cast<std::int64_t>(batch.offsets.end.value);
+          found.leader_epoch = epoch_of(view, batch);
+          next_limit = limit;
+          return false;
+        });
     if (!read) return {to_status(read.error())};
     limit = next_limit;
   }
   // Compaction may have removed the last records of the epoch, which a client may have read.
   std::int64_t next = view.high_watermark;
-  const auto read = view.log->read(found.offset, next, [&](const BatchView& batch) -> Result<bool> {
-    next = static_cast<std::int64_t>(batch.offsets.begin.value);
-    return false;
-  });
+  const auto read =
+      read_part(view, nullptr, found.offset, next, [&](const BatchView& batch) -> Result<bool> {
+        next = static_cast<std::int64_t>(batch.offsets.begin.value);
+        return false;
+      });
   if (!read) return {to_status(read.error())};
   found.offset = std::max(found.offset, next);
   return found;

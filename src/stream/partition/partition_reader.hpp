@@ -6,6 +6,7 @@
 #include <memory>
 
 #include "stream/api/partitions.hpp"
+#include "stream/partition/damage_watch.hpp"
 #include "stream/partition/partition_log.hpp"
 #include "stream/tiering/tiering.hpp"
 
@@ -23,6 +24,7 @@ struct VARVE_EXPORT PartitionView {
   std::shared_ptr<PartitionArchive> archive{};  // holds the offsets from `start` to `local_start`
   std::int64_t local_start = 0;
   bool replicated = false;  // the epoch of a batch is the leader epoch in which it was written
+  std::shared_ptr<DamageWatch> damage{};  // is told of damage; may be null
 
   std::int64_t visible_end(Isolation isolation) const {
     return isolation == Isolation::read_committed ? stable : high_watermark;
@@ -49,6 +51,9 @@ struct ReadProgress {
 // `out` is empty, so that the batches before it are delivered first.
 ReadProgress read_batches(const PartitionView& view, std::int64_t& offset, const ReadLimits& limits,
                           Buffer& out);
+
+// Whether the offsets can be read now. It waits for the tier store, and reports no damage.
+bool is_readable(PartitionView view, std::int64_t begin, std::int64_t end);
 
 // Whether find_offset() may wait for the tier store.
 bool searches_archive(const PartitionView& view, const ListOffsetRequest& request);

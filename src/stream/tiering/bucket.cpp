@@ -1,11 +1,13 @@
 #include "stream/tiering/bucket.hpp"
 
 #include <algorithm>
+#include <set>
 
 #include <fmt/format.h>
 
 #include "stream/catalog.hpp"
 #include "stream/format/wire.hpp"
+#include "stream/tiering/continuation.hpp"
 #include "stream/transaction/producer_ids.hpp"
 #include "varve/detail/base/checksum.hpp"
 #include "varve/detail/base/system_error.hpp"
@@ -217,28 +219,35 @@ Result<void> Bucket::restore_topics() {
 
 // Creates an empty log that begins where the archive ends.
 Result<void> Bucket::restore_partition(const std::string& folder) {
-  VARVE_TRY_ASSIGN(const auto archive,
-                   tier::Archive::open(context_.store, {.prefix = archive_prefix(folder)}));
-  const OffsetRange offsets = archive.offsets();
-  if (offsets.end == Offset{}) return {};
-  VARVE_TRY_ASSIGN(auto storage, context_.broker.volume->open(folder, true));
-  Options options;
-  options.first_offset = offsets.end;
-  options.reserve_bytes = 16u << 10;
-  options.background = Background::manual;
-  options.environment = context_.broker.options.environment;
-  VARVE_TRY_ASSIGN(Log log, Log::open(std::move(storage), std::move(options)));
-  if (log.end_offset() != offsets.end) {
-    return wrong_store(fmt::format("{} already has a log for {}; rebuild into an empty directory",
-                                   context_.broker.volume->describe(), folder));
+  VARVE_TRY_ASSIGN(const auto archive, open_archive(context_, folder, nullptr, {}));
+  VARVE_TRY_ASSIGN(const auto after, find_continuation(context_, archive, folder, nullptr));
+  if (!after) return {};
+  VARVE_TRY(create_continuation(context_, folder, *after));
+  return context_.metadata->write(
+      {archive_start_entry(folder, as_number(archive.offsets().begin))});
+}
+
+// Topics that were created after a backup are not in the restored metadata.
+Result<void> Bucket::report_orphans(const std::vector<TopicPtr>& topics) {
+  VARVE_TRY_ASSIGN(const auto objects, store_.list("topics/", context_.stop.get_token()));
+  std::set<Uuid> known;
+  for (const TopicPtr& topic : topics) known.insert(topic->id);
+  for (const std::string_view prefix : {deleted_prefix, erasure_prefix}) {
+    for (const KeyValue& entry : context_.metadata->scan(prefix))
+      if (const auto topic = decode_topic(*entry.value)) known.insert(topic->id);
   }
-  VARVE_TRY(log.close());
-  std::string start =
-      WireWriter::versioned().i64(static_cast<std::int64_t>(offsets.begin.value)).take();
-  return context_.metadata->write({{archive_start_key(folder), std::move(start)}});
+  for (const tier::ObjectInfo& object : objects) {
+    const auto topic = read_topic(object.key);  // a damaged one is replaced, or harmless
+    if (!topic.has_value() || !*topic || known.contains((*topic)->id)) continue;
+    context_.broker.log(LogLevel::warn, "tier_topic_orphaned",
+                        {{"topic", (*topic)->name}, {"topic_id", to_text((*topic)->id)}});
+  }
+  return {};
 }
 
 Result<void> Bucket::describe_topics(const std::vector<TopicPtr>& topics) {
+  if (!orphans_reported_) VARVE_TRY(report_orphans(topics));
+  orphans_reported_ = true;
   for (const TopicPtr& topic : topics) {
     if (!is_tiered(topic->config)) continue;
     auto& described = described_[topic->name];

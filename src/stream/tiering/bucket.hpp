@@ -54,6 +54,7 @@ class Bucket {
   Result<void> take_over(const std::optional<Owner>& previous, Table& metadata);
   Result<void> write_owner(std::int64_t rebuilds);
   Result<void> store_binding(bool confirmed);
+  Result<void> report_orphans(const std::vector<TopicPtr>& topics);
   Result<void> restore_topics();
   Result<void> restore_partition(const std::string& folder);
 
@@ -62,6 +63,7 @@ class Bucket {
   Uuid id_{};
   std::string url_;  // where the broker last found its data
   bool joined_ = false;
+  bool orphans_reported_ = false;
   Clock::time_point check_at_{};
   std::map<std::string, std::pair<TopicPtr, std::string>> described_;  // and its encoding
 };

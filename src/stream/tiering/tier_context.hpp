@@ -2,11 +2,15 @@
 #pragma once
 
 #include <atomic>
+#include <charconv>
+#include <cstdint>
 #include <memory>
 #include <stop_token>
 #include <string>
 #include <string_view>
+#include <vector>
 
+#include "stream/format/wire.hpp"
 #include "stream/tiering/tier_records.hpp"
 #include "varve/tier/archive.hpp"
 
@@ -30,12 +34,31 @@ inline std::string archive_prefix(const std::string& folder) {
 
 // The key in the metadata table of a partition's start offset.
 inline std::string archive_start_key(const std::string& folder) { return "tier/start/" + folder; }
+inline KeyValue archive_start_entry(const std::string& folder, std::int64_t start) {
+  return {archive_start_key(folder), WireWriter::versioned().i64(start).take()};
+}
+
+// The numbers of a name such as "00000000000000ff.0000000000000001". Empty unless all have 16 digits.
+inline std::vector<std::uint64_t> parse_hex_fields(std::string_view name, char separator) {
+  constexpr std::size_t digits = 16;
+  std::vector<std::uint64_t> numbers;
+  for (; name.size() >= digits; name.remove_prefix(digits + 1)) {
+    const char* const end = name.data() + digits;
+    if (std::from_chars(name.data(), end, numbers.emplace_back(), 16).ptr != end) break;
+    if (name.size() == digits) return numbers;
+    if (*end != separator) break;
+  }
+  return {};
+}
+
+inline Offset as_offset(std::int64_t offset) { return {static_cast<std::uint64_t>(offset)}; }
+inline std::int64_t as_number(Offset offset) { return static_cast<std::int64_t>(offset.value); }
 
 // A piece of background work that runs again and again, never twice at once. It logs when it begins
 // to fail and when it recovers.
 class TierTask {
  public:
-  // `name` is a partition's folder, "broker" or "deletion".
+  // `name` is a partition's folder, "broker", "deletion" or "settings".
   TierTask(TierContext& context, std::string name) : context_(context), name_(std::move(name)) {}
 
   // Whether it is neither running nor pausing after a failure. If so, call finish() later.

@@ -1,10 +1,16 @@
 // The tiering of a broker or of a cluster's node: its threads, and the round that gives them work.
+#include <algorithm>
+#include <functional>
 #include <map>
 #include <mutex>
+#include <set>
 
 #include "stream/catalog.hpp"
+#include "stream/partition/producer_snapshots.hpp"
 #include "stream/tiering/bucket.hpp"
+#include "stream/tiering/continuation.hpp"
 #include "stream/tiering/tiered_replica.hpp"
+#include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {
@@ -14,6 +20,18 @@ constexpr std::string_view cache_folder = "_tier_cache";
 // Time for the other nodes to hear of a deletion and end their uploads.
 constexpr std::uint64_t rounds_before_erasure = 10;
 
+// Whether the partition would begin with a new log. One whose folder is known to be missing stays
+// offline instead, because the folder may come back.
+Result<bool> is_given_up(Volume& volume, const std::string& folder) {
+  const auto storage = volume.open(folder, false);
+  if (!storage && !detail::is_missing(storage.error())) return storage.error();
+  if (!storage) return has_producer_snapshot(volume, folder).transform(std::logical_not());
+  VARVE_TRY_ASSIGN(const auto files, (*storage)->list());
+  return std::ranges::none_of(files, [](const FileEntry& file) {
+    return file.name == "MANIFEST" || file.name.ends_with(".log");
+  });
+}
+
 class TierManager final : public Tiering {
  public:
   TierManager(Context& broker, Table& metadata)
@@ -21,7 +39,9 @@ class TierManager final : public Tiering {
     context_.metadata = local_tier_records(metadata);
   }
   TierManager(Context& broker, ClusterTierPorts ports)
-      : context_{broker, broker.options.tier.store}, is_controller_(ports.is_controller) {
+      : context_{broker, broker.options.tier.store},
+        is_controller_(ports.is_controller),
+        mark_tiered_(ports.mark_tiered) {
     context_.metadata = cluster_tier_records(std::move(ports), context_.stop.get_token());
   }
   ~TierManager() override { TierManager::stop(); }
@@ -67,7 +87,39 @@ class TierManager final : public Tiering {
       attached = std::make_shared<TieredReplica>(context_, cache_, std::move(partition), folder);
     else
       attached = std::make_shared<TieredPartition>(context_, cache_, std::move(partition), folder);
+    if (in_cluster()) unmarked_.insert(folder);
     return attached;
+  }
+
+  bool was_tiered(PartitionLog& log) const override {
+    const auto link = read_link(*log.local());
+    return link.has_value() && link->has_value();
+  }
+
+  Result<std::optional<Continuation>> find_continuation(const std::string& folder,
+                                                        const Log* survivor) override {
+    VARVE_TRY_ASSIGN(const auto archive,
+                     open_archive(context_, folder, nullptr, context_.stop.get_token()));
+    return stream::find_continuation(context_, archive, folder, survivor);
+  }
+
+  Result<void> create_log(const std::string& into, const Continuation& after) override {
+    VARVE_TRY(create_continuation(context_, into, after));
+    context_.broker.log(LogLevel::warn, "tier_log_continued",
+                        {{"folder", after.folder}, {"offset", as_number(after.end)}});
+    return {};
+  }
+
+  Result<void> replace_lost_log(const std::string& folder) override {
+    const auto start = context_.metadata->get(archive_start_key(folder));
+    if (!start) return {};
+    VARVE_TRY_ASSIGN(const bool lost, is_given_up(*context_.broker.volume, folder));
+    if (!lost) return {};
+    VARVE_TRY_ASSIGN(auto after, find_continuation(folder, nullptr));
+    if (!after) return {};
+    // The archive may not have heard of the last DeleteRecords.
+    after->end = std::max(after->end, as_offset(WireReader::versioned(*start).i64()));
+    return create_log(folder, *after);
   }
 
   Result<void> remove_topic(const TopicMetadata& topic) override {
@@ -79,17 +131,18 @@ class TierManager final : public Tiering {
     std::unique_lock lock(mutex_);
     const tier::CacheStatistics cache = cache_ ? cache_->statistics() : tier::CacheStatistics();
     lock.unlock();
-    TierMetrics all{.uploads = context_.uploads,
-                    .uploaded_bytes = context_.uploaded_bytes,
-                    .downloads = cache.downloads,
-                    .downloaded_bytes = cache.downloaded_bytes,
-                    .download_errors = cache.download_errors,
-                    .deferred_reads = cache.deferred,
-                    .requests = store.requests,
-                    .retries = store.retries,
-                    .errors = context_.errors,
-                    .failing = round_.is_failing() || erasure_.is_failing() ? 1u : 0u,
-                    .cache_bytes = cache.bytes};
+    TierMetrics all{
+        .uploads = context_.uploads,
+        .uploaded_bytes = context_.uploaded_bytes,
+        .downloads = cache.downloads,
+        .downloaded_bytes = cache.downloaded_bytes,
+        .download_errors = cache.download_errors,
+        .deferred_reads = cache.deferred,
+        .requests = store.requests,
+        .retries = store.retries,
+        .errors = context_.errors,
+        .failing = round_.is_failing() || erasure_.is_failing() || marking_.is_failing() ? 1u : 0u,
+        .cache_bytes = cache.bytes};
     for (const auto& partition : partitions()) partition->add_metrics(all);
     return all;
   }
@@ -149,11 +202,51 @@ class TierManager final : public Tiering {
     VARVE_TRY_ASSIGN(const bool joined, bucket_.join(controls));
     if (!joined) return {};
     VARVE_TRY(bucket_.check_owner());
-    for (const auto& partition : partitions()) partition->schedule();
+    const auto due = partitions();
+    const std::set<std::string> waiting = mark_topics();
+    for (const auto& partition : due)
+      if (!waiting.contains(partition->folder())) partition->schedule();
     if (controls) return update_topics();
     bucket_.reset_descriptions();
     deletion_rounds_.clear();
     return {};
+  }
+
+  // A topic that only this node's defaults make tiered must say so itself before anything is
+  // uploaded. Otherwise other defaults would hide its history. Returns the folders that must wait.
+  std::set<std::string> mark_topics() {
+    std::unique_lock lock(mutex_);
+    std::erase_if(unmarked_, [this](const auto& folder) { return !partitions_.contains(folder); });
+    if (unmarked_.empty()) return {};
+    lock.unlock();
+    std::map<std::string, TopicPtr> by_id;
+    for (const TopicPtr& topic : topics_()) by_id[to_text(topic->id)] = topic;
+    std::set<std::string> names;
+    lock.lock();
+    std::erase_if(unmarked_, [&](const std::string& folder) {
+      const auto topic = by_id.find(folder.substr(folder.rfind('.') + 1));
+      if (topic == by_id.end()) return false;
+      if (!is_tiered(topic->second->config)) names.insert(topic->second->name);
+      return is_tiered(topic->second->config);
+    });
+    std::set<std::string> waiting = unmarked_;
+    lock.unlock();
+    if ((names.empty() && !marking_.is_failing()) || !marking_.claim()) return waiting;
+    context_.executor.post_flush([this, names] {
+      marking_.finish([&] {
+        Result<void> all;
+        for (const std::string& name : names) {
+          const Status status = wait_or_stop(context_.stop.get_token(), [&](Done<Status> done) {
+            mark_tiered_(name, std::move(done));
+          });
+          if (context_.stop.stop_requested()) break;
+          if (!status.ok())
+            all = Error(make_error_code(status.code), "topic '" + name + "': " + status.message);
+        }
+        return all;
+      });
+    });
+    return waiting;
   }
 
   // Erases deleted topics, and describes the others.
@@ -203,15 +296,18 @@ class TierManager final : public Tiering {
   TierContext context_;
   Table* const table_ = nullptr;  // of a single node
   const std::function<bool()> is_controller_;
+  const std::function<void(std::string, Done<Status>)> mark_tiered_;
   Bucket bucket_{context_};
   TierTask round_{context_, "broker"};
   TierTask erasure_{context_, "deletion"};
+  TierTask marking_{context_, "settings"};
   std::function<std::vector<TopicPtr>()> topics_;
   std::map<std::string, std::uint64_t> deletion_rounds_;  // by key; for the round only
 
   mutable std::mutex mutex_;
   std::shared_ptr<tier::Cache> cache_;
   std::map<std::string, std::shared_ptr<TieredPartition>> partitions_;  // by folder
+  std::set<std::string> unmarked_;  // folders whose topics may lack remote.storage.enable
 };
 
 }  // namespace

@@ -25,6 +25,7 @@ std::string prometheus_text(const TierMetrics& metrics) {
   add("pending_bytes", metrics.pending_bytes, "Bytes in sealed segments that are not uploaded.");
   add("archived_bytes", metrics.archived_bytes, "Bytes in the store.");
   add("cache_bytes", metrics.cache_bytes, "Bytes in the download cache.");
+  add("abandoned_bytes", metrics.abandoned_bytes, "Bytes in the store of abandoned histories.");
   return all;
 }
 

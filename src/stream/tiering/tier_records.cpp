@@ -35,13 +35,10 @@ class ClusterTierRecords final : public TierRecords {
   }
 
   Result<void> write(std::vector<KeyValue> changes) override {
-    const auto written = std::make_shared<std::promise<Status>>();
-    auto status = written->get_future();
-    ports_.write(std::move(changes),
-                 [written](Status result) { written->set_value(std::move(result)); });
-    while (status.wait_for(Millis(50)) != std::future_status::ready)
-      if (stop_.stop_requested()) return varve::Errc::closed;
-    return status.get().result();
+    const Status status = wait_or_stop(
+        stop_, [&](Done<Status> done) { ports_.write(std::move(changes), std::move(done)); });
+    if (!status.ok() && stop_.stop_requested()) return varve::Errc::closed;
+    return status.result();
   }
 
   Error undecodable() const override {
@@ -55,6 +52,15 @@ class ClusterTierRecords final : public TierRecords {
 };
 
 }  // namespace
+
+Status wait_or_stop(const std::stop_token& stop, const std::function<void(Done<Status>)>& start) {
+  const auto promise = std::make_shared<std::promise<Status>>();
+  auto status = promise->get_future();
+  start([promise](Status result) { promise->set_value(std::move(result)); });
+  while (status.wait_for(Millis(50)) != std::future_status::ready)
+    if (stop.stop_requested()) return closed_status();
+  return status.get();
+}
 
 std::unique_ptr<TierRecords> local_tier_records(Table& metadata) {
   return std::make_unique<LocalTierRecords>(metadata);

@@ -1,6 +1,7 @@
 // TierRecords: the keys of the broker's metadata that tiering uses.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <stop_token>
@@ -11,6 +12,10 @@
 #include "stream/tiering/tiering.hpp"
 
 namespace varve::inline v0::stream {
+
+// Blocks until `start` has called its argument. Returns Errc::broker_not_available at once when
+// `stop` is requested, because the broker may no longer complete the request.
+Status wait_or_stop(const std::stop_token& stop, const std::function<void(Done<Status>)>& start);
 
 // Any thread.
 class TierRecords {

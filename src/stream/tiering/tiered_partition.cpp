@@ -5,163 +5,205 @@
 #include <fmt/format.h>
 
 #include "stream/format/wire.hpp"
-#include "stream/partition/partition.hpp"
-#include "varve/compress/codecs.hpp"
+#include "stream/tiering/continuation.hpp"
 #include "varve/detail/base/try.hpp"
-#include "varve/stream/codec.hpp"
 
 namespace varve::inline v0::stream {
 namespace {
 
-constexpr std::size_t segments_per_turn = 4;  // so that a backlog does not starve other partitions
 constexpr std::size_t waiting_fetches_max = 1024;
+constexpr int turns_between_listings = 300;  // while there are abandoned objects
 
-Offset as_offset(std::int64_t offset) { return {static_cast<std::uint64_t>(offset)}; }
-std::int64_t as_number(Offset offset) { return static_cast<std::int64_t>(offset.value); }
-
-std::string encode_aborted(const std::vector<AbortedTransaction>& aborted) {
-  WireWriter out = WireWriter::versioned();
-  out.count(aborted.size());
-  for (const AbortedTransaction& one : aborted)
-    out.i64(one.producer_id).i64(one.first_offset).i64(one.marker_offset);
-  return out.take();
-}
-
-std::optional<std::vector<AbortedTransaction>> decode_aborted(std::string_view attachment) {
-  WireReader in = WireReader::versioned(attachment);
-  std::vector<AbortedTransaction> aborted(in.count());
-  for (AbortedTransaction& one : aborted) one = {in.i64(), in.i64(), in.i64()};
-  return in.done() ? std::optional(std::move(aborted)) : std::nullopt;
+// The object that has `offset`, or the gap that it is in.
+OffsetRange archived_range(const tier::Archive& archive, Offset offset, Offset trusted_end) {
+  for (const tier::ArchivedSegment& segment : archive.segments()) {
+    if (segment.offsets.end <= offset || segment.offsets.end > trusted_end) continue;
+    return offset < segment.offsets.begin ? OffsetRange{offset, segment.offsets.begin}
+                                          : segment.offsets;
+  }
+  return {offset, offset_max};
 }
 
 }  // namespace
 
 TieredPartition::TieredPartition(TierContext& context, std::shared_ptr<tier::Cache> cache,
                                  std::weak_ptr<Partition> partition, std::string folder)
-    : partition_(std::move(partition)),
-      context_(context),
+    : context_(context),
+      partition_(std::move(partition)),
       folder_(std::move(folder)),
       task_(context, folder_),
+      uploader_(context, folder_, stop_.get_token(), deleted_),
       cache_(std::move(cache)) {}
 
 Result<void> TieredPartition::configure(PartitionLog& log, const Retention& total) {
   Log& local = *log.local();
-  VARVE_TRY_ASSIGN(auto pin, local.find_pin(tier::default_pin_name));
-  while (!pin) {
-    const Offset first = local.start_offset();
-    const auto created = local.pin(tier::default_pin_name, first);
-    if (created) pin = *created;
-    if (!created && local.start_offset() == first) return created.error();
+  VARVE_TRY_ASSIGN(auto link, read_link(local));
+  if (!link) {
+    link.emplace();
+    if (local.start_offset() != Offset{}) link->history.reset();
+    VARVE_TRY(store_link(local, *link));
   }
-  VARVE_TRY(load_start(log));
-  archived_end_ = pin->offset.value;
+  VARVE_TRY(load_start(local, *link));
+  drop_listing();  // a log that was reopened may have been replaced
   const std::lock_guard lock(mutex_);
   total_ = total;
   return {};
 }
 
-Result<void> TieredPartition::load_start(const PartitionLog& log) {
+Result<void> TieredPartition::load_start(const Log& log, const ArchiveLink& link) {
+  const std::lock_guard lock(start_mutex_);
   const auto stored = context_.metadata->get(archive_start_key(folder_));
-  if (!stored) return truncate_prefix(log.start_offset());
-  if (start_ >= 0) return {};
-  WireReader in = WireReader::versioned(*stored);
-  start_ = in.i64();
-  return in.done() ? Result<void>() : context_.metadata->undecodable();
+  std::int64_t start = as_number(log.start_offset());
+  if (stored) {
+    WireReader in = WireReader::versioned(*stored);
+    const std::int64_t old = in.i64();
+    if (!in.done()) return context_.metadata->undecodable();
+    // If only the folder is an old copy, the stored offset would delete its new records.
+    start = std::min(old, std::max(start, as_number(link.verified)));
+    deleted_ = start;
+    if (start == old) return {};
+  }
+  VARVE_TRY(context_.metadata->write({archive_start_entry(folder_, start)}));
+  deleted_ = start;
+  return {};
 }
 
 Result<void> TieredPartition::truncate_prefix(std::int64_t offset) {
   const std::lock_guard lock(start_mutex_);
-  if (offset <= start_) return {};
-  std::string value = WireWriter::versioned().i64(offset).take();
-  VARVE_TRY(context_.metadata->write({{archive_start_key(folder_), std::move(value)}}));
-  start_ = offset;
+  if (offset <= deleted_) return {};
+  VARVE_TRY(context_.metadata->write({archive_start_entry(folder_, offset)}));
+  deleted_ = offset;
   return {};
 }
 
 void TieredPartition::detach() {
   stop_.request_stop();
-  std::optional<tier::Archive> archive;  // both are released without the lock
+  std::optional<Listing> listing;  // both are released without the lock
   std::shared_ptr<tier::Cache> cache;
   const std::lock_guard lock(mutex_);
-  archive.swap(archive_);
+  listing.swap(listing_);
   cache.swap(cache_);
 }
 
-std::optional<tier::Archive> TieredPartition::listed() const {
+Retention TieredPartition::total() const {
   const std::lock_guard lock(mutex_);
-  return archive_;
+  return total_;
 }
 
-Result<tier::Archive> TieredPartition::list() {
-  const std::lock_guard one_listing(listing_mutex_);
-  for (;;) {
-    tier::ArchiveOptions options{.prefix = archive_prefix(folder_), .stop = stop_.get_token()};
-    std::unique_lock lock(mutex_);
-    if (archive_) return *archive_;
-    options.cache = cache_;
-    const std::uint64_t dropped = listings_dropped_;
-    lock.unlock();
-    if (!options.cache) return varve::Errc::closed;
-    options.codecs = compress::all_codecs();
-    options.codecs.push_back(batch_codec());
-    VARVE_TRY_ASSIGN(tier::Archive archive,
-                     tier::Archive::open(context_.store, std::move(options)));
-    on_listed(archive);
-    const std::lock_guard storing(mutex_);
-    if (dropped != listings_dropped_) continue;
-    if (cache_) archive_ = archive;
-    return archive;
-  }
+std::optional<TieredPartition::Listing> TieredPartition::listed() const {
+  const std::lock_guard lock(mutex_);
+  return listing_;
+}
+
+Result<TieredPartition::Unchecked> TieredPartition::list() {
+  std::unique_lock lock(mutex_);
+  const std::shared_ptr<tier::Cache> cache = cache_;
+  const std::uint64_t drops = listings_dropped_;
+  lock.unlock();
+  if (!cache) return varve::Errc::closed;
+  VARVE_TRY_ASSIGN(tier::Archive archive,
+                   open_archive(context_, folder_, cache, stop_.get_token()));
+  return Unchecked{std::move(archive), drops};
+}
+
+// Returns false if the listing is outdated. A reader's does not replace the leader's.
+bool TieredPartition::install(const Listing& listing, std::uint64_t drops) {
+  std::optional<Listing> old;  // released without the lock
+  const std::lock_guard lock(mutex_);
+  if (drops != listings_dropped_ || !cache_) return false;
+  if (listing.local_start && listing_ && !listing_->local_start) return true;
+  old = std::exchange(listing_, listing);
+  expired_ = as_number(std::min(listing.archive.offsets().begin, listing.trusted_end));
+  return true;
 }
 
 void TieredPartition::drop_listing() {
-  std::optional<tier::Archive> archive;  // released without the lock
+  std::optional<Listing> listing;  // released without the lock
   const std::lock_guard lock(mutex_);
-  archive.swap(archive_);
+  listing.swap(listing_);
   ++listings_dropped_;
 }
 
-void TieredPartition::list_for_fetches() {
-  const auto archive = list();
+Result<TieredPartition::Matched> TieredPartition::list_and_match(Partition& partition,
+                                                                 MatchDepth depth) {
+  const PartitionView before = partition.replica_view();
+  VARVE_TRY_ASSIGN(const Unchecked listed, list());
+  VARVE_TRY_ASSIGN(const auto fingerprints,
+                   Fingerprints::list(*context_.store, folder_, stop_.get_token()));
+  const PartitionView view = partition.replica_view();
+  if (!view.log || view.log != before.log) return varve::Errc::closed;
+  VARVE_TRY_ASSIGN(const LocalHistory local, local_history(partition, view, deleted_));
+  VARVE_TRY_ASSIGN(HistoryMatch match, match_history(listed.archive, fingerprints, local, depth));
+  install({match.archive, match.agreed, as_offset(before.local_start)}, listed.drops);
+  return Matched{std::move(match), fingerprints.origin()};
+}
+
+Result<TieredPartition::Listing> TieredPartition::listing_for(Offset offset) {
+  const std::lock_guard one_at_a_time(listing_mutex_);
+  if (const auto known = listed(); known && known->serves(offset)) return *known;
+  for (;;) {
+    const auto partition = partition_.lock();
+    if (!partition || is_detached() || !partition->replica_view().log) return varve::Errc::closed;
+    const auto matched = list_and_match(*partition, MatchDepth::read);
+    if (!matched && matched.error() != varve::Errc::closed) return matched.error();
+    if (const auto known = listed(); known && matched) return *known;
+  }
+}
+
+void TieredPartition::list_for_fetches(Offset offset) {
+  const auto listing = listing_for(offset);
   Deferred after;
   const std::lock_guard lock(mutex_);
-  if (!archive) listing_error_ = archive.error();
+  if (!listing && listing.error() != varve::Errc::closed) listing_error_ = listing.error();
   listing_for_fetches_ = false;
   for (Task& ready : std::exchange(waiting_fetches_, {})) after.add(std::move(ready));
 }
 
 Result<ArchivedPart> TieredPartition::try_open(std::int64_t offset, Task ready) {
+  const Offset wanted = as_offset(offset);
   std::unique_lock lock(mutex_);
   if (!cache_) return ArchivedPart();  // the partition is about to report that it is closed
-  if (const std::optional<tier::Archive> archive = archive_) {
+  if (const std::optional<Listing> listing = listing_; listing && listing->serves(wanted)) {
     lock.unlock();
-    return to_part(*archive, offset, archive->try_load(as_offset(offset), std::move(ready)));
+    return to_part(*listing, wanted, listing->archive.try_load(wanted, std::move(ready)));
   }
   if (listing_error_) return *std::exchange(listing_error_, std::nullopt);
   if (waiting_fetches_.size() < waiting_fetches_max) waiting_fetches_.push_back(std::move(ready));
   if (std::exchange(listing_for_fetches_, true)) return ArchivedPart();
   lock.unlock();
-  post([self = shared_from_this()] { self->list_for_fetches(); });
+  post([self = shared_from_this(), wanted] { self->list_for_fetches(wanted); });
   return ArchivedPart();
 }
 
 Result<ArchivedPart> TieredPartition::open(std::int64_t offset) {
-  VARVE_TRY_ASSIGN(const tier::Archive archive, list());
-  return to_part(archive, offset, archive.load(as_offset(offset)));
+  const Offset wanted = as_offset(offset);
+  VARVE_TRY_ASSIGN(const Listing listing, listing_for(wanted));
+  auto part = to_part(listing, wanted, listing.archive.load(wanted));
+  if (part && part->damage) drop_listing();  // to notice when a missing object is put back
+  return part;
 }
 
 Result<ArchivedPart> TieredPartition::to_part(
-    const tier::Archive& archive, std::int64_t offset,
+    const Listing& listing, Offset offset,
     Result<std::shared_ptr<const tier::LoadedSegment>> loaded) const {
-  if (!loaded && offset < start_) return varve::Errc::offset_out_of_range;  // it has just expired
+  const tier::Archive& archive = listing.archive;
+  const bool foreign =
+      loaded.has_value() && *loaded && (*loaded)->info.offsets.end > listing.trusted_end;
+  if ((!loaded.has_value() || foreign) && as_number(offset) < start_offset())
+    return varve::Errc::offset_out_of_range;  // it has just expired
+  const auto damaged = [&](std::string cause) {
+    const OffsetRange range = archived_range(archive, offset, listing.trusted_end);
+    return ArchivedPart{.damage = DamagedRange{as_number(range.begin), as_number(range.end), true,
+                                               std::move(cause)}};
+  };
   // A consumer would take "out of range" for retention, and silently skip the lost records.
-  if (!loaded && loaded.error() == varve::Errc::offset_out_of_range) {
-    const OffsetRange held = archive.offsets();
-    return Error(varve::Errc::corrupt,
-                 fmt::format("offset {} of {} is missing: {} holds only [{}, {})", offset, folder_,
-                             context_.store->describe(), held.begin.value, held.end.value));
+  if (foreign || (!loaded.has_value() && loaded.error() == varve::Errc::offset_out_of_range)) {
+    return damaged(fmt::format("they are missing from {}/{}", context_.store->describe(),
+                               archive_prefix(folder_)));
   }
-  if (!loaded) return loaded.error();
+  if (!loaded.has_value() && loaded.error() == varve::Errc::corrupt)
+    return damaged(loaded.error().context());
+  if (!loaded.has_value()) return loaded.error();
   if (!*loaded) return ArchivedPart();
   auto aborted = decode_aborted((*loaded)->attachment);
   if (!aborted) {
@@ -170,19 +212,30 @@ Result<ArchivedPart> TieredPartition::to_part(
   }
   // The log is read-only, so the members that change it only return an error.
   const auto segment = std::const_pointer_cast<tier::LoadedSegment>(*loaded);
-  return ArchivedPart{wrap_log({segment, &segment->log}), *std::move(aborted)};
+  return ArchivedPart{wrap_log({segment, &segment->log}), *std::move(aborted),
+                      segment->files->describe(),
+                      [archive, info = segment->info] { archive.evict(info); }};
 }
 
+// If an object cannot be searched, the result is its first offset. The caller's read then reports
+// the damage.
 Result<std::int64_t> TieredPartition::find(Timestamp time, PartitionLog& local) {
-  VARVE_TRY_ASSIGN(const tier::Archive archive, list());
-  return archive.find(time, local.local()).transform(as_number);
+  const Offset local_start = as_offset(local.start_offset());
+  VARVE_TRY_ASSIGN(const Listing listing, listing_for(std::max(local_start, Offset{1}) - 1));
+  const auto found = listing.archive.find(time, local.local());
+  if (found) return as_number(*found);
+  if (found.error() != varve::Errc::corrupt) return found.error();
+  for (const tier::ArchivedSegment& segment : listing.archive.segments())
+    if (segment.newest >= time && segment.offsets.begin < local_start)
+      return as_number(segment.offsets.begin);
+  return found.error();
 }
 
 Result<std::optional<Timestamp>> TieredPartition::max_timestamp() {
-  VARVE_TRY_ASSIGN(const tier::Archive archive, list());
+  VARVE_TRY_ASSIGN(const Listing listing, listing_for({}));
   std::optional<Timestamp> newest;
-  for (const tier::ArchivedSegment& segment : archive.segments())
-    newest = std::max(newest, segment.newest);
+  for (const tier::ArchivedSegment& segment : listing.archive.segments())
+    if (segment.offsets.end <= listing.trusted_end) newest = std::max(newest, segment.newest);
   return newest;
 }
 
@@ -198,81 +251,58 @@ void TieredPartition::schedule() {
 
 Result<void> TieredPartition::take_turn(bool& more) {
   const auto partition = partition_.lock();
-  const PartitionView view = partition ? partition->view() : PartitionView();
+  const PartitionView view = partition ? partition->replica_view() : PartitionView();
   if (!view.log || !view.archive) return {};
-  Log& log = *view.log->local();
-  VARVE_TRY_ASSIGN(tier::Archive archive, list());
-  const std::int64_t start = start_;
-  VARVE_TRY(archive.truncate_prefix(as_offset(start)));
+  if (!view.status.ok()) return follow(*partition, view);
+  VARVE_TRY_ASSIGN(tier::Archive archive, claimed_archive(*partition));
+  const auto outcome = uploader_.upload(*partition, archive);
+  if (outcome && *outcome == Uploader::Outcome::foreign) {
+    drop_listing();
+    return {};
+  }
+  more = outcome && *outcome == Uploader::Outcome::more;
+  if (!outcome && outcome.error() == varve::Errc::closed) return outcome.error();
+  // Also after a failed upload, because a full store gets free space only by expiry.
+  auto expired = expire(archive, *view.log->local());
+  return outcome ? expired : outcome.error();
+}
 
-  // Below the last stable offset, the outcome of every transaction is known.
-  tier::PushOptions options{.until = as_offset(view.stable)};
-  const Offset end = archive.offsets().end;
-  std::size_t due = 0;
-  for (const SegmentInfo& segment : log.segments()) {
-    if (segment.sealed && segment.offsets.end > end && ++due == segments_per_turn)
-      options.until = std::min(*options.until, segment.offsets.end);
+Result<tier::Archive> TieredPartition::claimed_archive(Partition& partition) {
+  if (const auto known = listed(); known && !known->local_start) {
+    // The metric must notice when an operator has pruned them.
+    if (Clock::now() < relist_at_ || known->archive.abandoned_bytes() == 0) return known->archive;
   }
-  // Taken now, because a replica that stops leading during the upload may rebuild its state.
-  std::vector<AbortedTransaction> aborted;
-  if (due != 0) aborted = partition->aborted(as_number(end), as_number(*options.until));
-  if (due == 0) options.until = end;
-  const PartitionView after = partition->view();
-  if (after.log != view.log || after.leader_epoch != view.leader_epoch) return {};
-  options.attach = [&](OffsetRange offsets) {
-    std::vector<AbortedTransaction> overlapping = aborted;
-    std::erase_if(overlapping, [&](const AbortedTransaction& one) {
-      return one.marker_offset < as_number(offsets.begin) ||
-             one.first_offset >= as_number(offsets.end);
-    });
-    return encode_aborted(overlapping);
-  };
-  // If objects were lost, the disk must not fill because of it. Reads of the gap fail.
-  options.allow_gap = true;
-  options.progress = [&, counted = archive.bytes()](std::uint64_t, std::uint64_t) mutable {
-    const std::uint64_t now = archive.bytes();
-    ++context_.uploads;
-    context_.uploaded_bytes += now - std::exchange(counted, now);
-  };
-  const auto report = archive.push(log, options);
-  archived_end_ = archive.offsets().end.value;
-  if (!report && start_ != start) return {};  // DeleteRecords came
-  if (!report) {
-    // A full store gets room only by expiry. The pin shows that the archive is this log's.
-    const auto pin = log.find_pin(tier::default_pin_name);
-    if (pin.has_value() && *pin && (*pin)->offset == archive.offsets().end)
-      (void)expire(archive, log);
-    return report.error();
-  }
-  if (report->segments != 0 && report->offsets.begin > end && start_ == start) {
-    context_.broker.log(LogLevel::error, "tier_records_missing",
-                        {{"folder", folder_},
-                         {"begin", as_number(end)},
-                         {"end", as_number(report->offsets.begin)}});
-  }
-  more = report->segments == segments_per_turn;
-  return expire(archive, log);
+  VARVE_TRY_ASSIGN(const Unchecked listed, list());
+  VARVE_TRY_ASSIGN(tier::Archive archive, uploader_.claim(partition, listed.archive, total()));
+  if (!install({archive}, listed.drops)) return varve::Errc::closed;
+  relist_at_ = Clock::now() + turns_between_listings * context_.broker.options.tier.interval;
+  return archive;
 }
 
 Result<void> TieredPartition::expire(tier::Archive& archive, const Log& log) {
-  std::unique_lock lock(mutex_);
-  const Retention total = total_;
-  lock.unlock();
   const Timestamp now = context_.broker.options.environment->now();
-  const Offset kept = archive.retention_start(total, now, &log);
-  if (kept == archive.offsets().begin) return {};
-  VARVE_TRY(truncate_prefix(as_number(kept)));
-  return archive.truncate_prefix(as_offset(start_));
+  const Offset kept = archive.retention_start(total(), now, &log);
+  if (kept > archive.offsets().begin) {
+    VARVE_TRY(truncate_prefix(as_number(kept)));
+    VARVE_TRY(archive.truncate_prefix(kept));
+  }
+  expired_ = as_number(archive.offsets().begin);
+  return {};
 }
 
 void TieredPartition::add_metrics(TierMetrics& metrics) const {
   metrics.failing += task_.is_failing() ? 1u : 0u;
-  if (const auto archive = listed()) metrics.archived_bytes += archive->bytes();
+  if (const auto listing = listed()) {
+    metrics.archived_bytes += listing->archive.bytes();
+    if (!listing->local_start) metrics.abandoned_bytes += listing->archive.abandoned_bytes();
+  }
   const auto partition = partition_.lock();
   const auto log = partition ? partition->replica_view().log : nullptr;
   if (!log) return;
+  const auto link = read_link(*log->local());
+  if (!link.has_value() || !*link) return;
   for (const SegmentInfo& segment : log->local()->segments())
-    if (segment.sealed && segment.offsets.end.value > archived_end_)
+    if (segment.sealed && segment.offsets.end > (*link)->verified)
       metrics.pending_bytes += segment.bytes;
 }
 

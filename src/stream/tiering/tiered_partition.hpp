@@ -1,4 +1,4 @@
-// TieredPartition: uploads, expires and reads the archive of one partition.
+// TieredPartition: the archive of one partition, for its readers and for its leader's turns.
 #pragma once
 
 #include <atomic>
@@ -10,6 +10,7 @@
 
 #include "stream/tiering/tier_context.hpp"
 #include "stream/tiering/tiering.hpp"
+#include "stream/tiering/uploader.hpp"
 
 namespace varve::inline v0::stream {
 
@@ -19,7 +20,7 @@ class TieredPartition : public PartitionArchive,
   TieredPartition(TierContext& context, std::shared_ptr<tier::Cache> cache,
                   std::weak_ptr<Partition> partition, std::string folder);
 
-  std::int64_t start_offset() const override { return start_; }
+  std::int64_t start_offset() const override { return std::max(deleted_.load(), expired_.load()); }
   Result<void> configure(PartitionLog& log, const Retention& total) override;
   Result<void> truncate_prefix(std::int64_t offset) override;
   Result<ArchivedPart> try_open(std::int64_t offset, Task ready) override;
@@ -31,46 +32,78 @@ class TieredPartition : public PartitionArchive,
 
   // Starts a turn of uploads and expiry, unless one is running.
   void schedule();
+  const std::string& folder() const { return folder_; }
   bool is_detached() const { return stop_.stop_requested(); }
   bool is_running() const { return task_.is_running(); }
   void add_metrics(TierMetrics& metrics) const;
 
  protected:
-  virtual Result<void> load_start(const PartitionLog& log);
-  // Called before a new listing is used.
-  virtual void on_listed(const tier::Archive& /*archive*/) {}
-  virtual Result<void> take_turn(bool& more);
+  // Sets `deleted_` for a log that has this link.
+  virtual Result<void> load_start(const Log& log, const ArchiveLink& link);
+  // For a replica that does not lead.
+  virtual Result<void> follow(Partition& /*partition*/, const PartitionView& /*view*/) {
+    return {};
+  }
 
-  Result<tier::Archive> list();
-  // The next list() asks the store again.
+  // Lists the archive and compares it with the log. Readers use the result.
+  struct Matched {
+    HistoryMatch match;
+    std::uint64_t origin = 0;
+  };
+  Result<Matched> list_and_match(Partition& partition, MatchDepth depth);
+  // The next reader or turn asks the store again.
   void drop_listing();
-  Result<void> expire(tier::Archive& archive, const Log& log);
 
-  const std::weak_ptr<Partition> partition_;
-  std::mutex start_mutex_;  // to change `start_`, which is stored first
-  std::atomic<std::int64_t> start_{-1};
-  std::atomic<std::uint64_t> archived_end_{0};
+  std::mutex start_mutex_;  // to change `deleted_`, which is stored first
+  std::atomic<std::int64_t> deleted_{-1};
 
  private:
-  std::optional<tier::Archive> listed() const;
-  void list_for_fetches();
-  Result<ArchivedPart> to_part(const tier::Archive& archive, std::int64_t offset,
+  struct Listing {
+    tier::Archive archive;
+    Offset trusted_end = offset_max;  // later objects may be foreign
+    // Where the log began when it was taken. nullopt once the leader has claimed it, because it
+    // then has all uploads.
+    std::optional<Offset> local_start{};
+
+    bool serves(Offset offset) const { return !local_start || offset < *local_start; }
+  };
+  // A listing that has not been compared with the log yet.
+  struct Unchecked {
+    tier::Archive archive;
+    std::uint64_t drops = 0;  // see `listings_dropped_`
+  };
+
+  std::optional<Listing> listed() const;
+  Result<Unchecked> list();
+  bool install(const Listing& listing, std::uint64_t drops);
+  Result<Listing> listing_for(Offset offset);
+  void list_for_fetches(Offset offset);
+  Result<ArchivedPart> to_part(const Listing& listing, Offset offset,
                                Result<std::shared_ptr<const tier::LoadedSegment>> loaded) const;
 
+  Result<void> take_turn(bool& more);
+  Result<tier::Archive> claimed_archive(Partition& partition);
+  Result<void> expire(tier::Archive& archive, const Log& log);
+  Retention total() const;
+
   TierContext& context_;
+  const std::weak_ptr<Partition> partition_;
   const std::string folder_;
   std::stop_source stop_;
   TierTask task_;
-  std::mutex listing_mutex_;
+  Uploader uploader_;                     // for the turn
+  Clock::time_point relist_at_{};         // for the turn
+  std::atomic<std::int64_t> expired_{0};  // where the listing begins
+  std::mutex listing_mutex_;              // readers list one at a time
 
   mutable std::mutex mutex_;
   std::shared_ptr<tier::Cache> cache_;
-  std::optional<tier::Archive> archive_;
+  std::optional<Listing> listing_;
   Retention total_;
   bool listing_for_fetches_ = false;
   std::vector<Task> waiting_fetches_;
   std::optional<Error> listing_error_;  // until a fetch has reported it
-  std::uint64_t listings_dropped_ = 0;
+  std::uint64_t listings_dropped_ = 0;  // a listing that was requested before a drop is outdated
 };
 
 }  // namespace varve::inline v0::stream

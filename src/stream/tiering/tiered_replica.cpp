@@ -2,29 +2,21 @@
 
 #include <algorithm>
 
-#include "stream/partition/partition.hpp"
+#include <fmt/format.h>
+
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {
 namespace {
 
 constexpr std::uint32_t pause_turns_max = 64;
+constexpr std::uint32_t refusals_max = 6;  // the leader forks within the first few
 
 // The end of the last sealed segment that has no open transaction.
 Offset stable_sealed_end(const PartitionView& view) {
   Offset end{};
-  for (const SegmentInfo& segment : view.log->local()->segments()) {
-    if (segment.sealed && segment.offsets.end.value <= static_cast<std::uint64_t>(view.stable))
-      end = segment.offsets.end;
-  }
-  return end;
-}
-
-// How far the archive holds all records from `from` on. Those before its start are deleted.
-Offset covered_end(const tier::Archive& archive, Offset from) {
-  Offset end = std::max(from, archive.offsets().begin);
-  for (const tier::ArchivedSegment& segment : archive.segments())
-    if (segment.offsets.begin <= end) end = std::max(end, segment.offsets.end);
+  for (const SegmentInfo& segment : view.log->local()->segments())
+    if (segment.sealed && segment.offsets.end <= as_offset(view.stable)) end = segment.offsets.end;
   return end;
 }
 
@@ -32,63 +24,63 @@ Offset covered_end(const tier::Archive& archive, Offset from) {
 
 Result<void> TieredReplica::truncate_prefix(std::int64_t offset) {
   const std::lock_guard lock(start_mutex_);
-  start_ = std::max(start_.load(), offset);
+  deleted_ = std::max(deleted_.load(), offset);
   return {};
 }
 
-Result<void> TieredReplica::load_start(const PartitionLog& /*log*/) { return truncate_prefix(0); }
-
-void TieredReplica::on_listed(const tier::Archive& archive) {
-  (void)truncate_prefix(static_cast<std::int64_t>(archive.offsets().begin.value));
+Result<void> TieredReplica::load_start(const Log& /*log*/, const ArchiveLink& /*link*/) {
+  return truncate_prefix(0);
 }
 
-// Earlier leaders have changed the archive.
-void TieredReplica::begin_leading() {
-  drop_listing();
-  push_due_ = true;
-}
-
-Result<void> TieredReplica::take_turn(bool& more) {
-  const auto partition = partition_.lock();
-  const PartitionView view = partition ? partition->replica_view() : PartitionView();
-  if (!view.log || !view.archive) return {};
-  if (!view.status.ok()) return follow(view);
-  VARVE_TRY_ASSIGN(tier::Archive archive, list());
-  // Replicas seal at different offsets. A push then compares the last object with the log, which is
-  // too much work for a turn that has nothing to upload.
-  if (!push_due_.exchange(false) && stable_sealed_end(view) <= archive.offsets().end) {
-    VARVE_TRY(archive.truncate_prefix({static_cast<std::uint64_t>(start_.load())}));
-    return expire(archive, *view.log->local());
-  }
-  auto pushed = TieredPartition::take_turn(more);
-  if (!pushed) push_due_ = true;
-  on_listed(archive);
-  return pushed;
-}
-
-Result<void> TieredReplica::follow(const PartitionView& view) {
-  Log& log = *view.log->local();
-  const Offset pinned = std::max(Offset{archived_end_}, log.start_offset());
-  const Offset wanted = stable_sealed_end(view);
-  if (wanted <= pinned) return {};
-  if (std::exchange(awaited_end_, wanted) != wanted) pause_turns_ = 0;
+bool TieredReplica::is_due(Offset wanted) {
+  if (std::exchange(awaited_end_, wanted) != wanted && outcome_) pause_turns_ = 0;
   turns_to_skip_ = std::min(turns_to_skip_, pause_turns_);
   if (turns_to_skip_ > 0) {
     --turns_to_skip_;
-    return {};
+    return false;
   }
   turns_to_skip_ = pause_turns_ = std::min(2 * pause_turns_ + 1, pause_turns_max);
+  return true;
+}
+
+Result<void> TieredReplica::follow(Partition& partition, const PartitionView& view) {
+  Log& log = *view.log->local();
+  VARVE_TRY_ASSIGN(const auto link, read_link(log));
+  if (!link || as_offset(view.stable) < link->verified) return {};  // it is still replaying
+  // A log that was copied from the leader's has to learn which history precedes it.
+  const Offset start = log.start_offset();
+  const Offset wanted = std::max(stable_sealed_end(view), start);
+  if (wanted <= link->verified && (link_checked_ || wanted == Offset{})) return {};
+  if (!is_due(wanted)) return outcome_;
 
   drop_listing();
-  VARVE_TRY_ASSIGN(const tier::Archive archive, list());
-  const Offset end =
-      std::min(covered_end(archive, pinned), Offset{static_cast<std::uint64_t>(view.stable)});
-  if (end <= pinned) return {};
-  pause_turns_ = 0;
-  const auto moved = log.pin(tier::default_pin_name, end);
-  if (!moved) return end < log.start_offset() ? Result<void>() : moved.error();
-  archived_end_ = end.value;
-  return {};
+  const auto matched =
+      list_and_match(partition, link_checked_ ? MatchDepth::follow : MatchDepth::complete);
+  if (!matched) {
+    pause_turns_ = 0;  // the task pauses after an error
+    return matched.error();
+  }
+  const HistoryMatch& match = matched->match;
+  if (match.connected) {
+    VARVE_TRY(check_tiering(partition, match.agreed <= match.archive.offsets().end,
+                            "local retention deletes only archived records"));
+    VARVE_TRY(store_link(log, {match.archive.history(), matched->origin, match.agreed}));
+  } else if (link->verified > log.start_offset()) {
+    VARVE_TRY(store_link(log, {ArchiveLink::lost}));
+  }
+  link_checked_ = true;
+  if (match.connected && match.agreed > link->verified) pause_turns_ = 0;
+
+  refusals_ = match.rest == HistoryMatch::Rest::differs && match.agreed <= link->verified
+                  ? refusals_ + 1
+                  : 0;
+  outcome_ = {};
+  if (refusals_ < refusals_max) return {};
+  return outcome_ = Error(varve::Errc::corrupt,
+                          fmt::format("this replica keeps its records from offset {} on, because "
+                                      "the archive is not known to have them: {}. Make it the "
+                                      "partition's leader to upload them",
+                                      std::max(match.agreed, start).value, match.reason));
 }
 
 }  // namespace varve::inline v0::stream

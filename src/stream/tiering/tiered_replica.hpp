@@ -4,33 +4,33 @@
 #include <atomic>
 #include <cstdint>
 
-#include "stream/partition/partition_reader.hpp"
 #include "stream/tiering/tiered_partition.hpp"
 
 namespace varve::inline v0::stream {
 
-// The leader uploads and expires. A follower lists the archive, and lets its own retention delete
-// what the listing covers. The start offset is not stored locally: it is the greater of the store's
+// The leader uploads and expires. A follower lets its own retention delete the records that it has
+// found in the archive. The start offset is not stored locally: it is the greater of the store's
 // start marker and the cluster's DeleteRecords offset.
 class TieredReplica final : public TieredPartition {
  public:
   using TieredPartition::TieredPartition;
 
   Result<void> truncate_prefix(std::int64_t offset) override;
-  void begin_leading() override;
+  // Earlier leaders have changed the archive.
+  void begin_leading() override { drop_listing(); }
 
  private:
-  Result<void> load_start(const PartitionLog& log) override;
-  void on_listed(const tier::Archive& archive) override;
-  Result<void> take_turn(bool& more) override;
-  Result<void> follow(const PartitionView& view);
+  Result<void> load_start(const Log& log, const ArchiveLink& link) override;
+  Result<void> follow(Partition& partition, const PartitionView& view) override;
+  bool is_due(Offset wanted);
 
-  std::atomic<bool> push_due_{true};
-
-  // For take_turn(). A follower lists less and less often while that brings no progress.
+  // For follow(). A follower lists less and less often while that brings no progress.
+  bool link_checked_ = false;
   Offset awaited_end_{};
   std::uint32_t pause_turns_ = 0;
   std::uint32_t turns_to_skip_ = 0;
+  std::uint32_t refusals_ = 0;  // listings in a row whose next object was not this log's
+  Result<void> outcome_;        // of the last listing, which lasts through a pause
 };
 
 }  // namespace varve::inline v0::stream

@@ -20,6 +20,10 @@ class Partition;
 struct ArchivedPart {
   std::shared_ptr<PartitionLog> log{};
   std::vector<AbortedTransaction> aborted{};  // all that overlap it
+  std::string name{};                         // of the object
+  Task evict{};  // drops the cached copy, so that an object that was repaired is read again
+  // Instead of `log`, if these offsets are in no readable object.
+  std::optional<DamagedRange> damage{};
 };
 
 // The history of one partition, which is listed when it is first needed. Any thread.
@@ -52,6 +56,15 @@ class PartitionArchive {
   virtual void detach() = 0;
 };
 
+// Where a new log must begin so that it continues the archive of a lost one.
+struct Continuation {
+  std::string folder{};  // of the partition
+  Offset end{};
+  std::uint64_t history = 0;
+  std::uint64_t origin = 0;
+  bool has_all = true;  // the archive is known to have all records of the surviving log
+};
+
 class Tiering {
  public:
   virtual ~Tiering() = default;
@@ -63,6 +76,21 @@ class Tiering {
 
   virtual Result<std::shared_ptr<PartitionArchive>> attach(std::weak_ptr<Partition> partition,
                                                            const std::string& folder) = 0;
+  // Whether that log has been tiered, whatever its topic's settings say now.
+  virtual bool was_tiered(PartitionLog& log) const = 0;
+
+  // These three block, also for the store.
+
+  // For a forced recovery. `survivor` is the replica that is left, or null. nullopt unless the
+  // archive has committed records that it lacks.
+  virtual Result<std::optional<Continuation>> find_continuation(const std::string& folder,
+                                                                const Log* survivor) = 0;
+  // Creates an empty log in the folder `into`, which must have none.
+  virtual Result<void> create_log(const std::string& into, const Continuation& after) = 0;
+  // On a single node, before a log is opened. If a tiered partition has lost its log, this creates
+  // one that continues the archive.
+  virtual Result<void> replace_lost_log(const std::string& folder) = 0;
+
   // Durably schedules the deletion of a topic's objects. Its partitions are closed.
   virtual Result<void> remove_topic(const TopicMetadata& topic) = 0;
 
@@ -78,6 +106,8 @@ struct ClusterTierPorts {
   std::function<std::vector<KeyValue>(std::string_view prefix)> scan{};
   std::function<void(std::vector<KeyValue>, Done<Status>)> write{};  // fails unless is_controller()
   std::function<bool()> is_controller{};
+  // Stores remote.storage.enable=true with the topic. Any node may ask.
+  std::function<void(std::string topic, Done<Status>)> mark_tiered{};
 };
 
 // The same for a node of a cluster. It does not wait for the store or for a quorum. Instead of

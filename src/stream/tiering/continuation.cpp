@@ -1,0 +1,70 @@
+#include "stream/tiering/continuation.hpp"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "stream/tiering/history_match.hpp"
+#include "varve/compress/codecs.hpp"
+#include "varve/detail/base/try.hpp"
+#include "varve/stream/codec.hpp"
+
+namespace varve::inline v0::stream {
+
+Result<tier::Archive> open_archive(const TierContext& context, const std::string& folder,
+                                   std::shared_ptr<tier::Cache> cache, std::stop_token stop) {
+  tier::ArchiveOptions options{
+      .prefix = archive_prefix(folder), .cache = std::move(cache), .stop = std::move(stop)};
+  options.codecs = compress::all_codecs();
+  options.codecs.push_back(batch_codec());
+  return tier::Archive::open(context.store, std::move(options));
+}
+
+Result<std::optional<Continuation>> find_continuation(const TierContext& context,
+                                                      const tier::Archive& archive,
+                                                      const std::string& folder,
+                                                      const Log* survivor) {
+  const std::optional<Continuation> none;
+  VARVE_TRY_ASSIGN(const auto fingerprints,
+                   Fingerprints::list(*context.store, folder, context.stop.get_token()));
+  if (survivor == nullptr) {
+    if (archive.offsets().end == Offset{}) return none;
+    return std::optional(
+        Continuation{folder, archive.offsets().end, archive.history(), fingerprints.origin()});
+  }
+  VARVE_TRY_ASSIGN(const auto link, read_link(*survivor));
+  const LocalHistory local{.log = *survivor,
+                           .start = survivor->start_offset(),
+                           .stable = survivor->end_offset(),
+                           .link = link.value_or(ArchiveLink())};
+  VARVE_TRY_ASSIGN(const HistoryMatch match,
+                   match_history(archive, fingerprints, local, MatchDepth::recover));
+  // Only committed records are archived, so a later leader has replaced an uncommitted end.
+  const bool overwritten =
+      match.difference.superseded && match.difference.at >= survivor->high_watermark();
+  if (!match.connected || (match.rest != HistoryMatch::Rest::ahead && !overwritten)) return none;
+  const OffsetRange held = match.archive.offsets();
+  const bool compared = held.begin <= std::max(local.start, local.link.verified);
+  return std::optional(Continuation{folder, held.end, match.archive.history(),
+                                    fingerprints.origin(), compared && !overwritten});
+}
+
+Result<void> create_continuation(const TierContext& context, const std::string& folder,
+                                 const Continuation& after) {
+  VARVE_TRY_ASSIGN(auto storage, context.broker.volume->open(folder, true));
+  Options options;
+  options.first_offset = after.end;
+  options.reserve_bytes = 16u << 10;
+  options.background = Background::manual;
+  options.environment = context.broker.options.environment;
+  VARVE_TRY_ASSIGN(Log log, Log::open(std::move(storage), std::move(options)));
+  if (log.end_offset() != after.end) {
+    return Error(varve::Errc::invalid_argument,
+                 fmt::format("{} already has a log for {}; rebuild into an empty directory",
+                             context.broker.volume->describe(), folder));
+  }
+  VARVE_TRY(store_link(log, {after.history, after.origin, after.end}));
+  return log.close();
+}
+
+}  // namespace varve::inline v0::stream

@@ -1,0 +1,217 @@
+#include "stream/tiering/uploader.hpp"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "varve/detail/base/try.hpp"
+#include "varve/stream/codec.hpp"
+
+namespace varve::inline v0::stream {
+namespace {
+
+constexpr std::size_t segments_per_turn = 4;  // so that a backlog does not starve other partitions
+
+bool has_histories(const TierContext& context) {
+  return context.broker.supports(Feature::confirmed_commands);
+}
+
+}  // namespace
+
+Result<LocalHistory> local_history(const Partition& partition, const PartitionView& view,
+                                   const std::atomic<std::int64_t>& deleted) {
+  const Log& log = *view.log->local();
+  const Offset start = log.start_offset();
+  VARVE_TRY_ASSIGN(const auto link, read_link(log));
+  return LocalHistory{log,
+                      start,
+                      std::max(start, as_offset(view.stable)),
+                      as_offset(deleted),
+                      link.value_or(ArchiveLink{std::nullopt}),
+                      [&partition](OffsetRange offsets) {
+                        return partition.aborted(as_number(offsets.begin), as_number(offsets.end));
+                      }};
+}
+
+Result<void> check_tiering(Partition& partition, bool holds, std::string_view invariant) {
+  return partition.ensure(holds, invariant) ? Result<void>() : varve::Errc::closed;
+}
+
+Result<tier::Archive> Uploader::claim(Partition& partition, const tier::Archive& listed,
+                                      const Retention& total) {
+  VARVE_TRY_ASSIGN(const auto fingerprints, Fingerprints::list(*context_.store, folder_, stop_));
+  PartitionView view = partition.view();
+  VARVE_TRY_ASSIGN(Decision decision, decide(partition, view, listed, fingerprints, total));
+  if (decision.fork) {
+    // To a deposed leader, its successor's uploads look like those of another history.
+    const Status leads =
+        wait_or_stop(stop_, [&](Done<Status> done) { partition.settle(std::move(done)); });
+    if (!leads.ok()) return varve::Errc::closed;
+    view = partition.view();
+    VARVE_TRY_ASSIGN(decision, decide(partition, view, listed, fingerprints, total));
+  }
+  VARVE_TRY_ASSIGN(tier::Archive archive, decision.fork ? fork(decision) : decision.match.archive);
+  // Otherwise records before the log that the history lacks are reported as missing.
+  if (!decision.match.connected && !decision.match.expected)
+    VARVE_TRY(archive.truncate_prefix(decision.local_start));
+  const Offset end = archive.offsets().end;
+  VARVE_TRY(check_tiering(partition, end <= std::max(decision.match.agreed, decision.local_start),
+                          "a claimed history has only verified objects"));
+  link_ = {archive.history(), fingerprints.origin(), end};
+  known_end_ = fingerprints.end_of(archive.history());
+  pushed_ = false;
+  VARVE_TRY(release(partition, view, archive, end));
+  return archive;
+}
+
+Result<Uploader::Decision> Uploader::decide(Partition& partition, const PartitionView& view,
+                                            const tier::Archive& listed,
+                                            const Fingerprints& fingerprints,
+                                            const Retention& total) const {
+  if (!view.log) return varve::Errc::closed;
+  VARVE_TRY_ASSIGN(const LocalHistory local, local_history(partition, view, deleted_));
+  VARVE_TRY_ASSIGN(HistoryMatch match,
+                   match_history(listed, fingerprints, local, MatchDepth::complete));
+  const OffsetRange held = match.archive.offsets();
+  std::optional<Offset> at;
+  const auto fork_at = [&](Offset offset, std::string reason) {
+    at = std::min(offset, at.value_or(offset));
+    if (match.reason.empty()) match.reason = std::move(reason);
+  };
+  if (match.rest != HistoryMatch::Rest::none || !match.newest)
+    fork_at(match.agreed, "the log belongs to an earlier history");
+  // A backup that was restored to undo a deletion must get its records archived again.
+  if (has_histories(context_) && held.begin > std::max(local.start, local.deleted) &&
+      !retention_explains(match.archive, local, total)) {
+    fork_at(std::min(match.agreed, local.start),
+            fmt::format("it has deleted the offsets below {}", held.begin.value));
+  }
+  // A fork keeps the start offset, so the lost records are reported and not skipped.
+  if (has_histories(context_) && match.expected && held.end == Offset{} &&
+      match.archive.history() == 0)
+    fork_at({}, "all of its objects are missing");
+  return Decision{std::move(match), local.start, at};
+}
+
+// Whether an earlier leader with these settings may have deleted the start of the archive.
+bool Uploader::retention_explains(const tier::Archive& archive, const LocalHistory& local,
+                                  const Retention& total) const {
+  const OffsetRange held = archive.offsets();
+  if (held.begin > local.stable) return false;
+  std::uint64_t left = archive.bytes();
+  for (const SegmentInfo& segment : local.log.segments())
+    if (segment.offsets.end > held.end) left += segment.bytes;
+  // Replicas seal at different offsets, so their sums differ.
+  if (total.bytes != 0 && left >= total.bytes / 2) return true;
+  if (total.age.count() == 0) return false;
+  Reader reader = local.log.reader(held.begin - 1);
+  const auto last = reader.next_batch(batch_codec_id);
+  return !last.has_value() || !*last ||
+         (*last)->append_time + total.age <= context_.broker.options.environment->now();
+}
+
+Result<tier::Archive> Uploader::fork(const Decision& decision) const {
+  const HistoryMatch& match = decision.match;
+  if (!has_histories(context_)) {
+    return Error(varve::Errc::invalid_argument,
+                 fmt::format("the archive is not this log's after offset {}: {}. Uploads continue "
+                             "in a new history once all nodes are upgraded",
+                             decision.fork->value, match.reason));
+  }
+  VARVE_TRY_ASSIGN(tier::Archive archive, match.archive.fork(*decision.fork));
+  context_.broker.log(LogLevel::warn, "tier_history_forked",
+                      {{"folder", folder_},
+                       {"history", fmt::format("{:016x}", archive.history())},
+                       {"parent", fmt::format("{:016x}", match.archive.history())},
+                       {"offset", as_number(*decision.fork)},
+                       {"abandoned_bytes", static_cast<std::int64_t>(archive.abandoned_bytes())},
+                       {"reason", match.reason}});
+  return archive;
+}
+
+Result<Uploader::Outcome> Uploader::upload(Partition& partition, tier::Archive& archive) {
+  const Offset deleted = as_offset(deleted_);
+  const PartitionView view = partition.view();
+  if (!view.log) return varve::Errc::closed;
+  if (archive.offsets().end > std::max(link_.verified, deleted)) return Outcome::foreign;
+  VARVE_TRY(archive.truncate_prefix(deleted));
+  VARVE_TRY(release(partition, view, archive, archive.offsets().end));
+
+  // Below the last stable offset, the outcome of every transaction is known.
+  Offset until = link_.verified;
+  std::size_t due = 0;
+  for (const SegmentInfo& segment : view.log->local()->segments()) {
+    if (segment.sealed && segment.offsets.end > until &&
+        segment.offsets.end <= as_offset(view.stable) && ++due <= segments_per_turn)
+      until = segment.offsets.end;
+  }
+  if (due == 0 && pushed_) return Outcome::done;
+  const auto pushed = push(partition, view, archive, until);
+  if (!pushed && as_offset(deleted_) != deleted) return Outcome::more;  // DeleteRecords came
+  if (!pushed || *pushed == Outcome::foreign) return pushed;
+  pushed_ = true;
+  return due > segments_per_turn ? Outcome::more : Outcome::done;
+}
+
+Result<Uploader::Outcome> Uploader::push(Partition& partition, const PartitionView& view,
+                                         tier::Archive& archive, Offset until) {
+  Log& log = *view.log->local();
+  const Offset end = link_.verified;
+  // Taken now, because a replica that stops leading during the upload may rebuild its state.
+  const AbortedList aborted = partition.aborted(as_number(end), as_number(until));
+  const PartitionView after = partition.view();
+  if (after.log != view.log || after.leader_epoch != view.leader_epoch) return varve::Errc::closed;
+
+  std::optional<Fingerprints> fingerprints;
+  if (has_histories(context_)) {
+    VARVE_TRY_ASSIGN(fingerprints, Fingerprints::list(*context_.store, folder_, stop_));
+    if (fingerprints->end_of(archive.history()) > std::max(end, known_end_))
+      return Outcome::foreign;
+    if (fingerprints->origin() == 0)
+      VARVE_TRY(fingerprints->add_origin(context_.broker.options.environment->random() | 1));
+    link_.origin = fingerprints->origin();
+  }
+
+  // If objects were lost, the disk must not fill because of it. Reads of the gap fail.
+  tier::PushOptions options{.until = until, .pin = "", .allow_gap = true, .compare = false};
+  options.attach = [&](OffsetRange offsets) { return encode_aborted(aborted, offsets); };
+  options.uploaded = [&, deleted = deleted_.load()](const tier::ArchivedSegment& segment) {
+    ++context_.uploads;
+    context_.uploaded_bytes += segment.bytes;
+    const Offset expected = std::max(link_.verified, archive.offsets().begin);
+    if (segment.offsets.begin > expected && deleted_ == deleted) {
+      context_.broker.log(LogLevel::error, "tier_records_missing",
+                          {{"folder", folder_},
+                           {"begin", as_number(expected)},
+                           {"end", as_number(segment.offsets.begin)}});
+    }
+    // Without its fingerprint, followers download the object.
+    if (fingerprints) {
+      if (const auto digest = digest_of(log, segment.offsets, aborted))
+        (void)fingerprints->add(archive.history(), segment, *digest);
+    }
+    return release(partition, view, archive, segment.offsets.end);
+  };
+  VARVE_TRY(archive.push(log, options));
+  // The first push of an empty archive marks its start at the log's.
+  if (archive.segments().empty() && archive.offsets().end <= log.start_offset())
+    link_.verified = std::max(link_.verified, archive.offsets().end);
+  VARVE_TRY(release(partition, view, archive, link_.verified));
+  if (fingerprints) VARVE_TRY(fingerprints->remove_before(log.start_offset()));
+  return Outcome::done;
+}
+
+// Lets local retention delete the records below `end`.
+Result<void> Uploader::release(Partition& partition, const PartitionView& view,
+                               const tier::Archive& archive, Offset end) {
+  Log& log = *view.log->local();
+  VARVE_TRY(check_tiering(partition, end <= archive.offsets().end,
+                          "local retention deletes only archived records"));
+  VARVE_TRY(check_tiering(
+      partition, end <= std::max({as_offset(view.stable), as_offset(deleted_), log.start_offset()}),
+      "the archive has no records beyond the last stable offset"));
+  link_.verified = end;
+  return store_link(log, link_);
+}
+
+}  // namespace varve::inline v0::stream

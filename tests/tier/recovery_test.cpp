@@ -1,0 +1,103 @@
+// Tiered partitions that have lost their logs.
+#include "site.hpp"
+
+namespace varve::test {
+namespace {
+
+void recover_partition(Site& site) {
+  REQUIRE(comes_true([&] {
+    const auto found = site.nodes.admin().recover_partitions(false);
+    return found && std::ranges::any_of(*found, [](const auto& one) { return one.topic == "t"; });
+  }));
+}
+
+// The archived part of `old` is followed directly by new records, which are archived too.
+void check_continuation(Site& site, const Strings& old) {
+  const std::int64_t end = site.end();
+  REQUIRE(end >= std::ssize(old) - 24);
+  const Strings added = site.write("new", 60);
+  site.await_archived();
+  CHECK(site.read() == Strings(old.begin(), old.begin() + end) + added);
+  CHECK(site.events("tier_log_continued") == 1);
+  CHECK(site.events("tier_history_forked") + site.events("invariant_violated") == 0);
+}
+
+TEST_CASE("recovery: a re-created folder continues after the archive", "[tier]") {
+  Site site(1);
+  site.create();
+  const Strings old = site.write("old", 80);
+  site.await_archived();
+  site.stop();
+  const std::filesystem::path folder = site.folder(1);
+  std::filesystem::remove_all(folder);
+  if (GENERATE(false, true))
+    std::filesystem::create_directory(folder);
+  else
+    std::filesystem::remove_all(folder.parent_path() / "_producers");
+  // Without the store, the partition must not begin at offset 0.
+  site.store->go_down();
+  site.start();
+  CHECK(site.fetch(0).status.code == stream::Errc::storage_error);
+  site.store->before({});
+  check_continuation(site, old);
+}
+
+TEST_CASE("recovery: a partition without any copy continues after the archive", "[tier]") {
+  Site site(3);
+  site.create(Site::tiered(), {3});
+  const Strings old = site.write("old", 80);
+  site.await_archived();
+  site.nodes.wipe(3);
+  site.start();
+  site.store->go_down();
+  recover_partition(site);
+  REQUIRE(comes_true([&] { return site.events("replica_failed") > 0; }));
+  site.store->before({});
+  check_continuation(site, old);
+}
+
+TEST_CASE("recovery: a survivor that is behind the archive continues after it", "[tier]") {
+  Site site(5);
+  site.create(Site::tiered(), {3, 4, 5});
+  Strings old = site.write("first", 15);
+  const bool uncommitted_end = GENERATE(false, true);
+  if (uncommitted_end) {
+    // Both followers stop answering before the leader can notice.
+    const auto size = [&] {
+      return Log::open(site.folder(3), {.access = Access::read_only}).value().end_offset();
+    };
+    for (const std::int32_t id : {4, 5}) site.nodes.stop(id);
+    site.nodes.service(3).produce(
+        stream::make_produce_request({"t", 0}, stream::batch_of({"never"}), Ack::disk),
+        [](auto) {});
+    REQUIRE(comes_true([&] { return size() == Offset{16}; }));
+  }
+  site.nodes.stop(3);
+  site.nodes.start({4, 5});
+  old = old + site.write("second", 80);
+  site.await_archived();
+  for (const std::int32_t id : {4, 5}) site.nodes.wipe(id);
+  site.start();
+  recover_partition(site);
+  check_continuation(site, old);
+  CHECK(site.events("tier_survivor_kept") == (uncommitted_end ? 1 : 0));
+  CHECK(site.nodes.folders(3, "t") == (uncommitted_end ? 2 : 1));
+}
+
+TEST_CASE("recovery: a survivor that is ahead of the archive keeps its records", "[tier]") {
+  Site site(5);
+  site.create(Site::tiered(), {3, 4, 5});
+  const Strings old = site.write("old", 50);
+  site.await_archived();
+  for (const std::int32_t id : {4, 5}) site.nodes.wipe(id);
+  site.nodes.stop(3);
+  site.start();
+  recover_partition(site);
+  const Strings added = site.write("new", 40);
+  site.await_archived();
+  CHECK(site.read() == old + added);
+  CHECK(site.events("tier_log_continued") + site.events("tier_history_forked") == 0);
+}
+
+}  // namespace
+}  // namespace varve::test

@@ -1,0 +1,326 @@
+// Tiered topics whose logs go back in time, on a single node and in a cluster.
+#include "site.hpp"
+
+namespace varve::test {
+namespace {
+
+using stream::TierMetrics;
+
+// The backup "old" has the result. After it, 80 more records were written and archived.
+Strings write_beyond_backup(Site& site, int before = 30) {
+  site.create();
+  Strings values = site.write("before", before);
+  site.await_trimmed();
+  site.back_up("old");
+  site.start();
+  site.write("undone", 80);
+  site.await_archived();
+  return values;
+}
+
+TEST_CASE("restore: tiering continues in a new history, and the old one can come back", "[tier]") {
+  Site site(GENERATE(1, 3));
+  // With 3 records, nothing was archived before the backup.
+  const Strings before = write_beyond_backup(site, site.is_single() ? GENERATE(3, 30) : 30);
+  site.await_trimmed();
+  site.back_up("new");
+  const Strings old_objects = site.segments();
+
+  site.restore("old");
+  site.start();
+  CHECK(site.read() == before);
+  const Strings after = site.write("after", 120);
+  site.await_trimmed();
+  site.with_each_leader([&] { CHECK(site.read() == before + after); });
+  CHECK(site.events("tier_history_forked") == 1);
+  CHECK(comes_true([&] { return site.metric(&TierMetrics::abandoned_bytes) > 50'000; }));
+  CHECK(site.has_all(old_objects));
+
+  site.restore("new");
+  site.start();
+  const Strings again = site.write("again", 40);
+  site.await_archived();
+  site.with_each_leader([&] { CHECK(site.read() == before + tagged("undone", 80) + again); });
+  CHECK(site.events("tier_history_forked") == 2);
+  CHECK(site.events("tier_failed") + site.events("invariant_violated") == 0);
+
+  site.broker().remove_topic("t").value();
+  CHECK(comes_true([&] { return site.store->list("partitions/", {}).value().empty(); }));
+}
+
+TEST_CASE("restore: until the fork, no replica deletes or serves anything by the old history",
+          "[tier]") {
+  Site site(GENERATE(1, 3));
+  const Strings before = write_beyond_backup(site);
+  site.restore("old");
+  const bool diverges_first = GENERATE(false, true);
+  if (diverges_first) site.store->go_down();
+  const auto listings = std::make_shared<std::atomic<int>>(0);
+  const auto refuse_forks = [listings](std::string_view operation, std::string_view key) {
+    *listings += operation == "list" ? 1 : 0;
+    return key.find("/fork_") == std::string_view::npos ? Result<void>() : Errc::no_space;
+  };
+  if (!diverges_first) site.store->before(refuse_forks);
+  site.start();
+  const Strings after = site.write("after", 120);
+  site.store->before(refuse_forks);
+  // Every follower has given up, and says so.
+  CHECK(comes_true(
+      [&] { return std::cmp_equal(site.metric(&TierMetrics::failing), site.nodes.size()); }));
+  CHECK(comes_true([&, seen = listings->load()] { return *listings > seen + 20; }));
+  for (const std::int32_t id : site.ids()) CHECK(site.released(id) <= 30);
+  site.with_each_leader([&] { CHECK(site.read() == before + after); });
+
+  site.store->before({});
+  site.await_archived();
+  CHECK(site.read() == before + after);
+  CHECK(comes_true([&] { return site.metric(&TierMetrics::failing) == 0; }));
+}
+
+TEST_CASE("restore: a transaction that ends the other way is another history", "[tier]") {
+  Site site(GENERATE(1, 3));
+  site.create();
+  const auto call = [&]<class T>(auto member, auto... arguments) {
+    return stream::wait_for<T>(
+        [&](auto done) { (*site.broker().service().*member)(arguments..., done); });
+  };
+  using stream::Service;
+  const stream::ProducerId producer =
+      call.operator()<stream::InitProducerResult>(&Service::init_producer,
+                                                  stream::InitProducerRequest{"x", 10min})
+          .producer;
+  const stream::TransactionRef transaction{"x", producer};
+  REQUIRE(call.operator()<stream::ItemErrors>(&Service::add_partitions_to_transaction, transaction,
+                                              std::vector<stream::TopicPartition>{{"t", 0}})
+              .items.at(0) == stream::Errc::none);
+  call.operator()<stream::ProduceResult>(
+          &Service::produce,
+          stream::make_produce_request(
+              {"t", 0}, stream::batch_of({"open"}, {{}, producer, 0, true}), Ack::disk))
+      .status.result()
+      .value();
+  const Strings plain = site.write("plain", 40);
+  const auto finish = [&](bool commit) {
+    site.start();
+    REQUIRE(comes_true([&] {
+      return call.operator()<stream::Errc>(&Service::end_transaction, transaction, commit) ==
+             stream::Errc::none;
+    }));
+    REQUIRE(comes_true([&] { return site.end() == 42; }));
+  };
+  site.back_up("open");
+  finish(true);
+  site.await_archived();
+  CHECK(site.read() == Strings{"open"} + plain);
+
+  // The objects have the same batches as the log by the time that they are compared.
+  site.restore("open");
+  site.store->go_down();
+  finish(false);
+  site.store->before({});
+  site.await_trimmed();
+  site.with_each_leader([&] { CHECK(site.read() == plain); });
+}
+
+TEST_CASE("restore: records that were deleted after the backup are archived again", "[tier]") {
+  Site site(GENERATE(1, 3));
+  site.create(Site::tiered("-1"));
+  const Strings before = site.write("before", 60);
+  REQUIRE(comes_true([&] { return site.segments().size() >= 4; }));
+  site.back_up("old");
+  site.start();
+  if (GENERATE(false, true)) {
+    site.delete_records(55);
+    REQUIRE(comes_true([&] { return site.segments().size() <= 1; }));
+  } else {
+    site.broker().remove_topic("t").value();
+    REQUIRE(comes_true([&] { return site.store->list("partitions/", {}).value().empty(); }));
+  }
+  site.restore("old");
+  site.start();
+  REQUIRE(comes_true([&] { return site.segments().size() >= 4; }));
+  site.alter(Site::tiered());
+  const Strings after = site.write("after", 30);
+  site.await_trimmed();
+  site.with_each_leader([&] { CHECK(site.read() == before + after); });
+}
+
+TEST_CASE("restore: an archive that was deleted and written again is not the old one", "[tier]") {
+  Site site(GENERATE(1, 3));
+  write_beyond_backup(site, 3);
+  site.await_trimmed();
+  site.back_up("new");
+  site.start();
+  site.broker().remove_topic("t").value();
+  REQUIRE(comes_true([&] { return site.store->list("partitions/", {}).value().empty(); }));
+  site.restore("old");
+  site.start();
+  site.write("other", 40);
+  site.await_archived();
+  const Strings other_objects = site.segments();
+
+  site.restore("new");
+  site.start();
+  const std::int64_t end = site.end();
+  const Strings after = site.write("after", 40);
+  site.await_archived();
+  const stream::Status status = site.fetch(5).status;
+  CHECK(status.code == stream::Errc::storage_error);
+  CHECK_THAT(status.message, Catch::Contains("missing"));
+  CHECK(site.read(end) == after);
+  CHECK(site.has_all(other_objects));
+}
+
+TEST_CASE("restore: a topic that is newer than the backup keeps its objects and is reported",
+          "[tier]") {
+  Site site(GENERATE(1, 3));
+  site.start();
+  site.broker().create_topic("earlier", {.config = Site::tiered()}).value();
+  REQUIRE(comes_true([&] { return !site.store->list("topics/", {}).value().empty(); }));
+  site.back_up("old");
+  site.create();
+  site.write("undone", 40);
+  site.await_archived();
+  const Strings objects = site.segments();
+  CHECK(site.events("tier_topic_orphaned") == 0);
+  site.restore("old");
+  site.start();
+  CHECK(comes_true([&] { return site.events("tier_topic_orphaned") > 0; }));
+  CHECK(site.has_all(objects));
+}
+
+TEST_CASE("restore: an old copy of one folder does not inherit a later start offset", "[tier]") {
+  Site site(1);
+  const Strings before = write_beyond_backup(site, 3);
+  site.delete_records(70);
+  const std::filesystem::path folder = site.folder(1);
+  site.stop();
+  Site::copy(site.backup_of("old", 1) / folder.filename(), folder);
+  site.start();
+  const Strings after = site.write("after", 120);
+  site.await_trimmed();
+  CHECK(site.read() == before + after);
+}
+
+TEST_CASE("restore: a pin that release 0.1 moved over foreign objects is taken back", "[tier]") {
+  Site site(1);
+  site.create(Site::tiered("-1"));
+  const Strings before = site.write("before", 3);
+  site.back_up("old");
+  site.start();
+  site.write("undone", 80);
+  REQUIRE(comes_true([&] { return site.segments().size() >= 6; }));
+  site.restore("old");
+  site.store->go_down();
+  site.start();
+  const Strings after = site.write("after", 100);
+  site.stop();
+  site.store->before({});
+  {
+    const std::string prefix = "partitions/" + site.folder(1).filename().string();
+    Log log = Log::open(site.folder(1)).value();
+    const auto pins = log.pins().value();
+    for (const NamedPin& pin : pins) log.unpin(pin.name).value();
+    const auto archive = tier::Archive::open(site.store, {.prefix = prefix}).value();
+    log.pin(tier::default_pin_name, archive.offsets().end).value();
+  }
+  site.start();
+  REQUIRE(comes_true([&] { return site.events("tier_history_forked") == 1; }));
+  site.alter(Site::tiered());
+  site.await_trimmed();
+  CHECK(site.read() == before + after);
+}
+
+TEST_CASE("restore: a copy that runs beside its original gets a history of its own", "[tier]") {
+  Site original(1);
+  original.create();
+  const Strings before = original.write("before", 30);
+  original.await_trimmed();
+  original.back_up("copy");
+  original.start();
+  Site copy(1);
+  copy.nodes.node(1).broker_options.tier.store = original.store;
+  Site::copy(original.backup_of("copy", 1), copy.nodes.node(1).directory);
+  copy.start();
+  REQUIRE(comes_true([&] { return original.metric(&TierMetrics::archived_bytes) > 0; }));
+  const Strings theirs = copy.write("theirs", 40);
+  copy.await_trimmed();
+  copy.stop();
+  const Strings ours = original.write("ours", 60);
+  original.await_trimmed();
+  original.stop();
+  original.start();
+  CHECK(original.read() == before + ours);
+  copy.start();
+  CHECK(copy.read() == before + theirs);
+}
+
+TEST_CASE("tiered cluster: changes of leader and replicas neither fork nor download", "[tier]") {
+  Site site(4);
+  stream::TopicConfig config = Site::tiered();
+  const char* const total = GENERATE("-1", "60000", "1");
+  config["retention.bytes"] = total;
+  site.create(config);
+  site.with_each_leader([&] {
+    site.write("some", 40);
+    site.await_archived();
+  });
+  site.delete_records(site.end() - 30);
+  site.move_to({1, 2, 4});
+  site.write("more", 40);
+  site.await_archived();
+  site.move_to({4, 1, 2});
+  const std::int64_t end = site.end();
+  const Strings last = site.write("last", 40);
+  site.await_archived();
+  // An object that begins before a replica's log is downloaded, and so is one whose fingerprint is
+  // still on its way.
+  CHECK(site.metric(&TierMetrics::downloads) < site.metric(&TierMetrics::uploads));
+  if (total[0] == '-') CHECK(site.read(end + 5) == Strings(last.begin() + 5, last.end()));
+  CHECK(site.events("tier_history_forked") + site.events("invariant_violated") == 0);
+}
+
+TEST_CASE("tiered cluster: a default sticks to the topics that it applied to", "[tier]") {
+  Site site(GENERATE(1, 3));
+  const auto restart = [&](const cluster::Ids& with_default) {
+    site.stop();
+    for (const std::int32_t id : site.ids()) {
+      stream::TopicConfig& defaults = site.nodes.node(id).broker_options.topic_defaults;
+      defaults["remote.storage.enable"] =
+          std::ranges::count(with_default, id) != 0 ? "true" : "false";
+    }
+    site.start();
+  };
+  site.create({{"local.retention.bytes", "1"}});
+  const Strings values = site.write("some", 60);
+  // With the outage, the logs are marked as tiered and the topic is not, as in release 0.1.
+  const bool outage = GENERATE(false, true);
+  if (outage) site.store->go_down();
+  restart({site.nodes.size()});
+  if (outage) site.with_each_leader([&] { site.end(); });
+  if (!outage) site.await_trimmed();
+  restart({});
+  site.store->before({});
+  site.await_trimmed();
+  site.with_each_leader([&] { CHECK(site.read() == values); });
+  CHECK(site.broker().service()->topic("t")->config.at("remote.storage.enable") == "true");
+  site.broker().remove_topic("t").value();
+  CHECK(comes_true([&] { return site.store->list("", {}).value().size() == 1; }));
+}
+
+TEST_CASE("tiered topic: deleting a topic that is no longer tiered deletes its objects", "[tier]") {
+  Site site(GENERATE(1, 3));
+  site.create({});
+  site.write("some", 40);
+  site.back_up("plain");
+  site.start();
+  site.alter(Site::tiered());
+  site.await_archived();
+  site.restore("plain");
+  site.start();
+  site.broker().remove_topic("t").value();
+  CHECK(comes_true([&] { return site.store->list("", {}).value().size() == 1; }));
+}
+
+}  // namespace
+}  // namespace varve::test

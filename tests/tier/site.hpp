@@ -1,0 +1,223 @@
+// Site: a single broker or a cluster with one store, and directories that can be backed up.
+#pragma once
+
+#include <algorithm>
+#include <fstream>
+
+#include "archive_rig.hpp"
+#include "cluster/test_cluster.hpp"
+
+namespace varve::test {
+
+using namespace std::chrono_literals;
+using stream::Strings;
+
+// "tag-0", "tag-1" and so on.
+inline Strings tagged(std::string_view tag, int count) {
+  Strings values;
+  for (int i = 0; i < count; ++i) values.push_back(fmt::format("{}-{}", tag, i));
+  return values;
+}
+
+inline Strings operator+(Strings first, const Strings& second) {
+  first.insert(first.end(), second.begin(), second.end());
+  return first;
+}
+
+// Calls are about partition 0 of the topic "t". About 11 records fit a segment.
+class Site {
+ public:
+  // With one node, it is a broker that is not part of a cluster.
+  explicit Site(std::int32_t size) : nodes(size) {
+    for (const std::int32_t id : ids()) {
+      stream::BrokerOptions& options = nodes.node(id).broker_options;
+      options.tier = {.store = store, .interval = 10ms};
+      nodes.node(id).options.handover_timeout = 0ms;
+      options.expiration_interval = 50ms;
+      options.topic_defaults = {{"segment.bytes", "16384"}};
+    }
+  }
+
+  static stream::TopicConfig tiered(const char* local_bytes = "1") {
+    return {{"remote.storage.enable", "true"}, {"local.retention.bytes", local_bytes}};
+  }
+
+  bool is_single() const { return nodes.size() == 1; }
+  cluster::Ids ids() const {
+    cluster::Ids all;
+    for (std::int32_t id = 1; id <= nodes.size(); ++id) all.push_back(id);
+    return all;
+  }
+  stream::Broker& broker() { return nodes[nodes.any()]; }
+
+  void start() {
+    if (!is_single()) return nodes.start();
+    cluster::TestCluster::Node& only = nodes.node(1);
+    only.broker.emplace(stream::Broker::open(only.directory, only.broker_options).value());
+  }
+  void stop() {
+    for (const std::int32_t id : ids())
+      if (nodes.node(id).broker) nodes.stop(id);
+  }
+  void create(stream::TopicConfig config = tiered(), const cluster::Ids& replicas = {1, 2, 3}) {
+    start();
+    broker().create_topic("t", {.config = std::move(config)}).value();
+    if (!is_single()) move_to(replicas);
+  }
+  void alter(stream::TopicConfig config) {
+    broker().alter_topic("t", {.config = std::move(config)}).value();
+  }
+
+  void move_to(const cluster::Ids& replicas) {
+    nodes.admin().reassign("t", 0, replicas).value();
+    REQUIRE(comes_true(
+        [&] { return nodes.leader("t") == replicas[0] && nodes.replicas("t") == replicas; }));
+    nodes.settle();
+  }
+  // Calls `check` once with each of the first three nodes as the leader.
+  void with_each_leader(const std::function<void()>& check) {
+    if (is_single()) return check();
+    for (const cluster::Ids& order : {cluster::Ids{2, 3, 1}, {3, 1, 2}, {1, 2, 3}}) {
+      move_to(order);
+      check();
+    }
+  }
+
+  // These two stop all nodes and leave them stopped.
+  void back_up(const std::string& name) {
+    stop();
+    for (const std::int32_t id : ids()) copy(nodes.node(id).directory, backup_of(name, id));
+  }
+  void restore(const std::string& name) {
+    stop();
+    for (const std::int32_t id : ids()) copy(backup_of(name, id), nodes.node(id).directory);
+  }
+  std::filesystem::path backup_of(const std::string& name, std::int32_t id) const {
+    return backups_.path() / fmt::format("{}-{}", name, id);
+  }
+  static void copy(const std::filesystem::path& from, const std::filesystem::path& to) {
+    std::filesystem::remove_all(to);
+    std::filesystem::copy(from, to, std::filesystem::copy_options::recursive);
+  }
+
+  static void write(stream::Producer& producer, const Strings& values) {
+    for (std::string value : values) {
+      value.resize(1000, ' ');
+      producer.append("t", {.value = bytes(value)}).value();
+    }
+  }
+  Strings write(std::string_view tag, int count) {
+    stream::Producer producer = broker().producer().value();
+    write(producer, tagged(tag, count));
+    return tagged(tag, count);
+  }
+
+  // Retries while the partition has no leader.
+  std::int64_t offset(std::int64_t time) {
+    stream::OffsetResult result;
+    REQUIRE(comes_true([&] {
+      result = stream::wait_for<stream::OffsetResult>([&](auto done) {
+        broker().service()->list_offset({{"t", 0}, time, stream::Isolation::read_committed}, done);
+      });
+      return result.status.ok();
+    }));
+    return result.offset;
+  }
+  std::int64_t end() { return offset(stream::ListOffsetRequest::latest); }
+
+  stream::FetchedPartition fetch(std::int64_t from) {
+    const stream::FetchRequest request{{{{"t", 0}, from}}, stream::Isolation::read_committed, 60s};
+    for (;;) {
+      auto all = stream::wait_for<stream::FetchResult>(
+          [&](auto done) { broker().service()->fetch(request, done); });
+      if (!all.at(0).status.ok() || !all[0].batches.empty()) return std::move(all[0]);
+    }
+  }
+
+  // The committed values from that offset to the end.
+  Strings read(std::int64_t from = 0) {
+    Strings all;
+    for (const std::int64_t last = end(); from < last;) {
+      stream::FetchedPartition fetched = fetch(from);
+      fetched.status.result().value();
+      for (const std::string& value : stream::values_in(std::move(fetched), from))
+        all.push_back(value.substr(0, value.find(' ')));
+    }
+    return all;
+  }
+
+  void delete_records(std::int64_t below) {
+    stream::wait_for<stream::OffsetResult>([&](auto done) {
+      broker().service()->delete_records({"t", 0}, below, done);
+    })
+        .status.result()
+        .value();
+  }
+
+  // The partition's folder on that node; empty if it has none.
+  std::filesystem::path folder(std::int32_t id) {
+    for (const auto& entry : std::filesystem::directory_iterator(nodes.node(id).directory)) {
+      const std::string name = entry.path().filename().string();
+      if (name.starts_with("t-0.") && std::ranges::count(name, '.') == 1) return entry.path();
+    }
+    return {};
+  }
+  // The first offset in that node's segment files.
+  std::int64_t local_start(std::int32_t id) {
+    std::int64_t first = INT64_MAX;
+    for (const auto& entry : std::filesystem::directory_iterator(folder(id))) {
+      const std::string name = entry.path().filename().string();
+      if (name.starts_with("0") && name.ends_with(".log"))
+        first = std::min<std::int64_t>(first, std::stoll(name));
+    }
+    return first;
+  }
+  // The offset below which that node lets its retention delete records.
+  std::int64_t released(std::int32_t id) {
+    const auto log = Log::open(folder(id), {.access = Access::read_only});
+    const auto pin =
+        log ? log->find_pin(tier::default_pin_name).value_or(std::nullopt) : std::nullopt;
+    return pin ? static_cast<std::int64_t>(pin->offset.value) : -1;
+  }
+  // Waits until the running replicas have released all but their last two segments.
+  void await_archived() { await_replicas(&Site::released); }
+  // Waits until they have deleted them too. In a cluster that takes up to a checkpoint of 10 s.
+  void await_trimmed() { await_replicas(&Site::local_start); }
+
+  // The keys of the archived segments.
+  Strings segments() const {
+    Strings keys;
+    const auto objects = store->list("partitions/", {}).value();
+    for (const tier::ObjectInfo& object : objects)
+      if (object.key.ends_with(".segment")) keys.push_back(object.key);
+    return keys;
+  }
+  bool has_all(const Strings& keys) const { return std::ranges::includes(segments(), keys); }
+
+  int events(const std::string& name) {
+    int sum = 0;
+    for (const std::int32_t id : ids()) sum += nodes.node(id).events->count(name);
+    return sum;
+  }
+  std::uint64_t metric(std::uint64_t stream::TierMetrics::*which) {
+    std::uint64_t sum = 0;
+    for (const std::int32_t id : ids())
+      if (nodes.node(id).broker) sum += nodes[id].tier_metrics().*which;
+    return sum;
+  }
+
+  const std::shared_ptr<HookedStore> store = std::make_shared<HookedStore>();
+  cluster::TestCluster nodes;
+
+ private:
+  void await_replicas(std::int64_t (Site::*progress)(std::int32_t)) {
+    const std::int64_t wanted = end() - 24;
+    for (const std::int32_t id : is_single() ? ids() : nodes.replicas("t"))
+      if (nodes.node(id).broker)
+        REQUIRE(comes_true([&] { return (this->*progress)(id) >= wanted; }));
+  }
+
+  TempDir backups_;
+};
+
+}  // namespace varve::test
