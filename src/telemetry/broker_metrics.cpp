@@ -43,6 +43,8 @@ void write_counters(const stream::BrokerCounters& all, PrometheusText& text) {
   text.single("broker_partitions", "Partitions.", all.partitions);
   text.single("broker_partitions_offline", "Partitions that fail their requests.",
               all.partitions_offline);
+  text.single("broker_partitions_damaged", "Partitions with records that cannot be read.",
+              all.partitions_damaged);
   text.single("broker_groups", "Consumer groups.", all.groups);
   text.single("broker_transactions_open", "Open transactions.", all.transactions_open);
   text.single("broker_fetches_waiting", "Fetches that wait for records.", all.fetches_waiting);
@@ -173,6 +175,8 @@ class Scrape {
     Family& start = family("partition_start_offset", "Offset of the first retained record.");
     Family& high = family("partition_high_watermark", "End of the committed records.");
     Family& part_size = family("partition_size_bytes", "Size on disk.");
+    Family& damaged =
+        family("partition_damaged_records", "Offsets in a range that cannot be read.");
     for (Topic& topic : topics_) {
       if (!arrives(topic.partitions)) continue;
       const auto partitions = topic.partitions.get();
@@ -183,6 +187,12 @@ class Scrape {
         sum.bytes_in += one.bytes_in;
         sum.bytes_out += one.bytes_out;
         sum.size_bytes += one.size_bytes;
+        for (const stream::DamagedRange& range : one.damage) {
+          damaged.add(with_partition(topic.label, one.id.partition) + ',' +
+                          prometheus_label("begin", std::to_string(range.begin)) + ',' +
+                          prometheus_label("end", std::to_string(range.end)),
+                      range.end - range.begin);
+        }
         if (!one.status.ok()) {
           if (!is_elsewhere(one.status.code)) ++failed;
           continue;

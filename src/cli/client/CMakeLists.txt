@@ -13,6 +13,7 @@ add_library(
   client.cpp
   connection.cpp
   consume.cpp
+  damage.cpp
   group.cpp
   positions.cpp
   produce.cpp

@@ -8,6 +8,7 @@
 #include "cli/common_flags.hpp"
 #include "client.hpp"
 #include "commands.hpp"
+#include "damage.hpp"
 #include "positions.hpp"
 #include "report.hpp"
 
@@ -16,6 +17,9 @@ namespace {
 
 using KafkaMessage = Owned<rd_kafka_message_t, rd_kafka_message_destroy>;
 using ConsumeClock = std::chrono::steady_clock;
+
+// How long a partition may deliver nothing before its leader is asked for the reason.
+constexpr std::chrono::seconds stall_time{2};
 
 struct ConsumeRequest {
   std::vector<std::string> topics{};
@@ -58,6 +62,14 @@ class TopicReader {
   Exit run(const Connection& connection);
 
  private:
+  struct Position {
+    std::int64_t next = 0;  // in a group, unknown until the first record
+    bool at_end = false;
+    bool moved = true;  // since the last check_stalled()
+    std::string obstacle{};
+  };
+
+  bool waits() const { return request_.follow && !request_.until; }
   bool in_group() const { return !request_.group.empty(); }
   bool finished() const;
   Result<void> connect(const Connection& connection);
@@ -66,7 +78,9 @@ class TopicReader {
   Result<void> read_all();
   Result<void> handle(const rd_kafka_message_t& message);
   void print(const TopicPartition& id, std::int64_t offset, const Record& record);
-  Result<void> between_records();
+  Result<void> between_records(bool idle);
+  void check_stalled();
+  void stop_reading(const TopicPartition& id);
   void on_rebalance(const rd_kafka_topic_partition_list_t* assigned);
   Result<void> commit();
   void close();
@@ -76,13 +90,15 @@ class TopicReader {
   std::string line_;
   std::vector<Header> headers_;
   std::uint64_t printed_ = 0;
-  PartitionOffsets until_;           // partitions that are absent have no limit
-  std::set<TopicPartition> active_;  // assigned, and not yet read to their limit
+  PartitionOffsets until_;                     // partitions that are absent have no limit
+  std::map<TopicPartition, Position> active_;  // assigned, and not yet read to their limit
   bool assigned_ = false;
   PartitionOffsets uncommitted_;  // after what was given to output_
   ConsumeClock::time_point last_event_;
   ConsumeClock::time_point next_refresh_;
+  ConsumeClock::time_point next_stall_check_;
   bool warned_disconnected_ = false;
+  bool met_damage_ = false;
   std::unique_ptr<Client> client_;
   // Without a group, librdkafka's simple consumer is used: it needs no group ID or group ACL.
   KafkaQueue queue_;
@@ -150,7 +166,7 @@ Result<void> TopicReader::start_partitions(const PartitionOffsets& from) {
     if (rd_kafka_consume_start_queue(topic.get(), id.partition, offset, queue_.get()) != 0)
       return kafka_error("cannot read topic " + id.topic, rd_kafka_last_error());
     started_.insert(id);
-    active_.insert(id);
+    active_[id] = {offset};
   }
   return {};
 }
@@ -164,7 +180,7 @@ void TopicReader::on_rebalance(const rd_kafka_topic_partition_list_t* assigned) 
   last_event_ = ConsumeClock::now();
   if (assigned == nullptr) return;
   for (const auto& one : span_of(assigned->elems, assigned->cnt))
-    active_.insert({one.topic, one.partition});
+    active_[{one.topic, one.partition}] = {};
 }
 
 // Commits only what was written out, so a record may be printed twice but is never skipped.
@@ -202,7 +218,8 @@ Result<void> TopicReader::handle(const rd_kafka_message_t& message) {
   if (message.err != RD_KAFKA_RESP_ERR_NO_ERROR && !at_end)
     return kafka_error("cannot read", message.err, rd_kafka_message_errstr(&message));
   const TopicPartition id{rd_kafka_topic_name(message.rkt), message.partition};
-  if (!active_.contains(id)) return {};
+  const auto position = active_.find(id);
+  if (position == active_.end()) return {};
   warned_disconnected_ = false;
   const std::int64_t until = until_.contains(id) ? until_.at(id) : INT64_MAX;
   // At the end, this skips transaction markers, and makes --from end stick for a new group.
@@ -215,15 +232,48 @@ Result<void> TopicReader::handle(const rd_kafka_message_t& message) {
     if (!done) print(id, next++, record);
   }
   if (in_group()) uncommitted_[id] = next;
-  if (!done && next < until) return {};
-  active_.erase(id);
-  rd_kafka_pause_partitions(client_->handle(), to_kafka({{id, 0}}).get());
+  position->second = {next, at_end};
+  if (done || next >= until) stop_reading(id);
   return {};
 }
 
+void TopicReader::stop_reading(const TopicPartition& id) {
+  active_.erase(id);
+  rd_kafka_pause_partitions(client_->handle(), to_kafka({{id, 0}}).get());
+}
+
+// Damage ends its partition, unless the command waits for new records and so also for a repair.
+void TopicReader::check_stalled() {
+  PartitionOffsets stalled;
+  for (auto& [id, position] : active_)
+    if (!std::exchange(position.moved, false) && !position.at_end) stalled[id] = position.next;
+  for (const auto& [id, obstacle] : find_obstacles(*client_, stalled)) {
+    if (obstacle.is_damage && until_.contains(id) && obstacle.begin >= until_.at(id)) continue;
+    if (std::exchange(active_.at(id).obstacle, obstacle.text) == obstacle.text) continue;
+    const bool ends = obstacle.is_damage && !waits();
+    std::string message =
+        fmt::format("{}cannot read partition {} of topic '{}': {}",
+                    ends ? "" : "warning: ", id.partition, id.topic, obstacle.text);
+    if (obstacle.is_damage) {
+      message += "; the broker's log has the cause. To read on after them, ";
+      message += in_group()
+                     ? "move the group with 'varve group reset'"
+                     : fmt::format("use --partition {} --from {}", id.partition, obstacle.end);
+    }
+    output_.flush();
+    complain(message);
+    met_damage_ = met_damage_ || ends;
+    if (ends) stop_reading(id);
+  }
+  next_stall_check_ = ConsumeClock::now() + std::min<ConsumeClock::duration>(
+                                                stall_time, client_->connection().timeout / 3);
+}
+
 // Runs a few times a second.
-Result<void> TopicReader::between_records() {
+Result<void> TopicReader::between_records(bool idle) {
   if (!in_group()) rd_kafka_poll(client_->handle(), 0);
+  if (idle && !warned_disconnected_ && ConsumeClock::now() >= next_stall_check_) check_stalled();
+  if (finished()) return {};
   const ConsumeClock::time_point now = ConsumeClock::now();
   if (!request_.follow) {
     // A rebalance waits for members that have died, up to their session timeout.
@@ -247,8 +297,7 @@ Result<void> TopicReader::between_records() {
 
 bool TopicReader::finished() const {
   // A member without partitions may get some at the next rebalance.
-  const bool waits = request_.follow && !request_.until;
-  return printed_ == request_.max || (assigned_ && active_.empty() && !waits);
+  return printed_ == request_.max || (assigned_ && active_.empty() && !waits());
 }
 
 Result<void> TopicReader::read_all() {
@@ -275,7 +324,7 @@ Result<void> TopicReader::read_all() {
     }
     if (!idle && turn % 256 != 0) continue;
     if (!output_.open()) break;
-    VARVE_CLI_TRY(between_records());
+    VARVE_CLI_TRY(between_records(idle));
   }
   return {};
 }
@@ -300,6 +349,7 @@ Exit TopicReader::run(const Connection& connection) {
   const Result<void> committed = commit();
   close();
   Exit exit = done ? Exit::ok : fail_request(done.error());
+  if (met_damage_) exit = Exit::corrupt;
   if (!committed) exit = fail_request(committed.error());
   return output_.finish(exit);
 }

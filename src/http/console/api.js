@@ -5,10 +5,10 @@
  * @typedef {{name: string, partition_count: number, partitions_offline: number, size_bytes: number,
  *   record_count: number, records_in: number, bytes_in: number, bytes_out: number,
  *   replicas: number, write_quorum: number, read_quorum: number,
- *   partitions_under_replicated: number}} Topic
+ *   partitions_under_replicated: number, partitions_damaged: number}} Topic
  * @typedef {{partition: number, start_offset: number, end_offset: number, size_bytes: number,
  *   leader: number | null, replicas: {node: number, in_sync: boolean, lag: number | null}[],
- *   error?: string}} Partition
+ *   error?: string, damage?: string[]}} Partition
  * @typedef {{name: string, value: string, is_default: boolean, help: string}} Setting
  * @typedef {Topic & {partitions: Partition[], config: Setting[]}} TopicDetail
  * @typedef {{partition: number, offset: number, timestamp: string | number, key: Data, value: Data,

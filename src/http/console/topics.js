@@ -20,6 +20,7 @@ export function topicTable(topics) {
       title: 'Name',
       cell: (topic) => h('span', {}, link('topics', topic.name), ' ',
         topic.partitions_offline ? badge(`${topic.partitions_offline} offline`, 'bad') : '', ' ',
+        topic.partitions_damaged ? badge(`${topic.partitions_damaged} damaged`, 'bad') : '', ' ',
         topic.partitions_under_replicated ? badge(`${topic.partitions_under_replicated} under-replicated`, 'warn') : ''),
     },
     { title: 'Partitions', numeric: true, cell: (topic) => count(topic.partition_count) },
@@ -48,10 +49,21 @@ export function topicsPage(signal) {
   return stack(heading('Topics', search, button('Create topic', createTopic, 'primary')), status, list);
 }
 
+/** @param {import('./api.js').Partition} row */
+function statusCell(row) {
+  if (row.error) return h('span', { class: 'bad' }, row.error);
+  return row.damage ? badge('damaged', 'bad') : badge('online', 'good');
+}
+
+/** @param {TopicDetail} topic */
+const damageAlerts = (topic) => topic.partitions.filter((row) => row.damage).map((row) =>
+  h('div', { class: 'alert', role: 'alert' },
+    `Partition ${row.partition}: ${row.damage?.join('; ')}. Consumers stop there. The broker's log has the cause.`));
+
 /** @param {TopicDetail} topic */
 const partitionTable = (topic) => card('', table(topic.partitions, [
   { title: 'Partition', cell: (row) => `${row.partition}` },
-  { title: 'Status', cell: (row) => (row.error ? h('span', { class: 'bad' }, row.error) : badge('online', 'good')) },
+  { title: 'Status', cell: statusCell },
   { title: 'Leader', cell: (row) => leaderCell(row.leader) },
   { title: 'Replicas', cell: (row) => replicaBadges(row.replicas) },
   { title: 'Start offset', numeric: true, cell: (row) => (row.error ? '' : count(row.start_offset)) },
@@ -93,7 +105,7 @@ export function topicPage(signal, name, tab = 'records') {
     topic = await request(topicPath(name), { signal });
     produce.disabled = false;
     throughput.add([topic]);
-    show(summary, stack(stats({
+    show(summary, stack(...damageAlerts(topic), stats({
       Partitions: count(topic.partition_count),
       Records: count(topic.record_count),
       Size: size(topic.size_bytes),

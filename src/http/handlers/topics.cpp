@@ -22,6 +22,10 @@ Json replicas_json(const stream::PartitionReplicas& partition) {
   return list;
 }
 
+bool is_damaged(const stream::PartitionDescription& partition) {
+  return partition.status.ok() && !partition.status.message.empty();
+}
+
 Json topic_summary(const stream::TopicMetadata& topic, const stream::TopicReplication& replication,
                    std::span<const stream::PartitionDescription> partitions) {
   stream::PartitionDescription sum;
@@ -48,7 +52,8 @@ Json topic_summary(const stream::TopicMetadata& topic, const stream::TopicReplic
           {"replicas", replication.replicas},
           {"write_quorum", replication.write_quorum},
           {"read_quorum", replication.read_quorum},
-          {"partitions_under_replicated", under_replicated}};
+          {"partitions_under_replicated", under_replicated},
+          {"partitions_damaged", std::ranges::count_if(partitions, is_damaged)}};
 }
 
 Json topic_detail(const Exchange& exchange, const stream::TopicMetadata& topic,
@@ -64,6 +69,7 @@ Json topic_detail(const Exchange& exchange, const stream::TopicMetadata& topic,
                   {"leader", placed.leader ? Json(*placed.leader) : Json(nullptr)},
                   {"replicas", replicas_json(placed)}};
     if (!one.status.ok()) entry["error"] = Failure(one.status).message;
+    if (is_damaged(one)) entry["damage"] = split_at(one.status.message, '\n');
     partitions.push_back(std::move(entry));
   }
   Json config = Json::array();
