@@ -80,9 +80,34 @@ void on_admin(Command& command, AdminAction run) {
   });
 }
 
-Result<void> wait_for_moves(
-    const cluster::Admin& admin, Report& report,
-    const std::function<bool(const cluster::ClusterDescription&)>& is_done) {
+namespace {
+
+// Returns why a move cannot end until an operator acts; empty if all can.
+std::string find_blocked_move(const cluster::Admin& admin, const cluster::ClusterDescription& all) {
+  const auto partitions = admin.partitions();
+  if (!partitions) return {};
+  for (const cluster::PartitionDescription& one : *partitions) {
+    if (!one.moving) continue;
+    const std::string name = fmt::format("partition {} of '{}'", one.partition, one.topic);
+    if (one.leader < 0) return name + " has no leader";
+    for (const cluster::ReplicaDescription& replica : one.replicas) {
+      const auto node = std::ranges::find(all.nodes, replica.node, &cluster::NodeDescription::id);
+      if (!replica.removing && node != all.nodes.end() && !node->alive)
+        return fmt::format("{} needs node {}, which is down", name, node->id);
+    }
+  }
+  return {};
+}
+
+}  // namespace
+
+Result<void> wait_for_moves(const cluster::Admin& admin, Report& report,
+                            const std::function<bool(const cluster::ClusterDescription&)>& is_done,
+                            const std::function<Result<void>()>& check) {
+  using Clock = std::chrono::steady_clock;
+  constexpr std::chrono::seconds patience{20};  // enough for a node to restart
+  Clock::time_point unblocked = Clock::now();
+  std::uint32_t under_replicated = 0;
   for (std::optional<std::uint32_t> shown;;
        std::this_thread::sleep_for(std::chrono::milliseconds(250))) {
     const auto described = admin.describe();
@@ -91,7 +116,17 @@ Result<void> wait_for_moves(
           fmt::format("cannot follow the progress: {}; the moves continue, see "
                       "'varve partition list --moving'",
                       described.error().message()));
+    under_replicated = described->under_replicated;
     if (described->moving == 0 && (!is_done || is_done(*described))) break;
+    const std::string obstacle =
+        under_replicated > 0 ||
+                !std::ranges::all_of(described->nodes, &cluster::NodeDescription::alive)
+            ? find_blocked_move(admin, *described)
+            : "";
+    if (obstacle.empty()) unblocked = Clock::now();
+    if (Clock::now() - unblocked > patience)
+      return broker_error(obstacle +
+                          "; start or remove the nodes that are down, and the move continues");
     if (described->moving == shown) continue;
     shown = described->moving;
     report.item({{"moving", described->moving}},
@@ -100,7 +135,11 @@ Result<void> wait_for_moves(
                     : "waiting for a node that is up and has space; see 'varve node list'");
     report.flush();
   }
-  report.item({{"moving", 0}, {"done", true}}, "done");
+  if (check) VARVE_CLI_TRY(check());
+  report.item({{"moving", 0}, {"done", true}, {"under_replicated", under_replicated}},
+              under_replicated == 0 ? "done"
+                                    : fmt::format("done; partitions that are under-replicated: {}",
+                                                  under_replicated));
   return {};
 }
 

@@ -17,10 +17,12 @@ using AdminAction = std::function<Result<void>(const cluster::Admin&, Report&)>;
 // before adding other arguments.
 void on_admin(Command& command, AdminAction run);
 
-// Prints the progress until no replica is moving and `is_done` agrees.
+// Prints the progress until no replica is moving and `is_done` agrees. Fails if a move waits for
+// a node that stays down, or if `check` fails at the end.
 Result<void> wait_for_moves(
     const cluster::Admin& admin, Report& report,
-    const std::function<bool(const cluster::ClusterDescription&)>& is_done = nullptr);
+    const std::function<bool(const cluster::ClusterDescription&)>& is_done = nullptr,
+    const std::function<Result<void>()>& check = nullptr);
 
 inline Json node_json(std::int32_t id) { return id < 0 ? Json() : Json(id); }
 

@@ -28,7 +28,9 @@ Json node_row(const cluster::ClusterDescription& all, const cluster::NodeDescrip
   if (node.votes) roles.push_back("voter");
   Json endpoints = Json::object();
   for (const auto& [listener, endpoint] : node.endpoints) endpoints[listener] = json_of(endpoint);
-  const char* const health = node.disk_full ? "disk-full" : "up";
+  Json kept = Json::array();
+  for (const std::string& folder : node.kept_copies) kept.push_back(json_of(folder));
+  const char* const health = node.disk_full ? "disk-full" : kept.empty() ? "up" : "kept-copies";
   return {{"node", node.id},
           {"address", json_of(node.address)},
           {"rack", node.rack.empty() ? Json() : json_of(node.rack)},
@@ -37,7 +39,8 @@ Json node_row(const cluster::ClusterDescription& all, const cluster::NodeDescrip
           {"replicas", node.replicas},
           {"leaders", node.leaders},
           {"roles", roles},
-          {"endpoints", endpoints}};
+          {"endpoints", endpoints},
+          {"kept_copies", kept}};
 }
 
 Result<void> list_nodes(const cluster::Admin& admin, Report& report) {
@@ -46,9 +49,16 @@ Result<void> list_nodes(const cluster::Admin& admin, Report& report) {
   Json rows = Json::array();
   for (const cluster::NodeDescription& node : all->nodes) rows.push_back(node_row(*all, node));
   report.list(rows, {"node", "address", "rack", "state", "health", "replicas", "leaders", "roles"});
-  if (!report.json())
-    report.line(fmt::format("\ncluster {}: {} without a leader, {} under-replicated, {} moving",
-                            all->id, all->leaderless, all->under_replicated, all->moving));
+  if (report.json()) return {};
+  report.line(fmt::format("\ncluster {}: {} without a leader, {} under-replicated, {} moving",
+                          all->id, all->leaderless, all->under_replicated, all->moving));
+  for (const cluster::NodeDescription& node : all->nodes) {
+    for (const std::string& folder : node.kept_copies)
+      report.line(
+          fmt::format("node {} keeps {}, which may hold lost records; read it with 'varve "
+                      "read', then move or delete it",
+                      node.id, folder));
+  }
   return {};
 }
 
@@ -81,11 +91,25 @@ Result<void> recommission(const cluster::Admin& admin, const NodeRequest& /*requ
   return {};
 }
 
+Result<void> check_replica_counts(const cluster::Admin& admin) {
+  const auto partitions = admin.partitions();
+  if (!partitions) return partitions.error();
+  const auto lacking = std::ranges::count_if(
+      *partitions, [](const auto& one) { return one.replicas.size() < one.replication_factor; });
+  if (lacking == 0) return {};
+  return broker_error(
+      fmt::format("the node is removed, but partitions lack a replica ({}); add a node, or lower "
+                  "their replicas "
+                  "with 'varve partition replicate'",
+                  lacking));
+}
+
 Result<void> remove_node(const cluster::Admin& admin, const NodeRequest& request, Report& report,
                          std::int32_t id) {
   VARVE_CLI_TRY(admin.remove_node(id, request.force));
   report.item({{"node", id}, {"removed", true}}, fmt::format("removed node {}", id));
-  return request.wait ? wait_for_moves(admin, report) : Result<void>();
+  if (!request.wait) return {};
+  return wait_for_moves(admin, report, nullptr, [&admin] { return check_replica_counts(admin); });
 }
 
 Command& add_node_change(Command& parent, const std::string& name, const std::string& summary,
