@@ -24,13 +24,18 @@ set(sources
     node/agent.cpp
     node/agent_messages.cpp
     node/commands.cpp
+    node/damage_list.cpp
     node/descriptions.cpp
+    node/detours.cpp
     node/disk_watch.cpp
     node/gossip.cpp
+    node/kept_copies.cpp
     node/local_state.cpp
     node/metadata_replica.cpp
     node/next_step.cpp
+    node/rebuilds.cpp
     node/recovery.cpp
+    node/relay.cpp
     node/replica_files.cpp
     node/replicas.cpp
     node/startup.cpp
@@ -38,6 +43,7 @@ set(sources
     node/transport.cpp
     node/views.cpp
     protocol/messages.cpp
+    protocol/relayed.cpp
     routing/append_lanes.cpp
     routing/calls.cpp
     routing/peers.cpp

@@ -37,6 +37,10 @@ NodeStatus status(const stream::Broker& broker) {
   return {true, stream::single_node_id, {}, broker.service()->cluster_id()};
 }
 
+void hand_over(const stream::Broker& broker) {
+  if (DirectService* node = DirectService::of(*broker.service())) node->agent().hand_over();
+}
+
 Result<void> wait_until_ready(const stream::Broker& broker, std::chrono::milliseconds timeout) {
   DirectService* const node = DirectService::of(*broker.service());
   if (node == nullptr) return {};

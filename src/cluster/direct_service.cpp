@@ -41,7 +41,7 @@ Peers::Ports DirectService::peer_ports() {
   Peers::Ports ports;
   ports.call = [this](std::string address, stream::Buffer request, Millis timeout,
                       Transport::Callback<stream::Buffer> done) {
-    agent_.transport().call(std::move(address), std::move(request), timeout, std::move(done));
+    agent_.relay().call(std::move(address), std::move(request), timeout, std::move(done));
   };
   ports.write_marker = [this](const TopicPartition& id, stream::ProducerId producer, bool commit,
                               std::int32_t epoch, Done<Status> done) {

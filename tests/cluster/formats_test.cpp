@@ -8,6 +8,7 @@
 #include "cluster/metadata/metadata.hpp"
 #include "cluster/metadata/record_format.hpp"
 #include "cluster/protocol/messages.hpp"
+#include "cluster/protocol/relayed.hpp"
 #include "support/catch.hpp"
 #include "support/paths.hpp"
 
@@ -100,17 +101,45 @@ Samples make_samples() {
   return all;
 }
 
-}  // namespace
+Samples make_level_2_samples() {
+  using namespace message;
+  Samples all;
+  all["level"] = *put(LevelRecord{2}).value;
+  all[receipt_key(1, 1026)] =
+      encode_record(Receipt{1026, 2}, Status{stream::Errc::not_controller, "why"});
+  int number = 0;
+  for (const Message& one :
+       std::vector<Message>{AskRelease{}, IsAwaited{1}, AskRoster{sample_group, 1},
+                            ReportWithCopies{{1, 2, 3}, {"f"}}, ListCopies{}})
+    all[fmt::format("request-{:02}", number++)] = text(encode_request({sample_id, one}));
+  all["release"] = sample_response(Release{2});
+  all["roster"] = sample_response(Roster{{"1"}, 2});
+  all["copies"] = sample_response(std::vector<NodeCopies>{{1, {"f"}}});
+  all["relayed"] = text(encode_relayed({true, "a:1", Millis(2), bytes("call")}));
+  all["relayed-reply"] = text(encode_relayed_reply(stream::Buffer{std::byte{1}}));
+  all["relayed-failure"] = text(encode_relayed_reply(Error(varve::Errc::indeterminate)));
+  return all;
+}
 
-TEST_CASE("cluster: records and messages keep their version 1 encoding", "[formats]") {
+void check_golden(const Samples& samples, const char* name) {
   std::string lines;
-  for (const auto& [name, value] : make_samples()) {
-    lines += name + " ";
+  for (const auto& [key, value] : samples) {
+    lines += key + " ";
     for (const char byte : value) lines += fmt::format("{:02x}", static_cast<unsigned char>(byte));
     lines += "\n";
   }
-  std::ifstream file(test::tests_dir / "cluster/golden/control_v1.txt");
+  std::ifstream file(test::tests_dir / "cluster/golden" / name);
   CHECK(lines == std::string(std::istreambuf_iterator<char>(file), {}));
+}
+
+}  // namespace
+
+TEST_CASE("cluster: records and messages keep their version 1 encoding", "[formats]") {
+  check_golden(make_samples(), "control_v1.txt");
+}
+
+TEST_CASE("cluster: the additions of protocol level 2 keep their encoding", "[formats]") {
+  check_golden(make_level_2_samples(), "control_level2.txt");
 }
 
 TEST_CASE("cluster: a request is decoded whole or refused", "[formats]") {

@@ -33,6 +33,9 @@ struct NodeDescription {
   bool votes = false;          // in elections of the controller
   std::uint32_t replicas = 0;  // including the coordinator's and those that are moving away
   std::uint32_t leaders = 0;
+  // Folders in its directory that may hold the only copy of acknowledged records. The node counts
+  // as unhealthy until an operator has moved or deleted them.
+  std::vector<std::string> kept_copies{};
 };
 
 struct ClusterDescription {
@@ -126,7 +129,8 @@ class VARVE_EXPORT Admin {
   Result<void> set_replicas(std::string_view topic, std::uint32_t replicas) const;
 
   // Evens out replicas and preferred leaders over the active nodes that are up, for example after
-  // nodes were added. Returns the number of partitions that change.
+  // nodes were added. Replicas on a node that is down move to others; a partition for which there is
+  // no other node stays as it is. Returns the number of partitions that change.
   Result<std::uint32_t> rebalance() const;
 
   // Restarts each partition that has lost a majority of its voters for good from its most complete

@@ -53,6 +53,12 @@ VARVE_EXPORT NodeStatus status(const stream::Broker& broker);
 VARVE_EXPORT Result<void> wait_until_ready(const stream::Broker& broker,
                                            std::chrono::milliseconds timeout);
 
+// The first step of Broker::close(), for a process that runs listeners: call it before stopping them,
+// so that the node serves each partition until another one leads it. Blocks for up to
+// Options::handover_timeout. The node must be closed afterwards. Any thread. It does nothing for a
+// single-node broker.
+VARVE_EXPORT void hand_over(const stream::Broker& broker);
+
 // Converts the directory of a stopped single-node broker, in place, into the only node of a new
 // cluster, with the address and name in `options`. Records, offsets, committed group offsets,
 // transactions, users and settings are kept. Topics have one replica until Admin::set_replicas().

@@ -98,6 +98,8 @@ Result<std::optional<std::string>> waiting_for(const stream::Broker& broker) {
   return status.ready ? std::nullopt : std::optional(std::move(status.waiting_for));
 }
 
+void hand_over_leadership(const stream::Broker& broker) { cluster::hand_over(broker); }
+
 std::size_t storage_descriptors(const stream::Broker& broker) {
   constexpr std::size_t per_replica = 4;
   const cluster::NodeStatus status = cluster::status(broker);
@@ -122,6 +124,8 @@ Result<stream::Broker> ClusterSettings::open(const std::filesystem::path& direct
 Result<std::optional<std::string>> waiting_for(const stream::Broker& /*broker*/) {
   return std::optional<std::string>();
 }
+
+void hand_over_leadership(const stream::Broker& /*broker*/) {}
 
 std::size_t storage_descriptors(const stream::Broker& broker) {
   return single_node_descriptors(broker);

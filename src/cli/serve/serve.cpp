@@ -140,6 +140,7 @@ Result<void> run_server(const std::filesystem::path& directory, Configuration& c
   auto broker = configuration.cluster.open(directory, configuration.broker);
   if (!broker) return broker.error();
   Result<void> ran = run_components(configuration, *broker, *descriptors, signals);
+  hand_over_leadership(*broker);
   std::for_each(configuration.components.rbegin(), configuration.components.rend(),
                 [](const auto& component) { component->stop(); });
   Result<void> closed = broker->close();
@@ -168,7 +169,9 @@ Exit run_serve(ServeCommand& command) {
   const Result<void> served = run_server(command.directory, configuration);
   if (served) return Exit::ok;
   const Error& error = served.error();
-  const std::string message = explain(error);
+  // The usual advice for damage is not safe for one node of a cluster.
+  const bool has_peers = configuration.cluster.is_on() && error == Errc::corrupt;
+  const std::string message = has_peers ? error.message() : explain(error);
   if (configuration.log_format == LogFormat::json) {
     report(*logger, LogLevel::error, "failed", {{"error", message}});
   } else {

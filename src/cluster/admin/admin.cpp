@@ -46,7 +46,17 @@ Admin::Admin(std::string address, AdminOptions options)
 Admin::Admin(const stream::Broker& broker)
     : impl_(std::make_shared<const Impl>(Impl{{}, {}, broker.service()})) {}
 
-Result<ClusterDescription> Admin::describe() const { return impl_->ask(message::Describe{}); }
+Result<ClusterDescription> Admin::describe() const {
+  VARVE_TRY_ASSIGN(ClusterDescription all, impl_->ask(message::Describe{}));
+  auto copies = impl_->ask(message::ListCopies{});
+  if (!copies && copies.error() == stream::Errc::invalid_request) return all;  // release 0.1
+  if (!copies) return copies.error();
+  for (NodeCopies& one : *copies) {
+    const auto node = std::ranges::find(all.nodes, one.node, &NodeDescription::id);
+    if (node != all.nodes.end()) node->kept_copies = std::move(one.folders);
+  }
+  return all;
+}
 
 Result<std::vector<PartitionDescription>> Admin::partitions(std::string_view topic) const {
   return impl_->ask(message::ListPartitions{std::string(topic)});

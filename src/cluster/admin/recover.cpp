@@ -1,5 +1,6 @@
 // Forced recovery of the metadata, on a node that is stopped.
 #include "cluster/admin/stopped_directory.hpp"
+#include "cluster/node/kept_copies.hpp"
 #include "cluster/node/local_state.hpp"
 #include "varve/cluster/broker.hpp"
 #include "varve/raft/node.hpp"
@@ -24,8 +25,11 @@ Result<MetadataPosition> metadata_position(const std::filesystem::path& director
   VARVE_TRY_ASSIGN(const auto context, stopped_context(directory));
   LocalState local(*context);
   VARVE_TRY_ASSIGN(const Identity identity, open_member(*context, local));
-  VARVE_TRY_ASSIGN(const auto last, raft::last_entry(directory / metadata_folder));
-  return MetadataPosition{identity.generation, last.epoch.value, last.index};
+  const auto last = raft::last_entry(directory / metadata_folder);
+  // A copy that recover() must salvage is the last choice.
+  if (!last && last.error() == varve::Errc::corrupt) return MetadataPosition{identity.generation};
+  if (!last) return last.error();
+  return MetadataPosition{identity.generation, last->epoch.value, last->index};
 }
 
 // The other nodes replace their copies when they hear of the new generation, so it is stored last.
@@ -33,6 +37,7 @@ Result<void> recover(const std::filesystem::path& directory) {
   VARVE_TRY_ASSIGN(const auto context, stopped_context(directory));
   LocalState local(*context);
   VARVE_TRY_ASSIGN(Identity identity, open_member(*context, local));
+  VARVE_TRY(KeptCopies(*context, local).salvage_if_damaged(metadata_folder));
   VARVE_TRY(raft::recover_alone(directory / metadata_folder));
   ++identity.generation;
   identity.founding = false;

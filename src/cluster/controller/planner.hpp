@@ -79,6 +79,8 @@ class VARVE_EXPORT Planner {
   Status add(const command::RecoverGroup& command);
   Status cancel_move(const GroupId& group);
   void move(const GroupId& group, Assignment next, NodeIds target, std::size_t factor);
+  void replace_down_replicas(const GroupId& group, const Assignment& old);
+  bool retire_founders(Assignment& assignment, const GroupReport& report) const;
   void repair(const GroupId& group, const Assignment& old);
   void set_quorums(const GroupId& group, Assignment& assignment);
   void set_founders(Assignment& assignment) const;

@@ -40,6 +40,19 @@ void Planner::set_founders(Assignment& assignment) const {
   }
 }
 
+// While a founder is down, the list stays. One that has used its id must not do so again, not even
+// from an old copy of its directory. Returns whether the list has changed.
+bool Planner::retire_founders(Assignment& assignment, const GroupReport& report) const {
+  if (std::ranges::all_of(assignment.replicas, seen_.is_alive)) return false;
+  bool changed = false;
+  for (Founder& founder : assignment.founders) {
+    const NodeRecord* const node = metadata_.node_at(founder.address);
+    if (node != nullptr && contains(report.in_sync, node->id))
+      changed = std::exchange(founder.directory, 0) != 0 || changed;
+  }
+  return changed;
+}
+
 void Planner::move(const GroupId& group, Assignment next, NodeIds target, std::size_t factor) {
   if (!std::exchange(next.moving, true)) {
     next.previous = next.replicas;
@@ -93,8 +106,9 @@ void Planner::repair(const GroupId& group, const Assignment& old) {
     next.previous_factor = 0;
     next.founders.clear();
   }
+  const bool retires = report != nullptr && retire_founders(next, *report);
   set_quorums(group, next);  // the broker's defaults may have changed
-  if (completes || next.version != old.version || next.write_quorum != old.write_quorum)
+  if (completes || retires || next.version != old.version || next.write_quorum != old.write_quorum)
     plan_.changes.push_back(put(group, next));
   if (!completes || !old.moving) return;
   const TopicPartition name = metadata_.name_of(group);
@@ -152,11 +166,30 @@ Status Planner::add(const command::SetReplicas& command) {
   return {};
 }
 
+// A move ends only when all its nodes are in sync. So a partition either gives up every replica on
+// a node that is down, or stays as it is.
+void Planner::replace_down_replicas(const GroupId& group, const Assignment& old) {
+  if (seen_.report(group) == nullptr) return;
+  NodeIds target = old.replicas;
+  for (NodeId& node : target) {
+    if (!seen_.is_down(node)) continue;
+    NodeIds staying = target;
+    std::erase_if(staying, seen_.is_down);
+    const auto chosen = placement().extend(staying);
+    if (!chosen || !seen_.is_usable(*chosen)) return;
+    node = *chosen;
+  }
+  move(group, old, std::move(target), old.factor);
+  ++plan_.result;
+}
+
 Status Planner::add(const command::Rebalance& /*command*/) {
   std::vector<GroupId> groups;
   std::vector<NodeIds> targets;
   metadata_.for_each_group([&](const GroupId& group, const Assignment& assignment) {
     if (group.is_internal()) return;
+    if (std::ranges::any_of(assignment.replicas, seen_.is_down))
+      return replace_down_replicas(group, assignment);
     groups.push_back(group);
     targets.push_back(assignment.replicas);
   });

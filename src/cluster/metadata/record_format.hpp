@@ -62,7 +62,7 @@ void fields(auto& io, Identity& v) {
      v.importing, v.removed);
 }
 void fields(auto& io, LocalReplica& v) {
-  io(v.group, v.topic, v.generation, v.metadata_generation, v.discarded);
+  io(v.group, v.topic, v.generation, v.metadata_generation, v.has_begun);
 }
 
 }  // namespace varve::inline v0::cluster::routing

@@ -66,7 +66,7 @@ struct TopicRecord {
 struct Founder {
   std::uint64_t member = 0;  // its Raft id
   std::string address{};
-  std::uint64_t directory = 0;  // only this directory may use that id
+  std::uint64_t directory = 0;  // only this directory may use that id; 0: it has been used
   bool votes = true;
 };
 
@@ -134,7 +134,8 @@ struct LocalReplica {
   std::string topic{};
   std::uint32_t generation = 0;
   std::uint32_t metadata_generation = 0;
-  bool discarded = false;  // it has lost its state, so it must not be a founder again
+  // It has been a member. With an empty folder it must not be a founder again.
+  bool has_begun = false;
 };
 
 }  // namespace varve::inline v0::cluster

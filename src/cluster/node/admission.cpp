@@ -244,6 +244,7 @@ void Admission::enroll(const Contacts& contacts, const Uuid& cluster, std::uint3
         code == stream::Errc::invalid_request)
       return ports_.on_refused(response.status.error());
     if (!response.status.ok()) return wait("registering: " + response.status.message);
+    if (ports_.is_damaged()) return ports_.follow_recovery(generation);
     if (core_.identity.is_member())
       return replica_.await(response.value.position, core_.node_timeout(), caught_up);
     Identity identity = make_identity(cluster, static_cast<NodeId>(response.value.result));

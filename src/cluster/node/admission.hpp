@@ -22,6 +22,8 @@ class Admission {
     std::function<void(Identity)> become_member{};
     // Replaces the metadata by that of a later generation, then calls start() again.
     std::function<void(std::uint32_t generation)> follow_recovery{};
+    // Whether the local metadata is damaged. It is then replaced once a controller has replied.
+    std::function<bool()> is_damaged{};
     std::function<void()> on_ready{};
     std::function<void(const std::string& reason)> on_waiting{};
     std::function<void(const Error&)> on_refused{};

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "cluster/node/startup.hpp"
+#include "cluster/protocol/relayed.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::cluster {
@@ -16,7 +17,11 @@ Agent::Agent(stream::Context& context, Options options, const stream::PartitionP
       gossip_(core_, gossip_ports()),
       views_(core_, gossip_),
       steward_(core_, gossip_, [this](const GroupId& group) { return serves(group); }),
-      replicas_(core_, steward_, views_, ports, coordinator),
+      damage_(core_, [this](const GroupId& group) { on_damage(group); }),
+      replicas_(core_, steward_, views_, damage_, ports, coordinator),
+      rebuilds_(core_, gossip_, steward_, damage_,
+                [this](const GroupId& group) { discard(group); }),
+      detours_(core_, gossip_),
       metadata_(core_, metadata_ports()),
       controller_(core_, gossip_, metadata_),
       commands_(core_, metadata_, [this] { return controller_address(); }),
@@ -36,8 +41,8 @@ Gossip::Ports Agent::gossip_ports() {
     if (routing) views_.touch(report.group.topic);
     views_.set_lags(report);
     const Assignment* const assignment = core_.metadata->assignment(report.group);
-    if (report.settled && assignment != nullptr &&
-        (assignment->moving || !assignment->founders.empty()))
+    if (assignment != nullptr &&
+        ((report.settled && assignment->moving) || !assignment->founders.empty()))
       controller_.wake();
   };
   return {[this] { on_health(); }, on_report, [this](const Status& why) { fail(why.error()); }};
@@ -49,13 +54,14 @@ MetadataReplica::Ports Agent::metadata_ports() {
             controller_.set_leadership(leadership);
             steward_.review(metadata_group);
           },
-          [this](const Replication& state) { steward_.update(metadata_group, state); }};
+          [this](const Replication& state) { observe(metadata_group, state); }};
 }
 
 Admission::Ports Agent::admission_ports() {
   return {[this] { return controller_address(); },
           [this](const Identity& identity) { open_metadata(identity, false); },
           [this](std::uint32_t generation) { reset_metadata(generation); },
+          [this] { return damage_.find(metadata_group) != nullptr; },
           [this] { become_ready(); },
           [this](const std::string& reason) { on_waiting(reason); },
           [this](const Error& error) { fail(error); }};
@@ -73,9 +79,23 @@ Result<void> Agent::start(raft::CallHandler handler) {
     steward_.track(metadata_group, log_name(metadata_folder, identity.generation), 0);
   VARVE_TRY(core_.executor.start(threads));
   started_ = true;
-  if (identity.is_member()) VARVE_TRY(metadata_.open(identity));
+  const Result<void> opened = identity.is_member() ? metadata_.open(identity) : Result<void>();
+  const bool is_damaged = !opened && stream::wait_for<bool>([&](const Done<bool>& done) {
+    core_.post([this, done, error = opened.error()] {
+      resetting_ = true;  // Admission has not started
+      const bool noted = damage_.note(metadata_group, error);
+      resetting_ = false;
+      done(noted);
+    });
+  });
+  if (!opened && !is_damaged) return opened;
   core_.broker.reserve.keep(*core_.broker.volume);
-  core_.transport.serve(std::move(handler));
+  core_.transport.serve([this, handler = std::move(handler)](
+                            const std::string& from, stream::Buffer request, raft::Reply reply) {
+    if (!request.empty() && request.front() == relayed_tag)
+      return core_.relay.receive(from, request, reply, handler);
+    handler(from, std::move(request), std::move(reply));
+  });
   stream::wait_for<bool>([this](const Done<bool>& done) {
     core_.post([this, done] {
       set_ready(false);
@@ -94,6 +114,8 @@ void Agent::tick() {
   gossip_.tick();
   steward_.tick();
   disk_.tick();
+  rebuilds_.tick();
+  detours_.tick();
 }
 
 void Agent::apply(const Changes& changes, std::uint64_t position) {
@@ -109,10 +131,14 @@ void Agent::apply(const Changes& changes, std::uint64_t position) {
   // The metadata is empty again while it is copied from another node.
   core_.broker.protocol_level =
       std::max(core_.broker.protocol_level.load(), core_.metadata->level());
+  if (core_.broker.supports(stream::Feature::clock_epochs)) core_.transport.use_clock_epochs();
   if (core_.ready && core_.metadata->node(core_.self()) == nullptr)
     return fail({stream::Errc::broker_id_not_registered, "this node was removed from the cluster"});
   for (const GroupId& group : delta->groups) views_.touch(group.topic);
   if (delta->nodes) {
+    std::set<std::string> addresses;
+    for (const auto& [id, node] : core_.metadata->nodes()) addresses.insert(node.address);
+    core_.relay.set_nodes(std::move(addresses));
     gossip_.broadcast();
     on_health();
   }
@@ -126,14 +152,33 @@ void Agent::apply(const Changes& changes, std::uint64_t position) {
   if (delta->nodes || !delta->groups.empty()) controller_.wake();
 }
 
+void Agent::observe(const GroupId& group, const Replication& state) {
+  steward_.update(group, state);
+  damage_.observe(group, state);
+  if (!state.members.empty()) replicas_.note_begun(group);
+}
+
+// Registering again shows whether the other nodes have a controller without this one.
+void Agent::on_damage(const GroupId& group) {
+  if (group == metadata_group && !resetting_ && !failed_ && !core_.stopping) admission_.start();
+}
+
+void Agent::discard(const GroupId& group) {
+  group == metadata_group ? reset_metadata(core_.identity.generation) : replicas_.discard(group);
+}
+
 void Agent::on_health() {
   views_.touch_all();
   steward_.review_all();
   controller_.wake();
 }
 
-void Agent::on_waiting(const std::string& reason) {
+void Agent::on_waiting(const std::string& obstacle) {
   constexpr std::chrono::seconds quiet{5};
+  const ReplicaDamage* const damage = damage_.find(metadata_group);
+  const std::string reason =
+      damage == nullptr ? obstacle
+                        : obstacle + "; this node's own metadata is damaged: " + damage->reason;
   views_.set_waiting(reason);
   if (Clock::now() - logged_at_ < (reason == logged_reason_ ? 12 * quiet : quiet)) return;
   logged_at_ = Clock::now();
@@ -175,11 +220,17 @@ void Agent::become_ready() {
 void Agent::open_metadata(const Identity& identity, bool discard) {
   resetting_ = true;
   steward_.track(metadata_group, log_name(metadata_folder, identity.generation), 0);
-  const auto prepare = [this, identity, old = core_.identity, discard]() -> Result<void> {
+  // A forced recovery cannot tell how much a damaged copy has.
+  std::optional<std::string> keep;
+  if (const ReplicaDamage* damage = damage_.find(metadata_group))
+    if (damage->diverged || identity.generation != core_.identity.generation) keep = damage->reason;
+  damage_.clear(metadata_group);
+  const auto prepare = [this, identity, old = core_.identity, discard, keep]() -> Result<void> {
     if (discard) {
       Identity joining = old;
       joining.founding = false;
       VARVE_TRY(core_.local.store(joining));
+      if (keep) VARVE_TRY(core_.kept.keep(metadata_folder, *keep));
       VARVE_TRY(core_.broker.volume->remove(metadata_folder));
     }
     return core_.local.store(identity);
@@ -286,11 +337,14 @@ void Agent::advertise(const std::string& listener, const std::string& endpoint) 
 }
 
 void Agent::on_replication(const GroupId& group, const Replication& state) {
-  core_.post([this, group, state] { steward_.update(group, state); });
+  core_.post([this, group, state] { observe(group, state); });
 }
 
 void Agent::hand_over() {
-  if (!started_) return;
+  if (started_) std::call_once(handed_over_, [this] { transfer_all(); });
+}
+
+void Agent::transfer_all() {
   stream::wait_for<bool>([this](const Done<bool>& done) {
     core_.post([this, done] {
       core_.stopping = true;

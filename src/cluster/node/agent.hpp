@@ -4,15 +4,19 @@
 #include <atomic>
 #include <cstdint>
 #include <memory>
+#include <mutex>
 #include <string>
 
 #include "cluster/controller/controller.hpp"
 #include "cluster/node/admission.hpp"
 #include "cluster/node/commands.hpp"
+#include "cluster/node/damage_list.hpp"
+#include "cluster/node/detours.hpp"
 #include "cluster/node/disk_watch.hpp"
 #include "cluster/node/gossip.hpp"
 #include "cluster/node/metadata_replica.hpp"
 #include "cluster/node/node_core.hpp"
+#include "cluster/node/rebuilds.hpp"
 #include "cluster/node/replicas.hpp"
 #include "cluster/node/steward.hpp"
 #include "cluster/node/views.hpp"
@@ -52,6 +56,7 @@ class Agent {
   const Replicas& replicas() const { return replicas_; }
   std::shared_ptr<stream::ReplicatedTable> table() const { return metadata_.table(); }
   Transport& transport() { return core_.transport; }
+  Relay& relay() { return core_.relay; }
   std::uint64_t values_revision() const { return values_revision_; }
 
  private:
@@ -64,8 +69,12 @@ class Agent {
   Admission::Ports admission_ports();
   void tick();
   void apply(const Changes& changes, std::uint64_t position);
+  void observe(const GroupId& group, const Replication& state);
+  void on_damage(const GroupId& group);
+  void discard(const GroupId& group);
   void on_health();
-  void on_waiting(const std::string& reason);
+  void on_waiting(const std::string& obstacle);
+  void transfer_all();
   void set_ready(bool ready);
   void become_ready();
   void open_metadata(const Identity& identity, bool discard);
@@ -85,7 +94,7 @@ class Agent {
               const Respond<Outcome>& done);
   void handle(const std::string& from, const message::Report& report,
               const Respond<ReportAck>& done);
-  void handle(const std::string& from, const message::Discard& discard, const Respond<bool>& done);
+  void handle(const std::string& from, const message::Discard& request, const Respond<bool>& done);
   void handle(const std::string& from, const message::Elect& request, const Respond<bool>& done);
   void handle(const std::string& from, const message::FetchProducers& fetch,
               const Respond<std::string>& done);
@@ -100,6 +109,12 @@ class Agent {
   void handle(const std::string& from, const message::AskRelease& ask,
               const Respond<Release>& done);
   void handle(const std::string& from, const message::IsAwaited& ask, const Respond<bool>& done);
+  void handle(const std::string& from, const message::AskRoster& ask, const Respond<Roster>& done);
+  void handle(const std::string& from, const message::ReportWithCopies& whole,
+              const Respond<ReportAck>& done);
+  void handle(const std::string& from, const message::ListCopies& list,
+              const Respond<std::vector<NodeCopies>>& done);
+  void probe_damaged(const GroupId& group, const Respond<ProbeResult>& done);
 
   const stream::PartitionPorts& ports_;
   stream::Coordinator& coordinator_;
@@ -107,7 +122,10 @@ class Agent {
   Gossip gossip_;
   Views views_;
   Steward steward_;
+  DamageList damage_;
   Replicas replicas_;
+  Rebuilds rebuilds_;
+  Detours detours_;
   MetadataReplica metadata_;
   Controller controller_;
   Commands commands_;
@@ -115,6 +133,7 @@ class Agent {
   DiskWatch disk_;
 
   std::atomic<std::uint64_t> values_revision_{0};
+  std::once_flag handed_over_;
   bool started_ = false;
   bool tiering_started_ = false;
   bool resetting_ = false;  // the metadata is being opened or replaced

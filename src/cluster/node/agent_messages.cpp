@@ -42,12 +42,14 @@ Status Agent::admit(const std::string& from, const Envelope& envelope) {
   using namespace message;
   const Message& kind = envelope.message;
   if (is_any_of<Hello, AskRelease>(kind)) return {};
-  const bool for_operators = is_any_of<Submit, Describe, ListPartitions, Recover>(kind);
+  const bool for_operators = is_any_of<Submit, Describe, ListPartitions, Recover, ListCopies>(kind);
   if (!for_operators && from.empty())
     return {stream::Errc::invalid_request, "only a node may send this request"};
-  if (is_any_of<Report>(kind) && !core_.identity.is_member()) admission_.note_claim(from);
+  const bool is_report = is_any_of<Report, ReportWithCopies>(kind);
+  if (is_report && (!core_.identity.is_member() || damage_.find(metadata_group) != nullptr))
+    admission_.note_claim(from);
   if (failed_ || !core_.identity.is_member() ||
-      (!core_.ready && !is_any_of<Execute, Report, Discard>(kind))) {
+      (!core_.ready && !is_report && !is_any_of<Execute, Discard, AskRoster>(kind))) {
     const NodeStatus status = views_.status();
     return {stream::Errc::broker_not_available,
             fmt::format("{} is not ready: {}", core_.address(),
@@ -63,6 +65,8 @@ Status Agent::admit(const std::string& from, const Envelope& envelope) {
 
 void Agent::handle(const std::string& from, const message::Hello& /*hello*/,
                    const Respond<Greeting>& done) {
+  if (const NodeRecord* node = core_.metadata->node_at(from); node != nullptr && core_.ready)
+    gossip_.check(node->id);
   done({{}, make_greeting(core_, from, controller_address())});
 }
 
@@ -83,6 +87,12 @@ void Agent::handle(const std::string& /*from*/, const message::Submit& request,
 
 void Agent::handle(const std::string& from, const message::Report& report,
                    const Respond<ReportAck>& done) {
+  handle(from, message::ReportWithCopies{report}, done);
+}
+
+void Agent::handle(const std::string& from, const message::ReportWithCopies& whole,
+                   const Respond<ReportAck>& done) {
+  const message::Report& report = whole.report;
   if (report.generation != core_.identity.generation) {
     if (report.generation > core_.identity.generation) {
       admission_.note_claim(from);
@@ -93,22 +103,16 @@ void Agent::handle(const std::string& from, const message::Report& report,
   const NodeRecord* const node = core_.metadata->node(report.node);
   if (node != nullptr ? node->address == from
                       : !core_.ready || report.node >= core_.metadata->cluster()->next_node)
-    return done({{}, gossip_.receive(report)});
+    return done({{}, gossip_.receive(report, whole.folders)});
   done({{stream::Errc::broker_id_not_registered,
          fmt::format("node {} at {} was removed from the cluster; to add it again, start it with "
                      "an empty directory",
                      report.node, from)}});
 }
 
-// A leader that has been deposed without knowing it must not destroy a member's copy.
-void Agent::handle(const std::string& /*from*/, const message::Discard& discard,
+void Agent::handle(const std::string& from, const message::Discard& request,
                    const Respond<bool>& done) {
-  const Replication* const state = steward_.state(discard.group, discard.generation);
-  const bool agrees = state != nullptr && state->role != Replication::Role::leader &&
-                      (state->epoch.value <= discard.epoch || state->leader.empty());
-  if (agrees && discard.group == metadata_group) reset_metadata(core_.identity.generation);
-  if (agrees && discard.group != metadata_group) replicas_.discard(discard.group);
-  done({{}, agrees});
+  done({{}, rebuilds_.consider(from, request)});
 }
 
 void Agent::handle(const std::string& /*from*/, const message::Elect& request,
@@ -130,11 +134,12 @@ void Agent::handle(const std::string& /*from*/, const message::FetchProducers& f
 void Agent::handle(const std::string& /*from*/, const message::Probe& probe,
                    const Respond<ProbeResult>& done) {
   const Replication* const state = steward_.state(probe.group, probe.generation);
+  if (damage_.find(probe.group) != nullptr) return probe_damaged(probe.group, done);
   if (state == nullptr) {
-    return done({{stream::Errc::leader_not_available,
-                  fmt::format("the replica on node {} is not open; try again or, if it is damaged, "
-                              "delete its folder",
-                              core_.self())}});
+    return done(
+        {{stream::Errc::leader_not_available,
+          fmt::format("the replica on node {} is not open; try again, or see that node's log",
+                      core_.self())}});
   }
   ProbeResult result;
   const NodeRecord* const leader = core_.metadata->node_at(state->leader);
@@ -157,6 +162,18 @@ void Agent::handle(const std::string& /*from*/, const message::Probe& probe,
                               result.last_index = last ? last->index : 0;
                               done({{}, std::move(result)});
                             });
+}
+
+// A copy that must be salvaged first is chosen only if there is no other.
+void Agent::probe_damaged(const GroupId& group, const Respond<ProbeResult>& done) {
+  replicas_.find_last_entry(group, [done](const Result<raft::LastEntry>& last) {
+    if (!last && last.error() == varve::Errc::locked)
+      return done({stream::to_status(last.error())});
+    ProbeResult result{.is_member = last || last.error() == varve::Errc::corrupt};
+    result.last_epoch = last ? last->epoch.value : 0;
+    result.last_index = last ? last->index : 0;
+    done({{}, std::move(result)});
+  });
 }
 
 void Agent::handle(const std::string& /*from*/, const message::Describe& /*describe*/,
@@ -188,6 +205,20 @@ void Agent::handle(const std::string& /*from*/, const message::AskRelease& /*ask
 void Agent::handle(const std::string& /*from*/, const message::IsAwaited& ask,
                    const Respond<bool>& done) {
   done({{}, commands_.awaits(ask.id)});
+}
+
+void Agent::handle(const std::string& /*from*/, const message::AskRoster& ask,
+                   const Respond<Roster>& done) {
+  steward_.describe_roster(ask.group, ask.generation, done);
+}
+
+void Agent::handle(const std::string& /*from*/, const message::ListCopies& /*list*/,
+                   const Respond<std::vector<NodeCopies>>& done) {
+  std::vector<NodeCopies> all;
+  for (const auto& [id, node] : core_.metadata->nodes())
+    if (auto folders = gossip_.kept_copies(id); !folders.empty())
+      all.push_back({id, std::move(folders)});
+  done({{}, std::move(all)});
 }
 
 void Agent::elect(const TopicPartition& partition, Done<Status> done) {

@@ -54,7 +54,8 @@ ClusterDescription describe_cluster(const NodeCore& core, const Gossip& gossip) 
     all.moving += assignment.moving ? 1 : 0;
     if (leader != nullptr && group.is_internal())
       (group == metadata_group ? all.controller : all.coordinator) = leader->node;
-    if (in_sync_nodes(gossip, group, assignment).size() < assignment.factor) ++all.under_replicated;
+    if (leader == nullptr || in_sync_nodes(gossip, group, assignment).size() < assignment.factor)
+      ++all.under_replicated;
     if (group == metadata_group) {
       for (const NodeId node : assignment.replicas) nodes[node].votes = true;
       return;

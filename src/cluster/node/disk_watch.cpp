@@ -51,9 +51,11 @@ void DiskWatch::tick() {
   if (checking_ || (!has_failed && Clock::now() - checked_ < std::chrono::seconds(1))) return;
   errors_ = errors;
   checking_ = true;
-  const auto use = [this](const Result<void>& result) {
+  const auto kept = std::make_shared<std::vector<std::string>>(core_.kept_copies);
+  const auto use = [this, kept](const Result<void>& result) {
     checking_ = false;
     checked_ = Clock::now();
+    if (std::exchange(core_.kept_copies, *kept) != *kept) on_change_();
     const bool full = !result && result.error() == varve::Errc::no_space;
     if (std::exchange(core_.disk_full, full) == full) return;
     core_.broker.log(full ? LogLevel::error : LogLevel::info,
@@ -61,7 +63,11 @@ void DiskWatch::tick() {
                      {{"directory", core_.broker.volume->describe()}});
     on_change_();
   };
-  core_.on_disk([this, suspect = has_failed || core_.disk_full] { return check(suspect); }, use);
+  const auto look = [this, kept, suspect = has_failed || core_.disk_full] {
+    *kept = core_.kept.list();
+    return check(suspect);
+  };
+  core_.on_disk(look, use);
 }
 
 // The free space does not show quotas, so after an error this allocates a file to find out.

@@ -1,4 +1,5 @@
-// DiskWatch: notices that this node's disk is full, and that it has space again.
+// DiskWatch: notices that this node's disk is full, that it has space again, and which copies of
+// replicas are kept on it.
 #pragma once
 
 #include <cstdint>
@@ -10,7 +11,7 @@ namespace varve::inline v0::cluster {
 
 class DiskWatch {
  public:
-  // `on_change` is called after NodeCore::disk_full has changed. Construct it before any log is
+  // `on_change` is called after NodeCore::disk_full or kept_copies has changed. Construct it before any log is
   // opened: it adds itself to the broker's logger, because only there does a follower report a lack
   // of space.
   DiskWatch(NodeCore& core, stream::Task on_change);

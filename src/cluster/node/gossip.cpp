@@ -83,13 +83,17 @@ void Gossip::send(NodeId id) {
     for (const auto& [group, own] : own_)
       if (own.sequence > peer.acknowledged) report.groups.push_back(own.report);
   }
-  core_.send(node->address, std::move(report), core_.node_timeout(),
-             [this, id](const Response<ReportAck>& ack) { on_ack(id, ack); });
+  const auto use = [this, id](const Response<ReportAck>& ack) { on_ack(id, ack); };
+  if (core_.kept_copies.empty() || !core_.broker.supports(stream::Feature::replica_rebuilds))
+    return core_.send(node->address, std::move(report), core_.node_timeout(), use);
+  core_.send(node->address, message::ReportWithCopies{std::move(report), core_.kept_copies},
+             core_.node_timeout(), use);
 }
 
 void Gossip::on_ack(NodeId id, const Response<ReportAck>& ack) {
   Peer& peer = peers_[id];
   peer.sending = false;
+  peer.unreachable = static_cast<bool>(ack.transport);
   if (ack.status.ok()) {
     peer.acknowledged = ack.value.sequence;
     // A node without the metadata sends no reports, because it knows no addresses.
@@ -103,17 +107,22 @@ void Gossip::on_ack(NodeId id, const Response<ReportAck>& ack) {
   }
   if (ack.status.code == stream::Errc::broker_id_not_registered)
     return ports_.on_removed(ack.status);
+  // Whatever runs there now, it does not serve this cluster.
+  const bool refuses = !ack.transport || ack.transport == std::errc::connection_refused;
+  if (refuses && std::exchange(peer.ready, false)) ports_.on_health();
   // There is no need to wait for the timeout if its process has ended.
   const bool has_ended = peer.stopping || (ack.transport == std::errc::connection_refused &&
                                            Clock::now() - peer.heard > 2 * core_.tick());
   if (has_ended && peer.boot != 0 && !std::exchange(peer.down, true)) ports_.on_health();
 }
 
-ReportAck Gossip::receive(const message::Report& report) {
+ReportAck Gossip::receive(const message::Report& report,
+                          const std::vector<std::string>& kept_copies) {
   Peer& peer = peers_[report.node];
   // A late report must not replace a newer one, which would not be sent again. One from an earlier
   // boot looks like a restart, after which all reports are sent again.
   if (peer.boot != report.boot) peer.newest = 0;
+  if (peer.boot != report.boot && peer.boot != 0) peer.restarted = Clock::now();
   if (report.sequence < peer.newest && !report.groups.empty()) return {peer.received};
   peer.newest = std::max(peer.newest, report.sequence);
 
@@ -121,8 +130,8 @@ ReportAck Gossip::receive(const message::Report& report) {
   const bool restarted = std::exchange(peer.boot, report.boot) != report.boot;
   const bool changed =
       restarted || peer.down ||
-      std::tie(peer.ready, peer.stopping, peer.disk_full, peer.endpoints) !=
-          std::tie(report.ready, report.stopping, report.disk_full, report.endpoints);
+      std::tie(peer.ready, peer.stopping, peer.disk_full, peer.endpoints, peer.kept_copies) !=
+          std::tie(report.ready, report.stopping, report.disk_full, report.endpoints, kept_copies);
   if (restarted) {
     peer.received = 0;
     for (auto& [group, hint] : hints_) {
@@ -138,6 +147,7 @@ ReportAck Gossip::receive(const message::Report& report) {
   peer.stopping = report.stopping;
   peer.disk_full = report.disk_full;
   peer.endpoints = report.endpoints;
+  peer.kept_copies = kept_copies;
   for (const GroupReport& group : report.groups) learn(report.node, group);
   if (report.since <= peer.received) peer.received = std::max(peer.received, report.sequence);
   if (changed) {
@@ -178,6 +188,16 @@ bool Gossip::is_down(NodeId node) const {
   return node != core_.self() && peer != nullptr && peer->down;
 }
 
+bool Gossip::is_unreachable(NodeId node) const {
+  const Peer* const peer = find(node);
+  return peer != nullptr && peer->unreachable;
+}
+
+bool Gossip::restarted_within(NodeId node, Millis duration) const {
+  const Peer* const peer = find(node);
+  return peer != nullptr && peer->restarted && Clock::now() - *peer->restarted < duration;
+}
+
 bool Gossip::is_full(NodeId node) const {
   if (node == core_.self()) return core_.disk_full;
   const Peer* const peer = find(node);
@@ -198,6 +218,12 @@ Endpoints Gossip::endpoints(NodeId node) const {
   if (node == core_.self()) return endpoints_;
   const Peer* const peer = find(node);
   return peer != nullptr ? peer->endpoints : Endpoints();
+}
+
+std::vector<std::string> Gossip::kept_copies(NodeId node) const {
+  if (node == core_.self()) return core_.kept_copies;
+  const Peer* const peer = find(node);
+  return peer != nullptr ? peer->kept_copies : std::vector<std::string>();
 }
 
 const Gossip::Hint* Gossip::hint(const GroupId& group) const {

@@ -36,14 +36,20 @@ class Gossip {
 
   void advertise(const std::string& listener, const std::string& endpoint);
   void publish(const GroupReport& report);
-  ReportAck receive(const message::Report& report);
+  ReportAck receive(const message::Report& report, const std::vector<std::string>& kept_copies);
+  // The node has sent a greeting, so it may have restarted.
+  void check(NodeId node) { send(node); }
 
-  bool is_alive(NodeId node) const;  // it is ready, and was heard recently
-  bool is_down(NodeId node) const;   // false also while that is not known yet
+  bool is_alive(NodeId node) const;        // it is ready, and was heard recently
+  bool is_down(NodeId node) const;         // false also while that is not known yet
+  bool is_unreachable(NodeId node) const;  // the last report to it has got no reply
+  // Whether the node is known to have restarted within that time.
+  bool restarted_within(NodeId node, Millis duration) const;
   bool is_full(NodeId node) const;
   bool may_lead(NodeId node) const;
   bool may_lead_since(NodeId node, Millis duration) const;
   Endpoints endpoints(NodeId node) const;
+  std::vector<std::string> kept_copies(NodeId node) const;
 
   // The latest report in the group's current generation, even if it is outdated; or null.
   const Hint* hint(const GroupId& group) const;
@@ -58,16 +64,19 @@ class Gossip {
     std::uint64_t newest = 0;                // the highest sequence number, also after a gap
     Clock::time_point heard = Clock::now();  // at first: when this node learned of it
     Clock::time_point fit_since{};
+    std::optional<Clock::time_point> restarted{};
     bool ready = false;
     bool stopping = false;
     bool disk_full = false;
     bool down = false;
     Endpoints endpoints{};
+    std::vector<std::string> kept_copies{};
 
     // What this node has told it.
     std::uint64_t acknowledged = 0;
     bool sending = false;
     bool due = false;
+    bool unreachable = false;
   };
   struct Own {
     GroupReport report{};

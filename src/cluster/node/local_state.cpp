@@ -1,16 +1,34 @@
 #include "cluster/node/local_state.hpp"
 
+#include <fmt/format.h>
+
 #include "cluster/metadata/metadata.hpp"
 #include "cluster/metadata/record_format.hpp"
 #include "stream/coordinator/coordinator.hpp"
+#include "varve/detail/base/log_error.hpp"
 
 namespace varve::inline v0::cluster {
 namespace {
 
 constexpr const char* identity_key = "identity";
 constexpr const char* replica_prefix = "replica/";
+constexpr std::string_view kept_prefix = "kept/";
 
 }  // namespace
+
+Error lost_local_state(const std::string& damage) {
+  return {varve::Errc::corrupt,
+          fmt::format("{}; if `varve node list` shows a controller on another node, delete the "
+                      "folders {} and {}, and this node joins again with its replicas. Otherwise "
+                      "see \"Damaged files\" in docs/operations/nodes.md",
+                      damage, stream::node_folder, metadata_folder)};
+}
+
+Result<void> LocalState::open() {
+  auto opened = table_.open(true);
+  if (opened || opened.error() != varve::Errc::corrupt) return opened;
+  return lost_local_state(detail::without_advice(opened.error().context()));
+}
 
 Result<Identity> LocalState::identity() const {
   Identity identity;
@@ -41,7 +59,23 @@ Result<void> LocalState::erase(const GroupId& group) {
   return table_.write_now({{replica_prefix + to_text(group)}}).result();
 }
 
+std::vector<std::string> LocalState::kept_copies() const {
+  std::vector<std::string> folders;
+  for (const KeyValue& entry : table_.scan(kept_prefix))
+    folders.push_back(entry.key.substr(kept_prefix.size()));
+  return folders;
+}
+
+Result<void> LocalState::store_kept_copy(const std::string& folder) {
+  return table_.write_now({{std::string(kept_prefix) + folder, encode_record()}}).result();
+}
+
+Result<void> LocalState::erase_kept_copy(const std::string& folder) {
+  return table_.write_now({{std::string(kept_prefix) + folder}}).result();
+}
+
 std::string folder_of(const LocalReplica& replica) {
+  if (replica.group == metadata_group) return metadata_folder;
   if (replica.group == coordinator_group) return stream::Coordinator::folder;
   return stream::Partition::folder_name({replica.topic, replica.group.partition},
                                         replica.group.topic);

@@ -17,7 +17,7 @@ class LocalState {
  public:
   explicit LocalState(stream::Context& context) : table_(context, stream::node_folder) {}
 
-  Result<void> open() { return table_.open(true); }
+  Result<void> open();
   Result<void> close() { return table_.close(); }
 
   // Without a directory id if none is stored.
@@ -28,9 +28,17 @@ class LocalState {
   Result<void> store(const std::vector<LocalReplica>& replicas);
   Result<void> erase(const GroupId& group);
 
+  // The folders that KeptCopies has made.
+  std::vector<std::string> kept_copies() const;
+  Result<void> store_kept_copy(const std::string& folder);
+  Result<void> erase_kept_copy(const std::string& folder);
+
  private:
   stream::Table table_;
 };
+
+// What to do about a `_node` folder that is damaged or missing.
+Error lost_local_state(const std::string& damage);
 
 // The folder of a replica, and the name of its log in Raft. Replicas of different generations must
 // not talk to each other, so their logs have different names.

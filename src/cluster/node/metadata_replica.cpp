@@ -42,11 +42,7 @@ Result<void> MetadataReplica::open(const Identity& identity) {
     const std::lock_guard lock(mutex_);
     table_.reset();
   }
-  if (opened.error() != varve::Errc::corrupt) return opened;
-  return Error(varve::Errc::corrupt,
-               opened.error().context() +
-                   "; if the other nodes have a controller, delete the folder " + metadata_folder +
-                   ", and this node copies it from them");
+  return opened;
 }
 
 Result<void> MetadataReplica::close() {

@@ -9,7 +9,9 @@
 #include <utility>
 
 #include "cluster/metadata/metadata.hpp"
+#include "cluster/node/kept_copies.hpp"
 #include "cluster/node/local_state.hpp"
+#include "cluster/node/relay.hpp"
 #include "cluster/node/transport.hpp"
 #include "cluster/protocol/messages.hpp"
 #include "stream/base/context.hpp"
@@ -66,7 +68,7 @@ struct NodeCore {
           done(decode_response<typename M::Response>(result));
         });
     if (to == address()) return receive(to, std::move(request), std::move(reply));
-    transport.call(to, std::move(request), timeout, std::move(reply), std::move(host));
+    relay.call(to, std::move(request), timeout, std::move(reply), std::move(host));
   }
 
   const std::string& address() const { return transport.address(); }
@@ -75,9 +77,11 @@ struct NodeCore {
   stream::Context& broker;
   const Options options;
   LocalState local;
+  KeptCopies kept{broker, local};
   stream::Executor executor;
   const stream::Strand strand{executor};
   Transport transport;
+  Relay relay{transport};
   raft::CallHandler receive;  // of the messages that this node sends to itself
   const std::uint64_t boot = broker.options.environment->random() | 1;
 
@@ -86,6 +90,7 @@ struct NodeCore {
   bool ready = false;     // `metadata` has everything that the controller had after this start
   bool stopping = false;  // it is handing over its leaderships
   bool disk_full = false;
+  std::vector<std::string> kept_copies;  // as `kept` has last listed them
   bool closed = false;
 };
 

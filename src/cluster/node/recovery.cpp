@@ -99,16 +99,23 @@ std::optional<NodeId> choose_survivor(const std::vector<ProbedReplica>& replicas
   const auto progress = [](const ProbedReplica& one) {
     return std::tie(one.result.last_epoch, one.result.last_index);
   };
+  const auto can_vote = [](const ProbedReplica& one) {
+    return one.result.is_member && !one.result.voters.empty();
+  };
   const ProbedReplica* best = nullptr;
   for (const ProbedReplica& one : replicas) {
     if (one.result.has_leader) return std::nullopt;
     if (one.result.is_member && (best == nullptr || progress(one) > progress(*best))) best = &one;
   }
   if (best == nullptr) return -1;
-  const std::vector<std::string>& voters = best->result.voters;
+  const ProbedReplica* newest = nullptr;  // of those that can vote
+  for (const ProbedReplica& one : replicas)
+    if (can_vote(one) && (newest == nullptr || progress(one) > progress(*newest))) newest = &one;
+  if (newest == nullptr) return best->node;
+  const std::vector<std::string>& voters = newest->result.voters;
   const auto intact =
       std::count_if(replicas.begin(), replicas.end(), [&](const ProbedReplica& one) {
-        return one.result.is_member &&
+        return can_vote(one) &&
                std::find(voters.begin(), voters.end(), one.address) != voters.end();
       });
   return intact > std::ssize(voters) / 2 ? std::nullopt : std::optional(best->node);

@@ -17,14 +17,23 @@ Status replica_closed() {
 
 }  // namespace
 
-Replicas::Replicas(NodeCore& core, Steward& steward, const Views& views,
+Replicas::Replicas(NodeCore& core, Steward& steward, const Views& views, DamageList& damage,
                    const stream::PartitionPorts& ports, stream::Coordinator& coordinator)
-    : core_(core), steward_(steward), views_(views), ports_(ports), coordinator_(coordinator) {}
+    : core_(core),
+      steward_(steward),
+      views_(views),
+      damage_(damage),
+      ports_(ports),
+      coordinator_(coordinator) {}
 
 Result<void> Replicas::load() {
   directory_ = core_.identity.directory;
   VARVE_TRY_ASSIGN(const auto records, core_.local.replicas());
-  for (const LocalReplica& record : records) slots_[record.group].record = record;
+  for (const LocalReplica& record : records) {
+    slots_[record.group].record = record;
+    if (record.has_begun && !core_.broker.volume->open(folder_of(record), false))
+      log(LogLevel::warn, "replica_missing", record);
+  }
   return {};
 }
 
@@ -46,6 +55,13 @@ void Replicas::reconcile_all() {
   core_.metadata->for_each_group(
       [this](const GroupId& group, const Assignment&) { reconcile(group); });
   drain();
+}
+
+void Replicas::note_begun(const GroupId& group) {
+  const auto found = slots_.find(group);
+  if (found == slots_.end() || !found->second.record || found->second.record->has_begun) return;
+  found->second.has_begun = true;
+  reconcile(group);
 }
 
 void Replicas::discard(const GroupId& group) {
@@ -115,12 +131,13 @@ void Replicas::step_unwanted(const GroupId& group, Slot& slot) {
     if (!std::exchange(slot.warned, true)) log(LogLevel::warn, "replica_orphaned", record);
     return;
   }
-  const auto erase = [this, record]() -> Result<void> {
-    VARVE_TRY(erase_replica(*core_.broker.volume, record));
+  const auto erase = [this, record, reason = reason_to_keep(group, false)]() -> Result<void> {
+    VARVE_TRY(dispose(record, reason));
     return core_.local.erase(record.group);
   };
   run(group, slot, erase, [this, record](Slot& done) {
     done = {};
+    damage_.clear(record.group);
     log(LogLevel::info, "replica_deleted", record);
   });
 }
@@ -128,10 +145,24 @@ void Replicas::step_unwanted(const GroupId& group, Slot& slot) {
 void Replicas::step_wanted(const GroupId& group, Slot& slot, const Assignment& wanted) {
   const bool outdated =
       slot.record && (slot.discard || slot.record->generation != wanted.generation);
-  if (slot.open) {
-    return outdated ? start_close(group, slot, replica_closed()) : configure(group, slot, wanted);
-  }
-  if (!outdated) return start_open(group, slot, wanted);
+  if (outdated)
+    return slot.open ? start_close(group, slot, replica_closed())
+                     : start_renew(group, slot, wanted);
+  if (!slot.open) return start_open(group, slot, wanted);
+  configure(group, slot, wanted);
+  if (!slot.has_begun || slot.record->has_begun) return;
+  LocalReplica record = *slot.record;
+  record.has_begun = true;
+  start_store(group, slot, record);
+}
+
+void Replicas::start_store(const GroupId& group, Slot& slot, const LocalReplica& record) {
+  run(
+      group, slot, [this, record] { return core_.local.store(std::vector{record}); },
+      [record](Slot& done) { done.record = record; });
+}
+
+void Replicas::start_renew(const GroupId& group, Slot& slot, const Assignment& wanted) {
   LocalReplica record = *slot.record;
   if (record.generation > wanted.generation) {
     if (!std::exchange(slot.warned, true)) log(LogLevel::warn, "replica_orphaned", record);
@@ -140,24 +171,39 @@ void Replicas::step_wanted(const GroupId& group, Slot& slot, const Assignment& w
   const bool recovers = record.generation < wanted.generation;
   const bool survives = recovers && wanted.survivor == core_.self();
   record.generation = wanted.generation;
-  record.discarded = !recovers;
+  record.has_begun = true;
   const TopicRecord* const topic = core_.metadata->topic(group.topic);
-  const bool tiered = topic != nullptr && stream::is_tiered(topic->config);
+  stream::Tiering* const tiering =
+      topic != nullptr && stream::is_tiered(topic->config) ? ports_.tiering.get() : nullptr;
   // Each order leaves a state from which the work is repeated, or is not needed, after a crash.
-  const auto renew = [this, record, recovers, survives,
-                      tiering = tiered ? ports_.tiering.get() : nullptr,
-                      empty = wanted.restarts_empty]() -> Result<void> {
+  const auto renew = [this, record, recovers, survives, tiering, empty = wanted.restarts_empty,
+                      reason = reason_to_keep(group, recovers)]() -> Result<void> {
     if (!recovers) VARVE_TRY(core_.local.store(std::vector{record}));
-    stream::Volume& volume = *core_.broker.volume;
-    VARVE_TRY(survives ? make_sole_survivor(core_.broker, record, empty, tiering)
-                       : erase_replica(volume, record));
+    VARVE_TRY(survives && !empty ? core_.kept.salvage_if_damaged(folder_of(record))
+                                 : dispose(record, reason));
+    if (survives) VARVE_TRY(make_sole_survivor(core_.broker, record, empty, tiering));
     return recovers ? core_.local.store(std::vector{record}) : Result<void>();
   };
   run(group, slot, renew, [this, record, survives](Slot& done) {
     done.record = record;
     done.discard = false;
+    damage_.clear(record.group);
     if (!survives) log(LogLevel::warn, "replica_discarded", record);
   });
+}
+
+// A forced recovery cannot tell how much a damaged replica has.
+std::optional<std::string> Replicas::reason_to_keep(const GroupId& group,
+                                                    bool is_last_resort) const {
+  const ReplicaDamage* const damage = damage_.find(group);
+  if (damage == nullptr || (!damage->diverged && !is_last_resort)) return std::nullopt;
+  return damage->reason;
+}
+
+Result<void> Replicas::dispose(const LocalReplica& replica,
+                               const std::optional<std::string>& reason) {
+  if (reason) VARVE_TRY(core_.kept.keep(folder_of(replica), *reason));
+  return erase_replica(*core_.broker.volume, replica);
 }
 
 void Replicas::start_close(const GroupId& group, Slot& slot, Status reason) {
@@ -188,12 +234,9 @@ void Replicas::start_open(const GroupId& group, Slot& slot, const Assignment& wa
     settings = *std::move(resolved);
   }
   const LocalReplica record{group, topic != nullptr ? topic->name : "", wanted.generation,
-                            core_.identity.generation, slot.record && slot.record->discarded};
-  if (!slot.record || slot.record->metadata_generation != record.metadata_generation) {
-    return run(
-        group, slot, [this, record] { return core_.local.store(std::vector{record}); },
-        [record](Slot& done) { done.record = record; });
-  }
+                            core_.identity.generation, slot.record && slot.record->has_begun};
+  if (!slot.record || slot.record->metadata_generation != record.metadata_generation)
+    return start_store(group, slot, record);
   slot.discard = false;
   slot.start_offset = wanted.start_offset;
   steward_.track(group, log_name(folder_of(record), record.generation), record.generation);
@@ -274,6 +317,7 @@ void Replicas::run(const GroupId& group, Slot& slot, Work work,
 
 void Replicas::fail(const GroupId& group, Slot& slot, const Error& error) {
   ++core_.broker.counters.storage_errors;
+  if (group == coordinator_group && !slot.open) damage_.note(group, error);
   slot.retry_at = Clock::now() + replica_retry;
   core_.post_after(replica_retry, [this, group] { reconcile(group); });
   if (std::exchange(slot.warned, true)) return;
@@ -312,7 +356,7 @@ Result<std::shared_ptr<Replicator>> Replicas::replicate(const GroupId& group) co
   const MetadataPtr metadata = views_.metadata();
   const Assignment* const wanted = metadata->assignment(group);
   const bool founds =
-      wanted != nullptr && wanted->generation == record.generation && !record.discarded &&
+      wanted != nullptr && wanted->generation == record.generation && !record.has_begun &&
       std::any_of(wanted->founders.begin(), wanted->founders.end(),
                   [this](const Founder& one) { return one.directory == directory_; });
   return core_.transport.replicate(log_name(folder_of(record), record.generation),

@@ -10,6 +10,7 @@
 #include <set>
 #include <vector>
 
+#include "cluster/node/damage_list.hpp"
 #include "cluster/node/node_core.hpp"
 #include "cluster/node/steward.hpp"
 #include "cluster/node/views.hpp"
@@ -25,7 +26,7 @@ class Replicas {
  public:
   using PartitionPtr = std::shared_ptr<stream::Partition>;
 
-  Replicas(NodeCore& core, Steward& steward, const Views& views,
+  Replicas(NodeCore& core, Steward& steward, const Views& views, DamageList& damage,
            const stream::PartitionPorts& ports, stream::Coordinator& coordinator);
 
   // How many replicas are opened or closed at a time. Each occupies a worker of the broker.
@@ -37,7 +38,9 @@ class Replicas {
   // For the strand.
   void reconcile(const GroupId& group);
   void reconcile_all();
-  // Deletes the replica's files and opens it again, empty.
+  // Call it when a replica knows its members.
+  void note_begun(const GroupId& group);
+  // Deletes the replica's files, or keeps them if it has diverged, and opens it again, empty.
   void discard(const GroupId& group);
   // Closes the replica for a moment to read how far it goes.
   void find_last_entry(const GroupId& group, std::function<void(Result<raft::LastEntry>)> done);
@@ -67,6 +70,7 @@ class Replicas {
     bool open = false;
     bool busy = false;
     bool discard = false;
+    bool has_begun = false;  // `record` is to say so
     bool warned = false;
     Clock::time_point retry_at{};
     Applied applied{};
@@ -83,6 +87,8 @@ class Replicas {
   void step(const GroupId& group, Slot& slot);
   void step_unwanted(const GroupId& group, Slot& slot);
   void step_wanted(const GroupId& group, Slot& slot, const Assignment& wanted);
+  void start_renew(const GroupId& group, Slot& slot, const Assignment& wanted);
+  void start_store(const GroupId& group, Slot& slot, const LocalReplica& record);
   void start_close(const GroupId& group, Slot& slot, Status reason);
   void start_open(const GroupId& group, Slot& slot, const Assignment& wanted);
   void start_last_entry(const GroupId& group, Slot& slot);
@@ -90,9 +96,11 @@ class Replicas {
   Result<std::shared_ptr<const stream::TopicSettings>> resolve(const Applied& applied) const;
   void run(const GroupId& group, Slot& slot, Work work, std::function<void(Slot&)> on_success);
   void fail(const GroupId& group, Slot& slot, const Error& error);
+  std::optional<std::string> reason_to_keep(const GroupId& group, bool is_last_resort) const;
   void log(LogLevel level, std::string_view event, const LocalReplica& replica) const;
 
-  // Blocks.
+  // Both block. A replica with a `reason` to keep it is set aside instead of deleted.
+  Result<void> dispose(const LocalReplica& replica, const std::optional<std::string>& reason);
   Result<void> open_replica(const LocalReplica& replica,
                             const std::shared_ptr<const stream::TopicSettings>& settings,
                             std::int64_t start_offset);
@@ -100,6 +108,7 @@ class Replicas {
   NodeCore& core_;
   Steward& steward_;
   const Views& views_;
+  DamageList& damage_;
   const stream::PartitionPorts& ports_;
   stream::Coordinator& coordinator_;
   std::uint64_t directory_ = 0;

@@ -128,10 +128,8 @@ Result<void> claim_directory(NodeCore& core) {
                      "cluster::import_broker), or use an empty directory");
   }
   if (!core.identity.is_member() && volume.open(metadata_folder, false)) {
-    return Error(varve::Errc::corrupt,
-                 fmt::format("{}/{} is missing or empty; delete the whole directory, and the node "
-                             "copies its replicas from the others",
-                             volume.describe(), stream::node_folder));
+    return lost_local_state(
+        fmt::format("{}/{} is missing or empty", volume.describe(), stream::node_folder));
   }
   VARVE_TRY(check_identity(core));
   VARVE_TRY(check_address_is_free(core.options));

@@ -45,10 +45,22 @@ void Steward::update(const GroupId& group, const Replication& state) {
   if (state.epoch != tracked.state.epoch) {
     tracked.settled.reset();
     tracked.retry_at = {};
+    tracked.epoch_began = Clock::now();
   }
-  tracked.state = state;
+  adopt(tracked, state);
   report(group, tracked);
   review(group);
+}
+
+// What a member had before its node restarted says nothing: the disk may be another one.
+void Steward::adopt(Tracked& tracked, Replication state) const {
+  for (Replication::Member& member : state.members) {
+    const NodeRecord* const node = core_.metadata->node_at(member.address);
+    if (node != nullptr && member.last_contact &&
+        gossip_.restarted_within(node->id, *member.last_contact))
+      member.in_sync = false;
+  }
+  tracked.state = std::move(state);
 }
 
 void Steward::report(const GroupId& group, Tracked& tracked) {
@@ -100,7 +112,7 @@ void Steward::review(const GroupId& group) {
     // Changes of leadership are left to the events, which come in order.
     const bool current = status && self->leads() && status->epoch == self->state.epoch &&
                          status->role == Replication::Role::leader;
-    if (current) self->state = *std::move(status);
+    if (current) adopt(*self, *std::move(status));
     const Step step = current && decides ? decide(group, *self) : Step();
     report(group, *self);
     if (step.kind != Step::Kind::none) return take_step(group, *self, step);
@@ -113,12 +125,23 @@ void Steward::review(const GroupId& group) {
       core_.on_strand<Result<Replication>>(use));
 }
 
+bool Steward::has_broken_link() const {
+  return std::ranges::any_of(core_.metadata->nodes(), [this](const auto& node) {
+    return !gossip_.is_down(node.first) && !core_.relay.route(node.second.address).empty();
+  });
+}
+
 GroupGoal Steward::goal(const GroupId& group, const Tracked& tracked,
                         const Assignment& wanted) const {
   const Metadata& metadata = *core_.metadata;
   GroupGoal goal{.self = core_.address(),
                  .step_down = core_.stopping || core_.disk_full,
                  .silence = 2 * core_.options.election};
+  // A node that the controller cannot reach gets no changes. The delay keeps the role from going
+  // round if every voter has a broken link.
+  if (group == metadata_group && has_broken_link() &&
+      Clock::now() > std::max(tracked.balance_at, tracked.epoch_began + 3 * core_.node_timeout()))
+    goal.step_down = true;
   // A node needs its copy of the metadata before it can be ready.
   const auto want = [&](const NodeRecord& node, bool optional) {
     const bool alive =
@@ -244,6 +267,23 @@ void Steward::elect(const GroupId& group, const Done<Status>& done) {
         if (result) return done({});
         done({stream::Errc::preferred_leader_not_available, result.error().message()});
       }));
+}
+
+void Steward::describe_roster(const GroupId& group, std::uint32_t generation,
+                              const Done<Response<Roster>>& done) {
+  const Status not_leader{stream::Errc::not_leader_or_follower, "this node is not the leader"};
+  if (state(group, generation) == nullptr || !serves_(group)) return done({not_leader});
+  const auto use = [done, not_leader](const Result<Replication>& status) {
+    if (!status) return done({not_leader});
+    Roster roster{{}, status->high_watermark.value};
+    for (const Replication::Member& member : status->members) roster.members.push_back(member.id);
+    done({{}, std::move(roster)});
+  };
+  core_.transport.run<Replication>(
+      [&](const raft::NodeControl& control, auto tell) {
+        control.confirmed_status(groups_.at(group).log, tell);
+      },
+      core_.on_strand<Result<Replication>>(use));
 }
 
 bool Steward::is_handing_over() const {

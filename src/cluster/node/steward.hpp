@@ -35,6 +35,9 @@ class Steward {
 
   // Transfers leadership to the first replica.
   void elect(const GroupId& group, const Done<Status>& done);
+  void describe_roster(const GroupId& group, std::uint32_t generation,
+                       const Done<Response<Roster>>& done);
+
   // Whether a hand-over is under way or could begin. For when NodeCore::stopping is set.
   bool is_handing_over() const;
 
@@ -53,6 +56,7 @@ class Steward {
     Millis backoff{0};
     Clock::time_point retry_at{};
     Clock::time_point balance_at{};
+    Clock::time_point epoch_began{};
 
     bool leads() const { return state.role == Replication::Role::leader; }
   };
@@ -60,6 +64,8 @@ class Steward {
   Tracked* find(const GroupId& group, std::uint64_t serial);
   const Assignment* assignment(const GroupId& group, const Tracked& tracked) const;
   GroupGoal goal(const GroupId& group, const Tracked& tracked, const Assignment& wanted) const;
+  void adopt(Tracked& tracked, Replication state) const;
+  bool has_broken_link() const;
   void report(const GroupId& group, Tracked& tracked);
   Step decide(const GroupId& group, Tracked& tracked);
   void take_step(const GroupId& group, Tracked& tracked, const Step& step);

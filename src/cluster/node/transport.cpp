@@ -33,6 +33,11 @@ void Transport::serve(raft::CallHandler handler) {
   if (control_) control_->serve(std::move(handler));
 }
 
+void Transport::use_clock_epochs() {
+  const std::lock_guard lock(state_->mutex);
+  if (control_) control_->use_clock_epochs();
+}
+
 void Transport::close() {
   serve(nullptr);
   std::unique_lock lock(state_->mutex);

@@ -26,6 +26,8 @@ class Transport {
 
   Result<void> start(const Options& options, std::shared_ptr<Logger> logger);
   void serve(raft::CallHandler handler);
+  // See raft::NodeControl::use_clock_epochs.
+  void use_clock_epochs();
   // Blocks. Fails what is pending with varve::Errc::indeterminate, and releases the port.
   void close();
 

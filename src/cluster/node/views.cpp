@@ -32,8 +32,8 @@ stream::ClusterViewPtr Views::make_view() const {
   stream::ClusterView view{core_.ready, core_.self(), leader(metadata_group),
                            leader(coordinator_group)};
   for (const auto& [id, node] : core_.metadata->nodes()) {
-    view.nodes.push_back(
-        {id, node.address, node.rack, gossip_.endpoints(id), node.state, gossip_.is_alive(id)});
+    view.nodes.push_back({id, node.address, node.rack, gossip_.endpoints(id), node.state,
+                          gossip_.is_alive(id), gossip_.kept_copies(id).size()});
   }
   return std::make_shared<const stream::ClusterView>(std::move(view));
 }

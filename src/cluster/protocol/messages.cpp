@@ -70,12 +70,17 @@ void fields(auto& io, message::ListPartitions& v) { io(v.topic); }
 void fields(auto& io, message::Recover& v) { io(v.dry_run); }
 void fields(auto& /*io*/, message::AskRelease& /*v*/) {}
 void fields(auto& io, message::IsAwaited& v) { io(v.id); }
+void fields(auto& io, message::AskRoster& v) { io(v.group, v.generation); }
+void fields(auto& io, message::ReportWithCopies& v) { io(v.report, v.folders); }
+void fields(auto& /*io*/, message::ListCopies& /*v*/) {}
 
 void fields(auto& io, Outcome& v) { io(v.position, v.result); }
 void fields(auto& io, Greeting& v) {
   io(v.address, v.boot, v.rack, v.peers, v.directory, v.cluster, v.generation, v.founders, v.ready,
      v.knows_caller, v.controller);
 }
+void fields(auto& io, Roster& v) { io(v.members, v.high_watermark); }
+void fields(auto& io, NodeCopies& v) { io(v.node, v.folders); }
 void fields(auto& io, Release& v) { io(v.level); }
 void fields(auto& io, ReportAck& v) { io(v.sequence); }
 void fields(auto& io, ProbeResult& v) {
@@ -175,6 +180,8 @@ VARVE_RESPONSE(std::string);
 VARVE_RESPONSE(Greeting);
 VARVE_RESPONSE(Outcome);
 VARVE_RESPONSE(Release);
+VARVE_RESPONSE(Roster);
+VARVE_RESPONSE(std::vector<NodeCopies>);
 VARVE_RESPONSE(ReportAck);
 VARVE_RESPONSE(ProbeResult);
 VARVE_RESPONSE(ClusterDescription);

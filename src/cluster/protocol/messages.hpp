@@ -125,10 +125,22 @@ struct ReportAck {
 // The state of a replica whose group may have lost its majority.
 struct ProbeResult {
   bool has_leader = false;
-  bool is_member = false;  // false: it has no usable copy
-  std::vector<std::string> voters{};
+  bool is_member = false;             // false: it has no usable copy
+  std::vector<std::string> voters{};  // empty for a damaged copy, which cannot vote
   std::uint32_t last_epoch = 0;
   std::uint64_t last_index = 0;
+};
+
+// A group as its leader sees it, after a majority of the voters has confirmed that leader.
+struct Roster {
+  std::vector<std::string> members{};  // their Raft ids
+  std::uint64_t high_watermark = 0;
+};
+
+// The folders in which a node keeps replicas that may hold the only copy of some records.
+struct NodeCopies {
+  NodeId node = -1;
+  std::vector<std::string> folders{};
 };
 
 struct Release {
@@ -202,6 +214,19 @@ struct IsAwaited {  // whether the sender of an Execute still waits for its outc
   using Response = bool;
   std::uint64_t id = 0;
 };
+struct AskRoster {  // of a leader, before a replica is deleted
+  using Response = Roster;
+  GroupId group{};
+  std::uint32_t generation = 0;
+};
+struct ReportWithCopies {  // replaces Report while the node has such folders
+  using Response = ReportAck;
+  Report report{};
+  std::vector<std::string> folders{};
+};
+struct ListCopies {
+  using Response = std::vector<NodeCopies>;
+};
 
 }  // namespace message
 
@@ -209,7 +234,8 @@ struct IsAwaited {  // whether the sender of an Execute still waits for its outc
 using Message = std::variant<message::Hello, message::Execute, message::Submit, message::Report,
                              message::Discard, message::Elect, message::FetchProducers,
                              message::Probe, message::Describe, message::ListPartitions,
-                             message::Recover, message::AskRelease, message::IsAwaited>;
+                             message::Recover, message::AskRelease, message::IsAwaited,
+                             message::AskRoster, message::ReportWithCopies, message::ListCopies>;
 
 struct Envelope {
   Uuid cluster{};  // the sender's; none if it is no member

@@ -1,0 +1,59 @@
+#include "cluster/node/damage_list.hpp"
+
+#include "varve/detail/base/log_error.hpp"
+
+namespace varve::inline v0::cluster {
+namespace {
+
+// The advice is for a program that manages its replicas itself.
+std::string reason_of(const Error& error) {
+  std::string reason = detail::without_advice(error.context());
+  for (const char* advice : {"; once the other", "; this replica may", "; delete "})
+    reason.resize(std::min(reason.find(advice), reason.size()));
+  return reason;
+}
+
+}  // namespace
+
+void DamageList::observe(const GroupId& group, const Replication& state) {
+  if (state.failure) {
+    note(group, *state.failure);
+  } else if (state.role != Replication::Role::none) {
+    clear(group);
+  }
+}
+
+bool DamageList::note(const GroupId& group, const Error& error) {
+  // Reopening cures a failed write, but not a sector that cannot be read.
+  constexpr int io_errors_max = 5;
+  const bool diverged = error.code() == std::errc::protocol_error;
+  if (!diverged && error != varve::Errc::corrupt &&
+      (error.code() != std::errc::io_error || ++io_errors_[group] < io_errors_max))
+    return false;
+  const auto [entry, is_new] =
+      damaged_.try_emplace(group, ReplicaDamage{reason_of(error), diverged});
+  if (!is_new) return true;
+  const TopicPartition name = core_.metadata->name_of(group);
+  core_.broker.log(LogLevel::error, diverged ? "replica_diverged" : "replica_damaged",
+                   {{"topic", name.topic},
+                    {"partition", std::int64_t{name.partition}},
+                    {"error", entry->second.reason},
+                    {"remedy", diverged ? "its folder is kept; see 'varve node list'"
+                                        : "it is rebuilt once the other replicas have a leader; if "
+                                          "they cannot elect one, see 'varve partition recover' "
+                                          "and 'varve node recover'"}});
+  on_damage_(group);
+  return true;
+}
+
+void DamageList::clear(const GroupId& group) {
+  damaged_.erase(group);
+  io_errors_.erase(group);
+}
+
+const ReplicaDamage* DamageList::find(const GroupId& group) const {
+  const auto found = damaged_.find(group);
+  return found != damaged_.end() ? &found->second : nullptr;
+}
+
+}  // namespace varve::inline v0::cluster

@@ -1,0 +1,66 @@
+#include "cluster/node/kept_copies.hpp"
+
+#include <filesystem>
+
+#include <fmt/format.h>
+
+#include "varve/detail/base/log_error.hpp"
+#include "varve/detail/base/system_error.hpp"
+#include "varve/detail/base/try.hpp"
+#include "varve/raft/import.hpp"
+#include "varve/raft/node.hpp"
+#include "varve/salvage.hpp"
+
+namespace varve::inline v0::cluster {
+
+bool KeptCopies::is_missing(const std::string& folder) const {
+  const auto storage = context_.volume->open(folder, false);
+  return !storage && detail::is_missing(storage.error());
+}
+
+// The name is stored first, so that no copy goes unreported after a crash.
+Result<void> KeptCopies::keep(const std::string& folder, const std::string& reason) {
+  const std::lock_guard lock(mutex_);
+  if (is_missing(folder)) return {};
+  const std::string copy = fmt::format("_kept.{}.{:.200}", context_.now_ms(), folder);
+  VARVE_TRY(local_.store_kept_copy(copy));
+  VARVE_TRY(context_.volume->rename(folder, copy));
+  context_.log(LogLevel::error, "replica_kept",
+               {{"folder", folder}, {"copy", copy}, {"reason", reason}});
+  return {};
+}
+
+std::vector<std::string> KeptCopies::list() {
+  const std::lock_guard lock(mutex_);
+  std::vector<std::string> folders = local_.kept_copies();
+  std::erase_if(folders, [this](const std::string& folder) {
+    return is_missing(folder) && local_.erase_kept_copy(folder);
+  });
+  return folders;
+}
+
+// The new replica gets its name last. Until then, every step finds what the earlier ones have left.
+Result<void> KeptCopies::salvage_if_damaged(const std::string& folder) {
+  stream::Volume& volume = *context_.volume;
+  const std::string next = folder + ".new";
+  if (!is_missing(folder)) {
+    VARVE_TRY_ASSIGN(const auto storage, volume.open(folder, false));
+    const std::filesystem::path path(storage->describe());
+    const auto last = raft::last_entry(path);
+    if (last) return {};
+    // A log that has been salvaged is no replica.
+    const bool is_plain = last.error().context().ends_with("not a replica");
+    if (last.error() != varve::Errc::corrupt && !is_plain) return last.error();
+    // A log that merely ends too early needs no salvage, and would remain a replica.
+    if (storage->stat("REPLICA")) {
+      VARVE_TRY(storage->rename("REPLICA", "REPLICA.salvaged-0"));
+    }
+    VARVE_TRY(salvage(*storage));
+    VARVE_TRY(volume.remove(next));
+    VARVE_TRY(raft::import_log(path, path.parent_path() / next));
+    VARVE_TRY(keep(folder, "it was salvaged: " + detail::without_advice(last.error().context())));
+  }
+  return is_missing(next) ? Result<void>() : volume.rename(next, folder);
+}
+
+}  // namespace varve::inline v0::cluster

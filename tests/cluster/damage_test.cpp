@@ -1,0 +1,281 @@
+// Replicas that lose files are rebuilt, and never make the others lose records.
+#include <fstream>
+#include <thread>
+
+#include "cluster/test_cluster.hpp"
+#include "varve/log.hpp"
+
+namespace varve::cluster {
+namespace {
+
+namespace fs = std::filesystem;
+
+fs::path folder_on(TestCluster& nodes, std::int32_t id, const std::string& prefix) {
+  for (const auto& entry : fs::directory_iterator(nodes.node(id).directory))
+    if (entry.path().filename().string().starts_with(prefix) &&
+        fs::exists(entry / fs::path("MANIFEST")))
+      return entry;
+  FAIL("there is no folder " << prefix);
+  return {};
+}
+
+std::string content_of(const fs::path& file) {
+  std::ifstream in(file, std::ios::binary);
+  return {std::istreambuf_iterator<char>(in), {}};
+}
+
+void flip_bit(const fs::path& file, std::size_t position) {
+  const char changed = static_cast<char>(content_of(file).at(position) ^ 4);
+  std::fstream(file, std::ios::in | std::ios::out | std::ios::binary)
+      .seekp(static_cast<std::streamoff>(position))
+      .put(changed);
+}
+
+void copy_over(const fs::path& from, const fs::path& to) {
+  fs::remove_all(to);
+  fs::copy(from, to, fs::copy_options::recursive);
+}
+
+void append_each(stream::Broker& broker, const Strings& values) {
+  for (const std::string& value : values) append_values(broker, "t", {value});
+}
+
+void start_with_topic(TestCluster& nodes, std::uint32_t replicas = 3) {
+  nodes.start();
+  nodes.settle();
+  nodes[1].create_topic("t", {.partitions = 1, .replicas = replicas}).value();
+  append_values(nodes[1], "t", numbered(0, 1));
+  nodes.settle();
+}
+
+// Nodes 1 and 3 get several election timeouts to elect a leader.
+void check_no_leader_without_node_2(TestCluster& nodes) {
+  nodes.start({1, 3});
+  std::this_thread::sleep_for(6 * nodes.node(1).options.election);
+  CHECK(nodes.admin().partitions("t").value().at(0).leader == -1);
+  nodes.start({2});
+  nodes.settle();
+}
+
+void recover_one(TestCluster& nodes, std::int32_t survivor) {
+  REQUIRE(comes_true([&] {
+    const auto found = nodes.admin().recover_partitions();
+    return found && found->size() == 1 && found->front().survivor == survivor;
+  }));
+  nodes.settle();
+}
+
+Strings kept_on(TestCluster& nodes, std::int32_t id, std::int32_t asked) {
+  return Admin(nodes[asked]).describe().value().nodes.at(std::size_t(id - 1)).kept_copies;
+}
+
+}  // namespace
+
+TEST_CASE("cluster: a replica with a truncated segment does not vote", "[cluster][damage]") {
+  TestCluster nodes;
+  start_with_topic(nodes);
+  nodes.stop(3);
+  append_each(nodes[1], numbered(1, 10));
+  nodes.stop_all();
+  const fs::path segment = folder_on(nodes, 1, "t-") / "00000000000000000000.log";
+  fs::resize_file(segment, content_of(segment).find("v05"));
+
+  check_no_leader_without_node_2(nodes);
+  CHECK(nodes.node(1).events->count("replica_damaged") == 1);
+  nodes.stop(2);
+  CHECK(all_values(nodes[1], "t") == numbered(0, 10));
+}
+
+TEST_CASE("cluster: an initial member that lost its folder does not create the group again",
+          "[cluster][damage]") {
+  TestCluster nodes;
+  nodes.start();
+  nodes.settle();
+  nodes.stop(1);
+  const fs::path old = nodes.node(1).directory.string() + ".old";
+  copy_over(nodes.node(1).directory, old);
+  nodes.start({1});
+  nodes.stop(3);
+  nodes[1].create_topic("t", {.partitions = 1, .replicas = 3}).value();
+  append_values(nodes[1], "t", numbered(0, 10));
+  std::this_thread::sleep_for(4 * nodes.node(1).options.election);
+  nodes.stop_all();
+  fs::remove_all(folder_on(nodes, 1, "t-"));
+  if (GENERATE(false, true)) copy_over(old / "_node", nodes.node(1).directory / "_node");
+
+  check_no_leader_without_node_2(nodes);
+  CHECK(all_values(nodes[1], "t") == numbered(0, 10));
+}
+
+TEST_CASE("cluster: an old copy of a replica does not vote", "[cluster][damage]") {
+  TestCluster nodes;
+  start_with_topic(nodes);
+  nodes.stop(1);
+  const fs::path folder = folder_on(nodes, 1, "t-");
+  const fs::path old = nodes.node(1).directory.string() + ".old";
+  copy_over(folder, old);
+  append_values(nodes[2], "t", numbered(1, 2));
+  nodes.start({1});
+  nodes.settle();
+  std::this_thread::sleep_for(2s);  // until node 3 has heard what node 1 holds
+  nodes.stop(3);
+  append_values(nodes[1], "t", numbered(2, 10));
+  nodes.stop_all();
+  copy_over(old, folder);
+
+  check_no_leader_without_node_2(nodes);
+  CHECK(all_values(nodes[1], "t") == numbered(0, 10));
+}
+
+TEST_CASE("cluster: records that a new leader lacks are kept and reported", "[cluster][damage]") {
+  TestCluster nodes;
+  start_with_topic(nodes);
+  nodes.stop(3);
+  nodes.stop(1);  // so node 3 cannot know of anything after the copy
+  const fs::path folder = folder_on(nodes, 1, "t-");
+  const fs::path old = nodes.node(1).directory.string() + ".old";
+  copy_over(folder, old);
+  nodes.start({1});
+  append_values(nodes[2], "t", {"lost"});
+  std::this_thread::sleep_for(nodes.node(1).options.election);
+  nodes.stop_all();
+  copy_over(old, folder);
+  std::this_thread::sleep_for(2s);  // for a later epoch
+  nodes.start({1, 3});
+  append_values(nodes[1], "t", {"new"});
+
+  nodes.start({2});
+  REQUIRE(comes_true([&] { return kept_on(nodes, 2, 3).size() == 1; }));
+  nodes.settle();
+  CHECK(nodes.node(2).events->count("replica_diverged") == 1);
+  nodes.stop(2);
+  nodes.start({2});
+  REQUIRE(comes_true([&] { return kept_on(nodes, 2, 2).size() == 1; }));
+  const fs::path kept = nodes.node(2).directory / kept_on(nodes, 2, 2).front();
+  CHECK(content_of(kept / "00000000000000000000.log").find("lost") != std::string::npos);
+  CHECK(Log::open(kept, {.access = Access::read_only}).value().high_watermark() == Offset{2});
+
+  fs::remove_all(kept);
+  CHECK(comes_true([&] { return kept_on(nodes, 2, 1).empty(); }));
+}
+
+TEST_CASE("cluster: a replica that cannot open is rebuilt", "[cluster][damage]") {
+  const std::string prefix = GENERATE("t-", "_coordinator", "_cluster");
+  CAPTURE(prefix);
+  TestCluster nodes;
+  start_with_topic(nodes);
+  nodes.stop(1);
+  flip_bit(folder_on(nodes, 1, prefix) / "MANIFEST", 70);
+
+  nodes.start({1});
+  REQUIRE(comes_true([&] { return nodes.node(1).events->count("replica_damaged") > 0; }));
+  nodes.settle();
+  nodes.stop(2);
+  append_values(nodes[1], "t", numbered(1, 2));
+  CHECK(all_values(nodes[1], "t") == numbered(0, 2));
+  CHECK(kept_on(nodes, 1, 1).empty());
+}
+
+TEST_CASE("cluster: the only replica is not deleted, and a recovery saves its intact records",
+          "[cluster][damage]") {
+  TestCluster nodes;
+  start_with_topic(nodes, 1);
+  append_each(nodes[1], numbered(1, 10));
+  const std::int32_t owner = nodes.leader("t");
+  const int variant = GENERATE(0, 1, 2);
+  const bool truncates = variant > 0;
+  const bool below_checkpoint = variant == 2;
+  if (below_checkpoint) std::this_thread::sleep_for(11s);
+  nodes.stop(owner);
+  const fs::path folder = folder_on(nodes, owner, "t-");
+  const fs::path segment = folder / "00000000000000000000.log";
+  truncates ? fs::resize_file(segment, content_of(segment).find("v05"))
+            : flip_bit(folder / "MANIFEST", 70);
+
+  nodes.start({owner});
+  REQUIRE(comes_true([&] { return nodes.node(owner).events->count("replica_damaged") > 0; }));
+  recover_one(nodes, owner);
+  append_values(nodes[1], "t", {"w"});
+  stream::Consumer consumer = nodes[1].consumer({"t"}).value();
+  Strings expected = numbered(0, truncates ? 5 : 10);
+  expected.emplace_back("w");
+  CHECK(next_values(consumer, expected.size()) == expected);
+  if (below_checkpoint || !truncates)
+    CHECK(comes_true([&] { return kept_on(nodes, owner, 1).size() == 1; }));
+}
+
+TEST_CASE("cluster: a lone node recovers its damaged metadata", "[cluster][damage]") {
+  TestCluster nodes(1);
+  start_with_topic(nodes, 1);
+  nodes.stop(1);
+  flip_bit(nodes.node(1).directory / "_cluster/MANIFEST", 70);
+  nodes.open(1);
+  CHECK(comes_true([&] {
+    return status(nodes[1]).waiting_for.find("own metadata is damaged") != std::string::npos;
+  }));
+  nodes.stop(1);
+
+  recover(nodes.node(1).directory).value();
+  nodes.start();
+  CHECK(all_values(nodes[1], "t") == numbered(0, 1));
+}
+
+TEST_CASE("cluster: the advice for a node's damaged state keeps its replicas",
+          "[cluster][damage]") {
+  TestCluster nodes;
+  start_with_topic(nodes, 1);
+  const std::int32_t owner = nodes.leader("t");
+  const fs::path directory = nodes.node(owner).directory;
+  nodes.stop(owner);
+  flip_bit(directory / "_node/00000000000000000000.log", 4250);
+  const auto refused = nodes.try_open(owner);
+  CHECK(fails_with(refused, "delete the folders _node and _cluster"));
+  CHECK_FALSE(fails_with(refused, "backup"));
+  CHECK_FALSE(fails_with(refused, "salvage"));
+
+  for (const char* folder : {"_node", "_cluster"}) fs::remove_all(directory / folder);
+  nodes.start({owner});
+  nodes.settle();
+  CHECK(all_values(nodes[1], "t") == numbered(0, 1));
+}
+
+TEST_CASE("cluster: a node that was just wiped is not listed as in sync", "[cluster][damage]") {
+  TestCluster nodes;
+  for (std::int32_t id = 1; id <= 3; ++id) nodes.node(id).options.election = 2s;
+  start_with_topic(nodes);
+  const std::int32_t follower = nodes.leader("t") % 3 + 1;
+  nodes.node(follower).options.handover_timeout = 0s;
+  nodes.stop(follower);
+  nodes.start({follower});
+  nodes.settle();
+  nodes.wipe(follower);
+  nodes.start({follower});
+
+  const auto listed = Admin(nodes[follower % 3 + 1]).partitions("t").value().at(0);
+  const auto replica = std::ranges::find(listed.replicas, follower, &ReplicaDescription::node);
+  if (replica->in_sync)
+    CHECK(content_of(folder_on(nodes, follower, "t-") / "00000000000000000000.log").find("v00") !=
+          std::string::npos);
+  nodes.settle();
+}
+
+TEST_CASE("cluster: a rebalance gives up replicas on a node that is down first",
+          "[cluster][moves]") {
+  TestCluster nodes;
+  nodes.start();
+  nodes[1].create_topic("t", {.partitions = 4}).value();
+  nodes.settle();
+  nodes.stop(3);
+  REQUIRE(comes_true([&] { return !nodes.admin().describe().value().nodes[2].alive; }));
+  nodes.join();
+
+  REQUIRE(comes_true([&] {
+    REQUIRE(nodes.admin().rebalance());
+    const auto all = nodes.admin().partitions("t").value();
+    return std::ranges::all_of(all, [](const PartitionDescription& one) {
+      return !one.moving && std::ranges::count(one.replicas, 3, &ReplicaDescription::node) == 0;
+    });
+  }));
+}
+
+}  // namespace varve::cluster
