@@ -12,15 +12,17 @@ import time
 import unittest
 
 import disks
+from losses import Losses
 from network import Network
 from varve_cluster import Cluster
 from workload import PARTITIONS, Workload
 
 SETTINGS = {"cluster.election_timeout": "400ms", "cluster.heartbeat_interval": "40ms"}
-KINDS = ["kill", "pause", "partition", "full_disk", "wipe", "reassign", "restart"]
+KINDS = ["kill", "pause", "partition", "full_disk", "wipe", "reassign", "restart", "late_calls",
+         "truncate", "lost_folder", "bad_manifest", "old_copy", "restore_all"]
 
 
-class Faults:
+class Faults(Losses):
     """Each kind begins a fault, lets the clients meet it, and ends it."""
 
     def __init__(self, cluster, network, workload, chance):
@@ -55,6 +57,16 @@ class Faults:
         self.endure()
         self.endure()
         self.network.heal()
+
+    def late_calls(self, node):
+        self.network.chance = random.Random(self.chance.random())
+        self.reassign(node)
+        for _ in range(5):
+            self.workload.wait_for_progress()
+        self.network.chance = None
+        assert self.network.late_calls
+        while self.network.late_calls:
+            self.network.late_calls.pop().join()
 
     def full_disk(self, node):
         with disks.full(node) as fill:
@@ -126,6 +138,7 @@ class SeededFaults(unittest.TestCase):
             cluster.wait_healthy()
             for one in cluster.nodes:
                 self.assertIsNone(one.process.poll(), f"{one.peer} ended by itself")
+                self.assertEqual(one.events("replica_kept"), [])
 
 
 if __name__ == "__main__":

@@ -3,6 +3,7 @@
 import json
 import os
 import shutil
+import socket
 import struct
 import subprocess
 import tempfile
@@ -11,6 +12,7 @@ from pathlib import Path
 
 from common import create_topic, exchange, kcat, make_consumer, make_producer, read_all, send
 from confluent_kafka import TopicPartition
+from network import Network, split
 from varve_cluster import Cluster, Node, free_address, json_lines, varve
 from varve_server import TIMEOUT, Server, wait_until
 
@@ -135,6 +137,58 @@ class RunningCluster(unittest.TestCase):
 
 
 class Procedures(unittest.TestCase):
+    def test_a_stopping_node_hands_over_before_it_closes_its_listener(self):
+        with Cluster(3, FAST) as cluster:
+            create_topic(cluster.bootstrap, "orders", 1, replicas=3)
+            cluster.wait_healthy()
+            leader = cluster.partitions("--topic", "orders")[0]["leader"]
+            node = next(one for one in cluster.nodes if cluster.id_of(one) == leader)
+            with socket.create_connection(split(node.address), TIMEOUT) as idle:
+                idle.sendall(struct.pack(">i", len(LIST_GROUPS)) + LIST_GROUPS)
+                idle.recv(1 << 16)
+                node.process.terminate()
+                self.assertEqual(idle.recv(1), b"")
+                leaders = [event["leader"] for event in node.events("replication_leader")
+                           if event["log"].startswith("orders")]
+            self.assertNotIn(leaders[-1], ("", node.peer))
+
+    def test_transactions_continue_while_one_link_is_cut(self):
+        network = Network()
+        with Cluster(3, FAST, network.attach) as cluster:
+            create_topic(cluster.bootstrap, "orders", 3, replicas=3)
+            cluster.wait_healthy()
+            producer = make_producer(cluster.bootstrap, transactional_id="x")
+            producer.init_transactions(TIMEOUT)
+            number = cluster.partitions("--topic", "(coordinator)")[0]["leader"]
+            coordinator = next(one for one in cluster.nodes if cluster.id_of(one) == number)
+            far = next(one for one in cluster.nodes if one is not coordinator)
+            network.cut(coordinator, [far])
+            wait_until(lambda: coordinator.events("link_broken"), "a detour")
+            for _ in range(2):
+                producer.begin_transaction()
+                for index in range(3):
+                    producer.produce("orders", b"paid", partition=index)
+                producer.commit_transaction(TIMEOUT)
+            self.assertEqual(len(contents(cluster.bootstrap, "orders", 3)), 6)
+            for number, node in enumerate(cluster.nodes):
+                varve("topic", "create", f"new-{number}", "-b", node.address, "--timeout", "60s",
+                      "--if-not-exists")
+            network.heal()
+            wait_until(lambda: coordinator.events("link_restored"), "the direct link")
+            cluster.wait_healthy()
+
+    def test_a_removal_that_leaves_replicas_missing_is_not_done(self):
+        with Cluster(3, FAST) as cluster:
+            create_topic(cluster.bootstrap, "orders", 2, replicas=3)
+            cluster.wait_healthy()
+            cluster.nodes[2].kill()
+            result = wait_until(lambda: "removed node" in (
+                one := cluster.admin("node", "remove", 3, "--wait", check=False)).stdout and one,
+                "the removal", pause=0.2)
+            self.assertEqual(result.returncode, 3)
+            self.assertNotIn("done", result.stdout)
+            self.assertIn("partitions lack a replica (2)", result.stderr)
+
     def test_replacing_all_nodes_keeps_records_and_offsets(self):
         with Cluster(3, FAST) as cluster:
             create_topic(cluster.bootstrap, "orders", 4, replicas=3)

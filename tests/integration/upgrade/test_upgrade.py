@@ -1,0 +1,88 @@
+"""A cluster of the last release, $RELEASED, is upgraded one node at a time while clients run."""
+
+import os
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+
+from varve_cluster import Cluster
+from varve_server import wait_until
+from workload import PARTITIONS, Workload
+
+RELEASED = os.environ["RELEASED"]
+SETTINGS = {"cluster.election_timeout": "400ms", "cluster.heartbeat_interval": "40ms",
+            "cluster.balance_delay": "1s", "topics.defaults.remote.storage.enable": "true",
+            "topics.defaults.local.retention.bytes": "1"}
+
+
+class Upgrade(unittest.TestCase):
+    def test_nodes_are_replaced_one_at_a_time(self):
+        store = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        settings = {**SETTINGS, "tier.url": f"file://{store}"}
+        self.cluster = self.enterContext(
+            Cluster(3, settings, lambda node: setattr(node, "command", RELEASED)))
+        self.workload = Workload(self.cluster)
+        self.addCleanup(self.workload.close)
+        first, second, third = self.cluster.nodes
+        wait_until(lambda: any(store.rglob("source-0*/*")), "an archived segment")
+
+        self.replace(first, None)
+        self.replace(first, RELEASED)  # possible until the last node is replaced
+        for node in (first, second):
+            self.replace(node, None)
+            self.let_each_node_lead()
+        self.assertFalse(self.is_upgraded())
+
+        self.replace(third, None)
+        wait_until(self.is_upgraded, "the new protocol level")
+        self.let_each_node_lead()
+        subprocess.run([RELEASED, "node", "list", first.listen], check=True, capture_output=True)
+
+        third.stop()
+        third.command = RELEASED
+        third.launch()
+        self.assertFalse(third.wait_ready())
+        self.assertIn("the cluster has been upgraded", third.log())
+        third.command = None
+        third.start()
+        self.continue_in_health()
+        print(self.workload.check(self))
+        for node in self.cluster.nodes:
+            self.assertNotRegex(node.history + node.log(), "replica_(damaged|diverged)")
+
+    def is_upgraded(self):
+        return any("cluster_upgraded" in node.history + node.log() for node in self.cluster.nodes)
+
+    def continue_in_health(self):
+        self.workload.wait_for_progress()
+        self.cluster.wait_healthy()
+
+    def replace(self, node, command):
+        self.workload.abandon_transaction()
+        node.stop()
+        self.workload.wait_for_progress()
+        node.command = command
+        node.start()
+        self.continue_in_health()
+
+    def let_each_node_lead(self):
+        """The controller and the coordinator move when their node is killed."""
+        ids = [self.cluster.id_of(node) for node in self.cluster.nodes]
+        for turn, node in enumerate(self.cluster.nodes):
+            order = ",".join(map(str, ids[turn:] + ids[:turn]))
+            for index in range(PARTITIONS):
+                self.cluster.admin("partition", "reassign", "target", index, "--to", order)
+            wait_until(lambda: all(row["leader"] == ids[turn]
+                                   for row in self.cluster.partitions("--topic", "target")),
+                       "the new leader", pause=0.2)
+            self.workload.abandon_transaction()
+            self.workload.wait_for_progress()
+            node.kill()
+            self.workload.wait_for_progress()
+            node.start()
+            self.continue_in_health()
+
+
+if __name__ == "__main__":
+    unittest.main()
