@@ -287,6 +287,13 @@ TEST_CASE("codecs: frames that others made are understood", "[compress]") {
   }
 }
 
+TEST_CASE("codecs: the blocks of an LZ4 frame are independent", "[compress]") {
+  const std::string input(GENERATE(100u, 70'000u, 1'000'000u), 'x');
+  const Buffer frame = compressed(*compress::lz4(), bytes(input), GENERATE(1, 9));
+  CHECK((frame.at(4) & std::byte{0x20}) != std::byte{0});
+  CHECK((text(decompress(*compress::lz4(), frame, input.size()).value()) == input));
+}
+
 TEST_CASE("codecs: they are named with their levels", "[compress]") {
   using compress::parse_compression;
   CHECK(!parse_compression("none").value().codec);

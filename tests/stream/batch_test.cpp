@@ -1,5 +1,6 @@
 #include "stream/rig.hpp"
 #include "varve/compress/codecs.hpp"
+#include "varve/compress/decompress.hpp"
 #include "varve/log.hpp"
 #include "varve/stream/codec.hpp"
 
@@ -68,6 +69,47 @@ TEST_CASE("batch: every field survives each codec, for a fetch and for a plain r
   }
   CHECK(shown_by_fetch(rig) == expected);
   CHECK(shown_by_log(rig) == expected);
+}
+
+TEST_CASE("batch: no fetch returns an LZ4 frame with linked blocks") {
+  Rig rig;
+  rig.create("t", 1, {{"segment.bytes", "4000000"}, {"compression.type", "lz4"}});
+  const std::string value(600'000, 'v');
+  constexpr std::size_t frame = 61;
+  constexpr std::size_t flags = frame + 4;
+  // Independent blocks are valid linked ones too, so only the frame's header has to change.
+  const Buffer linked = edited(batch_of({value}, {{compress::lz4()}}), [](Buffer& batch) {
+    batch[flags] &= ~std::byte{0x20};
+    for (int checksum = 0; checksum < 256; ++checksum) {
+      batch[flags + 10] = static_cast<std::byte>(checksum);
+      if (compress::decompress(*compress::lz4(), Bytes(batch).subspan(frame), 1u << 20)) return;
+    }
+    FAIL("the frame has no header checksum there");
+  });
+  REQUIRE(rig.produce(batch_of({value})).status.ok());
+  REQUIRE(rig.produce(linked).status.ok());
+  rig.broker.reset();
+  {  // as release 0.1 stored it
+    Log log = Log::open(rig.volume->folder("t-0"), {.codecs = {batch_codec()}}).value();
+    Reader reader = log.reader({1});
+    EncodedBatch stored = reader.next_batch(batch_codec_id).value()->encoded.value();
+    const std::size_t prefix = stored.bytes.size() - linked.size();
+    CHECK((stored.bytes[prefix + flags] & std::byte{0x20}) != std::byte{0});
+    Buffer old(stored.bytes.begin(), stored.bytes.begin() + static_cast<std::ptrdiff_t>(prefix));
+    old.insert(old.end(), linked.begin(), linked.end());
+    stored.bytes = old;
+    log.submit({&stored, 1}, {2}, Ack::os).value();
+  }
+  rig.restart();
+  for (std::int64_t offset = 0; offset < 3; ++offset) {
+    const FetchRequest one_batch{{{{"t", 0}, offset, 1}}};
+    const Buffer fetched = rig.call<FetchResult>(&Service::fetch, one_batch).at(0).batches;
+    CHECK(fetched.at(7) == static_cast<std::byte>(offset));
+    CHECK(fetched.at(22) == std::byte{3});  // the codec
+    CHECK((edited(fetched, [](Buffer&) {}) == fetched));
+    CHECK((fetched.at(flags) & std::byte{0x20}) != std::byte{0});
+  }
+  CHECK((rig.read() == Strings(3, value)));
 }
 
 TEST_CASE("batch: a plain reader decodes batches on both sides of the 64 KiB table limit") {

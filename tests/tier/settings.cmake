@@ -4,13 +4,22 @@ target_link_libraries(${target} PRIVATE OpenSSL::Crypto)
 if(TARGET varve_stream)
   target_link_libraries(${target} PRIVATE varve::stream)
 else()
-  set_source_files_properties(tier/broker_test.cpp PROPERTIES HEADER_FILE_ONLY ON)
+  set_source_files_properties(tier/broker_test.cpp tier/comparison_test.cpp PROPERTIES HEADER_FILE_ONLY ON)
 endif()
 if(TARGET varve_cluster)
   target_link_libraries(${target} PRIVATE varve::cluster)
 else()
   set_source_files_properties(tier/damage_test.cpp tier/recovery_test.cpp tier/restore_test.cpp
                               PROPERTIES HEADER_FILE_ONLY ON)
+endif()
+if(TARGET varve_cli AND TARGET varve_cluster AND TARGET varve_kafka AND TARGET varve_http
+   AND TARGET varve_telemetry)
+  set(modules "${PROJECT_SOURCE_DIR}/tests/support:${PROJECT_SOURCE_DIR}/tests/http/clients")
+  add_test(NAME "damage: the log, the metrics, the HTTP API and the command"
+           COMMAND /usr/bin/python3 -B "${CMAKE_CURRENT_LIST_DIR}/test_damage.py" -v)
+  set_tests_properties(
+    "damage: the log, the metrics, the HTTP API and the command"
+    PROPERTIES LABELS tier ENVIRONMENT "VARVE=$<TARGET_FILE:varve_cli>;PYTHONPATH=${modules}")
 endif()
 if(TARGET varve_cli)
   add_test(NAME "archive: the commands"

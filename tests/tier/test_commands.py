@@ -71,6 +71,29 @@ class Commands(unittest.TestCase):
         self.assertIn(offsets, varve("archive", "restore", self.url, self.root / "a", exit_code=4))
         varve("archive", "restore", self.url, self.root / "a", "--from", lost["offsets"]["end"])
 
+    @unittest.skipIf("VARVE_TEST_STORE" in os.environ, "needs the files of the store")
+    def test_an_abandoned_history_is_listed_restored_and_pruned(self):
+        self.push("--roll")
+        before = json.loads(varve("archive", "list", self.url, "--json"))
+        fork = before["segments"][1]["offsets"]["end"]
+        folder = self.root / "archive" / "history_00000001000000aa"
+        folder.mkdir()
+        (folder / f"fork_{0:016x}_{fork:020}").touch()
+        listed = json.loads(varve("archive", "list", self.url, "--json"))
+        self.assertEqual((listed["history"], listed["offsets"]["end"]), ("00000001000000aa", fork))
+        self.assertIn(f"history {0:016x} has offsets [0, 600)", varve("archive", "list", self.url))
+        varve("archive", "restore", self.url, self.root / "old", "--history", "0")
+        self.assertEqual(varve("read", self.root / "old"), LINES)
+        self.assertIn("no history", varve("archive", "list", self.url, "--history", 5, exit_code=2))
+        self.assertIn("archive list", varve("archive", "list", self.url, "--history", "x", exit_code=2))
+
+        self.assertIn("add --yes", varve("archive", "prune", self.url))
+        self.assertIn("600 records", varve("archive", "verify", self.url, "--history", "0"))
+        pruned = json.loads(varve("archive", "prune", self.url, "--yes", "--json"))
+        self.assertEqual(pruned["bytes"], before["bytes"] - listed["bytes"])
+        self.assertEqual(len(list((self.root / "archive").glob("*.segment"))), 2)
+        self.assertIn(f"{fork} records", varve("archive", "verify", self.url))
+
 
 if __name__ == "__main__":
     unittest.main()

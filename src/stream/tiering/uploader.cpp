@@ -175,10 +175,15 @@ Result<Uploader::Outcome> Uploader::push(Partition& partition, const PartitionVi
   // If objects were lost, the disk must not fill because of it. Reads of the gap fail.
   tier::PushOptions options{.until = until, .pin = "", .allow_gap = true, .compare = false};
   options.attach = [&](OffsetRange offsets) { return encode_aborted(aborted, offsets); };
-  options.uploaded = [&, deleted = deleted_.load()](const tier::ArchivedSegment& segment) {
+  options.uploaded =
+      [&, deleted = deleted_.load()](const tier::ArchivedSegment& segment) -> Result<void> {
     ++context_.uploads;
     context_.uploaded_bytes += segment.bytes;
     const Offset expected = std::max(link_.verified, archive.offsets().begin);
+    VARVE_TRY(check_tiering(partition,
+                            expected <= segment.offsets.begin &&
+                                segment.offsets.begin <= std::max(expected, log.start_offset()),
+                            "an object begins where the history ends, or at the log's start"));
     if (segment.offsets.begin > expected && deleted_ == deleted) {
       context_.broker.log(LogLevel::error, "tier_records_missing",
                           {{"folder", folder_},

@@ -178,6 +178,23 @@ const steps = {
     await page.unrouteAll();
   },
 
+  async 'damaged records'(page, shot) {
+    const damage = ['offsets [500, 510) are damaged on disk', MARKUP];
+    await page.route(/v1\/topics(\/payments)?$/, async (route) => {
+      const json = await (await route.fetch()).json();
+      if (json.topics) json.topics.find((topic) => topic.name === 'payments').partitions_damaged = 1;
+      else json.partitions[0].damage = damage;
+      await route.fulfill({ json });
+    });
+    await page.goto(`${base}#/topics`);
+    await page.getByRole('row').filter({ hasText: 'payments' }).getByText('1 damaged').waitFor();
+    await page.goto(`${base}#/topics/payments/partitions`);
+    await page.getByRole('alert').filter({ hasText: `Partition 0: ${damage.join('; ')}` }).waitFor();
+    await page.getByText('damaged', { exact: true }).waitFor();
+    await shot('damage');
+    await page.unrouteAll({ behavior: 'ignoreErrors' });
+  },
+
   async 'delete a topic'(page, shot) {
     await page.goto(`${base}#/topics/payments`);
     await page.getByRole('button', { name: 'Delete' }).click();

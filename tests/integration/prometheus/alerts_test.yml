@@ -36,3 +36,17 @@ tests:
           - {labels: '{alertname="VarveNodesDown",job="a"}', value: 1}
           - {labels: '{alertname="VarvePartitionsUnderReplicated",job="a"}', value: 1}
           - {labels: '{alertname="VarveNoController",job="b"}', value: 1}
+  - interval: 1m
+    input_series:
+      - {series: 'varve_broker_partitions_damaged{instance="1"}', values: 1+0x30}
+      - {series: 'varve_broker_partitions_damaged{instance="2"}', values: 0+0x30}
+      - {series: 'varve_tier_abandoned_bytes{instance="2"}', values: 9+0x1500}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 0m
+        exp_samples:
+          - {labels: '{alertname="VarveRecordsDamaged",instance="1"}', value: 1}
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 1450m
+        exp_samples:
+          - {labels: '{alertname="VarveTieringAbandonedObjects",instance="2"}', value: 1}
