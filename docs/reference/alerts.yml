@@ -20,6 +20,11 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The disk of {{ $labels.instance }} is full or failing"
+      - alert: VarveRecordsDamaged
+        expr: varve_broker_partitions_damaged > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Consumers cannot pass damaged records in {{ $value }} partitions of {{ $labels.instance }}"
       - alert: VarvePartitionsStalled
         expr: varve_metrics_timed_out > 0
         for: 10m
@@ -113,6 +118,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} cannot use its object store, so its disk is filling"
+      - alert: VarveTieringAbandonedObjects
+        expr: varve_tier_abandoned_bytes > 0
+        for: 1d
+        labels: {severity: info}
+        annotations:
+          summary: "The object store of {{ $labels.instance }} keeps records that a restore has undone"
       - alert: VarveMetricsTruncated
         expr: varve_metrics_truncated > 0
         for: 30m
