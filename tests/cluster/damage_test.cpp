@@ -11,10 +11,11 @@ namespace {
 namespace fs = std::filesystem;
 
 fs::path folder_on(TestCluster& nodes, std::int32_t id, const std::string& prefix) {
-  for (const auto& entry : fs::directory_iterator(nodes.node(id).directory))
-    if (entry.path().filename().string().starts_with(prefix) &&
-        fs::exists(entry / fs::path("MANIFEST")))
-      return entry;
+  for (const auto& entry : fs::directory_iterator(nodes.node(id).directory)) {
+    const fs::path& folder = entry.path();
+    if (folder.filename().string().starts_with(prefix) && fs::exists(folder / "MANIFEST"))
+      return folder;
+  }
   FAIL("there is no folder " << prefix);
   return {};
 }

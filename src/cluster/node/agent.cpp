@@ -79,7 +79,7 @@ Result<void> Agent::start(raft::CallHandler handler) {
     steward_.track(metadata_group, log_name(metadata_folder, identity.generation), 0);
   VARVE_TRY(core_.executor.start(threads));
   started_ = true;
-  const Result<void> opened = identity.is_member() ? metadata_.open(identity) : Result<void>();
+  Result<void> opened = identity.is_member() ? metadata_.open(identity) : Result<void>();
   const bool is_damaged = !opened && stream::wait_for<bool>([&](const Done<bool>& done) {
     core_.post([this, done, error = opened.error()] {
       resetting_ = true;  // Admission has not started

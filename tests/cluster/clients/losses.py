@@ -29,7 +29,8 @@ class Losses:
 
     def lose(self, node, tamper):
         """The node and a lagging one could elect a leader without the newest records."""
-        lagging, intact = self.chance.sample([one for one in self.cluster.nodes if one is not node], 2)
+        others = [one for one in self.cluster.nodes if one is not node]
+        lagging, intact = self.chance.sample(others, 2)
         lagging.kill()
         self.workload.wait_for_progress()
         node.kill()

@@ -93,7 +93,8 @@ class Network:
             greeting = greeting or frame
             chance = self.chance
             if chance and frame[12] == CALL and chance.random() < 0.3:
-                late = threading.Timer(chance.uniform(0.01, 1.5), self._send, (node, greeting, frame))
+                delay = chance.uniform(0.01, 1.5)
+                late = threading.Timer(delay, self._send, (node, greeting, frame))
                 late.start()
                 self.late_calls.append(late)
                 if chance.random() < 0.1:

@@ -15,6 +15,7 @@ from varve_server import TIMEOUT, wait_until
 PARTITIONS = 3
 KEYS = 20
 SMALL_SEGMENTS = {"segment.bytes": "65536"}
+BATCH_BYTES = 32_000  # the backlog of an outage must not become a batch that no segment holds
 COMPACTED = {**SMALL_SEGMENTS, "cleanup.policy": "compact", "min.compaction.lag.ms": "20000"}
 QUICK = {"topic_metadata_refresh_interval_ms": 1000, "topic_metadata_refresh_fast_interval_ms": 50}
 
@@ -62,7 +63,7 @@ class Workload:
 
     def _write(self):
         producer = make_producer(self.address, enable_idempotence=True, message_timeout_ms=0,
-                                 **QUICK)
+                                 batch_size=BATCH_BYTES, **QUICK)
         number = 0
         while self.writing:
             if len(producer) < 2000:
