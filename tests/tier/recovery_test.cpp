@@ -80,8 +80,8 @@ TEST_CASE("recovery: a survivor that is behind the archive continues after it", 
   site.start();
   recover_partition(site);
   check_continuation(site, old);
-  CHECK(site.events("tier_survivor_kept") == (uncommitted_end ? 1 : 0));
-  CHECK(site.nodes.folders(3, "t") == (uncommitted_end ? 2 : 1));
+  CHECK(site.events("replica_kept") == (uncommitted_end ? 1 : 0));
+  CHECK(site.nodes.folders(3, "t") == 1);
 }
 
 TEST_CASE("recovery: a survivor that is ahead of the archive keeps its records", "[tier]") {

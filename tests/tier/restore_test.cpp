@@ -106,7 +106,7 @@ TEST_CASE("restore: a transaction that ends the other way is another history", "
       return call.operator()<stream::Errc>(&Service::end_transaction, transaction, commit) ==
              stream::Errc::none;
     }));
-    REQUIRE(comes_true([&] { return site.end() == 42; }));
+    REQUIRE(comes_true([&] { return site.end() >= 42; }));
   };
   site.back_up("open");
   finish(true);

@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include <fmt/format.h>
-
 #include "cluster/node/local_state.hpp"
 #include "raft/node/recover.hpp"
 #include "varve/compress/codecs.hpp"
@@ -19,15 +17,11 @@ Result<std::filesystem::path> path_of(stream::Volume& volume, const std::string&
   return std::filesystem::path(storage->describe());
 }
 
-// Where a replica waits while a log that continues its archive takes its place.
-std::string superseded_folder(const LocalReplica& replica) { return folder_of(replica) + ".old"; }
-
-Result<void> create_empty_replica(stream::Volume& volume, const LocalReplica& replica,
+Result<void> create_empty_replica(stream::Volume& volume, const std::string& folder,
                                   stream::Tiering* tiering,
                                   const std::optional<stream::Continuation>& after) {
-  const std::string folder = folder_of(replica);
   const std::string plain = folder + ".empty";
-  VARVE_TRY(erase_replica(volume, replica));
+  VARVE_TRY(volume.remove(folder));
   VARVE_TRY(volume.remove(plain));
   if (after) {
     VARVE_TRY(tiering->create_log(plain, *after));
@@ -56,26 +50,22 @@ Result<std::optional<stream::Continuation>> compare_with_archive(stream::Volume&
   return tiering.find_continuation(folder_of(replica), &log);
 }
 
-// A survivor that is behind the archive would issue the archive's offsets again.
-Result<void> continue_after_archive(stream::Context& broker, const LocalReplica& replica,
+// A survivor that is behind the archive would issue the archive's offsets again. After a crash,
+// KeptCopies::salvage_if_damaged() completes the last rename.
+Result<void> continue_after_archive(NodeCore& core, const LocalReplica& replica,
                                     stream::Tiering& tiering) {
-  stream::Volume& volume = *broker.volume;
+  stream::Volume& volume = *core.broker.volume;
   const std::string folder = folder_of(replica);
-  const std::string old = superseded_folder(replica);
-  if (volume.open(old, false)) {  // an earlier attempt was interrupted
-    VARVE_TRY(volume.remove(folder));
-    VARVE_TRY(volume.rename(old, folder));
-  }
+  VARVE_TRY(volume.remove(folder + ".old"));
   VARVE_TRY_ASSIGN(const auto after, compare_with_archive(volume, replica, tiering));
   if (!after) return {};
-  VARVE_TRY(volume.rename(folder, old));
-  VARVE_TRY(create_empty_replica(volume, replica, &tiering, after));
-  const std::string kept = fmt::format("{}.kept-{}", folder, replica.generation);
-  VARVE_TRY(volume.remove(kept));
-  VARVE_TRY(volume.rename(old, kept));
-  if (after->has_all) return volume.remove(kept);
-  broker.log(LogLevel::warn, "tier_survivor_kept", {{"folder", kept}});
-  return {};
+  VARVE_TRY(create_empty_replica(volume, folder + ".new", &tiering, after));
+  VARVE_TRY(after->has_all ? volume.rename(folder, folder + ".old")
+                           : core.kept.keep(folder,
+                                            "the archive goes further, but is not known to "
+                                            "have all of its records"));
+  VARVE_TRY(volume.rename(folder + ".new", folder));
+  return volume.remove(folder + ".old");
 }
 
 }  // namespace
@@ -91,15 +81,15 @@ Result<raft::LastEntry> last_entry_of(stream::Volume& volume, const LocalReplica
   return raft::last_entry(path);
 }
 
-Result<void> make_sole_survivor(stream::Context& broker, const LocalReplica& replica, bool empty,
+Result<void> make_sole_survivor(NodeCore& core, const LocalReplica& replica, bool empty,
                                 stream::Tiering* tiering) {
-  stream::Volume& volume = *broker.volume;
+  stream::Volume& volume = *core.broker.volume;
   std::optional<stream::Continuation> after;
   if (empty && tiering != nullptr) {
     VARVE_TRY_ASSIGN(after, tiering->find_continuation(folder_of(replica), nullptr));
   }
-  if (empty) VARVE_TRY(create_empty_replica(volume, replica, tiering, after));
-  if (!empty && tiering != nullptr) VARVE_TRY(continue_after_archive(broker, replica, *tiering));
+  if (empty) VARVE_TRY(create_empty_replica(volume, folder_of(replica), tiering, after));
+  if (!empty && tiering != nullptr) VARVE_TRY(continue_after_archive(core, replica, *tiering));
   VARVE_TRY_ASSIGN(const auto path, path_of(volume, folder_of(replica)));
   // Clients and partitions reject an epoch below one that they have seen. Kafka's has 31 bits.
   return raft::recover_alone(path, Epoch{std::min(replica.generation, 1024u) << 20});

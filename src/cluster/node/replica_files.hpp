@@ -2,6 +2,7 @@
 #pragma once
 
 #include "cluster/metadata/records.hpp"
+#include "cluster/node/node_core.hpp"
 #include "stream/tiering/tiering.hpp"
 #include "varve/raft/node.hpp"
 #include "varve/stream/volume.hpp"
@@ -15,7 +16,7 @@ Result<raft::LastEntry> last_entry_of(stream::Volume& volume, const LocalReplica
 // Makes it the only member of its generation; with `empty`, of a new log. May be repeated. `tiering`
 // is null unless the topic is tiered. If the archive then goes further than the replica, a new log
 // continues the archive instead.
-Result<void> make_sole_survivor(stream::Context& broker, const LocalReplica& replica, bool empty,
+Result<void> make_sole_survivor(NodeCore& core, const LocalReplica& replica, bool empty,
                                 stream::Tiering* tiering);
 
 }  // namespace varve::inline v0::cluster

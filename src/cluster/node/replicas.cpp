@@ -181,7 +181,7 @@ void Replicas::start_renew(const GroupId& group, Slot& slot, const Assignment& w
     if (!recovers) VARVE_TRY(core_.local.store(std::vector{record}));
     VARVE_TRY(survives && !empty ? core_.kept.salvage_if_damaged(folder_of(record))
                                  : dispose(record, reason));
-    if (survives) VARVE_TRY(make_sole_survivor(core_.broker, record, empty, tiering));
+    if (survives) VARVE_TRY(make_sole_survivor(core_, record, empty, tiering));
     return recovers ? core_.local.store(std::vector{record}) : Result<void>();
   };
   run(group, slot, renew, [this, record, survives](Slot& done) {

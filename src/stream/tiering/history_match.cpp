@@ -67,7 +67,7 @@ class HistoryCheck {
     if (!found && found.error() != varve::Errc::corrupt &&
         found.error() != varve::Errc::offset_out_of_range)
       return found.error();
-    if (!found || found->unreadable || !found->at) return {};
+    if (!found || found->unreadable || found->local_damage || !found->at) return {};
     match_.agreed = {};
     match_.connected = local_.start == Offset{};
     return {};
@@ -90,6 +90,9 @@ class HistoryCheck {
     }
     if (match_.difference.unreadable) {
       stop(Rest::differs, segment.key + " is damaged");
+    } else if (match_.difference.local_damage) {
+      stop(Rest::differs,
+           fmt::format("the log is damaged at offset {}", match_.difference.at->value));
     } else if (match_.difference.at) {
       stop(Rest::differs,
            fmt::format("it has other records at offset {}", match_.difference.at->value));
@@ -134,8 +137,9 @@ class HistoryCheck {
 
   Result<bool> has_digest(OffsetRange offsets, std::uint64_t digest) const {
     if (offsets.begin < local_.start || offsets.end > local_.stable) return false;
-    VARVE_TRY_ASSIGN(const std::uint64_t own, digest_of(local_.log, offsets, aborted_in(offsets)));
-    return own == digest;
+    const auto own = digest_of(local_.log, offsets, aborted_in(offsets));
+    if (!own && own.error() != varve::Errc::corrupt) return own.error();
+    return own && *own == digest;
   }
 
   // As far as the log has the object's offsets.

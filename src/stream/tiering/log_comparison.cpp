@@ -69,6 +69,7 @@ class Pieces {
     return std::optional(piece);
   }
 
+  Offset next_offset() const { return reader_.next_offset(); }
   bool has_skipped() const { return skipped_; }
 
  private:
@@ -91,12 +92,25 @@ class Pieces {
 
 Result<LogDifference> compare_pieces(Pieces& local, Pieces& archived) {
   LogDifference found;
-  auto ours = local.next();
+  // Local damage is passed over if an equal batch follows it.
+  std::optional<Offset> damage;
+  const auto next_local = [&] {
+    for (;;) {
+      const Offset before = local.next_offset();
+      auto piece = local.next();
+      if (piece.has_value() || piece.error() != varve::Errc::corrupt ||
+          local.next_offset() <= before)
+        return piece;
+      if (!damage) damage = before;
+    }
+  };
+  auto ours = next_local();
   auto theirs = archived.next();
   for (;;) {
     if (!ours.has_value()) return ours.error();
     if (!theirs.has_value()) return LogDifference{.unreadable = true};
-    if (!*ours && !*theirs) return found;
+    if (!*ours && !*theirs)
+      return LogDifference{damage, found.equal_before, false, damage.has_value()};
     const bool only_ours = !*theirs || (*ours && (*ours)->offsets.end <= (*theirs)->offsets.begin);
     const bool only_theirs =
         !only_ours && (!*ours || (*theirs)->offsets.end <= (*ours)->offsets.begin);
@@ -107,8 +121,9 @@ Result<LogDifference> compare_pieces(Pieces& local, Pieces& archived) {
         return found;
       }
       found.equal_before = true;
+      damage.reset();
     }
-    if (!only_theirs) ours = local.next();
+    if (!only_theirs) ours = next_local();
     if (!only_ours) theirs = archived.next();
   }
 }
@@ -157,8 +172,9 @@ Result<LogDifference> compare_logs(const Log& local, const AbortedList& local_ab
   Pieces their_records(archived, offsets, {}, Pieces::Kind::records);
   VARVE_TRY_ASSIGN(LogDifference records, compare_pieces(our_records, their_records));
   if (records.at || records.unreadable) return records;
-  return LogDifference{batches.at, batches.equal_before || records.equal_before,
-                       batches.superseded};
+  LogDifference both = batches;
+  both.equal_before = batches.equal_before || records.equal_before;
+  return both;
 }
 
 }  // namespace varve::inline v0::stream

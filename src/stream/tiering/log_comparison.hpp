@@ -26,11 +26,12 @@ struct LogDifference {
   std::optional<Offset> at{};  // the first
   bool equal_before = false;   // something was compared, and was equal
   bool superseded = false;     // at the difference, the archived batch has the later epoch
+  bool local_damage = false;   // `at` is where the local log cannot be read
   bool unreadable = false;     // the archived log is damaged; the other fields mean nothing
 };
 
-// Records that compaction has removed from either log are no difference. Errors are those of
-// `local`.
+// Records that compaction has removed from either log are no difference, nor is damage in `local`
+// that an equal batch follows. Errors are those of `local`.
 Result<LogDifference> compare_logs(const Log& local, const AbortedList& local_aborted,
                                    const Log& archived, const AbortedList& archived_aborted,
                                    OffsetRange offsets);
