@@ -50,7 +50,8 @@ set(sources
     routing/request_server.cpp
     routing/routed_fetch.cpp
     routing/router.cpp
-    routing/routing_service.cpp)
+    routing/routing_service.cpp
+    routing/ticket_book.cpp)
 file(GLOB headers CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/include/varve/cluster/*.hpp")
 
 varve_add_component(

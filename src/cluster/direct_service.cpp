@@ -30,10 +30,11 @@ stream::Coordinator::Ports DirectService::coordinator_ports() {
   };
   ports.metadata_position = [this] { return views().metadata()->position(); };
   ports.sync_metadata = [this](Done<Status> done) { submit(command::Sync{}, std::move(done)); };
-  ports.write_marker = [this](const TopicPartition& id, stream::ProducerId producer, bool commit,
-                              std::int32_t epoch, Done<Status> done) {
-    peers_.write_marker(id, producer, commit, epoch, std::move(done));
+  ports.write_marker = [this](const stream::MarkerRequest& marker,
+                              stream::Coordinator::CheckOffice check_office, Done<Status> done) {
+    peers_.write_marker(marker, std::move(check_office), std::move(done));
   };
+  ports.recoveries = [this] { return recoveries(coordinator_group); };
   return ports;
 }
 
@@ -43,11 +44,16 @@ Peers::Ports DirectService::peer_ports() {
                       Transport::Callback<stream::Buffer> done) {
     agent_.relay().call(std::move(address), std::move(request), timeout, std::move(done));
   };
-  ports.write_marker = [this](const TopicPartition& id, stream::ProducerId producer, bool commit,
-                              std::int32_t epoch, Done<Status> done) {
+  ports.write_marker = [this](const stream::MarkerRequest& marker, Done<Status> done) {
+    const auto partition = find_partition(marker.to);
+    if (!partition) return done({stream::Errc::not_leader_or_follower, missing(marker.to).message});
+    partition->write_marker(marker, std::move(done));
+  };
+  ports.lead = [this](const TopicPartition& id, std::int64_t producer) -> Peers::Lead {
     const auto partition = find_partition(id);
-    if (!partition) return done({stream::Errc::not_leader_or_follower, missing(id).message});
-    partition->write_marker(producer, commit, epoch, std::move(done));
+    if (!partition) return {missing(id)};
+    const stream::PartitionView view = partition->view();
+    return {view.status, view.leader_epoch, partition->coordinator_epoch(producer)};
   };
   return ports;
 }
@@ -64,6 +70,10 @@ void DirectService::connect_partitions() {
   ports.confirm_marker_owed = [this](std::int64_t producer, const TopicPartition& id,
                                      Done<Result<bool>> done) {
     peers_.owes_marker(producer, id, std::move(done));
+  };
+  ports.rewind_offsets = [this](stream::RewindRequest request, Done<Status> done) {
+    request.recoveries = recoveries({request.topic_id, request.partition.partition});
+    peers_.rewind_offsets(request, std::move(done));
   };
   ports.store_start_offset = [this](const TopicPartition& id, const Uuid& topic,
                                     std::int64_t offset, Done<Status> done) {
@@ -133,6 +143,12 @@ stream::BrokerCounters DirectService::counters() const {
   all.partitions = metadata->partition_count();
   coordinator_.count(all);
   return all;
+}
+
+std::uint32_t DirectService::recoveries(const GroupId& group) const {
+  const MetadataPtr metadata = views().metadata();
+  const Assignment* const assignment = metadata->assignment(group);
+  return assignment != nullptr ? assignment->generation : 0;
 }
 
 void DirectService::submit(Command command, Done<Status> done) {

@@ -97,6 +97,7 @@ class DirectService final : public stream::BasicService {
     coordinator_.delete_group(group, std::move(done));
   }
   void commit_offsets(stream::CommitRequest request, Done<stream::ItemErrors> done) override {
+    peers_.supersede(request);
     coordinator_.commit_offsets(std::move(request), std::move(done));
   }
   void fetch_offsets(stream::FetchOffsetsRequest request,
@@ -111,6 +112,7 @@ class DirectService final : public stream::BasicService {
   void init_producer(stream::InitProducerRequest request,
                      Done<stream::InitProducerResult> done) override {
     if (!request.transactional_id) return peers_.new_producer_id(std::move(done));
+    peers_.supersede(request);
     coordinator_.init_producer(std::move(request), std::move(done));
   }
   void add_partitions_to_transaction(stream::TransactionRef transaction,
@@ -150,6 +152,7 @@ class DirectService final : public stream::BasicService {
   void expire() override;
 
   const Views& views() const { return agent_.views(); }
+  std::uint32_t recoveries(const GroupId& group) const;
   void submit(Command command, Done<Status> done);
   stream::Coordinator::Ports coordinator_ports();
   Peers::Ports peer_ports();

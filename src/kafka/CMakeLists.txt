@@ -27,6 +27,7 @@ set(sources
     connection.cpp
     connection_set.cpp
     frame_reader.cpp
+    presence.cpp
     reporter.cpp
     server.cpp
     settings.cpp

@@ -5,6 +5,7 @@
 #include <memory>
 #include <string>
 
+#include "kafka/presence.hpp"
 #include "kafka/reporter.hpp"
 #include "net/mailbox.hpp"
 #include "net/memory_pool.hpp"
@@ -46,6 +47,8 @@ struct Session {
   // The broker's address for this client.
   std::string advertised_host{};
   std::int32_t advertised_port = 0;
+
+  Presence presence{};
 };
 
 }  // namespace varve::inline v0::kafka

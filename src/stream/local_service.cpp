@@ -1,5 +1,6 @@
 #include "stream/local_service.hpp"
 
+#include <map>
 #include <utility>
 
 #include "stream/base/missing_folder.hpp"
@@ -29,7 +30,8 @@ class LocalService final : public BasicService {
                  },
                  [this](auto producer, const auto& group) {
                    return transactions_.owes_offsets(producer, group);
-                 }}),
+                 },
+                 false, [this](const auto& id) { return log_end(id); }}),
         transactions_(context_, transaction_table_, producer_ids_,
                       {[this](const auto& id) { return catalog_.topic_id(id).has_value(); },
                        [this](const auto& id, auto producer, bool commit, auto done) {
@@ -51,6 +53,9 @@ class LocalService final : public BasicService {
     partition_ports_.owes_marker = [this](auto producer, const auto& id) {
       return transactions_.owes_marker(producer, id);
     };
+    partition_ports_.rewind_offsets = [this](const auto& request, auto done) {
+      groups_.rewind(request, std::move(done));
+    };
   }
   ~LocalService() override { (void)LocalService::close(); }
 
@@ -71,7 +76,9 @@ class LocalService final : public BasicService {
     VARVE_TRY(transaction_table_.open(false));
     VARVE_TRY_ASSIGN(partition_ports_.tiering, open_tiering(context_, metadata_));
     VARVE_TRY(catalog_.load());
-    VARVE_TRY(producer_ids_.load());
+    for (const TopicPtr& one : catalog_.topics())
+      stored_partitions_[one->id] = one->partitions.size();
+    VARVE_TRY(producer_ids_.load(context_.options.environment->random()));
     VARVE_TRY(transactions_.load());
     VARVE_TRY(context_.executor.start(context_.options.threads));
     VARVE_TRY(groups_.load());
@@ -144,8 +151,18 @@ class LocalService final : public BasicService {
   void commit_offsets(CommitRequest request, Done<ItemErrors> done) override {
     groups_.commit(std::move(request), std::move(done));
   }
+  // Opening a partition may rewind its offsets.
   void fetch_offsets(FetchOffsetsRequest request, Done<FetchOffsetsResult> done) override {
-    groups_.fetch(std::move(request), std::move(done));
+    Catalog::Partitions unopened;
+    for (const TopicPartition& id : request.partitions.value_or(std::vector<TopicPartition>())) {
+      if (auto one = catalog_.partition(id); one && one->is_unsettled(0, false))
+        unopened.push_back(std::move(one));
+    }
+    const Gather<Status> opened(
+        unopened.size(), [this, request = std::move(request), done = std::move(done)](const auto&) {
+          groups_.fetch(request, done);
+        });
+    for (std::size_t i = 0; i < unopened.size(); ++i) unopened[i]->settle(opened.slot(i));
   }
   void delete_offsets(std::string group, std::vector<TopicPartition> partitions,
                       Done<ItemErrors> done) override {
@@ -204,7 +221,21 @@ class LocalService final : public BasicService {
   void write_marker(const TopicPartition& id, ProducerId producer, bool commit, Done<Status> done) {
     const auto partition = catalog_.partition(id);
     if (!partition) return done({});  // the topic was deleted
-    partition->write_marker(producer, commit, 0, std::move(done));
+    partition->write_marker({id, producer, commit}, std::move(done));
+  }
+
+  // A partition that was created since the start is empty until it is opened.
+  std::optional<std::int64_t> log_end(const TopicPartition& id) const {
+    const auto partition = catalog_.partition(id);
+    const auto topic_id = catalog_.topic_id(id);
+    if (!partition || !topic_id) return std::nullopt;
+    const PartitionView view = partition->view();
+    if (view.status.ok()) return view.end;
+    const auto stored = stored_partitions_.find(*topic_id);
+    const bool is_new = stored == stored_partitions_.end() ||
+                        static_cast<std::size_t>(id.partition) >= stored->second;
+    if (is_new && view.status.code == Errc::not_leader_or_follower) return 0;
+    return std::nullopt;
   }
 
   std::shared_ptr<Partition> find_partition(const TopicPartition& id) const override {
@@ -229,6 +260,7 @@ class LocalService final : public BasicService {
   GroupCoordinator groups_;
   TransactionCoordinator transactions_;
   std::string cluster_id_;
+  std::map<Uuid, std::size_t> stored_partitions_;  // how many each topic had at the start
   std::atomic<std::uint64_t> values_revision_{0};
   std::mutex closing_;
   Result<void> closed_;

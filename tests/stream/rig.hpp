@@ -177,36 +177,9 @@ inline Strings values_in(FetchedPartition fetched, std::int64_t& from) {
 }
 
 // Unless a test says otherwise, calls are about partition 0 of the topic "t".
-struct Rig {
-  std::shared_ptr<FaultyVolume> volume = std::make_shared<FaultyVolume>();
-  std::shared_ptr<TestClock> clock = std::make_shared<TestClock>();
-  BrokerOptions options;
-  std::optional<Broker> broker;
-
-  explicit Rig(const std::function<void(BrokerOptions&)>& adjust = {}) {
-    options.environment = clock;
-    options.threads = 3;
-    options.topic_defaults = {{"segment.bytes", "65536"}};
-    options.groups.initial_rebalance_delay = 0ms;
-    options.groups.session_timeout_min = 1ms;
-    if (adjust) adjust(options);
-    restart();
-  }
-
-  void restart() {
-    broker.reset();
-    broker.emplace(Broker::open(volume, options).value());
-  }
-
-  // By default all that was not synced is lost.
-  void cut_power(PowerCut cut = {0, 0.0}) {
-    volume->lose_power();
-    broker.reset();
-    volume->restore_power(cut);
-    restart();
-  }
-
-  Service& service() { return *broker->service(); }
+struct ServiceCalls {
+  virtual ~ServiceCalls() = default;
+  virtual Service& service() = 0;
 
   // call<Status>(&Service::delete_topic, "t")
   template <class T, class Member, class... Args>
@@ -220,11 +193,6 @@ struct Rig {
     auto promise = std::make_shared<std::promise<T>>();
     (service().*member)(args..., [promise](T value) { promise->set_value(std::move(value)); });
     return promise->get_future();
-  }
-
-  void create(const std::string& name = "t", std::uint32_t partitions = 1,
-              TopicConfig config = {}) {
-    broker->create_topic(name, {.partitions = partitions, .config = std::move(config)}).value();
   }
 
   ProduceResult produce(Buffer batch, TopicPartition to = {"t", 0}, Ack ack = Ack::disk) {
@@ -270,6 +238,43 @@ struct Rig {
     return call<FetchOffsetsResult>(&Service::fetch_offsets,
                                     FetchOffsetsRequest{group, {{of}}, true})
         .offsets.at(0);
+  }
+};
+
+struct Rig final : ServiceCalls {
+  std::shared_ptr<FaultyVolume> volume = std::make_shared<FaultyVolume>();
+  std::shared_ptr<TestClock> clock = std::make_shared<TestClock>();
+  BrokerOptions options;
+  std::optional<Broker> broker;
+
+  explicit Rig(const std::function<void(BrokerOptions&)>& adjust = {}) {
+    options.environment = clock;
+    options.threads = 3;
+    options.topic_defaults = {{"segment.bytes", "65536"}};
+    options.groups.initial_rebalance_delay = 0ms;
+    options.groups.session_timeout_min = 1ms;
+    if (adjust) adjust(options);
+    restart();
+  }
+
+  void restart() {
+    broker.reset();
+    broker.emplace(Broker::open(volume, options).value());
+  }
+
+  // By default all that was not synced is lost.
+  void cut_power(PowerCut cut = {0, 0.0}) {
+    volume->lose_power();
+    broker.reset();
+    volume->restore_power(cut);
+    restart();
+  }
+
+  Service& service() override { return *broker->service(); }
+
+  void create(const std::string& name = "t", std::uint32_t partitions = 1,
+              TopicConfig config = {}) {
+    broker->create_topic(name, {.partitions = partitions, .config = std::move(config)}).value();
   }
 };
 

@@ -1,43 +1,11 @@
-#include "stream/rig.hpp"
+#include "stream/transactional_client.hpp"
 #include "varve/log.hpp"
 #include "varve/stream/codec.hpp"
 
 namespace varve::stream {
 namespace {
 
-// A transactional client of the Service that writes to topic "t".
-struct Client {
-  Rig& rig;
-  TransactionRef ref;
-  std::map<std::int32_t, std::int32_t> sequences{};
-
-  Client(Rig& on, const std::string& id, Millis timeout = 10min)
-      : rig(on), ref{id, on.init(id, timeout)} {}
-
-  Errc add(std::int32_t partition) {
-    const std::vector<TopicPartition> one{{"t", partition}};
-    return rig.call<ItemErrors>(&Service::add_partitions_to_transaction, ref, one).items.at(0);
-  }
-  Errc produce(const std::string& value, std::int32_t partition = 0) {
-    const Buffer batch = batch_of({value}, {{}, ref.producer, sequences[partition], true});
-    const Errc error = rig.produce(batch, {"t", partition}, Ack::os).status.code;
-    if (error == Errc::none) ++sequences[partition];
-    return error;
-  }
-  void write(const std::string& value, std::int32_t partition = 0) {
-    REQUIRE(add(partition) == Errc::none);
-    REQUIRE(produce(value, partition) == Errc::none);
-  }
-  void commit_offset(std::int64_t offset) {
-    REQUIRE(rig.call<Errc>(&Service::add_offsets_to_transaction, ref, "g") == Errc::none);
-    const CommitRequest request{{"g"}, {{{"t", 0}, offset}}, ref.transactional_id, ref.producer};
-    REQUIRE(rig.call<ItemErrors>(&Service::commit_offsets, request).error == Errc::none);
-  }
-  Errc end(bool commit) { return rig.call<Errc>(&Service::end_transaction, ref, commit); }
-  TransactionState state() {
-    return rig.service().describe_transaction(ref.transactional_id).state;
-  }
-};
+using Client = TransactionalClient;
 
 TEST_CASE("transactions: read-committed consumers see only what is committed and stable") {
   Rig rig;

@@ -124,10 +124,13 @@ void AppendLanes::pump(const LanePtr& lane) {
       (lane->has_gap && std::ranges::none_of(lane->sending, is_stamped)))
     restart_sequence(*lane);
   if (!find_producer(lane)) return;
-  router_.attempt(route.node, lane->partition, std::make_shared<const Call>(make_call(*lane)),
-                  Router::usual_timeout, [self = shared_from_this(), lane](Reply reply) {
-                    self->on_results(lane, std::get<ProduceCall::Reply>(std::move(reply)));
-                  });
+  router_.attempt(
+      route.node, lane->partition, std::make_shared<const Call>(make_call(*lane)),
+      Router::usual_timeout,
+      [self = shared_from_this(), lane](Reply reply) {
+        self->on_results(lane, std::get<ProduceCall::Reply>(std::move(reply)));
+      },
+      &lane->ticket);
 }
 
 // Returns false if the lane has to wait. Lanes do not wait for a coordinator that has failed them.
@@ -189,6 +192,7 @@ void AppendLanes::on_results(const LanePtr& lane, std::vector<stream::ProduceRes
   for (std::size_t i = 0; i < results.size(); ++i) {
     Pending& batch = lane->sending[i];
     const Errc error = results[i].status.code;
+    if (may_succeed_later(error)) lane->ticket = {};
     const bool out_of_order = error == Errc::out_of_order_sequence_number ||
                               (error == Errc::invalid_producer_epoch && is_stamped(batch));
     batch.maybe_stored = batch.maybe_stored || may_have_stored(error);

@@ -58,6 +58,7 @@ class AppendLanes : public std::enable_shared_from_this<AppendLanes> {
     std::int32_t next_sequence = 0;
     bool has_gap = false;  // a stamped batch of this epoch has failed
     unsigned failures = 0;
+    Router::HeldTicket ticket{};
   };
   using LanePtr = std::shared_ptr<Lane>;
 

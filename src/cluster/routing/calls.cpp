@@ -3,6 +3,8 @@
 #include <array>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "cluster/routing/encoding.hpp"
 #include "cluster/routing/peers.hpp"
 
@@ -68,23 +70,120 @@ void echo_request(const C& call, typename C::Reply& reply, Errc error) {
   }
 }
 
+Subject partition_subject(std::string_view kind, std::uint64_t owner, const TopicPartition& of) {
+  return {of, fmt::format("{}/{}/{}/{}", kind, owner, of.topic, of.partition)};
+}
+
+Subject member_subject(const std::string& group, const std::string& member_id,
+                       const std::optional<std::string>& instance_id) {
+  return {{}, fmt::format("member/{}/{}", group, instance_id.value_or(member_id))};
+}
+
+Subject offsets_subject(const std::string& group, std::vector<TopicPartition> partitions) {
+  return {{}, "offsets/" + group, std::move(partitions)};
+}
+
+// Each kind of call has its line here, so that a new one does not compile without a decision.
+struct SubjectOf {
+  using Found = std::optional<Subject>;
+  std::uint64_t sender;
+
+  Found operator()(const ProduceCall& c) const {
+    if (c.batches.empty()) return {};
+    return partition_subject("append", sender, c.batches.front().to);
+  }
+  Found operator()(const DeleteRecordsCall& c) const {
+    return partition_subject("delete", 0, c.of);
+  }
+  Found operator()(const MarkerCall& c) const {
+    return partition_subject("marker", static_cast<std::uint64_t>(c.producer.id), c.to);
+  }
+  Found operator()(const JoinCall& c) const { return of_member(c.request.member); }
+  Found operator()(const SyncCall& c) const { return of_member(c.request.member); }
+  Found operator()(const LeaveCall& c) const {
+    if (c.members.empty()) return {};
+    return member_subject(c.group, c.members.front().member_id, c.members.front().instance_id);
+  }
+  Found operator()(const DeleteGroupCall& c) const { return offsets_subject(c.group, {}); }
+  Found operator()(const CommitCall& c) const { return subject_of(c.request); }
+  Found operator()(const DeleteOffsetsCall& c) const {
+    return offsets_subject(c.group, c.partitions);
+  }
+  Found operator()(const InitProducerCall& c) const {
+    if (!c.request.transactional_id) return {};  // an id that nobody gets is merely unused
+    return transaction_subject(*c.request.transactional_id);
+  }
+  Found operator()(const AddPartitionsCall& c) const { return of_transaction(c.transaction); }
+  Found operator()(const AddOffsetsCall& c) const { return of_transaction(c.transaction); }
+  Found operator()(const EndTransactionCall& c) const { return of_transaction(c.transaction); }
+  Found operator()(const RewindCall& c) const {
+    return Subject{{}, partition_subject("rewind", 0, c.request.partition).name};
+  }
+
+  // These read, end a wait early, or extend a session.
+  Found operator()(const FetchCall& /*call*/) const { return {}; }
+  Found operator()(const CancelFetchCall& /*call*/) const { return {}; }
+  Found operator()(const ListOffsetCall& /*call*/) const { return {}; }
+  Found operator()(const EndOfEpochCall& /*call*/) const { return {}; }
+  Found operator()(const DescribePartitionsCall& /*call*/) const { return {}; }
+  Found operator()(const HeartbeatCall& /*call*/) const { return {}; }
+  Found operator()(const ListGroupsCall& /*call*/) const { return {}; }
+  Found operator()(const DescribeGroupCall& /*call*/) const { return {}; }
+  Found operator()(const FetchOffsetsCall& /*call*/) const { return {}; }
+  Found operator()(const ListTransactionsCall& /*call*/) const { return {}; }
+  Found operator()(const DescribeTransactionCall& /*call*/) const { return {}; }
+  Found operator()(const CheckTransactionCall& /*call*/) const { return {}; }
+  Found operator()(const OwesMarkerCall& /*call*/) const { return {}; }
+  Found operator()(const TicketCall& /*call*/) const { return {}; }
+
+  static Subject of_member(const stream::MemberRef& member) {
+    return member_subject(member.group, member.member_id, member.instance_id);
+  }
+  static Subject of_transaction(const stream::TransactionRef& transaction) {
+    return transaction_subject(transaction.transactional_id);
+  }
+};
+
 }  // namespace
 
-Buffer encode_call(const Call& call) {
+std::optional<Subject> subject_of(const Call& call, std::uint64_t sender) {
+  return std::visit(SubjectOf{sender}, call);
+}
+
+Subject subject_of(const stream::CommitRequest& request) {
+  std::vector<TopicPartition> partitions;
+  partitions.reserve(request.offsets.size());
+  for (const stream::CommittedOffset& one : request.offsets) partitions.push_back(one.partition);
+  return offsets_subject(request.member.group, std::move(partitions));
+}
+
+Subject transaction_subject(const std::string& transactional_id) {
+  return {{}, "transaction/" + transactional_id};
+}
+
+Buffer encode_call(const Call& call, Stamp stamp) {
   Encoder out;
+  if (stamp.ticket != 0) out(Peers::tag, stamped_version, stamp.ticket, stamp.use);
   out(Peers::tag, protocol_version, static_cast<std::uint8_t>(call.index()));
   std::visit([&](auto& one) { one.list(out); }, const_cast<Call&>(call));
   return out.take();
 }
 
-Result<Call> decode_call(Bytes request) {
+Result<Call> decode_call(Bytes request, Stamp* stamp) {
   static constexpr auto decoders =
       call_decoders(std::make_index_sequence<std::variant_size_v<Call>>());
   Decoder in(request);
   std::uint8_t tag = 0;
   std::uint8_t version = 0;
   std::uint8_t kind = 0;
-  in(tag, version, kind);
+  Stamp found;
+  in(tag, version);
+  if (std::byte{tag} == Peers::tag && version == stamped_version) {
+    in(found.ticket, found.use, tag, version);
+    if (found.ticket == 0) in.fail();
+  }
+  if (stamp != nullptr) *stamp = found;
+  in(kind);
   if (in.ok() && (version != protocol_version || kind >= decoders.size()))
     return Error(Errc::invalid_request,
                  "the other node runs an older version of varve; upgrade it");

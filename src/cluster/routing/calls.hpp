@@ -1,10 +1,12 @@
 // The requests between nodes.
 //
 //   request: Peers::tag, version (1 byte), kind (1 byte), the call's fields
+//   stamped: Peers::tag, stamped_version (1 byte), the Stamp, a request
 //   reply:   version, a Status, and the call's Reply if that Status is success
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <variant>
 #include <vector>
@@ -25,6 +27,35 @@ using stream::Status;
 using stream::TopicPartition;
 
 inline constexpr std::uint8_t protocol_version = 1;
+inline constexpr std::uint8_t stamped_version = 2;
+
+// The leader of a partition, or the coordinator (nullopt).
+using Target = std::optional<TopicPartition>;
+
+// The error of a call that was not run, and may succeed at the next attempt.
+inline Errc unreachable_code(const Target& target) {
+  return target ? Errc::leader_not_available : Errc::coordinator_not_available;
+}
+
+// What a call changes. Two subjects overlap if they have the same name and share a partition.
+struct Subject {
+  Target target{};
+  std::string name{};
+  std::vector<TopicPartition> partitions{};  // none: all
+};
+
+// The permission to make one call. See TicketBook.
+struct Ticket {
+  Status status{};
+  std::uint64_t number = 0;
+  std::int32_t coordinator_epoch = 0;  // the greatest in the markers of TicketCall::producer_id
+};
+
+// The ticket that a call comes with.
+struct Stamp {
+  std::uint64_t ticket = 0;  // 0: none
+  std::uint64_t use = 0;     // from 1; only the ticket of a ProduceCall has more than one
+};
 
 // Each call names its Reply. A call that is about several items says how many with items(), and
 // its reply must have as many.
@@ -211,24 +242,49 @@ struct OwesMarkerCall {
   void list(auto& io) { io(producer_id, partition); }
 };
 
+// Needs Feature::recovery_counts.
+struct RewindCall {
+  using Reply = Errc;
+  stream::RewindRequest request{};
+  void list(auto& io) { io(request); }
+};
+
+// ---- for either ----
+
+// Needs Feature::call_tickets.
+struct TicketCall {
+  using Reply = Ticket;
+  Subject subject{};
+  std::int64_t producer_id = -1;  // of a marker
+  void list(auto& io) { io(subject.target, subject.name, subject.partitions, producer_id); }
+};
+
+void fields(auto& io, Ticket& v) { io(v.status, v.number, v.coordinator_epoch); }
+
 // A call's kind is its index here, so add new ones at the end.
-using Call =
-    std::variant<ProduceCall, FetchCall, CancelFetchCall, ListOffsetCall, EndOfEpochCall,
-                 DeleteRecordsCall, DescribePartitionsCall, MarkerCall, JoinCall, SyncCall,
-                 HeartbeatCall, LeaveCall, ListGroupsCall, DescribeGroupCall, DeleteGroupCall,
-                 CommitCall, FetchOffsetsCall, DeleteOffsetsCall, InitProducerCall,
-                 AddPartitionsCall, AddOffsetsCall, EndTransactionCall, ListTransactionsCall,
-                 DescribeTransactionCall, CheckTransactionCall, OwesMarkerCall>;
+using Call = std::variant<ProduceCall, FetchCall, CancelFetchCall, ListOffsetCall, EndOfEpochCall,
+                          DeleteRecordsCall, DescribePartitionsCall, MarkerCall, JoinCall, SyncCall,
+                          HeartbeatCall, LeaveCall, ListGroupsCall, DescribeGroupCall,
+                          DeleteGroupCall, CommitCall, FetchOffsetsCall, DeleteOffsetsCall,
+                          InitProducerCall, AddPartitionsCall, AddOffsetsCall, EndTransactionCall,
+                          ListTransactionsCall, DescribeTransactionCall, CheckTransactionCall,
+                          OwesMarkerCall, RewindCall, TicketCall>;
 
 using Reply = std::variant<Errc, Status, ProduceCall::Reply, FetchCall::Reply, stream::OffsetResult,
                            DescribePartitionsCall::Reply, stream::JoinResult, stream::SyncResult,
                            stream::ItemErrors, ListGroupsCall::Reply, stream::GroupDescription,
                            stream::FetchOffsetsResult, stream::InitProducerResult,
-                           ListTransactionsCall::Reply, stream::TransactionDescription>;
+                           ListTransactionsCall::Reply, stream::TransactionDescription, Ticket>;
 
-VARVE_EXPORT Buffer encode_call(const Call& call);
+// Nullopt for a call that does no harm if it arrives late or twice. `sender` is unique to the
+// sending process.
+VARVE_EXPORT std::optional<Subject> subject_of(const Call& call, std::uint64_t sender = 0);
+Subject subject_of(const stream::CommitRequest& request);
+Subject transaction_subject(const std::string& transactional_id);
+
+VARVE_EXPORT Buffer encode_call(const Call& call, Stamp stamp = {});
 // The batches of a ProduceCall borrow from `request`. Errors: Errc::invalid_request.
-VARVE_EXPORT Result<Call> decode_call(Bytes request);
+VARVE_EXPORT Result<Call> decode_call(Bytes request, Stamp* stamp = nullptr);
 
 VARVE_EXPORT Buffer encode_reply(const Reply& reply);
 VARVE_EXPORT Buffer encode_refusal(const Status& why);

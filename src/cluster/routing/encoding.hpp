@@ -85,6 +85,9 @@ class Decoder {
     return value <= stream::Isolation::read_committed;
   }
   static bool is_valid(stream::GroupState value) { return value <= stream::GroupState::dead; }
+  static bool is_valid(stream::RewindRequest::Loss value) {
+    return value <= stream::RewindRequest::Loss::certain;
+  }
   static bool is_valid(stream::TransactionState value) {
     return value <= stream::TransactionState::complete_abort;
   }
@@ -198,6 +201,9 @@ void fields(auto& io, stream::CommittedOffset& v) {
 }
 void fields(auto& io, stream::CommitRequest& v) {
   io(v.member, v.offsets, v.transactional_id, v.producer);
+}
+void fields(auto& io, stream::RewindRequest& v) {
+  io(v.partition, v.topic_id, v.end, v.loss, v.recoveries);
 }
 void fields(auto& io, stream::FetchOffsetsRequest& v) {
   io(v.group, v.partitions, v.require_stable);

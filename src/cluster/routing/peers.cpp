@@ -14,12 +14,28 @@ stream::Errc confirmation(stream::Errc error) {
   return routing::is_moving(error) ? stream::Errc::coordinator_not_available : error;
 }
 
+// A successor's marker has a later ticket than one that was issued while this coordinator was in
+// office. Across nodes the coordinator epoch shows who is in office, unless the partition has a
+// greater one. That may be from before a restore, so a barrier decides.
+routing::Router::Review review_marker(routing::MarkerCall call,
+                                      stream::Coordinator::CheckOffice check_office) {
+  return [call = std::move(call), check_office = std::move(check_office)](
+             const routing::Ticket& ticket, const auto& done) {
+    const bool behind = ticket.coordinator_epoch > call.coordinator_epoch;
+    routing::MarkerCall sent = call;
+    if (behind) sent.coordinator_epoch = ticket.coordinator_epoch;
+    check_office(behind, [sent = std::move(sent), done](const stream::Status& status) {
+      if (status.ok()) return done(std::make_shared<const routing::Call>(sent));
+      done(Error(stream::Errc::transaction_coordinator_fenced, "the coordinator has changed"));
+    });
+  };
+}
+
 }  // namespace
 
 Peers::Peers(stream::Context& context, stream::Service& direct, stream::Coordinator& coordinator,
              Ports ports)
-    : server_(std::make_shared<routing::RequestServer>(context, direct, coordinator,
-                                                       ports.write_marker)),
+    : server_(std::make_shared<routing::RequestServer>(context, direct, coordinator, ports)),
       router_(std::make_shared<routing::Router>(context, direct, *server_, std::move(ports))) {}
 
 Peers::~Peers() = default;
@@ -33,18 +49,41 @@ void Peers::receive(stream::Buffer request, std::function<void(stream::Buffer)> 
   server_->receive(std::move(request), std::move(reply));
 }
 
-void Peers::write_marker(const stream::TopicPartition& partition, stream::ProducerId producer,
-                         bool commit, std::int32_t coordinator_epoch,
+void Peers::write_marker(const stream::MarkerRequest& marker,
+                         stream::Coordinator::CheckOffice check_office,
                          stream::Done<stream::Status> done) {
-  auto finish = [this, partition, done = std::move(done)](const stream::Status& status) {
+  auto finish = [this, partition = marker.to,
+                 done = std::move(done)](const stream::Status& status) {
     const bool deleted =
         router_->locate(partition).status.code == stream::Errc::unknown_topic_or_partition;
     // A later epoch of the producer has written there, so this transaction has ended.
     const bool obsolete = status.code == stream::Errc::invalid_producer_epoch;
     done(deleted || obsolete ? stream::Status() : status);
   };
-  router_->request(partition, routing::MarkerCall{partition, producer, commit, coordinator_epoch},
-                   std::move(finish), {internal_retry_time});
+  const routing::MarkerCall call{marker.to, marker.producer, marker.commit,
+                                 marker.coordinator_epoch};
+  router_->request(
+      marker.to, call, std::move(finish),
+      {.retry_time = internal_retry_time, .review = review_marker(call, std::move(check_office))});
+}
+
+void Peers::supersede(const stream::CommitRequest& request) {
+  server_->supersede(routing::subject_of(request));
+}
+
+void Peers::supersede(const stream::InitProducerRequest& request) {
+  if (request.transactional_id)
+    server_->supersede(routing::transaction_subject(*request.transactional_id));
+}
+
+void Peers::rewind_offsets(const stream::RewindRequest& request,
+                           stream::Done<stream::Status> done) {
+  const bool needless =
+      request.loss == stream::RewindRequest::Loss::none && request.recoveries == 0;
+  if (needless || !router_->context().supports(stream::Feature::recovery_counts)) return done({});
+  router_->request(std::nullopt, routing::RewindCall{request},
+                   [done = std::move(done)](stream::Errc error) { done({confirmation(error)}); },
+                   {internal_retry_time, internal_retry_time});
 }
 
 void Peers::new_producer_id(stream::Done<stream::InitProducerResult> done) {

@@ -29,15 +29,21 @@ class VARVE_EXPORT Peers {
   // The first byte of every request of Peers. Other users of the transport must use another one.
   static constexpr std::byte tag{'R'};
 
+  // This node's part in a partition.
+  struct Lead {
+    stream::Status status{};  // success: it leads and serves
+    std::int32_t leader_epoch = 0;
+    std::int32_t coordinator_epoch = 0;  // the greatest in the markers of one producer
+  };
+
   struct Ports {
     // raft::NodeControl::call.
     std::function<void(std::string address, stream::Buffer request, stream::Millis timeout,
                        std::function<void(Result<stream::Buffer>)> done)>
         call{};
     // Writes a marker to this node's replica; Errc::not_leader_or_follower if it has none.
-    std::function<void(const stream::TopicPartition&, stream::ProducerId, bool commit,
-                       std::int32_t coordinator_epoch, stream::Done<stream::Status>)>
-        write_marker{};
+    std::function<void(const stream::MarkerRequest&, stream::Done<stream::Status>)> write_marker{};
+    std::function<Lead(const stream::TopicPartition&, std::int64_t producer_id)> lead{};
     // How long a request is retried while its leader or the coordinator changes.
     stream::Millis retry_time{30'000};
   };
@@ -57,20 +63,27 @@ class VARVE_EXPORT Peers {
   void receive(stream::Buffer request, std::function<void(stream::Buffer)> reply);
 
   // For Coordinator::Ports. Succeeds if the topic has been deleted.
-  void write_marker(const stream::TopicPartition& partition, stream::ProducerId producer,
-                    bool commit, std::int32_t coordinator_epoch, stream::Done<stream::Status> done);
+  void write_marker(const stream::MarkerRequest& marker,
+                    stream::Coordinator::CheckOffice check_office,
+                    stream::Done<stream::Status> done);
+
+  // Call these before a client's request goes straight to this node's coordinator. Calls of other
+  // nodes that were sent earlier then cannot undo it.
+  void supersede(const stream::CommitRequest& request);
+  void supersede(const stream::InitProducerRequest& request);
 
   // The id of a producer without transactions, which Kafka clients ask any node for. Fails with
   // Errc::coordinator_load_in_progress, the one error after which they do not look for the
   // coordinator of a transactional id that they lack.
   void new_producer_id(stream::Done<stream::InitProducerResult> done);
 
-  // For PartitionPorts (confirm_transaction, confirm_marker_owed). They are retried for a few
+  // For PartitionPorts (confirm_transaction, confirm_marker_owed, rewind_offsets). They are retried for a few
   // seconds, then fail with Errc::coordinator_not_available.
   void check_transaction(stream::ProducerId producer, const stream::TopicPartition& partition,
                          stream::Done<stream::Errc> done);
   void owes_marker(std::int64_t producer_id, const stream::TopicPartition& partition,
                    stream::Done<Result<bool>> done);
+  void rewind_offsets(const stream::RewindRequest& request, stream::Done<stream::Status> done);
 
   routing::Router& router() { return *router_; }
 

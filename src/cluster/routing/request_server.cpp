@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "varve/detail/base/clock.hpp"
+
 namespace varve::inline v0::cluster::routing {
 namespace {
 
@@ -17,21 +19,24 @@ CallHandlers(Handlers...) -> CallHandlers<Handlers...>;
 }  // namespace
 
 RequestServer::RequestServer(stream::Context& context, stream::Service& direct,
-                             stream::Coordinator& coordinator, WriteMarker write_marker)
-    : direct_(direct),
+                             stream::Coordinator& coordinator, Peers::Ports ports)
+    : context_(context),
+      direct_(direct),
       coordinator_(coordinator),
-      write_marker_(std::move(write_marker)),
-      strand_(context.executor) {}
+      ports_(std::move(ports)),
+      strand_(context.executor),
+      tickets_(detail::random_bits(nullptr)) {}
 
 void RequestServer::receive(Buffer request, std::function<void(Buffer)> reply) {
   if (closed_) return reply(encode_refusal(stream::closed_status()));
   strand_.post([this, owner = std::make_shared<const Buffer>(std::move(request)),
                 reply = std::move(reply)] {
-    auto call = decode_call(*owner);
+    Stamp stamp;
+    auto call = decode_call(*owner, &stamp);
     if (!call) return reply(encode_refusal(stream::to_status(call.error())));
     if (auto* batches = std::get_if<ProduceCall>(&*call))
       for (stream::ProduceRequest& one : batches->batches) one.owner = owner;
-    run(*std::move(call), [reply](const Reply& result) {
+    run_stamped(*std::move(call), stamp, [reply](const Reply& result) {
       Buffer encoded = encode_reply(result);
       if (encoded.size() > reply_bytes_max)
         encoded = encode_refusal({Errc::message_too_large, "a reply between nodes exceeds 64 MiB"});
@@ -40,10 +45,63 @@ void RequestServer::receive(Buffer request, std::function<void(Buffer)> reply) {
   });
 }
 
-void RequestServer::run(Call call, Done<Reply> done) {
+void RequestServer::run(Call call, Stamp stamp, Done<Reply> done) {
+  if (stamp.ticket == 0) return dispatch(std::move(call), -1, std::move(done));
+  strand_.post([this, call = std::move(call), stamp, done = std::move(done)]() mutable {
+    run_stamped(std::move(call), stamp, std::move(done));
+  });
+}
+
+void RequestServer::run_stamped(Call call, Stamp stamp, Done<Reply> done) {
+  if (stamp.ticket == 0) {
+    // It is from before the upgrade, or its sender is about to learn of the upgrade and retries.
+    const auto subject =
+        context_.supports(stream::Feature::call_tickets) ? subject_of(call) : std::nullopt;
+    if (!subject) return dispatch(std::move(call), -1, std::move(done));
+    return done(failed_reply(call, {unreachable_code(subject->target), "the call needs a ticket"}));
+  }
+  const auto grant =
+      tickets_.redeem(stamp, std::holds_alternative<ProduceCall>(call), Clock::now());
+  // The outcome is unknown to the sender, because a copy of the call may have used the ticket.
+  if (!grant)
+    return done(failed_reply(call, {Errc::request_timed_out, "the call's ticket is void"}));
+  Ticket now;
+  if (find_office(grant->target, -1, now) != grant->office && now.status.ok())
+    now.status = {unreachable_code(grant->target),
+                  "the leader has changed since the call was sent"};
+  if (!now.status.ok()) return done(failed_reply(call, now.status));
+  dispatch(std::move(call), static_cast<std::int32_t>(grant->office.epoch), std::move(done));
+}
+
+Office RequestServer::find_office(const Target& target, std::int64_t producer_id,
+                                  Ticket& ticket) const {
+  if (!target) {
+    ticket.status.code = coordinator_.refusal();
+    return {{}, coordinator_.period()};
+  }
+  const stream::TopicPtr topic = direct_.topic(target->topic);
+  Peers::Lead lead = ports_.lead(*target, producer_id);
+  ticket.status = std::move(lead.status);
+  ticket.coordinator_epoch = lead.coordinator_epoch;
+  return {topic ? topic->id : stream::Uuid(), static_cast<std::uint64_t>(lead.leader_epoch)};
+}
+
+Ticket RequestServer::issue(TicketCall call) {
+  Ticket ticket;
+  const Errc refusal = unreachable_code(call.subject.target);
+  const Office office = find_office(call.subject.target, call.producer_id, ticket);
+  if (!ticket.status.ok()) return ticket;
+  const auto number = tickets_.issue(std::move(call.subject), office, Clock::now());
+  if (!number) return {{refusal, "too many calls from other nodes are in progress"}};
+  ticket.number = *number;
+  return ticket;
+}
+
+// A partition checks `leader_epoch` itself, because it may be about to learn of an election.
+void RequestServer::dispatch(Call call, std::int32_t leader_epoch, Done<Reply> done) {
   stream::Coordinator& to = coordinator_;
   const CallHandlers handlers{
-      [&](ProduceCall& c) { produce(std::move(c), done); },
+      [&](ProduceCall& c) { produce(std::move(c), leader_epoch, done); },
       [&](FetchCall& c) { fetch(std::move(c), done); },
       [&](CancelFetchCall& c) {
         cancel_fetch(c.id);
@@ -55,7 +113,9 @@ void RequestServer::run(Call call, Done<Reply> done) {
       [&](DescribePartitionsCall& c) {
         direct_.describe_partitions(std::move(c.partitions), c.with_producers, done);
       },
-      [&](MarkerCall& c) { write_marker_(c.to, c.producer, c.commit, c.coordinator_epoch, done); },
+      [&](MarkerCall& c) {
+        ports_.write_marker({c.to, c.producer, c.commit, c.coordinator_epoch, leader_epoch}, done);
+      },
       [&](JoinCall& c) { to.join_group(std::move(c.request), done); },
       [&](SyncCall& c) { to.sync_group(std::move(c.request), done); },
       [&](HeartbeatCall& c) { done(to.heartbeat(c.member)); },
@@ -75,16 +135,19 @@ void RequestServer::run(Call call, Done<Reply> done) {
       [&](ListTransactionsCall&) { done(to.list_transactions()); },
       [&](DescribeTransactionCall& c) { done(to.describe_transaction(c.id)); },
       [&](CheckTransactionCall& c) { to.check_transaction(c.producer, c.partition, done); },
-      [&](OwesMarkerCall& c) { to.owes_marker(c.producer_id, c.partition, done); }};
+      [&](OwesMarkerCall& c) { to.owes_marker(c.producer_id, c.partition, done); },
+      [&](RewindCall& c) { to.rewind_offsets(std::move(c.request), done); },
+      [&](TicketCall& c) { done(issue(std::move(c))); }};
   std::visit(handlers, call);
 }
 
-void RequestServer::produce(ProduceCall call, Done<Reply> done) {
+void RequestServer::produce(ProduceCall call, std::int32_t leader_epoch, Done<Reply> done) {
   const stream::Gather<stream::ProduceResult> all(call.batches.size(), std::move(done));
   // This node may still have a deleted topic of the same name.
   const stream::TopicPtr topic = direct_.topic(call.topic_id);
   for (std::size_t i = 0; i < call.batches.size(); ++i) {
     stream::ProduceRequest& batch = call.batches[i];
+    batch.leader_epoch = leader_epoch;
     if (topic && topic->name == batch.to.topic)
       direct_.produce(std::move(batch), all.slot(i));
     else

@@ -18,10 +18,6 @@ std::string name_of(const TopicPartition& partition) {
   return "partition " + std::to_string(partition.partition) + " of '" + partition.topic + "'";
 }
 
-Errc unreachable_code(const Target& target) {
-  return target ? Errc::leader_not_available : Errc::coordinator_not_available;
-}
-
 Status transport_status(std::int32_t node, const Target& target, const Error& error) {
   const std::string what = "node " + std::to_string(node) + ": " + error.message();
   if (error == varve::Errc::indeterminate) return {Errc::request_timed_out, what};
@@ -64,7 +60,8 @@ Router::Router(stream::Context& context, stream::Service& direct, RequestServer&
       direct_(direct),
       server_(server),
       ports_(std::move(ports)),
-      fetch_ids_(detail::random_bits(nullptr)) {}
+      fetch_ids_(detail::random_bits(nullptr)),
+      sender_(detail::random_bits(nullptr)) {}
 
 Router::Route Router::locate(const Target& target) const {
   if (closed_) return {-1, stream::closed_status(), true};
@@ -84,15 +81,50 @@ Router::Route Router::locate(const Target& target) const {
 }
 
 void Router::attempt(std::int32_t node, const Target& target, std::shared_ptr<const Call> call,
-                     Millis timeout, Done<Reply> done) {
+                     Millis timeout, Done<Reply> done, HeldTicket* held, Review review) {
   const stream::ClusterViewPtr view = direct_.cluster();
-  if (view && node == view->self) return server_.run(*call, std::move(done));
+  const bool appends_here = held != nullptr && view && node == view->self;
+  if (appends_here || !context_.supports(stream::Feature::call_tickets))
+    return transmit(node, target, std::move(call), {}, timeout, std::move(done));
+  const Clock::time_point now = Clock::now();
+  const Clock::time_point good_until = now + TicketBook::lifetime / 2;
+  if (held != nullptr && held->node == node && now < held->good_until) {
+    ++held->stamp.use;
+    held->good_until = good_until;
+    return transmit(node, target, std::move(call), held->stamp, timeout, std::move(done));
+  }
+  auto subject = subject_of(*call, sender_);
+  if (!subject) return transmit(node, target, std::move(call), {}, timeout, std::move(done));
+
+  const auto* marker = std::get_if<MarkerCall>(call.get());
+  auto ask = std::make_shared<const Call>(
+      TicketCall{*std::move(subject), marker != nullptr ? marker->producer.id : -1});
+  auto use = [=, this, done = std::move(done), review = std::move(review)](Reply reply) {
+    auto& ticket = std::get<Ticket>(reply);
+    if (ticket.status.code == Errc::request_timed_out)  // the call itself was not sent
+      ticket.status.code = unreachable_code(target);
+    if (!ticket.status.ok()) return done(failed_reply(*call, ticket.status));
+    const Stamp stamp{ticket.number, 1};
+    if (held != nullptr) *held = {node, stamp, good_until};
+    if (!review) return transmit(node, target, call, stamp, timeout, done);
+    review(ticket, [=, this](const Result<std::shared_ptr<const Call>>& reviewed) {
+      if (!reviewed) return done(failed_reply(*call, stream::to_status(reviewed.error())));
+      transmit(node, target, *reviewed, stamp, timeout, done);
+    });
+  };
+  transmit(node, target, std::move(ask), {}, std::min(timeout, usual_timeout), std::move(use));
+}
+
+void Router::transmit(std::int32_t node, const Target& target, std::shared_ptr<const Call> call,
+                      Stamp stamp, Millis timeout, Done<Reply> done) {
+  const stream::ClusterViewPtr view = direct_.cluster();
+  if (view && node == view->self) return server_.run(*call, stamp, std::move(done));
   const stream::NodeInfo* info = view ? view->find(node) : nullptr;
   if (info == nullptr) {
     return done(failed_reply(
         *call, {unreachable_code(target), "node " + std::to_string(node) + " is not known"}));
   }
-  Buffer encoded = encode_call(*call);
+  Buffer encoded = encode_call(*call, stamp);
   std::unique_lock lock(mutex_);
   if (closed_) {
     lock.unlock();
@@ -190,8 +222,10 @@ void Router::send(const std::shared_ptr<Request>& request) {
   const Route route = locate(request->target);
   if (route.node < 0)
     return on_reply(request, failed_reply(*request->call, route.status), route.is_final);
-  attempt(route.node, request->target, request->call, request->policy.timeout,
-          [this, request](Reply reply) { on_reply(request, std::move(reply), false); });
+  attempt(
+      route.node, request->target, request->call, request->policy.timeout,
+      [this, request](Reply reply) { on_reply(request, std::move(reply), false); }, nullptr,
+      request->policy.review);
 }
 
 void Router::on_reply(const std::shared_ptr<Request>& request, Reply reply, bool is_final) {

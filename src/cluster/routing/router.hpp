@@ -12,9 +12,6 @@
 
 namespace varve::inline v0::cluster::routing {
 
-// The leader of a partition, or the coordinator (nullopt).
-using Target = std::optional<TopicPartition>;
-
 // Whether a request that has failed with `code` may succeed at the next leader or coordinator.
 bool is_moving(Errc code);
 
@@ -34,10 +31,21 @@ class Router : public std::enable_shared_from_this<Router> {
     bool is_final = false;  // the partition does not exist, or this node is closed
   };
 
+  // Runs between getting a ticket and sending the call, and returns the call to send.
+  using Review = std::function<void(const Ticket&, Done<Result<std::shared_ptr<const Call>>>)>;
+
+  // The ticket of a sender that has one ProduceCall for its partition in flight at a time.
+  struct HeldTicket {
+    std::int32_t node = -1;
+    Stamp stamp{};
+    Clock::time_point good_until{};
+  };
+
   struct Policy {
     std::optional<Millis> retry_time{};  // from the first failure; unset: Peers::Ports::retry_time
     Millis timeout = usual_timeout;      // of one attempt
     std::function<bool(const Reply&)> also_retry{};
+    Review review{};
   };
   // For default arguments, which cannot use the member initializers above before the class ends.
   static Policy usual_policy() { return {}; }
@@ -55,8 +63,11 @@ class Router : public std::enable_shared_from_this<Router> {
   // Sends `call` once. A failure of the transport becomes a failed_reply(): with
   // Errc::request_timed_out if the node may have received the call, which includes that `target`
   // has moved away from it meanwhile, and usually with Errc::leader_not_available otherwise.
+  //
+  // A call that has a subject gets a ticket first, unless `held` has one. `held` must stay valid
+  // until `done` is called.
   void attempt(std::int32_t node, const Target& target, std::shared_ptr<const Call> call,
-               Millis timeout, Done<Reply> done);
+               Millis timeout, Done<Reply> done, HeldTicket* held = nullptr, Review review = {});
 
   // Repeats `call`, which must be idempotent, while its error is_moving(). Returns the last reply.
   // NOLINTBEGIN(performance-unnecessary-value-param): they are moved
@@ -86,6 +97,8 @@ class Router : public std::enable_shared_from_this<Router> {
     bool moved = false;  // at the last check
   };
 
+  void transmit(std::int32_t node, const Target& target, std::shared_ptr<const Call> call,
+                Stamp stamp, Millis timeout, Done<Reply> done);
   void start(Target target, Call call, Policy policy, Done<Reply> done);
   void send(const std::shared_ptr<Request>& request);
   void on_reply(const std::shared_ptr<Request>& request, Reply reply, bool is_final);
@@ -99,6 +112,7 @@ class Router : public std::enable_shared_from_this<Router> {
   std::atomic<bool> closed_{false};
   std::atomic<std::uint32_t> requests_{0};
   std::atomic<std::uint64_t> fetch_ids_;  // random at first, so that those of nodes differ
+  const std::uint64_t sender_;            // random
 
   std::mutex mutex_;
   std::uint64_t next_id_ = 0;

@@ -6,6 +6,11 @@ namespace {
 
 using FetchedOffsets = std::vector<wire::Topic<wire::OffsetFetchResponse::Partition>>;
 
+Code commit_error(Code code) {
+  if (code == stream::late_request) return Code::coordinator_load_in_progress;  // clients retry it
+  return code == Code::producer_fenced ? Code::invalid_producer_epoch : coordinator_error(code);
+}
+
 template <class Partition>
 void commit_offsets(Call& call, stream::CommitRequest commit, Code refused,
                     std::vector<wire::Topic<Partition>>& topics,
@@ -20,8 +25,16 @@ void commit_offsets(Call& call, stream::CommitRequest commit, Code refused,
                        errors.push_back(&answer.error);
                      });
   if (errors.empty()) return;
+  const Presence::Write write{.correlation_id = call.header().correlation_id};
+  if (!commit.transactional_id.empty())
+    commit.sent_after = call.session().presence.sent_after(write);
   call.service().commit_offsets(
-      std::move(commit), then_set_errors(call, std::move(errors), Code::invalid_producer_epoch));
+      std::move(commit),
+      call.then<stream::ItemErrors>([&call, errors, write](const stream::ItemErrors& result) {
+        if (result.error == stream::late_request) call.session().presence.note_refused(write);
+        for (std::size_t i = 0; i < errors.size(); ++i)
+          *errors[i] = commit_error(result.items.at(i));
+      }));
 }
 
 void set_offset(wire::OffsetFetchResponse::Partition& answer, stream::CommittedOffset& offset) {
@@ -75,9 +88,11 @@ void fetch_offsets(Call& call, const std::string& group,
 }  // namespace
 
 void handle(Call& call, wire::OffsetCommitRequest& request, wire::OffsetCommitResponse& response) {
-  commit_offsets(
-      call, {.member = {request.group, request.generation, request.member, request.instance}},
-      authorize_group(call, Operation::read, request.group), request.topics, response.topics);
+  stream::CommitRequest commit{
+      {request.group, request.generation, request.member, request.instance}};
+  if (request.retention_ms >= 0) commit.retention = stream::Millis(request.retention_ms);
+  commit_offsets(call, std::move(commit), authorize_group(call, Operation::read, request.group),
+                 request.topics, response.topics);
 }
 
 void handle(Call& call, wire::TxnOffsetCommitRequest& request,

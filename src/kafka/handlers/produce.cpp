@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include "kafka/handlers/support.hpp"
+#include "stream/format/batch.hpp"
 
 namespace varve::inline v0::kafka {
 namespace {
@@ -12,6 +13,15 @@ bool is_transactional_batch(Bytes batch) {
   constexpr std::size_t attributes_low_byte = 22;
   return batch.size() > attributes_low_byte &&
          (batch[attributes_low_byte] & std::byte{0x10}) != std::byte{0};
+}
+
+// Nullopt unless the batch is part of a transaction.
+std::optional<Presence::Write> transactional_write(const Call& call,
+                                                   const stream::ProduceRequest& request) {
+  if (!is_transactional_batch(request.batch)) return std::nullopt;
+  const auto header = stream::parse_batch_header(request.batch);
+  if (!header) return std::nullopt;
+  return Presence::Write{request.to, header->base_sequence, call.header().correlation_id};
 }
 
 Code check_produce(const Call& call, const wire::ProduceRequest& request) {
@@ -55,12 +65,17 @@ void handle(Call& call, wire::ProduceRequest& request, wire::ProduceResponse& re
       answer.error = wire::code::transactional_id_authorization_failed;
       return;
     }
-    call.service().produce({.to = {topic, partition.index},
-                            .batch = partition.records.data,
-                            .owner = call.buffer(),
-                            .ack = request.acks < 0 ? Ack::disk : Ack::os,
-                            .allow_zstd = call.version() >= 7},
-                           call.then<stream::ProduceResult>([&call, &answer](auto result) {
+    stream::ProduceRequest produce{.to = {topic, partition.index},
+                                   .batch = partition.records.data,
+                                   .owner = call.buffer(),
+                                   .ack = request.acks < 0 ? Ack::disk : Ack::os,
+                                   .allow_zstd = call.version() >= 7};
+    const auto write = transactional_write(call, produce);
+    if (write) produce.sent_after = call.session().presence.sent_after(*write);
+    call.service().produce(std::move(produce),
+                           call.then<stream::ProduceResult>([&call, &answer, write](auto result) {
+                             if (write && result.status.code == Code::not_enough_replicas)
+                               call.session().presence.note_refused(*write);
                              set_produced(call, answer, std::move(result));
                            }));
   };

@@ -120,18 +120,6 @@ std::vector<Partition>& partitions_of(std::vector<wire::Topic<Partition>>& topic
   return topics.back().partitions;
 }
 
-// A callback that copies the errors of a coordinator's result to `errors`, in order.
-inline stream::Done<stream::ItemErrors> then_set_errors(Call& call, std::vector<Code*> errors,
-                                                        Code fenced = Code::producer_fenced) {
-  return call.then<stream::ItemErrors>(
-      [errors = std::move(errors), fenced](const stream::ItemErrors& result) {
-        for (std::size_t i = 0; i < errors.size(); ++i) {
-          const Code code = i < result.items.size() ? result.items[i] : result.error;
-          *errors[i] = code == Code::producer_fenced ? fenced : coordinator_error(code);
-        }
-      });
-}
-
 // Whether the client may administer users and ACLs, and whether the server has any.
 inline stream::Status authorize_security(const Call& call, Operation operation) {
   if (call.context().options.security.access) return {call.authorize_cluster(operation)};

@@ -18,15 +18,27 @@ Code transaction_error(Code code, Code fenced) {
   return code == Code::producer_fenced ? fenced : coordinator_error(code);
 }
 
-stream::Done<Code> then_set_transaction_error(Call& call, wire::ErrorResponse& response) {
-  return call.then<Code>([&response, fenced = fenced_code(call)](Code code) {
-    response.error = transaction_error(code, fenced);
-  });
+// A producer has one connection to its coordinator, so it has abandoned all but the newest.
+template <class Request>
+stream::TransactionRef transaction_of(const Call& call, const Request& request) {
+  return {request.transactional_id,
+          {request.producer_id, request.epoch},
+          call.session().presence.connected()};
 }
 
-template <class Request>
-stream::TransactionRef transaction_of(const Request& request) {
-  return {request.transactional_id, {request.producer_id, request.epoch}};
+// The reply to a request with transaction_of(). A client that still uses a connection that counts
+// as abandoned repeats the request on a new one.
+Code conclude(Call& call, Code code) {
+  if (code == Code::none) call.session().presence.note_accepted();
+  if (code != stream::late_request) return transaction_error(code, fenced_code(call));
+  call.outcome.disconnect =
+      "a transactional request came on a connection that is older than its producer's latest one, "
+      "or than the coordinator";
+  return Code::not_coordinator;
+}
+
+stream::Done<Code> then_conclude(Call& call, wire::ErrorResponse& response) {
+  return call.then<Code>([&call, &response](Code code) { response.error = conclude(call, code); });
 }
 
 Code authorize_idempotence(const Call& call) {
@@ -87,8 +99,11 @@ void handle(Call& call, wire::AddPartitionsToTxnRequest& request,
   for (const auto& topic : request.topics) count += topic.partitions.size();
   if (partitions.empty() || partitions.size() != count) return;
   call.service().add_partitions_to_transaction(
-      transaction_of(request), std::move(partitions),
-      then_set_errors(call, std::move(errors), fenced_code(call)));
+      transaction_of(call, request), std::move(partitions),
+      call.then<stream::ItemErrors>([&call, errors](const stream::ItemErrors& result) {
+        for (std::size_t i = 0; i < errors.size(); ++i)
+          *errors[i] = conclude(call, result.items.at(i));
+      }));
 }
 
 void handle(Call& call, wire::AddOffsetsToTxnRequest& request, wire::ErrorResponse& response) {
@@ -96,15 +111,15 @@ void handle(Call& call, wire::AddOffsetsToTxnRequest& request, wire::ErrorRespon
   if (response.error == Code::none)
     response.error = authorize_group(call, Operation::read, request.group);
   if (response.error != Code::none) return;
-  call.service().add_offsets_to_transaction(transaction_of(request), request.group,
-                                            then_set_transaction_error(call, response));
+  call.service().add_offsets_to_transaction(transaction_of(call, request), request.group,
+                                            then_conclude(call, response));
 }
 
 void handle(Call& call, wire::EndTxnRequest& request, wire::ErrorResponse& response) {
   response.error = authorize_transaction(call, request.transactional_id);
   if (response.error != Code::none) return;
-  call.service().end_transaction(transaction_of(request), request.commit,
-                                 then_set_transaction_error(call, response));
+  call.service().end_transaction(transaction_of(call, request), request.commit,
+                                 then_conclude(call, response));
 }
 
 void handle(Call& call, wire::DescribeTransactionsRequest& request,

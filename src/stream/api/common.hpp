@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -22,6 +23,12 @@ using Uuid = std::array<std::uint8_t, 16>;  // all zero: none
 // A completion callback. See Service for its rules.
 template <class T>
 using Done = std::function<void(T)>;
+
+// For the transactional requests of a client that may have abandoned a connection with a request in
+// it: the latest time at which the client is known to have been using this request's connection.
+// The request is refused if its producer has since aborted a transaction or used another
+// connection. Unset for callers whose requests cannot be overtaken. It is not sent between nodes.
+using SentAfter = std::optional<std::chrono::steady_clock::time_point>;
 
 struct Status {
   Errc code = Errc::none;

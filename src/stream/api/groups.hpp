@@ -130,6 +130,25 @@ struct CommitRequest {
   // Both set for TxnOffsetCommit, after add_offsets_to_transaction().
   std::string transactional_id{};
   ProducerId producer{};
+  SentAfter sent_after{};  // too early: late_request
+  // Replaces GroupLimits::offset_retention, and counts from now. It is not sent between nodes.
+  std::optional<Millis> retention{};
+};
+
+// Moves the offsets that groups have committed beyond the end of a log back to that end. A
+// partition that may have lost records sends it before it appends any.
+struct RewindRequest {
+  enum class Loss : std::uint8_t {
+    none,      // unless the coordinator has not heard of the latest forced recovery
+    possible,  // there is no other copy to compare with
+    certain,
+  };
+
+  TopicPartition partition{};
+  Uuid topic_id{};
+  std::int64_t end = 0;
+  Loss loss = Loss::possible;
+  std::uint32_t recoveries = 0;  // how often the partition has been recovered by force
 };
 
 struct FetchOffsetsRequest {

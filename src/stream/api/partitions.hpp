@@ -18,6 +18,17 @@ struct ProduceRequest {
   std::shared_ptr<const void> owner{};  // keeps `batch` alive; released before or with `done`
   Ack ack = Ack::disk;                  // acks=0 and acks=1 are Ack::os
   bool allow_zstd = true;               // false: Errc::unsupported_compression_type
+  SentAfter sent_after{};               // too early: Errc::not_enough_replicas
+  std::int32_t leader_epoch = -1;       // if set, no other leadership may append the batch
+};
+
+// Ends a producer's transaction in one partition.
+struct MarkerRequest {
+  TopicPartition to{};
+  ProducerId producer{};
+  bool commit = false;
+  std::int32_t coordinator_epoch = 0;
+  std::int32_t leader_epoch = -1;  // as in ProduceRequest
 };
 
 struct RecordError {

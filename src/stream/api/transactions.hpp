@@ -39,7 +39,11 @@ struct InitProducerResult {
 struct TransactionRef {
   std::string transactional_id{};
   ProducerId producer{};
+  SentAfter sent_after{};  // too early: late_request
 };
+
+// The coordinator's reply to a request that may belong to an earlier transaction.
+inline constexpr Errc late_request = Errc::request_timed_out;
 
 struct TransactionDescription {
   std::string transactional_id{};

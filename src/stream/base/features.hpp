@@ -16,6 +16,9 @@ enum class Feature : std::uint32_t {
   relayed_calls = 2,       // calls go around a broken link
   replica_rebuilds = 2,    // a leader confirms that a replica's copy is not needed
   clock_epochs = 2,        // the first epoch after a start is taken from the clock
+  call_tickets = 2,        // a routed call that changes something needs a ticket
+  recovery_counts = 2,     // the coordinator counts forced recoveries, and rewinds groups
+  offset_expiry = 2,       // a stored offset may have its own expiry time
 };
 
 }  // namespace varve::inline v0::stream

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "stream/base/invariant.hpp"
 #include "stream/format/wire.hpp"
 #include "stream/group/group_coordinator.hpp"
@@ -16,11 +18,17 @@ constexpr const char* groups_prefix = "g/";
 constexpr const char* transactions_prefix = "t/";
 constexpr const char* producers_prefix = "p/";
 constexpr const char* metadata_position_key = "metadata";
+constexpr const char* recoveries_key = "recoveries";
 
 constexpr Millis metadata_poll{20};
+constexpr Millis feature_poll{200};
 
 ItemErrors refuse_items(Errc error, std::size_t count) {
   return {error, std::vector(count, error)};
+}
+
+std::string encode_recoveries(std::uint32_t count) {
+  return WireWriter::versioned().i32(static_cast<std::int32_t>(count)).take();
 }
 
 }  // namespace
@@ -81,8 +89,7 @@ class Coordinator::Session : public std::enable_shared_from_this<Session> {
         transactions_(context, transaction_store_, producer_ids_,
                       {[this](const auto& id) { return ports_.topic_id(id).has_value(); },
                        [this](const auto& id, auto producer, bool commit, auto done) {
-                         ports_.write_marker(id, producer, commit, leadership_.epoch,
-                                             hold(std::move(done)));
+                         write_marker({id, producer, commit, leadership_.epoch}, std::move(done));
                        },
                        [this](const auto& group, auto producer, bool commit, auto done) {
                          groups_.complete_transaction(group, producer.id, commit, std::move(done));
@@ -115,16 +122,31 @@ class Coordinator::Session : public std::enable_shared_from_this<Session> {
   }
 
   Result<void> load() {
-    // A forced recovery may lose reserved ids. It raises the bits of the epoch above the 20th.
-    const std::int64_t recoveries = leadership_.epoch >> 20;
-    VARVE_TRY(producer_ids_.load(recoveries << 48));
+    VARVE_TRY(producer_ids_.load(context_.options.environment->random()));
     VARVE_TRY(transactions_.load());
     return groups_.load();
   }
 
   void start() {
-    transactions_.start();
+    const std::string recoveries = encode_recoveries(ports_.recoveries ? ports_.recoveries() : 0);
+    const auto stored = table_->get(recoveries_key);
+    transactions_.start(stored && stored != recoveries);
+    if (stored != recoveries) store_recoveries(recoveries, stored.has_value());
     schedule_expiration();
+  }
+
+  // A forced recovery counts as a loss once. Later leaders of that partition ask again.
+  void rewind(RewindRequest request, Done<Status> done) {
+    using Loss = RewindRequest::Loss;
+    KeyValue seen{fmt::format("{}/{}/{}", recoveries_key, to_text(request.topic_id),
+                              request.partition.partition),
+                  encode_recoveries(request.recoveries)};
+    if (request.recoveries == 0 || table_->get(seen.key) == seen.value)
+      return request.loss == Loss::none ? done({}) : groups_.rewind(request, std::move(done));
+    request.loss = Loss::certain;
+    groups_.rewind(request, hold([this, seen, done = std::move(done)](const Status& status) {
+                     status.ok() ? table_->write(leadership_, {seen}, done) : done(status);
+                   }));
   }
 
   void confirm(Done<Status> done) { table_->write(leadership_, {}, hold(std::move(done))); }
@@ -148,6 +170,21 @@ class Coordinator::Session : public std::enable_shared_from_this<Session> {
     return [self = shared_from_this(), done = std::move(done)](Status status) {
       if (done) done(std::move(status));
     };
+  }
+
+  // The first count is stored only when every node would keep it up to date.
+  void store_recoveries(const std::string& value, bool exists) {
+    if (exists || context_.supports(Feature::recovery_counts))
+      return table_->write(leadership_, {{recoveries_key, value}}, nullptr);
+    after(feature_poll, [this, value] { store_recoveries(value, false); });
+  }
+
+  void write_marker(const MarkerRequest& marker, Done<Status> done) {
+    auto check_office = [self = shared_from_this()](bool barrier, const Done<Status>& checked) {
+      if (!self->is_active()) return checked({Errc::not_coordinator});
+      barrier ? self->confirm(checked) : checked({});
+    };
+    ports_.write_marker(marker, std::move(check_office), hold(std::move(done)));
   }
 
   void enqueue(Store::Changes changes, Done<Status> done) {
@@ -240,6 +277,7 @@ void Coordinator::on_leadership(std::optional<Leadership> leadership) {
       leadership ? std::make_shared<Session>(context_, ports_, table_, *leadership) : nullptr;
   const SessionPtr previous = std::exchange(session_, next);
   loaded_ = false;
+  ++period_;
   lock.unlock();
   if (previous) previous->end();
   if (next) load(next);
@@ -282,6 +320,11 @@ Errc Coordinator::absence() const {
 }
 
 Errc Coordinator::refusal() const { return current() ? Errc::none : absence(); }
+
+std::uint64_t Coordinator::period() const {
+  const std::lock_guard lock(mutex_);
+  return period_;
+}
 
 // For requests that may be answered without a write: a deposed leader's memory is out of date.
 void Coordinator::confirm(Use use) {
@@ -431,6 +474,15 @@ void Coordinator::owes_marker(std::int64_t producer_id, TopicPartition partition
     if (!session) return done(error);
     const bool owed = session->transactions().owes_marker(producer_id, partition);
     done(owed ? Errc::none : Errc::invalid_txn_state);
+  });
+}
+
+void Coordinator::rewind_offsets(RewindRequest request, Done<Errc> done) {
+  confirm([request = std::move(request), done = std::move(done)](const auto& session, Errc error) {
+    if (!session) return done(error);
+    session->rewind(request, [done](const Status& status) {
+      done(status.ok() ? Errc::none : Errc::coordinator_not_available);
+    });
   });
 }
 

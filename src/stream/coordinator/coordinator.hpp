@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "stream/api/groups.hpp"
+#include "stream/api/partitions.hpp"
 #include "stream/api/transactions.hpp"
 #include "stream/base/replicated_table.hpp"
 #include "stream/base/table.hpp"
@@ -26,6 +27,10 @@ class VARVE_EXPORT Coordinator {
  public:
   static constexpr const char* folder = "_coordinator";
 
+  // Succeeds if the coordinator that has decided a transaction is still in office. Only with
+  // `barrier` does it ask the other replicas.
+  using CheckOffice = std::function<void(bool barrier, Done<Status>)>;
+
   struct Ports {
     // As ReplicatedTable::Ports.
     std::function<Result<std::shared_ptr<Replicator>>()> replicate{};
@@ -40,9 +45,9 @@ class VARVE_EXPORT Coordinator {
     std::function<void(Done<Status>)> sync_metadata{};
 
     // Peers::write_marker.
-    std::function<void(const TopicPartition&, ProducerId, bool commit, std::int32_t epoch,
-                       Done<Status>)>
-        write_marker{};
+    std::function<void(const MarkerRequest&, CheckOffice, Done<Status>)> write_marker{};
+    // Optional. How often the coordinator log has been recovered by force.
+    std::function<std::uint32_t()> recoveries{};
   };
 
   Coordinator(Context& context, Ports ports);
@@ -66,6 +71,8 @@ class VARVE_EXPORT Coordinator {
   void count(BrokerCounters& counters) const;
   // Errc::none if this node serves requests now.
   Errc refusal() const;
+  // Differs for each period in which this node serves requests.
+  std::uint64_t period() const;
 
   // As in Service.
   void join_group(JoinRequest request, Done<JoinResult> done);
@@ -88,13 +95,14 @@ class VARVE_EXPORT Coordinator {
   Listing<TransactionDescription> list_transactions() const;
   TransactionDescription describe_transaction(std::string_view id) const;
 
-  // For partitions. Both first confirm that this node is still the coordinator.
+  // For partitions. They first confirm that this node is still the coordinator.
   //
   // Errc::none if the producer's ongoing transaction includes the partition.
   void check_transaction(ProducerId producer, TopicPartition partition, Done<Errc> done);
   // Errc::none if a marker is going to be sent, Errc::invalid_txn_state if not. Any other result
   // means that it is not known.
   void owes_marker(std::int64_t producer_id, TopicPartition partition, Done<Errc> done);
+  void rewind_offsets(RewindRequest request, Done<Errc> done);
 
  private:
   class Session;
@@ -115,6 +123,7 @@ class VARVE_EXPORT Coordinator {
   mutable std::mutex mutex_;
   std::shared_ptr<ReplicatedTable> table_;
   SessionPtr session_;
+  std::uint64_t period_ = 0;
   bool loaded_ = false;
 };
 

@@ -1,12 +1,16 @@
 #include "stream/group/group.hpp"
 
 #include <algorithm>
+#include <limits>
 #include <utility>
 
 #include "stream/format/wire.hpp"
 
 namespace varve::inline v0::stream {
 namespace {
+
+constexpr std::int32_t skipped_generations_min = 1 << 10;
+constexpr std::uint64_t skipped_generations_range = 1u << 20;
 
 const GroupProtocol* find_protocol(const JoinRequest& request, std::string_view name) {
   for (const GroupProtocol& protocol : request.protocols)
@@ -234,7 +238,8 @@ void Group::complete_join(Step step) {
     return !item.second.joining && !item.second.request.member.instance_id;
   });
   if (members_.empty()) {
-    ++generation_;
+    skipped_generations_ = 0;  // new members get new ids
+    begin_generation();
     state_ = GroupState::empty;
     protocol_.clear();
     leader_.clear();
@@ -248,7 +253,7 @@ void Group::complete_join(Step step) {
                           [](const auto& member) { return bool(member.second.joining); });
     if (leader == members_.end()) return;
   }
-  ++generation_;
+  begin_generation();
   state_ = GroupState::completing_rebalance;
   leader_ = leader->first;
   protocol_ = select_protocol();
@@ -258,6 +263,24 @@ void Group::complete_join(Step step) {
     member.deadline = step.now + member.request.session_timeout;
     step.after.reply(member.joining, join_result(id));
   }
+}
+
+void Group::begin_generation() {
+  const std::int32_t step = 1 + std::exchange(skipped_generations_, 0);
+  const bool wraps = generation_ > std::numeric_limits<std::int32_t>::max() - step;
+  generation_ = wraps ? step : generation_ + step;
+}
+
+void Group::skip_generations(std::uint64_t random) {
+  if (members_.empty()) return;
+  skipped_generations_ =
+      skipped_generations_min + static_cast<std::int32_t>(random % skipped_generations_range);
+}
+
+void Group::evict_members(Step step) {
+  if (members_.empty()) return;
+  while (!members_.empty()) erase_member(members_.begin()->first, step.after);
+  rebalance(step);
 }
 
 void Group::sync(SyncRequest request, Done<SyncResult> done, Step step) {

@@ -39,6 +39,12 @@ class Group {
   // Completes all waiting requests with `error`.
   void fail_waiting(Errc error, Deferred& after);
 
+  // Removes all members, which then have to read the group's offsets again.
+  void evict_members(Step step);
+  // For a group that was loaded: its members may know generations that the store has lost. The next
+  // one is later by a number that depends on `random`.
+  void skip_generations(std::uint64_t random);
+
   GroupState state() const { return state_; }
   std::int32_t generation() const { return generation_; }
   bool is_unused() const { return members_.empty() && pending_.empty(); }
@@ -76,11 +82,13 @@ class Group {
   static void fail_member(Member& member, const std::string& id, Errc error, Deferred& after);
   void rebalance(Step step);
   void complete_join(Step step);
+  void begin_generation();
   Millis rebalance_timeout() const;
 
   const GroupLimits* limits_;
   GroupState state_ = GroupState::empty;
   std::int32_t generation_ = 0;
+  std::int32_t skipped_generations_ = 0;
   std::string protocol_type_;
   std::string protocol_;
   std::string leader_;

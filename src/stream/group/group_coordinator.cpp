@@ -10,6 +10,7 @@ namespace {
 
 constexpr std::size_t group_name_bytes_max = 4096;
 constexpr std::size_t protocols_max = 64;
+constexpr Millis offset_retention_max = std::chrono::hours(100 * 366 * 24);
 
 ItemErrors all_items(Errc error, std::size_t count) { return {error, std::vector(count, error)}; }
 
@@ -46,6 +47,7 @@ Result<void> GroupCoordinator::load() {
       const std::string group = in.string();
       if (!in.done() || !entry.group.decode(group, ports_.is_replicated, {Clock::now(), after}))
         return table_.undecodable();
+      entry.group.skip_generations(context_.options.environment->random());
     } else if (!StoredOffset::decode(*stored.value)) {
       return table_.undecodable();
     } else if (key->kind == GroupKey::Kind::pending_offset &&
@@ -55,7 +57,7 @@ Result<void> GroupCoordinator::load() {
       after.add([this, group = key->group] {
         context_.log(LogLevel::warn, "orphan_offset_deleted", {{"group", group}});
       });
-    } else if (!apply_offset(entry, *key, stored.value)) {
+    } else if (!apply_offset(entry, *key, StoredOffset::decode(*stored.value))) {
       table_.enqueue({{stored.key}}, nullptr);
     }
   }
@@ -117,16 +119,12 @@ void GroupCoordinator::changed(Iterator entry, Deferred& after) {
 // The entry is not erased while it has writes.
 void GroupCoordinator::write(Iterator entry, Store::Changes changes, Done<Status> done,
                              Deferred& after) {
-  ++entry->second.writes;
-  auto apply = [this, entry, changes, done = std::move(done)](Status status) {
+  entry->second.offsets.begin_write(changes);
+  auto apply = [this, entry, done = std::move(done)](Status status) {
     {
       const std::lock_guard lock(mutex_);
-      --entry->second.writes;
-      for (const KeyValue& change : changes) {
-        const auto key = GroupKey::decode(change.key);
-        if (status.ok() && key->kind != GroupKey::Kind::membership)
-          apply_offset(entry->second, *key, change.value);
-      }
+      for (auto& [key, value] : entry->second.offsets.end_write())
+        if (status.ok()) apply_offset(entry->second, key, std::move(value));
     }
     if (done) done(std::move(status));
   };
@@ -136,17 +134,30 @@ void GroupCoordinator::write(Iterator entry, Store::Changes changes, Done<Status
 
 // Returns false if the offset was deleted, or belongs to a deleted topic.
 bool GroupCoordinator::apply_offset(Entry& entry, const GroupKey& key,
-                                    const std::optional<std::string>& value) {
-  auto stored = value ? StoredOffset::decode(*value) : std::nullopt;
-  if (stored && ports_.topic_id(key.partition) != stored->topic_id) stored.reset();
-  entry.offsets.apply(key, stored);
-  return stored.has_value();
+                                    std::optional<StoredOffset> value) {
+  const bool exists = value && ports_.topic_id(key.partition) == value->topic_id;
+  entry.offsets.apply(key, exists ? std::move(value) : std::nullopt);
+  return exists;
+}
+
+StoredOffset GroupCoordinator::to_stored(const CommitRequest& request,
+                                         const CommittedOffset& offset,
+                                         const Uuid& topic_id) const {
+  StoredOffset stored{topic_id, offset.offset, offset.leader_epoch, context_.now_ms(),
+                      offset.metadata};
+  if (request.retention && context_.supports(Feature::offset_expiry)) {
+    stored.expire_time_ms = stored.commit_time_ms +
+                            std::clamp(*request.retention, Millis(0), offset_retention_max).count();
+  }
+  const auto end = ports_.log_end ? ports_.log_end(offset.partition) : std::nullopt;
+  stored.beyond_end = end && offset.offset > *end;
+  return stored;
 }
 
 void GroupCoordinator::after_writes(const std::string& group, Task task) {
   std::unique_lock lock(mutex_);
   const auto found = entries_.find(group);
-  const bool writing = found != entries_.end() && found->second.writes != 0;
+  const bool writing = found != entries_.end() && found->second.offsets.is_writing();
   lock.unlock();
   if (!writing) return task();
   table_.write({}, [task = std::move(task)](const Status&) { task(); });
@@ -239,7 +250,7 @@ std::size_t GroupCoordinator::size() const {
 // Erases an entry that holds nothing any more.
 void GroupCoordinator::erase(Iterator entry, Deferred& after) {
   const Entry& state = entry->second;
-  if (!state.group.is_unused() || !state.offsets.empty() || state.writes != 0) return;
+  if (!state.group.is_unused() || !state.offsets.empty() || state.offsets.is_writing()) return;
   if (state.timer) context_.executor.cancel(*state.timer);
   if (std::string key = membership_key(entry->first); table_.get(key)) {
     table_.enqueue({{std::move(key)}}, nullptr);
@@ -282,7 +293,8 @@ void GroupCoordinator::commit(CommitRequest request, Done<ItemErrors> done) {
   Errc error = check_name(who.group);
   // Under the lock, so that the transaction cannot end between this check and the write.
   if (error == Errc::none && transactional)
-    error = ports_.check_transaction({request.transactional_id, request.producer}, who.group);
+    error = ports_.check_transaction(
+        {request.transactional_id, request.producer, request.sent_after}, who.group);
   if (error != Errc::none) return refuse(error);
   const auto entry = who.generation < 0 ? find_or_add(who.group) : entries_.find(who.group);
   if (entry == entries_.end())
@@ -300,10 +312,8 @@ void GroupCoordinator::commit(CommitRequest request, Done<ItemErrors> done) {
     if (one.metadata.size() > context_.options.groups.offset_metadata_bytes_max)
       item = Errc::offset_metadata_too_large;
     if (item != Errc::none) continue;
-    const StoredOffset stored{*topic_id, one.offset, one.leader_epoch, context_.now_ms(),
-                              one.metadata};
-    changes.push_back(
-        {GroupKey{kind, who.group, one.partition, request.producer.id}.encode(), stored.encode()});
+    entry->second.offsets.commit({kind, who.group, one.partition, request.producer.id},
+                                 to_stored(request, one, *topic_id), changes);
   }
   ++context_.counters.offset_commits;
   write(entry, std::move(changes), reply_items(std::move(result), std::move(done)), after);
@@ -359,9 +369,48 @@ void GroupCoordinator::complete_transaction(const std::string& group, std::int64
     const std::lock_guard lock(mutex_);
     const auto entry = entries_.find(group);
     if (entry == entries_.end()) return after.reply(done, Status());
+    if (!entry->second.offsets.can_complete(producer_id))
+      return after.add([=, this] { complete_transaction(group, producer_id, commit, done); });
     write(entry, entry->second.offsets.complete(group, producer_id, commit), std::move(done),
           after);
   });
+}
+
+// A member would keep its position in memory and commit it again, so it has to join anew.
+void GroupCoordinator::rewind(const RewindRequest& request, Done<Status> done) {
+  Deferred after;
+  const std::lock_guard lock(mutex_);
+  std::vector<std::pair<Iterator, Store::Changes>> affected;
+  for (auto entry = entries_.begin(); entry != entries_.end(); ++entry) {
+    Group& group = entry->second.group;
+    Store::Changes changes = entry->second.offsets.rewind(entry->first, request);
+    const auto topics =
+        request.loss == RewindRequest::Loss::certain ? group.subscribed_topics() : std::nullopt;
+    if (changes.empty() && !(topics && topics->contains(request.partition.topic))) continue;
+    group.evict_members({Clock::now(), after});
+    changed(entry, after);
+    if (!changes.empty()) affected.emplace_back(entry, std::move(changes));
+  }
+  if (affected.empty()) return after.reply(done, Status());
+  const Gather<Status> written(affected.size(), [done](const std::vector<Status>& results) {
+    const auto failed = std::ranges::find_if_not(results, &Status::ok);
+    done(failed == results.end() ? Status() : *failed);
+  });
+  std::size_t index = 0;
+  for (auto& [entry, changes] : affected) {
+    auto report = [this, request, group = entry->first,
+                   slot = written.slot(index++)](Status status) {
+      if (status.ok()) {
+        context_.log(LogLevel::warn, "group_rewound",
+                     {{"group", group},
+                      {"topic", request.partition.topic},
+                      {"partition", std::int64_t{request.partition.partition}},
+                      {"offset", request.end}});
+      }
+      slot(std::move(status));
+    };
+    write(entry, std::move(changes), std::move(report), after);
+  }
 }
 
 void GroupCoordinator::drop_topic(const Uuid& topic_id) {
@@ -377,13 +426,17 @@ void GroupCoordinator::drop_topic(const Uuid& topic_id) {
 Store::Changes GroupCoordinator::expired_offsets(Iterator entry) const {
   const Entry& state = entry->second;
   const bool empty = state.group.state() == GroupState::empty;
-  if (state.writes != 0 || (!empty && state.group.state() != GroupState::stable)) return {};
+  if (state.offsets.is_writing() || (!empty && state.group.state() != GroupState::stable))
+    return {};
   const auto subscribed = state.group.subscribed_topics();
   if (!subscribed) return {};
-  const std::int64_t before = context_.now_ms() - context_.options.groups.offset_retention.count();
+  const std::int64_t now = context_.now_ms();
+  const std::int64_t before = now - context_.options.groups.offset_retention.count();
   return state.offsets.erase(entry->first, [&](const auto& partition, const auto& stored) {
-    return stored.commit_time_ms <= before && (!empty || state.changed_ms <= before) &&
-           !subscribed->contains(partition.topic) && !state.offsets.has_pending(partition);
+    const bool due = stored.expire_time_ms >= 0 ? stored.expire_time_ms <= now
+                                                : stored.commit_time_ms <= before &&
+                                                      (!empty || state.changed_ms <= before);
+    return due && !subscribed->contains(partition.topic) && !state.offsets.has_pending(partition);
   });
 }
 

@@ -30,6 +30,8 @@ class GroupCoordinator {
     std::function<bool(std::int64_t producer_id, const std::string& group)> in_transaction;
     // Native consumers may run on other nodes, so they outlive the coordinator.
     bool is_replicated = false;
+    // Optional. The end offset of a partition, if it is known without waiting.
+    std::function<std::optional<std::int64_t>(const TopicPartition&)> log_end{};
   };
 
   GroupCoordinator(Context& context, Store& table, Ports ports)
@@ -54,6 +56,9 @@ class GroupCoordinator {
   void complete_transaction(const std::string& group, std::int64_t producer_id, bool commit,
                             Done<Status> done);
 
+  // The members of the groups concerned are evicted before this returns.
+  void rewind(const RewindRequest& request, Done<Status> done);
+
   void drop_topic(const Uuid& topic_id);
   void expire();
 
@@ -62,7 +67,6 @@ class GroupCoordinator {
     Group group;
     GroupOffsets offsets{};
     std::int64_t changed_ms = 0;  // when it last became stable or empty
-    std::uint32_t writes = 0;     // that are not applied yet
     std::optional<Executor::Timer> timer{};
   };
   using Entries = std::map<std::string, Entry, std::less<>>;
@@ -75,7 +79,9 @@ class GroupCoordinator {
   void write(Iterator entry, Store::Changes changes, Done<Status> done, Deferred& after);
   void erase(Iterator entry, Deferred& after);
   Store::Changes expired_offsets(Iterator entry) const;
-  bool apply_offset(Entry& entry, const GroupKey& key, const std::optional<std::string>& value);
+  bool apply_offset(Entry& entry, const GroupKey& key, std::optional<StoredOffset> value);
+  StoredOffset to_stored(const CommitRequest& request, const CommittedOffset& offset,
+                         const Uuid& topic_id) const;
 
   // Runs `task` without the lock, when the group's writes so far are applied.
   void after_writes(const std::string& group, Task task);

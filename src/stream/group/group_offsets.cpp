@@ -5,6 +5,16 @@
 #include "stream/format/wire.hpp"
 
 namespace varve::inline v0::stream {
+namespace {
+
+constexpr std::int8_t offset_version_2 = 2;
+
+std::string pending_key(const std::string& group, const TopicPartition& partition,
+                        std::int64_t producer_id) {
+  return GroupKey{GroupKey::Kind::pending_offset, group, partition, producer_id}.encode();
+}
+
+}  // namespace
 
 std::string GroupKey::encode() const {
   WireWriter out;
@@ -27,18 +37,24 @@ std::optional<GroupKey> GroupKey::decode(std::string_view encoded) {
 }
 
 std::string StoredOffset::encode() const {
-  WireWriter out = WireWriter::versioned();
-  return out.uuid(topic_id)
-      .i64(offset)
-      .i32(leader_epoch)
-      .i64(commit_time_ms)
-      .string(metadata)
-      .take();
+  const bool extended = expire_time_ms >= 0 || beyond_end;
+  WireWriter out;
+  out.i8(extended ? offset_version_2 : stored_version);
+  out.uuid(topic_id).i64(offset).i32(leader_epoch).i64(commit_time_ms).string(metadata);
+  if (extended) out.i64(expire_time_ms).flag(beyond_end);
+  return out.take();
 }
 
 std::optional<StoredOffset> StoredOffset::decode(std::string_view value) {
-  WireReader in = WireReader::versioned(value);
+  WireReader in(value);
+  const std::int8_t version = in.i8();
   StoredOffset stored{in.uuid(), in.i64(), in.i32(), in.i64(), in.string()};
+  if (version == offset_version_2) {
+    stored.expire_time_ms = in.i64();
+    stored.beyond_end = in.flag();
+  } else if (version != stored_version) {
+    in.fail();
+  }
   if (!in.done()) return std::nullopt;
   return stored;
 }
@@ -51,6 +67,22 @@ void GroupOffsets::apply(const GroupKey& key, std::optional<StoredOffset> value)
   else
     offsets.erase(key.partition);
   if (pending && offsets.empty()) pending_.erase(key.producer_id);
+}
+
+void GroupOffsets::begin_write(const Store::Changes& changes) {
+  std::vector<Change>& write = writes_.emplace_back();
+  for (const KeyValue& change : changes) {
+    auto key = GroupKey::decode(change.key);
+    if (!key || key->kind == GroupKey::Kind::membership) continue;
+    write.emplace_back(*std::move(key),
+                       change.value ? StoredOffset::decode(*change.value) : std::nullopt);
+  }
+}
+
+std::vector<GroupOffsets::Change> GroupOffsets::end_write() {
+  std::vector<Change> write = std::move(writes_.front());
+  writes_.pop_front();
+  return write;
 }
 
 bool GroupOffsets::has_pending(const TopicPartition& partition) const {
@@ -76,17 +108,82 @@ FetchOffsetsResult GroupOffsets::fetch(const FetchOffsetsRequest& request) const
   return result;
 }
 
+// Offsets that are still being written are not acknowledged, so either order is right for them.
+void GroupOffsets::commit(const GroupKey& key, StoredOffset value, Store::Changes& changes) const {
+  for (const auto& [producer_id, offsets] : pending_) {
+    const auto earlier = offsets.find(key.partition);
+    if (earlier == offsets.end()) continue;
+    if (key.kind == GroupKey::Kind::offset)
+      changes.push_back({pending_key(key.group, key.partition, producer_id)});
+    else if (producer_id != key.producer_id)  // complete() goes by the time
+      value.commit_time_ms = std::max(value.commit_time_ms, earlier->second.commit_time_ms + 1);
+  }
+  changes.push_back({key.encode(), value.encode()});
+}
+
+bool GroupOffsets::can_complete(std::int64_t producer_id) const {
+  const auto own = pending_.find(producer_id);
+  const auto matters = [&](const Change& change) {
+    const GroupKey& key = change.first;
+    return key.kind == GroupKey::Kind::pending_offset &&
+           (key.producer_id == producer_id ||
+            (own != pending_.end() && own->second.contains(key.partition)));
+  };
+  return std::none_of(writes_.begin(), writes_.end(), [&](const std::vector<Change>& write) {
+    return std::any_of(write.begin(), write.end(), matters);
+  });
+}
+
 Store::Changes GroupOffsets::complete(const std::string& group, std::int64_t producer_id,
                                       bool commit) const {
   Store::Changes changes;
   const auto found = pending_.find(producer_id);
   if (found == pending_.end()) return changes;
   for (const auto& [partition, stored] : found->second) {
+    changes.push_back({pending_key(group, partition, producer_id)});
+    if (!commit) continue;
     changes.push_back(
-        {GroupKey{GroupKey::Kind::pending_offset, group, partition, producer_id}.encode()});
-    if (commit)
-      changes.push_back(
-          {GroupKey{GroupKey::Kind::offset, group, partition}.encode(), stored.encode()});
+        {GroupKey{GroupKey::Kind::offset, group, partition}.encode(), stored.encode()});
+    for (const auto& [other, offsets] : pending_) {
+      const auto theirs = offsets.find(partition);
+      if (theirs != offsets.end() && theirs->second.commit_time_ms < stored.commit_time_ms)
+        changes.push_back({pending_key(group, partition, other)});
+    }
+  }
+  return changes;
+}
+
+// A write in progress may fail, so a key is written again if any of its values is beyond the end.
+Store::Changes GroupOffsets::rewind(const std::string& group, const RewindRequest& request) const {
+  const TopicPartition& partition = request.partition;
+  const auto is_lost = [&](const std::optional<StoredOffset>& value) {
+    return value && value->topic_id == request.topic_id && value->offset > request.end &&
+           (!value->beyond_end || request.loss == RewindRequest::Loss::certain);
+  };
+  std::map<std::string, std::optional<StoredOffset>> latest;
+  const auto add = [&](const GroupKey& key, const std::optional<StoredOffset>& value) {
+    if (!is_lost(value) && latest.empty()) return;
+    if (std::string encoded = key.encode(); is_lost(value) || latest.contains(encoded))
+      latest[std::move(encoded)] = value;
+  };
+  if (const auto found = committed_.find(partition); found != committed_.end())
+    add({GroupKey::Kind::offset, group, partition}, found->second);
+  for (const auto& [producer_id, offsets] : pending_) {
+    if (const auto found = offsets.find(partition); found != offsets.end())
+      add({GroupKey::Kind::pending_offset, group, partition, producer_id}, found->second);
+  }
+  for (const std::vector<Change>& write : writes_)
+    for (const auto& [key, value] : write)
+      if (key.partition == partition) add(key, value);
+
+  Store::Changes changes;
+  for (auto& [key, value] : latest) {
+    if (value && is_lost(value)) {
+      value->offset = request.end;
+      value->leader_epoch = -1;
+      value->beyond_end = false;
+    }
+    changes.push_back({key, value ? std::optional(value->encode()) : std::nullopt});
   }
   return changes;
 }

@@ -3,17 +3,20 @@
 
 #include <cstdint>
 #include <functional>
+#include <list>
 #include <map>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
+#include <vector>
 
 #include "stream/api/groups.hpp"
 #include "stream/base/store.hpp"
 
 namespace varve::inline v0::stream {
 
-struct GroupKey {
+struct VARVE_EXPORT GroupKey {
   enum class Kind : std::int8_t { membership = 'g', offset = 'o', pending_offset = 'p' };
 
   Kind kind = Kind::membership;
@@ -25,34 +28,50 @@ struct GroupKey {
   static std::optional<GroupKey> decode(std::string_view key);
 };
 
-struct StoredOffset {
+struct VARVE_EXPORT StoredOffset {
   Uuid topic_id{};  // a topic that is created again under its name starts without offsets
   std::int64_t offset = -1;
   std::int32_t leader_epoch = -1;
   std::int64_t commit_time_ms = 0;
   std::string metadata{};
+  // A value with either of these has version 2.
+  std::int64_t expire_time_ms = -1;  // if the commit had its own retention time
+  bool beyond_end = false;           // it was beyond the log's end when it was committed
 
   std::string encode() const;
   static std::optional<StoredOffset> decode(std::string_view value);
 };
 
-// Changes take effect through apply(), once they are on disk.
-class GroupOffsets {
+// Changes take effect through apply(), once they are on disk. Of two commits for a partition the
+// later one wins, so a commit that takes effect deletes the earlier ones in open transactions.
+class VARVE_EXPORT GroupOffsets {
  public:
   using Filter = std::function<bool(const TopicPartition&, const StoredOffset&)>;
 
-  // Nullopt deletes.
+  using Change = std::pair<GroupKey, std::optional<StoredOffset>>;  // nullopt deletes
+
   void apply(const GroupKey& key, std::optional<StoredOffset> value);
+
+  // Writes end in the order in which they began. end_write() returns the changes of offsets.
+  void begin_write(const Store::Changes& changes);
+  std::vector<Change> end_write();
+  bool is_writing() const { return !writes_.empty(); }
 
   bool empty() const { return committed_.empty() && pending_.empty(); }
   bool has_pending() const { return !pending_.empty(); }
   bool has_pending(const TopicPartition& partition) const;
   FetchOffsetsResult fetch(const FetchOffsetsRequest& request) const;
 
+  // Adds the changes for one offset of a commit.
+  void commit(const GroupKey& key, StoredOffset value, Store::Changes& changes) const;
+  // False while a write may change the result of complete().
+  bool can_complete(std::int64_t producer_id) const;
   // The changes that end a producer's transaction.
   Store::Changes complete(const std::string& group, std::int64_t producer_id, bool commit) const;
   // The changes that delete the committed offsets that `filter` selects.
   Store::Changes erase(const std::string& group, const Filter& filter) const;
+  // The changes that leave no offset beyond the request's end, also after the writes in progress.
+  Store::Changes rewind(const std::string& group, const RewindRequest& request) const;
   // Deletes a topic's offsets at once, and returns the changes that make that durable.
   Store::Changes drop_topic(const std::string& group, const Uuid& topic_id);
 
@@ -61,6 +80,7 @@ class GroupOffsets {
 
   Offsets committed_;
   std::map<std::int64_t, Offsets> pending_;  // by producer id
+  std::list<std::vector<Change>> writes_;
 };
 
 }  // namespace varve::inline v0::stream

@@ -19,6 +19,7 @@ void apply_append(ProducerState& state, const QueuedAppend& request) {
     state.add_marker(batch.header, *request.marker, batch.base_time_ms);
   else
     state.add_batch(batch.header, batch.base_time_ms, ProducerState::replica_window);
+  state.note_sender(batch.header.producer.id, request.sent_after);
 }
 
 AppendRound AppendQueue::take(const ProducerState& committed, std::int64_t end,
@@ -35,7 +36,7 @@ AppendRound AppendQueue::take(const ProducerState& committed, std::int64_t end,
     if (size < round_bytes_max && request.marker)
       verdict = judge_marker(request, staged);
     else if (size < round_bytes_max && !held.contains(producer))
-      verdict = judge_batch(header, staged, ask);
+      verdict = judge_batch(request, staged, ask);
     if (!verdict) {
       held.insert(producer);
       waiting_.push_back(std::move(request));
@@ -71,12 +72,13 @@ ProducerState::Verdict AppendQueue::judge_marker(const QueuedAppend& request,
   return {std::move(status)};
 }
 
-std::optional<ProducerState::Verdict> AppendQueue::judge_batch(const BatchHeader& batch,
+std::optional<ProducerState::Verdict> AppendQueue::judge_batch(const QueuedAppend& request,
                                                                const ProducerState& staged,
                                                                std::vector<Confirmation>& ask) {
   using Verdict = ProducerState::Verdict;
+  const BatchHeader& batch = request.batch.header;
   const ProducerId producer = batch.producer;
-  Verdict verdict = staged.check(batch);
+  Verdict verdict = staged.check(batch, request.sent_after);
   if (producer.id < 0 || !verdict.status.ok() || verdict.duplicate_of) return verdict;
   const auto known = staged.describe(producer.id);
   const bool has_written = known && known->last_sequence >= 0;

@@ -19,6 +19,7 @@ struct QueuedAppend {
   std::optional<Marker> marker{};
   // For the marker of an orphan: it is refused unless the producer is still in this state.
   std::optional<ProducerDescription> only_if{};
+  SentAfter sent_after{};
   ProducerState::Verdict verdict{};  // set by AppendQueue::take()
 
   bool is_appended() const { return verdict.status.ok() && !verdict.duplicate_of; }
@@ -66,7 +67,7 @@ class AppendQueue {
 
   ProducerState::Verdict judge_marker(const QueuedAppend& request, const ProducerState& staged);
   // nullopt: the batch waits for the coordinator.
-  std::optional<ProducerState::Verdict> judge_batch(const BatchHeader& batch,
+  std::optional<ProducerState::Verdict> judge_batch(const QueuedAppend& request,
                                                     const ProducerState& staged,
                                                     std::vector<Confirmation>& ask);
 

@@ -11,27 +11,39 @@ namespace varve::inline v0::stream {
 void LocalPartition::produce(ProduceRequest request, Done<ProduceResult> done) {
   strand_.post(
       [this, self = shared(), request = std::move(request), done = std::move(done)]() mutable {
-        std::int64_t end = 0;
-        ProduceResult result;
-        if (!detail::guarded([&] { result = append_request(request, end); }))
-          result = {note_failure({std::make_error_code(std::errc::io_error), "out of memory"})};
-        request.owner.reset();
-        if (!result.status.ok()) ++context_.counters.batches_refused;
-        if (!result.status.ok() || end == 0) return done(std::move(result));
-        when_visible(end, [result = std::move(result), done = std::move(done)](Status status) {
-          done(status.ok() ? result : ProduceResult{std::move(status)});
-        });
+        run_produce(std::move(request), std::move(done));
       });
+}
+
+void LocalPartition::run_produce(ProduceRequest request, Done<ProduceResult> done) {
+  std::int64_t end = 0;
+  ProduceResult result;
+  if (!detail::guarded([&] {
+        result.status = ensure_online();
+        if (result.status.ok() && rewinds_ == 0) result = append_request(request, end);
+      }))
+    result = {note_failure({std::make_error_code(std::errc::io_error), "out of memory"})};
+  if (result.status.ok() && rewinds_ != 0) {
+    held_back_.emplace_back([this, request = std::move(request), done = std::move(done)]() mutable {
+      run_produce(std::move(request), std::move(done));
+    });
+    return;
+  }
+  request.owner.reset();
+  if (!result.status.ok()) ++context_.counters.batches_refused;
+  if (!result.status.ok() || end == 0) return done(std::move(result));
+  when_visible(end, [result = std::move(result), done = std::move(done)](Status status) {
+    done(status.ok() ? result : ProduceResult{std::move(status)});
+  });
 }
 
 // Sets `end` if the reply must wait until the records below that offset are visible.
 ProduceResult LocalPartition::append_request(const ProduceRequest& request, std::int64_t& end) {
-  if (Status status = ensure_online(); !status.ok()) return {std::move(status)};
   ProduceResult result;
   auto batch = accept(request, result);
   if (!batch) return result;
   const BatchHeader& header = batch->header;
-  const ProducerState::Verdict verdict = producers_.check(header);
+  const ProducerState::Verdict verdict = producers_.check(header, request.sent_after);
   if (!verdict.status.ok()) return {verdict.status};
   if (verdict.duplicate_of) {
     ++context_.counters.batches_duplicate;
@@ -43,6 +55,10 @@ ProduceResult LocalPartition::append_request(const ProduceRequest& request, std:
       return {{refused, "the producer has no ongoing transaction with this partition"}};
     if (auto appended = append(*batch, std::nullopt); !appended)
       return {note_failure(appended.error())};
+    if (request.sent_after) {
+      const std::lock_guard lock(mutex_);
+      producers_.note_sender(header.producer.id, request.sent_after);
+    }
   }
   result = produced(header, verdict.duplicate_of.value_or(header.base_offset));
   // A committed transaction must not lose records, whatever its producer asked for.
@@ -80,12 +96,12 @@ Result<void> LocalPartition::append(StoredBatch& batch, std::optional<bool> mark
   lock.unlock();
   if (flush_now) start_flush();
   if (!marker_commit) count_append(batch.header);
-  return {};
+  return check_state(batch.header.producer.id);
 }
 
-void LocalPartition::write_marker(ProducerId producer, bool commit,
-                                  std::int32_t /*coordinator_epoch*/, Done<Status> done) {
-  strand_.post([this, self = shared(), producer, commit, done = std::move(done)] {
+void LocalPartition::write_marker(const MarkerRequest& request, Done<Status> done) {
+  strand_.post([this, self = shared(), producer = request.producer, commit = request.commit,
+                done = std::move(done)] {
     if (Status status = ensure_online(); !status.ok()) return done(std::move(status));
     StoredBatch marker = make_stored_marker(producer, commit, context_.now_ms());
     if (auto appended = append(marker, commit); !appended)

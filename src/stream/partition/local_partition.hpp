@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <vector>
 
 #include "stream/partition/partition.hpp"
 
@@ -19,8 +20,7 @@ class LocalPartition final : public Partition {
       : Partition(context, ports, std::move(id), topic_id, std::move(settings)) {}
 
   void produce(ProduceRequest request, Done<ProduceResult> done) override;
-  void write_marker(ProducerId producer, bool commit, std::int32_t coordinator_epoch,
-                    Done<Status> done) override;
+  void write_marker(const MarkerRequest& request, Done<Status> done) override;
   void delete_records(std::int64_t offset, Done<OffsetResult> done) override;
   void configure(std::shared_ptr<const TopicSettings> settings, Done<Status> done) override;
   void settle(Done<Status> done) override;
@@ -42,12 +42,14 @@ class LocalPartition final : public Partition {
   Result<void> open_log(bool create);
   Result<void> reopen();
   Result<void> abort_orphans();
+  void rewind_offsets(RewindRequest::Loss loss);
   Result<void> store_snapshot();
   Status note_failure(const Error& error);
   void go_offline(const Error& error) override { (void)note_failure(error); }
   Result<void> shut_down(State state, Status reason);
 
   // On the strand (local_partition.cpp).
+  void run_produce(ProduceRequest request, Done<ProduceResult> done);
   ProduceResult append_request(const ProduceRequest& request, std::int64_t& end);
   Result<void> append(StoredBatch& batch, std::optional<bool> marker_commit);
 
@@ -59,6 +61,10 @@ class LocalPartition final : public Partition {
   void publish(const PartitionLog& log);
 
   std::atomic<bool> snapshot_due_{false};
+
+  // For the strand. Batches are held back until the offsets of the groups are within the log.
+  std::uint32_t rewinds_ = 0;
+  std::vector<Task> held_back_;
 
   // Under the lock. Only the strand changes the first two.
   State state_ = State::unloaded;

@@ -44,10 +44,12 @@ Status LocalPartition::ensure_online() {
 Result<void> LocalPartition::load() {
   VARVE_TRY(open_log(false));
   RecoveredProducers recovered;
+  auto loss = RewindRequest::Loss::possible;
   if (log_) {
     VARVE_TRY(log_->commit());  // after a kill, the last records may be in the page cache only
     VARVE_TRY_ASSIGN(recovered, recover_producers(*context_.volume, folder_, *log_));
     if (recovered.known_end > log_->end_offset()) {
+      loss = RewindRequest::Loss::certain;
       context_.log(LogLevel::error, "partition_truncated",
                    {{"folder", folder_},
                     {"end_offset", log_->end_offset()},
@@ -60,11 +62,14 @@ Result<void> LocalPartition::load() {
   {
     const std::lock_guard lock(mutex_);
     producers_ = std::move(recovered.state);
+    if (state_ == State::offline) producers_.distrust_earlier_requests();
     snapshot_offset_ = recovered.snapshot_offset;
     end_ = high_watermark_ = log_ ? log_->end_offset() : 0;
   }
+  VARVE_TRY(check_state());
   VARVE_TRY(abort_orphans());
   VARVE_TRY(apply_policies());
+  rewind_offsets(loss);
   if (state_ == State::offline) log_online();
   {
     const std::lock_guard lock(mutex_);
@@ -104,8 +109,26 @@ Result<void> LocalPartition::abort_orphans() {
   return {};
 }
 
+// The folder may have been emptied, salvaged or restored. Once new records reach a group's offset,
+// nothing shows that it is from the lost ones.
+void LocalPartition::rewind_offsets(RewindRequest::Loss loss) {
+  if (!ports_.rewind_offsets) return;
+  ++rewinds_;
+  ports_.rewind_offsets({id_, topic_id_, end_, loss}, [self = shared()](Status status) {
+    self->strand_.post([self, status = std::move(status)] {
+      if (!status.ok()) {
+        self->go_offline(
+            {varve::Errc::failed, "rewinding the offsets of groups: " + status.message});
+      }
+      --self->rewinds_;
+      for (const Task& task : std::exchange(self->held_back_, {})) task();
+    });
+  });
+}
+
 Result<void> LocalPartition::store_snapshot() {
   if (state_ != State::online || !log_ || snapshot_offset_ == end_) return {};
+  if (auto checked = check_state(); !checked) return note_failure(checked.error()).error();
   VARVE_TRY(log_->commit());
   publish(*log_);
   VARVE_TRY(store_producer_snapshot(*context_.volume, folder_, producers_.encode(end_)));

@@ -136,6 +136,22 @@ OffsetResult Partition::check_deletion(const PartitionView& now, std::int64_t of
            fmt::format("offset {} is outside [0, {}]", offset, now.high_watermark)}};
 }
 
+Result<void> Partition::check_state(std::optional<std::int64_t> producer_id) const {
+  std::unique_lock lock(mutex_);
+  auto rule = producer_id ? producers_.violation(end_, *producer_id) : producers_.violation(end_);
+  if (high_watermark_ > end_) rule = "the high watermark is not beyond the applied batches";
+  // A follower's log may be in the middle of a reset.
+  if (status_.ok() && log_ && end_ > log_->end_offset()) rule = "the log holds all applied batches";
+  lock.unlock();
+  return check_invariant(context_, folder_, !rule, rule.value_or(""));
+}
+
+std::int32_t Partition::coordinator_epoch(std::int64_t producer_id) const {
+  const std::lock_guard lock(mutex_);
+  const auto producer = producers_.describe(producer_id);
+  return producer ? producer->coordinator_epoch : 0;
+}
+
 void Partition::count_append(const BatchHeader& header) {
   const auto count = static_cast<std::uint64_t>(header.count);
   records_in_ += count;

@@ -46,8 +46,9 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
 
   // A replica ignores the marker of an older producer epoch, and refuses that of an older
   // coordinator with Errc::transaction_coordinator_fenced.
-  virtual void write_marker(ProducerId producer, bool commit, std::int32_t coordinator_epoch,
-                            Done<Status> done) = 0;
+  virtual void write_marker(const MarkerRequest& request, Done<Status> done) = 0;
+  // The greatest coordinator epoch in the producer's markers.
+  std::int32_t coordinator_epoch(std::int64_t producer_id) const;
 
   virtual void delete_records(std::int64_t offset, Done<OffsetResult> done) = 0;
   virtual void configure(std::shared_ptr<const TopicSettings> settings, Done<Status> done) = 0;
@@ -112,6 +113,8 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
   ProduceResult produced(const BatchHeader& header, std::int64_t base_offset) const;
   // The offset that DeleteRecords asks for, or the reason to refuse it.
   OffsetResult check_deletion(const PartitionView& now, std::int64_t offset) const;
+  // The invariants of the watermarks, and of one producer or all. Without the lock.
+  Result<void> check_state(std::optional<std::int64_t> producer_id = std::nullopt) const;
   void count_append(const BatchHeader& header);
   void log_offline(const Status& status);
   void log_online();

@@ -6,6 +6,7 @@
 #include <memory>
 #include <string>
 
+#include "stream/api/groups.hpp"
 #include "stream/partition/partition_log.hpp"
 #include "stream/tiering/tiering.hpp"
 #include "varve/replicator.hpp"
@@ -23,6 +24,9 @@ struct ReplicaStatus {
 // within a bounded time, on any thread, and at the latest before the broker's executor is destroyed.
 struct PartitionPorts {
   OpenPartitionLog open_log = open_local_log;
+
+  // Optional. A partition that has been opened appends no records until this has succeeded.
+  std::function<void(const RewindRequest&, Done<Status>)> rewind_offsets{};
 
   // A single node sets these two.
 

@@ -1,6 +1,7 @@
 #include "stream/partition/producer_state.hpp"
 
 #include <algorithm>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -19,7 +20,8 @@ std::int32_t sequence_after(std::int32_t sequence, std::int32_t count) {
 
 }  // namespace
 
-ProducerState::Verdict ProducerState::check(const BatchHeader& batch) const {
+ProducerState::Verdict ProducerState::check(const BatchHeader& batch,
+                                            const SentAfter& sent_after) const {
   const auto found = producers_.find(batch.producer.id);
   if (found == producers_.end()) return {};
   const Entry& entry = found->second;
@@ -29,6 +31,14 @@ ProducerState::Verdict ProducerState::check(const BatchHeader& batch) const {
                          batch.producer.epoch)}};
   }
   const bool same_epoch = batch.producer.epoch == entry.epoch;
+  // Nothing in a batch names its transaction. Clients retry this code, and an abandoned connection
+  // does not.
+  if (same_epoch && sent_after && *sent_after < entry.requests_from) {
+    return {{Errc::not_enough_replicas,
+             fmt::format("the batch may belong to an earlier transaction of producer {}; send it "
+                         "again",
+                         batch.producer.id)}};
+  }
   for (const Batch& known : entry.batches) {
     if (same_epoch && known.first_sequence == batch.base_sequence && known.count == batch.count)
       return {{}, known.base_offset};
@@ -65,6 +75,7 @@ ProducerState::Entry& ProducerState::entry_at_epoch(ProducerId producer, std::in
     entry.next_sequence = entry.epoch < 0 ? -1 : 0;
     entry.epoch = producer.epoch;
     entry.batches.clear();
+    entry.requests_from = Clock::time_point::min();
   }
   entry.last_write_ms = now_ms;
   return entry;
@@ -85,12 +96,24 @@ void ProducerState::add_batch(const BatchHeader& batch, std::int64_t now_ms, std
 void ProducerState::add_marker(const BatchHeader& header, Marker marker, std::int64_t now_ms) {
   Entry& entry = entry_at_epoch(header.producer, now_ms);
   entry.coordinator_epoch = std::max(entry.coordinator_epoch, marker.coordinator_epoch);
+  if (!marker.commit) entry.requests_from = Clock::now();
   const std::int64_t first = std::exchange(entry.transaction_first_offset, -1);
   if (first < 0) return;
   open_.erase(first);
   if (marker.commit) return;
   aborted_.push_back(
       {{header.producer.id, first}, header.base_offset, stable_offset(header.base_offset + 1)});
+}
+
+void ProducerState::note_sender(std::int64_t producer_id, const SentAfter& sent_after) {
+  const auto found = sent_after ? producers_.find(producer_id) : producers_.end();
+  if (!sent_after || found == producers_.end()) return;
+  found->second.requests_from = std::max(found->second.requests_from, *sent_after);
+}
+
+void ProducerState::distrust_earlier_requests() {
+  const Clock::time_point now = Clock::now();
+  for (auto& [id, entry] : producers_) entry.requests_from = now;
 }
 
 void ProducerState::add_failure(const BatchHeader& batch, std::int64_t now_ms) {
@@ -118,6 +141,7 @@ void ProducerState::complete_from(const ProducerState& other, std::int64_t offse
       own.batches.erase(own.batches.begin(), own.batches.end() - std::ptrdiff_t{replica_window});
   }
   partial_ = false;
+  distrust_earlier_requests();
 }
 
 void ProducerState::copy_producer(const ProducerState& from, std::int64_t producer_id) {
@@ -182,6 +206,41 @@ std::vector<ProducerDescription> ProducerState::open_transactions() const {
   for (const auto& [first_offset, id] : open_)
     if (const auto one = describe(id)) all.push_back(*one);
   return all;
+}
+
+std::optional<std::string_view> ProducerState::violation(std::int64_t end_offset,
+                                                         std::int64_t producer_id) const {
+  if (!open_.empty() && open_.rbegin()->first >= end_offset)
+    return "open transactions begin below the end of the log";
+  if (!aborted_.empty() && aborted_.back().marker_offset >= end_offset)
+    return "markers are below the end of the log";
+  const auto found = producers_.find(producer_id);
+  if (found == producers_.end()) return std::nullopt;
+  const Entry& entry = found->second;
+  if (!entry.batches.empty() && entry.batches.back().base_offset >= end_offset)
+    return "a producer's batches are below the end of the log";
+  if (entry.transaction_first_offset < 0) return std::nullopt;
+  const auto open = open_.find(entry.transaction_first_offset);
+  if (open == open_.end() || open->second != producer_id)
+    return "each open transaction holds back the last stable offset";
+  return std::nullopt;
+}
+
+std::optional<std::string_view> ProducerState::violation(std::int64_t end_offset) const {
+  if (const auto rule = violation(end_offset, -1)) return rule;
+  std::size_t open = 0;
+  for (const auto& [id, entry] : producers_) {
+    if (const auto rule = violation(end_offset, id)) return rule;
+    if (entry.transaction_first_offset >= 0) ++open;
+  }
+  if (open != open_.size()) return "each open transaction has a producer";
+  std::int64_t previous = -1;
+  for (const Aborted& one : aborted_) {
+    if (one.marker_offset <= std::max(previous, one.transaction.first_offset))
+      return "a marker follows its transaction and all earlier markers";
+    previous = one.marker_offset;
+  }
+  return std::nullopt;
 }
 
 std::string ProducerState::encode(std::int64_t end_offset) const {

@@ -10,12 +10,14 @@
 #include <vector>
 
 #include "stream/api/partitions.hpp"
+#include "stream/base/executor.hpp"
 #include "stream/format/batch.hpp"
 
 namespace varve::inline v0::stream {
 
-// It is a function of the batch headers in the log, so it can be rebuilt from them.
-class ProducerState {
+// It is a function of the batch headers in the log, so it can be rebuilt from them. The exception
+// is the time before which a producer's requests count as abandoned, which is not stored.
+class VARVE_EXPORT ProducerState {
  public:
   // How many batches of a producer are recognized as duplicates. Kafka clients have five in flight,
   // and a node that forwards batches to the leader has more.
@@ -28,13 +30,18 @@ class ProducerState {
   };
 
   // Whether a client's batch may be appended.
-  Verdict check(const BatchHeader& batch) const;
+  Verdict check(const BatchHeader& batch, const SentAfter& sent_after = {}) const;
   // Errors: Errc::invalid_producer_epoch, Errc::transaction_coordinator_fenced.
   Status check_marker(ProducerId producer, std::int32_t coordinator_epoch) const;
 
   // Records a batch or a transaction marker that is in the log at its base offset.
   void add_batch(const BatchHeader& batch, std::int64_t now_ms, std::size_t window = local_window);
   void add_marker(const BatchHeader& header, Marker marker, std::int64_t now_ms);
+
+  // After add_batch(): the producer has left any connection that it used before `sent_after`.
+  void note_sender(std::int64_t producer_id, const SentAfter& sent_after);
+  // For a state that replaces one with such times.
+  void distrust_earlier_requests();
 
   // A valid batch could not be stored. The producer's later batches must wait for its retry.
   void add_failure(const BatchHeader& batch, std::int64_t now_ms);
@@ -65,6 +72,12 @@ class ProducerState {
   std::optional<ProducerDescription> describe(std::int64_t producer_id) const;
   std::vector<ProducerDescription> open_transactions() const;  // the oldest first
 
+  // The invariant that does not hold for a log that ends at `end_offset`, if there is one.
+  std::optional<std::string_view> violation(std::int64_t end_offset) const;
+  // The same in constant time, for what a batch or a marker of one producer can change.
+  std::optional<std::string_view> violation(std::int64_t end_offset,
+                                            std::int64_t producer_id) const;
+
   // A snapshot of the state after all batches below `end_offset`, with a checksum.
   std::string encode(std::int64_t end_offset) const;
   static std::optional<ProducerState> decode(std::string_view snapshot, std::int64_t& end_offset);
@@ -82,6 +95,7 @@ class ProducerState {
     std::int64_t transaction_first_offset = -1;
     std::vector<Batch> batches{};  // the latest ones
     std::int32_t coordinator_epoch = 0;
+    Clock::time_point requests_from = Clock::time_point::min();  // the least SentAfter
   };
   struct Aborted {
     AbortedTransaction transaction{};

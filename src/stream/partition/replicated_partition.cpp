@@ -90,6 +90,7 @@ Result<void> ReplicatedPartition::load() {
     log_ = std::move(log);
     if (!recovered) return recovered.error();
     producers_ = std::move(recovered->state);
+    producers_.distrust_earlier_requests();
     end_ = high_watermark_ = snapshot_offset_ = recovered->snapshot_offset;
   }
   Log& local = *log_->local();
@@ -263,6 +264,7 @@ void ReplicatedPartition::on_barrier(const Result<Offset>& result) {
 }
 
 void ReplicatedPartition::serve() {
+  if (auto checked = check_state(); !checked) return go_offline(checked.error());
   serve_at_.reset();
   if (archive_) archive_->begin_leading();
   {

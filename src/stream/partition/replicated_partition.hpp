@@ -25,8 +25,7 @@ class ReplicatedPartition final : public Partition {
   void start();
 
   void produce(ProduceRequest request, Done<ProduceResult> done) override;
-  void write_marker(ProducerId producer, bool commit, std::int32_t coordinator_epoch,
-                    Done<Status> done) override;
+  void write_marker(const MarkerRequest& request, Done<Status> done) override;
   void delete_records(std::int64_t offset, Done<OffsetResult> done) override;
   void configure(std::shared_ptr<const TopicSettings> settings, Done<Status> done) override;
   void settle(Done<Status> done) override;
@@ -95,10 +94,13 @@ class ReplicatedPartition final : public Partition {
   void use_donation();
 
   // Writes (replicated_partition_append.cpp).
+  Status check_leadership(std::int32_t leader_epoch) const;
   void enqueue(QueuedAppend request);
   void refuse(QueuedAppend& request, Status status);
   void submit_next();
+  void rewind_offsets();
   void start_round(const std::shared_ptr<AppendRound>& round);
+  Result<void> apply_round(const AppendRound& round);
   void complete_round(AppendRound& round);
   void fail_round(AppendRound& round, const Error& error);
   void await_whole_log();
@@ -129,6 +131,8 @@ class ReplicatedPartition final : public Partition {
   bool submit_posted_ = false;
   bool round_running_ = false;
   bool awaiting_log_ = false;
+  std::optional<std::uint64_t> rewound_in_;  // the opening whose rewind_offsets() has succeeded
+  bool rewinding_ = false;
   bool watching_transactions_ = false;
   std::int64_t orphans_below_ = 0;  // transactions that began below it are old enough to check
 

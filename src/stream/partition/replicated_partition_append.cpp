@@ -4,12 +4,15 @@
 
 #include <fmt/format.h>
 
+#include "stream/base/invariant.hpp"
 #include "stream/partition/replicated_partition.hpp"
+#include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {
 namespace {
 
 constexpr Millis submit_retry{10};
+constexpr Millis rewind_retry{500};
 constexpr Millis orphan_interval_max{10'000};
 
 // For an error after which nothing was appended.
@@ -29,33 +32,43 @@ Status quorum_missing(std::uint32_t quorum) {
 
 }  // namespace
 
+// A leader that is still taking over queues requests.
+Status ReplicatedPartition::check_leadership(std::int32_t leader_epoch) const {
+  if (!leads_) return status_;
+  if (leader_epoch < 0 || leader_epoch == static_cast<std::int32_t>(replication_.epoch.value))
+    return {};
+  return {Errc::not_leader_or_follower, "the leader has changed since the request was sent"};
+}
+
 void ReplicatedPartition::produce(ProduceRequest request, Done<ProduceResult> done) {
   post(shared(), [request = std::move(request), done = std::move(done)](Self& self) mutable {
-    ProduceResult refused{self.status_};
+    ProduceResult refused{self.check_leadership(request.leader_epoch)};
     std::optional<StoredBatch> batch;
-    if (self.leads_ && !detail::guarded([&] { batch = self.accept(request, refused); }))
+    if (refused.status.ok() && !detail::guarded([&] { batch = self.accept(request, refused); }))
       refused = {{Errc::storage_error, "out of memory"}};
     request.owner.reset();
-    if (batch) return self.enqueue({*std::move(batch), std::move(done)});
+    if (batch)
+      return self.enqueue(
+          {.batch = *std::move(batch), .done = std::move(done), .sent_after = request.sent_after});
     ++self.context_.counters.batches_refused;
     done(std::move(refused));
   });
 }
 
-void ReplicatedPartition::write_marker(ProducerId producer, bool commit,
-                                       std::int32_t coordinator_epoch, Done<Status> done) {
-  post(shared(),
-       [producer, marker = Marker{commit, coordinator_epoch}, done = std::move(done)](Self& self) {
-         if (!self.leads_) return done(self.status_);
-         // With a newer producer epoch in the log the transaction has ended, and no retry would help.
-         const auto reply = [done](ProduceResult result) {
-           done(result.status.code == Errc::invalid_producer_epoch ? Status()
-                                                                   : std::move(result.status));
-         };
-         self.enqueue({make_stored_marker(producer, marker.commit, self.context_.now_ms(),
-                                          marker.coordinator_epoch),
-                       reply, marker});
-       });
+void ReplicatedPartition::write_marker(const MarkerRequest& request, Done<Status> done) {
+  post(shared(), [request, done = std::move(done)](Self& self) {
+    if (Status status = self.check_leadership(request.leader_epoch); !status.ok())
+      return done(std::move(status));
+    const Marker marker{request.commit, request.coordinator_epoch};
+    // With a newer producer epoch in the log the transaction has ended, and no retry would help.
+    const auto reply = [done](ProduceResult result) {
+      done(result.status.code == Errc::invalid_producer_epoch ? Status()
+                                                              : std::move(result.status));
+    };
+    self.enqueue({make_stored_marker(request.producer, marker.commit, self.context_.now_ms(),
+                                     marker.coordinator_epoch),
+                  reply, marker});
+  });
 }
 
 void ReplicatedPartition::enqueue(QueuedAppend request) {
@@ -77,6 +90,7 @@ void ReplicatedPartition::refuse(QueuedAppend& request, Status status) {
 void ReplicatedPartition::submit_next() {
   if (!status_.ok() || round_running_) return;
   if (writes_ != Writes::open) return await_whole_log();
+  if (ports_.rewind_offsets && rewound_in_ != opening_) return rewind_offsets();
   if (queue_.empty()) return;
   std::vector<Confirmation> ask;
   auto round = std::make_shared<AppendRound>(queue_.take(producers_, end_, leader_epoch_, ask));
@@ -88,6 +102,33 @@ void ReplicatedPartition::submit_next() {
                                }));
   }
   if (!round->requests.empty()) start_round(round);
+}
+
+// Once new records reach a group's offset, nothing shows that it is from records that were lost. A
+// sole voter cannot tell whether its log is whole, and the port knows of forced recoveries.
+void ReplicatedPartition::rewind_offsets() {
+  if (std::exchange(rewinding_, true)) return;
+  using Loss = RewindRequest::Loss;
+  const bool alone =
+      std::ranges::count(replication_.members, true, &Replication::Member::votes) == 1;
+  const auto resume = [opening = opening_](Self& self, const Status& status) {
+    if (status.ok()) {
+      self.rewound_in_ = opening;
+    } else {
+      for (QueuedAppend& request : self.queue_.take_all()) {
+        self.refuse(request, {Errc::not_enough_replicas,
+                              fmt::format("the offsets of groups could not be checked: {}",
+                                          to_text(status.code))});
+      }
+      self.queue_.expect_retries();
+    }
+    self.rewinding_ = false;
+    status.ok() ? self.submit_next() : self.post_after(rewind_retry, &Self::submit_next);
+  };
+  ports_.rewind_offsets({id_, topic_id_, end_, alone ? Loss::possible : Loss::none},
+                        [weak = std::weak_ptr(shared()), resume](const Status& status) {
+                          post(weak.lock(), [resume, status](Self& self) { resume(self, status); });
+                        });
 }
 
 // Duplicates wait for the write quorum like their originals. Refusals wait too, because those of a
@@ -121,17 +162,28 @@ void ReplicatedPartition::start_round(const std::shared_ptr<AppendRound>& round)
   if (!started) finish(started);
 }
 
+Result<void> ReplicatedPartition::apply_round(const AppendRound& round) {
+  std::unique_lock lock(mutex_);
+  bool contiguous = true;
+  for (const QueuedAppend& request : round.requests) {
+    if (!request.is_appended()) continue;
+    contiguous = contiguous && request.batch.header.base_offset == end_;
+    apply_append(producers_, request);
+    end_ = high_watermark_ = request.batch.header.end_offset();
+  }
+  lock.unlock();
+  VARVE_TRY(
+      check_invariant(context_, folder_, contiguous, "each batch begins where the last ends"));
+  for (const QueuedAppend& request : round.requests)
+    VARVE_TRY(check_state(request.batch.header.producer.id));
+  return {};
+}
+
 void ReplicatedPartition::complete_round(AppendRound& round) {
-  // Otherwise this replica was deposed meanwhile, and replays the batches from the log.
-  if (status_.ok() && end_ == round.base_offset) {
-    const std::lock_guard lock(mutex_);
-    for (const QueuedAppend& request : round.requests) {
-      if (!request.is_appended()) continue;
-      apply_append(producers_, request);
-      end_ = high_watermark_ = request.batch.header.end_offset();
-    }
-  } else {
-    catch_up();
+  if (!status_.ok() || end_ != round.base_offset) {
+    catch_up();  // this replica was deposed meanwhile, and replays the batches from the log
+  } else if (auto applied = apply_round(round); !applied) {
+    go_offline(applied.error());  // the batches are committed all the same
   }
   ++context_.counters.flushes;
   for (QueuedAppend& request : round.requests) {

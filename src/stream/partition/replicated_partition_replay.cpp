@@ -102,6 +102,8 @@ void ReplicatedPartition::after_apply() {
 // The log need not be flushed first: a snapshot beyond its end is discarded when it is loaded.
 void ReplicatedPartition::store_snapshot() {
   if (!log_ || snapshot_offset_ == end_) return;
+  if (auto checked = check_state(); !checked)
+    return post(shared(), [error = checked.error()](Self& self) { self.go_offline(error); });
   const auto stored = store_producer_snapshot(*context_.volume, folder_, producers_.encode(end_));
   if (!stored) return log_snapshot_failure(stored.error());
   const std::lock_guard lock(mutex_);

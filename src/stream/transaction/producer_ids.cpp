@@ -1,6 +1,5 @@
 #include "stream/transaction/producer_ids.hpp"
 
-#include <algorithm>
 #include <utility>
 
 #include "stream/format/wire.hpp"
@@ -9,16 +8,21 @@ namespace varve::inline v0::stream {
 namespace {
 
 constexpr std::int64_t producer_id_block = 1000;
+constexpr std::int64_t skipped_ids_min = std::int64_t{1} << 32;
+constexpr std::uint64_t skipped_ids_range = std::uint64_t{1} << 46;
+constexpr std::int64_t producer_ids_wrap_at = std::int64_t{1} << 62;
 
 }  // namespace
 
-Result<void> ProducerIds::load(std::int64_t first) {
-  next_ = end_ = first;
-  const auto stored = metadata_.get(key);
-  if (!stored) return {};
-  WireReader in = WireReader::versioned(*stored);
-  next_ = end_ = std::max(first, in.i64());
-  if (!in.done()) return metadata_.undecodable();
+Result<void> ProducerIds::load(std::uint64_t random) {
+  std::int64_t used = 0;
+  if (const auto stored = metadata_.get(key)) {
+    WireReader in = WireReader::versioned(*stored);
+    used = in.i64();
+    if (!in.done()) return metadata_.undecodable();
+  }
+  if (used >= producer_ids_wrap_at) used = 0;
+  next_ = end_ = used + skipped_ids_min + static_cast<std::int64_t>(random % skipped_ids_range);
   return {};
 }
 

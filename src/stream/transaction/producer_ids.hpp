@@ -1,4 +1,4 @@
-// ProducerIds: hands out ids that are never used twice, also across restarts.
+// ProducerIds: hands out ids that are never used twice, also after a restore.
 #pragma once
 
 #include <cstdint>
@@ -17,9 +17,10 @@ class ProducerIds {
 
   explicit ProducerIds(Store& metadata) : metadata_(metadata) {}
 
-  // No id below `first` is handed out.
-  Result<void> load(std::int64_t first = 0);
-  // Before load(): stores such a lower bound.
+  // The store may be an old copy or a new one, and nothing tells that from a restart. So every load
+  // skips a number of ids that depends on `random`, to get away from those that the store has lost.
+  Result<void> load(std::uint64_t random);
+  // Before load(): stores a lower bound for all further ids.
   static Result<void> start_at(Table& metadata, std::int64_t first);
 
   // Nullopt: call reserve(), then try again.

@@ -36,6 +36,13 @@ Status check_init(const InitProducerRequest& request, const TransactionLimits& l
   return {};
 }
 
+// Requests that arrive after this one must not be older.
+bool is_in_time(const SentAfter& sent_after, Clock::time_point& from) {
+  if (sent_after && *sent_after < from) return false;
+  from = sent_after.value_or(from);
+  return true;
+}
+
 }  // namespace
 
 Result<void> TransactionCoordinator::load() {
@@ -43,18 +50,28 @@ Result<void> TransactionCoordinator::load() {
   for (const KeyValue& stored : table_.scan("")) {
     auto record = TransactionRecord::decode(*stored.value);
     if (!record) return table_.undecodable();
-    adopt(entries_.try_emplace(stored.key).first, *std::move(record));
+    const auto entry = entries_.try_emplace(stored.key).first;
+    adopt(entry, *std::move(record));
+    Entry& state = entry->second;
+    state.inherited = true;
+    // Which connections the producer has abandoned is not stored.
+    state.offsets_from = Clock::now();
+    if (state.record.state == TransactionState::ongoing) state.requests_from = Clock::now();
   }
   return {};
 }
 
-void TransactionCoordinator::start() {
+void TransactionCoordinator::start(bool lost_writes) {
   Deferred after;
   const std::lock_guard lock(mutex_);
   for (auto entry = entries_.begin(); entry != entries_.end(); ++entry) {
-    if (entry->second.record.is_decided()) {
-      entry->second.busy = true;
+    Entry& state = entry->second;
+    if (state.record.is_decided()) {
+      state.busy = true;
+      state.revoked = lost_writes;
       after.add([this, entry] { write_markers(entry, nullptr); });
+    } else if (lost_writes && state.record.producer.epoch <= TransactionRecord::epoch_max) {
+      store(entry, state.record.revoked(), nullptr, after);
     } else {
       release(entry, after);
     }
@@ -66,7 +83,7 @@ void TransactionCoordinator::when_idle(const std::string& id, const Action& acti
   const std::lock_guard lock(mutex_);
   const auto entry = entries_.find(id);
   if (entry == entries_.end() || !entry->second.busy) return action(entry, after);
-  entry->second.waiting.emplace_back([this, id, action] { when_idle(id, action); });
+  entry->second.waiting.push_back(action);
 }
 
 // Makes a stored record the current one.
@@ -78,16 +95,26 @@ void TransactionCoordinator::adopt(Iterator entry, TransactionRecord record) {
     state.deadline = Clock::now() + record.timeout - std::clamp(passed, Millis(0), record.timeout);
   }
   if (record.is_decided()) state.unwritten = record;
+  if (record.state == TransactionState::prepare_abort) state.offsets_from = Clock::now();
+  if (record.state == TransactionState::empty)
+    state.requests_from = state.offsets_from = Clock::time_point::min();
+  if (record.producer.id != state.record.producer.id) state.inherited = state.revoked = false;
   by_producer_.erase(state.record.producer.id);
   state.record = std::move(record);
   by_producer_[state.record.producer.id] = &state.record;
 }
 
-// Ends the busy state. Erases an entry that has no producer.
+// Ends the busy state. Erases an entry that has no producer. The waiting requests run here, because
+// a repeated end that a newer request overtook would end the next transaction.
 void TransactionCoordinator::release(Iterator entry, Deferred& after) {
   Entry& state = entry->second;
   state.busy = false;
-  for (Task& task : std::exchange(state.waiting, {})) after.add(std::move(task));
+  while (!state.busy && !state.waiting.empty()) {
+    const Action action = std::move(state.waiting.front());
+    state.waiting.pop_front();
+    action(state.record.producer.id < 0 ? entries_.end() : entry, after);
+  }
+  if (state.busy) return;
   const Clock::time_point retry = Clock::now() + transaction_retry;
   if (state.record.is_decided())
     set_timer(entry, retry);
@@ -125,6 +152,14 @@ void TransactionCoordinator::on_timer(const std::string& id) {
 // A busy entry is not erased. After a decision it stays busy while the markers are written.
 void TransactionCoordinator::store(Iterator entry, TransactionRecord next, Done<Errc> done,
                                    Deferred& after) {
+  const TransactionRecord& record = entry->second.record;
+  const bool reuses_id =
+      next.producer.id != record.producer.id && by_producer_.contains(next.producer.id);
+  if (!table_.ensure(record.may_become(next), "a transaction passes its states in order", after) ||
+      !table_.ensure(!reuses_id, "a producer id belongs to one transactional id", after)) {
+    if (done) after.reply(done, Errc::coordinator_not_available);
+    return;
+  }
   entry->second.busy = true;
   next.update_ms = context_.now_ms();
   Store::Changes changes{{entry->first, next.encode()}};
@@ -149,6 +184,13 @@ void TransactionCoordinator::store(Iterator entry, TransactionRecord next, Done<
 // decision is stored.
 void TransactionCoordinator::write_markers(Iterator entry, Done<Errc> done) {
   const TransactionRecord todo = entry->second.unwritten;
+  const TransactionRecord& stored = entry->second.record;
+  if (Deferred after; !table_.ensure(
+          stored.is_decided() && todo.state == stored.state && todo.producer == stored.producer,
+          "markers follow the stored decision", after)) {
+    if (done) after.reply(done, Errc::coordinator_not_available);
+    return;
+  }
   const bool commit = todo.state == TransactionState::prepare_commit;
   auto finish = [this, entry, todo, done = std::move(done)](const std::vector<Status>& results) {
     Deferred after;
@@ -160,10 +202,9 @@ void TransactionCoordinator::write_markers(Iterator entry, Done<Errc> done) {
     for (const std::string& group : todo.groups)
       if ((result++)->ok()) left.groups.erase(group);
     if (done) after.add([done] { done(Errc::none); });
-    if (left.partitions.empty() && left.groups.empty())
-      store(entry, entry->second.record.completed(), nullptr, after);
-    else
-      release(entry, after);
+    if (!left.partitions.empty() || !left.groups.empty()) return release(entry, after);
+    const TransactionRecord completed = entry->second.record.completed();
+    store(entry, entry->second.revoked ? completed.revoked() : completed, nullptr, after);
   };
   const Gather<Status> written(todo.partitions.size() + todo.groups.size(), std::move(finish));
   std::size_t slot = 0;
@@ -214,12 +255,15 @@ void TransactionCoordinator::init_entry(Iterator entry, const InitProducerReques
     return refuse(Errc::concurrent_transactions, "the previous transaction is still ending");
   if (record.state == TransactionState::ongoing)
     return store(entry, record.fenced(request.current), again, after);
-  if (retries && record.producer.epoch <= TransactionRecord::epoch_max)
+  // The empty state shows that the current epoch was issued to this caller.
+  const bool inherited = known && entry->second.inherited;
+  if (retries && record.producer.epoch <= TransactionRecord::epoch_max &&
+      (!inherited || record.state == TransactionState::empty))
     return after.reply(done, {{}, record.producer});
 
   TransactionRecord next{record.producer, request.current, TransactionState::empty,
                          request.transaction_timeout};
-  if (known && record.producer.epoch < TransactionRecord::epoch_max) {
+  if (known && !inherited && record.producer.epoch < TransactionRecord::epoch_max) {
     ++next.producer.epoch;
   } else if (const auto id = ids_.take()) {
     next.producer = {*id, 0};
@@ -234,19 +278,26 @@ void TransactionCoordinator::init_entry(Iterator entry, const InitProducerReques
   store(entries_.try_emplace(*request.transactional_id).first, std::move(next), reply, after);
 }
 
+// Errc::none if the caller may change its transaction now.
+Errc TransactionCoordinator::admit(Iterator entry, const TransactionRef& caller) {
+  if (const Errc refused = table_.refusal(); refused != Errc::none) return refused;
+  if (entry == entries_.end()) return Errc::invalid_producer_id_mapping;
+  Entry& state = entry->second;
+  if (state.revoked) return Errc::producer_fenced;
+  const Errc error = state.record.check(caller.producer);
+  if (error != Errc::none && error != Errc::concurrent_transactions) return error;
+  return is_in_time(caller.sent_after, state.requests_from) ? error : late_request;
+}
+
 // Begins the transaction if necessary, and stores it after `edit`.
 void TransactionCoordinator::change(const TransactionRef& transaction,
                                     std::function<void(TransactionRecord&)> edit, Done<Errc> done) {
   when_idle(transaction.transactional_id,
-            [this, caller = transaction.producer, edit = std::move(edit), done = std::move(done)](
+            [this, transaction, edit = std::move(edit), done = std::move(done)](
                 Iterator entry, Deferred& after) mutable {
-              if (const Errc refused = table_.refusal(); refused != Errc::none)
-                return after.reply(done, refused);
-              if (entry == entries_.end())
-                return after.reply(done, Errc::invalid_producer_id_mapping);
-              const TransactionRecord& record = entry->second.record;
-              if (const Errc error = record.check(caller); error != Errc::none)
+              if (const Errc error = admit(entry, transaction); error != Errc::none)
                 return after.reply(done, error);
+              const TransactionRecord& record = entry->second.record;
               TransactionRecord next = record.ongoing(context_.now_ms());
               edit(next);
               if (next.state == record.state && next.partitions == record.partitions &&
@@ -284,29 +335,23 @@ void TransactionCoordinator::add_group(const TransactionRef& transaction, const 
 }
 
 void TransactionCoordinator::end(const TransactionRef& transaction, bool commit, Done<Errc> done) {
-  when_idle(transaction.transactional_id,
-            [this, caller = transaction.producer, commit, done = std::move(done)](
-                Iterator entry, Deferred& after) mutable {
-              if (const Errc refused = table_.refusal(); refused != Errc::none)
-                return after.reply(done, refused);
-              if (entry == entries_.end())
-                return after.reply(done, Errc::invalid_producer_id_mapping);
-              const TransactionRecord& record = entry->second.record;
-              const auto decided =
-                  commit ? TransactionState::prepare_commit : TransactionState::prepare_abort;
-              const auto ended =
-                  commit ? TransactionState::complete_commit : TransactionState::complete_abort;
-              const Errc error = record.check(caller);
-              if (error != Errc::none && error != Errc::concurrent_transactions)
-                return after.reply(done, error);
-              if (record.state == decided || record.state == ended)
-                return after.reply(done, Errc::none);
-              if (record.state != TransactionState::ongoing)
-                return after.reply(done, Errc::invalid_txn_state);
-              TransactionRecord next = record;
-              next.state = decided;
-              store(entry, std::move(next), std::move(done), after);
-            });
+  when_idle(transaction.transactional_id, [this, transaction, commit, done = std::move(done)](
+                                              Iterator entry, Deferred& after) mutable {
+    const Errc error = admit(entry, transaction);
+    if (error != Errc::none && error != Errc::concurrent_transactions)
+      return after.reply(done, error);
+    const TransactionRecord& record = entry->second.record;
+    const auto decided =
+        commit ? TransactionState::prepare_commit : TransactionState::prepare_abort;
+    const auto ended =
+        commit ? TransactionState::complete_commit : TransactionState::complete_abort;
+    if (record.state == decided || record.state == ended) return after.reply(done, Errc::none);
+    if (record.state != TransactionState::ongoing)
+      return after.reply(done, Errc::invalid_txn_state);
+    TransactionRecord next = record;
+    next.state = decided;
+    store(entry, std::move(next), std::move(done), after);
+  });
 }
 
 void TransactionCoordinator::expire() {
@@ -341,7 +386,7 @@ Errc TransactionCoordinator::check_write(ProducerId producer,
 }
 
 Errc TransactionCoordinator::check_offsets(const TransactionRef& transaction,
-                                           const std::string& group) const {
+                                           const std::string& group) {
   const std::lock_guard lock(mutex_);
   const auto entry = entries_.find(transaction.transactional_id);
   if (entry == entries_.end()) return Errc::invalid_producer_id_mapping;
@@ -350,7 +395,8 @@ Errc TransactionCoordinator::check_offsets(const TransactionRef& transaction,
   if (error == Errc::producer_fenced) return Errc::invalid_producer_epoch;  // as Kafka replies
   if (error == Errc::invalid_producer_id_mapping) return error;
   const bool included = record.state == TransactionState::ongoing && record.groups.contains(group);
-  return included ? Errc::none : Errc::invalid_txn_state;
+  if (!included) return Errc::invalid_txn_state;
+  return is_in_time(transaction.sent_after, entry->second.offsets_from) ? Errc::none : late_request;
 }
 
 bool TransactionCoordinator::owes_marker(std::int64_t producer_id,

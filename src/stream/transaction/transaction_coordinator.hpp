@@ -2,6 +2,7 @@
 #pragma once
 
 #include <functional>
+#include <list>
 #include <map>
 #include <mutex>
 #include <optional>
@@ -35,7 +36,9 @@ class TransactionCoordinator {
 
   Result<void> load();
   // Completes the decided transactions, and starts the timeouts of the ongoing ones.
-  void start();
+  // If the table has `lost_writes`, its transactions may not be those that the producers mean, so
+  // all of them are fenced.
+  void start(bool lost_writes = false);
 
   void init(const InitProducerRequest& request, Done<InitProducerResult> done);
   void add_partitions(const TransactionRef& transaction, std::vector<TopicPartition> partitions,
@@ -45,7 +48,7 @@ class TransactionCoordinator {
   void expire();
 
   Errc check_write(ProducerId producer, const TopicPartition& partition) const;
-  Errc check_offsets(const TransactionRef& transaction, const std::string& group) const;
+  Errc check_offsets(const TransactionRef& transaction, const std::string& group);
   bool owes_offsets(std::int64_t producer_id, const std::string& group) const;
   bool owes_marker(std::int64_t producer_id, const TopicPartition& partition) const;
 
@@ -54,18 +57,26 @@ class TransactionCoordinator {
   std::size_t open_count() const;
 
  private:
-  struct Entry {
-    TransactionRecord record{};   // without a producer until its first write is on disk
-    bool busy = false;            // a write or the markers are in progress
-    std::vector<Task> waiting{};  // requests that arrived meanwhile
-    std::optional<Executor::Timer> timer{};
-    Clock::time_point deadline{};   // of an ongoing transaction
-    TransactionRecord unwritten{};  // the partitions and groups that lack their marker
-  };
+  struct Entry;
   using Entries = std::map<std::string, Entry, std::less<>>;
   using Iterator = Entries::iterator;
   // Called under the lock, with end() if the id is unknown.
   using Action = std::function<void(Iterator, Deferred&)>;
+
+  struct Entry {
+    TransactionRecord record{};   // without a producer until its first write is on disk
+    bool busy = false;            // a write or the markers are in progress
+    std::list<Action> waiting{};  // requests that arrived meanwhile
+    std::optional<Executor::Timer> timer{};
+    Clock::time_point deadline{};   // of an ongoing transaction
+    TransactionRecord unwritten{};  // the partitions and groups that lack their marker
+    // The producer id was loaded, so later epochs of it may have been issued and lost.
+    bool inherited = false;
+    bool revoked = false;  // its producer is fenced once the markers are written
+    // The least SentAfter of a request to this coordinator, and of a commit of offsets.
+    Clock::time_point requests_from = Clock::time_point::min();
+    Clock::time_point offsets_from = Clock::time_point::min();
+  };
 
   void when_idle(const std::string& id, const Action& action);
   void change(const TransactionRef& transaction, std::function<void(TransactionRecord&)> edit,
@@ -75,6 +86,7 @@ class TransactionCoordinator {
   void init_idempotent(const Done<InitProducerResult>& done);
 
   // These require the lock.
+  Errc admit(Iterator entry, const TransactionRef& caller);
   void init_entry(Iterator entry, const InitProducerRequest& request, Done<InitProducerResult> done,
                   Deferred& after);
   void store(Iterator entry, TransactionRecord next, Done<Errc> done, Deferred& after);

@@ -1,5 +1,7 @@
 #include "stream/transaction/transaction_record.hpp"
 
+#include <algorithm>
+
 #include "stream/format/wire.hpp"
 
 namespace varve::inline v0::stream {
@@ -11,8 +13,9 @@ std::string_view to_text(TransactionState state) noexcept {
 }
 
 Errc TransactionRecord::check(ProducerId caller) const {
-  if (caller.id < 0 || caller.id != producer.id) return Errc::invalid_producer_id_mapping;
-  if (caller.epoch != producer.epoch || caller.epoch > epoch_max) return Errc::producer_fenced;
+  if (caller.id < 0) return Errc::invalid_producer_id_mapping;
+  // A successor may have a new producer id instead of the next epoch.
+  if (caller != producer || caller.epoch > epoch_max) return Errc::producer_fenced;
   return is_decided() ? Errc::concurrent_transactions : Errc::none;
 }
 
@@ -37,6 +40,27 @@ TransactionRecord TransactionRecord::completed() const {
   return {producer, previous,
           commit ? TransactionState::complete_commit : TransactionState::complete_abort, timeout,
           start_ms};
+}
+
+TransactionRecord TransactionRecord::revoked() const {
+  TransactionRecord next = *this;
+  if (state == TransactionState::ongoing) next.state = TransactionState::prepare_abort;
+  next.previous = {};
+  next.producer.epoch = epoch_max + 1;
+  return next;
+}
+
+bool TransactionRecord::may_become(const TransactionRecord& next) const {
+  using enum TransactionState;
+  if (next.producer.id != producer.id) return !is_open() && next.state == empty;
+  if (next.producer.epoch < producer.epoch) return false;
+  const bool same_epoch = next.producer == producer;
+  if (state == prepare_commit) return next.state == complete_commit;
+  if (state == prepare_abort) return next.state == complete_abort;
+  if (state != ongoing) return same_epoch ? next.state == ongoing : !next.is_open();
+  return (same_epoch ? next.is_open() : next.state == prepare_abort) &&
+         std::ranges::includes(next.partitions, partitions) &&
+         std::ranges::includes(next.groups, groups);
 }
 
 std::string TransactionRecord::encode() const {

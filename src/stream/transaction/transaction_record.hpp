@@ -11,7 +11,7 @@
 
 namespace varve::inline v0::stream {
 
-struct TransactionRecord {
+struct VARVE_EXPORT TransactionRecord {
   // The last epoch that a producer gets. One more is left to fence it.
   static constexpr std::int16_t epoch_max = 32766;
 
@@ -36,6 +36,11 @@ struct TransactionRecord {
   TransactionRecord ongoing(std::int64_t now_ms) const;
   TransactionRecord fenced(ProducerId requester) const;  // aborts, with the next epoch
   TransactionRecord completed() const;
+  // Fences all epochs of the producer id, and aborts an ongoing transaction. Not for a decided one.
+  TransactionRecord revoked() const;
+
+  // Whether `next` may be stored after this record.
+  bool may_become(const TransactionRecord& next) const;
 
   std::string encode() const;
   static std::optional<TransactionRecord> decode(std::string_view value);

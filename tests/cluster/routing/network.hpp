@@ -21,9 +21,10 @@ class Network {
     std::int32_t epoch = 0;
   };
 
-  explicit Network(Millis retry_time = patience) {
+  explicit Network(Millis retry_time = patience, std::uint32_t level = protocol_level_latest) {
     for (std::int32_t id = 0; id < 3; ++id) {
       const auto& node = nodes_.emplace_back(std::make_shared<Node>(*this, id, retry_time));
+      node->host.context.protocol_level = level;
       founders_.push_back(node->host.node->address());
       services_.push_back(cluster::make_routing_service(node, node->peers));
     }
@@ -40,6 +41,7 @@ class Network {
   }
 
   Service& at(std::size_t node) { return *services_.at(node); }
+  Context& context(std::int32_t node) { return nodes_.at(index(node))->host.context; }
   Coordinator& coordinator(std::int32_t node) { return nodes_.at(index(node))->coordinator; }
 
   template <class T, class Member, class... Args>
@@ -73,6 +75,7 @@ class Network {
 
   Rig store;
   std::array<std::atomic<std::int32_t>, 3> leaders{0, 1, 2};  // by partition
+  std::atomic<int> new_requests{0};                           // that protocol level 1 does not have
   std::atomic<bool> stores_markers{true};
   std::atomic<bool> knows_topics{true};  // the coordinators do
   std::atomic<std::uint64_t> metadata_position{1};
@@ -95,8 +98,12 @@ class Network {
           peers(host.context, *this, coordinator,
                 {[&network](const std::string& to, const Buffer& request, Millis,
                             const auto& done) { network.deliver(std::stoi(to), request, done); },
-                 [this](const auto& to, auto, bool commit, std::int32_t epoch, const auto& done) {
-                   done(store_marker({to, commit, epoch}));
+                 [this](const MarkerRequest& marker, const auto& done) {
+                   done(store_marker({marker.to, marker.commit, marker.coordinator_epoch}));
+                 },
+                 [this](const TopicPartition& of, std::int64_t) {
+                   return cluster::Peers::Lead{
+                       {leads(of) ? Errc::none : Errc::not_leader_or_follower}};
                  },
                  retry_time}) {}
 
@@ -170,8 +177,8 @@ class Network {
                   },
               .metadata_position = [this] { return network_.metadata_position.load(); },
               .write_marker =
-                  [this](const auto& to, auto producer, bool commit, auto epoch, auto done) {
-                    peers.write_marker(to, producer, commit, epoch, std::move(done));
+                  [this](const auto& marker, auto check_office, auto done) {
+                    peers.write_marker(marker, std::move(check_office), std::move(done));
                   }};
     }
 
@@ -200,6 +207,7 @@ inline std::int32_t Network::coordinator_node() {
 
 inline void Network::deliver(std::int32_t to, Buffer request,
                              const std::function<void(Result<Buffer>)>& done) {
+  if (request.at(1) != std::byte{1} || request.at(2) > std::byte{25}) ++new_requests;
   std::unique_lock lock(mutex_);
   const Fate fate =
       filter_ ? filter_(to, cluster::routing::decode_call(request).value()) : Fate::delivered;

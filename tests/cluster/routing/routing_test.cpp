@@ -202,5 +202,51 @@ TEST_CASE("routing: the encoding of version 1 does not change", "[cluster][routi
   CHECK(text(routing::encode_reply(Errc::not_coordinator)) == "\1\0\0\0\0\0\0\0\20"sv);
 }
 
+TEST_CASE("routing: the encoding of tickets and rewinds does not change", "[cluster][routing]") {
+  using namespace std::string_literals;
+  const auto encoded = [](const routing::Call& call, routing::Stamp stamp = {}) {
+    return std::string(text(routing::encode_call(call, stamp)));
+  };
+  const std::string partition = "\0\0\0\1t\0\0\0\2"s;
+  const std::string zeros(7, '\0');
+  const routing::Call marker = routing::MarkerCall{{"t", 2}, {5, 1}, true, 9};
+  CHECK(encoded(marker, {3, 4}) == "R\2" + zeros + "\3" + zeros + "\4" + encoded(marker));
+  CHECK(encoded(routing::TicketCall{{TopicPartition{"t", 2}, "n", {{"t", 2}}}, 5}) ==
+        "R\1\33\1" + partition + "\0\0\0\1n\0\0\0\1"s + partition + zeros + "\5");
+  CHECK(encoded(routing::RewindCall{{{"t", 2}, Uuid{1}, 3, RewindRequest::Loss::certain, 4}}) ==
+        "R\1\32" + partition + "\1" + std::string(15, '\0') + zeros + "\3\2\0\0\0\4"s);
+  CHECK(text(routing::encode_reply(routing::Ticket{{}, 3, 4})) ==
+        "\1" + std::string(12, '\0') + zeros + "\3\0\0\0\4"s);
+}
+
+TEST_CASE("routing: tickets are used only once all nodes have them", "[cluster][routing]") {
+  Network network(patience, protocol_level_first);
+  const auto transact = [&] {
+    const TransactionRef transaction{
+        "id", network.call<InitProducerResult>(&Service::init_producer, InitProducerRequest{"id"})
+                  .producer};
+    network.call<ItemErrors>(&Service::add_partitions_to_transaction, transaction,
+                             std::vector<TopicPartition>{{"t", 1}, {"t", 2}});
+    return network.call<Errc>(&Service::end_transaction, transaction, true);
+  };
+  CHECK(send_routed(network, "a").get().status.ok());
+  CHECK(transact() == Errc::none);
+  CHECK(network.markers().size() == 2);
+  CHECK(network.new_requests == 0);
+
+  // The sender learns of the upgrade first for partition 2, and last for partition 1.
+  std::atomic<int> attempts{0};
+  network.filter([&](std::int32_t, const routing::Call&) { return ++attempts, Fate::delivered; });
+  network.context(1).protocol_level = protocol_level_latest;
+  auto held = send_routed(network, "b");
+  REQUIRE(comes_true([&] { return attempts > 1; }));
+  CHECK_FALSE(is_ready(held));
+  network.context(0).protocol_level = protocol_level_latest;
+  CHECK(held.get().base_offset == 1);
+  CHECK(send_routed(network, "c", 2).get().status.ok());
+  CHECK(network.new_requests > 0);
+  network.filter(nullptr);
+}
+
 }  // namespace
 }  // namespace varve::stream

@@ -122,6 +122,20 @@ class Transactions(ServerTest):
         self.assertEqual(caught.exception.args[0].code(), KafkaError._FENCED)
         self.assertEqual(self.read(), [b"new"])
 
+    def test_one_producer_continues_in_order_after_its_aborts(self):
+        consumer = make_consumer(self.address, self.name)
+        producer = make_producer(self.address, transactional_id=self.name, batch_num_messages=2)
+        producer.init_transactions(TIMEOUT)
+        producer.list_topics(self.name, TIMEOUT)
+        for offset, commit in enumerate((False, True, False, False, True, True)):
+            producer.begin_transaction()
+            self.assertEqual(send(producer, self.name, numbered(20)), [])
+            producer.send_offsets_to_transaction([TopicPartition(self.name, 0, offset)],
+                                                 consumer.consumer_group_metadata(), TIMEOUT)
+            (producer.commit_transaction if commit else producer.abort_transaction)(TIMEOUT)
+        self.assertEqual(self.read(), numbered(20) * 3)
+        self.assertEqual(consumer.committed([TopicPartition(self.name, 0)], TIMEOUT)[0].offset, 5)
+
     def test_offsets_commit_with_the_transaction(self):
         consumer = make_consumer(self.address, self.name)
         for offset, commit in ((1, True), (2, False)):

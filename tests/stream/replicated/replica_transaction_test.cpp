@@ -77,5 +77,59 @@ TEST_CASE("replica: a transaction that no coordinator knows is aborted", "[strea
   CHECK(comes_true([&] { return group.events->count("orphan_transaction_aborted") == 1; }));
 }
 
+TEST_CASE("replica: a batch that waits through an abort does not join the next transaction",
+          "[stream]") {
+  Replicas group;
+  ProduceRequest request =
+      make_produce_request({"t", 0}, in_transaction("late", {1, 0}, 0), Ack::disk);
+  request.sent_after = Clock::now();
+  const auto send = [&] {
+    return begin_call<ProduceResult>(
+        [&](auto done) { group.at(group.leader())->produce(request, done); });
+  };
+  group.confirmations.close();
+  auto late = send();
+  REQUIRE(comes_true([&] { return group.confirmations.holds_any(); }));
+  CHECK(group.mark({1, 0}, false) == Errc::none);
+  group.confirmations.open();
+  CHECK(late.get().status.code == Errc::not_enough_replicas);
+  group.make_leader(group.follower());
+  CHECK(send().get().status.code == Errc::not_enough_replicas);
+  request.sent_after = Clock::now();
+  CHECK(send().get().base_offset == 1);
+}
+
+TEST_CASE("replica: a request for one leadership is refused in another", "[stream]") {
+  Replicas group;
+  group.produce(in_transaction("open", {1, 0}, 0));
+  const std::size_t leader = group.leader();
+  const std::int32_t epoch = group.at(leader)->view().leader_epoch;
+  group.make_leader(group.follower());
+  group.make_leader(leader);
+  ProduceRequest request = make_produce_request({"t", 0}, batch_of({"late"}), Ack::disk);
+  request.leader_epoch = epoch;
+  CHECK(wait_for<ProduceResult>([&](auto done) {
+          group.at(leader)->produce(request, done);
+        }).status.code == Errc::not_leader_or_follower);
+  const MarkerRequest marker{{"t", 0}, {1, 0}, false, 1, epoch};
+  CHECK(wait_for<Status>([&](auto done) { group.at(leader)->write_marker(marker, done); }).code ==
+        Errc::not_leader_or_follower);
+  CHECK(group.offset(ListOffsetRequest::latest).offset == 1);
+}
+
+TEST_CASE("replica: a new leader appends nothing until the offsets of groups are checked",
+          "[stream]") {
+  Replicas group;
+  group.produce(batch_of({"first"}));
+  group.rewinds = Errc::coordinator_not_available;
+  for (std::size_t i = 0; i < Replicas::count; ++i) group.stop(i);
+  for (std::size_t i = 0; i < Replicas::count; ++i) group.start(i);
+  CHECK(group.read() == Strings{"first"});
+  CHECK(group.send(group.leader(), batch_of({"early"})).get().status.code ==
+        Errc::not_enough_replicas);
+  group.rewinds = Errc::none;
+  CHECK(group.produce(batch_of({"second"})).base_offset == 1);
+}
+
 }  // namespace
 }  // namespace varve::stream

@@ -217,8 +217,9 @@ class Replicas {
   }
   Errc mark(ProducerId producer, bool commit, std::int32_t coordinator_epoch = 1) {
     const auto write = [&](std::size_t i) {
-      return OffsetResult{wait_for<Status>(
-          [&](auto done) { at(i)->write_marker(producer, commit, coordinator_epoch, done); })};
+      return OffsetResult{wait_for<Status>([&](auto done) {
+        at(i)->write_marker({id_, producer, commit, coordinator_epoch}, done);
+      })};
     };
     return on_leader(write).status.code;
   }
@@ -264,6 +265,7 @@ class Replicas {
   // The coordinator. Its reply is chosen when it is asked, and then passes the gate.
   std::atomic<Errc> confirms{Errc::none};
   std::atomic<int> times_asked{0};
+  std::atomic<Errc> rewinds{Errc::none};
   std::atomic<bool> owes_markers{true};
   Gate confirmations;
 
@@ -300,6 +302,9 @@ class Replicas {
     };
     ports.confirm_marker_owed = [this](auto, auto&&, const auto& done) {
       done(owes_markers.load());
+    };
+    ports.rewind_offsets = [this](const RewindRequest&, const Done<Status>& done) {
+      done({rewinds.load()});
     };
     ports.store_start_offset = [this](auto&&, auto&&, std::int64_t offset, const auto& done) {
       start_offset_ = offset;

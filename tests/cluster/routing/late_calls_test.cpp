@@ -1,0 +1,247 @@
+// Each kind of call between nodes arrives again, or for the first time, after its sender has gone on.
+#include "tapped_node.hpp"
+
+namespace varve::stream {
+namespace {
+
+namespace calls = cluster::routing;
+using CallFault = TappedNode::Fault;
+
+CallFault each_call_fault() {
+  return GENERATE(CallFault::twice, CallFault::late, CallFault::late_and_moved);
+}
+
+// As a coordinator of `epoch` that is in office or not.
+Errc send_marker(TappedNode& node, ProducerId producer, bool commit, std::int32_t epoch,
+                 bool in_office = true) {
+  const auto check_office = [in_office](bool barrier, const Done<Status>& done) {
+    done({in_office || !barrier ? Errc::none : Errc::not_coordinator});
+  };
+  return wait_for<Status>([&](auto done) {
+           node.peers.write_marker({{"t", 0}, producer, commit, epoch}, check_office, done);
+         })
+      .code;
+}
+
+TEST_CASE("late calls: a marker does not end the next transaction", "[cluster][late]") {
+  const CallFault fault = each_call_fault();
+  Deployment at(3);
+  TappedNode node(at);
+  TransactionalClient client(at, "id");
+  for (const bool commit : {false, true}) {
+    client.write(commit ? "committed" : "aborted");
+    CHECK(node.disturb<calls::MarkerCall>(fault, [&] {
+      return send_marker(node, client.ref.producer, commit, INT32_MAX);
+    }) == Errc::none);
+    REQUIRE(client.end(commit) == Errc::none);
+    client.write(commit ? "next aborted" : "next committed");
+    node.release();
+    REQUIRE(client.end(!commit) == Errc::none);
+  }
+  CHECK(at.read() == Strings{"next committed", "committed"});
+}
+
+TEST_CASE("late calls: an earlier coordinator epoch counts only for the coordinator in office",
+          "[cluster][late]") {
+  Deployment at(3);
+  TappedNode node(at);
+  TransactionalClient client(at, "id");
+  REQUIRE(send_marker(node, client.ref.producer, false, INT32_MAX) ==
+          Errc::none);  // from a lost past
+  client.write("a");
+  CHECK(send_marker(node, client.ref.producer, false, 1, false) ==
+        Errc::transaction_coordinator_fenced);
+  CHECK(client.end(true) == Errc::none);
+  CHECK(at.read() == Strings{"a"});
+}
+
+TEST_CASE("late calls: a transaction's calls do not reach the next one", "[cluster][late]") {
+  const CallFault fault = each_call_fault();
+  Deployment at(3);
+  TappedNode node(at);
+  const auto init = [&] { return TransactionalClient(node, "id"); };
+  TransactionalClient client = node.disturb<calls::InitProducerCall>(fault, init);
+  CHECK(node.disturb<calls::AddPartitionsCall>(fault, [&] { return client.add(0); }) == Errc::none);
+  CHECK(node.disturb<calls::AddOffsetsCall>(fault, [&] {
+    return node.call<Errc>(&Service::add_offsets_to_transaction, client.ref, "g");
+  }) == Errc::none);
+  CHECK(client.produce("first") == Errc::none);
+  CHECK(client.end(true) == Errc::none);
+  node.release();
+  CHECK(client.state() != TransactionState::ongoing);
+
+  client.commit_offset(1);
+  const CommitRequest offsets{{"g"}, {{{"t", 0}, 2}}, "id", client.ref.producer};
+  node.disturb<calls::CommitCall>(
+      fault, [&] { return node.call<ItemErrors>(&Service::commit_offsets, offsets); });
+  CHECK(node.disturb<calls::EndTransactionCall>(fault, [&] { return client.end(false); }) ==
+        Errc::none);
+  client.write("second");
+  client.commit_offset(3);
+  node.release();
+  CHECK(client.end(true) == Errc::none);
+  CHECK(at.read() == Strings{"first", "second"});
+  CHECK(at.committed("g").offset == 3);
+}
+
+TEST_CASE("late calls: a group's calls do not undo later ones", "[cluster][late]") {
+  const CallFault fault = each_call_fault();
+  Deployment at(3);
+  TappedNode node(at);
+  const std::vector<TopicPartition> partitions{{"t", 0}};
+  CHECK(node.disturb<calls::CommitCall>(fault, [&] { return node.commit({"g"}, 1); }) ==
+        Errc::none);
+  CHECK(node.disturb<calls::DeleteOffsetsCall>(fault, [&] {
+    return node.call<ItemErrors>(&Service::delete_offsets, "g", partitions).error;
+  }) != Errc::request_timed_out);
+  REQUIRE(at.commit({"g"}, 2) == Errc::none);
+  CHECK(node.disturb<calls::DeleteGroupCall>(
+            fault, [&] { return node.call<Errc>(&Service::delete_group, "g"); }) == Errc::none);
+  const RewindRequest rewind{{"t", 0}, at.service().topic("t")->id, 0};
+  CHECK(node.disturb<calls::RewindCall>(fault, [&] {
+    return wait_for<Status>([&](auto done) { node.peers.rewind_offsets(rewind, done); }).code;
+  }) == Errc::none);
+  REQUIRE(at.commit({"g"}, 3) == Errc::none);
+  node.release();
+  CHECK(at.committed("g").offset == 3);
+
+  const JoinRequest join{{"g", -1, "", "static"}, "client", "host", 10min, 10min, "consumer",
+                         {{"range", ""}}};
+  const auto joined = node.disturb<calls::JoinCall>(
+      fault, [&] { return node.call<JoinResult>(&Service::join_group, join); });
+  node.disturb<calls::SyncCall>(fault, [&] {
+    return node.call<SyncResult>(&Service::sync_group,
+                                 SyncRequest{{"g", joined.generation, joined.member_id}});
+  });
+  node.disturb<calls::LeaveCall>(fault, [&] {
+    return node.call<ItemErrors>(&Service::leave_group, "g",
+                                 std::vector<LeavingMember>{{"", "static"}});
+  });
+  const MemberRef successor = join_alone(at, join.member);
+  node.release();
+  CHECK(at.call<Errc>(&Service::heartbeat_async, successor) == Errc::none);
+}
+
+TEST_CASE("late calls: a commit that its sender has given up does not undo a direct one",
+          "[cluster][late]") {
+  Deployment at(3);
+  TappedNode node(at);
+  auto abandoned = node.disturb<calls::CommitCall>(CallFault::lost, [&] {
+    return node.start<ItemErrors>(&Service::commit_offsets, CommitRequest{{"g"}, {{{"t", 0}, 1}}});
+  });
+  node.peers.close();
+  CHECK(abandoned.get().error == Errc::broker_not_available);
+  const CommitRequest newer{{"g"}, {{{"t", 0}, 2}}};
+  REQUIRE(wait_for<ItemErrors>([&](auto done) {
+            at.coordinator().commit_offsets(newer, done);
+          }).error == Errc::none);
+  node.release();
+  CHECK(at.committed("g").offset == 2);
+}
+
+TEST_CASE("late calls: appends and deletions take effect once", "[cluster][late]") {
+  const CallFault fault = each_call_fault();
+  Deployment at(3);
+  TappedNode node(at);
+  REQUIRE(node.produce(batch_of({"a"})).status.ok());
+  CHECK(node.disturb<calls::ProduceCall>(fault, [&] { return node.produce(batch_of({"b"})); })
+            .base_offset == 1);
+  CHECK(
+      node.disturb<calls::DeleteRecordsCall>(
+              fault,
+              [&] {
+                return node.call<OffsetResult>(&Service::delete_records, TopicPartition{"t", 0}, 1);
+              })
+          .offset == 1);
+  // Without its sequence, only the ticket protects the batch.
+  at.clock->advance(30 * 24h);
+  REQUIRE(comes_true([&] {
+    return at
+        .call<std::vector<PartitionDescription>>(&Service::describe_partitions,
+                                                 std::vector<TopicPartition>{{"t", 0}}, true)
+        .at(0)
+        .producers.empty();
+  }));
+  SECTION("in the same topic") {
+    node.release();
+    CHECK(at.read() == Strings{"b"});
+  }
+  SECTION("in a new topic of that name") {
+    const std::int32_t leader = at.leader_node();
+    at.nodes[1].remove_topic("t").value();
+    const CreateTopicRequest again{.name = "t", .assignments = {{leader}}};
+    REQUIRE(at.call<TopicResult>(&Service::create_topic, again).status.ok());
+    at.produce(batch_of({"c", "d"}));
+    node.release();
+    CHECK(at.read() == Strings{"c", "d"});
+  }
+}
+
+TEST_CASE("late calls: those without a ticket change nothing", "[cluster][late]") {
+  const CallFault fault = GENERATE(CallFault::twice, CallFault::late);
+  Deployment at(3);
+  TappedNode node(at);
+  const MemberRef member = join_alone(at);
+  TransactionalClient client(at, "id");
+  client.write("a");
+  const TopicPartition partition{"t", 0};
+  const std::vector partitions{partition};
+  const auto ask = [&]<class C, class T>(C, T, auto member_function, auto... arguments) {
+    return node.disturb<C>(fault, [&] { return node.call<T>(member_function, arguments...); });
+  };
+  CHECK(ask(calls::FetchCall(), FetchResult(), &Service::fetch, FetchRequest{{{partition, 0}}})
+            .at(0)
+            .high_watermark == 1);
+  CHECK(ask(calls::ListOffsetCall(), OffsetResult(), &Service::list_offset,
+            ListOffsetRequest{partition})
+            .offset == 1);
+  CHECK(ask(calls::EndOfEpochCall(), OffsetResult(), &Service::end_of_epoch, partition, 0, -1)
+            .status.ok());
+  CHECK(ask(calls::DescribePartitionsCall(), std::vector<PartitionDescription>(),
+            &Service::describe_partitions, partitions, false)
+            .at(0)
+            .last_stable_offset == 0);
+  CHECK(ask(calls::HeartbeatCall(), Errc(), &Service::heartbeat_async, member) == Errc::none);
+  CHECK(ask(calls::ListGroupsCall(), Listing<GroupDescription>(), &Service::list_groups_async)
+            .items.size() == 1);
+  CHECK(ask(calls::DescribeGroupCall(), GroupDescription(), &Service::describe_group_async, "g")
+            .members.size() == 1);
+  CHECK(ask(calls::FetchOffsetsCall(), FetchOffsetsResult(), &Service::fetch_offsets,
+            FetchOffsetsRequest{"g"})
+            .error == Errc::none);
+  CHECK(ask(calls::ListTransactionsCall(), Listing<TransactionDescription>(),
+            &Service::list_transactions_async)
+            .items.size() == 1);
+  CHECK(ask(calls::DescribeTransactionCall(), TransactionDescription(),
+            &Service::describe_transaction_async, "id")
+            .partitions == partitions);
+  CHECK(ask(calls::InitProducerCall(), InitProducerResult(), &Service::init_producer,
+            InitProducerRequest())
+            .status.ok());
+  CHECK(ask(calls::TicketCall(), Errc(), &Service::add_offsets_to_transaction, client.ref, "g") ==
+        Errc::none);
+  CHECK(node.disturb<calls::CheckTransactionCall>(fault, [&] {
+    return wait_for<Errc>(
+        [&](auto done) { node.peers.check_transaction(client.ref.producer, partition, done); });
+  }) == Errc::none);
+  CHECK(node.disturb<calls::OwesMarkerCall>(fault, [&] {
+    return wait_for<Result<bool>>(
+               [&](auto done) { node.peers.owes_marker(client.ref.producer.id, partition, done); })
+        .value();
+  }));
+  node.disturb<calls::CancelFetchCall>(fault, [&] {
+    return wait_for<FetchResult>([&](auto done) {
+      node.service().fetch({.partitions = {{partition, 1}}, .wait = 10min}, done)();
+    });
+  });
+
+  REQUIRE(client.end(false) == Errc::none);
+  client.write("b");
+  node.release();
+  CHECK(client.end(true) == Errc::none);
+  CHECK(at.read() == Strings{"b"});
+  CHECK(at.commit(member, 1) == Errc::none);
+}
+
+}  // namespace
+}  // namespace varve::stream
