@@ -13,6 +13,7 @@ function(varve_sim_test name labels)
 endfunction()
 
 varve_sim_test("replicas lose nothing that they acknowledged" sim --seed 1 --seeds ${VARVE_TEST_SIM_SEEDS})
+varve_sim_test("a reader that is stuck at damage does not delay its repair" sim --seed 5005113)
 foreach(first IN ITEMS 1 501 1001 1501)
   varve_sim_test("replicas lose nothing that they acknowledged, from seed ${first}" "sim;long"
                  --seed ${first} --seeds 500)

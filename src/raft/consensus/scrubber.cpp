@@ -30,8 +30,11 @@ void Scrubber::on_start_failed(const LogSuffix::Damage& damage) {
 void Scrubber::scrub() {
   if (!engine_.running() || scrubbing_ || context_.host.now_ms() < next_at_ms_) return;
   if (!damage_ && !suspect_ && !needs_image()) suspect_ = context_.log.take_damaged_offset();
-  if (!damage_ && suspect_) return check_suspect(*std::exchange(suspect_, std::nullopt));
-  if (!damage_ && !context_.host.may_scrub()) return;
+  // A reader that keeps meeting damage must not hold up the pass, which verifies compacted records.
+  if (!damage_ && suspect_ && !std::exchange(suspect_went_last_, true))
+    return check_suspect(*std::exchange(suspect_, std::nullopt));
+  if (!damage_ && !suspect_ && !context_.host.may_scrub()) return;
+  suspect_went_last_ = false;
   next_at_ms_ = context_.host.now_ms() + context_.settings.scrub_every_ms;
   scrubbing_ = true;
   const auto range = std::make_shared<ScannedRange>();

@@ -108,6 +108,7 @@ class Scrubber {
   std::optional<Error> segment_damage_{};  // until a pass meets no entry that it cannot repair
   bool pass_is_clean_ = true;
   std::optional<Offset> suspect_{};
+  bool suspect_went_last_ = false;
   ScannedRange compared_{};
   std::uint64_t yields_ = 0;  // attempts to transfer leadership since the last repair
   std::uint64_t next_yield_ms_ = 0;

@@ -133,12 +133,12 @@ inline std::uint64_t check_of(Bytes copy) {
 
 inline std::vector<std::byte> encode_copy(std::uint32_t version, std::uint64_t generation,
                                           Bytes state) {
-  std::vector<std::byte> copy(head_bytes + state.size());
+  std::vector<std::byte> copy(head_bytes);
   store_le(copy.data(), replica_state_magic);
   store_le(copy.data() + 8, version);
   store_le(copy.data() + 12, static_cast<std::uint32_t>(state.size()));
   store_le(copy.data() + 16, generation);
-  std::copy(state.begin(), state.end(), copy.begin() + head_bytes);
+  for (const std::byte one : state) copy.push_back(one);
   store_le(copy.data() + 24, check_of(copy));
   return copy;
 }
