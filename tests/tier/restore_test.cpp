@@ -48,6 +48,32 @@ TEST_CASE("restore: tiering continues in a new history, and the old one can come
   CHECK(comes_true([&] { return site.store->list("partitions/", {}).value().empty(); }));
 }
 
+TEST_CASE("restore: a rebuild and an import keep to the newest history", "[tier]") {
+  Site site(1);
+  const Strings before = write_beyond_backup(site);
+  site.restore("old");
+  site.start();
+  Strings values = before + site.write("after", 40);
+  site.await_trimmed();
+  site.nodes.wipe(1);
+  cluster::TestCluster::Node& node = site.nodes.node(1);
+  node.broker_options.tier.restore = true;
+  site.start();
+  values.resize(static_cast<std::size_t>(site.end()));
+  REQUIRE(values.size() > 50);
+  values = values + site.write("rebuilt", 30);
+  site.await_trimmed();
+  site.stop();
+
+  node.broker_options.tier.restore = false;
+  cluster::import_broker(node.directory, node.options).value();
+  node.options.peers.clear();
+  site.nodes.start();
+  REQUIRE(comes_true([&] { return site.metric(&TierMetrics::abandoned_bytes) > 0; }));
+  CHECK(site.read() == values);
+  CHECK(site.events("tier_history_forked") == 1);
+}
+
 TEST_CASE("restore: until the fork, no replica deletes or serves anything by the old history",
           "[tier]") {
   Site site(GENERATE(1, 3));

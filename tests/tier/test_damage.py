@@ -76,6 +76,10 @@ class SingleNode(GatewayTest):
         in_group = self.consume("--group", "g")
         self.assertEqual(in_group.returncode, 4)
         self.assertIn("varve group reset", in_group.stderr)
+        # The group now stands at the damage, and has no record to learn that from.
+        again = self.consume("--group", "g")
+        self.assertEqual((again.returncode, again.stdout), (4, ""))
+        self.assertNotIn("reading stopped", again.stderr)
         with subprocess.Popen([os.environ["VARVE"], "consume", "ledger", "-b", self.server.address,
                                "--follow"], stdout=subprocess.DEVNULL, stderr=subprocess.PIPE,
                               text=True) as following:

@@ -63,9 +63,9 @@ class TopicReader {
 
  private:
   struct Position {
-    std::int64_t next = 0;  // in a group, unknown until the first record
+    std::optional<std::int64_t> next{};  // in a group, unknown until the first record
     bool at_end = false;
-    bool moved = true;  // since the last check_stalled()
+    std::optional<ConsumeClock::time_point> idle_since{};  // the first check after its last record
     std::string obstacle{};
   };
 
@@ -79,6 +79,7 @@ class TopicReader {
   Result<void> handle(const rd_kafka_message_t& message);
   void print(const TopicPartition& id, std::int64_t offset, const Record& record);
   Result<void> between_records(bool idle);
+  PartitionOffsets stalled_partitions();
   void check_stalled();
   void stop_reading(const TopicPartition& id);
   void on_rebalance(const rd_kafka_topic_partition_list_t* assigned);
@@ -242,18 +243,46 @@ void TopicReader::stop_reading(const TopicPartition& id) {
   rd_kafka_pause_partitions(client_->handle(), to_kafka({{id, 0}}).get());
 }
 
+// The partitions that have delivered nothing since the last call, with their next offsets.
+PartitionOffsets TopicReader::stalled_partitions() {
+  PartitionOffsets stalled;
+  PartitionOffsets unknown;
+  for (auto& [id, position] : active_) {
+    if (!position.idle_since) {
+      position.idle_since = ConsumeClock::now();
+    } else if (!position.at_end) {
+      (position.next ? stalled : unknown)[id] = position.next.value_or(0);
+    }
+  }
+  if (unknown.empty()) return stalled;
+  const KafkaPartitions list = to_kafka(unknown);
+  if (rd_kafka_committed(client_->handle(), list.get(), client_->timeout_ms()) !=
+      RD_KAFKA_RESP_ERR_NO_ERROR)
+    return stalled;
+  for (const auto& one : span_of(list->elems, list->cnt)) {
+    if (one.offset >= 0 || !std::holds_alternative<End>(request_.from))
+      stalled[{one.topic, one.partition}] = std::max<std::int64_t>(one.offset, 0);
+  }
+  return stalled;
+}
+
 // Damage ends its partition, unless the command waits for new records and so also for a repair.
 void TopicReader::check_stalled() {
-  PartitionOffsets stalled;
-  for (auto& [id, position] : active_)
-    if (!std::exchange(position.moved, false) && !position.at_end) stalled[id] = position.next;
+  const std::chrono::milliseconds timeout = client_->connection().timeout;
+  const PartitionOffsets stalled = stalled_partitions();
   for (const auto& [id, obstacle] : find_obstacles(*client_, stalled)) {
-    if (obstacle.is_damage && until_.contains(id) && obstacle.begin >= until_.at(id)) continue;
-    if (std::exchange(active_.at(id).obstacle, obstacle.text) == obstacle.text) continue;
+    Position& position = active_.at(id);
+    // Markers and aborted records may lie before the damage, but so may a slow download.
+    const bool ahead = obstacle.is_damage && obstacle.begin > stalled.at(id);
+    if (ahead && (ConsumeClock::now() - *position.idle_since < timeout / 3 ||
+                  (until_.contains(id) && obstacle.begin >= until_.at(id))))
+      continue;
+    if (std::exchange(position.obstacle, obstacle.text) == obstacle.text) continue;
     const bool ends = obstacle.is_damage && !waits();
     std::string message =
         fmt::format("{}cannot read partition {} of topic '{}': {}",
                     ends ? "" : "warning: ", id.partition, id.topic, obstacle.text);
+    if (ahead) message += fmt::format(", and reading stopped at offset {}", stalled.at(id));
     if (obstacle.is_damage) {
       message += "; the broker's log has the cause. To read on after them, ";
       message += in_group()
@@ -265,8 +294,8 @@ void TopicReader::check_stalled() {
     met_damage_ = met_damage_ || ends;
     if (ends) stop_reading(id);
   }
-  next_stall_check_ = ConsumeClock::now() + std::min<ConsumeClock::duration>(
-                                                stall_time, client_->connection().timeout / 3);
+  next_stall_check_ =
+      ConsumeClock::now() + std::min<ConsumeClock::duration>(stall_time, timeout / 5);
 }
 
 // Runs a few times a second.
