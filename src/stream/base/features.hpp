@@ -19,6 +19,7 @@ enum class Feature : std::uint32_t {
   call_tickets = 2,        // a routed call that changes something needs a ticket
   recovery_counts = 2,     // the coordinator counts forced recoveries, and rewinds groups
   offset_expiry = 2,       // a stored offset may have its own expiry time
+  archive_histories = 2,   // an archive has forks and fingerprints
 };
 
 }  // namespace varve::inline v0::stream

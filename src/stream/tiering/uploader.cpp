@@ -13,7 +13,7 @@ namespace {
 constexpr std::size_t segments_per_turn = 4;  // so that a backlog does not starve other partitions
 
 bool has_histories(const TierContext& context) {
-  return context.broker.supports(Feature::confirmed_commands);
+  return context.broker.supports(Feature::archive_histories);
 }
 
 }  // namespace
