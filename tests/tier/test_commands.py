@@ -85,7 +85,8 @@ class Commands(unittest.TestCase):
         varve("archive", "restore", self.url, self.root / "old", "--history", "0")
         self.assertEqual(varve("read", self.root / "old"), LINES)
         self.assertIn("no history", varve("archive", "list", self.url, "--history", 5, exit_code=2))
-        self.assertIn("archive list", varve("archive", "list", self.url, "--history", "x", exit_code=2))
+        self.assertIn("archive list",
+                      varve("archive", "list", self.url, "--history", "x", exit_code=2))
 
         self.assertIn("add --yes", varve("archive", "prune", self.url))
         self.assertIn("600 records", varve("archive", "verify", self.url, "--history", "0"))

@@ -1,6 +1,5 @@
-"""What `varve serve` and `varve consume` say about damaged records, on one node and in a cluster."""
+"""What `varve serve` and `varve consume` say about damage, on one node and in a cluster."""
 
-import json
 import os
 import subprocess
 import tempfile
@@ -50,15 +49,16 @@ class SingleNode(GatewayTest):
     def check_reports(self, place, words):
         expected = f"offsets [5, 6) are {words}"
         read = self.consume()
-        self.assertEqual((read.returncode, sorted(read.stdout.split())), (4, VALUES[:5] + ["other"]))
+        self.assertEqual(read.returncode, 4)
+        self.assertEqual(sorted(read.stdout.split()), VALUES[:5] + ["other"])
         self.assertIn(f"partition 0 of topic 'ledger': {expected}", read.stderr)
         self.assertIn("--partition 0 --from 6", read.stderr)
         self.assertEqual(self.consume("--partition", 0, "--from", 6).stdout.split(), VALUES[6:])
         self.assertEqual(self.consume("--partition", 0, "--until", 5).returncode, 0)
 
         [event] = self.nodes[0].events("records_damaged")
-        self.assertEqual([event[key] for key in ("level", "topic", "partition", "begin", "end", "place")],
-                         ["error", "ledger", 0, 5, 6, place], json.dumps(event))
+        fields = ("level", "topic", "partition", "begin", "end", "place")
+        self.assertEqual([event[key] for key in fields], ["error", "ledger", 0, 5, 6, place])
         topic = self.call("GET", "/v1/topics/ledger")
         self.assertEqual([one.get("damage") for one in topic["partitions"]], [[expected], None])
         self.assertEqual(self.call("GET", "/v1/topics")["topics"][0]["partitions_damaged"], 1)
@@ -67,8 +67,8 @@ class SingleNode(GatewayTest):
         self.server = self.nodes[0]
         metrics = self.call("GET", "/metrics").decode().splitlines()
         self.assertIn("varve_broker_partitions_damaged 1", metrics)
-        self.assertIn('varve_partition_damaged_records{topic="ledger",partition="0",begin="5",end="6"} 1',
-                      metrics)
+        labels = 'topic="ledger",partition="0",begin="5",end="6"'
+        self.assertIn(f"varve_partition_damaged_records{{{labels}}} 1", metrics)
 
     def test_a_batch(self):
         self.prepare({})

@@ -146,7 +146,7 @@ Result<Uploader::Outcome> Uploader::upload(Partition& partition, tier::Archive& 
       until = segment.offsets.end;
   }
   if (due == 0 && pushed_) return Outcome::done;
-  const auto pushed = push(partition, view, archive, until);
+  auto pushed = push(partition, view, archive, until);
   if (!pushed && as_offset(deleted_) != deleted) return Outcome::more;  // DeleteRecords came
   if (!pushed || *pushed == Outcome::foreign) return pushed;
   pushed_ = true;
