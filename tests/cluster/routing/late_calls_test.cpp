@@ -84,6 +84,37 @@ TEST_CASE("late calls: a transaction's calls do not reach the next one", "[clust
   CHECK(at.committed("g").offset == 3);
 }
 
+// No later call reaches the first receiver, so only the change of leadership shows that it is late.
+TEST_CASE("late calls: an end does not reach a transaction that began under another leader",
+          "[cluster][late]") {
+  Deployment at(3);
+  TappedNode node(at);
+  TransactionalClient client(at, "id");
+  client.write("aborted");
+  const std::int32_t coordinator = at.coordinator_node();
+  const std::int32_t leader = at.leader_node();
+  auto ended = node.disturb<calls::EndTransactionCall>(CallFault::lost, [&] {
+    return node.start<Errc>(&Service::end_transaction, client.ref, false);
+  });
+  node.disturb<calls::MarkerCall>(CallFault::lost, [&] {
+    node.peers.write_marker(
+        {{"t", 0}, client.ref.producer, false, INT32_MAX},
+        [](bool, const Done<Status>& done) { done({}); }, [](const Status&) {});
+  });
+  node.peers.close();
+  CHECK(ended.get() != Errc::none);
+
+  at.move_coordinator(coordinator % 3 + 1);
+  at.move_leader(leader % 3 + 1);
+  REQUIRE(client.end(false) == Errc::none);
+  client.write("committed");
+  at.move_coordinator(coordinator);
+  at.move_leader(leader);
+  node.release();
+  CHECK(client.end(true) == Errc::none);
+  CHECK(at.read() == Strings{"committed"});
+}
+
 TEST_CASE("late calls: a group's calls do not undo later ones", "[cluster][late]") {
   const CallFault fault = each_call_fault();
   Deployment at(3);
