@@ -53,7 +53,7 @@ TEST_CASE("restore: a rebuild and an import keep to the newest history", "[tier]
   const Strings before = write_beyond_backup(site);
   site.restore("old");
   site.start();
-  Strings values = before + site.write("after", 40);
+  Strings values = before + site.write("after", 50);
   site.await_trimmed();
   site.nodes.wipe(1);
   cluster::TestCluster::Node& node = site.nodes.node(1);
@@ -186,10 +186,13 @@ TEST_CASE("restore: an archive that was deleted and written again is not the old
   const Strings other_objects = site.segments();
 
   site.restore("new");
+  const std::int32_t shortest =
+      std::ranges::max(site.ids(), {}, [&](std::int32_t id) { return site.local_start(id); });
   site.start();
   const std::int64_t end = site.end();
   const Strings after = site.write("after", 40);
-  site.await_archived();
+  // A follower that begins before its leader has the only copy of some records, and keeps them.
+  site.await_archived_on(shortest);
   const stream::Status status = site.fetch(5).status;
   CHECK(status.code == stream::Errc::storage_error);
   CHECK_THAT(status.message, Catch::Contains("missing"));

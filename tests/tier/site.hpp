@@ -181,6 +181,7 @@ class Site {
   }
   // Waits until the running replicas have released all but their last two segments.
   void await_archived() { await_replicas(&Site::released); }
+  void await_archived_on(std::int32_t id) { await_replica(id, &Site::released); }
   // Waits until they have deleted them too. In a cluster that takes up to a checkpoint of 10 s.
   void await_trimmed() { await_replicas(&Site::local_start); }
 
@@ -211,10 +212,12 @@ class Site {
 
  private:
   void await_replicas(std::int64_t (Site::*progress)(std::int32_t)) {
-    const std::int64_t wanted = end() - 24;
     for (const std::int32_t id : is_single() ? ids() : nodes.replicas("t"))
-      if (nodes.node(id).broker)
-        REQUIRE(comes_true([&] { return (this->*progress)(id) >= wanted; }));
+      if (nodes.node(id).broker) await_replica(id, progress);
+  }
+  void await_replica(std::int32_t id, std::int64_t (Site::*progress)(std::int32_t)) {
+    const std::int64_t wanted = end() - 24;
+    REQUIRE(comes_true([&] { return (this->*progress)(id) >= wanted; }));
   }
 
   TempDir backups_;

@@ -115,7 +115,8 @@ std::optional<OffsetRange> Scrubber::compared_offsets(const Differs& range) cons
 void Scrubber::yield_leadership() {
   const std::uint64_t now_ms = context_.host.now_ms();
   if (!engine_.leads() || engine_.voters() < 2 || now_ms < next_yield_ms_) return;
-  next_yield_ms_ = now_ms + (context_.settings.scrub_every_ms << std::min(yields_++, doublings_max));
+  next_yield_ms_ =
+      now_ms + (context_.settings.scrub_every_ms << std::min(yields_++, doublings_max));
   changes_.transfer(0, [](const Result<void>&) {});
 }
 

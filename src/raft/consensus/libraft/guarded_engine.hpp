@@ -99,7 +99,7 @@ class GuardedEngine : public RaftEngine {
   struct raft_server* find_server(std::uint64_t id) const noexcept;
 
   const Rules rules_;
-  bool knew_leader_ = false;                           // since the replica was opened
+  bool knew_leader_ = false;                          // since the replica was opened
   std::map<std::uint64_t, std::uint64_t> pre_votes_;  // when each member last granted one
   std::optional<std::pair<Member, TimeoutNow>> asked_to_lead_{};  // once all entries are stored
 };
