@@ -34,6 +34,7 @@ Result<void> check_broker_options(const BrokerOptions& options, std::uint32_t re
   if (options.uncompressed_batch_bytes_max > records_bytes_limit)
     return bad("uncompressed_batch_bytes_max must be at most 256 MiB");
   if (options.expiration_interval <= Millis(0)) return bad("expiration_interval must be positive");
+  if (options.restore_name.size() > 200) return bad("restore_name must have at most 200 bytes");
   const std::pair<const char*, Millis> times[] = {
       {"flush_delay", options.flush_delay},
       {"expiration_interval", options.expiration_interval},

@@ -8,6 +8,7 @@
 #include "stream/catalog.hpp"
 #include "stream/format/wire.hpp"
 #include "stream/group/group_coordinator.hpp"
+#include "stream/transaction/restores.hpp"
 #include "stream/transaction/transaction_coordinator.hpp"
 #include "varve/detail/base/try.hpp"
 
@@ -82,7 +83,10 @@ class LocalService final : public BasicService {
     VARVE_TRY(transactions_.load());
     VARVE_TRY(context_.executor.start(context_.options.threads));
     VARVE_TRY(groups_.load());
-    transactions_.start();
+    const auto restore = find_new_restore(context_, metadata_);
+    transactions_.start(restore.has_value(), [this, restore] {
+      if (restore) metadata_.write({*restore}, nullptr);
+    });
     catalog_.start();
     if (partition_ports_.tiering)
       VARVE_TRY(partition_ports_.tiering->start([this] { return catalog_.topics(); }));

@@ -105,6 +105,11 @@ struct BrokerOptions {
   std::shared_ptr<Environment> environment{};
 
   TierOptions tier{};
+
+  // Set it to a new text of up to 200 bytes, the same on all nodes, when starting from a backup.
+  // Each name fences the transactional producers once: the backup may lack the beginning of their
+  // transactions.
+  std::string restore_name{};
 };
 
 }  // namespace varve::inline v0::stream

@@ -61,6 +61,7 @@ void declare_broker(Settings& settings, stream::BrokerOptions& broker) {
                     1024, 1U << 30);
   settings.add_size("broker.fetch_bytes_max", broker.fetch_bytes_max, 1024, 1U << 30);
   settings.add_duration("broker.expiration_interval", broker.expiration_interval);
+  settings.add_text("broker.restore_name", broker.restore_name);
 }
 
 }  // namespace

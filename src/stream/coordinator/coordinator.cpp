@@ -7,6 +7,7 @@
 #include "stream/base/invariant.hpp"
 #include "stream/format/wire.hpp"
 #include "stream/group/group_coordinator.hpp"
+#include "stream/transaction/restores.hpp"
 #include "stream/transaction/transaction_coordinator.hpp"
 #include "varve/detail/base/try.hpp"
 
@@ -130,8 +131,13 @@ class Coordinator::Session : public std::enable_shared_from_this<Session> {
   void start() {
     const std::string recoveries = encode_recoveries(ports_.recoveries ? ports_.recoveries() : 0);
     const auto stored = table_->get(recoveries_key);
-    transactions_.start(stored && stored != recoveries);
-    if (stored != recoveries) store_recoveries(recoveries, stored.has_value());
+    const auto restore = find_new_restore(context_, *table_);
+    // Until these are stored, a successor fences the producers again.
+    const auto on_fenced = [this, recoveries, stored, restore] {
+      if (restore) table_->write(leadership_, {*restore}, nullptr);
+      if (stored != recoveries) store_recoveries(recoveries, stored.has_value());
+    };
+    transactions_.start(restore || (stored && stored != recoveries), guard(on_fenced));
     schedule_expiration();
   }
 
@@ -262,6 +268,7 @@ Result<void> Coordinator::import_tables(const Table& metadata, const Table& grou
     for (const KeyValue& one : entries) all.apply({prefix + one.key, one.value});
   };
   add(producers_prefix, metadata.scan(ProducerIds::key));
+  add("", metadata.scan(restore_prefix));
   add(groups_prefix, groups.scan(""));
   add(transactions_prefix, transactions.scan(""));
   for (std::string key;;) {

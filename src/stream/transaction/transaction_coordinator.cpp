@@ -61,20 +61,26 @@ Result<void> TransactionCoordinator::load() {
   return {};
 }
 
-void TransactionCoordinator::start(bool lost_writes) {
+void TransactionCoordinator::start(bool lost_writes, Task on_fenced) {
   Deferred after;
   const std::lock_guard lock(mutex_);
   for (auto entry = entries_.begin(); entry != entries_.end(); ++entry) {
     Entry& state = entry->second;
+    state.revoked = lost_writes;
+    if (state.awaits_fencing()) unfenced_.insert(entry->first);
     if (state.record.is_decided()) {
       state.busy = true;
-      state.revoked = lost_writes;
       after.add([this, entry] { write_markers(entry, nullptr); });
-    } else if (lost_writes && state.record.producer.epoch <= TransactionRecord::epoch_max) {
+    } else if (state.awaits_fencing()) {
       store(entry, state.record.revoked(), nullptr, after);
     } else {
       release(entry, after);
     }
+  }
+  if (!unfenced_.empty()) {
+    on_fenced_ = std::move(on_fenced);
+  } else if (on_fenced) {
+    after.add(std::move(on_fenced));
   }
 }
 
@@ -109,6 +115,9 @@ void TransactionCoordinator::adopt(Iterator entry, TransactionRecord record) {
 void TransactionCoordinator::release(Iterator entry, Deferred& after) {
   Entry& state = entry->second;
   state.busy = false;
+  if (on_fenced_ && !state.awaits_fencing() && unfenced_.erase(entry->first) > 0 &&
+      unfenced_.empty())
+    after.add(std::exchange(on_fenced_, nullptr));
   while (!state.busy && !state.waiting.empty()) {
     const Action action = std::move(state.waiting.front());
     state.waiting.pop_front();

@@ -6,6 +6,7 @@
 #include <map>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -37,8 +38,8 @@ class TransactionCoordinator {
   Result<void> load();
   // Completes the decided transactions, and starts the timeouts of the ongoing ones.
   // If the table has `lost_writes`, its transactions may not be those that the producers mean, so
-  // all of them are fenced.
-  void start(bool lost_writes = false);
+  // all of them are fenced. `on_fenced` runs when that is stored, which can wait for markers.
+  void start(bool lost_writes = false, Task on_fenced = {});
 
   void init(const InitProducerRequest& request, Done<InitProducerResult> done);
   void add_partitions(const TransactionRef& transaction, std::vector<TopicPartition> partitions,
@@ -72,10 +73,15 @@ class TransactionCoordinator {
     TransactionRecord unwritten{};  // the partitions and groups that lack their marker
     // The producer id was loaded, so later epochs of it may have been issued and lost.
     bool inherited = false;
-    bool revoked = false;  // its producer is fenced once the markers are written
+    bool revoked = false;  // its producer is fenced; the table says so once the markers are written
     // The least SentAfter of a request to this coordinator, and of a commit of offsets.
     Clock::time_point requests_from = Clock::time_point::min();
     Clock::time_point offsets_from = Clock::time_point::min();
+
+    bool awaits_fencing() const {
+      return revoked && record.producer.id >= 0 &&
+             record.producer.epoch <= TransactionRecord::epoch_max;
+    }
   };
 
   void when_idle(const std::string& id, const Action& action);
@@ -102,6 +108,8 @@ class TransactionCoordinator {
   mutable std::mutex mutex_;
   Entries entries_;
   std::unordered_map<std::int64_t, const TransactionRecord*> by_producer_;
+  std::set<std::string> unfenced_;  // revoked, but not yet in the table
+  Task on_fenced_;
 };
 
 }  // namespace varve::inline v0::stream

@@ -74,6 +74,29 @@ TEST_CASE("coordinator: a successor finishes a decided transaction", "[cluster][
   CHECK(routed_offset(network) == 5);
 }
 
+TEST_CASE("coordinator: a successor fences again if markers have delayed that",
+          "[cluster][coordinator]") {
+  Network network;
+  const TransactionRef transaction{"id", init_routed(network, "id")};
+  const auto add = [&] {
+    return network
+        .call<ItemErrors>(&Service::add_partitions_to_transaction, transaction,
+                          std::vector<TopicPartition>{{"t", 1}})
+        .error;
+  };
+  REQUIRE(add() == Errc::none);
+  network.stores_markers = false;
+  REQUIRE(network.call<Errc>(&Service::end_transaction, transaction, true) == Errc::none);
+
+  network.recoveries = 1;
+  const std::int32_t stopped = network.stop_coordinator();
+  REQUIRE(commit_routed(network, {{"g"}, {{{"t", 0}, 1}}}) == Errc::none);
+  network.coordinator(stopped).open_replica().value();
+  network.stop_coordinator();
+  network.stores_markers = true;
+  CHECK(add() == Errc::producer_fenced);
+}
+
 TEST_CASE("coordinator: a successor deletes offsets of deleted topics, not of unseen ones",
           "[cluster][coordinator]") {
   Network network;

@@ -1,6 +1,15 @@
 // What holds on a single node and in a cluster when state goes back in time or requests are late.
+#include <fstream>
+#include <map>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
 #include "deployment.hpp"
 #include "stream/base/executor.hpp"
+#include "support/paths.hpp"
+#include "varve/compress/codecs.hpp"
+#include "varve/log.hpp"
 
 namespace varve::stream {
 namespace {
@@ -62,6 +71,24 @@ TEST_CASE("history: no producer id, epoch or generation repeats after a restore"
   const MemberRef rejoined = join_alone(at, member);
   CHECK(at.commit(lost_generation, 9) == Errc::illegal_generation);
   CHECK(at.commit(rejoined, 1) == Errc::none);
+}
+
+TEST_CASE("history: a named restore fences the transactions once", "[cluster][history]") {
+  Deployment at(GENERATE(1, 3));
+  TransactionalClient client(at, "id");
+  at.back_up();
+  client.write("debit");
+  for (std::int32_t id = 1; id <= at.nodes.size(); ++id)
+    at.nodes.node(id).broker_options.restore_name = "monday";
+  at.restore();
+
+  CHECK(client.add(0) == Errc::producer_fenced);
+  CHECK(client.end(true) == Errc::producer_fenced);
+  TransactionalClient successor(at, "id");
+  successor.write("whole");
+  at.back_up();
+  CHECK(successor.end(true) == Errc::none);
+  CHECK(at.read() == Strings{"whole"});
 }
 
 TEST_CASE("history: a new volume does not repeat the producer ids of the old one",
@@ -150,6 +177,33 @@ TEST_CASE("history: a forced recovery of the coordinator fences all transactions
   at.nodes.stop_all();
   at.nodes.start({1, 4});
   CHECK(successor.add(0) == Errc::none);
+}
+
+TEST_CASE("history: restores and recoveries are stored as in the golden file",
+          "[cluster][history]") {
+  Deployment at(3);
+  lose_majority(at, [&] { at.nodes.node(1).broker_options.restore_name = "monday"; });
+  at.produce(batch_of({"after the rewind"}));
+  at.move_coordinator(1);
+  REQUIRE(at.commit({"g"}, 0) == Errc::none);
+  const std::string topic = to_text(at.nodes.service(1).topic("t")->id);
+  at.nodes.stop_all();
+
+  const Log log = Log::open(at.nodes.node(1).directory / "_coordinator",
+                            {.access = Access::read_only, .codecs = compress::all_codecs()})
+                      .value();
+  std::map<std::string, std::string> live;
+  for (const RecordView& record : log.reader(log.start_offset())) {
+    std::string key(text(record.key.value_or(Bytes())));
+    if (!key.starts_with("re")) continue;
+    if (const auto id = key.find(topic); id != std::string::npos)
+      key.replace(id, topic.size(), "ID");
+    live[key] = fmt::format("{:02x}", fmt::join(*record.value, ""));
+  }
+  std::map<std::string, std::string> golden;
+  std::ifstream file(test::tests_dir / "cluster/golden/coordinator_level2.txt");
+  for (std::string key, value; file >> key >> value;) golden[key] = value;
+  CHECK(live == golden);
 }
 
 TEST_CASE("history: the later of a plain and a transactional commit wins", "[cluster][history]") {

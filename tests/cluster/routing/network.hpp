@@ -79,6 +79,7 @@ class Network {
   std::atomic<bool> stores_markers{true};
   std::atomic<bool> knows_topics{true};  // the coordinators do
   std::atomic<std::uint64_t> metadata_position{1};
+  std::atomic<std::uint32_t> recoveries{0};
 
  private:
   class Node;
@@ -179,7 +180,8 @@ class Network {
               .write_marker =
                   [this](const auto& marker, auto check_office, auto done) {
                     peers.write_marker(marker, std::move(check_office), std::move(done));
-                  }};
+                  },
+              .recoveries = [this] { return network_.recoveries.load(); }};
     }
 
     Network& network_;
