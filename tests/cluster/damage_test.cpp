@@ -67,7 +67,14 @@ void recover_one(TestCluster& nodes, std::int32_t survivor) {
 }
 
 Strings kept_on(TestCluster& nodes, std::int32_t id, std::int32_t asked) {
-  return Admin(nodes[asked]).describe().value().nodes.at(std::size_t(id - 1)).kept_copies;
+  Strings kept;
+  // A node is not ready while it replaces its metadata.
+  REQUIRE(comes_true([&] {
+    const auto described = Admin(nodes[asked]).describe();
+    if (described) kept = described->nodes.at(std::size_t(id - 1)).kept_copies;
+    return described.has_value();
+  }));
+  return kept;
 }
 
 }  // namespace
@@ -128,6 +135,63 @@ TEST_CASE("cluster: an old copy of a replica does not vote", "[cluster][damage]"
   CHECK(all_values(nodes[1], "t") == numbered(0, 10));
 }
 
+TEST_CASE("cluster: an old copy of an only voter does not replace the later members",
+          "[cluster][damage]") {
+  const bool completes = GENERATE(true, false);
+  CAPTURE(completes);
+  TestCluster nodes;
+  start_with_topic(nodes, 1);
+  nodes.admin().reassign("t", 0, {1}).value();
+  nodes.settle();
+  nodes.stop(1);
+  const fs::path folder = folder_on(nodes, 1, "t-");
+  const fs::path old = nodes.node(1).directory.string() + ".old";
+  copy_over(folder, old);
+  nodes.start({1});
+  if (!completes) nodes.stop(3);
+  nodes.admin().reassign("t", 0, {1, 2, 3}).value();
+  REQUIRE(comes_true([&] {
+    const auto listed = Admin(nodes[1]).partitions("t");
+    return listed && listed->at(0).replicas.at(1).in_sync;
+  }));
+  if (completes) nodes.settle();
+  append_values(nodes[1], "t", numbered(1, 10));
+  std::this_thread::sleep_for(2s);  // until node 2 has heard what node 1 holds
+  nodes.node(1).options.handover_timeout = 0s;
+  nodes.stop_all();
+  copy_over(old, folder);
+
+  nodes.start();
+  const char* const event = completes ? "replica_damaged" : "replica_diverged";
+  REQUIRE(comes_true([&] { return nodes.node(1).events->count(event) > 0; }));
+  if (!completes) recover_one(nodes, 2);  // it was one of only two voters
+  nodes.settle();
+  CHECK(all_values(nodes[1], "t") == numbered(0, 10));
+  CHECK(nodes.node(2).events->count("replica_diverged") == 0);
+  CHECK(comes_true([&] { return kept_on(nodes, 1, 1).size() == 1; }));
+}
+
+TEST_CASE("cluster: an old copy of a survivor does not repeat its recovery", "[cluster][damage]") {
+  TestCluster nodes;
+  start_with_topic(nodes);
+  nodes.stop_all();
+  const fs::path directory = nodes.node(1).directory;
+  const fs::path old = directory.string() + ".old";
+  copy_over(directory, old);
+  for (const std::int32_t id : {2, 3}) fs::remove_all(folder_on(nodes, id, "t-"));
+  nodes.start();
+  recover_one(nodes, 1);
+  append_values(nodes[1], "t", numbered(1, 10));
+  std::this_thread::sleep_for(2s);  // until the controller has heard that the group is whole
+  nodes.stop_all();
+  copy_over(old, directory);
+
+  nodes.start();
+  nodes.settle();
+  CHECK(all_values(nodes[1], "t") == numbered(0, 10));
+  CHECK(nodes.node(2).events->count("replica_diverged") == 0);
+}
+
 TEST_CASE("cluster: records that a new leader lacks are kept and reported", "[cluster][damage]") {
   TestCluster nodes;
   start_with_topic(nodes);
@@ -158,6 +222,53 @@ TEST_CASE("cluster: records that a new leader lacks are kept and reported", "[cl
 
   fs::remove_all(kept);
   CHECK(comes_true([&] { return kept_on(nodes, 2, 1).empty(); }));
+}
+
+TEST_CASE("cluster: a topic that the others have forgotten is kept", "[cluster][damage]") {
+  TestCluster nodes;
+  nodes.start();
+  nodes.settle();
+  nodes.stop(3);
+  nodes.stop(1);
+  const fs::path directory = nodes.node(1).directory;
+  const fs::path old = directory.string() + ".old";
+  copy_over(directory, old);
+  nodes.start({1});
+  nodes[2].create_topic("t", {.partitions = 1, .replicas = 2}).value();
+  append_values(nodes[2], "t", {"only here"});
+  const std::string folder = folder_on(nodes, 2, "t-").filename();
+  nodes.stop_all();
+  copy_over(old, directory);
+  std::this_thread::sleep_for(2s);  // for a later epoch
+  nodes.start({1, 3});
+
+  nodes.start({2});
+  std::string kept;
+  REQUIRE(comes_true([&] {
+    for (const std::string& copy : kept_on(nodes, 2, 2))
+      if (copy.ends_with(folder)) kept = copy;
+    return !kept.empty();
+  }));
+  CHECK(content_of(nodes.node(2).directory / kept / "00000000000000000000.log").find("only here") !=
+        std::string::npos);
+}
+
+TEST_CASE("cluster: a replica of another history is kept, even if it is shorter",
+          "[cluster][damage]") {
+  TestCluster nodes;
+  start_with_topic(nodes);
+  append_values(nodes[1], "t", numbered(1, 10));
+  nodes[1].create_topic("u", {.partitions = 1, .replicas = 1}).value();
+  nodes.admin().reassign("u", 0, {1}).value();
+  append_values(nodes[1], "u", {"foreign"});
+  nodes.settle();
+  nodes.stop(1);
+  copy_over(folder_on(nodes, 1, "u-"), folder_on(nodes, 1, "t-"));
+  nodes.start({1});
+
+  REQUIRE(comes_true([&] { return kept_on(nodes, 1, 1).size() == 1; }));
+  nodes.settle();
+  CHECK(all_values(nodes[1], "t") == numbered(0, 10));
 }
 
 TEST_CASE("cluster: a replica that cannot open is rebuilt", "[cluster][damage]") {

@@ -108,12 +108,12 @@ Samples make_level_2_samples() {
   all[receipt_key(1, 1026)] =
       encode_record(Receipt{1026, 2}, Status{stream::Errc::not_controller, "why"});
   int number = 0;
-  for (const Message& one :
-       std::vector<Message>{AskRelease{}, IsAwaited{1}, AskRoster{sample_group, 1},
-                            ReportWithCopies{{1, 2, 3}, {"f"}}, ListCopies{}})
+  for (const Message& one : std::vector<Message>{
+           AskRelease{}, IsAwaited{1}, AskRoster{sample_group, 1, {"", 2, {3, 4}, 5, {6, 7}}},
+           ReportWithCopies{{1, 2, 3}, {"f"}}, ListCopies{}})
     all[fmt::format("request-{:02}", number++)] = text(encode_request({sample_id, one}));
   all["release"] = sample_response(Release{2});
-  all["roster"] = sample_response(Roster{{"1"}, 2});
+  all["roster"] = sample_response(Roster{{"1"}, 2, true});
   all["copies"] = sample_response(std::vector<NodeCopies>{{1, {"f"}}});
   all["relayed"] = text(encode_relayed({true, "a:1", Millis(2), bytes("call")}));
   all["relayed-reply"] = text(encode_relayed_reply(stream::Buffer{std::byte{1}}));

@@ -97,6 +97,28 @@ TEST_CASE("raft: an old copy with other entries in that place stays out", "[raft
   CHECK(script.replica->failure() == Errc::corrupt);
 }
 
+TEST_CASE("raft: an old copy keeps the records that it has committed since", "[raft][loss]") {
+  Script script;
+  follow(script, 4);
+  script.replica->remind("another", {script.self + 1, 7, 1});
+  REQUIRE_FALSE(script.replica->failure());
+
+  script.replica->remind("another", {script.self, 7, 1});
+  REQUIRE(script.replica->failure());
+  CHECK(script.replica->failure()->code() == diverged);
+  CHECK(script.replica->failure()->context().find("offsets [0, 3)") != std::string::npos);
+}
+
+TEST_CASE("raft: a leader passes a term that only a failed replica has had", "[raft][loss]") {
+  Script script;
+  const std::uint64_t term = script.be_elected();
+  script.replica->observe_term(term);
+  CHECK(script.replica->leads());
+  script.replica->observe_term(term + 50);
+  CHECK_FALSE(script.replica->leads());
+  CHECK(script.replica->term() == term + 50);
+}
+
 TEST_CASE("raft: a member is reminded before votes are exchanged", "[raft][loss]") {
   Script script;
   follow(script, 6);

@@ -81,6 +81,7 @@ class VARVE_EXPORT Planner {
   void move(const GroupId& group, Assignment next, NodeIds target, std::size_t factor);
   void replace_down_replicas(const GroupId& group, const Assignment& old);
   bool retire_founders(Assignment& assignment, const GroupReport& report) const;
+  static bool retire_survivor(Assignment& assignment, const GroupReport& report);
   void repair(const GroupId& group, const Assignment& old);
   void set_quorums(const GroupId& group, Assignment& assignment);
   void set_founders(Assignment& assignment) const;

@@ -53,6 +53,13 @@ bool Planner::retire_founders(Assignment& assignment, const GroupReport& report)
   return changed;
 }
 
+// An old copy of the survivor's directory must not repeat the recovery. Returns whether it was set.
+bool Planner::retire_survivor(Assignment& assignment, const GroupReport& report) {
+  const auto votes = [&](NodeId node) { return assignment.votes(node); };
+  return std::ranges::count_if(report.in_sync, votes) > 1 &&
+         std::exchange(assignment.survivor, -1) >= 0;
+}
+
 void Planner::move(const GroupId& group, Assignment next, NodeIds target, std::size_t factor) {
   if (!std::exchange(next.moving, true)) {
     next.previous = next.replicas;
@@ -106,7 +113,8 @@ void Planner::repair(const GroupId& group, const Assignment& old) {
     next.previous_factor = 0;
     next.founders.clear();
   }
-  const bool retires = report != nullptr && retire_founders(next, *report);
+  const bool retires =
+      report != nullptr && (retire_founders(next, *report) || retire_survivor(next, *report));
   set_quorums(group, next);  // the broker's defaults may have changed
   if (completes || retires || next.version != old.version || next.write_quorum != old.write_quorum)
     plan_.changes.push_back(put(group, next));

@@ -88,11 +88,15 @@ struct Assignment {
 
   // Forced recoveries so far. In the last one, all replicas but the survivor's were discarded.
   std::uint32_t generation = 0;
-  NodeId survivor = -1;
+  NodeId survivor = -1;         // cleared once the group has a second voter again
   bool restarts_empty = false;  // no copy was left, so the survivor creates an empty one
 
   std::int64_t start_offset = 0;  // from DeleteRecords
 
+  // Whether the leader has reported that the group has more than one voter.
+  bool has_several_voters() const {
+    return voters > 1 && !moving && founders.empty() && survivor < 0;
+  }
   bool has_host(NodeId node) const { return contains(replicas, node) || contains(leaving, node); }
   NodeIds hosts() const {
     NodeIds all = replicas;

@@ -42,7 +42,8 @@ Gossip::Ports Agent::gossip_ports() {
     views_.set_lags(report);
     const Assignment* const assignment = core_.metadata->assignment(report.group);
     if (assignment != nullptr &&
-        ((report.settled && assignment->moving) || !assignment->founders.empty()))
+        ((report.settled && assignment->moving) || (routing && assignment->survivor >= 0) ||
+         !assignment->founders.empty()))
       controller_.wake();
   };
   return {[this] { on_health(); }, on_report, [this](const Status& why) { fail(why.error()); }};

@@ -164,8 +164,9 @@ void Agent::handle(const std::string& /*from*/, const message::Probe& probe,
                             });
 }
 
-// A copy that must be salvaged first is chosen only if there is no other.
+// A copy that must be salvaged first, or has another history, is chosen only if there is no other.
 void Agent::probe_damaged(const GroupId& group, const Respond<ProbeResult>& done) {
+  if (damage_.find(group)->must_be_kept) return done({{}, ProbeResult{.is_member = true}});
   replicas_.find_last_entry(group, [done](const Result<raft::LastEntry>& last) {
     if (!last && last.error() == varve::Errc::locked)
       return done({stream::to_status(last.error())});
@@ -207,9 +208,9 @@ void Agent::handle(const std::string& /*from*/, const message::IsAwaited& ask,
   done({{}, commands_.awaits(ask.id)});
 }
 
-void Agent::handle(const std::string& /*from*/, const message::AskRoster& ask,
+void Agent::handle(const std::string& from, const message::AskRoster& ask,
                    const Respond<Roster>& done) {
-  steward_.describe_roster(ask.group, ask.generation, done);
+  steward_.describe_roster(from, ask, done);
 }
 
 void Agent::handle(const std::string& /*from*/, const message::ListCopies& /*list*/,

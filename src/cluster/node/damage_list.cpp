@@ -1,5 +1,7 @@
 #include "cluster/node/damage_list.hpp"
 
+#include <cerrno>
+
 #include "varve/detail/base/log_error.hpp"
 
 namespace varve::inline v0::cluster {
@@ -27,11 +29,13 @@ bool DamageList::note(const GroupId& group, const Error& error) {
   // Reopening cures a failed write, but not a sector that cannot be read.
   constexpr int io_errors_max = 5;
   const bool diverged = error.code() == std::errc::protocol_error;
-  if (!diverged && error != varve::Errc::corrupt &&
+  const bool must_be_kept =
+      diverged || error.code() == std::error_code(ESTALE, std::generic_category());
+  if (!must_be_kept && error != varve::Errc::corrupt &&
       (error.code() != std::errc::io_error || ++io_errors_[group] < io_errors_max))
     return false;
   const auto [entry, is_new] =
-      damaged_.try_emplace(group, ReplicaDamage{reason_of(error), diverged});
+      damaged_.try_emplace(group, ReplicaDamage{reason_of(error), diverged, must_be_kept});
   if (!is_new) return true;
   const TopicPartition name = core_.metadata->name_of(group);
   core_.broker.log(LogLevel::error, diverged ? "replica_diverged" : "replica_damaged",

@@ -12,7 +12,8 @@ namespace varve::inline v0::cluster {
 
 struct ReplicaDamage {
   std::string reason{};
-  bool diverged = false;  // it has committed records that its leader lacks
+  bool diverged = false;      // it has committed records that its leader lacks
+  bool must_be_kept = false;  // it has such records, or may have
 };
 
 // For the strand.

@@ -1,5 +1,6 @@
 #include "cluster/node/kept_copies.hpp"
 
+#include <algorithm>
 #include <filesystem>
 
 #include <fmt/format.h>
@@ -37,6 +38,11 @@ std::vector<std::string> KeptCopies::list() {
     return is_missing(folder) && local_.erase_kept_copy(folder);
   });
   return folders;
+}
+
+bool KeptCopies::has_copy_of(const std::string& folder) {
+  return std::ranges::any_of(list(),
+                             [&](const std::string& copy) { return copy.ends_with("." + folder); });
 }
 
 // The new replica gets its name last. Until then, every step finds what the earlier ones have left.

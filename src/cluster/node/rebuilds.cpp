@@ -19,7 +19,7 @@ void Rebuilds::tick() {
       rebuild(group);  // nothing is deleted
     } else if (leader != nullptr && leader->node != core_.self() &&
                core_.broker.supports(stream::Feature::replica_rebuilds)) {
-      ask(core_.metadata->node(leader->node)->address, group, assignment->generation,
+      ask(core_.metadata->node(leader->node)->address, {group, assignment->generation},
           [this, group](const Roster&) {
             if (damage_.find(group) != nullptr) rebuild(group);
           });
@@ -52,24 +52,31 @@ bool Rebuilds::consider(const std::string& from, const message::Discard& request
   const auto use = [this, from, request, id = state->id](const Roster& roster) {
     const Replication* const now = steward_.state(request.group, request.generation);
     if (now == nullptr || now->id != id || std::ranges::count(roster.members, id) > 0) return;
-    if (now->high_watermark.value > roster.high_watermark) {
+    const std::uint64_t end = now->high_watermark.value;
+    const std::uint64_t begin = roster.lacks_entries ? 0 : roster.high_watermark;
+    if (begin < end) {
       damage_.note(
           request.group,
           {std::make_error_code(std::errc::protocol_error),
-           fmt::format("{} lacks records that were committed here, at the offsets [{}, {})", from,
-                       roster.high_watermark, now->high_watermark.value)});
+           fmt::format("{} lacks records that were committed here, within the offsets [{}, {})",
+                       from, begin, end)});
     }
     discard_(request.group);
   };
-  ask(from, group, request.generation, use);
+  // A leader that started from an old copy may not know this member. It fails when it is reminded.
+  steward_.recall(group, from, [this, from, request, use](const Result<raft::Recollection>& known) {
+    if (known) ask(from, {request.group, request.generation, *known}, use);
+  });
   return true;
 }
 
-void Rebuilds::ask(const std::string& leader, const GroupId& group, std::uint32_t generation,
+void Rebuilds::ask(const std::string& leader, const message::AskRoster& request,
                    std::function<void(const Roster&)> use) {
+  const GroupId group = request.group;
   if (!asking_.insert(group).second) return;
-  core_.send(leader, message::AskRoster{group, generation}, core_.node_timeout(),
-             [this, group, generation, use = std::move(use)](const Response<Roster>& reply) {
+  core_.send(leader, request, core_.node_timeout(),
+             [this, group, generation = request.generation,
+              use = std::move(use)](const Response<Roster>& reply) {
                asking_.erase(group);
                const Assignment* const now = core_.metadata->assignment(group);
                if (reply.status.ok() && (now == nullptr || now->generation == generation))

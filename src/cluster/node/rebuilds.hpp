@@ -38,7 +38,7 @@ class Rebuilds {
     Millis pause{0};
   };
 
-  void ask(const std::string& leader, const GroupId& group, std::uint32_t generation,
+  void ask(const std::string& leader, const message::AskRoster& request,
            std::function<void(const Roster&)> use);
   void rebuild(const GroupId& group);
 

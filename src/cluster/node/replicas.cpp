@@ -81,7 +81,10 @@ void Replicas::find_last_entry(const GroupId& group,
 void Replicas::suspend(stream::Task done) {
   suspended_ = true;
   on_idle_.push_back(std::move(done));
-  for (const auto& [group, slot] : slots_) due_.insert(group);
+  for (auto& [group, slot] : slots_) {
+    slot.listed = false;
+    due_.insert(group);
+  }
   drain();
 }
 
@@ -131,7 +134,11 @@ void Replicas::step_unwanted(const GroupId& group, Slot& slot) {
     if (!std::exchange(slot.warned, true)) log(LogLevel::warn, "replica_orphaned", record);
     return;
   }
-  const auto erase = [this, record, reason = reason_to_keep(group, false)]() -> Result<void> {
+  const auto erase = [this, record, listed = slot.listed,
+                      damage = reason_to_keep(group, false)]() -> Result<void> {
+    std::optional<std::string> reason = damage;
+    if (!reason && !listed && core_.kept.has_copy_of(metadata_folder))
+      reason = "the cluster does not list it, but the metadata that this node has kept may";
     VARVE_TRY(dispose(record, reason));
     return core_.local.erase(record.group);
   };
@@ -143,6 +150,7 @@ void Replicas::step_unwanted(const GroupId& group, Slot& slot) {
 }
 
 void Replicas::step_wanted(const GroupId& group, Slot& slot, const Assignment& wanted) {
+  slot.listed = true;
   const bool outdated =
       slot.record && (slot.discard || slot.record->generation != wanted.generation);
   if (outdated)
@@ -196,7 +204,7 @@ void Replicas::start_renew(const GroupId& group, Slot& slot, const Assignment& w
 std::optional<std::string> Replicas::reason_to_keep(const GroupId& group,
                                                     bool is_last_resort) const {
   const ReplicaDamage* const damage = damage_.find(group);
-  if (damage == nullptr || (!damage->diverged && !is_last_resort)) return std::nullopt;
+  if (damage == nullptr || (!damage->must_be_kept && !is_last_resort)) return std::nullopt;
   return damage->reason;
 }
 
@@ -355,12 +363,14 @@ Result<std::shared_ptr<Replicator>> Replicas::replicate(const GroupId& group) co
   lock.unlock();
   const MetadataPtr metadata = views_.metadata();
   const Assignment* const wanted = metadata->assignment(group);
+  const bool is_current = wanted != nullptr && wanted->generation == record.generation;
   const bool founds =
-      wanted != nullptr && wanted->generation == record.generation && !record.has_begun &&
+      is_current && !record.has_begun &&
       std::any_of(wanted->founders.begin(), wanted->founders.end(),
                   [this](const Founder& one) { return one.directory == directory_; });
   return core_.transport.replicate(log_name(folder_of(record), record.generation),
-                                   founds ? wanted->founders : std::vector<Founder>());
+                                   founds ? wanted->founders : std::vector<Founder>(),
+                                   is_current && wanted->has_several_voters());
 }
 
 Result<void> Replicas::close_all() {

@@ -72,6 +72,7 @@ class Replicas {
     bool discard = false;
     bool has_begun = false;  // `record` is to say so
     bool warned = false;
+    bool listed = false;  // the current copy of the metadata has assigned it to this node
     Clock::time_point retry_at{};
     Applied applied{};
     std::int64_t start_offset = 0;

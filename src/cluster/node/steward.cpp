@@ -31,6 +31,15 @@ const Replication* Steward::state(const GroupId& group, std::uint32_t generation
   return found->second.state.role != Replication::Role::none ? &found->second.state : nullptr;
 }
 
+void Steward::recall(const GroupId& group, const std::string& leader,
+                     Done<Result<raft::Recollection>> done) const {
+  core_.transport.run<raft::Recollection>(
+      [&](const raft::NodeControl& control, auto tell) {
+        control.recall(groups_.at(group).log, leader, tell);
+      },
+      core_.on_strand<Result<raft::Recollection>>(std::move(done)));
+}
+
 const Assignment* Steward::assignment(const GroupId& group, const Tracked& tracked) const {
   const Assignment* const found = core_.metadata->assignment(group);
   return found != nullptr && found->generation == tracked.generation ? found : nullptr;
@@ -121,7 +130,14 @@ void Steward::review(const GroupId& group) {
     if (self->again) review(group);
   };
   core_.transport.run<Replication>(
-      [&](const raft::NodeControl& control, auto done) { control.status(tracked.log, done); },
+      [&](const raft::NodeControl& control, auto done) {
+        // Nodes and clients ignore this leader, even if the replica with that epoch has failed.
+        const Gossip::Hint* const hint = gossip_.hint(group);
+        if (hint != nullptr && hint->report.generation == tracked.generation &&
+            hint->report.epoch > tracked.state.epoch.value)
+          control.observe_epoch(tracked.log, {hint->report.epoch});
+        control.status(tracked.log, done);
+      },
       core_.on_strand<Result<Replication>>(use));
 }
 
@@ -269,21 +285,24 @@ void Steward::elect(const GroupId& group, const Done<Status>& done) {
       }));
 }
 
-void Steward::describe_roster(const GroupId& group, std::uint32_t generation,
+void Steward::describe_roster(const std::string& from, const message::AskRoster& ask,
                               const Done<Response<Roster>>& done) {
   const Status not_leader{stream::Errc::not_leader_or_follower, "this node is not the leader"};
-  if (state(group, generation) == nullptr || !serves_(group)) return done({not_leader});
-  const auto use = [done, not_leader](const Result<Replication>& status) {
-    if (!status) return done({not_leader});
-    Roster roster{{}, status->high_watermark.value};
-    for (const Replication::Member& member : status->members) roster.members.push_back(member.id);
+  if (state(ask.group, ask.generation) == nullptr || !serves_(ask.group)) return done({not_leader});
+  const auto use = [done, not_leader](const Result<raft::Confirmation>& reply) {
+    if (!reply) return done({not_leader});
+    Roster roster{{}, reply->status.high_watermark.value, reply->lacks_entries};
+    for (const Replication::Member& member : reply->status.members)
+      roster.members.push_back(member.id);
     done({{}, std::move(roster)});
   };
-  core_.transport.run<Replication>(
+  raft::Recollection known = ask.known;
+  known.from = from;
+  core_.transport.run<raft::Confirmation>(
       [&](const raft::NodeControl& control, auto tell) {
-        control.confirmed_status(groups_.at(group).log, tell);
+        control.confirmed_status(groups_.at(ask.group).log, known, tell);
       },
-      core_.on_strand<Result<Replication>>(use));
+      core_.on_strand<Result<raft::Confirmation>>(use));
 }
 
 bool Steward::is_handing_over() const {

@@ -28,6 +28,9 @@ class Steward {
   void update(const GroupId& group, const Replication& state);
   // Null unless a replica of that generation is open.
   const Replication* state(const GroupId& group, std::uint32_t generation) const;
+  // What an open replica knows, for the leader at that address.
+  void recall(const GroupId& group, const std::string& leader,
+              Done<Result<raft::Recollection>> done) const;
 
   void tick();
   void review(const GroupId& group);
@@ -35,7 +38,7 @@ class Steward {
 
   // Transfers leadership to the first replica.
   void elect(const GroupId& group, const Done<Status>& done);
-  void describe_roster(const GroupId& group, std::uint32_t generation,
+  void describe_roster(const std::string& from, const message::AskRoster& ask,
                        const Done<Response<Roster>>& done);
 
   // Whether a hand-over is under way or could begin. For when NodeCore::stopping is set.

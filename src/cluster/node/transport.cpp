@@ -60,9 +60,11 @@ void Transport::State::finish(std::uint64_t id, const std::function<void()>& cal
 }
 
 Result<std::shared_ptr<Replicator>> Transport::replicate(std::string log,
-                                                         const std::vector<Founder>& founders) {
+                                                         const std::vector<Founder>& founders,
+                                                         bool has_other_voters) {
   const std::lock_guard lock(state_->mutex);
   if (!control_) return closed_error();
+  if (founders.empty() && has_other_voters) return control_->rejoin(std::move(log));
   if (founders.empty()) return node_->replicator(std::move(log), {.invited = true});
   raft::Founding founding;
   for (const Founder& one : founders)

@@ -33,9 +33,11 @@ class Transport {
 
   const std::string& address() const { return address_; }
 
-  // For a log that this node founds with `founders` or, without any, waits to be added to.
+  // For a log that this node founds with `founders` or, without any, waits to be added to. With
+  // `has_other_voters`, a replica that is the only voter does not open.
   Result<std::shared_ptr<Replicator>> replicate(std::string log,
-                                                const std::vector<Founder>& founders);
+                                                const std::vector<Founder>& founders,
+                                                bool has_other_voters = false);
 
   void call(std::string address, stream::Buffer request, Millis timeout,
             Callback<stream::Buffer> done, std::string host = {});

@@ -70,7 +70,11 @@ void fields(auto& io, message::ListPartitions& v) { io(v.topic); }
 void fields(auto& io, message::Recover& v) { io(v.dry_run); }
 void fields(auto& /*io*/, message::AskRelease& /*v*/) {}
 void fields(auto& io, message::IsAwaited& v) { io(v.id); }
-void fields(auto& io, message::AskRoster& v) { io(v.group, v.generation); }
+void fields(auto& io, message::AskRoster& v) {
+  raft::Recollection& known = v.known;
+  io(v.group, v.generation, known.group, known.committed.index, known.committed.term, known.member,
+     known.held.index, known.held.term);
+}
 void fields(auto& io, message::ReportWithCopies& v) { io(v.report, v.folders); }
 void fields(auto& /*io*/, message::ListCopies& /*v*/) {}
 
@@ -79,7 +83,7 @@ void fields(auto& io, Greeting& v) {
   io(v.address, v.boot, v.rack, v.peers, v.directory, v.cluster, v.generation, v.founders, v.ready,
      v.knows_caller, v.controller);
 }
-void fields(auto& io, Roster& v) { io(v.members, v.high_watermark); }
+void fields(auto& io, Roster& v) { io(v.members, v.high_watermark, v.lacks_entries); }
 void fields(auto& io, NodeCopies& v) { io(v.node, v.folders); }
 void fields(auto& io, Release& v) { io(v.level); }
 void fields(auto& io, ReportAck& v) { io(v.sequence); }

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "cluster/metadata/records.hpp"
+#include "raft/node/node_control.hpp"
 #include "varve/cluster/admin.hpp"
 
 namespace varve::inline v0::cluster {
@@ -135,6 +136,7 @@ struct ProbeResult {
 struct Roster {
   std::vector<std::string> members{};  // their Raft ids
   std::uint64_t high_watermark = 0;
+  bool lacks_entries = false;  // that the sender has committed
 };
 
 // The folders in which a node keeps replicas that may hold the only copy of some records.
@@ -218,6 +220,7 @@ struct AskRoster {  // of a leader, before a replica is deleted
   using Response = Roster;
   GroupId group{};
   std::uint32_t generation = 0;
+  raft::Recollection known{};  // without `from`; empty for a damaged replica
 };
 struct ReportWithCopies {  // replaces Report while the node has such folders
   using Response = ReportAck;

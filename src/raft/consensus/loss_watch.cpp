@@ -10,6 +10,10 @@ namespace {
 constexpr std::size_t holdings_max = 100;
 constexpr std::size_t reason_bytes_max = 512;
 
+std::string to_text(OffsetRange offsets) {
+  return "[" + std::to_string(offsets.begin.value) + ", " + std::to_string(offsets.end.value) + ")";
+}
+
 }  // namespace
 
 Result<void> LossWatch::open() {
@@ -121,24 +125,39 @@ void LossWatch::receive(const Member& from, const Holdings& message) {
   }
   for (const Holding& one : message.all) {
     if (one.member == context_.state->id)
-      check_own(from, one);
+      check_own(from.address, one);
     else
       merge(one);
   }
   store();
 }
 
-void LossWatch::check_own(const Member& from, const Holding& claim) {
+void LossWatch::check_own(const std::string& witness, const Holding& claim) {
   const Tail& tail = context_.tail;
   // The tail is shorter than the log while damage is repaired, and both are while the log is reset.
   const std::uint64_t end =
       std::max({tail.last_index(), context_.log.end().index, context_.state->index});
   const auto term = claim.index > context_.state->index ? tail.term_of(claim.index) : std::nullopt;
   if (claim.index <= end && term.value_or(claim.term) == claim.term) return;
-  condemn(LossNotes::Verdict::lost, from.address + " knows that this replica had stored entry " +
-                                        std::to_string(claim.index) +
-                                        ", which it lacks now; its directory is an old copy, or "
-                                        "its disk has lost synced data");
+  const std::string reason = witness + " knows that this replica had stored entry " +
+                             std::to_string(claim.index) +
+                             ", which it lacks now; its directory is an old copy, or its disk has "
+                             "lost synced data";
+  // Later terms without that entry belong to another history, which the others will not have.
+  if (tail.last().term <= claim.term) return condemn(LossNotes::Verdict::lost, reason);
+  condemn(LossNotes::Verdict::diverged, reason +
+                                            "; it has begun another history, with the offsets " +
+                                            to_text(committed_after(claim.term)));
+}
+
+// Offsets that include all committed records of later terms.
+OffsetRange LossWatch::committed_after(std::uint64_t term) const noexcept {
+  const Tail& tail = context_.tail;
+  const std::uint64_t first = tail.first_index();
+  std::uint64_t index = std::clamp(committed(), first, tail.last_index());
+  const Offset end{tail.find(index)->end_offset};
+  while (index > first && *tail.term_of(index) > term) --index;
+  return {{*tail.term_of(index) > term ? 0 : tail.find(index)->end_offset}, end};
 }
 
 std::uint64_t LossWatch::committed() const noexcept {
@@ -172,9 +191,9 @@ void LossWatch::diverge(const std::string& leader, OffsetRange offsets) {
   if (offsets.empty())
     return condemn(LossNotes::Verdict::lost,
                    leader + " lacks entries without records that were committed here");
-  condemn(LossNotes::Verdict::diverged,
-          leader + " lacks records that were committed here, within the offsets [" +
-              std::to_string(offsets.begin.value) + ", " + std::to_string(offsets.end.value) + ")");
+  condemn(
+      LossNotes::Verdict::diverged,
+      leader + " lacks records that were committed here, within the offsets " + to_text(offsets));
 }
 
 void LossWatch::condemn(LossNotes::Verdict verdict, std::string reason) {

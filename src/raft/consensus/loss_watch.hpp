@@ -48,6 +48,8 @@ class LossWatch {
   // Sends that member what is remembered of it, if anything.
   void remind(const Member& member);
   void receive(const Member& from, const Holdings& message);
+  // Fails the replica if it lacks the entry that the node at `witness` remembers of it.
+  void check_own(const std::string& witness, const Holding& claim);
 
   // `from` is a current leader that has this entry, or has seen it committed. If that contradicts
   // an entry that is committed here, the replica fails and the result is false.
@@ -63,7 +65,7 @@ class LossWatch {
   std::uint64_t committed() const noexcept;
   bool advance(std::uint64_t member, std::uint64_t stored);
   bool merge(const Holding& holding);
-  void check_own(const Member& from, const Holding& claim);
+  OffsetRange committed_after(std::uint64_t term) const noexcept;
   void announce();
   void condemn(LossNotes::Verdict verdict, std::string reason);
   Error verdict_error() const;

@@ -1,6 +1,7 @@
 #include "raft/consensus/replica.hpp"
 
 #include <algorithm>
+#include <cerrno>
 #include <chrono>
 #include <string>
 #include <utility>
@@ -29,10 +30,12 @@ Replica::Replica(ReplicaHost& host, ReplicaLog& log, ReplicaSettings settings)
       completions_(*this),
       state_(host, log, settings_, *this, [this] { on_state_durable(); }),
       contacts_(host, settings_.election_ms),
-      outbox_(host, *this, state_,
-              [this] {
-                return Outbox::Standing{engine_->running() ? term() : 0, engine_->role()};
-              }, [this](const Member& to) { losses_.remind(to); }),
+      outbox_(
+          host, *this, state_,
+          [this] {
+            return Outbox::Standing{engine_->running() ? term() : 0, engine_->role()};
+          },
+          [this](const Member& to) { losses_.remind(to); }),
       writes_(host, log, state_, *this, *this),
       context_{host,  log,         settings_, *this,   completions_, state_,
                tail_, membership_, contacts_, outbox_, writes_},
@@ -88,16 +91,32 @@ Result<void> Replica::open() {
   const ReplicaPoint committed = state_->point();
   log_.release(committed);
   suffix_ = read_suffix(log_, committed);
+  if (auto current = check_voters(); !current) return current;
   return check_address();
 }
 
-// Members ignore a member that sends from another address than the one in their list.
-Result<void> Replica::check_address() {
+Members Replica::latest_members() const {
   Members members = state_->members;
   for (const OwnedEntry& entry : suffix_->entries)
     if (entry.type == entry_change)
       if (auto changed = decode_members(entry.buffer.bytes()))
         members = std::move(changed->members);
+  return members;
+}
+
+// An only voter elects itself before any member can remind it of what it has lost.
+Result<void> Replica::check_voters() const {
+  Members voters = latest_members();
+  std::erase_if(voters, [](const Member& one) { return one.role != MemberRole::voter; });
+  if (!settings_.has_other_voters || voters.size() != 1 || voters.front().id != id()) return {};
+  return Error(std::error_code(ESTALE, std::generic_category()),
+               "this replica is an old copy from a time when it was the only voter, and may have "
+               "accepted records by itself since");
+}
+
+// Members ignore a member that sends from another address than the one in their list.
+Result<void> Replica::check_address() {
+  const Members members = latest_members();
   const auto self = std::find_if(members.begin(), members.end(),
                                  [&](const Member& one) { return one.id == id(); });
   if (self == members.end() || self->address == settings_.address) return {};

@@ -83,6 +83,9 @@ class Replica final : private ReplicaControl,
   // `id` 0: to the best successor.
   void hand_over(std::uint64_t id, Done<void> done) { changes_.transfer(id, std::move(done)); }
 
+  // Some replica has had that term. A leader of an earlier one steps down.
+  void observe_term(std::uint64_t later);
+
   void fail(Error error) override;
   void lack_memory() noexcept override;  // also after an operation that was left half done
 
@@ -124,6 +127,8 @@ class Replica final : private ReplicaControl,
 
   // The last committed entry that a member is known to have stored; null: none.
   const Holding* holding(std::uint64_t member) const noexcept { return losses_.find(member); }
+  // What the node at `address` remembers of this replica, which fails if it lacks that entry.
+  void remind(const std::string& address, const Holding& claim);
 
   const Tail& tail() const noexcept { return tail_; }
   // A restart reads the entries after it.
@@ -147,6 +152,8 @@ class Replica final : private ReplicaControl,
   void on_disk_full() override { yield_leadership(); }
   void on_state_durable();
 
+  Members latest_members() const;  // while it opens
+  Result<void> check_voters() const;
   Result<void> check_address();
   bool active() const noexcept { return engine_->running() && !failure_; }
   void settle_all();

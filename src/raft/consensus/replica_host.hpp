@@ -84,6 +84,9 @@ struct ReplicaSettings {
   std::uint64_t image_idle_ms = 30'000;
   // A leader tells the members this often what each of them has stored, if that has changed.
   std::uint64_t holdings_every_ms = 1000;
+  // The group is known to have several voters. A replica that is its only voter is then an old
+  // copy, and fails to open with ESTALE.
+  bool has_other_voters = false;
 };
 
 template <class T>

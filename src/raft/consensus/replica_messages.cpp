@@ -26,7 +26,7 @@ bool Replica::belongs_to(std::uint64_t group, const std::string& address) {
 // Terms are limited to 32 bits, so accepting an absurd one could end all elections.
 bool Replica::is_possible(const Message& message) const noexcept {
   const std::uint64_t known = term();
-  const std::uint64_t latest = 
+  const std::uint64_t latest =
       is_new() ? term_max : std::min(term_max, std::max(known, clock_term_max) + missed_terms_max);
   return std::visit(
       [&](const auto& one) {
@@ -48,6 +48,21 @@ void Replica::receive(std::uint64_t from, const std::string& address, std::uint6
   const Member sender{from, address, MemberRole::voter};
   std::visit([&](auto& one) { handle(sender, one); }, *message);
   catch_up_.on_message(sender);
+  settle();
+}
+
+// As if a member had replied in that term.
+void Replica::observe_term(std::uint64_t later) {
+  const AppendResult reply{later};
+  if (!leads() || later <= term() || !is_possible(reply)) return;
+  for (const Member& member : members())
+    if (member.id != id() && leads()) engine_->receive(member, reply);
+  settle();
+}
+
+void Replica::remind(const std::string& address, const Holding& claim) {
+  if (failure_ || claim.member != id()) return;
+  losses_.check_own(address, claim);
   settle();
 }
 

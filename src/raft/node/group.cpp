@@ -60,6 +60,7 @@ Result<std::unique_ptr<Replica>> Group::open_replica(ReplicaLog& log) {
   settings.address = shared_->mesh.address();
   settings.election_ms = static_cast<unsigned>(shared_->options.election.count());
   settings.heartbeat_ms = static_cast<unsigned>(shared_->options.heartbeat.count());
+  settings.has_other_voters = has_other_voters_;
   if (given_)
     if (auto assumed = assume_given_id(log); !assumed) return assumed.error();
   auto replica = std::make_unique<Replica>(*this, log, std::move(settings));

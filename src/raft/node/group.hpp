@@ -27,6 +27,9 @@ class Group final : public Replicator, public ReplicaHost {
         std::optional<Founding> founding = std::nullopt);
   ~Group() override { stop(); }
 
+  // Before start(). See ReplicaSettings::has_other_voters.
+  void expect_other_voters() noexcept { has_other_voters_ = true; }
+
   // ---- by any thread ----
   Result<void> start(ReplicaLog& log) override;
   void stop() noexcept override;
@@ -54,7 +57,9 @@ class Group final : public Replicator, public ReplicaHost {
   // Administration: see NodeControl. `done` may be called inside the call.
   void ask(const Ask& ask, const std::function<void(Answer)>& done);
   void measure(const Replica::Done<Replication>& done);
-  void confirm(const Replica::Done<Replication>& done);
+  Recollection recall(const std::string& address) const;
+  void confirm(const Recollection& other, const Replica::Done<Confirmation>& done);
+  void observe_epoch(Epoch epoch);
   Result<void> check_leads() const;
   Result<Member> find_member(const std::string& address) const;  // on the leader
   void add(const Member& member, bool is_new, const Replica::Done<void>& done);
@@ -127,11 +132,13 @@ class Group final : public Replicator, public ReplicaHost {
   void begin();
   void tell_changes(bool thorough = false);
   Member self() const;
+  void compare(const Recollection& other, const Replica::Done<Confirmation>& done);
 
   const std::shared_ptr<Shared> shared_;
   const std::string log_;
   Origin origin_;
   const std::optional<Founding> given_;
+  bool has_other_voters_ = false;
   std::atomic<std::uint32_t> write_quorum_{0};
 
   std::mutex mutex_;

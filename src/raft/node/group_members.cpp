@@ -50,13 +50,48 @@ void Group::measure(const Replica::Done<Replication>& done) {
       [state, done] { done(*state); }, true);
 }
 
-void Group::confirm(const Replica::Done<Replication>& done) {
+Recollection Group::recall(const std::string& address) const {
+  if (!begun_) return {};
+  Recollection known{shared_->mesh.address(), replica_->group()};
+  if (const auto term = replica_->tail().term_of(replica_->applied()))
+    known.committed = {replica_->applied(), *term};
+  for (const Member& member : replica_->members()) {
+    const Holding* const holding = replica_->holding(member.id);
+    if (holding == nullptr || member.address != address) continue;
+    known.member = member.id;
+    known.held = {holding->index, holding->term};
+  }
+  return known;
+}
+
+void Group::confirm(const Recollection& other, const Replica::Done<Confirmation>& done) {
   if (auto leads = check_leads(); !leads) return done(leads.error());
   drive([&] {
-    replica_->read_barrier([this, done](const Result<Offset>& end) {
-      end ? done(current_status()) : done(end.error());
+    replica_->remind(other.from, {other.member, other.held.index, other.held.term});
+    replica_->read_barrier([this, other, done](const Result<Offset>& end) {
+      end ? compare(other, done) : done(end.error());
     });
   });
+}
+
+// An entry that has been deleted or compacted counts as equal.
+void Group::compare(const Recollection& other, const Replica::Done<Confirmation>& done) {
+  const EntryId entry = other.committed;
+  if (entry.index == 0) return done(Confirmation{current_status()});
+  if (other.group != replica_->group() || entry.index > replica_->tail().last_index())
+    return done(Confirmation{current_status(), true});
+  const auto reply = std::make_shared<Confirmation>(Confirmation{current_status()});
+  run(
+      [this, entry, reply] {
+        const auto read = replica_log_->read({entry.index - 1, {}}, 1);
+        reply->lacks_entries =
+            read && !read->entries.empty() && read->entries.front().epoch.value != entry.term;
+      },
+      [reply, done] { done(*reply); }, true);
+}
+
+void Group::observe_epoch(Epoch epoch) {
+  if (check_leads()) drive([&] { replica_->observe_term(epoch.value); });
 }
 
 Result<void> Group::check_leads() const {

@@ -45,6 +45,12 @@ std::shared_ptr<Replicator> NodeControl::found(std::string log, Founding foundin
                                  std::move(founding));
 }
 
+std::shared_ptr<Replicator> NodeControl::rejoin(std::string log) const {
+  const auto group = std::make_shared<Group>(shared_, std::move(log), Origin{.invited = true});
+  group->expect_other_voters();
+  return group;
+}
+
 void NodeControl::watch(Listener listener) const {
   shared_->call([&] {
     for (const auto& [log, group] : shared_->groups) group->introduce(listener);
@@ -57,9 +63,26 @@ void NodeControl::status(std::string log, Done<Replication> done) const {
                 [](Group& group, const auto& finish) { group.measure(finish); });
 }
 
-void NodeControl::confirmed_status(std::string log, Done<Replication> done) const {
+void NodeControl::confirmed_status(std::string log, Recollection other,
+                                   Done<Confirmation> done) const {
   post_to_group(*shared_, std::move(log), std::move(done),
-                [](Group& group, const auto& finish) { group.confirm(finish); });
+                [other = std::move(other)](Group& group, const auto& finish) {
+                  group.confirm(other, finish);
+                });
+}
+
+void NodeControl::recall(std::string log, std::string leader, Done<Recollection> done) const {
+  post_to_group(*shared_, std::move(log), std::move(done),
+                [leader = std::move(leader)](Group& group, const auto& finish) {
+                  finish(group.recall(leader));
+                });
+}
+
+void NodeControl::observe_epoch(std::string log, Epoch epoch) const {
+  asio::post(shared_->io, [&shared = *shared_, log = std::move(log), epoch] {
+    if (const auto group = shared.groups.find(log); group != shared.groups.end())
+      group->second->observe_epoch(epoch);
+  });
 }
 
 void NodeControl::use_clock_epochs() const { shared_->clock_epochs = true; }

@@ -51,6 +51,25 @@ struct Founding {
   std::vector<Member> members{};  // includes this node; the first one is the preferred leader
 };
 
+// Index 0: none.
+struct EntryId {
+  std::uint64_t index = 0, term = 0;
+};
+
+// What a replica knows of its log, for a leader to compare.
+struct Recollection {
+  std::string from{};  // the replica's address
+  std::uint64_t group = 0;
+  EntryId committed{};
+  std::uint64_t member = 0;  // the leader's id, if the replica knows it
+  EntryId held{};            // the last committed entry that the leader had stored
+};
+
+struct Confirmation {
+  Replication status{};
+  bool lacks_entries = false;  // that were committed on the other replica
+};
+
 // Copies share the node and keep it running, so do not let a callback own one. Members may be called
 // from any thread and, except where stated, do not block. Each `done` is called exactly once, on
 // the node's thread and never inside the call. Callbacks must only post; they may use the
@@ -68,6 +87,10 @@ class VARVE_EXPORT NodeControl {
   // way: it would vote again under its old id. Log::open reports invalid members.
   std::shared_ptr<Replicator> found(std::string log, Founding founding) const;
 
+  // Like Node::replicator with Origin::invited, for a log that is known to have several voters. If
+  // the replica is its only voter, it is an old copy, and Log::open fails with ESTALE.
+  std::shared_ptr<Replicator> rejoin(std::string log) const;
+
   // Sets the listener that gets ReplicationListener::on_changed of every log, starting with the
   // current states; empty removes it. Blocks until the previous listener no longer runs.
   using Listener = std::function<void(const std::string& log, const Replication& state)>;
@@ -82,8 +105,15 @@ class VARVE_EXPORT NodeControl {
   // This replica's view. On the leader, every member with a `lag` has `lag_records` too.
   void status(std::string log, Done<Replication> done) const;
 
-  // The same on a leader, after a majority of the voters has confirmed it. Errors: Errc::not_leader.
-  void confirmed_status(std::string log, Done<Replication> done) const;
+  // The same on a leader, after a majority of the voters has confirmed it. A leader that lacks the
+  // entry `other.held` has lost data, and fails instead. Errors: Errc::not_leader.
+  void confirmed_status(std::string log, Recollection other, Done<Confirmation> done) const;
+
+  // What this replica knows, for the leader at that address.
+  void recall(std::string log, std::string leader, Done<Recollection> done) const;
+
+  // Some replica has led in that epoch. If this one leads in an earlier one, it steps down.
+  void observe_epoch(std::string log, Epoch epoch) const;
 
   // The changes below work on the leader only (Errc::not_leader), one at a time (EBUSY). They are
   // idempotent: after any error, ask the current leader again.
