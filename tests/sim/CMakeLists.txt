@@ -14,6 +14,7 @@ endfunction()
 
 varve_sim_test("replicas lose nothing that they acknowledged" sim --seed 1 --seeds ${VARVE_TEST_SIM_SEEDS})
 varve_sim_test("a reader that is stuck at damage does not delay its repair" sim --seed 5005113)
+varve_sim_test("a replica whose last frame is cut fetches it again" sim --seed 6001314)
 foreach(first IN ITEMS 1 501 1001 1501)
   varve_sim_test("replicas lose nothing that they acknowledged, from seed ${first}" "sim;long"
                  --seed ${first} --seeds 500)

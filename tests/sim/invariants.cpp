@@ -113,7 +113,9 @@ void World::check(Node& node) {
   }
   if (const auto status = reader.status(); !status) {
     const bool rotten = weather_.rots && &node == nodes_.front().get();
-    if (!rotten || status.error() != Errc::corrupt)
+    // A cut within the last frame is found as damage, and that entry is fetched again.
+    const bool repairing = node.tampered && installing;
+    if ((!rotten && !repairing) || status.error() != Errc::corrupt)
       violate(node.address() + " cannot read what was agreed on: " + status.error().message());
     return;  // until it is repaired
   }
