@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "storage/file_access.hpp"
+#include "storage/held_locks.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/store/filename.hpp"
 
@@ -40,8 +41,8 @@ class FileLock final : public StorageLock {
   explicit FileLock(std::shared_ptr<const Directory> directory) noexcept
       : directory_(std::move(directory)) {}
 
-  // A forked child shares both locks. Closing the descriptors would not release them, and the
-  // child's copy of this object must not release them either.
+  // A child that was made without fork()'s handlers shares both locks. Closing the descriptors would
+  // not release them, and the child's copy of this object must not release them either.
   ~FileLock() override {
     if (::getpid() != process_) return;
     struct flock mark = directory_mark(F_UNLCK);
@@ -57,6 +58,7 @@ class FileLock final : public StorageLock {
     // trace of another writer.
     if (marked_by_another()) return locked(*directory_);
     VARVE_TRY_ASSIGN(file_, open_or_create(*directory_, std::string(lock_name)));
+    held_.watch(mark_fd(), file_.get());
     VARVE_TRY(lock_file(*directory_, file_));
     // Where directories cannot be locked, LOCK and renew() remain.
     struct flock mark = directory_mark(F_RDLCK);
@@ -87,6 +89,7 @@ class FileLock final : public StorageLock {
       return Error(Errc::locked, directory_->path_of(name) +
                                      " was replaced while the log was open; stop any other "
                                      "writer, run `varve verify`, and reopen the log");
+    held_.watch(mark_fd(), file->get());
     file_ = *std::move(file);
     return {};
   }
@@ -114,6 +117,7 @@ class FileLock final : public StorageLock {
   pid_t process_ = ::getpid();
   Descriptor file_;
   Descriptor own_fd_;
+  HeldLock held_;  // after the descriptors, so that it ends first
   bool uses_storage_fd_ = false;
   bool marked_ = false;
   std::chrono::nanoseconds stamp_{};  // the directory's change time at the last call

@@ -89,6 +89,29 @@ TEST_CASE("fork: a child destroys a log that is open for reading only, and goes 
   CHECK(read_values(log, {0}) == values);
 }
 
+TEST_CASE("fork: a daemon opens the log once its parent has ended", "[log][fork]") {
+  const TempDir directory;
+  let_others_fall_asleep();
+  Child parent([&](const PipeEnd& to_test, const PipeEnd& from_test) {
+    Options options;
+    options.background = Background::manual;
+    auto log = Log::open(directory.path(), options);
+    if (!log || !append_text(*log, "starting")) return 1;
+    if (::fork() == 0) {
+      (void)to_test.send(Log::open(directory.path(), options).error() == Errc::locked);
+      (void)from_test.receive<int>();
+      const auto own = Log::open(directory.path(), options);
+      (void)to_test.send(own && own->end_offset() == Offset{1});
+      ::_exit(0);
+    }
+    for (;;) ::pause();
+  });
+  CHECK(parent.output().receive<bool>() == true);
+  parent.kill();
+  REQUIRE(parent.input().send(1));
+  CHECK(parent.output().receive<bool>() == true);
+}
+
 TEST_CASE("fork: a child's own log has its background", "[log][fork]") {
   const TempDir directory;
   const Log parents = open_log(directory.path() / "parent", Options{});
