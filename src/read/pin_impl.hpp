@@ -5,8 +5,8 @@
 #include <memory>
 #include <utility>
 
-#include "runtime/process.hpp"
 #include "varve/detail/base/clock.hpp"
+#include "varve/detail/base/process.hpp"
 #include "varve/detail/policy/pins.hpp"
 #include "varve/detail/state/log_core.hpp"
 #include "varve/pin.hpp"

@@ -9,8 +9,8 @@
 #include <optional>
 #include <thread>
 
-#include "runtime/process.hpp"
 #include "varve/detail/base/failure.hpp"
+#include "varve/detail/base/process.hpp"
 #include "varve/detail/base/service_thread.hpp"
 #include "varve/detail/state/log_core.hpp"
 #include "varve/error.hpp"

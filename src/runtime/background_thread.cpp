@@ -11,8 +11,8 @@
 #include <utility>
 #include <vector>
 
-#include "runtime/process.hpp"
 #include "varve/detail/base/guard.hpp"
+#include "varve/detail/base/process.hpp"
 #include "varve/detail/base/service_thread.hpp"
 #include "varve/detail/base/try.hpp"
 

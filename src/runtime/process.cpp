@@ -1,4 +1,4 @@
-#include "runtime/process.hpp"
+#include "varve/detail/base/process.hpp"
 
 #include <pthread.h>
 

@@ -16,6 +16,7 @@
 #include "stream/api/partitions.hpp"
 #include "stream/api/topics.hpp"
 #include "stream/api/transactions.hpp"
+#include "varve/detail/base/process.hpp"
 #include "varve/stream/options.hpp"
 
 namespace varve::inline v0::stream {
@@ -32,10 +33,18 @@ inline Status not_a_cluster() {
 // Nothing here checks authorization.
 class VARVE_EXPORT Service {
  public:
-  Service() = default;
+  Service() noexcept { detail::watch_forks(); }
   Service(const Service&) = delete;
   Service& operator=(const Service&) = delete;
   virtual ~Service() = default;
+
+  // A forked child has none of the broker's threads, so it must neither call nor destroy it.
+  bool is_inherited() const noexcept { return process_ != detail::process_generation(); }
+  Result<void> check_process() const {
+    if (!is_inherited()) return {};
+    return Error(Errc::broker_not_available,
+                 "the Broker belongs to the parent process; open it again after fork()");
+  }
 
   // The broker.
   virtual Result<void> close() = 0;
@@ -155,7 +164,13 @@ class VARVE_EXPORT Service {
   virtual std::uint64_t values_revision() const = 0;
   virtual void write_values(std::string space, std::vector<KeyValue> changes,
                             Done<Status> done) = 0;
+
+ private:
+  const std::uint32_t process_ = detail::process_generation();
 };
+
+// Makes an owner of something inherited forget it, without destroying it.
+void abandon(auto& owner) noexcept { std::construct_at(&owner); }
 
 // Blocks until `start(done)` has completed. Not for threads of the broker or socket threads.
 //

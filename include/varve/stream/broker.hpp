@@ -23,6 +23,9 @@ class Service;  // the private interface of the gateways
 // A broker inside the application's process. It has no sockets; servers such as kafka::Server are
 // started on it. All members may be called from any thread. Changes are on disk when they return.
 // Except for open() and close(), errors have a stream::Errc.
+//
+// After fork() the broker belongs to the parent. In the child, its calls and those of its producers
+// and consumers fail with Errc::broker_not_available, and destroying them does nothing.
 class VARVE_EXPORT Broker {
  public:
   // Opens the broker in `directory`, which is created if it is missing. Partitions are recovered in
@@ -46,6 +49,9 @@ class VARVE_EXPORT Broker {
   // Errc::topic_already_exists, Errc::invalid_partitions, Errc::invalid_config,
   // Errc::invalid_replication_factor.
   Result<void> create_topic(std::string_view name, const TopicOptions& options = {});
+
+  // The same, but it succeeds if the topic exists, and then leaves its settings as they are.
+  Result<void> create_topic_if_missing(std::string_view name, const TopicOptions& options = {});
 
   // Replaces all settings of a topic, and adds partitions if it has fewer than
   // `options.partitions`. Errors: Errc::unknown_topic_or_partition, Errc::invalid_config,

@@ -51,6 +51,9 @@ class VARVE_EXPORT Consumer {
 
   // Continues one partition at `to`. Errors: Errc::unknown_topic_or_partition if the partition is
   // not assigned to this consumer. A group assigns partitions during next().
+  //
+  // While `to` is beyond the partition's end, next() reports Errc::offset_out_of_range about once a
+  // second, and the position stays. Below its start, ConsumerOptions::start applies.
   Result<void> seek(const Location& to);
 
   // Durably stores positions() as the group's offsets. Errors: Errc::invalid_group_id without a

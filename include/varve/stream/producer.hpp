@@ -4,8 +4,10 @@
 #include <chrono>
 #include <cstdint>
 #include <memory>
+#include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "varve/compression.hpp"
 #include "varve/export.hpp"
@@ -35,8 +37,9 @@ struct ProducerOptions {
 
 class Transaction;
 
-// Appends records. One thread at a time. It may outlive its Broker; calls then fail with
-// Errc::broker_not_available.
+// Appends records. Any threads may share it, and appends that wait for the disk overlap. Moving and
+// destroying it must not overlap with a call. The partitioner is called by one thread at a time. It
+// may outlive its Broker; calls then fail with Errc::broker_not_available.
 class VARVE_EXPORT Producer {
  public:
   Producer(Producer&&) noexcept;
@@ -54,11 +57,19 @@ class VARVE_EXPORT Producer {
   // Errc::leader_not_available, Errc::not_leader_or_follower or Errc::not_enough_replicas.
   Result<Location> append(std::string_view topic, const Record& record);
 
+  // Appends records, such as those of a Batch, and returns their locations in the same order. The
+  // records that go to one partition are stored atomically, and together must fit the topic's
+  // max.message.bytes. After an error those of other partitions may be stored; a transaction makes
+  // all of them atomic. Errors: as for append().
+  Result<std::vector<Location>> append_batch(std::string_view topic,
+                                             std::span<const Record> records);
+
   // Copies the record into a batch, which is written when it is full or by flush(). There is no
   // timer. An error in writing it is returned by the next flush().
   Result<void> send(std::string_view topic, const Record& record);
 
-  // Writes all batches, waits for them, and returns the first error since the last flush().
+  // Writes all batches, waits for them, and returns the first error since the last flush(). If
+  // several threads have sent records since then, each gets that error from its own next flush().
   Result<void> flush();
 
   // Begins a transaction, which contains all records until it ends. Errors:
@@ -75,7 +86,7 @@ class VARVE_EXPORT Producer {
 };
 
 // Records in any partitions, and a consumer's offsets, that take effect together or not at all.
-// Use it on its Producer's thread.
+// It contains what any thread has given to the Producer. One thread at a time may use this object.
 class VARVE_EXPORT Transaction {
  public:
   Transaction(Transaction&&) noexcept;

@@ -47,21 +47,35 @@ Broker& Broker::operator=(Broker&& other) noexcept {
 }
 
 Broker::~Broker() {
+  if (service_ && service_->is_inherited()) abandon(service_);
   if (service_) (void)detail::guarded([&] { (void)close(); });
 }
 
-TierMetrics Broker::tier_metrics() const { return service_->tier_metrics(); }
+TierMetrics Broker::tier_metrics() const {
+  return service_->is_inherited() ? TierMetrics() : service_->tier_metrics();
+}
 
-Result<void> Broker::close() { return service_->close(); }
+Result<void> Broker::close() {
+  VARVE_TRY(service_->check_process());
+  return service_->close();
+}
 
 Result<void> Broker::create_topic(std::string_view name, const TopicOptions& options) {
+  VARVE_TRY(service_->check_process());
   VARVE_TRY_ASSIGN(CreateTopicRequest request, make_create_request(*service_, name, options));
   const auto created = wait_for<TopicResult>(
       [&](auto done) { service_->create_topic(std::move(request), std::move(done)); });
   return created.status.result();
 }
 
+Result<void> Broker::create_topic_if_missing(std::string_view name, const TopicOptions& options) {
+  auto created = create_topic(name, options);
+  if (!created && created.error() == Errc::topic_already_exists) return {};
+  return created;
+}
+
 Result<void> Broker::alter_topic(std::string_view name, const TopicOptions& options) {
+  VARVE_TRY(service_->check_process());
   const TopicPtr topic = service_->topic(name);
   const std::int32_t total = partition_count_of(options);
   const auto grow = [&](bool validate_only) -> Result<void> {
@@ -88,12 +102,14 @@ Result<void> Broker::alter_topic(std::string_view name, const TopicOptions& opti
 }
 
 Result<void> Broker::remove_topic(std::string_view name) {
+  VARVE_TRY(service_->check_process());
   const auto status = wait_for<Status>(
       [&](auto done) { service_->delete_topic(std::string(name), std::move(done)); });
   return status.result();
 }
 
 Result<std::vector<TopicInfo>> Broker::topics() const {
+  VARVE_TRY(service_->check_process());
   if (service_->is_closed()) return closed_status().error();
   std::vector<TopicInfo> all;
   for (const TopicPtr& topic : service_->topics()) {
@@ -116,6 +132,7 @@ Result<std::vector<TopicInfo>> Broker::topics() const {
 }
 
 Result<std::vector<GroupInfo>> Broker::groups() const {
+  VARVE_TRY(service_->check_process());
   if (service_->is_closed()) return closed_status().error();
   std::vector<GroupInfo> all;
   const auto names =
@@ -140,6 +157,7 @@ Result<std::vector<GroupInfo>> Broker::groups() const {
 }
 
 Result<void> Broker::remove_group(std::string_view name) {
+  VARVE_TRY(service_->check_process());
   if (service_->is_closed()) return closed_status().error();
   const auto error = wait_for<Errc>(
       [&](auto done) { service_->delete_group(std::string(name), std::move(done)); });
@@ -147,12 +165,14 @@ Result<void> Broker::remove_group(std::string_view name) {
 }
 
 Result<Producer> Broker::producer(ProducerOptions options) {
+  VARVE_TRY(service_->check_process());
   auto impl = std::make_shared<Producer::Impl>(service_, std::move(options));
   VARVE_TRY(impl->init());
   return Producer(std::move(impl));
 }
 
 Result<Consumer> Broker::consumer(std::vector<std::string> topics, ConsumerOptions options) {
+  VARVE_TRY(service_->check_process());
   if (service_->is_closed()) return closed_status().error();
   if (topics.empty()) return Error(Errc::invalid_request, "a consumer needs at least one topic");
   for (const std::string& name : topics) {

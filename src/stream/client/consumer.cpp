@@ -154,7 +154,10 @@ void Consumer::Impl::accept(const FetchPartition& wanted, FetchedPartition resul
   }
   const Errc code = result.status.code;
   std::optional<Error> error;
-  if (code == Errc::offset_out_of_range) {
+  if (code == Errc::none) cursor.sought.reset();
+  const bool sought_too_far =
+      cursor.sought == wanted.offset && wanted.offset > result.high_watermark;
+  if (code == Errc::offset_out_of_range && !sought_too_far) {
     if (auto moved = reset(wanted.from, cursor); !moved) error = moved.error();
   } else if (code != Errc::none && code != Errc::leader_not_available) {
     cursor.paused_until = Clock::now() + pause_after_error;
@@ -206,7 +209,8 @@ Result<void> Consumer::Impl::seek(const Location& to) {
     return partition_error(
         partition, {Errc::unknown_topic_or_partition, "it is not assigned to this consumer"});
   }
-  cursor->second.position = static_cast<std::int64_t>(to.offset.value);
+  cursor->second.position = cursor->second.sought =
+      static_cast<std::int64_t>(std::min(to.offset, offset_max - 1).value);
   cursor->second.paused_until = {};
   std::erase_if(fetched_, [&](const Fetched& one) { return one.partition == partition; });
   return {};
@@ -254,12 +258,23 @@ void Consumer::Impl::rewind() {
 
 Consumer::Consumer(std::unique_ptr<Impl> impl) noexcept : impl_(std::move(impl)) {}
 Consumer::Consumer(Consumer&&) noexcept = default;
-Consumer& Consumer::operator=(Consumer&&) noexcept = default;
-Consumer::~Consumer() = default;
+Consumer& Consumer::operator=(Consumer&& other) noexcept {
+  const Consumer replaced(std::exchange(impl_, std::move(other.impl_)));
+  return *this;
+}
+Consumer::~Consumer() {
+  if (impl_ && impl_->service()->is_inherited()) abandon(impl_);
+}
 
-Result<std::optional<Message>> Consumer::next(Millis timeout) & { return impl_->next(timeout); }
+Result<std::optional<Message>> Consumer::next(Millis timeout) & {
+  VARVE_TRY(impl_->service()->check_process());
+  return impl_->next(timeout);
+}
 Result<void> Consumer::seek(const Location& to) { return impl_->seek(to); }
-Result<void> Consumer::commit() { return impl_->commit({}); }
+Result<void> Consumer::commit() {
+  VARVE_TRY(impl_->service()->check_process());
+  return impl_->commit({});
+}
 std::vector<Location> Consumer::positions() const { return impl_->positions(); }
 
 }  // namespace varve::inline v0::stream

@@ -41,6 +41,7 @@ struct Consumer::Impl {
     std::optional<std::int64_t> position{};  // nullopt: not looked up yet
     Clock::time_point paused_until{};        // after an error
     std::optional<std::int64_t> start{};     // where a rewind goes without a committed offset
+    std::optional<std::int64_t> sought{};    // by seek(), until a fetch has succeeded
   };
   struct Fetched {
     TopicPartition partition;

@@ -126,17 +126,44 @@ void Producer::Impl::note_error(const Error& error) {
   if (!in_flight_->error) in_flight_->error = error;
 }
 
+void Producer::Impl::reserve(std::size_t bytes) {
+  std::unique_lock lock(in_flight_->mutex);
+  in_flight_->changed.wait(lock, [&] { return in_flight_->bytes < in_flight_bytes_max; });
+  in_flight_->bytes += bytes;
+}
+
+// It counts as in flight, so that another thread's commit waits for it and sees its error.
+std::future<ProduceResult> Producer::Impl::start_append(TopicPartition to, BatchBuilder& builder) {
+  auto request = seal(std::move(to), builder);
+  const std::size_t size = request ? request->batch.size() : 0;
+  std::future<ProduceResult> future;
+  auto done = [state = in_flight_, size, transactional = in_transaction_,
+               tell = complete_future(future)](ProduceResult result) {
+    {
+      const std::lock_guard lock(state->mutex);
+      if (transactional && !result.status.ok() && !state->transaction_error)
+        state->transaction_error = result.status;
+      state->bytes -= size;
+      state->changed.notify_one();
+    }
+    tell(std::move(result));
+  };
+  reserve(size);
+  if (request) {
+    service_->produce(*std::move(request), std::move(done));
+  } else {
+    done({to_status(request.error())});
+  }
+  return future;
+}
+
 void Producer::Impl::write(TopicPartition to, BatchBuilder& builder) {
   if (builder.count() == 0) return;
   buffered_bytes_ -= builder.size_bytes();
   auto request = seal(std::move(to), builder);
   if (!request) return note_error(request.error());
   const std::size_t size = request->batch.size();
-  {
-    std::unique_lock lock(in_flight_->mutex);
-    in_flight_->changed.wait(lock, [&] { return in_flight_->bytes < in_flight_bytes_max; });
-    in_flight_->bytes += size;
-  }
+  reserve(size);
   service_->produce(*std::move(request), [state = in_flight_, size](const ProduceResult& result) {
     const std::lock_guard lock(state->mutex);
     if (!result.status.ok() && !state->error) state->error = result.status.error();
@@ -157,7 +184,10 @@ void Producer::Impl::write_all() {
 }
 
 Result<void> Producer::Impl::send(std::string_view name, const Record& record) {
+  VARVE_TRY(service_->check_process());
+  const std::lock_guard lock(mutex_);
   VARVE_TRY_ASSIGN(const auto target, route(name, record));
+  if (!in_transaction_) senders_.insert(std::this_thread::get_id());
   Topic& topic = *target.first;
   BatchBuilder& builder = topic.batches[target.second];
   if (builder.size_bytes() + BatchBuilder::bytes_max(record) > topic.batch_bytes)
@@ -170,29 +200,54 @@ Result<void> Producer::Impl::send(std::string_view name, const Record& record) {
 }
 
 Result<Location> Producer::Impl::append(std::string_view name, const Record& record) {
-  VARVE_TRY_ASSIGN(const auto target, route(name, record));
-  write_all();
-  BatchBuilder builder;
-  builder.add(record, now());
-  auto request = seal({std::string(name), target.second}, builder);
-  const auto result = !request ? ProduceResult{to_status(request.error())}
-                               : wait_for<ProduceResult>([&](auto done) {
-                                   service_->produce(*std::move(request), std::move(done));
-                                 });
-  if (result.status.ok()) {
-    return Location{std::string(name),
-                    static_cast<std::uint32_t>(target.second),
-                    {static_cast<std::uint64_t>(result.base_offset)}};
-  }
-  Error error = error_of(result.status.code, result.status.message);
-  if (in_transaction_ && !failure_) failure_ = error;
-  return error;
+  VARVE_TRY_ASSIGN(auto locations, append_batch(name, {&record, 1}));
+  return std::move(locations.front());
 }
 
-Result<void> Producer::Impl::flush() {
+Result<std::vector<Location>> Producer::Impl::append_batch(std::string_view name,
+                                                           std::span<const Record> records) {
+  VARVE_TRY(service_->check_process());
+  struct Part {
+    BatchBuilder builder{};
+    std::future<ProduceResult> stored{};
+    std::uint64_t base_offset = 0;
+  };
+  std::map<std::uint32_t, Part> parts;
+  std::vector<Location> locations;  // at first, with offsets within their parts
+  std::unique_lock lock(mutex_);
+  for (const Record& record : records) {
+    VARVE_TRY_ASSIGN(const auto target, route(name, record));
+    const auto partition = static_cast<std::uint32_t>(target.second);
+    BatchBuilder& builder = parts[partition].builder;
+    locations.push_back(
+        {std::string(name), partition, {static_cast<std::uint64_t>(builder.count())}});
+    builder.add(record, now());
+  }
+  write_all();
+  for (auto& [partition, part] : parts)
+    part.stored =
+        start_append({std::string(name), static_cast<std::int32_t>(partition)}, part.builder);
+  lock.unlock();
+
+  Status status;
+  for (auto& [partition, part] : parts) {
+    const ProduceResult result = part.stored.get();
+    if (status.ok()) status = result.status;
+    part.base_offset = static_cast<std::uint64_t>(result.base_offset);
+  }
+  if (!status.ok()) return error_of(status.code, status.message);
+  for (Location& one : locations) one.offset.value += parts.at(one.partition).base_offset;
+  return locations;
+}
+
+// Writes all batches and waits for them. Returns the first error of one from send().
+Result<void> Producer::Impl::drain() {
   write_all();
   std::unique_lock lock(in_flight_->mutex);
   in_flight_->changed.wait(lock, [&] { return in_flight_->bytes == 0; });
+  if (const auto status = std::exchange(in_flight_->transaction_error, std::nullopt);
+      status && !failure_)
+    failure_ = error_of(status->code, status->message);
   const auto first = std::exchange(in_flight_->error, std::nullopt);
   if (!first) return {};
   const Status status = to_status(*first);
@@ -201,7 +256,24 @@ Result<void> Producer::Impl::flush() {
   return error;
 }
 
+// A batch may hold records of any sender, and none of them must take its loss for success.
+Result<void> Producer::Impl::flush() {
+  VARVE_TRY(service_->check_process());
+  const std::lock_guard lock(mutex_);
+  const std::thread::id caller = std::this_thread::get_id();
+  if (const auto drained = drain(); !drained) {
+    senders_.insert(caller);
+    for (const std::thread::id sender : senders_) untold_.try_emplace(sender, drained.error());
+  }
+  senders_.clear();
+  auto untold = untold_.extract(caller);
+  if (untold) return std::move(untold.mapped());
+  return {};
+}
+
 Result<void> Producer::Impl::begin() {
+  VARVE_TRY(service_->check_process());
+  const std::lock_guard lock(mutex_);
   if (options_.transactional_id.empty())
     return Error(Errc::invalid_txn_state, "set ProducerOptions::transactional_id");
   if (in_transaction_) return Error(Errc::invalid_txn_state, "a transaction is already open");
@@ -225,11 +297,13 @@ Result<void> Producer::Impl::commit_offsets(Consumer::Impl& consumer) {
 }
 
 Result<void> Producer::Impl::commit(Consumer::Impl* consumer) {
-  (void)flush();
+  VARVE_TRY(service_->check_process());
+  const std::lock_guard lock(mutex_);
+  (void)drain();
   auto result = failure_ ? Result<void>(*failure_) : Result<void>();
   if (result && consumer != nullptr) result = commit_offsets(*consumer);
   if (!result) {
-    (void)abort(consumer);
+    (void)roll_back(consumer);
     return result;
   }
   result = end(true);
@@ -238,9 +312,15 @@ Result<void> Producer::Impl::commit(Consumer::Impl* consumer) {
 }
 
 Result<void> Producer::Impl::abort(Consumer::Impl* consumer) {
+  VARVE_TRY(service_->check_process());
+  const std::lock_guard lock(mutex_);
+  return roll_back(consumer);
+}
+
+Result<void> Producer::Impl::roll_back(Consumer::Impl* consumer) {
   for (auto& [name, topic] : topics_) topic.batches.clear();
   buffered_bytes_ = 0;
-  (void)flush();
+  (void)drain();
   if (consumer != nullptr) consumer->rewind();
   return end(false);
 }
@@ -263,11 +343,20 @@ Result<void> Producer::Impl::end(bool commit) {
 
 Producer::Producer(std::shared_ptr<Impl> impl) noexcept : impl_(std::move(impl)) {}
 Producer::Producer(Producer&&) noexcept = default;
-Producer& Producer::operator=(Producer&&) noexcept = default;
-Producer::~Producer() = default;
+Producer& Producer::operator=(Producer&& other) noexcept {
+  const Producer replaced(std::exchange(impl_, std::move(other.impl_)));
+  return *this;
+}
+Producer::~Producer() {
+  if (impl_ && impl_->is_inherited()) abandon(impl_);
+}
 
 Result<Location> Producer::append(std::string_view topic, const Record& record) {
   return impl_->append(topic, record);
+}
+Result<std::vector<Location>> Producer::append_batch(std::string_view topic,
+                                                     std::span<const Record> records) {
+  return impl_->append_batch(topic, records);
 }
 Result<void> Producer::send(std::string_view topic, const Record& record) {
   return impl_->send(topic, record);
@@ -283,6 +372,7 @@ Transaction::Transaction(std::shared_ptr<Producer::Impl> producer) noexcept
     : producer_(std::move(producer)) {}
 Transaction::Transaction(Transaction&&) noexcept = default;
 Transaction::~Transaction() {
+  if (producer_ && producer_->is_inherited()) abandon(producer_);
   if (producer_) (void)detail::guarded([&] { (void)abort(); });
 }
 

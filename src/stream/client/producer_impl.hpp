@@ -2,12 +2,15 @@
 #pragma once
 
 #include <condition_variable>
+#include <future>
 #include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
 #include <set>
+#include <span>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "stream/records.hpp"
@@ -17,6 +20,7 @@
 namespace varve::inline v0::stream {
 
 // Only transactions need sequences: the Service of a cluster makes other batches idempotent.
+// After init(), the public members may be called from any thread.
 struct Producer::Impl {
   Impl(std::shared_ptr<Service> service, ProducerOptions options);
   Impl(const Impl&) = delete;
@@ -27,12 +31,16 @@ struct Producer::Impl {
   Result<void> init();
 
   Result<Location> append(std::string_view topic, const Record& record);
+  Result<std::vector<Location>> append_batch(std::string_view topic,
+                                             std::span<const Record> records);
   Result<void> send(std::string_view topic, const Record& record);
   Result<void> flush();
 
   Result<void> begin();
   Result<void> commit(Consumer::Impl* consumer);
   Result<void> abort(Consumer::Impl* consumer);
+
+  bool is_inherited() const noexcept { return service_->is_inherited(); }
 
  private:
   struct Topic {
@@ -46,15 +54,21 @@ struct Producer::Impl {
     std::mutex mutex;
     std::condition_variable changed;
     std::size_t bytes = 0;
-    std::optional<Error> error;  // the first
+    std::optional<Error> error;               // the first of a batch from send()
+    std::optional<Status> transaction_error;  // the first of an append in a transaction
   };
 
+  // The members below require the lock.
   Result<std::pair<Topic*, std::int32_t>> route(std::string_view name, const Record& record);
   Result<void> enlist(std::vector<TopicPartition> partitions);
   Result<ProduceRequest> seal(TopicPartition to, BatchBuilder& builder);
+  void reserve(std::size_t bytes);
+  std::future<ProduceResult> start_append(TopicPartition to, BatchBuilder& builder);
   void write(TopicPartition to, BatchBuilder& builder);
   void write_all();
   void note_error(const Error& error);
+  Result<void> drain();
+  Result<void> roll_back(Consumer::Impl* consumer);
   Result<void> commit_offsets(Consumer::Impl& consumer);
   Result<void> end(bool commit);
   Error error_of(Errc code, std::string context) const;
@@ -62,9 +76,13 @@ struct Producer::Impl {
 
   const std::shared_ptr<Service> service_;
   ProducerOptions options_;
+
+  std::mutex mutex_;  // the broker's threads never take it
   std::map<std::string, Topic, std::less<>> topics_;
   std::size_t buffered_bytes_ = 0;
   const std::shared_ptr<InFlight> in_flight_ = std::make_shared<InFlight>();
+  std::set<std::thread::id> senders_;        // since the last flush
+  std::map<std::thread::id, Error> untold_;  // errors that another thread's flush has found
 
   TransactionRef transaction_;
   bool in_transaction_ = false;

@@ -4,11 +4,14 @@
 #include <atomic>
 #include <cstdint>
 
+#include "varve/export.hpp"
+
 namespace varve::inline v0::detail {
 
-extern std::atomic<std::uint32_t> forks;  // goes up in a child, once watch_forks() was called
+// Goes up in a child, once watch_forks() was called.
+extern VARVE_EXPORT std::atomic<std::uint32_t> forks;
 
-void watch_forks() noexcept;
+VARVE_EXPORT void watch_forks() noexcept;
 
 // A number that is another one in every child that this process forks.
 inline std::uint32_t process_generation() noexcept { return forks.load(std::memory_order_relaxed); }
