@@ -8,7 +8,6 @@
 #include <string>
 #include <string_view>
 #include <utility>
-#include <vector>
 
 #include <varve/varve.hpp>
 
@@ -23,39 +22,34 @@ struct Counters {
   std::atomic<std::uint64_t> sync_nanoseconds{0};
 };
 
-class MeasuredFile final : public varve::StorageFile {
+class MeasuredFile final : public varve::ForwardingFile {
  public:
   MeasuredFile(std::unique_ptr<varve::StorageFile> inner, std::shared_ptr<Counters> counters)
-      : inner_(std::move(inner)), counters_(std::move(counters)) {}
-
-  varve::Result<std::uint64_t> size() const override { return inner_->size(); }
+      : ForwardingFile(std::move(inner)), counters_(std::move(counters)) {}
 
   varve::Result<std::size_t> read_at(varve::Position position,
                                      std::span<std::byte> out) const override {
-    auto read = inner_->read_at(position, out);
+    auto read = ForwardingFile::read_at(position, out);
     if (read) counters_->bytes_read += *read;
     return read;
   }
 
   varve::Result<std::size_t> read_medium(varve::Position position,
                                          std::span<std::byte> out) const override {
-    auto read = inner_->read_medium(position, out);
+    auto read = ForwardingFile::read_medium(position, out);
     if (read) counters_->bytes_read += *read;
     return read;
   }
 
   varve::Result<void> write_at(varve::Position position, varve::Bytes data) override {
-    auto written = inner_->write_at(position, data);
+    auto written = ForwardingFile::write_at(position, data);
     if (written) counters_->bytes_written += data.size();
     return written;
   }
 
-  varve::Result<void> allocate(std::uint64_t size) override { return inner_->allocate(size); }
-  varve::Result<void> resize(std::uint64_t size) override { return inner_->resize(size); }
-
   varve::Result<void> sync() override {
     const auto begin = std::chrono::steady_clock::now();
-    auto synced = inner_->sync();
+    auto synced = ForwardingFile::sync();
     const std::chrono::nanoseconds took = std::chrono::steady_clock::now() - begin;
     ++counters_->syncs;
     counters_->sync_nanoseconds += static_cast<std::uint64_t>(took.count());
@@ -67,41 +61,28 @@ class MeasuredFile final : public varve::StorageFile {
   varve::Result<std::unique_ptr<varve::StorageMapping>> map(std::size_t size,
                                                             varve::MapMode mode) override {
     counters_->bytes_mapped += size;
-    return inner_->map(size, mode);
+    return ForwardingFile::map(size, mode);
   }
 
  private:
-  std::unique_ptr<varve::StorageFile> inner_;
   std::shared_ptr<Counters> counters_;
 };
 
-class MeasuredStorage final : public varve::StorageBackend {
+class MeasuredStorage final : public varve::ForwardingStorage {
  public:
   MeasuredStorage(std::shared_ptr<varve::StorageBackend> inner, std::shared_ptr<Counters> counters)
-      : inner_(std::move(inner)), counters_(std::move(counters)) {}
+      : ForwardingStorage(std::move(inner)), counters_(std::move(counters)) {}
 
-  std::string describe() const override { return inner_->describe() + " (measured)"; }
-  varve::Result<std::vector<varve::FileEntry>> list() const override { return inner_->list(); }
-  varve::Result<varve::FileStatus> stat(std::string_view name) const override {
-    return inner_->stat(name);
-  }
+  std::string describe() const override { return ForwardingStorage::describe() + " (measured)"; }
 
   varve::Result<std::unique_ptr<varve::StorageFile>> open(std::string_view name,
                                                           varve::OpenMode mode) override {
-    auto file = inner_->open(name, mode);
+    auto file = ForwardingStorage::open(name, mode);
     if (!file) return file.error();
     return std::make_unique<MeasuredFile>(*std::move(file), counters_);
   }
 
-  varve::Result<void> rename(std::string_view from, std::string_view to) override {
-    return inner_->rename(from, to);
-  }
-  varve::Result<void> remove(std::string_view name) override { return inner_->remove(name); }
-  varve::Result<void> sync_names() override { return inner_->sync_names(); }
-  varve::Result<std::unique_ptr<varve::StorageLock>> lock() override { return inner_->lock(); }
-
  private:
-  std::shared_ptr<varve::StorageBackend> inner_;
   std::shared_ptr<Counters> counters_;
 };
 

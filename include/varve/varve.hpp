@@ -8,6 +8,7 @@
 #include "varve/error.hpp"
 #include "varve/faulty_storage.hpp"
 #include "varve/file_storage.hpp"
+#include "varve/forwarding_storage.hpp"
 #include "varve/inspect.hpp"
 #include "varve/log.hpp"
 #include "varve/logger.hpp"

@@ -13,6 +13,7 @@
 #include "support/comes_true.hpp"
 #include "support/log_tools.hpp"
 #include "support/temp_dir.hpp"
+#include "varve/forwarding_storage.hpp"
 #include "varve/inspect.hpp"
 #include "varve/snapshot.hpp"
 
@@ -97,6 +98,33 @@ TEST_CASE("external changes: a writer whose files are gone stops acknowledging",
   SECTION("the directory is deleted") { fs::remove_all(path); }
   wait_for_file_check();
   CHECK(fails_with(append_text(log, "after"), Errc::failed, {named, "was deleted or replaced"}));
+}
+
+TEST_CASE("external changes: a forwarding backend hides none of them", "[external]") {
+  struct Wrapper : ForwardingStorage {
+    using ForwardingStorage::ForwardingStorage;
+    Result<std::unique_ptr<StorageFile>> open(std::string_view name, OpenMode mode) override {
+      auto file = ForwardingStorage::open(name, mode);
+      if (!file) return file.error();
+      return std::make_unique<ForwardingFile>(*std::move(file));
+    }
+  };
+  const TempDir directory;
+  const fs::path path = directory.path() / "log";
+  const auto storage = std::make_shared<Wrapper>(open_file_storage(path, true).value());
+  CHECK(storage->available_bytes());
+  Log log = open_log(storage);
+  REQUIRE(append_text(log, "before", {.ack = Ack::disk}));
+  CHECK(read_values(log, {0}) == std::vector<std::string>{"before"});
+
+  const fs::path segment = path / log.segments().back().file;
+  fs::copy_file(segment, directory.path() / "copy");
+  fs::rename(directory.path() / "copy", segment);
+  wait_for_file_check();
+  CHECK(fails_with(append_text(log, "after"), Errc::failed, {"was deleted or replaced"}));
+  fs::rename(path, directory.path() / "moved");
+  fs::create_directory(path);
+  CHECK(storage->was_replaced());
 }
 
 TEST_CASE("external changes: every way of making records durable notices", "[external]") {
