@@ -32,6 +32,9 @@ constexpr bool tests_as_bool<std::optional<T>> = true;
 // (or aborts, if the library was built with -fno-exceptions). Reading `*result` of an error, or
 // error() of a value, is undefined, as for std::expected.
 //
+// A temporary Result hands over its value or error itself, not a reference to it, so
+// `for (auto& pin : log.pins().value())` is safe.
+//
 // A Result<bool> or Result<std::optional<T>> is not tested as such: `if (result)` would take "no",
 // or "nothing", for an answer. Ask has_value() or value().
 template <class T>
@@ -56,15 +59,18 @@ class [[nodiscard]] Result {
 
   T& operator*() & noexcept { return *std::get_if<0>(&state_); }
   const T& operator*() const& noexcept { return *std::get_if<0>(&state_); }
-  T&& operator*() && noexcept { return std::move(*std::get_if<0>(&state_)); }
+  T operator*() && noexcept(std::is_nothrow_move_constructible_v<T>) {
+    return std::move(*std::get_if<0>(&state_));
+  }
   T* operator->() noexcept { return std::get_if<0>(&state_); }
   const T* operator->() const noexcept { return std::get_if<0>(&state_); }
 
   T& value() & { return check(), **this; }
   const T& value() const& { return check(), **this; }
-  T&& value() && { return check(), std::move(**this); }
+  T value() && { return check(), std::move(**this); }
 
-  const Error& error() const noexcept { return *std::get_if<1>(&state_); }
+  const Error& error() const& noexcept { return *std::get_if<1>(&state_); }
+  Error error() && noexcept { return std::move(*std::get_if<1>(&state_)); }
 
   template <class U>
   T value_or(U&& fallback) const& {
@@ -118,7 +124,8 @@ class [[nodiscard]] Result<void> {
   void value() const {
     if (error_) detail::throw_error(*error_);
   }
-  const Error& error() const noexcept { return *error_; }
+  const Error& error() const& noexcept { return *error_; }
+  Error error() && noexcept { return std::move(*error_); }
 
   template <class F>
   auto and_then(F&& f) const -> std::invoke_result_t<F> {

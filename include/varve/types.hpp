@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <compare>
+#include <concepts>
 #include <cstddef>
 #include <cstdint>
 #include <iosfwd>
@@ -36,9 +37,27 @@ struct Offset {
   friend constexpr std::uint64_t operator-(Offset end, Offset begin) {
     return end.value - begin.value;
   }
+
+  // These are templates, so that a program's own operators for Offset take precedence.
+  //
   // Stops at offset 0, so `log.end_offset() - 10` is valid for a short log too.
+  template <class = void>
   friend constexpr Offset operator-(Offset offset, std::uint64_t count) {
     return {offset.value > count ? offset.value - count : 0};
+  }
+  template <class = void>
+  friend constexpr Offset& operator+=(Offset& offset, std::uint64_t count) {
+    offset.value += count;
+    return offset;
+  }
+  template <class = void>
+  friend constexpr Offset& operator++(Offset& offset) {
+    ++offset.value;
+    return offset;
+  }
+  template <class = void>
+  friend constexpr Offset operator++(Offset& offset, int) {
+    return {offset.value++};
   }
 };
 
@@ -94,3 +113,11 @@ struct Epoch {
 using Timestamp = std::chrono::sys_time<std::chrono::milliseconds>;
 
 }  // namespace varve::inline v0
+
+// A partial specialization, so that a program's own one for Offset takes precedence.
+template <std::same_as<varve::Offset> Key>
+struct std::hash<Key> {
+  std::size_t operator()(Key offset) const noexcept {
+    return static_cast<std::size_t>(offset.value);
+  }
+};

@@ -64,6 +64,9 @@ TEST_CASE("clients: errors of records reach the caller") {
   CHECK(code_of(producer.send("t", {})) == Errc::invalid_record);
   CHECK(code_of(producer.send("no good", {})) == Errc::invalid_topic);
   CHECK(code_of(producer.begin()) == Errc::invalid_txn_state);
+  CHECK_FALSE(is_retriable(producer.begin().error()));
+  CHECK(is_retriable(Error(Errc::leader_not_available)));
+  CHECK_FALSE(is_retriable(Error(varve::Errc::locked)));  // the same number
   const std::string large(100'000, 'x');
   producer.send("t", {bytes("k"), bytes(large)}).value();
   CHECK(code_of(producer.flush()) == Errc::message_too_large);

@@ -88,6 +88,8 @@ VARVE_EXPORT std::string_view to_text(Errc code) noexcept;
 
 // Whether the same request may succeed later.
 VARVE_EXPORT bool is_retriable(Errc code) noexcept;
+// The same for the error of a call. One without a stream::Errc is not retriable.
+VARVE_EXPORT bool is_retriable(const Error& error) noexcept;
 
 inline bool operator==(const Error& error, Errc code) noexcept {
   return error.code() == make_error_code(code);

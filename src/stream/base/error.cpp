@@ -125,6 +125,11 @@ bool is_retriable(Errc code) noexcept {
   }
 }
 
+bool is_retriable(const Error& error) noexcept {
+  return error.code().category() == error_category() &&
+         is_retriable(static_cast<Errc>(error.code().value()));
+}
+
 Status to_status(const Error& error) {
   if (error.code().category() == error_category())
     return {static_cast<Errc>(error.code().value()), error.context()};
