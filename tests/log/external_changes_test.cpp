@@ -123,7 +123,7 @@ TEST_CASE("external changes: a forwarding backend hides none of them", "[externa
   wait_for_file_check();
   CHECK(fails_with(append_text(log, "after"), Errc::failed, {"was deleted or replaced"}));
   fs::rename(path, directory.path() / "moved");
-  fs::create_directory(path);
+  REQUIRE(open_log(path).close());
   CHECK(storage->was_replaced());
 }
 
