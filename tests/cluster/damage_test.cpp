@@ -258,10 +258,13 @@ TEST_CASE("cluster: a replica of another history is kept, even if it is shorter"
   TestCluster nodes;
   start_with_topic(nodes);
   append_values(nodes[1], "t", numbered(1, 10));
-  nodes[1].create_topic("u", {.partitions = 1, .replicas = 1}).value();
-  nodes.admin().reassign("u", 0, {1}).value();
+  nodes[1].create_topic("u", {.partitions = 1, .replicas = 3}).value();
   append_values(nodes[1], "u", {"foreign"});
   nodes.settle();
+  REQUIRE(comes_true([&] {
+    const auto log = Log::open(folder_on(nodes, 1, "u-"), {.access = Access::read_only});
+    return log && log->high_watermark() == Offset{1};
+  }));
   nodes.stop(1);
   copy_over(folder_on(nodes, 1, "u-"), folder_on(nodes, 1, "t-"));
   nodes.start({1});
