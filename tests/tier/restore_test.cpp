@@ -22,7 +22,13 @@ TEST_CASE("restore: tiering continues in a new history, and the old one can come
   Site site(GENERATE(1, 3));
   // With 3 records, nothing was archived before the backup.
   const Strings before = write_beyond_backup(site, site.is_single() ? GENERATE(3, 30) : 30);
+  // One log has no archived record left and ends inside an object, so only its link shows its history.
+  const Strings more = site.write("more", site.is_single() ? GENERATE(0, 3, 6, 9) : 0);
   site.await_trimmed();
+  REQUIRE(comes_true([&] {
+    return !site.is_single() || (site.metric(&TierMetrics::pending_bytes) == 0 &&
+                                 site.local_start(1) == site.released(1));
+  }));
   site.back_up("new");
   const Strings old_objects = site.segments();
 
@@ -38,9 +44,11 @@ TEST_CASE("restore: tiering continues in a new history, and the old one can come
 
   site.restore("new");
   site.start();
+  REQUIRE(comes_true([&] { return site.events("tier_history_forked") == 2; }));
   const Strings again = site.write("again", 40);
   site.await_archived();
-  site.with_each_leader([&] { CHECK(site.read() == before + tagged("undone", 80) + again); });
+  site.with_each_leader(
+      [&] { CHECK(site.read() == before + tagged("undone", 80) + more + again); });
   CHECK(site.events("tier_history_forked") == 2);
   CHECK(site.events("tier_failed") + site.events("invariant_violated") == 0);
 
