@@ -12,3 +12,9 @@ add_test(
   COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/links.py" #
           README.md CONTRIBUTING.md CHANGELOG.md docs tests
   WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}")
+
+add_test(NAME "docs: the API reference is complete" #
+         COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/api.py")
+
+add_test(NAME "docs: the check of the API reference names what to add" #
+         COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/api_test.py")
