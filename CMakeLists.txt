@@ -18,6 +18,7 @@ option(VARVE_BUILD_EXAMPLES "Build the examples" ${PROJECT_IS_TOP_LEVEL})
 option(VARVE_BUILD_BENCH "Build the benchmarks (needs Google Benchmark)" OFF)
 option(VARVE_INSTALL "Generate install rules" ${PROJECT_IS_TOP_LEVEL})
 option(VARVE_PACKAGE "Generate CPack settings for Debian packages and a tarball" OFF)
+option(VARVE_WITH_C "Build varve::c, the C API" OFF)
 option(VARVE_WITH_COMPRESS "Build varve::compress (needs zstd, lz4, Snappy and zlib)" OFF)
 option(VARVE_WITH_RAFT "Build varve::raft (needs libraft)" OFF)
 option(VARVE_WITH_TIER "Build varve::tier (needs libcurl, pugixml, OpenSSL, nlohmann JSON and fmt)" OFF)
@@ -100,7 +101,7 @@ target_include_directories(
   varve SYSTEM PRIVATE $<TARGET_PROPERTY:xxHash::xxhash,INTERFACE_INCLUDE_DIRECTORIES>)
 
 # The optional modules, each after those that it needs.
-set(varve_modules compress net raft tier stream cluster auth telemetry kafka grpc http)
+set(varve_modules c compress net raft tier stream cluster auth telemetry kafka grpc http)
 file(REMOVE "${PROJECT_BINARY_DIR}/skipped-modules.txt")
 if(VARVE_SKIP_UNAVAILABLE)
   add_subdirectory(cmake/skip_unavailable)

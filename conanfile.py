@@ -3,7 +3,7 @@ import re
 
 from conan import ConanFile
 from conan.errors import ConanInvalidConfiguration
-from conan.tools.build import check_min_cppstd
+from conan.tools.build import check_min_cppstd, stdcpp_library
 from conan.tools.cmake import CMake, CMakeDeps, CMakeToolchain, cmake_layout
 from conan.tools.files import copy, load, rmdir
 from conan.tools.system.package_manager import Apt
@@ -15,6 +15,7 @@ JSON = ["date", "fmt", "nlohmann_json", "utfcpp"]
 # For each with_NAME option: the modules that it turns on, and the packages that it needs.
 PARTS = {
     "cli": ([], ["cli11", *JSON]),
+    "c": ([], []),
     "compress": ([], ["lz4", "snappy", "zlib", "zstd"]),
     "raft": ([], ["asio", "openssl"]),
     "tier": ([], ["fmt", "libcurl", "nlohmann_json", "openssl", "pugixml"]),
@@ -187,5 +188,8 @@ class VarveConan(ConanFile):
                 components[part].requires = requires
             else:
                 self._add_library(part, f"varve_{part}", requires)
+        if "c" in enabled and not self.options.shared:
+            # A C program is linked without the C++ runtime.
+            components["c"].system_libs = [name for name in (stdcpp_library(self), "m") if name]
         if "raft" in enabled:
             components["raft"].system_libs = ["raft"]

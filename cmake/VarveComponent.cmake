@@ -2,6 +2,7 @@
 #
 #   varve_add_component(<name> TARGET <target> DESCRIPTION <text>
 #                       SOURCES <file>... HEADERS <file>...
+#                       [C_ABI <number>]                        for C programs; its SONAME has that number
 #                       [REQUIRES <component>...]               components that come with this one
 #                       [FIND_DEPENDENCIES <package>...]        what its users must find
 #                       [FIND_STATIC_DEPENDENCIES <package>...] ... when it is a static library
@@ -30,7 +31,7 @@ endif()
 
 function(varve_add_component name)
   cmake_parse_arguments(
-    PARSE_ARGV 1 arg "" "TARGET;DESCRIPTION"
+    PARSE_ARGV 1 arg "" "TARGET;DESCRIPTION;C_ABI"
     "SOURCES;HEADERS;REQUIRES;FIND_DEPENDENCIES;FIND_STATIC_DEPENDENCIES;FIND_MODULES;PKG_CONFIG_STATIC_REQUIRES;PKG_CONFIG_LIBS"
   )
   set(target ${arg_TARGET})
@@ -41,7 +42,6 @@ function(varve_add_component name)
     ${target} PUBLIC FILE_SET HEADERS BASE_DIRS "${PROJECT_SOURCE_DIR}/include" FILES
                      ${arg_HEADERS})
   target_include_directories(${target} PRIVATE "${PROJECT_SOURCE_DIR}/src")
-  target_compile_features(${target} PUBLIC cxx_std_20)
   set_target_properties(
     ${target}
     PROPERTIES EXPORT_NAME ${name}
@@ -51,6 +51,13 @@ function(varve_add_component name)
                VISIBILITY_INLINES_HIDDEN ON
                VERSION ${PROJECT_VERSION}
                SOVERSION ${varve_soversion})
+  if(arg_C_ABI)
+    target_compile_features(${target} PRIVATE cxx_std_20)
+    set_target_properties(${target} PROPERTIES VERSION ${arg_C_ABI}.${PROJECT_VERSION}
+                                               SOVERSION ${arg_C_ABI})
+  else()
+    target_compile_features(${target} PUBLIC cxx_std_20)
+  endif()
   if(NOT DEFINED CMAKE_POSITION_INDEPENDENT_CODE)
     # So that a static varve can be part of somebody's shared library.
     set_target_properties(${target} PROPERTIES POSITION_INDEPENDENT_CODE ON)

@@ -45,6 +45,10 @@ if(CMAKE_CXX_FLAGS MATCHES "-fno-exceptions")
   return()
 endif()
 
+if(TARGET varve_c AND (NOT VARVE_TEST_FOLDERS OR "c" IN_LIST VARVE_TEST_FOLDERS))
+  add_subdirectory(c)
+endif()
+
 if(NOT VARVE_TEST_FOLDERS OR "crash" IN_LIST VARVE_TEST_FOLDERS)
   add_subdirectory(crash)
 endif()

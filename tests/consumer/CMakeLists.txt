@@ -52,6 +52,9 @@ varve_consumer_test(
   SOURCE "${CMAKE_CURRENT_SOURCE_DIR}/find_package"
   SETTINGS "-DWANTED_VERSION=${PROJECT_VERSION_MAJOR}.99"
   REFUSED "requested version \"${PROJECT_VERSION_MAJOR}.99\"")
+if(TARGET varve_c)
+  varve_consumer_test("a project without C++" INSTALLED SOURCE "${CMAKE_CURRENT_SOURCE_DIR}/c_only" RUN hello)
+endif()
 if(TARGET varve_compress)
   varve_consumer_test("a component" INSTALLED SOURCE "${CMAKE_CURRENT_SOURCE_DIR}/compress" RUN compressed)
   set(packages "${CMAKE_CURRENT_SOURCE_DIR}/other_packages")

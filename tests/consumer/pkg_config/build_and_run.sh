@@ -19,5 +19,10 @@ if "$compiler" -std=c++20 -D_GLIBCXX_DEBUG "$hello" -o "$dir/debug" $(pkg-config
   echo "a program in libstdc++'s debug mode should not link with this varve" >&2
   exit 1
 fi
+if pkg-config --exists varve-c; then
+  # shellcheck disable=SC2046
+  cc -std=c99 "$(dirname "$hello")/c/hello.c" -o "$dir/hello_c" $(pkg-config --cflags --libs varve-c)
+  (cd "$dir" && LD_LIBRARY_PATH=$libdir ./hello_c)
+fi
 cd "$dir"
 LD_LIBRARY_PATH=$libdir ./hello

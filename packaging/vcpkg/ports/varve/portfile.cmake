@@ -20,6 +20,7 @@ vcpkg_check_features(
   OUT_FEATURE_OPTIONS options
   FEATURES
     auth VARVE_WITH_AUTH
+    c VARVE_WITH_C
     cli VARVE_BUILD_CLI
     cluster VARVE_WITH_CLUSTER
     compress VARVE_WITH_COMPRESS

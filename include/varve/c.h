@@ -1,0 +1,206 @@
+/* The C API of the log, for C99, C++ and foreign function interfaces. Link varve::c.
+ *
+ * The binary interface is stable. Later releases only add functions, constants, settings, and fields
+ * at the end of the structs that the library allocates.
+ *
+ * A function that returns int returns a status: VARVE_OK, a positive constant below, or a negated
+ * errno such as -EACCES or -ENOMEM. No function throws. Pointers must not be NULL unless their
+ * description allows it, and are borrowed until the call returns. Do not cancel a thread inside a call.
+ *
+ * Offsets number the records. Ranges are half-open. Times are milliseconds since 1970 in UTC. */
+#ifndef VARVE_C_H
+#define VARVE_C_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/* ---- Statuses -------------------------------------------------------------------------------- */
+
+/* Later releases may add errors. */
+enum {
+  VARVE_OK = 0,
+
+  VARVE_ERROR_OFFSET_OUT_OF_RANGE = 1, /* The log does not hold that offset. */
+  VARVE_ERROR_CORRUPT = 2,             /* Durable data is damaged or missing. */
+  VARVE_ERROR_BATCH_TOO_LARGE = 3,     /* The append exceeds the setting batch_bytes_max. */
+  VARVE_ERROR_INVALID_ARGUMENT = 4,    /* Nothing was done. */
+  VARVE_ERROR_LOCKED = 5,              /* Another writer has the log open. */
+  VARVE_ERROR_UNSUPPORTED_FORMAT = 6,  /* A newer file format, or a compressed batch. */
+  VARVE_ERROR_NOT_A_LOG = 7,           /* The directory holds something else. */
+  VARVE_ERROR_NO_SPACE = 8,            /* The disk is full. Appends resume when it has space. */
+  VARVE_ERROR_CLOSED = 9,              /* The log was closed. */
+  VARVE_ERROR_READ_ONLY = 10,          /* The log was opened with access=read_only. */
+  VARVE_ERROR_FAILED = 11,             /* A write or sync failed. Reopen the log. */
+  VARVE_ERROR_INTERNAL = 999,          /* An unexpected failure inside varve. */
+
+  /* These two are not errors, and do not change varve_last_error(). */
+  VARVE_END = 1000,      /* The reader has caught up. */
+  VARVE_NOT_FOUND = 1001 /* No pin has that name. */
+};
+
+/* Describes the calling thread's last error; "" if it had none. The text belongs to the library and
+ * stays valid until the thread's next error or its end. It is cut to 1,023 bytes. */
+const char* varve_last_error(void);
+
+/* The version of the library that is running, such as "0.2.0". The text is static. */
+const char* varve_version(void);
+
+/* ---- Records --------------------------------------------------------------------------------- */
+
+/* Borrowed bytes, without a terminator. {NULL, 0} is absent, which differs from empty. */
+typedef struct varve_bytes {
+  const void* data;
+  size_t size;
+} varve_bytes;
+
+/* Names may repeat, and their order is kept. An absent name is stored as an empty one. */
+typedef struct varve_header {
+  varve_bytes name;
+  varve_bytes value;
+} varve_header;
+
+enum { VARVE_RECORD_HAS_TIMESTAMP = 1 };
+
+/* A record to append. Zero it, then set what you need. A key without a value is a tombstone. */
+typedef struct varve_record {
+  varve_bytes key;
+  varve_bytes value;
+  const varve_header* headers; /* May be NULL if header_count is 0. */
+  size_t header_count;
+  int64_t timestamp_ms; /* Needs VARVE_RECORD_HAS_TIMESTAMP. Otherwise it must be 0. */
+  uint64_t flags;       /* 0, or VARVE_RECORD_HAS_TIMESTAMP. */
+} varve_record;
+
+/* A record that was read. The library allocates it. */
+typedef struct varve_record_view {
+  uint64_t offset;
+  varve_bytes key;
+  varve_bytes value;
+  const varve_header* headers;
+  size_t header_count;
+  int64_t timestamp_ms; /* The record's own, or the time of its append. */
+  int64_t append_time_ms;
+  uint32_t epoch; /* Rises after a crash or a suffix truncation, when offsets may be used again. */
+} varve_record_view;
+
+/* ---- Logs ------------------------------------------------------------------------------------ */
+
+/* An open log. Any number of threads may use it at once, except during varve_close. In the child of
+ * a fork, call only varve_close on it; that leaves the parent's log open. */
+typedef struct varve_log varve_log;
+
+/* Opens the log in `directory`, creates it if there is none, and recovers it after a crash. Parent
+ * directories are not created. `settings` is NULL, or a NULL-terminated array of "name=value"
+ * strings; docs/guide/c-api.md lists them. Sets *log, to NULL on an error.
+ * Errors: INVALID_ARGUMENT, LOCKED, CORRUPT, NOT_A_LOG, UNSUPPORTED_FORMAT, NO_SPACE, an errno. */
+int varve_open(const char* directory, const char* const* settings, varve_log** log);
+
+/* Makes all records durable, closes the log and frees it, also if it returns an error. `log` may be
+ * NULL. Its readers stay usable, and those that wait return VARVE_ERROR_CLOSED. */
+int varve_close(varve_log* log);
+
+/* What an append survives once it has returned. */
+enum {
+  VARVE_ACK_DISK = 0, /* Power loss. */
+  VARVE_ACK_OS = 1    /* A crash of the process. */
+};
+
+/* Appends `count` records, at least one, as an atomic batch with consecutive offsets. Sets
+ * *first_offset unless that is NULL.
+ * Errors that append nothing: INVALID_ARGUMENT, BATCH_TOO_LARGE, NO_SPACE, READ_ONLY.
+ * After FAILED or -ENOMEM the batch may or may not be in the log. */
+int varve_append(varve_log* log, const varve_record* records, size_t count, int ack,
+                 uint64_t* first_offset);
+
+/* Makes every record appended before the call durable. Errors: FAILED, READ_ONLY. */
+int varve_sync(varve_log* log);
+
+/* The offsets of the first record, of the next append, and of the first record that is not durable.
+ * They return 0 if `log` is NULL. */
+uint64_t varve_start_offset(const varve_log* log);
+uint64_t varve_end_offset(const varve_log* log);
+uint64_t varve_durable_offset(const varve_log* log);
+
+/* Sets *offset to that of the first record with a timestamp at or after `timestamp_ms`, or to the end
+ * of the log if there is none. Errors: those of varve_reader_next. */
+int varve_find_time(const varve_log* log, int64_t timestamp_ms, uint64_t* offset);
+
+/* Durably removes the records below `new_start`. Pins do not prevent it.
+ * Errors: OFFSET_OUT_OF_RANGE above the end offset, FAILED, READ_ONLY. */
+int varve_truncate_prefix(varve_log* log, uint64_t new_start);
+
+/* Durably and atomically removes the records from `new_end` on. Pins above it move to it, and readers
+ * beyond it fail with OFFSET_OUT_OF_RANGE until they seek.
+ * Errors: OFFSET_OUT_OF_RANGE, INVALID_ARGUMENT (compacted beyond it), NO_SPACE, FAILED, READ_ONLY. */
+int varve_truncate_suffix(varve_log* log, uint64_t new_end);
+
+/* ---- Readers --------------------------------------------------------------------------------- */
+
+/* A cursor over a log, for one thread at a time. It may outlive its log. */
+typedef struct varve_reader varve_reader;
+
+enum { VARVE_READ_DURABLE = 1 }; /* Return only records that survive power loss. */
+
+/* Opens a reader at the offset `from`. `flags` is 0 or VARVE_READ_DURABLE. The first read reports an
+ * offset that is out of range. Sets *reader, to NULL on an error. */
+int varve_reader_open(const varve_log* log, uint64_t from, uint32_t flags, varve_reader** reader);
+
+/* Frees the reader, which may be NULL. */
+void varve_reader_close(varve_reader* reader);
+
+/* Sets *record to the next record, or to NULL if the status is not VARVE_OK. The record and its bytes
+ * stay valid until the reader's next read, seek or close.
+ *
+ * If there is no record yet, waits up to `timeout_ms`, without a limit if that is negative, and then
+ * returns VARVE_END. A later call returns what has been appended since.
+ *
+ * Errors: CORRUPT (the next call continues after the damage), OFFSET_OUT_OF_RANGE (seek to continue),
+ * UNSUPPORTED_FORMAT, an errno. Unless `timeout_ms` is 0, also CLOSED or FAILED once every record has
+ * been read and no more can come. */
+int varve_reader_next(varve_reader* reader, int64_t timeout_ms, const varve_record_view** record);
+
+/* Moves the reader, so that it reads `offset` next. */
+int varve_reader_seek(varve_reader* reader, uint64_t offset);
+
+/* The offset that the reader reads next; 0 if `reader` is NULL. */
+uint64_t varve_reader_offset(const varve_reader* reader);
+
+/* ---- Pins ------------------------------------------------------------------------------------ */
+
+/* A named, durable offset. Retention keeps the records from it on. The library allocates it. */
+typedef struct varve_pin {
+  const char* name;
+  uint64_t offset;
+  int64_t updated_ms;      /* When it was created or last moved. */
+  int64_t expire_after_ms; /* 0: never. */
+} varve_pin;
+
+enum { VARVE_PIN_KEEP_EXPIRY = -1 };
+
+/* Creates or moves a pin. On return it and all records below it are durable. `name` has 1 to 255
+ * bytes and no control characters. Retention ignores the pin once it has not moved for
+ * `expire_after_ms`; 0 means never. VARVE_PIN_KEEP_EXPIRY keeps that time, which is 0 for a new pin.
+ * Errors: INVALID_ARGUMENT, OFFSET_OUT_OF_RANGE, NO_SPACE, FAILED, READ_ONLY. */
+int varve_pin_set(varve_log* log, const char* name, uint64_t offset, int64_t expire_after_ms);
+
+/* Sets *offset to the pin's, or returns VARVE_NOT_FOUND and leaves *offset unchanged. */
+int varve_pin_get(const varve_log* log, const char* name, uint64_t* offset);
+
+/* Durably removes the pin. Succeeds if there is none. Errors: FAILED, READ_ONLY. */
+int varve_pin_remove(varve_log* log, const char* name);
+
+/* `pin` is valid until the visitor returns. The visitor may use the log. It must not call longjmp. */
+typedef void (*varve_pin_visitor)(void* context, const varve_pin* pin);
+
+/* Calls `visit` on this thread with each pin, in the order of their names. `context` may be NULL. */
+int varve_pin_list(const varve_log* log, varve_pin_visitor visit, void* context);
+
+#ifdef __cplusplus
+}
+#endif
+
+#endif

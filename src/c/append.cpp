@@ -1,0 +1,105 @@
+// varve_append: checks the caller's records and passes them on without copying their bytes.
+#include <chrono>
+#include <cstddef>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "c/handle.hpp"
+#include "c/status.hpp"
+#include "varve/detail/base/thread_buffer.hpp"
+
+namespace varve::inline v0::c {
+namespace {
+
+bool is_valid(varve_bytes from) { return from.data != nullptr || from.size == 0; }
+
+std::optional<Bytes> to_bytes(varve_bytes from) {
+  if (from.data == nullptr) return std::nullopt;
+  return Bytes(static_cast<const std::byte*>(from.data), from.size);
+}
+
+// What is wrong with the record, or null.
+[[gnu::always_inline]] inline const char* fault_of(const varve_record& record) {
+  if (!is_valid(record.key) || !is_valid(record.value))
+    return "its key or value has a size but no data";
+  if (record.flags > VARVE_RECORD_HAS_TIMESTAMP) return "it has unknown flags; zero it before use";
+  if (record.flags == 0 && record.timestamp_ms != 0)
+    return "it has a timestamp; also set VARVE_RECORD_HAS_TIMESTAMP in its flags";
+  if (record.header_count == 0) return nullptr;
+  if (record.headers == nullptr) return "it has a header_count but no headers";
+  for (const varve_header& header : std::span(record.headers, record.header_count))
+    if (!is_valid(header.name) || !is_valid(header.value)) return "a header has a size but no data";
+  return nullptr;
+}
+
+[[gnu::cold]] int refuse_record(std::size_t index, const char* fault) {
+  return fail(Error(Errc::invalid_argument, "record " + std::to_string(index) + ": " + fault));
+}
+
+[[gnu::always_inline]] inline void convert(const varve_record& from, Record& to) {
+  to.key = to_bytes(from.key);
+  to.value = to_bytes(from.value);
+  if (from.flags != 0) to.timestamp = Timestamp(std::chrono::milliseconds(from.timestamp_ms));
+}
+
+// One record without headers, which needs no buffer.
+int append_plain(Log& log, const varve_record& from, Ack ack, uint64_t* first_offset) {
+  if (const char* fault = fault_of(from)) return refuse_record(0, fault);
+  Record record;
+  convert(from, record);
+  const auto offset = log.append(record, {.ack = ack});
+  if (offset && first_offset != nullptr) *first_offset = offset->value;
+  return status_of(offset);
+}
+
+// `headers` has room for all of them, so that the records' spans stay valid.
+void convert_headers(std::span<const varve_record> from, std::span<Record> to,
+                     std::vector<Header>& headers) {
+  for (std::size_t i = 0; i < from.size(); ++i) {
+    for (const varve_header& header : std::span(from[i].headers, from[i].header_count))
+      headers.push_back({text(to_bytes(header.name).value_or(Bytes())), to_bytes(header.value)});
+    to[i].headers = std::span(headers).last(from[i].header_count);
+  }
+}
+
+[[gnu::noinline]] int append_batch(Log& log, std::span<const varve_record> from, Ack ack,
+                                   uint64_t* first_offset) {
+  detail::ThreadBuffer<std::vector<Record>> records;
+  records->clear();
+  records->reserve(from.size());
+  std::size_t header_count = 0;
+  for (const varve_record& record : from) {
+    if (const char* fault = fault_of(record)) return refuse_record(records->size(), fault);
+    convert(record, records->emplace_back());
+    header_count += record.header_count;
+  }
+  detail::ThreadBuffer<std::vector<Header>> headers;
+  if (header_count != 0) {
+    headers->clear();
+    headers->reserve(header_count);
+    convert_headers(from, *records, *headers);
+  }
+  const auto offsets = log.append(*records, {.ack = ack});
+  if (offsets && first_offset != nullptr) *first_offset = offsets->begin.value;
+  return status_of(offsets);
+}
+
+}  // namespace
+}  // namespace varve::inline v0::c
+
+VARVE_C_EXPORT int varve_append(varve_log* log, const varve_record* records, size_t count, int ack,
+                                uint64_t* first_offset) {
+  namespace c = varve::c;
+  if (log == nullptr || records == nullptr) return c::fail_null(__func__, "log and records");
+  if (ack != VARVE_ACK_DISK && ack != VARVE_ACK_OS)
+    return c::fail(VARVE_ERROR_INVALID_ARGUMENT,
+                   "invalid argument: ack must be VARVE_ACK_DISK or VARVE_ACK_OS");
+  const varve::Ack level = ack == VARVE_ACK_OS ? varve::Ack::os : varve::Ack::disk;
+  return c::shielded([&] {
+    if (count == 1 && records->header_count == 0)
+      return c::append_plain(log->log, *records, level, first_offset);
+    return c::append_batch(log->log, {records, count}, level, first_offset);
+  });
+}

@@ -1,0 +1,12 @@
+// The "name=value" settings of varve_open.
+#pragma once
+
+#include "varve/options.hpp"
+#include "varve/result.hpp"
+
+namespace varve::inline v0::c {
+
+// `settings` is null or ends with a null pointer. Log::open checks the ranges of the values.
+Result<Options> parse_settings(const char* const* settings);
+
+}  // namespace varve::inline v0::c

@@ -1,0 +1,82 @@
+#include "c/status.hpp"
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdio>
+#include <exception>
+#include <new>
+#include <system_error>
+
+#include "varve/version.hpp"
+
+namespace varve::inline v0::c {
+namespace {
+
+// Statuses are the values of Errc, which therefore must not change.
+static_assert(VARVE_ERROR_OFFSET_OUT_OF_RANGE == static_cast<int>(Errc::offset_out_of_range));
+static_assert(VARVE_ERROR_CORRUPT == static_cast<int>(Errc::corrupt));
+static_assert(VARVE_ERROR_BATCH_TOO_LARGE == static_cast<int>(Errc::batch_too_large));
+static_assert(VARVE_ERROR_INVALID_ARGUMENT == static_cast<int>(Errc::invalid_argument));
+static_assert(VARVE_ERROR_LOCKED == static_cast<int>(Errc::locked));
+static_assert(VARVE_ERROR_UNSUPPORTED_FORMAT == static_cast<int>(Errc::unsupported_format));
+static_assert(VARVE_ERROR_NOT_A_LOG == static_cast<int>(Errc::not_a_log));
+static_assert(VARVE_ERROR_NO_SPACE == static_cast<int>(Errc::no_space));
+static_assert(VARVE_ERROR_CLOSED == static_cast<int>(Errc::closed));
+static_assert(VARVE_ERROR_READ_ONLY == static_cast<int>(Errc::read_only));
+static_assert(VARVE_ERROR_FAILED == static_cast<int>(Errc::failed));
+
+// An array needs no allocation, and still exists while atexit handlers run.
+thread_local char last_error[1024];
+
+int status_of_code(const std::error_code& code) noexcept {
+  if (code.category() == error_category()) return code.value();
+  const bool is_errno =
+      code.category() == std::generic_category() || code.category() == std::system_category();
+  return is_errno && code.value() > 0 ? -code.value() : VARVE_ERROR_INTERNAL;
+}
+
+}  // namespace
+
+int fail(int status, std::string_view message) noexcept {
+  std::size_t size = std::min(message.size(), sizeof last_error - 1);
+  // Not inside a UTF-8 sequence.
+  while (size > 0 && size < message.size() && (message[size] & 0xC0) == 0x80) --size;
+  last_error[message.copy(last_error, size)] = '\0';
+  return status;
+}
+
+int fail(const Error& error) noexcept {
+  const int status = status_of_code(error.code());
+  // Without memory for the whole message, the status and the context are still reported.
+  if (shielded([&] { return fail(VARVE_OK, error.message()); }) != VARVE_OK)
+    fail(status, error.context());
+  return status;
+}
+
+int fail_null(const char* function, const char* arguments) noexcept {
+  std::snprintf(last_error, sizeof last_error, "invalid argument: %s: %s must not be NULL",
+                function, arguments);
+  return VARVE_ERROR_INVALID_ARGUMENT;
+}
+
+int fail_with_current_exception() noexcept {
+#ifdef __cpp_exceptions
+  try {
+    throw;
+  } catch (const std::bad_alloc&) {
+    return fail(-ENOMEM, "out of memory");
+  } catch (const std::system_error& error) {
+    return fail(status_of_code(error.code()), error.what());
+  } catch (const std::exception& error) {
+    return fail(VARVE_ERROR_INTERNAL, error.what());
+  } catch (...) {
+  }
+#endif
+  return fail(VARVE_ERROR_INTERNAL, "an exception of an unknown type was thrown");
+}
+
+}  // namespace varve::inline v0::c
+
+VARVE_C_EXPORT const char* varve_last_error() { return varve::c::last_error; }
+
+VARVE_C_EXPORT const char* varve_version() { return VARVE_VERSION_STRING; }

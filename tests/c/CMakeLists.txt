@@ -1,0 +1,45 @@
+# The C API, from C99 and from Python.
+enable_language(C)
+find_package(Threads REQUIRED)
+
+function(varve_c_test name)
+  add_test(NAME "c: ${name}" COMMAND ${ARGN})
+  set_tests_properties("c: ${name}" PROPERTIES LABELS c)
+endfunction()
+
+add_executable(varve_c_api api.c layout.c)
+target_link_libraries(varve_c_api PRIVATE varve::c Threads::Threads)
+target_compile_options(varve_c_api PRIVATE -Wall -Wextra -Wconversion -Wstrict-prototypes -pedantic-errors
+                                           $<$<BOOL:${VARVE_WERROR}>:-Werror>)
+# The C++ compiler links it, because that one has the sanitizer flags.
+set_target_properties(varve_c_api PROPERTIES C_STANDARD 99 C_EXTENSIONS OFF LINKER_LANGUAGE CXX UNITY_BUILD OFF)
+file(STRINGS api.c cases REGEX "^ +CASE\\([a-z_]+\\),$")
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS api.c)
+foreach(case IN LISTS cases)
+  string(REGEX REPLACE ".*\\((.*)\\),.*" "\\1" case "${case}")
+  string(REPLACE "_" " " name "${case}")
+  varve_c_test("${name}" varve_c_api ${case})
+endforeach()
+
+if(CMAKE_CXX_FLAGS MATCHES "-fsanitize") # Python cannot load such a library
+  return()
+endif()
+
+add_executable(varve_c_exceptions exceptions.cpp)
+target_include_directories(varve_c_exceptions PRIVATE ..)
+target_link_libraries(varve_c_exceptions PRIVATE varve::c)
+target_compile_features(varve_c_exceptions PRIVATE cxx_std_20)
+varve_set_warnings(varve_c_exceptions)
+varve_c_test("no exception crosses the API" varve_c_exceptions)
+
+if(BUILD_SHARED_LIBS)
+  set(library varve_c)
+else()
+  set(library varve_c_shared)
+  file(TOUCH "${CMAKE_CURRENT_BINARY_DIR}/empty.c")
+  add_library(${library} MODULE "${CMAKE_CURRENT_BINARY_DIR}/empty.c")
+  target_link_libraries(${library} PRIVATE -Wl,--whole-archive $<TARGET_FILE:varve_c> -Wl,--no-whole-archive varve::c)
+  target_link_options(${library} PRIVATE "LINKER:--version-script=${PROJECT_SOURCE_DIR}/src/c/exports.map")
+endif()
+varve_c_test("the shared library serves Python and exports the header's functions" Python3::Interpreter -B
+             "${CMAKE_CURRENT_SOURCE_DIR}/test_library.py" $<TARGET_FILE:${library}>)

@@ -1,0 +1,84 @@
+// No exception crosses the C API: each allocation of each call fails in turn.
+#include <cerrno>
+#include <cstdint>
+#include <filesystem>
+#include <iostream>
+#include <stdexcept>
+#include <string>
+#include <string_view>
+
+#include <varve/c.h>
+
+#include "support/shortage.hpp"
+
+namespace {
+
+void check(bool holds, const std::string& what) {
+  if (!holds) throw std::runtime_error(what + "; last error: " + varve_last_error());
+}
+
+// Repeats the call with memory that runs out later each time, until that no longer stops it.
+// Returns how often it did.
+template <class Call>
+std::uint64_t starve(const char* name, int expected, Call call) {
+  for (std::uint64_t after = 0;; ++after) {
+    varve::test::Shortage shortage(after, 1);
+    const int status = call();
+    shortage.end();
+    if (status == expected) return after;
+    check(status == -ENOMEM && shortage.struck(), name + (" returned " + std::to_string(status)));
+  }
+}
+
+void run(const std::string& directory) {
+  const char* const settings[] = {"segment_bytes=16384", nullptr};
+  const varve_header header{{"name", 4}, {"value", 5}};
+  const varve_record record{{}, {"value", 5}, &header, 1, 0, 0};
+  varve_log* log = nullptr;
+  varve_reader* reader = nullptr;
+  const varve_record_view* view = nullptr;
+  std::uint64_t offset = 0;
+
+  check(starve("open", 0, [&] { return varve_open(directory.c_str(), settings, &log); }) > 0,
+        "open allocates");
+  for (int i = 0; i < 3; ++i)
+    starve("append", 0, [&] { return varve_append(log, &record, 1, VARVE_ACK_DISK, nullptr); });
+  starve("sync", 0, [&] { return varve_sync(log); });
+  starve("reader_open", 0, [&] { return varve_reader_open(log, 0, 0, &reader); });
+  check(starve("next", 0, [&] { return varve_reader_next(reader, 0, &view); }) > 0,
+        "next allocates");
+  check(view->offset == 0 && view->header_count == 1, "a failed read skips no record");
+  starve("find_time", 0, [&] { return varve_find_time(log, 0, &offset); });
+  starve("pin_set", 0, [&] { return varve_pin_set(log, "a name that is allocated", 1, 0); });
+  starve("pin_get", 0, [&] { return varve_pin_get(log, "a name that is allocated", &offset); });
+
+  const auto thrower = [](void*, const varve_pin*) { throw std::logic_error("from the visitor"); };
+  starve("pin_list", VARVE_ERROR_INTERNAL, [&] { return varve_pin_list(log, thrower, nullptr); });
+  check(std::string_view(varve_last_error()) == "from the visitor", "the exception's message");
+
+  starve("pin_remove", 0, [&] { return varve_pin_remove(log, "a name that is allocated"); });
+  starve("a refusal", VARVE_ERROR_OFFSET_OUT_OF_RANGE,
+         [&] { return varve_truncate_suffix(log, 99); });
+  starve("truncate_prefix", 0, [&] { return varve_truncate_prefix(log, 1); });
+  varve_reader_close(reader);
+
+  varve::test::Shortage shortage(0, 1);
+  const int closed = varve_close(log);
+  shortage.end();
+  check(closed == -ENOMEM || closed == VARVE_OK, "close");
+  check(varve_open(directory.c_str(), settings, &log) == VARVE_OK, "a failed close unlocks");
+  check(varve_end_offset(log) >= 3 && varve_close(log) == VARVE_OK, "the records are kept");
+}
+
+}  // namespace
+
+int main() try {
+  const std::string directory = "exceptions-log";
+  std::filesystem::remove_all(directory);
+  run(directory);
+  std::filesystem::remove_all(directory);
+  return 0;
+} catch (const std::exception& error) {
+  std::cerr << error.what() << '\n';
+  return 1;
+}

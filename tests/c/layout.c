@@ -1,0 +1,69 @@
+/* The released binary interface. This file stops compiling if c.h changes it. Only add lines. */
+#include <varve/c.h>
+
+#define JOIN_(a, b) a##b
+#define JOIN(a, b) JOIN_(a, b)
+#define HOLDS(condition) typedef char JOIN(line_, __LINE__)[(condition) ? 1 : -1]
+/* The positions are those of 64-bit systems. */
+#define FIELD(type, field, position, bytes) \
+  HOLDS(sizeof(void*) != 8 ||               \
+        (offsetof(type, field) == (position) && sizeof(((type*)0)->field) == (bytes)))
+#define SIZE(type, bytes) HOLDS(sizeof(void*) != 8 || sizeof(type) == (bytes))
+
+SIZE(varve_bytes, 16);
+FIELD(varve_bytes, data, 0, 8);
+FIELD(varve_bytes, size, 8, 8);
+SIZE(varve_header, 32);
+FIELD(varve_header, name, 0, 16);
+FIELD(varve_header, value, 16, 16);
+SIZE(varve_record, 64);
+FIELD(varve_record, key, 0, 16);
+FIELD(varve_record, value, 16, 16);
+FIELD(varve_record, headers, 32, 8);
+FIELD(varve_record, header_count, 40, 8);
+FIELD(varve_record, timestamp_ms, 48, 8);
+FIELD(varve_record, flags, 56, 8);
+FIELD(varve_record_view, offset, 0, 8);
+FIELD(varve_record_view, key, 8, 16);
+FIELD(varve_record_view, value, 24, 16);
+FIELD(varve_record_view, headers, 40, 8);
+FIELD(varve_record_view, header_count, 48, 8);
+FIELD(varve_record_view, timestamp_ms, 56, 8);
+FIELD(varve_record_view, append_time_ms, 64, 8);
+FIELD(varve_record_view, epoch, 72, 4);
+FIELD(varve_pin, name, 0, 8);
+FIELD(varve_pin, offset, 8, 8);
+FIELD(varve_pin, updated_ms, 16, 8);
+FIELD(varve_pin, expire_after_ms, 24, 8);
+
+HOLDS(VARVE_OK == 0 && VARVE_END == 1000 && VARVE_NOT_FOUND == 1001);
+HOLDS(VARVE_ERROR_OFFSET_OUT_OF_RANGE == 1 && VARVE_ERROR_CORRUPT == 2);
+HOLDS(VARVE_ERROR_BATCH_TOO_LARGE == 3 && VARVE_ERROR_INVALID_ARGUMENT == 4);
+HOLDS(VARVE_ERROR_LOCKED == 5 && VARVE_ERROR_UNSUPPORTED_FORMAT == 6);
+HOLDS(VARVE_ERROR_NOT_A_LOG == 7 && VARVE_ERROR_NO_SPACE == 8 && VARVE_ERROR_CLOSED == 9);
+HOLDS(VARVE_ERROR_READ_ONLY == 10 && VARVE_ERROR_FAILED == 11 && VARVE_ERROR_INTERNAL == 999);
+HOLDS(VARVE_ACK_DISK == 0 && VARVE_ACK_OS == 1 && VARVE_RECORD_HAS_TIMESTAMP == 1);
+HOLDS(VARVE_READ_DURABLE == 1 && VARVE_PIN_KEEP_EXPIRY == -1);
+
+/* A declaration with other types would conflict with the header's. */
+const char* varve_last_error(void);
+const char* varve_version(void);
+int varve_open(const char*, const char* const*, varve_log**);
+int varve_close(varve_log*);
+int varve_append(varve_log*, const varve_record*, size_t, int, uint64_t*);
+int varve_sync(varve_log*);
+uint64_t varve_start_offset(const varve_log*);
+uint64_t varve_end_offset(const varve_log*);
+uint64_t varve_durable_offset(const varve_log*);
+int varve_find_time(const varve_log*, int64_t, uint64_t*);
+int varve_truncate_prefix(varve_log*, uint64_t);
+int varve_truncate_suffix(varve_log*, uint64_t);
+int varve_reader_open(const varve_log*, uint64_t, uint32_t, varve_reader**);
+void varve_reader_close(varve_reader*);
+int varve_reader_next(varve_reader*, int64_t, const varve_record_view**);
+int varve_reader_seek(varve_reader*, uint64_t);
+uint64_t varve_reader_offset(const varve_reader*);
+int varve_pin_set(varve_log*, const char*, uint64_t, int64_t);
+int varve_pin_get(const varve_log*, const char*, uint64_t*);
+int varve_pin_remove(varve_log*, const char*);
+int varve_pin_list(const varve_log*, void (*)(void*, const varve_pin*), void*);

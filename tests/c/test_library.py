@@ -1,0 +1,50 @@
+"""usage: test_library.py LIBRARY"""
+
+import os
+import re
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+LIBRARY = sys.argv.pop(1)
+
+
+def example(*arguments):
+    return subprocess.run([sys.executable, ROOT / "examples/c/hello.py", *arguments], text=True,
+                          capture_output=True, env={**os.environ, "VARVE_C_LIBRARY": LIBRARY})
+
+
+class Library(unittest.TestCase):
+    def test_the_python_example_reads_what_earlier_runs_appended(self):
+        with tempfile.TemporaryDirectory() as folder:
+            self.assertEqual(example(f"{folder}/log", "one", "").stdout, "0 one\n1 \n")
+            again = example(f"{folder}/log", "three")
+            self.assertEqual((again.returncode, again.stdout), (0, "0 one\n1 \n2 three\n"))
+
+    def test_the_python_example_reports_an_error(self):
+        with tempfile.TemporaryDirectory() as folder:
+            failed = example(f"{folder}/missing/log")
+            self.assertEqual(failed.returncode, 1)
+            self.assertIn(f"{folder}/missing", failed.stderr)
+
+    def test_it_exports_the_functions_of_the_header_and_nothing_else(self):
+        header = (ROOT / "include/varve/c.h").read_text()
+        declared = re.findall(r"^\w[\w* ]* (varve_\w+)\(", header, re.M)
+        symbols = subprocess.check_output(["nm", "-D", "--defined-only", LIBRARY], text=True)
+        self.assertIn("varve_open", declared)
+        self.assertCountEqual(re.findall(r"^\w+ [^A] ([^@\n]+)", symbols, re.M), declared)
+
+    def test_the_guide_has_every_setting_and_function(self):
+        guide = (ROOT / "docs/guide/c-api.md").read_text()
+        table = (ROOT / "src/c/settings.cpp").read_text()
+        settings = re.findall(r'^    \{"([\w.]+)",', table, re.M)
+        functions = re.findall(r"(varve_\w+);", (ROOT / "src/c/exports.map").read_text())
+        self.assertIn("access", settings)
+        self.assertEqual([name for name in settings + functions if f"`{name}`" not in guide], [])
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,7 @@
+cmake_minimum_required(VERSION 3.23)
+project(consumer LANGUAGES C)
+
+find_package(varve REQUIRED COMPONENTS c)
+
+add_executable(hello ../../../examples/c/hello.c)
+target_link_libraries(hello PRIVATE varve::c)
