@@ -169,7 +169,7 @@ class VARVE_EXPORT Service {
   const std::uint32_t process_ = detail::process_generation();
 };
 
-// Makes an owner of something inherited forget it, without destroying it.
+// Resets an owner of something inherited, without destroying what it owns.
 void abandon(auto& owner) noexcept { std::construct_at(&owner); }
 
 // Blocks until `start(done)` has completed. Not for threads of the broker or socket threads.

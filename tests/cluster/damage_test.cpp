@@ -224,7 +224,7 @@ TEST_CASE("cluster: records that a new leader lacks are kept and reported", "[cl
   CHECK(comes_true([&] { return kept_on(nodes, 2, 1).empty(); }));
 }
 
-TEST_CASE("cluster: a topic that the others have forgotten is kept", "[cluster][damage]") {
+TEST_CASE("cluster: a topic that the others have lost is kept", "[cluster][damage]") {
   TestCluster nodes;
   nodes.start();
   nodes.settle();

@@ -47,6 +47,47 @@ struct Postponed {
   std::vector<raft::Reply> replies;
 };
 
+TEST_CASE("control: a leader vouches only for entries that it can compare", "[raft][control]") {
+  Host host;
+  const raft::Founding founding{.members = {{1, host.address}}};
+  const auto restart = [&] {
+    host.log.reset();
+    host.open(host.control->found("test", founding));
+    REQUIRE(comes_true([&] { return host.leads(); }));
+    host.log->append({.value = bytes("record")}).value();
+    host.barrier().value();
+  };
+  const auto recall = [&] {
+    return result_of_call<raft::Recollection>(
+               [&](auto done) { host.control->recall("test", "", done); })
+        .value();
+  };
+  const auto may_lack = [&](const raft::Recollection& other) {
+    return result_of_call<raft::Confirmation>(
+               [&](auto done) { host.control->confirmed_status("test", other, done); })
+        .value()
+        .may_lack_entries;
+  };
+  restart();
+  const raft::Recollection old = recall();
+  raft::Recollection foreign = old;
+  --foreign.committed.term;
+  restart();
+  const raft::Recollection recent = recall();
+  CHECK_FALSE(may_lack(old));
+  CHECK(may_lack(foreign));
+
+  REQUIRE(comes_true([&] {
+    host.log->append({.value = bytes("later")}).value();
+    host.log->roll().value();
+    (void)host.log->truncate_prefix(host.log->end_offset());
+    return host.log->start_offset() > Offset{2};
+  }));
+  CHECK(may_lack(foreign));
+  CHECK(may_lack(old));
+  CHECK_FALSE(may_lack(recent));
+}
+
 TEST_CASE("calls: nodes and clients reach the handler, which knows the caller", "[raft][calls]") {
   const Authority authority;
   raft::NodeOptions options = patient();

@@ -53,12 +53,12 @@ bool Rebuilds::consider(const std::string& from, const message::Discard& request
     const Replication* const now = steward_.state(request.group, request.generation);
     if (now == nullptr || now->id != id || std::ranges::count(roster.members, id) > 0) return;
     const std::uint64_t end = now->high_watermark.value;
-    const std::uint64_t begin = roster.lacks_entries ? 0 : roster.high_watermark;
+    const std::uint64_t begin = roster.may_lack_entries ? 0 : roster.high_watermark;
     if (begin < end) {
       damage_.note(
           request.group,
           {std::make_error_code(std::errc::protocol_error),
-           fmt::format("{} lacks records that were committed here, within the offsets [{}, {})",
+           fmt::format("{} may lack records that were committed here, within the offsets [{}, {})",
                        from, begin, end)});
     }
     discard_(request.group);

@@ -291,7 +291,7 @@ void Steward::describe_roster(const std::string& from, const message::AskRoster&
   if (state(ask.group, ask.generation) == nullptr || !serves_(ask.group)) return done({not_leader});
   const auto use = [done, not_leader](const Result<raft::Confirmation>& reply) {
     if (!reply) return done({not_leader});
-    Roster roster{{}, reply->status.high_watermark.value, reply->lacks_entries};
+    Roster roster{{}, reply->status.high_watermark.value, reply->may_lack_entries};
     for (const Replication::Member& member : reply->status.members)
       roster.members.push_back(member.id);
     done({{}, std::move(roster)});

@@ -83,7 +83,7 @@ void fields(auto& io, Greeting& v) {
   io(v.address, v.boot, v.rack, v.peers, v.directory, v.cluster, v.generation, v.founders, v.ready,
      v.knows_caller, v.controller);
 }
-void fields(auto& io, Roster& v) { io(v.members, v.high_watermark, v.lacks_entries); }
+void fields(auto& io, Roster& v) { io(v.members, v.high_watermark, v.may_lack_entries); }
 void fields(auto& io, NodeCopies& v) { io(v.node, v.folders); }
 void fields(auto& io, Release& v) { io(v.level); }
 void fields(auto& io, ReportAck& v) { io(v.sequence); }

@@ -136,7 +136,7 @@ struct ProbeResult {
 struct Roster {
   std::vector<std::string> members{};  // their Raft ids
   std::uint64_t high_watermark = 0;
-  bool lacks_entries = false;  // that the sender has committed
+  bool may_lack_entries = false;  // that the sender has committed
 };
 
 // The folders in which a node keeps replicas that may hold the only copy of some records.

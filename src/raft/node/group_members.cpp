@@ -74,7 +74,8 @@ void Group::confirm(const Recollection& other, const Replica::Done<Confirmation>
   });
 }
 
-// An entry that has been deleted or compacted counts as equal.
+// Two logs are equal up to an entry if the longer one has an entry of the same term there or later,
+// because one leader wrote both. Without such an entry, nothing shows that they are.
 void Group::compare(const Recollection& other, const Replica::Done<Confirmation>& done) {
   const EntryId entry = other.committed;
   if (entry.index == 0) return done(Confirmation{current_status()});
@@ -82,10 +83,13 @@ void Group::compare(const Recollection& other, const Replica::Done<Confirmation>
     return done(Confirmation{current_status(), true});
   const auto reply = std::make_shared<Confirmation>(Confirmation{current_status()});
   run(
-      [this, entry, reply] {
-        const auto read = replica_log_->read({entry.index - 1, {}}, 1);
-        reply->lacks_entries =
-            read && !read->entries.empty() && read->entries.front().epoch.value != entry.term;
+      [this, entry, reply, last = replica_->tail().last().term] {
+        const auto start = replica_log_->start();
+        const auto read =
+            replica_log_->read({std::max(entry.index - 1, start ? start->index : 0), {}}, 1);
+        reply->may_lack_entries =
+            !read ||
+            (read->entries.empty() ? last : read->entries.front().epoch.value) != entry.term;
       },
       [reply, done] { done(*reply); }, true);
 }

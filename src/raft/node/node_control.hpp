@@ -67,7 +67,7 @@ struct Recollection {
 
 struct Confirmation {
   Replication status{};
-  bool lacks_entries = false;  // that were committed on the other replica
+  bool may_lack_entries = false;  // that were committed on the other replica
 };
 
 // Copies share the node and keep it running, so do not let a callback own one. Members may be called
