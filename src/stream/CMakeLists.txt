@@ -9,6 +9,7 @@ if(NOT TARGET fmt::fmt)
 endif()
 
 set(sources
+    base/directory_stamp.cpp
     base/error.cpp
     base/executor.cpp
     base/replicated_table.cpp

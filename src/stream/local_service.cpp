@@ -72,6 +72,7 @@ class LocalService final : public BasicService {
       if (context_.volume->open(folder, false))
         VARVE_TRY(require_folder(*context_.volume, "_metadata"));
     VARVE_TRY(metadata_.open(true));  // its lock is the broker's
+    context_.stamp.open(*context_.volume);
     VARVE_TRY(load_cluster_id());
     VARVE_TRY(group_table_.open(false));
     VARVE_TRY(transaction_table_.open(false));
@@ -83,9 +84,10 @@ class LocalService final : public BasicService {
     VARVE_TRY(transactions_.load());
     VARVE_TRY(context_.executor.start(context_.options.threads));
     VARVE_TRY(groups_.load());
-    const auto restore = find_new_restore(context_, metadata_);
-    transactions_.start(restore.has_value(), [this, restore] {
-      if (restore) metadata_.write({*restore}, nullptr);
+    const auto restore = Restore::find(context_, metadata_);
+    transactions_.start(restore.needs_fencing(), [this, restore] {
+      if (restore.entry) metadata_.write({*restore.entry}, nullptr);
+      Restore::confirm(context_);
     });
     catalog_.start();
     if (partition_ports_.tiering)

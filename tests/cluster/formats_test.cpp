@@ -110,7 +110,7 @@ Samples make_level_2_samples() {
   int number = 0;
   for (const Message& one : std::vector<Message>{
            AskRelease{}, IsAwaited{1}, AskRoster{sample_group, 1, {"", 2, {3, 4}, 5, {6, 7}}},
-           ReportWithCopies{{1, 2, 3}, {"f"}}, ListCopies{}})
+           ReportWithCopies{{1, 2, 3}, {"f"}}, ListCopies{}, IsConfirmed{}})
     all[fmt::format("request-{:02}", number++)] = text(encode_request({sample_id, one}));
   all["release"] = sample_response(Release{2});
   all["roster"] = sample_response(Roster{{"1"}, 2, true});

@@ -106,9 +106,9 @@ struct BrokerOptions {
 
   TierOptions tier{};
 
-  // Set it to a new text of up to 200 bytes, the same on all nodes, when starting from a backup.
-  // Each name fences the transactional producers once: the backup may lack the beginning of their
-  // transactions.
+  // Set it to a new text of up to 200 bytes, the same on all nodes, when starting from a snapshot
+  // of the file system; a copy of the files is detected without it. Each name fences the
+  // transactional producers once: the snapshot may lack the beginning of their transactions.
   std::string restore_name{};
 };
 

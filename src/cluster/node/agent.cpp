@@ -117,6 +117,7 @@ void Agent::tick() {
   disk_.tick();
   rebuilds_.tick();
   detours_.tick();
+  stamp_check_.tick();
 }
 
 void Agent::apply(const Changes& changes, std::uint64_t position) {

@@ -18,6 +18,7 @@
 #include "cluster/node/node_core.hpp"
 #include "cluster/node/rebuilds.hpp"
 #include "cluster/node/replicas.hpp"
+#include "cluster/node/stamp_check.hpp"
 #include "cluster/node/steward.hpp"
 #include "cluster/node/views.hpp"
 
@@ -114,6 +115,7 @@ class Agent {
               const Respond<ReportAck>& done);
   void handle(const std::string& from, const message::ListCopies& list,
               const Respond<std::vector<NodeCopies>>& done);
+  void handle(const std::string& from, const message::IsConfirmed& ask, const Respond<bool>& done);
   void probe_damaged(const GroupId& group, const Respond<ProbeResult>& done);
 
   const stream::PartitionPorts& ports_;
@@ -126,6 +128,7 @@ class Agent {
   Replicas replicas_;
   Rebuilds rebuilds_;
   Detours detours_;
+  StampCheck stamp_check_{core_, gossip_};
   MetadataReplica metadata_;
   Controller controller_;
   Commands commands_;

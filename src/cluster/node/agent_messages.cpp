@@ -222,6 +222,11 @@ void Agent::handle(const std::string& /*from*/, const message::ListCopies& /*lis
   done({{}, std::move(all)});
 }
 
+void Agent::handle(const std::string& /*from*/, const message::IsConfirmed& /*ask*/,
+                   const Respond<bool>& done) {
+  done({{}, core_.broker.stamp.is_confirmed()});
+}
+
 void Agent::elect(const TopicPartition& partition, Done<Status> done) {
   core_.post([this, partition, tell = at_least_once(std::move(done), stream::closed_status())] {
     const auto group = core_.metadata->find(partition);

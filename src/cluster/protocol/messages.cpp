@@ -77,6 +77,7 @@ void fields(auto& io, message::AskRoster& v) {
 }
 void fields(auto& io, message::ReportWithCopies& v) { io(v.report, v.folders); }
 void fields(auto& /*io*/, message::ListCopies& /*v*/) {}
+void fields(auto& /*io*/, message::IsConfirmed& /*v*/) {}
 
 void fields(auto& io, Outcome& v) { io(v.position, v.result); }
 void fields(auto& io, Greeting& v) {

@@ -230,15 +230,19 @@ struct ReportWithCopies {  // replaces Report while the node has such folders
 struct ListCopies {
   using Response = std::vector<NodeCopies>;
 };
+struct IsConfirmed {  // of the coordinator: stream::DirectoryStamp::is_confirmed
+  using Response = bool;
+};
 
 }  // namespace message
 
 // Add alternatives at the end: the index is on the wire.
-using Message = std::variant<message::Hello, message::Execute, message::Submit, message::Report,
-                             message::Discard, message::Elect, message::FetchProducers,
-                             message::Probe, message::Describe, message::ListPartitions,
-                             message::Recover, message::AskRelease, message::IsAwaited,
-                             message::AskRoster, message::ReportWithCopies, message::ListCopies>;
+using Message =
+    std::variant<message::Hello, message::Execute, message::Submit, message::Report,
+                 message::Discard, message::Elect, message::FetchProducers, message::Probe,
+                 message::Describe, message::ListPartitions, message::Recover, message::AskRelease,
+                 message::IsAwaited, message::AskRoster, message::ReportWithCopies,
+                 message::ListCopies, message::IsConfirmed>;
 
 struct Envelope {
   Uuid cluster{};  // the sender's; none if it is no member

@@ -9,6 +9,7 @@
 #include <string_view>
 
 #include "stream/api/common.hpp"
+#include "stream/base/directory_stamp.hpp"
 #include "stream/base/disk_reserve.hpp"
 #include "stream/base/executor.hpp"
 #include "stream/base/features.hpp"
@@ -49,6 +50,7 @@ struct Context {
   Executor executor;
   // What all nodes of the cluster support. It never falls once the broker is open.
   std::atomic<std::uint32_t> protocol_level{protocol_level_latest};
+  DirectoryStamp stamp{};
 
   bool supports(Feature feature) const {
     return protocol_level >= static_cast<std::uint32_t>(feature);

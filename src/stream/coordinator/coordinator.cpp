@@ -131,13 +131,15 @@ class Coordinator::Session : public std::enable_shared_from_this<Session> {
   void start() {
     const std::string recoveries = encode_recoveries(ports_.recoveries ? ports_.recoveries() : 0);
     const auto stored = table_->get(recoveries_key);
-    const auto restore = find_new_restore(context_, *table_);
+    const auto restore = Restore::find(context_, *table_);
     // Until these are stored, a successor fences the producers again.
     const auto on_fenced = [this, recoveries, stored, restore] {
-      if (restore) table_->write(leadership_, {*restore}, nullptr);
+      if (restore.entry) table_->write(leadership_, {*restore.entry}, nullptr);
+      Restore::confirm(context_);
       if (stored != recoveries) store_recoveries(recoveries, stored.has_value());
     };
-    transactions_.start(restore || (stored && stored != recoveries), guard(on_fenced));
+    transactions_.start(restore.needs_fencing() || (stored && stored != recoveries),
+                        guard(on_fenced));
     schedule_expiration();
   }
 

@@ -1,4 +1,4 @@
-// The restores after which the transactional producers have been fenced.
+// Restore: a start on data that may lack the beginning of the producers' transactions.
 #pragma once
 
 #include <optional>
@@ -12,13 +12,27 @@ namespace varve::inline v0::stream {
 
 inline constexpr const char* restore_prefix = "restore/";
 
-// The entry to store once the producers are fenced; nullopt if BrokerOptions::restore_name is not
-// set, or `table` has it already.
-std::optional<KeyValue> find_new_restore(Context& context, const auto& table) {
-  const std::string& name = context.options.restore_name;
-  if (name.empty() || table.get(restore_prefix + name)) return std::nullopt;
-  context.log(LogLevel::warn, "restore_noted", {{"name", name}});
-  return KeyValue{restore_prefix + name, WireWriter::versioned().take()};
-}
+struct Restore {
+  // There is one if the directory is a copy, or `table` lacks BrokerOptions::restore_name.
+  static Restore find(Context& context, const auto& table) {
+    const std::string& name = context.options.restore_name;
+    const std::string key = restore_prefix + name;
+    Restore found{context.stamp.is_copy()};
+    if (!name.empty() && !table.get(key)) found.entry = {key, WireWriter::versioned().take()};
+    if (found.needs_fencing())
+      context.log(LogLevel::warn, "restore_noted", {{"name", found.entry ? name : std::string()}});
+    return found;
+  }
+
+  bool needs_fencing() const { return is_copy || entry; }
+
+  // Call it at every start of the transaction coordinator, once any fencing is stored.
+  static void confirm(Context& context) {
+    context.executor.post_flush([&context] { context.stamp.confirm(); });
+  }
+
+  bool is_copy = false;
+  std::optional<KeyValue> entry{};  // to store once the producers are fenced
+};
 
 }  // namespace varve::inline v0::stream

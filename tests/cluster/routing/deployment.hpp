@@ -61,9 +61,31 @@ class Deployment final : public ServiceCalls {
     only.broker.emplace(Broker::open(only.directory, only.broker_options).value());
   }
 
-  // These two stop all nodes and start them again.
+  // These stop all nodes and start them again.
   void back_up() { copy_all("", ".backup"); }
-  void restore() { copy_all(".backup", ""); }
+  void restore_files() { copy_all(".backup", ""); }
+  // As from a snapshot of the file system, which a node cannot detect.
+  void restore() {
+    for (std::int32_t id = 1; id <= nodes.size(); ++id)
+      std::filesystem::remove_all(nodes.node(id).directory.string() + ".backup/_stamp");
+    restore_files();
+  }
+
+  // The only file in the node's folder `_stamp`.
+  std::string stamp(std::int32_t id) {
+    Strings names;
+    for (const auto& file :
+         std::filesystem::directory_iterator(nodes.node(id).directory / "_stamp"))
+      names.push_back(file.path().filename());
+    return names.size() == 1 ? names.front() : "";
+  }
+  // Waits until the node has replaced a stamp that was copied.
+  void await_new_stamp(std::int32_t id, const std::string& copied) {
+    REQUIRE(comes_true([&] {
+      const std::string now = stamp(id);
+      return now.starts_with("1-") && now != copied;
+    }));
+  }
 
   const std::shared_ptr<TestClock> clock = std::make_shared<TestClock>();
   cluster::TestCluster nodes;

@@ -91,6 +91,54 @@ TEST_CASE("history: a named restore fences the transactions once", "[cluster][hi
   CHECK(at.read() == Strings{"whole"});
 }
 
+TEST_CASE("history: a restore of copied files fences the transactions once", "[cluster][history]") {
+  Deployment at(GENERATE(1, 3));
+  TransactionalClient client(at, "id");
+  Strings copied;
+  for (std::int32_t id = 1; id <= at.nodes.size(); ++id) copied.push_back(at.stamp(id));
+  at.back_up();
+  CHECK(at.stamp(1) != copied.front());
+  client.write("debit");
+  at.restore_files();
+
+  CHECK(client.add(0) == Errc::producer_fenced);
+  CHECK(client.end(true) == Errc::producer_fenced);
+  TransactionalClient successor(at, "id");
+  successor.write("whole");
+  for (std::int32_t id = 1; const std::string& stamp : copied) at.await_new_stamp(id++, stamp);
+  at.back_up();
+  CHECK(successor.end(true) == Errc::none);
+  CHECK(at.read() == Strings{"whole"});
+}
+
+TEST_CASE("history: moving one node's directory fences no transaction", "[cluster][history]") {
+  Deployment at(3);
+  TransactionalClient client(at, "id");
+  client.write("whole");
+  at.move_coordinator(2);
+  at.nodes.stop(1);
+  const std::string copied = at.stamp(1);
+  const std::string directory = at.nodes.node(1).directory;
+  std::filesystem::rename(directory, directory + ".old");
+  std::filesystem::copy(directory + ".old", directory, std::filesystem::copy_options::recursive);
+  at.nodes.start({1});
+  at.await_new_stamp(1, copied);
+  at.move_coordinator(1);
+  CHECK(client.end(true) == Errc::none);
+  CHECK(at.read() == Strings{"whole"});
+}
+
+TEST_CASE("history: a stamp of version 1 marks a copy", "[cluster][history]") {
+  Deployment at(1);
+  TransactionalClient client(at, "id");
+  std::string name;
+  std::ifstream(test::tests_dir / "cluster/golden/stamp_v1.txt") >> name;
+  CHECK(at.stamp(1).size() == name.size());
+  std::ofstream(at.nodes.node(1).directory / "_stamp" / name).close();
+  at.back_up();
+  CHECK(client.add(0) == Errc::producer_fenced);
+}
+
 TEST_CASE("history: a new volume does not repeat the producer ids of the old one",
           "[cluster][history]") {
   Deployment at(GENERATE(1, 3));

@@ -1,0 +1,37 @@
+// DirectoryStamp: tells a copy of a broker's directory from the directory that it last ran on.
+#pragma once
+
+#include <atomic>
+#include <memory>
+#include <mutex>
+
+#include "varve/stream/volume.hpp"
+
+namespace varve::inline v0::stream {
+
+// The stamp is an empty file whose name is its own creation time, which no copying tool preserves.
+// A snapshot of the file system does, so it is not detected. Neither is anything on a volume without
+// creation times. Any thread.
+class VARVE_EXPORT DirectoryStamp {
+ public:
+  // Call it once, with the broker's lock held. It blocks.
+  void open(Volume& volume);
+
+  // Whether the directory is a copy, and confirm() has not been called for it.
+  bool is_copy() const { return is_copy_; }
+
+  // Call it when no producer can continue a transaction that the directory has lost: they are
+  // fenced, or nothing was lost. It blocks if is_copy().
+  void confirm();
+  bool is_confirmed() const { return is_confirmed_; }
+
+ private:
+  Result<void> renew();
+
+  std::mutex mutex_;
+  std::shared_ptr<StorageBackend> folder_;
+  std::atomic<bool> is_copy_{false};
+  std::atomic<bool> is_confirmed_{false};
+};
+
+}  // namespace varve::inline v0::stream
