@@ -1,5 +1,7 @@
 // Appending what is to survive a loss of power.
 #include <chrono>
+#include <condition_variable>
+#include <mutex>
 #include <string>
 #include <thread>
 #include <vector>
@@ -78,6 +80,38 @@ void tickets(Sample& sample) {
   check_ends(store, payload, number);
 }
 
+// One thread keeps 64 callback appends in flight, and learns of their results as an event loop does.
+void callbacks(Sample& sample) {
+  constexpr std::uint64_t outstanding = 64;
+  std::mutex mutex;
+  std::condition_variable changed;
+  std::uint64_t completed = 0;
+  bool failed = false;
+  const varve::SubmitHandler done = [&](const varve::Result<varve::OffsetRange>& offsets) {
+    {
+      const std::lock_guard lock(mutex);
+      failed = failed || !offsets;
+      ++completed;
+    }
+    changed.notify_one();
+  };
+  const Directory directory;
+  VarveStore store(directory / "log", Safety::power);
+  const Payload payload(100);
+  const std::uint64_t total = scaled(4000) * outstanding;
+  sample.time(total, [&] {
+    for (std::uint64_t started = 0, seen = 0; seen < total;) {
+      for (; started < total && started < seen + outstanding; ++started)
+        store.log().append_async({.value = varve::bytes(payload(started))}, {}, done).value();
+      std::unique_lock lock(mutex);
+      changed.wait(lock, [&] { return completed > seen; });
+      seen = completed;
+    }
+  });
+  require(!failed && store.log().durable_offset().value == total, "an append failed");
+  check_ends(store, payload, total);
+}
+
 // The latency of durable appends right before and after rolls, several of them, so that what a roll
 // costs is within the 99.9th percentile.
 void across_rolls(Sample& sample) {
@@ -145,6 +179,7 @@ const Registration samples([] {
   add("durable_batch/odirect_odsync",
       [](Sample& sample) { blocks(sample, direct, 12 * 1024, 100); });
   add("durable_tickets/varve", tickets);
+  add("durable_callbacks/varve", callbacks);
   add("durable_roll/varve", across_rolls);
 });
 

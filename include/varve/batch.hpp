@@ -8,9 +8,11 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "varve/export.hpp"
+#include "varve/owning_span.hpp"
 #include "varve/record.hpp"
 #include "varve/types.hpp"
 
@@ -86,7 +88,11 @@ class VARVE_EXPORT Batch {
 
   void clear() noexcept;
 
-  std::span<const Record> records() const noexcept { return records_; }
+  std::span<const Record> records() const& noexcept { return records_; }
+  // A temporary moves its records into the result.
+  OwningSpan<Record> records() && {
+    return OwningSpan<Record>(std::make_shared<const Batch>(std::move(*this)));
+  }
   const Record* begin() const noexcept { return records_.data(); }
   const Record* end() const noexcept { return records_.data() + records_.size(); }
   std::size_t size() const noexcept { return records_.size(); }

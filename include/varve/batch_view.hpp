@@ -27,7 +27,7 @@ struct EncodedBatch {
   Bytes bytes{};                   // borrowed
 };
 
-// Receives the result of Log::submit: the offsets of all its batches, or an error.
+// Receives the result of Log::submit or Log::append_async: the offsets of all records, or an error.
 using SubmitHandler = std::function<void(const Result<OffsetRange>&)>;
 
 // Records that are stored together. Either `encoded` is set or `records` is not empty. Borrows

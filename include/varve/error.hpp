@@ -49,8 +49,12 @@ class Error {
       : code_(code), context_(std::move(context)) {}
   Error(Errc code, std::string context = {}) : Error(make_error_code(code), std::move(context)) {}
 
-  const std::error_code& code() const noexcept { return code_; }
-  const std::string& context() const noexcept { return context_; }
+  const std::error_code& code() const& noexcept { return code_; }
+  const std::string& context() const& noexcept { return context_; }
+
+  // A temporary returns copies. They are const so that `auto&` binds to them.
+  const std::error_code code() const&& noexcept { return code_; }
+  const std::string context() const&& { return context_; }
 
   // "<meaning of the code>: <context>".
   std::string message() const {

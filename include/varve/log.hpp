@@ -26,6 +26,7 @@
 #include "varve/storage.hpp"
 #include "varve/subscription.hpp"
 #include "varve/types.hpp"
+#include "varve/watch.hpp"
 
 namespace varve::inline v0 {
 
@@ -88,6 +89,24 @@ class VARVE_EXPORT Log {
   // the codec has no such level.
   Result<OffsetRange> append(std::span<const Record> records, AppendOptions options = {});
 
+  // Like append(), but copies the records and returns without waiting for the disk or for replicas.
+  // A background thread appends them, in the order of these calls. Until `done` is called they may
+  // not be in the log: append(), sync() and end_offset() do not wait for them.
+  //
+  // If this succeeds, `done` (which may be empty) is called exactly once, in the order of the calls:
+  // with the offsets when they are as safe as `options.ack` asks for, or with an error of append().
+  // A failed append does not stop later ones. `done` runs on a background thread, in tick() with
+  // Background::manual, or in close(); never inside this call. It may call append_async(), but must
+  // not block, call tick(), or close or destroy the Log. close() finishes the queued appends, but on
+  // a replica it fails those that are not committed, with Errc::closed or Errc::indeterminate.
+  //
+  // Errors, after which nothing is appended and `done` is not called: EAGAIN (more than
+  // Options::async_bytes_max would be in flight; try again after a handler has run),
+  // Errc::invalid_argument, Errc::batch_too_large, Errc::failed, Errc::closed, Errc::read_only.
+  Result<void> append_async(const Record& record, AppendOptions options, SubmitHandler done);
+  Result<void> append_async(std::span<const Record> records, AppendOptions options,
+                            SubmitHandler done);
+
   // Appends already encoded batches if the log ends at `expected_end`, without waiting for a flush.
   // Each batch is atomic, and they get consecutive offsets. They are readable on return, and are
   // borrowed only until then. The log does not decode them, so it does not check them for keys.
@@ -127,6 +146,16 @@ class VARVE_EXPORT Log {
 
   // Waits until the record at `offset` can be read. Errors: the same.
   Result<void> wait(Offset offset, std::chrono::milliseconds timeout) const;
+
+  // Like wait(), but returns at once and calls `ready` when the record at `offset` is visible: see
+  // watch.hpp. It starts no sync. `ready` gets Errc::closed or Errc::failed if the record can no
+  // longer come, or the error that a read-only log met while it looked for it.
+  //
+  // The watches of a process share one thread, also with Background::manual. It sleeps until a
+  // watched log changes, except that it polls read-only logs. Errors, after which `ready` is not
+  // called: Errc::closed, Errc::invalid_argument (it is empty), or the system's if no thread starts.
+  Result<Watch> watch(Offset offset, WatchHandler ready,
+                      Visible visible = Visible::committed) const;
 
   // A cursor that reads `from` first. Never fails by itself: the first read does, if `from` is out
   // of range.
@@ -269,7 +298,8 @@ class VARVE_EXPORT Log {
 
   std::vector<SegmentInfo> segments() const;
   Metrics metrics() const noexcept;
-  const RecoveryReport& recovery() const noexcept;  // of this open
+  const RecoveryReport& recovery() const& noexcept;  // of this open
+  const RecoveryReport recovery() const&& { return recovery(); }
 
   // Does the chores that are due (Background::manual) and returns. Harmless otherwise.
   Result<void> tick();

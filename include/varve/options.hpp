@@ -228,6 +228,15 @@ struct Options {
   // that, appends wait for the disk. This bounds what opening must sync and verify after a crash. A
   // larger value absorbs longer bursts of Ack::os appends that are faster than the disk.
   std::uint64_t backlog_bytes_max = 128u << 20;
+
+  // How many bytes the unfinished calls of Log::append_async may hold; one call always may. Beyond
+  // that, it fails with EAGAIN. A call counts for its records and about 250 bytes more.
+  std::uint64_t async_bytes_max = 16u << 20;
+
+  // Stores each append in a frame of its own, so that Reader::at_batch_end and Reader::next_batch
+  // find the end of every one. That takes about 60 more bytes for each small append. A replicated
+  // log always does so.
+  bool keep_batch_ends = false;
 };
 
 struct AppendOptions {

@@ -12,6 +12,7 @@
 #include "varve/export.hpp"
 #include "varve/record.hpp"
 #include "varve/result.hpp"
+#include "varve/watch.hpp"
 
 namespace varve::inline v0 {
 
@@ -61,6 +62,15 @@ class VARVE_EXPORT Reader {
   bool advance() { return cursor_->take() || go_on(); }
   const RecordView& record() const noexcept { return cursor_->record; }
 
+  // Whether the record or batch that was just returned is known to end an append. All records up to
+  // there can then be applied together without splitting an atomic batch. It is true at the latest
+  // for the last visible record, unless ReadOptions::until hides the rest of its batch.
+  //
+  // Small appends share a frame of about 4 KiB, which does not store where each ends. It is true for
+  // every append if the writer is replicated or has Options::keep_batch_ends, until compaction
+  // merges the frames.
+  bool at_batch_end() const noexcept;
+
   // Fine, or the error that the last advance, next() or loop ended with.
   Result<void> status() const;
 
@@ -75,6 +85,15 @@ class VARVE_EXPORT Reader {
   // was read and no more can come, which next() does not tell; otherwise what next() would fail
   // with, but for damage: status() has reported it, and the Reader has moved past it.
   Result<bool> wait(std::chrono::milliseconds timeout);
+
+  // Like wait(), but returns at once and calls `ready` later: see watch.hpp. Call it when reading
+  // has caught up. Success means that reading is worth another try; it also reports a suffix
+  // truncation. The watch stays at the present next_offset(), and the Reader may be used or
+  // destroyed meanwhile. `ready` gets the errors of Log::watch.
+  //
+  // Errors, after which `ready` is not called: that of status() unless it is Errc::corrupt,
+  // Errc::offset_out_of_range at ReadOptions::until, Errc::invalid_argument (`ready` is empty).
+  Result<Watch> watch(WatchHandler ready) const;
 
   Iterator begin();
   std::default_sentinel_t end() const noexcept { return {}; }

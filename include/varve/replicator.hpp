@@ -343,6 +343,15 @@ class Replicator {
   // replicas that lack compacted entries. Called before start(), and the result must not change.
   virtual bool supports_compaction() const noexcept { return false; }
 
+  // Like append(), for Log::append_async. Keeps the order of the calls, and borrows `batch` until it
+  // returns. Unless it throws, it calls `done` exactly once: inside this call, or on any thread before
+  // stop() returns. The default waits for append(), so only one batch is in flight at a time.
+  // NOLINTNEXTLINE(performance-unnecessary-value-param): implementations keep the callback
+  virtual void append_async(const ReplicaEntry& batch, Ack ack,
+                            std::function<void(const Result<OffsetRange>&)> done) {
+    done(append(batch, ack));
+  }
+
  private:
   static Error unsupported(const char* member) {
     return {std::make_error_code(std::errc::not_supported),

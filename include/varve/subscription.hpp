@@ -22,9 +22,9 @@ using RecordHandler = std::function<bool(const RecordView&)>;
 struct SubscribeOptions {
   Visible visible = Visible::committed;
 
-  // How often a subscriber that has caught up polls for more. It polls for some 20 ms before it
-  // goes to sleep. So while records keep coming no append has to wake it, and they reach it at most
-  // this late. Clamped to 10 us to 20 ms.
+  // While records arrive at shorter intervals than this, a subscriber that has caught up pauses for
+  // this long, so that no append has to wake it. They reach it at most this late. Otherwise it
+  // sleeps until the next append. Clamped to 10 us to 20 ms.
   std::chrono::microseconds linger{200};
 
   // Pass over records that were truncated before they were handed over, or are damaged, instead of

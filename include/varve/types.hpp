@@ -9,6 +9,8 @@
 #include <iosfwd>
 #include <span>
 #include <string_view>
+#include <type_traits>
+#include <utility>
 
 namespace varve::inline v0 {
 
@@ -22,6 +24,22 @@ inline Bytes bytes(std::string_view text) noexcept {
 }
 inline std::string_view text(Bytes bytes) noexcept {
   return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
+}
+
+namespace detail {
+template <class T>
+concept ByteLike = sizeof(T) == 1 && (std::is_same_v<T, std::byte> || std::is_integral_v<T>);
+template <class Range>
+concept ByteRange =
+    ByteLike<typename decltype(std::span(std::declval<const Range&>()))::value_type> &&
+    !std::is_same_v<std::remove_extent_t<Range>, char>;
+}  // namespace detail
+
+// Views a vector, array or span of std::byte, char or 8-bit integers as bytes. Borrows. For a string
+// literal use bytes(), which leaves out the terminator.
+template <detail::ByteRange Range>
+Bytes byte_view(const Range& range) noexcept {
+  return std::as_bytes(std::span(range));
 }
 
 // The number of a record in its log: each gets the next one, from the log's first offset on (0

@@ -27,3 +27,4 @@
 #include "varve/subscription.hpp"
 #include "varve/types.hpp"
 #include "varve/version.hpp"
+#include "varve/watch.hpp"

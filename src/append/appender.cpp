@@ -93,7 +93,7 @@ Result<OffsetRange> Appender::append(const MeasuredBatch& batch, const AppendOpt
 
     range = {{active_->next_offset()}, {active_->next_offset() + records.size()}};
     const bool full = active_->append(records, sizes, bytes, timestamp_ms_);
-    if (full) seal_and_open_frame();
+    if (full || core_->options.keep_batch_ends) seal_and_open_frame();
     VARVE_TRY(check_stored());
     show(range, bytes);
     if (!joined || has_policy_) notice_work();

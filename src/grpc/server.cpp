@@ -201,6 +201,6 @@ void Server::stop() noexcept {
   if (impl_) impl_->stop();
 }
 
-const std::string& Server::address() const noexcept { return impl_->address(); }
+const std::string& Server::address() const& noexcept { return impl_->address(); }
 
 }  // namespace varve::inline v0::grpc

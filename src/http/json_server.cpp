@@ -33,6 +33,6 @@ void JsonServer::stop() noexcept {  // NOLINT(bugprone-exception-escape)
   if (impl_) impl_->gateway.stop();
 }
 
-const std::string& JsonServer::address() const noexcept { return impl_->gateway.address(); }
+const std::string& JsonServer::address() const& noexcept { return impl_->gateway.address(); }
 
 }  // namespace varve::inline v0::http

@@ -69,6 +69,6 @@ void Server::stop() noexcept {  // NOLINT(bugprone-exception-escape)
   if (impl_->site.metrics_worker) impl_->site.metrics_worker->stop();
 }
 
-const std::string& Server::address() const noexcept { return impl_->gateway.address(); }
+const std::string& Server::address() const& noexcept { return impl_->gateway.address(); }
 
 }  // namespace varve::inline v0::http

@@ -168,7 +168,7 @@ void Server::stop() noexcept {
   if (impl_) impl_->stop();
 }
 
-const std::string& Server::address() const noexcept { return impl_->address(); }
+const std::string& Server::address() const& noexcept { return impl_->address(); }
 
 Statistics Server::statistics() const { return impl_->statistics(); }
 

@@ -5,6 +5,7 @@ target_sources(
   image_receiver.cpp
   log.cpp
   log_append.cpp
+  log_async.cpp
   log_lookup.cpp
   log_open.cpp
   log_pins.cpp

@@ -150,6 +150,7 @@ Result<void> Log::Impl::prepare_snapshot() const {
 
 Result<void> Log::tick() {
   if (!impl_->appender || !impl_->here() || impl_->core->closed.load()) return {};
+  impl_->run_async_appends();
   impl_->complete_submissions();
   Deadline ignored;
   auto prepared = impl_->chores->prepare();
@@ -235,6 +236,6 @@ Metrics Log::metrics() const noexcept {
   return collect_metrics(*impl_->core, impl_->follower.get());
 }
 
-const RecoveryReport& Log::recovery() const noexcept { return impl_->report; }
+const RecoveryReport& Log::recovery() const& noexcept { return impl_->report; }
 
 }  // namespace varve::inline v0

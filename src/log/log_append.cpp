@@ -39,17 +39,20 @@ Result<OffsetRange> Log::Impl::append(std::span<const Record> records,
   return range;
 }
 
-// The Replicator stores the entry through ReplicaWriter, on this replica as on the others.
-Result<OffsetRange> Log::Impl::replicate(const MeasuredBatch& batch, const AppendOptions& options) {
+Result<ReplicaEntry> Log::Impl::encode_entry(BatchPacker& packer, const MeasuredBatch& batch,
+                                             const AppendOptions& options) {
   VARVE_TRY(appender->check_open());  // the replicator may have another log by now
-  const auto called = std::chrono::steady_clock::now();
   // Another leader's clock, or this one's before it was set back, may have been ahead.
   const std::int64_t time_ms = default_timestamp(
       appender->end().append_time_ms, now_ms(core->options.environment.get(), Precision::exact));
+  return encoder->encode_entry(packer, batch, encoder->compression_of(options), time_ms);
+}
+
+// The Replicator stores the entry through ReplicaWriter, on this replica as on the others.
+Result<OffsetRange> Log::Impl::replicate(const MeasuredBatch& batch, const AppendOptions& options) {
+  const auto called = std::chrono::steady_clock::now();
   ThreadBuffer<BatchPacker> packer;
-  VARVE_TRY_ASSIGN(
-      const ReplicaEntry entry,
-      encoder->encode_entry(*packer, batch, encoder->compression_of(options), time_ms));
+  VARVE_TRY_ASSIGN(const ReplicaEntry entry, encode_entry(*packer, batch, options));
   auto range = core->options.replicator->append(entry, options.ack.value_or(Ack::quorum));
   if (range && options.ack != Ack::os)
     core->counters.durable_append_time.add(std::chrono::steady_clock::now() - called);

@@ -15,6 +15,7 @@
 #include "maintenance/chores.hpp"
 #include "read/follower.hpp"
 #include "runtime/background_thread.hpp"
+#include "varve/detail/append/async_queue.hpp"
 #include "varve/detail/append/submit_queue.hpp"
 #include "varve/detail/base/process.hpp"
 #include "varve/detail/base/runner.hpp"
@@ -50,6 +51,9 @@ struct Log::Impl {
   // Held by submit() and by changes of the policies, which use and start helpers. Closing takes it
   // once after it has set `closed`. Taken before the appender's lock.
   std::mutex control{};
+  detail::AsyncQueue async_queue{};
+  Helper async_writer{};       // works off async_queue; started by the first append_async()
+  std::mutex async_control{};  // protects async_writer; never held during I/O
 
   // Open for reading only.
   std::shared_ptr<detail::Follower> follower{};
@@ -91,7 +95,7 @@ struct Log::Impl {
   bool works_here() const noexcept {
     for (const Helper* helper : {&ahead, &recorder, &compactor})
       if (helper->place && helper->place->runs_here()) return true;
-    return chores->compacts_here() || submissions.runs_here();
+    return chores->compacts_here() || submissions.runs_here() || async_queue.runs_here();
   }
 
   // Whether this is the process that opened the log.
@@ -129,6 +133,8 @@ struct Log::Impl {
   Result<OffsetRange> append(std::span<const Record> records, const AppendOptions& options);
   Result<OffsetRange> try_append(std::span<const Record> records, const AppendOptions& options);
   Result<OffsetRange> replicate(const detail::MeasuredBatch& batch, const AppendOptions& options);
+  Result<ReplicaEntry> encode_entry(detail::BatchPacker& packer, const detail::MeasuredBatch& batch,
+                                    const AppendOptions& options);
   Result<OffsetRange> settle_failed(Result<OffsetRange> failed, std::span<const Record> records,
                                     const AppendOptions& options);
 
@@ -143,6 +149,14 @@ struct Log::Impl {
                       detail::SubmitQueue::Submissions& submission);
   Result<void> start_completer();
   void complete_submissions() noexcept;
+
+  // See log_async.cpp.
+  Result<void> enqueue(const detail::MeasuredBatch& batch, detail::AsyncQueue::Requests& request);
+  void run_async_appends() noexcept;
+  bool append_round(detail::AsyncQueue::Requests& round, std::span<const Record> records) noexcept;
+  Result<void> propose(detail::AsyncQueue::Request& request, std::span<const Record> records);
+  void finish_proposal(detail::AsyncQueue::Request& request, Result<OffsetRange> range) noexcept;
+  void end_async_appends() noexcept;
 
   static Result<std::unique_ptr<Impl>> open(std::shared_ptr<StorageBackend> storage,
                                             Options options);

@@ -302,7 +302,9 @@ void Log::Impl::end() noexcept {
 }
 
 Result<void> Log::Impl::close_writer() {
+  async_queue.close();
   if (replica && !core->closed.load()) core->options.replicator->stop();  // once, however often
+  end_async_appends();
   auto closed = appender->close();
   { const std::lock_guard in_progress(control); }  // later calls see that the log is closed
   closed_within = works_here();

@@ -6,4 +6,5 @@ target_sources(
   reader.cpp
   reader_batch.cpp
   reader_seek.cpp
-  subscription.cpp)
+  subscription.cpp
+  watch.cpp)

@@ -66,6 +66,16 @@ Result<std::optional<BatchView>> Reader::Impl::step_batch(std::optional<CodecId>
   }
 }
 
+// An append never spans two frames, and becomes visible as a whole.
+bool Reader::Impl::at_batch_end() const noexcept {
+  if (next == visible_ && (!options_.until || next < options_.until->value)) return true;
+  if (!in_frame_) return encoded_ && next == encoded_->offsets.end.value;
+  const std::uint64_t index = stop != 0 ? next - frame_base_ : frame_index_;
+  return index == frame_count_ && !sliced_;
+}
+
+bool Reader::at_batch_end() const noexcept { return impl_->at_batch_end(); }
+
 Result<std::optional<BatchView>> Reader::next_batch(std::optional<CodecId> verbatim) & {
   detail::WayBack back{*this, next_offset()};
   auto batch = impl_->without_truncation([&] { return impl_->step_batch(verbatim); });

@@ -44,6 +44,7 @@ struct Reader::Impl : detail::RecordCursor {
   Result<bool> step();  // to the next record; false: there is none yet
   Result<std::optional<BatchView>> step_batch(std::optional<CodecId> verbatim);
   Result<bool> look();
+  bool at_batch_end() const noexcept;
   Result<void> check_truncations();
   std::uint64_t forget_truncated() noexcept;
 

@@ -19,8 +19,8 @@ using std::chrono::milliseconds;
 using std::chrono::steady_clock;
 
 namespace {
-// How long a subscriber looks again and again before it sleeps and has to be woken.
-constexpr milliseconds awake_for{20};
+constexpr std::chrono::microseconds linger_min{10};
+constexpr std::chrono::microseconds linger_max{20'000};
 constexpr std::uint64_t pin_interval = 1024;  // records between two moves of the pin
 }  // namespace
 
@@ -111,7 +111,7 @@ Result<Subscription::Impl::Step> Subscription::Impl::drain() {
       if (pin_) move_pin_if_due();
     }
     if (stopping_) return Step::end;
-    if (next.load() != before) last_record_ = steady_clock::now();
+    if (next.load() != before) delivered_ = true;
     const auto status = reader_.status();
     if (status) {
       next.store(reader_.next_offset().value, std::memory_order_release);  // after a gap, too
@@ -167,17 +167,19 @@ Result<void> Subscription::Impl::meet(const Error& error) {
 
 Result<Subscription::Impl::Step> Subscription::Impl::wait() {
   if (pin_) move_pin();
-  if (!core_->closed.load() && steady_clock::now() - last_record_ < awake_for) {
-    std::this_thread::sleep_for(std::clamp<std::chrono::microseconds>(
-        options_.linger, std::chrono::microseconds(10), awake_for));
+  const auto linger = std::clamp(options_.linger, linger_min, linger_max);
+  if (std::exchange(delivered_, false) && dense_ && !core_->closed.load()) {
+    std::this_thread::sleep_for(linger);
     return Step::go_on;
   }
+  const auto begin = steady_clock::now();
   Deadline deadline;
   if (pin_ && core_->options.retention.pin_age.count() > 0) deadline = renewed_ + renew_every_;
   if (auto seen = wait_readable(*core_, reader_.next_offset().value, options_.visible,
                                 cursor().truncations_seen, deadline, &stopping_);
       !seen.has_value())
     VARVE_TRY(meet(seen.error()));
+  dense_ = steady_clock::now() - begin < linger;
   return stopping_ ? Step::end : Step::go_on;
 }
 

@@ -56,7 +56,8 @@ struct Subscription::Impl {
   std::optional<Pin> pin_;
   const std::chrono::milliseconds renew_every_;  // before it counts no more
   std::chrono::steady_clock::time_point renewed_ = std::chrono::steady_clock::now();
-  std::chrono::steady_clock::time_point last_record_ = std::chrono::steady_clock::now();
+  bool delivered_ = false;  // since the last wait
+  bool dense_ = false;      // the last sleep ended within SubscribeOptions::linger
   std::atomic<bool> stopping_{false};
   std::atomic<std::thread::id> runner_{};
   detail::Failure failure_{};

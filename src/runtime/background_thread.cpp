@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <atomic>
 #include <condition_variable>
 #include <list>
 #include <mutex>
@@ -12,7 +11,7 @@
 #include <vector>
 
 #include "varve/detail/base/guard.hpp"
-#include "varve/detail/base/process.hpp"
+#include "varve/detail/base/per_process.hpp"
 #include "varve/detail/base/service_thread.hpp"
 #include "varve/detail/base/try.hpp"
 
@@ -183,33 +182,17 @@ struct KindOfThread {
 constexpr std::array kinds{KindOfThread{"varve-ahead", 2}, KindOfThread{"varve-record", 8},
                            KindOfThread{"varve-compact", 1}};
 
-// The workers of a process. A child that it forks finds them in its memory, but not their threads,
-// and the lock perhaps taken.
 struct Workers {
-  explicit Workers(Workers* of_parent) : inherited(of_parent) {}
-
-  const std::uint32_t process = process_generation();
-  Workers* const inherited;  // left alone for ever
   std::mutex mutex{};
   std::array<std::weak_ptr<Worker>, kinds.size()> running{};
 };
-
-Workers& workers() {
-  static constinit std::atomic<Workers*> current{nullptr};
-  Workers* known = current.load();
-  while (known == nullptr || known->process != process_generation()) {
-    auto own = std::make_unique<Workers>(known);
-    if (current.compare_exchange_strong(known, own.get())) return *own.release();
-  }
-  return *known;
-}
 
 }  // namespace
 
 bool BackgroundThread::calls_this() noexcept { return is_background_thread; }
 
 Result<std::shared_ptr<BackgroundThread>> BackgroundThread::shared(Kind kind) {
-  Workers& ours = workers();
+  Workers& ours = per_process<Workers>();
   const std::lock_guard lock(ours.mutex);
   auto& running = ours.running[static_cast<std::size_t>(kind)];
   if (auto worker = running.lock()) return std::shared_ptr<BackgroundThread>(std::move(worker));

@@ -4,3 +4,9 @@ foreach(name IN ITEMS lsm_store outbox)
                    $<TARGET_FILE:example_${name}>)
   set_tests_properties("examples: ${name} loses nothing when it is killed" PROPERTIES LABELS examples)
 endforeach()
+
+add_test(NAME "examples: event_loop stores and reads every record"
+         COMMAND sh -c [[d=$(mktemp -d) && "$0" "$d/log"; rm -rf "$d"]] $<TARGET_FILE:example_event_loop>)
+set_tests_properties(
+  "examples: event_loop stores and reads every record"
+  PROPERTIES LABELS examples PASS_REGULAR_EXPRESSION "10000 records are durable, and 10000 were read")

@@ -1,4 +1,6 @@
 // Subscribers: each gets every record, in order, at its own pace.
+#include <sys/resource.h>
+
 #include <array>
 #include <atomic>
 #include <chrono>
@@ -57,6 +59,25 @@ struct Checker {
   std::uint64_t next;
   int wrong = 0;
 };
+
+TEST_CASE("subscribe: a subscriber does not poll between sparse records", "[subscribe]") {
+  Log log = open_log(make_memory_storage());
+  std::atomic<long> sleeps{0};
+  const auto note_sleeps = [&](const RecordView&) {
+    rusage usage{};
+    ::getrusage(RUSAGE_THREAD, &usage);
+    sleeps = usage.ru_nvcsw;
+    return true;
+  };
+  const Subscription subscription = log.subscribe({0}, note_sleeps).value();
+  constexpr int count = 20;
+  for (int i = 0; i < count; ++i) {
+    std::this_thread::sleep_for(10ms);
+    REQUIRE(append_text(log, "a"));
+  }
+  REQUIRE(comes([&] { return subscription.next_offset() == Offset{count}; }));
+  CHECK(sleeps <= 5 * count);
+}
 
 TEST_CASE("subscribe: a moment without descriptors ends no subscription", "[log][subscribe]") {
   const auto storage = std::make_shared<FaultyStorage>(make_memory_storage());

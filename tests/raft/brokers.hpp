@@ -20,6 +20,7 @@ struct Host {
 
   void open(std::shared_ptr<Replicator> with) {
     Options options = with_app_codec();
+    options.background = background;
     options.replicator = replicator = std::move(with);
     log = open_log(storage, options);
   }
@@ -44,6 +45,7 @@ struct Host {
   std::string address;
   std::shared_ptr<StorageBackend> storage = make_memory_storage();
   std::shared_ptr<Replicator> replicator{};
+  Background background = Background::manual;
   std::optional<Log> log{};
 };
 

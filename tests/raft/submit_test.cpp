@@ -35,6 +35,34 @@ TEST_CASE("raft: submitted batches are read verbatim, with their epoch, on every
   }
 }
 
+TEST_CASE("raft: append_async commits in the order of the calls, and ends at close",
+          "[raft][submit]") {
+  Hosts hosts;
+  for (Host& host : hosts.all) host.background = Background::thread;
+  hosts.found();
+  Host& leader = hosts.all[0];
+  REQUIRE(leader.barrier());
+  const Record record{.value = bytes("value")};
+  const std::vector<Outcome<OffsetRange>> outcomes(64);
+  for (const auto& outcome : outcomes)
+    REQUIRE(leader.log->append_async(record, {}, outcome.done()));
+  for (std::uint64_t i = 0; i < outcomes.size(); ++i)
+    CHECK(outcomes[i].get().value() == OffsetRange{{i}, {i + 1}});
+  CHECK(leader.log->high_watermark() == Offset{64});
+
+  const Outcome<OffsetRange> refused;
+  REQUIRE(hosts.all[1].log->append_async(record, {}, refused.done()));
+  CHECK(fails_with(refused.get(), Errc::not_leader));
+
+  REQUIRE(hosts.all[1].log->close());
+  REQUIRE(hosts.all[2].log->close());
+  const Outcome<OffsetRange> uncommitted;
+  REQUIRE(leader.log->append_async(record, {}, uncommitted.done()));
+  CHECK(comes_true([&] { return leader.log->end_offset() == Offset{65}; }));
+  REQUIRE(leader.log->close());
+  CHECK(fails_with(uncommitted.get(), Errc::indeterminate));
+}
+
 TEST_CASE("raft: submit appends only on the leader, and only at the expected end",
           "[raft][submit]") {
   Hosts hosts;

@@ -68,7 +68,8 @@ class VARVE_EXPORT Server {
   void stop() noexcept;  // NOLINT(bugprone-exception-escape)
 
   // The HOST:PORT that it listens on, with the port that the system chose for port 0.
-  const std::string& address() const noexcept;
+  const std::string& address() const& noexcept;
+  const std::string address() const&& { return address(); }
 
  private:
   struct Impl;

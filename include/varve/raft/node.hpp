@@ -108,7 +108,8 @@ class VARVE_EXPORT Node {
   ~Node();
 
   // By which the others know it.
-  const std::string& address() const noexcept;
+  const std::string& address() const& noexcept;
+  const std::string address() const&& { return address(); }
 
   // For Options::replicator of one log, which has the name `log` (1 to 255 bytes) on every node.
   // Opening does not wait for the others: until there is a leader, appends answer Errc::not_leader.

@@ -79,7 +79,8 @@ class VARVE_EXPORT Broker {
 
   // For varve's other modules. Service is not part of the public interface.
   explicit Broker(std::shared_ptr<Service> service) noexcept;
-  const std::shared_ptr<Service>& service() const noexcept { return service_; }
+  const std::shared_ptr<Service>& service() const& noexcept { return service_; }
+  const std::shared_ptr<Service> service() const&& noexcept { return service_; }
 
  private:
   std::shared_ptr<Service> service_;

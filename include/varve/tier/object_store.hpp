@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "varve/export.hpp"
+#include "varve/owning_span.hpp"
 #include "varve/result.hpp"
 #include "varve/types.hpp"
 
@@ -29,7 +30,10 @@ class VARVE_EXPORT Body {
   explicit Body(Bytes all) : Body(std::vector<Bytes>{all}) {}
   explicit Body(std::vector<Bytes> parts);
 
-  std::span<const Bytes> parts() const noexcept { return parts_; }
+  std::span<const Bytes> parts() const& noexcept { return parts_; }
+  OwningSpan<Bytes> parts() const&& {
+    return OwningSpan<Bytes>(std::make_shared<const std::vector<Bytes>>(parts_));
+  }
   std::uint64_t size() const noexcept { return size_; }
 
   // Copies bytes from `position` on to `out`. Returns how many: fewer only at the end.

@@ -167,15 +167,19 @@ Result<OffsetRange> Group::append(const ReplicaEntry& batch, Ack ack) {
   const net::Pending<OffsetRange> range(
       Error(Errc::indeterminate, "out of memory while waiting for the result of the append"));
   Replica::Proposal proposal{EntryBuffer(batch), ack, range.answer()};
-  {
-    const std::lock_guard lock(mutex_);
-    if (!open_) return closed_error();
-    // Whoever comes until the node's thread has looked goes along. Not posted later: stop() may
-    // have answered by then, and this be gone.
-    if (proposals_.empty()) asio::post(shared_->io, [this] { take_proposals(); });
-    proposals_.push_back(std::move(proposal));
-  }
+  if (!queue_if_open(proposal)) return closed_error();
   return range.get();
+}
+
+// Moves from `proposal` if it returns true.
+bool Group::queue_if_open(Replica::Proposal& proposal) {
+  const std::lock_guard lock(mutex_);
+  if (!open_) return false;
+  // Whoever comes until the node's thread has looked goes along. Not posted later: stop() may
+  // have answered by then, and this be gone.
+  if (proposals_.empty()) asio::post(shared_->io, [this] { take_proposals(); });
+  proposals_.push_back(std::move(proposal));
+  return true;
 }
 
 void Group::take_proposals() {

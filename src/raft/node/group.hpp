@@ -34,6 +34,8 @@ class Group final : public Replicator, public ReplicaHost {
   Result<void> start(ReplicaLog& log) override;
   void stop() noexcept override;
   Result<OffsetRange> append(const ReplicaEntry& batch, Ack ack) override;
+  void append_async(const ReplicaEntry& batch, Ack ack,
+                    std::function<void(const Result<OffsetRange>&)> done) override;
   Result<Offset> read_barrier(std::chrono::milliseconds timeout) override;
   Replication status() const override;
   Result<void> submit(std::span<const ReplicaEntry> entries, Offset expected_end,
@@ -101,6 +103,7 @@ class Group final : public Replicator, public ReplicaHost {
   Result<void> attach(std::unique_ptr<Replica>& replica);
   bool post_if_open(auto job);
   void receive(const std::string& address, const Envelope& envelope, Bytes payload);
+  bool queue_if_open(Replica::Proposal& proposal);
   void take_proposals();
   void propose(std::vector<Replica::Proposal> proposals);
   std::function<void()> job_of(std::function<void()> work, std::function<void()> done);

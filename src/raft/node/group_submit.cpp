@@ -60,6 +60,17 @@ Result<void> Group::submit(std::span<const ReplicaEntry> entries, Offset expecte
   return posted ? Result<void>() : closed_error();
 }
 
+void Group::append_async(const ReplicaEntry& batch, Ack ack,
+                         std::function<void(const Result<OffsetRange>&)> done) {
+  if (const auto fits = check_size(batch); !fits) return done(fits.error());
+  Replica::Proposal proposal{EntryBuffer(batch), ack};
+  proposal.done = once<OffsetRange>(std::move(done), Errc::indeterminate);
+  // `done` is certain to be called now, so no exception may leave.
+  (void)detail::guarded([&] {
+    if (!queue_if_open(proposal)) proposal.done(closed_error());
+  });
+}
+
 void Group::submit_barrier(OffsetHandler done) {
   const auto finish = once<Offset>(std::move(done), Errc::closed);
   const bool posted = post_if_open(

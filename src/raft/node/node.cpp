@@ -109,7 +109,7 @@ Node::Node(Node&&) noexcept = default;
 Node& Node::operator=(Node&&) noexcept = default;
 Node::~Node() = default;
 
-const std::string& Node::address() const noexcept { return impl_->shared.mesh.address(); }
+const std::string& Node::address() const& noexcept { return impl_->shared.mesh.address(); }
 
 std::shared_ptr<Replicator> Node::replicator(std::string log, Origin origin) {
   return std::make_shared<Group>(std::shared_ptr<Shared>(impl_, &impl_->shared), std::move(log),

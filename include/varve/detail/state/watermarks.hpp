@@ -10,14 +10,37 @@
 
 namespace varve::inline v0::detail {
 
+// An EventCount that can also call a listener, for waiters that have no thread.
+class WatchedEvent : public EventCount {
+ public:
+  // Called by the thread that notifies, which may hold locks.
+  using Listener = void (*)(const WatchedEvent&) noexcept;
+
+  // Has the next notify_all() call `listener`, once. As after prepare(), look for a change next.
+  void arm(Listener listener) noexcept {
+    listener_.store(listener);
+    std::atomic_thread_fence(std::memory_order_seq_cst);
+  }
+
+  void notify_all() noexcept {
+    EventCount::notify_all();  // its fence also orders the load below
+    if (listener_.load(std::memory_order_relaxed) == nullptr) [[likely]]
+      return;
+    if (const Listener listener = listener_.exchange(nullptr)) listener(*this);
+  }
+
+ private:
+  std::atomic<Listener> listener_{nullptr};
+};
+
 struct Watermarks {
   std::atomic<std::uint64_t> start{0};
   // Stored after what it shows is in place, and its segment published.
   std::atomic<std::uint64_t> end{0};
   std::atomic<std::uint64_t> durable{0};
   std::atomic<std::uint64_t> committed{0};  // of a replicated log: what its replicas agreed on
-  EventCount appended;                      // end moved, or nothing will move any more
-  EventCount synced;  // durable moved, a flush ended, or nothing will move any more
+  WatchedEvent appended;                    // end moved, or nothing will move any more
+  WatchedEvent synced;  // durable moved, a flush ended, or nothing will move any more
 
   // Appends that wait to become durable sleep on one of these: one is for those that the flush in
   // progress covers, the other for those that need the next flush, and with each flush the two

@@ -1,0 +1,137 @@
+// The calls of Log for event loops: append_async and watch.
+#include <algorithm>
+#include <chrono>
+#include <mutex>
+#include <utility>
+
+#include "log/log_impl.hpp"
+#include "read/watch.hpp"
+#include "varve/detail/base/system_error.hpp"
+#include "varve/detail/base/thread_buffer.hpp"
+
+namespace varve::inline v0 {
+
+using namespace detail;
+
+Result<void> Log::append_async(const Record& record, AppendOptions options, SubmitHandler done) {
+  return append_async(std::span(&record, 1), options, std::move(done));
+}
+
+Result<void> Log::append_async(std::span<const Record> records, AppendOptions options,
+                               SubmitHandler done) {
+  Impl& log = *impl_;
+  VARVE_TRY(log.check_writable());
+  AsyncQueue::Requests request;
+  request.push_back({options.ack.value_or(log.replica ? Ack::quorum : Ack::disk),
+                     options.compression ? std::optional(*options.compression) : std::nullopt,
+                     std::move(done), std::chrono::steady_clock::now()});
+  const auto queued = log.encoder->with_measured(
+      records, log.core->policies.compacts(),
+      [&](const MeasuredBatch& batch) -> Result<OffsetRange> {
+        if (const Compression* how = log.encoder->compression_of(options))
+          VARVE_TRY(log.encoder->check_compression(*how));
+        VARVE_TRY(log.enqueue(batch, request));
+        return OffsetRange{};
+      });
+  if (queued) return {};
+  log.note_refused(queued.error());
+  return queued.error();
+}
+
+Result<void> Log::Impl::enqueue(const MeasuredBatch& batch, AsyncQueue::Requests& request) {
+  VARVE_TRY(appender->check_open());
+  const std::lock_guard controlling(async_control);
+  // A task of its own, so that these appends do not wait for retention or for a manifest update.
+  if (!async_writer.place && recorder.thread && !async_queue.is_closed()) {
+    async_writer.place = recorder.thread->add([this]() -> Deadline {
+      run_async_appends();
+      return std::nullopt;
+    });
+  }
+  VARVE_TRY(async_queue.add(batch, request, core->options.async_bytes_max));
+  if (async_writer.place) async_writer.place->notify();
+  return {};
+}
+
+void Log::Impl::run_async_appends() noexcept {
+  async_queue.run([this](AsyncQueue::Requests& round, std::span<const Record> records) {
+    if (!replica) return append_round(round, records);
+    for (AsyncQueue::Request& one : round) {
+      Result<void> proposed = Error(std::make_error_code(std::errc::not_enough_memory));
+      (void)guarded([&] { proposed = propose(one, records.subspan(one.first, one.count)); });
+      if (!proposed) finish_proposal(one, std::move(proposed).error());
+    }
+    return false;
+  });
+}
+
+// Appends all requests, and then syncs once. Returns whether any request needed that.
+bool Log::Impl::append_round(AsyncQueue::Requests& round,
+                             std::span<const Record> records) noexcept {
+  for (AsyncQueue::Request& one : round) {
+    Result<OffsetRange> range = Error(std::make_error_code(std::errc::not_enough_memory));
+    const AppendOptions unsynced{Ack::os, one.options().compression};
+    (void)guarded([&] { range = append(records.subspan(one.first, one.count), unsynced); });
+    async_queue.finish(one, std::move(range));
+  }
+  bool synced = false;
+  for (AsyncQueue::Request& one : round) {
+    if (one.ack == Ack::os || !*one.result) continue;
+    synced = true;
+    auto durable = keep_failure([&]() -> Result<void> {
+      const std::uint64_t end = (*one.result)->end.value;
+      VARVE_TRY(report_failure(appender->wait_durable(end, std::nullopt, /*appended=*/true)));
+      return {};
+    });
+    if (durable)
+      core->counters.durable_append_time.add(std::chrono::steady_clock::now() - one.called);
+    else
+      async_queue.finish(one, std::move(durable).error());
+  }
+  return synced;
+}
+
+Result<void> Log::Impl::propose(AsyncQueue::Request& request, std::span<const Record> records) {
+  if (async_queue.is_closed()) return Errc::closed;  // the replicator may have stopped
+  VARVE_TRY(encoder->with_measured(
+      records, /*needs_keys=*/false, [&](const MeasuredBatch& batch) -> Result<OffsetRange> {
+        ThreadBuffer<BatchPacker> packer;
+        VARVE_TRY_ASSIGN(const ReplicaEntry entry, encode_entry(*packer, batch, request.options()));
+        core->options.replicator->append_async(
+            entry, request.ack, [this, &request](const Result<OffsetRange>& range) {
+              if (!guarded([&] { finish_proposal(request, range); }))
+                finish_proposal(request, Error(range.error().code()));
+            });
+        return OffsetRange{};
+      }));
+  return {};
+}
+
+// May run on the replicator's thread.
+void Log::Impl::finish_proposal(AsyncQueue::Request& request, Result<OffsetRange> range) noexcept {
+  if (!range)
+    core->counters.refused.fetch_add(1, std::memory_order_relaxed);
+  else if (request.ack != Ack::os)
+    core->counters.durable_append_time.add(std::chrono::steady_clock::now() - request.called);
+  async_queue.finish(request, std::move(range));
+  const std::lock_guard controlling(async_control);
+  if (async_writer.place) async_writer.place->notify();
+}
+
+// The queue is closed, and the replicator has reported all results.
+void Log::Impl::end_async_appends() noexcept {
+  Helper ending;
+  {
+    const std::lock_guard controlling(async_control);
+    std::swap(ending, async_writer);
+  }
+  ending.place.reset();  // waits for the task, whose handlers may take the lock
+  run_async_appends();
+}
+
+Result<Watch> Log::watch(Offset offset, WatchHandler ready, Visible visible) const {
+  VARVE_TRY(impl_->check_open());
+  return start_watch(impl_->core, {offset.value, visible, std::nullopt, std::move(ready)});
+}
+
+}  // namespace varve::inline v0
