@@ -135,6 +135,34 @@ TEST_CASE("cluster: an old copy of a replica does not vote", "[cluster][damage]"
   CHECK(all_values(nodes[1], "t") == numbered(0, 10));
 }
 
+TEST_CASE("cluster: an old copy of a node does not vote for a partition that was idle",
+          "[cluster][damage]") {
+  TestCluster nodes;
+  start_with_topic(nodes);
+  nodes[1].create_topic("single", {.partitions = 1, .replicas = 1}).value();
+  nodes.admin().reassign("single", 0, {1}).value();
+  nodes.settle();
+  append_values(nodes[1], "single", {"kept"});
+  const fs::path directory = nodes.node(1).directory;
+  const fs::path old = directory.string() + ".old";
+  const auto election = nodes.node(1).options.election;
+  nodes.admin().reassign("single", 0, {1}).value();  // so that no write is due during the copy
+  std::this_thread::sleep_for(2 * election);
+  copy_over(directory, old);  // a snapshot of the running node, after which nothing changes
+  std::this_thread::sleep_for(12 * election + 2s);
+  nodes.stop(3);
+  append_values(nodes[1], "t", numbered(1, 10));
+  nodes.stop_all();
+  copy_over(old, directory);
+
+  nodes.start();
+  REQUIRE(comes_true([&] { return nodes.node(1).events->count("replica_damaged") == 4; }));
+  recover_one(nodes, 1);
+  CHECK(all_values(nodes[1], "t") == numbered(0, 10));
+  CHECK(all_values(nodes[1], "single") == Strings{"kept"});
+  CHECK(kept_on(nodes, 2, 2).empty());
+}
+
 TEST_CASE("cluster: an old copy of an only voter does not replace the later members",
           "[cluster][damage]") {
   const bool completes = GENERATE(true, false);

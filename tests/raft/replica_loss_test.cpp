@@ -149,6 +149,18 @@ TEST_CASE("raft: a leader announces what members hold, and reminds one that reje
   CHECK(script.last<Holdings>(3)->all.at(0).index == 2);
 }
 
+TEST_CASE("raft: a leader announces its own first entry, also if it stores it last",
+          "[raft][loss]") {
+  Script script;
+  const std::uint64_t term = script.be_elected();
+  for (const std::uint64_t member : {2u, 3u}) script.handle(member, AppendResult{term, 0, 2});
+  script.finish_storing();
+  const std::vector<Holding> all = script.last<Holdings>(2)->all;
+  const auto own = std::ranges::find(all, script.self, &Holding::member);
+  REQUIRE(own != all.end());
+  CHECK(own->index == 2);
+}
+
 TEST_CASE("raft: committed entries are kept when a leader contradicts them", "[raft][loss]") {
   Script script;
   follow(script, 6);

@@ -120,6 +120,15 @@ void Controller::wake() {
   });
 }
 
+// Only an entry that an old copy of a node's directory lacks can expose that copy.
+void Controller::tick() {
+  const std::uint32_t level = core_.metadata->level();
+  if (leadership_ && core_.ready && !writing_ && level > stream::protocol_level_first &&
+      core_.metadata->nodes().size() > 1 &&
+      Clock::now() - written_at_ > 10 * core_.options.election)
+    write({{put(LevelRecord{level})}}, nullptr);
+}
+
 void Controller::pump() {
   if (!leadership_) {
     for (const JobPtr& job : std::exchange(jobs_, {})) job->done({not_controller()});
@@ -205,6 +214,7 @@ std::optional<Response<Outcome>> Controller::find_receipt(NodeId sender, std::ui
 void Controller::write(Plan plan, Done<Response<Outcome>> done) {
   writing_ = true;
   Changes changes = std::move(plan.changes);
+  if (!changes.empty()) written_at_ = Clock::now();
   const auto finish = core_.on_strand<Response<Outcome>>(
       [this, events = std::move(plan.events), done = std::move(done)](Response<Outcome> response) {
         writing_ = false;

@@ -31,6 +31,7 @@ class Controller {
 
   // Has assignments checked soon. Call it when anything that plans depend on has changed.
   void wake();
+  void tick();
 
  private:
   struct Job {
@@ -63,6 +64,7 @@ class Controller {
   LevelSurvey survey_;
   bool founders_surveyed_ = false;
   std::deque<JobPtr> jobs_;
+  Clock::time_point written_at_ = Clock::now();
   bool writing_ = false;
   bool wake_posted_ = false;
   bool maintenance_due_ = false;

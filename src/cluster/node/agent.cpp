@@ -118,6 +118,7 @@ void Agent::tick() {
   rebuilds_.tick();
   detours_.tick();
   stamp_check_.tick();
+  controller_.tick();
 }
 
 void Agent::apply(const Changes& changes, std::uint64_t position) {
@@ -224,11 +225,16 @@ void Agent::open_metadata(const Identity& identity, bool discard) {
   steward_.track(metadata_group, log_name(metadata_folder, identity.generation), 0);
   // A forced recovery cannot tell how much a damaged copy has.
   std::optional<std::string> keep;
-  if (const ReplicaDamage* damage = damage_.find(metadata_group))
-    if (damage->diverged || identity.generation != core_.identity.generation) keep = damage->reason;
+  const ReplicaDamage* const damage = damage_.find(metadata_group);
+  if (damage != nullptr && (damage->diverged || identity.generation != core_.identity.generation))
+    keep = damage->reason;
+  // Then so are the other replicas, also those whose members have not heard of their later entries.
+  const bool is_old = damage != nullptr && damage->is_old_copy;
   damage_.clear(metadata_group);
-  const auto prepare = [this, identity, old = core_.identity, discard, keep]() -> Result<void> {
+  const auto prepare = [this, identity, old = core_.identity, discard, keep,
+                        is_old]() -> Result<void> {
     if (discard) {
+      if (is_old) VARVE_TRY(core_.local.mark_replicas_old());
       Identity joining = old;
       joining.founding = false;
       VARVE_TRY(core_.local.store(joining));

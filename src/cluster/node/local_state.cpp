@@ -6,12 +6,14 @@
 #include "cluster/metadata/record_format.hpp"
 #include "stream/coordinator/coordinator.hpp"
 #include "varve/detail/base/log_error.hpp"
+#include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::cluster {
 namespace {
 
 constexpr const char* identity_key = "identity";
 constexpr const char* replica_prefix = "replica/";
+constexpr const char* old_prefix = "old/";
 constexpr std::string_view kept_prefix = "kept/";
 
 }  // namespace
@@ -56,7 +58,25 @@ Result<void> LocalState::store(const std::vector<LocalReplica>& replicas) {
 }
 
 Result<void> LocalState::erase(const GroupId& group) {
-  return table_.write_now({{replica_prefix + to_text(group)}}).result();
+  return table_.write_now({{replica_prefix + to_text(group)}, {old_prefix + to_text(group)}})
+      .result();
+}
+
+Result<void> LocalState::mark_replicas_old() {
+  VARVE_TRY_ASSIGN(const auto all, replicas());
+  Changes changes;
+  for (const LocalReplica& one : all)
+    changes.push_back({old_prefix + to_text(one.group), encode_record()});
+  return changes.empty() ? Result<void>() : table_.write_now(std::move(changes)).result();
+}
+
+bool LocalState::is_old(const GroupId& group) const {
+  return table_.get(old_prefix + to_text(group)).has_value();
+}
+
+Result<void> LocalState::unmark_old(const GroupId& group) {
+  if (!is_old(group)) return {};
+  return table_.write_now({{old_prefix + to_text(group)}}).result();
 }
 
 std::vector<std::string> LocalState::kept_copies() const {

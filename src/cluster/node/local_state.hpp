@@ -28,6 +28,11 @@ class LocalState {
   Result<void> store(const std::vector<LocalReplica>& replicas);
   Result<void> erase(const GroupId& group);
 
+  // A replica that is marked as an old copy does not open until it is rebuilt or recovered.
+  Result<void> mark_replicas_old();
+  bool is_old(const GroupId& group) const;
+  Result<void> unmark_old(const GroupId& group);
+
   // The folders that KeptCopies has made.
   std::vector<std::string> kept_copies() const;
   Result<void> store_kept_copy(const std::string& folder);

@@ -190,6 +190,7 @@ void Replicas::start_renew(const GroupId& group, Slot& slot, const Assignment& w
     VARVE_TRY(survives && !empty ? core_.kept.salvage_if_damaged(folder_of(record))
                                  : dispose(record, reason));
     if (survives) VARVE_TRY(make_sole_survivor(core_, record, empty, tiering));
+    VARVE_TRY(core_.local.unmark_old(record.group));
     return recovers ? core_.local.store(std::vector{record}) : Result<void>();
   };
   run(group, slot, renew, [this, record, survives](Slot& done) {
@@ -361,6 +362,11 @@ Result<std::shared_ptr<Replicator>> Replicas::replicate(const GroupId& group) co
   if (found == opened_.end()) return replica_closed().error();
   const LocalReplica record = found->second.record;
   lock.unlock();
+  if (core_.local.is_old(group)) {
+    return Error(varve::Errc::corrupt,
+                 "this node's metadata was an old copy, so the replica may lack records that it "
+                 "has acknowledged");
+  }
   const MetadataPtr metadata = views_.metadata();
   const Assignment* const wanted = metadata->assignment(group);
   const bool is_current = wanted != nullptr && wanted->generation == record.generation;

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "raft/consensus/old_copy.hpp"
+
 namespace varve::inline v0::raft {
 namespace {
 
@@ -67,13 +69,16 @@ bool LossWatch::advance(std::uint64_t member, std::uint64_t stored) {
 void LossWatch::note_progress() {
   // After a crash, a leader of an earlier term might still overwrite the entry.
   if (!context_.state.keeps_promises()) return;
+  const Holding* const own = find(context_.state->id);
+  const std::uint64_t own_term = own != nullptr ? own->term : 0;
   bool changed = advance(context_.state->id, engine_.stored());
   if (engine_.leads()) {
     if (std::exchange(led_term_, engine_.term()) != engine_.term()) {
       for (const RaftEngine::Peer& peer : engine_.peers()) merge({peer.id, 0, 0});
       due_ms_ = 0;
     }
-    bool entered = false;
+    // The followers can commit an entry before the leader has stored it.
+    bool entered = changed && own_term < led_term_;
     for (const Holding& one : notes_.holdings) {  // advance() adds none
       const auto peer = one.term < led_term_ ? engine_.find(one.member) : std::nullopt;
       if (peer && advance(peer->id, peer->stored)) entered = entered || one.term == led_term_;
@@ -140,9 +145,8 @@ void LossWatch::check_own(const std::string& witness, const Holding& claim) {
   const auto term = claim.index > context_.state->index ? tail.term_of(claim.index) : std::nullopt;
   if (claim.index <= end && term.value_or(claim.term) == claim.term) return;
   const std::string reason = witness + " knows that this replica had stored entry " +
-                             std::to_string(claim.index) +
-                             ", which it lacks now; its directory is an old copy, or its disk has "
-                             "lost synced data";
+                             std::to_string(claim.index) + ", which it lacks now; " +
+                             old_copy_cause;
   // Later terms without that entry belong to another history, which the others will not have.
   if (tail.last().term <= claim.term) return condemn(LossNotes::Verdict::lost, reason);
   condemn(LossNotes::Verdict::diverged, reason +
