@@ -110,7 +110,7 @@ TEST_CASE("compaction: a follower that was away does not keep a deleted key", "[
     REQUIRE(comes_true([&] { return has(*machine, last); }));
     REQUIRE(machine->log->roll());
   }
-  // Compaction waits for the replica's next checkpoint.
+  // Compaction waits for the replica's next restart point.
   for (Machine* machine : {&machines[0], &machines[1]})
     REQUIRE(comes_true(
         [&] { return machine->log->compact() && keyed_content(*machine->log) == compacted; },

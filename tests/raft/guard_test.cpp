@@ -179,9 +179,10 @@ TEST_CASE("guard: a truncated member list is rolled back to the one before it", 
     CHECK(members_after(without(Rule::known_members), one_message) == (one_message ? 5 : 3));
 }
 
-TEST_CASE("guard: a new member gets entry 1 although only a checkpoint has it", "[raft][guard]") {
+TEST_CASE("guard: a new member gets entry 1 although it is below the restart point",
+          "[raft][guard]") {
   Script script;
-  script.now += ReplicaSettings{}.checkpoint_every_ms;
+  script.now += ReplicaSettings{}.restart_point_every_ms;
   script.handle(2, AppendEntries{2, 1, 1, 1, {}});
   script.pass(10);
   script.finish_storing();

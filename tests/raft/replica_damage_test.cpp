@@ -209,7 +209,7 @@ TEST_CASE("replica: damage before what a restart reads is repaired first, or pas
   script.handle(2, AppendEntries{2, 151, 2, 151, {}});
   script.pass(11'000);  // until that is written down
   script.finish_storing();
-  REQUIRE(script.replica->checkpoint().index == 151);
+  REQUIRE(script.replica->restart_point().index == 151);
   script.handle(2, AppendEntries{2, 151, 2, 151, Script::entries(2, 5)});
   script.finish_storing();
   constexpr std::uint64_t entry_bytes = 56 + 8 + 8;
@@ -288,7 +288,7 @@ TEST_CASE("replica: damage is found and repaired beyond a segment that cannot be
     script.finish_storing();
   };
   for (int i = 0; i < 12; ++i) follow();
-  REQUIRE(script.replica->checkpoint().index == last);
+  REQUIRE(script.replica->restart_point().index == last);
   REQUIRE(script.log->tick());
   const auto segments = script.log->segments();
   REQUIRE(segments.size() > 3);

@@ -235,9 +235,9 @@ TEST_CASE("raft: a segment with a damaged header is replaced from another replic
   Machine& damaged = trio.members[0];
   REQUIRE(comes_true([&] { return has(damaged, last) && damaged.log->segments()[1].sealed; }));
   const auto path = damaged.directory.path() / damaged.log->segments()[1].file;
-  // After the next checkpoint the replica does not need that segment to start.
+  // After the next restart point the replica does not need that segment to start.
   std::this_thread::sleep_for(
-      std::chrono::milliseconds(ReplicaSettings{}.checkpoint_every_ms + 1000));
+      std::chrono::milliseconds(ReplicaSettings{}.restart_point_every_ms + 1000));
   damaged.log.reset();
   std::fstream(path, std::ios::in | std::ios::out | std::ios::binary).seekp(100).put(4);
 

@@ -69,13 +69,13 @@ TEST_CASE("replica: one unmet expectation refuses the whole call", "[raft][repli
   CHECK(script.replica->tail().last_index() == 2);
 }
 
-TEST_CASE("replica: a leader is idle when all have everything and it is checkpointed",
+TEST_CASE("replica: a leader is idle when all have everything and that is persisted",
           "[raft][replica]") {
   Script script;
   const std::uint64_t term = lead_both(script);
   script.append("a");
-  const auto wait_for_checkpoint = [&](std::uint64_t second_has) {
-    for (std::uint64_t ms = 0; ms <= ReplicaSettings{}.checkpoint_every_ms; ms += 20) {
+  const auto wait_for_restart_point = [&](std::uint64_t second_has) {
+    for (std::uint64_t ms = 0; ms <= ReplicaSettings{}.restart_point_every_ms; ms += 20) {
       script.pass(20);
       script.finish_storing();
       script.handle(2, AppendResult{term, 0, second_has});
@@ -83,7 +83,7 @@ TEST_CASE("replica: a leader is idle when all have everything and it is checkpoi
     }
   };
   CHECK_FALSE(script.replica->idle());
-  wait_for_checkpoint(2);
+  wait_for_restart_point(2);
   CHECK_FALSE(script.replica->idle());
   script.handle(2, AppendResult{term, 0, 3});
   CHECK(script.replica->idle());

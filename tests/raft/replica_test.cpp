@@ -95,7 +95,7 @@ TEST_CASE("replica: who fetches shows readers what a restart knows to be agreed 
   const FetchedEntry entry{3, 1, packer.check(), packer.body()};
   script.handle(3, Fetched{1, 0, {entry}});
   script.store_next();
-  CHECK(script.log->high_watermark() <= script.replica->checkpoint().offset);
+  CHECK(script.log->high_watermark() <= script.replica->restart_point().offset);
   script.finish_storing();
   script.handle(3, Fetched{2, 1, {entry}});
   script.finish_storing();
@@ -165,7 +165,7 @@ TEST_CASE("replica: where all is forgotten others can still begin", "[raft][repl
   script.append("old");
   live(11'000);  // until retention may have it
   const ReplicaPoint end = script.replicator->log().end();
-  REQUIRE(script.replica->checkpoint() == end);
+  REQUIRE(script.replica->restart_point() == end);
   clock->set(100'000'000);
   REQUIRE(script.log->tick());
   REQUIRE(script.log->tick());
@@ -310,12 +310,12 @@ TEST_CASE("replica: retention need not wait long for what is agreed on", "[raft]
   script.finish_storing();
   script.handle(2, AppendEntries{2, 11, 2, 11, {}});
   REQUIRE(script.replica->applied() == 11);
-  CHECK(script.replica->checkpoint().index < 11);
+  CHECK(script.replica->restart_point().index < 11);
   for (int i = 0; i < 110; ++i) {
     script.pass(100);
     script.handle(2, AppendEntries{2, 11, 2, 11, {}});
   }
-  CHECK(script.replica->checkpoint().index == 11);
+  CHECK(script.replica->restart_point().index == 11);
 }
 
 TEST_CASE("replica: an idle log takes little memory where it leads", "[raft][replica]") {

@@ -46,7 +46,7 @@ Result<void> Node::open() {
   settings.address = address();
   settings.window_entries = world.weather().window;
   settings.fetched_bytes = 256 * settings.window_entries;  // so that it takes a few times
-  settings.checkpoint_every_ms = world.weather().window;
+  settings.restart_point_every_ms = world.weather().window;
   settings.idle_ms = world.weather().window;
   settings.idle_bytes = 1000;
   settings.image_idle_ms = 700;

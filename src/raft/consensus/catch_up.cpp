@@ -79,7 +79,7 @@ void CatchUp::stop_engine() {
 }
 
 // Other replicas know only what was committed there, which can differ if the entries before the
-// damage are uncommitted too. So everything from the checkpoint on is fetched and compared.
+// damage are uncommitted too. So everything from the restart point on is fetched and compared.
 void CatchUp::replace_damaged() {
   finish();
   session_ = std::make_unique<Session>();
@@ -98,7 +98,7 @@ Member CatchUp::finish() noexcept {
 
 // Restarts the engine with what the log has now.
 void CatchUp::rejoin() {
-  if (state_.checkpoint().index != state_->index) state_.flush_first();
+  if (state_.restart_point().index != state_->index) state_.flush_first();
   session_->busy = true;
   lifecycle_.restart_engine([this](const Member& source) {
     // Committed entries match any leader's.
@@ -268,7 +268,7 @@ void CatchUp::note_stored(StoreJob& job) {
   if (job.repaired) entries.resize(job.known + 1);
   const std::uint64_t term = state_->term;
   note_fetched(entries);
-  context_.log.commit(state_.checkpoint().offset);  // a restart could replace the later entries
+  context_.log.commit(state_.restart_point().offset);  // a restart could replace the later entries
   bool healed = false;
   if (job.known < entries.size() || entries.empty()) {
     tail.truncate(job.base + job.known + 1);
@@ -280,7 +280,7 @@ void CatchUp::note_stored(StoreJob& job) {
   tail.trim(state_->index);
   if (job.repaired) scrubber_.count_repair();
   session_->bytes_since_flush += job.arrived.bytes;
-  if (state_.checkpoint_is_due(session_->bytes_since_flush) || state_->term != term) {
+  if (state_.restart_point_is_due(session_->bytes_since_flush) || state_->term != term) {
     state_.flush_first();
     session_->bytes_since_flush = 0;
   }

@@ -20,12 +20,12 @@ struct ScannedRange {
 // Verifies entries after `from`: up to the first damage, entry `until`, or about 1 MiB.
 ScannedRange scan_range(const ReplicaLog& log, const ReplicaPoint& from, std::uint64_t until);
 
-// The entries after the checkpoint, which the engine starts with.
+// The entries after the restart point, which the engine starts with.
 struct LogSuffix {
   struct Damage {
     ReplicaPoint position{};  // before the damaged entry
     Error error;
-    // It is before the checkpoint, and hides where the suffix begins.
+    // It is before the restart point, and hides where the suffix begins.
     bool precedes = false;
   };
 

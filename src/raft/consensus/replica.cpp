@@ -164,12 +164,12 @@ Result<void> Replica::start() {
   membership_.clear();
   if (state_->index > 0) membership_.append({state_->configuration_index, state_->members});
   applied_ms_ = host_.now_ms();
-  state_.reset_checkpoint();
+  state_.reset_restart_point();
   log_.commit({state_->offset});
   ends_.fill({host_.now_ms(), log_.end().index});
   leaders_.on_start();
   scrubber_.clear_damage();
-  LogSuffix suffix = suffix_ ? std::move(*suffix_) : read_suffix(log_, checkpoint());
+  LogSuffix suffix = suffix_ ? std::move(*suffix_) : read_suffix(log_, restart_point());
   suffix_.reset();
   for (const OwnedEntry& entry : suffix.entries) note_entry(tail_, membership_, entry.view());
   if (suffix.damage) {
@@ -248,7 +248,7 @@ void Replica::tick() {
   leaders_.tick();
   if (!barriers_.empty()) ask_to_confirm();
   if (active()) {
-    state_.checkpoint_if_old(tail_, membership_, stored());
+    state_.persist_if_old(tail_, membership_, stored());
     release_window_if_idle();
     losses_.tick();
   }
@@ -441,7 +441,7 @@ bool Replica::responds(std::uint64_t member) const {
 
 bool Replica::idle() const {
   const std::uint64_t last = tail_.last_index();
-  if (!active() || applied() < last || checkpoint().index < last || !state_.is_durable() ||
+  if (!active() || applied() < last || restart_point().index < last || !state_.is_durable() ||
       writes_.storing() || installing() || damage() || scrubber_.busy() || fetch_server_.busy() ||
       image_server_.busy() || engine_->transferring())
     return false;

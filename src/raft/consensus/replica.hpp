@@ -92,8 +92,8 @@ class Replica final : private ReplicaControl,
   // ---- state ----
 
   // Whether nothing is left to do that needs ticks, except scrubbing and noticing failures: every
-  // entry is committed and checkpointed, and no request or job is pending. A leader also requires
-  // that all members have every entry. A follower learns of a commit from the next heartbeat.
+  // entry is committed and below the restart point, and no request or job is pending. A leader also
+  // requires that all members have every entry. A follower learns of a commit from a heartbeat.
   bool idle() const;
   // Whether that member is a non-voter that still lacks even the first entries.
   bool has_nothing(std::uint64_t id) const noexcept;
@@ -132,7 +132,7 @@ class Replica final : private ReplicaControl,
 
   const Tail& tail() const noexcept { return tail_; }
   // A restart reads the entries after it.
-  const ReplicaPoint& checkpoint() const noexcept { return state_.checkpoint(); }
+  const ReplicaPoint& restart_point() const noexcept { return state_.restart_point(); }
   std::uint64_t applied() const noexcept { return tail_.committed(); }
   std::uint64_t term() const noexcept { return engine_->term(); }
   std::uint64_t stored() const noexcept { return engine_->stored(); }  // as the engine believes

@@ -75,9 +75,9 @@ struct ReplicaSettings {
   // Of entries in one reply to a follower that catches up. Appends to other logs on its disk wait
   // for their flush.
   std::size_t fetched_bytes = 512u << 10;
-  std::uint64_t checkpoint_every_ms = 10'000;  // the commit index is persisted this often
-  std::uint64_t scrub_every_ms = 1000;         // the scrubber reads 1 MiB this often
-  Rules without{};                             // guard rules that a test turns off
+  std::uint64_t restart_point_every_ms = 10'000;  // the commit index is persisted this often
+  std::uint64_t scrub_every_ms = 1000;            // the scrubber reads 1 MiB this often
+  Rules without{};                                // guard rules that a test turns off
   // How long a committed entry waits for the write quorum.
   std::uint64_t write_quorum_timeout_ms = 10'000;
   // How long an image, and the entries after it, are kept for a member that no longer asks.

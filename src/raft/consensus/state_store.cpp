@@ -43,7 +43,7 @@ void StateStore::tick() {
 void StateStore::note_written(const StateKeeper::Written& written) {
   if (!written.result) return control_.fail(written.result.error());
   keeper_.note(written);
-  checkpoint_ = durable_ = written.point;
+  restart_point_ = durable_ = written.point;
   release_entries();
   if (keeps_promises()) on_durable_();
 }
@@ -60,9 +60,9 @@ void StateStore::release_entries() noexcept {
   log_.release(needed);
 }
 
-void StateStore::reset_checkpoint() noexcept {
-  checkpoint_ = state_.point();
-  checkpoint_bytes_ = 0;
+void StateStore::reset_restart_point() noexcept {
+  restart_point_ = state_.point();
+  restart_point_bytes_ = 0;
 }
 
 void StateStore::set_committed(const Tail& tail, std::uint64_t index, Configuration configuration) {
@@ -78,28 +78,28 @@ void StateStore::set_committed(const Tail& tail, const Membership& membership) {
   set_committed(tail, tail.committed(), membership.empty() ? Configuration{} : membership.oldest());
 }
 
-bool StateStore::checkpoint_is_due(std::uint64_t bytes) const noexcept {
-  return state_.index - checkpoint_.index >= 8 * settings_.window_entries ||
+bool StateStore::restart_point_is_due(std::uint64_t bytes) const noexcept {
+  return state_.index - restart_point_.index >= 8 * settings_.window_entries ||
          bytes >= 8 * settings_.window_bytes;
 }
 
-void StateStore::checkpoint_if_large(const Tail& tail) {
+void StateStore::persist_if_large(const Tail& tail) {
   const std::uint64_t bytes = tail.find(state_.index)->total_bytes;
-  if (!checkpoint_is_due(bytes - checkpoint_bytes_)) return;
+  if (!restart_point_is_due(bytes - restart_point_bytes_)) return;
   changed();
-  checkpoint_bytes_ = bytes;
+  restart_point_bytes_ = bytes;
 }
 
-void StateStore::checkpoint_if_old(const Tail& tail, const Membership& membership,
-                                   std::uint64_t stored) {
+void StateStore::persist_if_old(const Tail& tail, const Membership& membership,
+                                std::uint64_t stored) {
   const std::uint64_t now_ms = host_.now_ms();
-  if (now_ms - checkpoint_ms_ < settings_.checkpoint_every_ms) return;
-  checkpoint_ms_ = now_ms;
+  if (now_ms - restart_point_ms_ < settings_.restart_point_every_ms) return;
+  restart_point_ms_ = now_ms;
   // An entry can commit before the local disk has it.
-  if (tail.committed() <= checkpoint_.index || stored < tail.committed()) return;
+  if (tail.committed() <= restart_point_.index || stored < tail.committed()) return;
   set_committed(tail, membership);
   changed();
-  checkpoint_bytes_ = tail.find(tail.committed())->total_bytes;
+  restart_point_bytes_ = tail.find(tail.committed())->total_bytes;
 }
 
 }  // namespace varve::inline v0::raft

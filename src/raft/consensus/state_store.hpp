@@ -50,21 +50,21 @@ class StateStore {
   Result<void> check() const { return keeper_.check(); }
 
   // The durable commit position. A restart reads the entries after it.
-  const ReplicaPoint& checkpoint() const noexcept { return checkpoint_; }
-  void reset_checkpoint() noexcept;
+  const ReplicaPoint& restart_point() const noexcept { return restart_point_; }
+  void reset_restart_point() noexcept;
   // Moves the state's commit position to entry `index` of `tail`, without writing it.
   void set_committed(const Tail& tail, std::uint64_t index, Configuration configuration);
   // The same for the last committed entry.
   void set_committed(const Tail& tail, const Membership& membership);
-  // Whether a restart would read too much. `bytes`: stored since the checkpoint.
-  bool checkpoint_is_due(std::uint64_t bytes) const noexcept;
-  // Writes the position given to set_committed() if checkpoint_is_due().
-  void checkpoint_if_large(const Tail& tail);
-  // Writes the last committed position every ReplicaSettings::checkpoint_every_ms, so that
+  // Whether a restart would read too much. `bytes`: stored since the restart point.
+  bool restart_point_is_due(std::uint64_t bytes) const noexcept;
+  // Writes the position given to set_committed() if restart_point_is_due().
+  void persist_if_large(const Tail& tail);
+  // Writes the last committed position every ReplicaSettings::restart_point_every_ms, so that
   // retention also proceeds in an idle log. `stored`: the last entry on the local disk.
-  void checkpoint_if_old(const Tail& tail, const Membership& membership, std::uint64_t stored);
+  void persist_if_old(const Tail& tail, const Membership& membership, std::uint64_t stored);
   // Keeps the entries after `point` from retention and compaction, besides those after the
-  // checkpoint. Entries that were already released stay so.
+  // restart point. Entries that were already released stay so.
   void hold_entries(const std::optional<ReplicaPoint>& point) noexcept;
 
  private:
@@ -78,11 +78,11 @@ class StateStore {
   std::function<void()> on_durable_;
   PersistentState state_{};
   StateKeeper keeper_{log_};
-  ReplicaPoint checkpoint_{};
+  ReplicaPoint restart_point_{};
   ReplicaPoint durable_{};  // the last position written; a restart of the engine does not move it
   std::optional<ReplicaPoint> held_{};
-  std::uint64_t checkpoint_bytes_ = 0;  // Tail::Entry::total_bytes there
-  std::uint64_t checkpoint_ms_ = 0;
+  std::uint64_t restart_point_bytes_ = 0;  // Tail::Entry::total_bytes there
+  std::uint64_t restart_point_ms_ = 0;
   std::uint64_t retry_at_ms_ = 0;  // 0: the disk was not full
 };
 

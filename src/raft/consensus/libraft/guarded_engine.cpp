@@ -188,7 +188,7 @@ bool GuardedEngine::truncate(std::uint64_t index) {
 
 void GuardedEngine::note_snapshot(std::uint64_t index, Configuration configuration) {
   context_.state.set_committed(tail_, index, std::move(configuration));
-  context_.state.checkpoint_if_large(tail_);
+  context_.state.persist_if_large(tail_);
 }
 
 // libraft limits the number of entries; varve limits their size.
