@@ -17,8 +17,8 @@ DETAIL = "include/varve/detail"
 # The core from the bottom up. A folder may include the folders before it.
 CORE = [
     *(f"{DETAIL}/{name}"
-      for name in "base store index segment manifest policy recovery state append compaction"
-      .split()),
+      for name in ("base store index segment checkpoint manifest policy recovery state append "
+                   "compaction").split()),
     *(f"src/{name}" for name in "runtime storage append read maintenance admin log".split()),
 ]
 

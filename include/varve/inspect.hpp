@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "varve/checkpoint.hpp"
 #include "varve/compression.hpp"
 #include "varve/export.hpp"
 #include "varve/observer.hpp"
@@ -26,10 +27,11 @@ struct VerifyReport {
   std::uint64_t bytes_before_compression = 0;  // of those frames' records,
   std::uint64_t bytes_after_compression = 0;   // and what they take
   OffsetRange offsets{};                       // what the log holds
-  std::vector<Damage> damage{};  // durable records that are damaged, files that are missing
+  std::vector<Damage> damage{};  // damaged durable records or checkpoint, files that are missing
   std::vector<Damage> torn{};    // an unsynced tail; the next open for append will drop it
-  std::vector<std::string> stale_indexes{};  // to be rebuilt; harmless
-  std::vector<std::string> unknown_files{};  // not varve's
+  std::vector<std::string> stale_indexes{};    // to be rebuilt; harmless
+  std::vector<std::string> unknown_files{};    // not varve's
+  std::optional<CheckpointInfo> checkpoint{};  // as listed; see `damage`
 
   bool intact() const noexcept { return damage.empty(); }
 };

@@ -20,8 +20,9 @@ using SnapshotSource = std::function<Result<std::shared_ptr<StorageBackend>>()>;
 // copied without being verified.
 //
 // Errors: Errc::invalid_argument (there is no snapshot, they are not consecutive, or one is not a
-// snapshot), ENOTEMPTY, Errc::locked, Errc::no_space, those of `next`, or the system's. What was
-// copied is then removed. An interrupted join has no manifest, and is refused as a log.
+// snapshot or has a checkpoint), ENOTEMPTY, Errc::locked, Errc::no_space, those of `next`,
+// or the system's. What was copied is then removed. An interrupted join has no manifest, and is
+// refused as a log.
 VARVE_EXPORT Result<SnapshotReport> join_snapshots(const SnapshotSource& next, StorageBackend& to,
                                                    Offset start = {});
 

@@ -13,6 +13,7 @@
 
 #include "varve/batch.hpp"
 #include "varve/batch_view.hpp"
+#include "varve/checkpoint.hpp"
 #include "varve/export.hpp"
 #include "varve/metrics.hpp"
 #include "varve/observer.hpp"
@@ -173,6 +174,19 @@ class VARVE_EXPORT Log {
   Result<Subscription> subscribe(Offset from, RecordHandler handler,
                                  const SubscribeOptions& options = {}) const;
 
+  // Like subscribe(), for a state machine that has applied the records below `from`. If the
+  // checkpoint is beyond the next record at first, or later replaces records that were not yet
+  // delivered, this calls `restore` and continues at the checkpoint's offset. With `from` 0 it
+  // restores any checkpoint. Both handlers run on the subscription's thread, and may call
+  // checkpoint().
+  //
+  // No record is ever skipped. The subscription ends with Errc::offset_out_of_range if records are
+  // gone and no checkpoint includes them, and with an error of `restore`. On a replica it waits
+  // for the repair of damage instead of ending, and then calls `restore` again if need be.
+  // Errors: as subscribe(); Errc::invalid_argument for SubscribeOptions::skip_lost.
+  Result<Subscription> replay(Offset from, RestoreHandler restore, RecordHandler apply,
+                              const SubscribeOptions& options = {}) const;
+
   // The offset of the first record whose timestamp is at or after `time`; high_watermark() if there
   // is none. Timestamps need not be in order. It reads the records near that place, so its errors
   // are those of Reader::next(). A record that got its timestamp from a clock that was ahead matches
@@ -195,10 +209,51 @@ class VARVE_EXPORT Log {
   // Durably removes the records below `new_start`, and deletes the segments that hold no others.
   // The active segment is sealed for this once it holds about 1 MiB of removed records, or when the
   // disk is full. Pins do not hold it back. Removes no records if `new_start` is
-  // not above start_offset(). Errors: Errc::offset_out_of_range if it is above end_offset(). In a
-  // replicated log this affects only this replica's copy, and keeps what replication still needs,
-  // so start_offset() may stay below `new_start`.
+  // not above start_offset(). Errors: Errc::offset_out_of_range if it is above end_offset(),
+  // Errc::invalid_argument if it is above the checkpoint.
+  //
+  // In a replicated log this affects only this replica's copy. Records that replication still needs
+  // are removed later in the background, also after a restart; varve::raft needs them for about ten
+  // seconds after their commit.
   Result<void> truncate_prefix(Offset new_start);
+
+  // Like truncate_prefix(), but `new_start` may be above end_offset(). The log is then emptied
+  // atomically, and the next record gets that offset. Errors: Errc::invalid_argument (the log is
+  // replicated, or its checkpoint is below `new_start`), or those of truncate_suffix().
+  Result<void> skip_to(Offset new_start);
+
+  // Stores the application's state after all records below `offset`, replaces the previous
+  // checkpoint, and removes those records: durably, and in one atomic step. `save` writes the state
+  // on the calling thread, without a lock of the log, so appends go on. Both checkpoints need disk
+  // space meanwhile. Waits for a running compaction pass.
+  //
+  // Records that a pin protects or replication still needs are removed later in the background.
+  // From now on nothing removes or compacts the records from `offset` on, and truncate_suffix()
+  // cannot go below it. If `offset` is above end_offset(), the log continues there as after
+  // skip_to().
+  //
+  // Each replica of a replicated log stores checkpoints of its own, at any offsets up to its
+  // high_watermark(). A replica that lacks removed records receives the checkpoint instead.
+  //
+  // Errors that leave the log unchanged: those of `save`, Errc::offset_out_of_range (`offset` is
+  // below start_offset() or above a replica's high_watermark(), or truncate_suffix() went below it
+  // meanwhile), Errc::invalid_argument (the log is compacted beyond `offset`, or its replicator
+  // does not support checkpoints), Errc::no_space, Errc::closed, Errc::read_only. After
+  // Errc::failed or an I/O error, reopen the log to see the outcome.
+  Result<CheckpointInfo> checkpoint(Offset offset, const SaveHandler& save,
+                                    const CheckpointOptions& options = {});
+  Result<CheckpointInfo> checkpoint(Offset offset, Bytes state,
+                                    const CheckpointOptions& options = {});
+
+  // Opens the checkpoint, or returns nullopt if the log has none. Works on a read-only log too. A
+  // later checkpoint may remove the records after this one before they are read; the Reader reports
+  // that, and replay() handles it. Errors: Errc::corrupt (it is damaged or missing), Errc::closed,
+  // or the system's.
+  Result<std::optional<CheckpointReader>> last_checkpoint() const;
+
+  // Durably deletes the checkpoint, if there is one, and so lifts its limits. The state that it
+  // held is lost. Errors: Errc::no_space, Errc::failed, Errc::closed, Errc::read_only.
+  Result<void> remove_checkpoint();
 
   // Durably removes the records from `new_end` on, also in the middle of a batch. The next append
   // gets that offset and a higher epoch. After a crash either all of them are gone or none is. Pins
@@ -209,9 +264,10 @@ class VARVE_EXPORT Log {
   // wait meanwhile. Waits for a running snapshot or compaction pass.
   //
   // Errors that leave the log unchanged: Errc::offset_out_of_range outside [start_offset(),
-  // end_offset()], Errc::invalid_argument (the log is replicated, or compacted beyond `new_end`),
-  // Errc::no_space, Errc::corrupt, Errc::unsupported_format (`new_end` splits a batch whose codec is
-  // missing), Errc::closed, Errc::read_only. After Errc::failed, reopen the log to see the outcome.
+  // end_offset()], Errc::invalid_argument (the log is replicated, or is compacted or has a
+  // checkpoint beyond `new_end`), Errc::no_space, Errc::corrupt, Errc::unsupported_format
+  // (`new_end` splits a batch whose codec is missing), Errc::closed, Errc::read_only. After
+  // Errc::failed, reopen the log to see the outcome.
   Result<void> truncate_suffix(Offset new_end);
 
   // Seals the active segment if it has records, so that retention, compaction and snapshots can use

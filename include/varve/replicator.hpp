@@ -56,16 +56,17 @@ struct ReplicaEntries {
   std::shared_ptr<const void> pinned{};
 };
 
-// A copy of a whole log up to a committed entry, read in parts. It brings a replica up to date when
-// the entries that it lacks were compacted. Compaction and retention of the source do not change an
-// image; the files that it has not read yet keep their disk space. One thread at a time. It may
-// outlive the log.
+// A copy of a whole log up to a committed entry, with its checkpoint, read in parts. It brings a
+// replica up to date when the entries that it lacks were compacted or replaced by a checkpoint.
+// Later changes of the source do not change an image; the files that it has not read yet keep their
+// disk space. One thread at a time. It may outlive the log.
 class ReplicaImage {
  public:
   virtual ~ReplicaImage() = default;
 
   // Returns the next part, for ReplicaLog::receive_image: about `bytes_max` bytes, but at least one
-  // stored batch. After an error (Errc::corrupt, or the system's) the image is unusable.
+  // stored batch or checkpoint block. After an error (Errc::corrupt, or the system's) the image is
+  // unusable.
   virtual Result<std::vector<std::byte>> next(std::size_t bytes_max) = 0;
 
   // Whether next() has returned the last part. There is at least one.
@@ -73,9 +74,10 @@ class ReplicaImage {
 };
 
 // Returns an image of a closed log that is not replicated, and holds that log's lock until the
-// image is destroyed. Offsets, timestamps, epochs and encoded batches are kept, and no codec is
-// needed. The entries are numbered from 2, so that an empty replica cannot take the first for its
-// own. Errors: Errc::invalid_argument (it is a replica), Errc::corrupt, or those of Log::open.
+// image is destroyed. Offsets, timestamps, epochs, encoded batches and the checkpoint are kept,
+// and no codec is needed. The entries are numbered from 2, so that an empty replica cannot take the
+// first for its own. Errors: Errc::invalid_argument (it is a replica), Errc::corrupt, or those of
+// Log::open.
 VARVE_EXPORT Result<std::unique_ptr<ReplicaImage>> image_of_plain_log(
     const std::shared_ptr<StorageBackend>& storage);
 
@@ -107,7 +109,7 @@ class ReplicaLog {
 
   // Forgets everything and begins at `start`, durably: for a replica that is so far behind that
   // what it lacks is gone elsewhere, too. `start.time` is the append time that another replica has
-  // at that place: later records get no earlier one.
+  // at that place: later records get no earlier one. A checkpoint at another offset is deleted.
   virtual Result<void> restart(const ReplicaPoint& start) = 0;
 
   // Reads entries after `from`, verified: some that take about `bytes_max` bytes, at least one
@@ -162,7 +164,7 @@ class ReplicaLog {
   // Returns a place at or shortly before `offset` from which to read().
   virtual Result<ReplicaPoint> point_before(Offset /*offset*/) const { return start(); }
 
-  // The members below are for replicators that support compaction.
+  // The members below are for replicators that support compaction or checkpoints.
 
   // Whether compacted records come before start(). A replica that ends before start() then needs
   // an image; restart() would lose those records.
@@ -176,7 +178,8 @@ class ReplicaLog {
   }
 
   // Returns an image of the log up to `end`, which is committed and stored here. Errors:
-  // Errc::offset_out_of_range if release() has passed `end`, Errc::corrupt, or the system's.
+  // Errc::offset_out_of_range if release() or the checkpoint has passed `end`, Errc::corrupt, or
+  // the system's.
   virtual Result<std::unique_ptr<ReplicaImage>> image(const ReplicaPoint& /*end*/) const {
     return no_images();
   }
@@ -187,13 +190,23 @@ class ReplicaLog {
   virtual Result<void> receive_image(Bytes /*part*/) { return no_images(); }
 
   // Atomically and durably replaces all entries by the received image, which counts as committed.
-  // The log's start offset does not go down. Errc::no_space and EBUSY (a snapshot is running) change
-  // nothing, so the call can be repeated. Errc::invalid_argument: the image is incomplete, or ends
-  // below committed(). Other errors are as for restart().
+  // The image's checkpoint replaces the log's. The start offset goes down only if the log's
+  // checkpoint gives way to an earlier one, or to none. Errc::no_space and EBUSY (a snapshot is
+  // running) change nothing, so the call can be repeated. Errc::invalid_argument: the image is
+  // incomplete, or ends below committed(). Other errors are as for restart().
   virtual Result<void> install_image() { return no_images(); }
 
   // Deletes the parts that were received, if any.
   virtual void discard_image() {}
+
+  // The offset of the log's checkpoint, if it has one. The records below it are committed and
+  // durable here. A replica that ends before start() then needs an image; restart() would leave it
+  // without the application's state. Does not wait for the disk.
+  virtual std::optional<Offset> checkpoint_offset() const { return std::nullopt; }
+
+  // Verifies about `bytes_max` bytes of the checkpoint, continuing where the last call stopped or a
+  // reader has met damage. Errors: Errc::corrupt, which an image repairs, or the system's.
+  virtual Result<void> verify_checkpoint(std::size_t /*bytes_max*/) const { return {}; }
 
  protected:
   ~ReplicaLog() = default;
@@ -351,6 +364,14 @@ class Replicator {
                             std::function<void(const Result<OffsetRange>&)> done) {
     done(append(batch, ack));
   }
+
+  // Whether the log may have a checkpoint. A replicator that returns true must send a ReplicaImage
+  // to replicas that lack deleted entries of such a log. The result must not change.
+  virtual bool supports_checkpoints() const noexcept { return false; }
+
+  // Whether a replica needs none of the records that its source has deleted. Otherwise the log
+  // warns with the event `records_skipped` when it skips some without receiving a checkpoint.
+  virtual bool expects_skipped_records() const noexcept { return false; }
 
  private:
   static Error unsupported(const char* member) {

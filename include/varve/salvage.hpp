@@ -29,6 +29,9 @@ struct SalvageReport {
 // while there are others, have them replace it instead. Interrupted at any point it can be run
 // again. A torn tail that only Recovery::fail_on_any_damage refuses needs no salvage: see there.
 //
+// An intact checkpoint is kept. A damaged one is renamed like a copy and reported as lost, and the
+// log continues without it.
+//
 // Needs the storage's lock (Errc::locked). Never deletes a copy: that is for people to do.
 VARVE_EXPORT Result<SalvageReport> salvage(StorageBackend& storage, const Progress& progress = {});
 VARVE_EXPORT Result<SalvageReport> salvage(const std::filesystem::path& directory,

@@ -37,7 +37,8 @@ struct SnapshotOptions {
 
   // Takes only the segments that hold these offsets. The snapshot starts at `offsets->begin` and
   // ends where the last of those segments ends. Errors: Errc::offset_out_of_range if the range is
-  // empty or the log does not hold all of it. nullopt: the whole log.
+  // empty or the log does not hold all of it. Such a snapshot has neither named pins nor a
+  // checkpoint. nullopt: the whole log.
   std::optional<OffsetRange> offsets{};
 };
 
@@ -62,8 +63,8 @@ struct SnapshotReport {
 // Changes nothing in `from`, and works beside a writer, who does not wait for it; what that
 // truncates meanwhile may be left out. See Log::snapshot for a log that is open.
 //
-// Sealed segments are taken as they are, unread: verify() tells whether one has gone bad. Those that
-// another process removes while they are copied take room until that is done.
+// Sealed segments and the checkpoint are taken unread: verify() tells whether one has gone bad.
+// Those that another process removes while they are copied take room until that is done.
 //
 // Errors: Errc::corrupt (the tail is damaged, or a segment missing, too short or another's), EAGAIN
 // (a writer replaced segments whenever they were looked for), ENOTEMPTY, Errc::locked,

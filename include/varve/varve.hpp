@@ -3,6 +3,7 @@
 
 #include "varve/batch.hpp"
 #include "varve/batch_view.hpp"
+#include "varve/checkpoint.hpp"
 #include "varve/compression.hpp"
 #include "varve/environment.hpp"
 #include "varve/error.hpp"

@@ -6,8 +6,10 @@
 #include <utility>
 
 #include "maintenance/pin_file.hpp"
+#include "varve/detail/base/log_error.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/index/index.hpp"
+#include "varve/detail/recovery/checkpoint_check.hpp"
 #include "varve/detail/recovery/examiner.hpp"
 #include "varve/detail/segment/control_frame.hpp"
 #include "varve/detail/segment/segment_meta.hpp"
@@ -19,6 +21,27 @@ namespace varve::inline v0 {
 
 using namespace detail;
 
+namespace {
+
+// A writer may have replaced the checkpoint since `manifest` was read.
+Result<void> verify_listed_checkpoint(StorageBackend& storage, ManifestFacts manifest,
+                                      const Progress& progress, VerifyReport& report) {
+  for (;;) {
+    const auto damage = find_checkpoint_damage(storage, manifest, CheckDepth::blocks, progress);
+    if (!damage.has_value()) return in_log(storage, damage.error());
+    const auto now = *damage ? load_manifest(storage).value_or(std::nullopt) : std::nullopt;
+    if (now && now->checkpoint != manifest.checkpoint) {
+      manifest = static_cast<const ManifestFacts&>(*now);
+      continue;
+    }
+    if (*damage) report.damage.push_back(**damage);
+    if (manifest.checkpoint) report.checkpoint = manifest.checkpoint->info();
+    return {};
+  }
+}
+
+}  // namespace
+
 Result<VerifyReport> verify(StorageBackend& storage, const Progress& progress) {
   ExamineOptions options;
   options.progress = progress;
@@ -27,6 +50,7 @@ Result<VerifyReport> verify(StorageBackend& storage, const Progress& progress) {
   report.damage = std::move(found.damage);
   VARVE_TRY_ASSIGN(const auto pins_damage, check_pins(storage, found.manifest.log));
   if (pins_damage) report.damage.push_back(*pins_damage);
+  VARVE_TRY(verify_listed_checkpoint(storage, found.manifest, progress, report));
   report.torn = std::move(found.torn);
   report.unknown_files = std::move(found.inventory.unknown);
   report.offsets.begin = {found.manifest.start_offset};

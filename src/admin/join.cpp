@@ -45,6 +45,11 @@ class Joiner {
     if (!part || !part->clean || part->replicated ||
         (!part->segments.empty() && !part->segments.back().sealed))
       return Error(Errc::invalid_argument, from.describe() + ": not a snapshot");
+    if (part->checkpoint)
+      return Error(Errc::invalid_argument,
+                   from.describe() +
+                       ": the snapshot has a checkpoint, which a join would lose; "
+                       "restore it, or take it with SnapshotOptions::offsets");
     if (part->segments.empty()) return {};
     if (joined_.segments.empty()) {
       joined_.log = part->log;

@@ -12,6 +12,7 @@
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/manifest/dropped.hpp"
 #include "varve/detail/manifest/truncate_suffix.hpp"
+#include "varve/detail/recovery/checkpoint_check.hpp"
 #include "varve/detail/recovery/examiner.hpp"
 #include "varve/detail/recovery/recovery.hpp"
 #include "varve/detail/segment/header_repair.hpp"
@@ -63,6 +64,7 @@ class Salvager {
     }
     VARVE_TRY_ASSIGN(found_, examine(storage_, options_));
     VARVE_TRY(set_aside_damaged_pins());
+    VARVE_TRY(choose_checkpoint());
     if (found_.intact()) {
       for (const ExaminedSegment& segment : found_.segments)
         if (report_.needed)
@@ -87,7 +89,32 @@ class Salvager {
     return storage_.sync_names();
   }
 
+  // If the listed checkpoint is damaged, or there is no manifest, another file may take its place.
+  Result<void> choose_checkpoint() {
+    Manifest& manifest = found_.manifest;
+    VARVE_TRY_ASSIGN(
+        const auto damage,
+        find_checkpoint_damage(storage_, manifest, CheckDepth::blocks, options_.progress));
+    if (!damage && !found_.manifest_rebuilt) return {};
+    if (damage) found_.damage.push_back(*damage);
+    unused_checkpoints_ = found_.inventory.checkpoints;
+    VARVE_TRY_ASSIGN(manifest.checkpoint,
+                     find_intact_checkpoint(storage_, manifest.log, unused_checkpoints_));
+    const bool by_segments = found_.manifest_rebuilt && !found_.segments.empty();
+    const std::uint64_t start =
+        by_segments ? found_.segments.front().meta.base_offset : manifest.start_offset;
+    if (manifest.checkpoint && manifest.checkpoint->offset < start) manifest.checkpoint.reset();
+    if (manifest.checkpoint) std::erase(unused_checkpoints_, manifest.checkpoint->name());
+    for (const std::string& name : unused_checkpoints_) {
+      if (!damage || name != damage->file)
+        found_.damage.push_back(
+            file_damage(name, "the checkpoint is incomplete, damaged or out of date"));
+    }
+    return {};
+  }
+
   Result<void> replace_damaged() {
+    for (const std::string& name : unused_checkpoints_) VARVE_TRY(move_aside(name));
     for (const Damage& one : found_.inventory.misplaced) VARVE_TRY(move_aside(one.file));
     if (found_.manifest_rebuilt && storage_.stat(manifest_name))
       VARVE_TRY(copy(std::string(manifest_name)));
@@ -230,7 +257,7 @@ class Salvager {
                                after.header->id > segment.header->id;
       return was_dropped ? after.meta.base_offset : std::max(end, after.meta.base_offset);
     }
-    return std::max(end, found_.manifest.start_offset);
+    return std::max(end, found_.manifest.least_end_offset());
   }
 
   // Keeps a segment as it is if nothing of it is damaged, else rewrites it; what holds no record
@@ -355,7 +382,15 @@ class Salvager {
       // Without a manifest, only the file names show which offsets were used already.
       if (found_.manifest_rebuilt && !found_.segments.empty())
         manifest.start_offset = found_.segments.back().meta.base_offset;
+      if (manifest.checkpoint) manifest.start_offset = manifest.checkpoint->offset;
       manifest.next_offset = std::max(manifest.next_offset, manifest.start_offset);
+    }
+    // Its records may have been in files that were set aside, and are reported as lost.
+    if (manifest.checkpoint && manifest.checkpoint->offset < manifest.start_offset) {
+      VARVE_TRY(move_aside(manifest.checkpoint->name()));
+      report_.lost.push_back(
+          file_damage(manifest.checkpoint->name(), "the records after the checkpoint are lost"));
+      manifest.checkpoint.reset();
     }
     manifest.append_time_ms = std::max(manifest.append_time_ms, time_ms_);
     manifest.begin_epoch(std::max(manifest.epoch(), epoch_) + 1, manifest.next_offset);
@@ -373,6 +408,7 @@ class Salvager {
   SalvageReport report_{};
   std::vector<SegmentMeta> kept_{};
   std::vector<DroppedSegment> dropped_{};
+  std::vector<std::string> unused_checkpoints_{};
   std::string suffix_{};
   std::vector<std::string> made_{};  // copies and new files, as long as nothing needs them
   std::uint64_t next_id_ = 1;

@@ -18,6 +18,7 @@
 #include "varve/detail/base/pacer.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
+#include "varve/detail/checkpoint/checkpoint_file.hpp"
 #include "varve/detail/index/index.hpp"
 #include "varve/detail/manifest/replica_state.hpp"
 #include "varve/detail/recovery/damage.hpp"
@@ -118,6 +119,7 @@ class Snapshotter {
       if (manifest_.replicated) manifest_.note_epoch(segment.scan.epoch);
     std::erase_if(found.sealed_tail, [&](const TailSegment& one) { return spent(one.meta); });
     if (options_.offsets) VARVE_TRY(keep_only(*options_.offsets, found));
+    VARVE_TRY_ASSIGN(const auto checkpoint_to_copy, hold_checkpoint());
     for (const SegmentMeta& meta : segments) total_ += meta.end_position;
     for (const TailSegment& segment : found.sealed_tail) total_ += segment.meta.end_position;
 
@@ -133,6 +135,9 @@ class Snapshotter {
     if (now.cuts != shown.cuts)
       return overtaken(std::string(replica_name) +
                        ": the log's suffix was truncated during the copy; try again");
+    if (manifest_.checkpoint && manifest_.start_offset > manifest_.checkpoint->offset)
+      return overtaken("a new checkpoint removed records during the copy; try again");
+    if (checkpoint_to_copy) VARVE_TRY(copy_checkpoint(*checkpoint_to_copy));
     if (options_.offsets && manifest_.start_offset != options_.offsets->begin.value)
       return Error(Errc::offset_out_of_range,
                    "SnapshotOptions::offsets were deleted during the snapshot; pin them first");
@@ -156,7 +161,33 @@ class Snapshotter {
     std::erase_if(found.sealed_tail, [&](const TailSegment& one) { return outside(one.meta); });
     manifest_.start_offset = begin;
     manifest_.forget_epochs();
+    manifest_.checkpoint.reset();
     return {};
+  }
+
+  // Links the checkpoint, or else returns its file, which stays readable if it is replaced.
+  Result<std::optional<CheckpointFile>> hold_checkpoint() {
+    if (!manifest_.checkpoint) return std::optional<CheckpointFile>();
+    const CheckpointMeta& meta = *manifest_.checkpoint;
+    VARVE_TRY_ASSIGN(CheckpointFile file, CheckpointFile::open(from_, manifest_.log, meta));
+    if (!copies_) {
+      const auto shared = from_.share(meta.name(), to_);
+      if (shared) return std::optional<CheckpointFile>();
+      if (!must_be_copied(shared.error())) return shared.error();
+      copies_ = true;
+    }
+    total_ += file.file_bytes();
+    return std::optional(std::move(file));
+  }
+
+  Result<void> copy_checkpoint(const CheckpointFile& file) {
+    const std::string name = file.meta().name();
+    VARVE_TRY_ASSIGN(const auto copy, to_.open(name, OpenMode::create));
+    VARVE_TRY_ASSIGN(const std::uint64_t size, copy_paced(file.file(), *copy, file.file_bytes()));
+    if (size < file.file_bytes()) return damage_error(name, "the checkpoint became shorter");
+    report_.bytes_copied += size;
+    if (options_.progress) pacer_.call([&] { options_.progress(total_, total_); });
+    return copy->sync();
   }
 
   // From the newest segment to the oldest: truncation goes the other way, so what is there when it

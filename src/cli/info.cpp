@@ -1,5 +1,6 @@
 // varve info: what a log holds and what its last opening would find, without changing it.
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -16,6 +17,12 @@
 namespace varve::cli {
 namespace {
 
+// A checkpoint that does not open is in the recovery report.
+std::optional<CheckpointInfo> checkpoint_of(const Log& log) {
+  const auto checkpoint = log.last_checkpoint().value_or(std::nullopt);
+  return checkpoint ? std::optional(checkpoint->info()) : std::nullopt;
+}
+
 void print_json(const Log& log, const std::vector<NamedPin>& pins, const std::string& directory,
                 Output& output) {
   Json pins_json = Json::array();
@@ -30,7 +37,8 @@ void print_json(const Log& log, const std::vector<NamedPin>& pins, const std::st
                      {"epoch", log.epoch().value},
                      {"segments", json_of(segments)},
                      {"recovery", json_of(log.recovery())},
-                     {"pins", pins_json}};
+                     {"pins", pins_json},
+                     {"checkpoint", json_of(checkpoint_of(log))}};
   output.line(json.dump());
 }
 
@@ -59,6 +67,7 @@ void print_text(const Log& log, const std::vector<NamedPin>& pins, Output& outpu
   output.line(fmt::format("bytes     {}", bytes_of(segments)));
   output.line(fmt::format("epoch     {}", log.epoch().value));
   print_recovery(log.recovery(), output);
+  if (const auto checkpoint = checkpoint_of(log)) output.line("state     " + to_text(*checkpoint));
   for (const NamedPin& pin : pins) output.line("pin       " + to_text(pin, log));
   for (const SegmentInfo& segment : segments)
     output.line(fmt::format("segment   {} [{}, {}) {} bytes, newest {}, {}", segment.file,

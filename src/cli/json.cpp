@@ -40,6 +40,13 @@ Json json_of(const RecoveryReport& report) {
           {"took_seconds", std::chrono::duration<double>(report.took).count()}};
 }
 
+Json json_of(const std::optional<CheckpointInfo>& checkpoint) {
+  if (!checkpoint) return nullptr;
+  return {{"offset", checkpoint->offset.value},
+          {"bytes", checkpoint->bytes},
+          {"time", json_of(checkpoint->time)}};
+}
+
 Json json_of(const VerifyReport& report) {
   return {{"intact", report.intact()},
           {"segments", report.segments},
@@ -53,7 +60,8 @@ Json json_of(const VerifyReport& report) {
           {"damage", json_of(report.damage)},
           {"torn", json_of(report.torn)},
           {"stale_indexes", json_of(report.stale_indexes)},
-          {"unknown_files", json_of(report.unknown_files)}};
+          {"unknown_files", json_of(report.unknown_files)},
+          {"checkpoint", json_of(report.checkpoint)}};
 }
 
 Json json_of(const SnapshotReport& report) {
@@ -118,6 +126,11 @@ std::string_view to_text(FrameInfo::State state) {
 
 std::string to_text(Timestamp time) {
   return format_rfc3339(time).value_or(fmt::format("@{} ms", time.time_since_epoch().count()));
+}
+
+std::string to_text(const CheckpointInfo& checkpoint) {
+  return fmt::format("checkpoint at offset {}, {} bytes, written {}", checkpoint.offset.value,
+                     checkpoint.bytes, to_text(checkpoint.time));
 }
 
 std::string to_text(const Damage& damage) {

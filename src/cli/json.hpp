@@ -21,6 +21,7 @@ Json json_of(OffsetRange offsets);
 Json json_of(const SegmentInfo& segment);
 Json json_of(const Damage& damage);
 Json json_of(const RecoveryReport& report);
+Json json_of(const std::optional<CheckpointInfo>& checkpoint);  // null if there is none
 Json json_of(const VerifyReport& report);
 Json json_of(const FrameInfo& frame);
 Json json_of(const SnapshotReport& report);
@@ -35,6 +36,9 @@ Json json_of(const std::vector<T>& items) {
 
 // A time for people: RFC 3339, or "@" and milliseconds since 1970.
 std::string to_text(Timestamp time);
+
+// One line: offset, size and time.
+std::string to_text(const CheckpointInfo& checkpoint);
 
 // One line: file, bytes, offsets, what is wrong.
 std::string to_text(const Damage& damage);

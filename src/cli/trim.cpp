@@ -59,6 +59,16 @@ Result<void> check_pins_allow(const Log& log, Offset start) {
   return {};
 }
 
+Result<void> check_checkpoint_allows(const Log& log, Offset start) {
+  const auto checkpoint = log.last_checkpoint();
+  if (!checkpoint.has_value()) return checkpoint.error();
+  if (!*checkpoint || start <= (*checkpoint)->info().offset) return {};
+  return Error(Errc::invalid_argument,
+               fmt::format("the checkpoint needs the records from offset {0} on; trim with "
+                           "--before {0} at most",
+                           (*checkpoint)->info().offset.value));
+}
+
 struct Trimmed {
   OffsetRange offsets{};
   std::vector<SegmentInfo> segments{};  // that go
@@ -123,6 +133,8 @@ Exit run(const TrimCommand& command) {
                              start->value, log->end_offset().value)});
   if (!log->recovery().lost.empty())  // of a dry run: the real one was refused
     return fail({Errc::corrupt, to_text(log->recovery().lost.front())});
+  if (const auto allowed = check_checkpoint_allows(*log, *start); !allowed)
+    return fail(allowed.error());
   if (!command.ignore_pins)
     if (const auto allowed = check_pins_allow(*log, *start); !allowed) return fail(allowed.error());
   Trimmed trimmed = expected(*log, *start, command.dry_run);

@@ -34,6 +34,7 @@ void print_text(const VerifyReport& report, Output& output) {
                             static_cast<double>(report.bytes_before_compression) /
                                 static_cast<double>(report.bytes_after_compression)));
   }
+  if (report.checkpoint) output.line("state     " + to_text(*report.checkpoint));
   output.line(report.intact() ? "intact" : "not intact");
 }
 

@@ -1,11 +1,13 @@
 # Log, which composes the other folders.
 target_sources(
   varve PRIVATE
+  image_checkpoint.cpp
   image_format.cpp
   image_receiver.cpp
   log.cpp
   log_append.cpp
   log_async.cpp
+  log_checkpoint.cpp
   log_lookup.cpp
   log_open.cpp
   log_pins.cpp

@@ -1,5 +1,6 @@
 #include "log/image_format.hpp"
 
+#include <chrono>
 #include <string>
 #include <utility>
 
@@ -12,9 +13,26 @@ namespace varve::inline v0::detail {
 namespace {
 
 constexpr std::uint32_t image_version = 1;
+// Of the parts of a checkpoint. A release that would ignore them refuses the first.
+constexpr std::uint32_t image_checkpoint_version = 2;
 constexpr std::uint32_t image_flag_first = 1;
 constexpr std::uint32_t image_flag_last = 2;
 constexpr std::size_t image_check_at = image_head_bytes - 8;
+
+Result<ImageHead> parse_checkpoint_part(Bytes part) {
+  const auto word = [&](std::size_t at) { return load_le<std::uint64_t>(part.data() + at); };
+  const Bytes state = part.subspan(image_head_bytes);
+  const std::chrono::milliseconds time(load_le<std::int64_t>(part.data() + 40));
+  const CheckpointPart place{{{word(16)}, word(32), Timestamp(time)}, word(24)};
+  const std::uint32_t flags = place.position == 0 ? image_flag_first : 0;
+  if (word(8) != part.size() || load_le<std::uint32_t>(part.data() + 4) != flags ||
+      place.info.offset > offset_max || place.info.bytes > position_max ||
+      place.position > place.info.bytes || state.size() > place.info.bytes - place.position)
+    return Error(Errc::corrupt, "a part of the image has an invalid head");
+  if (checksum(state) != word(48))
+    return Error(Errc::corrupt, "a part of the image's checkpoint does not match its checksum");
+  return ImageHead{.first = place.position == 0, .checkpoint = place};
+}
 
 }  // namespace
 
@@ -23,7 +41,9 @@ Result<ImageHead> parse_image_head(Bytes part) {
   if (part.size() < image_head_bytes ||
       checksum(part.first(image_check_at)) != load_le<std::uint64_t>(at + image_check_at))
     return Error(Errc::corrupt, "a part of the image does not match its checksum");
-  if (const auto version = load_le<std::uint32_t>(at); version != image_version)
+  const auto version = load_le<std::uint32_t>(at);
+  if (version == image_checkpoint_version) return parse_checkpoint_part(part);
+  if (version != image_version)
     return Error(Errc::unsupported_format,
                  "an image of version " + std::to_string(version) + "; upgrade varve");
   const auto flags = load_le<std::uint32_t>(at + 4);
@@ -63,6 +83,20 @@ std::vector<std::byte> ImagePartBuilder::finish(const ImageHead& head) && {
   store_le(at + 32, head.prefix.offset.value);
   store_le(at + 40, head.end.index);
   store_le(at + 48, head.end.offset.value);
+  store_le(at + image_check_at, checksum({at, image_check_at}));
+  return std::move(bytes_);
+}
+
+std::vector<std::byte> ImagePartBuilder::finish(const CheckpointPart& part) && {
+  std::byte* const at = bytes_.data();
+  store_le(at, image_checkpoint_version);
+  store_le(at + 4, part.position == 0 ? image_flag_first : 0u);
+  store_le(at + 8, std::uint64_t{bytes_.size()});
+  store_le(at + 16, part.info.offset.value);
+  store_le(at + 24, part.position);
+  store_le(at + 32, part.info.bytes);
+  store_le(at + 40, std::int64_t{part.info.time.time_since_epoch().count()});
+  store_le(at + 48, checksum(Bytes(bytes_).subspan(image_head_bytes)));
   store_le(at + image_check_at, checksum({at, image_check_at}));
   return std::move(bytes_);
 }

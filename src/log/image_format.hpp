@@ -1,11 +1,14 @@
-// The parts of a ReplicaImage: a head, then sealed frames. docs/reference/format.md describes them.
+// The parts of a ReplicaImage: a head, then sealed frames or a piece of the checkpoint.
+// docs/reference/format.md describes them.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <vector>
 
+#include "varve/checkpoint.hpp"
 #include "varve/detail/segment/segment.hpp"
 #include "varve/detail/store/store.hpp"
 #include "varve/replicator.hpp"
@@ -15,6 +18,11 @@ namespace varve::inline v0::detail {
 inline constexpr std::size_t image_head_bytes = 64;
 inline constexpr std::uint64_t image_salt = 0;
 
+struct CheckpointPart {
+  CheckpointInfo info{};
+  std::uint64_t position = 0;  // in the state
+};
+
 struct ImageHead {
   bool first = false;
   bool last = false;
@@ -22,7 +30,12 @@ struct ImageHead {
   std::uint64_t start_offset = 0;
   ReplicaPoint prefix{};  // the end of the compacted prefix; index 0: there is none
   ReplicaPoint end{};
+  std::optional<CheckpointPart> checkpoint{};  // the part has state instead of frames
 };
+
+inline Error bad_image(const std::string& what) {
+  return {Errc::corrupt, "the received image is invalid: " + what};
+}
 
 // Errors: Errc::corrupt, Errc::unsupported_format.
 Result<ImageHead> parse_image_head(Bytes part);
@@ -35,11 +48,14 @@ class ImagePartBuilder {
   void add(const FrameFields& fields, Bytes body, std::uint32_t count, std::uint32_t span,
            bool begins_segment);
 
+  void add_state(Bytes state) { bytes_.insert(bytes_.end(), state.begin(), state.end()); }
+
   bool is_full(std::size_t bytes_max) const noexcept {
     return bytes_.size() > image_head_bytes && bytes_.size() >= bytes_max;
   }
 
   std::vector<std::byte> finish(const ImageHead& head) &&;
+  std::vector<std::byte> finish(const CheckpointPart& part) &&;
 
  private:
   std::vector<std::byte> bytes_ = std::vector<std::byte>(image_head_bytes);

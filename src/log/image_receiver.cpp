@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <string>
+#include <utility>
 
 #include "varve/detail/base/clock.hpp"
 #include "varve/detail/base/try.hpp"
@@ -10,24 +11,29 @@
 #include "varve/detail/segment/control_frame.hpp"
 
 namespace varve::inline v0::detail {
-namespace {
-
-Error bad_image(const std::string& what) {
-  return {Errc::corrupt, "the received image is invalid: " + what};
-}
-
-}  // namespace
 
 Result<void> ImageReceiver::add(const ImageHead& head, Bytes part) {
   if (is_complete()) return bad_image("a part follows the last one");
+  if (head.checkpoint) {
+    if (head.first) checkpoint_.emplace(core_, *head.checkpoint);
+    if (!checkpoint_) return bad_image("the first part of its checkpoint is missing");
+    VARVE_TRY(checkpoint_->add(*head.checkpoint, part.subspan(image_head_bytes)));
+    follows_checkpoint_ = checkpoint_->is_complete();
+    return {};
+  }
+  if (checkpoint_ && !checkpoint_->is_complete()) return bad_image("its checkpoint is incomplete");
+  return add_frames(head, part, std::exchange(follows_checkpoint_, false) || head.first);
+}
+
+Result<void> ImageReceiver::add_frames(const ImageHead& head, Bytes part, bool first) {
   MemorySource source;
   source.assign(part);
   const FrameReader frames(source, image_salt);
   for (Position at{image_head_bytes}; at.value < part.size(); at = state_->position) {
     if (!state_) {
-      if (!head.first) return bad_image("its first frame is missing");
-      VARVE_TRY_ASSIGN(const Frame first, frames.read(at));
-      state_ = SegmentState{at, first.header.base_offset, first.header.sequence};
+      if (!first) return bad_image("its first frame is missing");
+      VARVE_TRY_ASSIGN(const Frame frame, frames.read(at));
+      state_ = SegmentState{at, frame.header.base_offset, frame.header.sequence};
     }
     state_->position = at;
     state_->newest_ms = no_time;
@@ -38,7 +44,7 @@ Result<void> ImageReceiver::add(const ImageHead& head, Bytes part) {
     VARVE_TRY(add_frame(frame, walk.state()));
     state_ = walk.state();
   }
-  return head.last ? finish(head) : Result<void>();
+  return head.last ? finish(head, first) : Result<void>();
 }
 
 Result<void> ImageReceiver::add_frame(const Frame& frame, const SegmentState& after) {
@@ -90,26 +96,40 @@ Result<void> ImageReceiver::end_segment() {
   return {};
 }
 
-Result<void> ImageReceiver::finish(const ImageHead& head) {
+Result<void> ImageReceiver::finish(const ImageHead& head, bool first) {
   if (state_ && ReplicaPoint{state_->next_sequence, {state_->next_offset}} != head.end)
     return bad_image("its frames do not reach its end");
-  if (!state_ && !head.first) return bad_image("it has no frames");
+  if (!state_ && !first) return bad_image("it has no frames");
   if (output_ && segments_.back().base_offset < head.end.offset.value) {
     VARVE_TRY(end_segment());
   } else if (segments_.size() > 1) {
     return bad_image("its last segment has no records");
   } else {
-    remove_files();  // the log has no records, and starts at the end
+    remove_segments();  // the log has no records, and starts at the end
+  }
+  if (checkpoint_) {
+    const Offset offset{checkpoint_->meta().offset};
+    const Offset stored = segments_.empty() ? head.end.offset : Offset{segments_[0].base_offset};
+    if (offset < std::max({stored, Offset{head.start_offset}, head.prefix.offset}) ||
+        offset > head.end.offset)
+      return bad_image("its records do not continue its checkpoint");
   }
   end_.next_offset = head.end.offset.value;
   end_.next_sequence = head.end.index;
   // The manifest must not list a name that a power loss could remove.
   auto synced = keep_failure([&] { return core_.storage->sync_names(); });
-  if (synced)
-    head_ = head;
-  else
+  if (!synced) {
     core_.fail(synced.error());
-  return synced;
+    return synced;
+  }
+  head_ = head;
+  if (checkpoint_) checkpoint_->keep();  // a failed installation may have listed it
+  return {};
+}
+
+std::uint64_t ImageReceiver::start_offset() const noexcept {
+  if (segments_.empty()) return end_.next_offset;
+  return std::max(std::min(head_.start_offset, end_.next_offset), segments_.front().base_offset);
 }
 
 Result<void> ImageReceiver::name_files() {
@@ -126,6 +146,12 @@ Result<void> ImageReceiver::name_files() {
 }
 
 void ImageReceiver::remove_files() {
+  if (checkpoint_ && is_complete()) (void)core_.storage->remove(checkpoint_->meta().name());
+  checkpoint_.reset();
+  remove_segments();
+}
+
+void ImageReceiver::remove_segments() {
   output_.reset();
   file_.reset();
   for (const SegmentMeta& meta : segments_)

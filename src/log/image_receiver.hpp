@@ -1,5 +1,6 @@
-// ImageReceiver: verifies the parts of an image and writes them as sealed segments. Like the output
-// of compaction, these have temporary names and count only once the manifest lists them.
+// ImageReceiver: verifies the parts of an image and writes them as a checkpoint and sealed
+// segments. They count only once the manifest lists them. The segments have the temporary names of
+// compaction.
 #pragma once
 
 #include <cstdint>
@@ -7,6 +8,7 @@
 #include <optional>
 #include <vector>
 
+#include "log/image_checkpoint.hpp"
 #include "log/image_format.hpp"
 #include "varve/detail/index/index.hpp"
 #include "varve/detail/manifest/log_end.hpp"
@@ -31,6 +33,10 @@ class ImageReceiver {
   const LogEnd& end() const noexcept { return end_; }
   std::uint32_t epoch() const noexcept { return epoch_; }
   const std::vector<SegmentMeta>& segments() const noexcept { return segments_; }
+  std::uint64_t start_offset() const noexcept;
+  std::optional<CheckpointMeta> checkpoint() const {
+    return checkpoint_ ? std::optional(checkpoint_->meta()) : std::nullopt;
+  }
 
   // Gives the files their final names, durably. The manifest must list them already.
   Result<void> name_files();
@@ -38,13 +44,17 @@ class ImageReceiver {
   void remove_files();
 
  private:
+  Result<void> add_frames(const ImageHead& head, Bytes part, bool first);
   Result<void> add_frame(const Frame& frame, const SegmentState& after);
   Result<void> begin_segment(const FrameHeader& first);
   Result<void> end_segment();
-  Result<void> finish(const ImageHead& head);
+  Result<void> finish(const ImageHead& head, bool first);
+  void remove_segments();
 
   LogCore& core_;
   ImageHead head_{};
+  std::optional<CheckpointReceiver> checkpoint_{};
+  bool follows_checkpoint_ = false;      // the next part is the first with frames
   std::optional<SegmentState> state_{};  // after the last frame
   std::uint32_t epoch_ = 0;
   LogEnd end_{};                         // after the last finished segment

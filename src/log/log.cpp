@@ -64,8 +64,9 @@ Result<void> Log::wait(Offset offset, std::chrono::milliseconds timeout) const {
 
 Result<void> Log::truncate_prefix(Offset new_start) {
   VARVE_TRY(impl_->check_writable());
-  const Offset allowed = impl_->replica ? Offset{impl_->core->needed_offset} : new_start;
-  return impl_->report_failure(impl_->chores->truncate_prefix(new_start, allowed));
+  return impl_->report_failure(impl_->replica
+                                   ? impl_->replica->truncate_prefix(new_start)
+                                   : impl_->chores->truncate_prefix(new_start, new_start));
 }
 
 Result<void> Log::truncate_suffix(Offset new_end) {
@@ -179,6 +180,30 @@ Result<Subscription> Log::subscribe(Offset from, RecordHandler handler,
   auto subscription =
       std::make_unique<Subscription::Impl>(impl_->core, reader(from, {.visible = options.visible}),
                                            std::move(handler), options, std::move(kept));
+  VARVE_TRY(subscription->start());
+  return Subscription(std::move(subscription));
+}
+
+Result<Subscription> Log::replay(Offset from, RestoreHandler restore, RecordHandler apply,
+                                 const SubscribeOptions& options) const {
+  VARVE_TRY(options.pin ? impl_->check_writable() : impl_->check_open());
+  if (!restore || !apply) return Error(Errc::invalid_argument, "Log::replay: a handler is empty");
+  if (options.skip_lost)
+    return Error(Errc::invalid_argument,
+                 "Log::replay: SubscribeOptions::skip_lost would leave the state incomplete");
+  const std::shared_ptr<LogCore>& core = impl_->core;
+  refresh(*core);
+  std::optional<Pin> kept;
+  {
+    const auto start_stays = core->pins.lock();
+    const auto in_range = impl_->check_in_range(from);
+    const Offset start{core->marks.start.load(std::memory_order_acquire)};
+    if (!in_range && (from >= start || !core->checkpoint.get())) return in_range.error();
+    if (options.pin) kept = Pin(std::make_unique<Pin::Impl>(core, std::max(from, start).value));
+  }
+  auto subscription = std::make_unique<Subscription::Impl>(
+      core, reader(from, {.visible = options.visible}), std::move(apply), options, std::move(kept));
+  subscription->restore_with(std::move(restore));
   VARVE_TRY(subscription->start());
   return Subscription(std::move(subscription));
 }

@@ -153,6 +153,7 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
   core->marks.durable.store(recovered.durable_offset);
   core->marks.end.store(recovered.end.next_offset);
   core->cleaned.store(recovered.manifest.cleaned_offset);
+  core->checkpoint.set(recovered.manifest.checkpoint);
 
   manifest = std::make_shared<ManifestKeeper>(*core->storage, std::move(recovered.manifest));
   encoder.emplace(core->options);
@@ -200,7 +201,7 @@ Result<void> Log::Impl::start_background() {
   appender->on_work([this] { ahead.place->notify(); }, [this] { recorder.place->notify(); });
   // For what has grown old since the log was open last, and what it did not get to remove then.
   if (forgets(core->options.retention) || roll_age(core->options).count() != 0 ||
-      chores->has_removals())
+      chores->has_removals() || chores->has_deferred_trim())
     recorder.place->notify();
   return {};
 }

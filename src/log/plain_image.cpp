@@ -6,10 +6,12 @@
 #include <utility>
 #include <vector>
 
+#include "log/image_checkpoint.hpp"
 #include "log/image_format.hpp"
 #include "varve/detail/base/log_error.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/recovery/recovery.hpp"
+#include "varve/detail/state/checkpoint_cursor.hpp"
 #include "varve/detail/store/native_body.hpp"
 #include "varve/replicator.hpp"
 
@@ -28,7 +30,7 @@ class PlainImage final : public ReplicaImage {
     std::erase_if(segments_, [&](const SegmentMeta& meta) {
       return meta.end_offset <= std::max(meta.base_offset, log.manifest.start_offset);
     });
-    head_.first = true;
+    head_.first = !log.manifest.checkpoint;
     head_.start_offset = log.manifest.start_offset;
     head_.end = {1, {log.end.next_offset}};
   }
@@ -139,8 +141,13 @@ Result<std::unique_ptr<ReplicaImage>> open_plain_image(std::shared_ptr<StorageBa
   if (log.manifest.replicated) return Error(Errc::invalid_argument, "the log is already a replica");
   if (!log.report.lost.empty())
     return Error(Errc::corrupt, describe(log.report.lost.front()) + "; run `varve salvage` first");
-  return std::unique_ptr<ReplicaImage>(
-      std::make_unique<PlainImage>(std::move(storage), std::move(lock), log));
+  const auto core = std::make_shared<LogCore>(storage, log.manifest.log, options);
+  core->checkpoint.set(log.manifest.checkpoint);
+  VARVE_TRY_ASSIGN(auto checkpoint, read_checkpoint(core));
+  std::unique_ptr<ReplicaImage> records =
+      std::make_unique<PlainImage>(std::move(storage), std::move(lock), log);
+  if (!checkpoint) return records;
+  return image_with_checkpoint(*std::move(checkpoint), std::move(records));
 }
 
 }  // namespace

@@ -5,9 +5,11 @@
 #include <string>
 #include <utility>
 
+#include "log/image_checkpoint.hpp"
 #include "log/image_format.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/manifest/dropped.hpp"
+#include "varve/detail/state/checkpoint_cursor.hpp"
 
 namespace varve::inline v0::detail {
 namespace {
@@ -80,20 +82,27 @@ Result<std::optional<std::deque<Segment>>> map_segments(LogCore& core, const Rep
 
 }  // namespace
 
-Result<std::unique_ptr<ReplicaImage>> make_replica_image(LogCore& core, const ReplicaReader& reader,
+Result<std::unique_ptr<ReplicaImage>> make_replica_image(const std::shared_ptr<LogCore>& core,
+                                                         const ReplicaReader& reader,
                                                          const ReplicaPoint& end) {
   const Error unavailable(Errc::offset_out_of_range,
                           "this replica has no image up to entry " + std::to_string(end.index));
   if (end.index == 0 || end.index > reader.end().index) return unavailable;
   for (int attempt = 0; attempt < attempts_beside_writer; ++attempt) {
-    const auto list = core.segments.list();
-    VARVE_TRY_ASSIGN(auto segments, map_segments(core, reader, *list, end.index));
-    const ImageHead head{true, false, core.marks.start.load(), reader.prefix_end(), end};
+    const auto list = core->segments.list();
+    VARVE_TRY_ASSIGN(auto segments, map_segments(*core, reader, *list, end.index));
+    ImageHead head{true, false, core->marks.start.load(), reader.prefix_end(), end};
+    // Last, so that it includes every record that was missing above.
+    VARVE_TRY_ASSIGN(auto checkpoint, read_checkpoint(core));
+    if (checkpoint && checkpoint->info().offset > end.offset) return unavailable;
     // Compaction may have deleted records because of later ones that the image would not have.
-    if (core.needed_entry.load() > end.index || head.prefix.index > end.index) return unavailable;
-    if (segments)
-      return std::unique_ptr<ReplicaImage>(
-          std::make_unique<MappedImage>(*std::move(segments), head));
+    if (core->needed_entry.load() > end.index || head.prefix.index > end.index) return unavailable;
+    if (!segments) continue;
+    head.first = !checkpoint;
+    std::unique_ptr<ReplicaImage> records =
+        std::make_unique<MappedImage>(*std::move(segments), head);
+    if (!checkpoint) return records;
+    return image_with_checkpoint(*std::move(checkpoint), std::move(records));
   }
   return Error(std::make_error_code(std::errc::device_or_resource_busy),
                "the segments keep changing; try again");

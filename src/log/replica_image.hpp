@@ -1,4 +1,4 @@
-// The image of a replica's log: its stored frames as they are, up to a committed entry.
+// The image of a replica's log: its checkpoint and stored frames, up to a committed entry.
 #pragma once
 
 #include <memory>
@@ -10,7 +10,8 @@
 namespace varve::inline v0::detail {
 
 // See ReplicaLog::image.
-Result<std::unique_ptr<ReplicaImage>> make_replica_image(LogCore& core, const ReplicaReader& reader,
+Result<std::unique_ptr<ReplicaImage>> make_replica_image(const std::shared_ptr<LogCore>& core,
+                                                         const ReplicaReader& reader,
                                                          const ReplicaPoint& end);
 
 }  // namespace varve::inline v0::detail

@@ -11,6 +11,8 @@
 #include "varve/detail/manifest/truncate_suffix.hpp"
 #include "varve/detail/recovery/inventory.hpp"
 #include "varve/detail/segment/segment_writer.hpp"
+#include "varve/detail/state/checkpoint_cursor.hpp"
+#include "varve/detail/state/checkpoint_rules.hpp"
 
 namespace varve::inline v0 {
 
@@ -51,6 +53,55 @@ ReplicaWriter::ReplicaWriter(std::shared_ptr<LogCore> core,
   core_->marks.committed.store(std::min(state_->high_watermark(), core_->marks.end.load()));
   core_->needed_offset.store(core_->marks.start.load());
   state_->raise_synced_index(end().index);  // recovery has synced what it found
+  core_->requested_start.store(state_->requested_start());
+  if (const auto checkpoint = core_->checkpoint.get()) ReplicaWriter::commit({checkpoint->offset});
+}
+
+// ---- the start of the log ----------------------------------------------------------------------
+
+Result<void> ReplicaWriter::truncate_prefix(Offset new_start) {
+  VARVE_TRY(chores_.truncate_prefix(new_start, {core_->needed_offset.load()}));
+  if (new_start.value <= std::max(core_->marks.start.load(), core_->requested_start.load()))
+    return {};
+  const std::lock_guard lock(request_mutex_);
+  const std::uint64_t start = std::min(new_start.value, core_->marks.end.load());
+  if (start <= core_->requested_start.load()) return {};
+  // After a power loss, other records could get the offsets of those that were not durable.
+  VARVE_TRY(appender_.wait_durable(start, std::nullopt));
+  VARVE_TRY(chores_.while_open([&] { return set_requested_start(start); }));
+  appender_.wake_maintenance();
+  return {};
+}
+
+Result<void> ReplicaWriter::set_requested_start(std::uint64_t offset) {
+  auto stored = state_->set_requested_start(offset);
+  if (stored)
+    core_->requested_start.store(offset);
+  else if (!is_transient(stored.error()))
+    core_->fail(stored.error());
+  return stored;
+}
+
+Result<void> ReplicaWriter::limit_requested_start(std::uint64_t offset) {
+  return offset < core_->requested_start.load() ? set_requested_start(offset) : Result<void>();
+}
+
+std::optional<Offset> ReplicaWriter::checkpoint_offset() const {
+  const auto checkpoint = core_->checkpoint.get();
+  return checkpoint ? std::optional(Offset{checkpoint->offset}) : std::nullopt;
+}
+
+Result<void> ReplicaWriter::verify_checkpoint(std::size_t bytes_max) const {
+  VARVE_TRY_ASSIGN(const auto cursor, CheckpointCursor::open(core_));
+  return cursor ? cursor->scrub(bytes_max) : Result<void>();
+}
+
+// Warns if the log now starts after the records that it had, and no checkpoint includes the others.
+void ReplicaWriter::tell_skipped(Offset committed_before) const {
+  const Offset start{core_->marks.start.load()};
+  if (start > committed_before && !core_->checkpoint.get() &&
+      !core_->options.replicator->expects_skipped_records())
+    core_->events.write(events::records_skipped, committed_before, start);
 }
 
 // ---- the end of the log ------------------------------------------------------------------------
@@ -88,6 +139,7 @@ Result<void> ReplicaWriter::truncate(std::uint64_t index) {
   if (index < std::max(end().index, synced_index()))
     VARVE_TRY(answer_state(state_->lower_synced_index(index)));
   if (index >= end().index) return {};
+  const std::lock_guard lock(request_mutex_);
   return answer(chores_.exclusively([&] {
     return appender_.change_end([&](bool& begun) { return truncate_after(index, begun); });
   }));
@@ -95,10 +147,16 @@ Result<void> ReplicaWriter::truncate(std::uint64_t index) {
 
 Result<void> ReplicaWriter::restart(const ReplicaPoint& start) {
   VARVE_TRY(answer_state(state_->lower_synced_index(start.index)));
+  const Offset committed_before = committed();
   std::vector<SegmentMeta> gone;
-  VARVE_TRY(answer(chores_.exclusively([&] {
-    return appender_.change_end([&](bool& begun) { return begin_at(start, gone, begun); });
-  })));
+  {
+    const std::lock_guard lock(request_mutex_);
+    VARVE_TRY(answer(limit_requested_start(start.offset.value)));
+    VARVE_TRY(answer(chores_.exclusively([&] {
+      return appender_.change_end([&](bool& begun) { return begin_at(start, gone, begun); });
+    })));
+  }
+  tell_skipped(committed_before);
   tell_removed(gone);
   return {};
 }
@@ -163,6 +221,8 @@ Result<Appender::NewEnd> ReplicaWriter::truncate_after(std::uint64_t index, bool
   VARVE_TRY_ASSIGN(SegmentState end, ReplicaReader::walk_to(*held.file(), last, index, *growing));
   // What would tell is damaged; the clock of what is taken back is no less.
   if (end.append_time_ms == no_time) end.append_time_ms = clock_ms;
+  VARVE_TRY(check_end_keeps_checkpoint(*core_, {end.next_offset}));
+  VARVE_TRY(limit_requested_start(end.next_offset));
   last.end_at(end);
   last.sealed = false;
   VARVE_TRY(cut(
@@ -202,8 +262,11 @@ Result<Appender::NewEnd> ReplicaWriter::begin_at(const ReplicaPoint& start,
   end.next_sequence = start.index;
   end.append_time_ms = start.time.time_since_epoch().count();
   end.segment_id = end.segment_end = 0;
+  const auto previous = core_->checkpoint.get();
+  const auto checkpoint = previous && previous->offset == end.next_offset ? previous : std::nullopt;
   VARVE_TRY(cut(
       [&](Manifest& manifest) {
+        manifest.checkpoint = checkpoint;
         manifest.segments.clear();
         manifest.prefix_sequence = manifest.prefix_offset = 0;
         for (const SegmentMeta& one : gone) manifest.dropped.push_back({one.id, one.base_offset});
@@ -217,10 +280,14 @@ Result<Appender::NewEnd> ReplicaWriter::begin_at(const ReplicaPoint& start,
   draft.list->active.reset();
   // The start is never after the end, whoever looks.
   Watermarks& marks = core_->marks;
-  marks.end.store(std::max(marks.end.load(), end.next_offset));
-  marks.durable.store(std::max(marks.durable.load(), end.next_offset));
-  marks.start.store(end.next_offset);
-  core_->segments.publish(std::move(draft));
+  {
+    const auto checkpoint_waits = core_->checkpoint.set(checkpoint);
+    marks.end.store(std::max(marks.end.load(), end.next_offset));
+    marks.durable.store(std::max(marks.durable.load(), end.next_offset));
+    marks.start.store(end.next_offset);
+    core_->segments.publish(std::move(draft));
+  }
+  remove_replaced_checkpoint(*core_, previous);
   core_->segments.forget(gone);
   // Where others begin, all before is agreed on. Not before the list: who sees this looks there.
   commit(start.offset);
@@ -230,7 +297,7 @@ Result<Appender::NewEnd> ReplicaWriter::begin_at(const ReplicaPoint& start,
 // ---- images ------------------------------------------------------------------------------------
 
 Result<std::unique_ptr<ReplicaImage>> ReplicaWriter::image(const ReplicaPoint& end) const {
-  return make_replica_image(*core_, reader_, end);
+  return make_replica_image(core_, reader_, end);
 }
 
 Result<void> ReplicaWriter::receive_image(Bytes part) {
@@ -274,14 +341,20 @@ Result<void> ReplicaWriter::install_image() {
                  "a snapshot is in progress");
   VARVE_TRY(answer_state(state_->lower_synced_index(receiver_->end().next_sequence)));
   std::vector<SegmentMeta> gone;
+  const Offset committed_before = committed();
+  std::unique_lock no_request(request_mutex_);
   const auto replaced = chores_.exclusively([&] {
     return appender_.change_end([&](bool& begun) { return replace_by_image(gone, begun); });
   });
+  no_request.unlock();
   no_snapshot.unlock();
   VARVE_TRY(answer(replaced));
   state_->raise_synced_index(end().index);
+  const auto received = receiver_->checkpoint();
   receiver_.reset();
   chores_.resume_compaction(true);
+  if (received) core_->events.write(events::checkpoint_received, received->offset, received->bytes);
+  tell_skipped(committed_before);
   tell_removed(gone);
   return {};
 }
@@ -292,9 +365,13 @@ Result<Appender::NewEnd> ReplicaWriter::replace_by_image(std::vector<SegmentMeta
   const ImageHead& head = receiver_->head();
   const LogEnd end = receiver_->end();
   const std::vector<SegmentMeta> segments = receiver_->segments();
-  const std::uint64_t start =
-      std::max({marks.start.load(), std::min(head.start_offset, end.next_offset),
-                segments.empty() ? end.next_offset : segments.front().base_offset});
+  const ImageStart own{marks.start.load(), core_->checkpoint.get()};
+  const ImageStart next = choose_image_start(own, core_->checkpoint.is_damaged(),
+                                             {receiver_->start_offset(), receiver_->checkpoint()},
+                                             head.prefix.offset.value);
+  const std::uint64_t start = next.start_offset;
+  // The records that take the place of a checkpoint must stay.
+  VARVE_TRY(limit_requested_start(own.checkpoint && !next.checkpoint ? 0 : committed().value));
   gone = all_segments(*core_->segments.list());
   auto draft = core_->segments.draft();
   draft.list->sealed = SegmentTable(segments);
@@ -304,6 +381,7 @@ Result<Appender::NewEnd> ReplicaWriter::replace_by_image(std::vector<SegmentMeta
         manifest.segments = segments;
         for (const SegmentMeta& one : gone) manifest.dropped.push_back({one.id, one.base_offset});
         manifest.start_offset = start;
+        manifest.checkpoint = next.checkpoint;
         manifest.next_offset = end.next_offset;
         manifest.next_sequence = end.next_sequence;
         manifest.next_position = end.next_position;
@@ -314,14 +392,19 @@ Result<Appender::NewEnd> ReplicaWriter::replace_by_image(std::vector<SegmentMeta
         manifest.note_epoch(receiver_->epoch());
       },
       begun));
-  // Readers must never see a start after the end, nor an offset that no listed segment has.
-  marks.end.store(std::max(marks.end.load(), start));
-  marks.durable.store(std::max(marks.durable.load(), start));
-  marks.start.store(start);
-  core_->segments.publish(std::move(draft));
+  {
+    const auto checkpoint_waits = core_->checkpoint.set(next.checkpoint);
+    // Readers must never see a start after the end, nor an offset that no listed segment has.
+    marks.end.store(std::max(marks.end.load(), start));
+    marks.durable.store(std::max(marks.durable.load(), start));
+    marks.start.store(std::max(own.start_offset, start));
+    core_->segments.publish(std::move(draft));
+    marks.start.store(start);
+    marks.end.store(end.next_offset);
+    marks.durable.store(end.next_offset);
+  }
   core_->segments.forget(gone);
-  marks.end.store(end.next_offset);
-  marks.durable.store(end.next_offset);
+  remove_replaced_checkpoint(*core_, own.checkpoint);
   VARVE_TRY(receiver_->name_files());
   const Manifest manifest = manifest_->snapshot();
   VARVE_TRY_ASSIGN(const auto removed, remove_dropped(*core_->storage, manifest, manifest.dropped));

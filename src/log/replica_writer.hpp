@@ -4,6 +4,8 @@
 
 #include <cstdint>
 #include <memory>
+#include <mutex>
+#include <optional>
 #include <vector>
 
 #include "append/appender.hpp"
@@ -59,6 +61,11 @@ class ReplicaWriter final : public ReplicaLog {
   Result<void> receive_image(Bytes part) override;
   Result<void> install_image() override;
   void discard_image() override;
+  std::optional<Offset> checkpoint_offset() const override;
+  Result<void> verify_checkpoint(std::size_t bytes_max) const override;
+
+  // See Log::truncate_prefix. Any thread.
+  Result<void> truncate_prefix(Offset new_start);
 
  private:
   Result<void> answer(const Result<void>& result) const;
@@ -70,6 +77,9 @@ class ReplicaWriter final : public ReplicaLog {
   Result<Appender::NewEnd> replace_by_image(std::vector<SegmentMeta>& gone, bool& begun);
   std::vector<SegmentMeta> all_segments(const SegmentList& list) const;
   void tell_removed(const std::vector<SegmentMeta>& gone) const;
+  void tell_skipped(Offset committed_before) const;
+  Result<void> set_requested_start(std::uint64_t offset);
+  Result<void> limit_requested_start(std::uint64_t offset);
   Result<void> cut(const std::function<void(Manifest&)>& change, bool& begun);
 
   const std::shared_ptr<LogCore> core_;
@@ -79,6 +89,9 @@ class ReplicaWriter final : public ReplicaLog {
   const std::unique_ptr<ReplicaState> state_;
   const ReplicaReader reader_;
   const ReplicaRepair repair_;
+  // Held while the requested start is raised, and while entries are replaced: a request must not
+  // apply to records that reuse its offsets. Taken before the structure's lock.
+  std::mutex request_mutex_;
   std::unique_ptr<ImageReceiver> receiver_{};  // compaction is suspended while there is one
   bool lacks_room_ = false;                    // since the last append
 };

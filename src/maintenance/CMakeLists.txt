@@ -2,6 +2,7 @@
 target_sources(
   varve PRIVATE
   chores.cpp
+  chores_checkpoints.cpp
   chores_commands.cpp
   cleaner.cpp
   key_map.cpp

@@ -49,6 +49,7 @@ Result<void> Chores::run(Deadline& next) {
     if (auto kept = named_pins_.rewrite_if_deleted(); !kept) done = std::move(kept);
   }
   if (auto forgot = trimmer_.trim_when_due(next); !forgot) done = std::move(forgot);
+  if (auto trimmed = trim_deferred(next); !trimmed) done = std::move(trimmed);
   if (!done) be_called_in(next, std::chrono::seconds(1));
   if (auto synced = sync_when_due(next); !synced) done = std::move(synced);
   trimmer_.remove_when_due(next);

@@ -8,6 +8,7 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <shared_mutex>
 #include <string_view>
 
@@ -40,6 +41,9 @@ class Chores {
   // Whether there are files that run() is to remove.
   bool has_removals() const { return trimmer_.has_removals() || trimmer_.has_spent(); }
 
+  // See Trimmer::has_deferred().
+  bool has_deferred_trim() const { return trimmer_.has_deferred(); }
+
   // How many rolled segments may wait to be recorded: each keeps its file open. With more, an
   // append records them itself. If there is a thread that records them, it may fall further behind
   // before appends have to help.
@@ -65,7 +69,14 @@ class Chores {
   // the segments that hold none besides.
   Result<void> truncate_prefix(Offset new_start, Offset allowed);
 
+  // Makes a complete checkpoint file the log's, and trims the log as far as that is allowed now.
+  // `check` is called last while nothing else changes the log's structure.
+  using Check = Trimmer::Check;
+  Result<void> store_checkpoint(const CheckpointMeta& checkpoint, const Check& check);
+
   // See the members of Log with the same names.
+  Result<void> remove_checkpoint();
+  Result<void> skip_to(Offset new_start);
   Result<void> truncate_suffix(Offset new_end);
   Result<Offset> roll();
   Result<NamedPin> pin(std::string_view name, Offset offset, const PinOptions& options);
@@ -78,6 +89,12 @@ class Chores {
   // Runs `change` while nothing else changes which segments there are, all are durable, and the
   // manifest has those that are sealed. What it dropped is removed in time.
   Result<void> exclusively(const std::function<Result<void>()>& change);
+
+  // Runs `write` unless the log is closed, and keeps it from closing meanwhile.
+  Result<void> while_open(const std::function<Result<void>()>& write) {
+    const std::lock_guard lock(structure_.mutex);
+    return structure_.retired ? Errc::closed : write();
+  }
 
   // Compacts all that is sealed.
   Result<CompactionReport> compact(const CompactOptions& options);
@@ -113,6 +130,13 @@ class Chores {
   Result<void> roll_or_seal(const SegmentWriter& segment);
   Result<void> seal_active();
   bool is_worth_sealing(Offset new_start) const;
+  Result<void> prepare_trim(Offset new_start);
+  Result<void> trim_deferred(Deadline& next);
+  Result<bool> restart_at(Offset new_start, const std::optional<CheckpointMeta>& checkpoint,
+                          const Check& check);
+  Result<TailEditor::Changes> edit_tail(
+      const std::function<Result<TailEditor::Changes>(TailEditor&)>& edit);
+  void tell_edited(const TailEditor::Changes& changes);
   void reserve_manifest_space();
   void tell_sealed(const SegmentMeta& meta);
   void give_back_cache();

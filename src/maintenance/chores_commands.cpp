@@ -4,6 +4,7 @@
 
 #include "maintenance/chores.hpp"
 #include "varve/detail/base/try.hpp"
+#include "varve/detail/state/checkpoint_rules.hpp"
 
 namespace varve::inline v0::detail {
 
@@ -64,17 +65,11 @@ Result<void> Chores::truncate_prefix(Offset new_start, Offset allowed) {
                                                 std::to_string(new_start.value) +
                                                 ": the log ends at " + std::to_string(end));
   }
+  VARVE_TRY(check_start_keeps_checkpoint(core_, new_start));
   const Offset start{marks.start.load(std::memory_order_acquire)};
   new_start = std::max(std::min(new_start, allowed), start);
-  if (is_worth_sealing(new_start)) {
-    VARVE_TRY(seal_active());
-  } else if (new_start == start && !trimmer_.has_spent()) {
-    return {};
-  }
-  // A start above a torn-off end would make no sense after a crash.
-  VARVE_TRY(appender_.wait_durable(new_start.value, std::nullopt));
-  VARVE_TRY(store_in_any_room(*core_.storage, structure_.manifest->snapshot(),
-                              [&] { return record_rolled(); }));
+  if (new_start == start && !is_worth_sealing(new_start) && !trimmer_.has_spent()) return {};
+  VARVE_TRY(prepare_trim(new_start));
   auto trimmed = trimmer_.trim_to(new_start.value);
   if (trimmed || trimmed.error() != Errc::no_space) return trimmed;
   // The manifest may not list the active segment yet, and then only sealing finds its index.
@@ -82,7 +77,31 @@ Result<void> Chores::truncate_prefix(Offset new_start, Offset allowed) {
   return trimmer_.trim_to(new_start.value);
 }
 
-Result<void> Chores::truncate_suffix(Offset new_end) {
+// Makes the records below `new_start` durable, and their segments removable.
+Result<void> Chores::prepare_trim(Offset new_start) {
+  if (is_worth_sealing(new_start)) VARVE_TRY(seal_active());
+  // A start above a torn-off end would make no sense after a crash.
+  VARVE_TRY(appender_.wait_durable(new_start.value, std::nullopt));
+  return store_in_any_room(*core_.storage, structure_.manifest->snapshot(),
+                           [&] { return record_rolled(); });
+}
+
+// Continues a truncate_prefix or checkpoint that a pin or the replicator has held back.
+Result<void> Chores::trim_deferred(Deadline& next) {
+  if (!trimmer_.has_deferred()) return {};
+  Result<void> trimmed;
+  if (const std::shared_lock end_stays(end_stays_, std::try_to_lock); end_stays) {
+    if (const auto start = trimmer_.deferred_start()) trimmed = prepare_trim({*start});
+    if (trimmed) trimmed = trimmer_.trim_deferred();
+  }
+  // Nothing wakes this when the replicator releases entries or a Pin moves.
+  if (trimmer_.has_deferred()) be_called_in(next, std::chrono::seconds(1));
+  return trimmed;
+}
+
+// Runs `edit` while nothing else reads or changes the log's end.
+Result<TailEditor::Changes> Chores::edit_tail(
+    const std::function<Result<TailEditor::Changes>(TailEditor&)>& edit) {
   TailEditor::Changes changes;
   {
     const auto no_compaction = cleaner_.pause();
@@ -91,17 +110,29 @@ Result<void> Chores::truncate_suffix(Offset new_end) {
     const auto no_retention = core_.pins.lock();
     const std::lock_guard lock(structure_.mutex);
     const auto no_removals = trimmer_.pause_removals();
-    VARVE_TRY_ASSIGN(changes, TailEditor(structure_, named_pins_).truncate(new_end.value));
-    if (changes.old_end == new_end.value) return {};
+    TailEditor editor(structure_, named_pins_);
+    VARVE_TRY_ASSIGN(changes, edit(editor));
+    if (!changes.edited) return changes;
     appender_.discard_spare();
     trimmer_.queue_removals();
   }
   trimmer_.remove_all();
-  core_.events.write(events::suffix_truncated, changes.old_end, new_end,
-                     std::uint64_t{changes.removed.size()});
+  return changes;
+}
+
+void Chores::tell_edited(const TailEditor::Changes& changes) {
   for (const SegmentMeta& meta : changes.sealed) tell_sealed(meta);
   for (const SegmentMeta& meta : changes.removed)
     core_.tell([&](Observer& watching) { watching.on_removed(meta.info()); });
+}
+
+Result<void> Chores::truncate_suffix(Offset new_end) {
+  VARVE_TRY_ASSIGN(const TailEditor::Changes changes,
+                   edit_tail([&](TailEditor& editor) { return editor.truncate(new_end.value); }));
+  if (!changes.edited) return {};
+  core_.events.write(events::suffix_truncated, changes.old_end, new_end,
+                     std::uint64_t{changes.removed.size()});
+  tell_edited(changes);
   return {};
 }
 

@@ -47,6 +47,15 @@ void put_in_list(std::vector<SegmentMeta>& segments, const SegmentMeta& made) {
   segments.insert(after, made);
 }
 
+// The records after a checkpoint stay as they are: its state still has the keys that they delete.
+std::span<const SegmentMeta> below_checkpoint(const LogCore& core,
+                                              std::span<const SegmentMeta> sealed) {
+  const auto checkpoint = core.checkpoint.get();
+  while (checkpoint && !sealed.empty() && sealed.back().end_offset > checkpoint->offset)
+    sealed = sealed.first(sealed.size() - 1);
+  return sealed;
+}
+
 }  // namespace
 
 Cleaner::Cleaner(LogStructure& structure) : structure_(structure), core_(*structure.core) {}
@@ -83,7 +92,7 @@ std::span<const SegmentMeta> Cleaner::compactable(const Compaction& how,
            (sealed.back().end_sequence > needed || sealed.back().end_offset > committed))
       sealed = sealed.first(sealed.size() - 1);
   }
-  return below_limit(how, sealed);
+  return below_limit(how, below_checkpoint(core_, sealed));
 }
 
 Result<CompactionReport> Cleaner::compact(const CompactOptions& options) {
@@ -343,7 +352,8 @@ Result<bool> Cleaner::replace(const Rewritten& made, bool asked_for) {
 Result<CompactionReport> preview_compaction(LogCore& core, const Progress& progress) {
   VARVE_TRY(core.refresher->refresh());
   for (int attempt = 1;; ++attempt) {
-    const std::vector<SegmentMeta> sealed = core.segments.list()->sealed.all();
+    std::vector<SegmentMeta> sealed = core.segments.list()->sealed.all();
+    sealed.resize(below_checkpoint(core, sealed).size());
     auto found = preview_compaction(core, sealed, progress);
     if (found && found->segments_left_alone == 0) return found;
     // What the writer replaced or removed meanwhile looks like damage.

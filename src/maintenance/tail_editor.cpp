@@ -8,6 +8,7 @@
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/index/index.hpp"
 #include "varve/detail/manifest/dropped.hpp"
+#include "varve/detail/state/checkpoint_rules.hpp"
 #include "varve/detail/store/filename.hpp"
 
 namespace varve::inline v0::detail {
@@ -34,9 +35,45 @@ Result<TailEditor::Changes> TailEditor::truncate(std::uint64_t new_end) {
   const auto change = [&](Tail& tail) -> Result<void> {
     VARVE_TRY(check_new_end(new_end, tail));
     changes.old_end = tail.end.next_offset;
-    return new_end == changes.old_end ? Result<void>() : truncate(new_end, tail, changes);
+    changes.edited = new_end != changes.old_end;
+    return changes.edited ? truncate(new_end, tail, changes) : Result<void>();
   };
   VARVE_TRY(structure_.appender.replace_tail(change));
+  return changes;
+}
+
+Result<TailEditor::Changes> TailEditor::restart(std::uint64_t new_start,
+                                                const std::optional<CheckpointMeta>& checkpoint) {
+  Changes changes;
+  Watermarks& marks = core_.marks;
+  const auto previous = core_.checkpoint.get();
+  const auto change = [&](Tail& tail) -> Result<void> {
+    changes.old_start = marks.start.load(std::memory_order_acquire);
+    changes.old_end = tail.end.next_offset;
+    changes.edited = new_start > changes.old_end;
+    if (!changes.edited) return {};
+    changes.removed = all_segments(tail);
+    tail.end.next_offset = new_start;
+    VARVE_TRY(commit({}, changes.removed, tail, [&](Manifest& manifest) {
+      manifest.start_offset = new_start;
+      manifest.forget_epochs();
+      manifest.checkpoint = checkpoint;
+    }));
+    {
+      // A reader that sees only the new end would take the missing records for damage.
+      const auto readers_wait = core_.truncations.add(new_start);
+      const auto checkpoint_waits = core_.checkpoint.set(checkpoint);
+      marks.end.store(new_start, std::memory_order_release);
+      marks.durable.store(new_start, std::memory_order_release);
+      marks.start.store(new_start, std::memory_order_release);
+      publish({});
+    }
+    core_.segments.forget(changes.removed);
+    core_.counters.removed.fetch_add(changes.removed.size(), std::memory_order_relaxed);
+    return {};
+  };
+  VARVE_TRY(structure_.appender.replace_tail(change));
+  remove_replaced_checkpoint(core_, previous);
   return changes;
 }
 
@@ -52,6 +89,7 @@ Result<void> TailEditor::check_new_end(std::uint64_t new_end, const Tail& tail) 
   if (new_end < start || new_end > tail.end.next_offset)
     return Error(Errc::offset_out_of_range, cannot + "; choose one from " + std::to_string(start) +
                                                 " to " + std::to_string(tail.end.next_offset));
+  VARVE_TRY(check_end_keeps_checkpoint(core_, {new_end}));
   const std::uint64_t cleaned = core_.cleaned.load();
   if (new_end < cleaned && new_end > start)
     return Error(Errc::invalid_argument,
@@ -114,7 +152,8 @@ Result<Rewritten> TailEditor::shorten(const SegmentMeta& segment, std::uint64_t 
 
 // Stores a manifest in which the log consists of `kept` and ends at tail.end.next_offset.
 Result<void> TailEditor::commit(const std::vector<SegmentMeta>& kept,
-                                const std::vector<SegmentMeta>& dropped, Tail& tail) {
+                                const std::vector<SegmentMeta>& dropped, Tail& tail,
+                                const std::function<void(Manifest&)>& also) {
   LogEnd& end = tail.end;
   end.segment_id = end.segment_end = 0;
   if (!kept.empty()) {
@@ -139,6 +178,7 @@ Result<void> TailEditor::commit(const std::vector<SegmentMeta>& kept,
                     [&](const EpochStart& one) { return one.offset >= end.next_offset; });
       manifest.begin_epoch(tail.epoch, end.next_offset);
     }
+    if (also) also(manifest);
   };
   Manifest next = structure_.manifest->snapshot();
   change(next);  // lists every segment whose index can be deleted to make space

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <vector>
 
@@ -19,7 +20,9 @@ class TailEditor {
   struct Changes {
     std::vector<SegmentMeta> sealed{};
     std::vector<SegmentMeta> removed{};
+    std::uint64_t old_start = 0;
     std::uint64_t old_end = 0;
+    bool edited = false;  // by truncate() or restart()
   };
 
   TailEditor(LogStructure& structure, NamedPins& pins)
@@ -36,6 +39,10 @@ class TailEditor {
   // The caller also holds Pins::lock(), and excludes compaction, snapshots and file removal.
   Result<Changes> truncate(std::uint64_t new_end);
 
+  // If the log ends below `new_start`, removes all records and continues there. The same manifest
+  // makes `checkpoint` the log's; without one the log must have none. Locks as for truncate().
+  Result<Changes> restart(std::uint64_t new_start, const std::optional<CheckpointMeta>& checkpoint);
+
  private:
   using Tail = Appender::Tail;
 
@@ -44,7 +51,7 @@ class TailEditor {
   Result<void> truncate(std::uint64_t new_end, Tail& tail, Changes& changes);
   Result<Rewritten> shorten(const SegmentMeta& segment, std::uint64_t new_end, const Tail& tail);
   Result<void> commit(const std::vector<SegmentMeta>& kept, const std::vector<SegmentMeta>& dropped,
-                      Tail& tail);
+                      Tail& tail, const std::function<void(Manifest&)>& also = {});
   void publish(const std::vector<SegmentMeta>& segments);
   Result<void> remove_truncated(const std::optional<Rewritten>& copy, std::uint64_t new_end);
   void finish_sealing(const Tail& tail, Changes& changes);

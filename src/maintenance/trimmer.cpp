@@ -7,6 +7,7 @@
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/manifest/dropped.hpp"
 #include "varve/detail/policy/retention.hpp"
+#include "varve/detail/state/checkpoint_rules.hpp"
 
 namespace varve::inline v0::detail {
 
@@ -33,9 +34,9 @@ Result<void> Trimmer::trim_when_due(Deadline& next) {
     if (expiry.next_in) be_called_in(next, *expiry.next_in);
     if (expiry.segments == 0) return {};
     std::uint64_t start = sealed[expiry.segments - 1].end_offset;
-    auto pinned = core_.pins.lowest(retention, now);
-    if (const auto named = named_pins_.lowest(now))
-      pinned = std::min(pinned.value_or(*named), *named);
+    auto pinned = lowest_pin(now);
+    if (const auto checkpoint = core_.checkpoint.get())
+      pinned = std::min(pinned.value_or(checkpoint->offset), checkpoint->offset);
     auto lowest = pinned;
     if (core_.replicated) {
       const std::uint64_t needed = core_.needed_offset.load();
@@ -59,6 +60,81 @@ Result<void> Trimmer::trim_when_due(Deadline& next) {
   }
   tell_forgotten(forgotten, "retention");
   tell_held(held);
+  return {};
+}
+
+std::optional<std::uint64_t> Trimmer::lowest_pin(std::int64_t now_ms) const {
+  const auto unnamed = core_.pins.lowest(core_.policies.retention(), now_ms);
+  const auto named = named_pins_.lowest(now_ms);
+  return unnamed && named ? std::min(unnamed, named) : unnamed ? unnamed : named;
+}
+
+std::uint64_t Trimmer::allowed_start(std::uint64_t wanted) const {
+  const auto pinned = lowest_pin(now_ms(core_.options.environment.get(), Precision::exact));
+  wanted = std::min(wanted, pinned.value_or(wanted));
+  return core_.replicated ? std::min(wanted, core_.needed_offset.load()) : wanted;
+}
+
+Result<void> Trimmer::replace_checkpoint(const std::optional<CheckpointMeta>& checkpoint,
+                                         const Check& check,
+                                         std::unique_lock<std::mutex> no_compaction) {
+  Forgotten forgotten;
+  std::optional<CheckpointMeta> previous;
+  {
+    const auto pins_stay = core_.pins.lock();
+    const std::lock_guard lock(structure_.mutex);
+    VARVE_TRY(check());
+    previous = core_.checkpoint.get();
+    if (!previous && !checkpoint) return {};
+    const NewCheckpoint replacement{checkpoint};
+    const std::uint64_t start = checkpoint ? allowed_start(checkpoint->trim_offset) : 0;
+    VARVE_TRY_ASSIGN(forgotten, forget_below(start, &replacement));
+  }
+  no_compaction.unlock();
+  remove_replaced_checkpoint(core_, previous);
+  tell_forgotten(forgotten, "checkpoint");
+  remove_all();
+  return {};
+}
+
+// A replica may have received an earlier checkpoint since the request.
+std::uint64_t Trimmer::requested_start() const {
+  const auto checkpoint = core_.checkpoint.get();
+  return std::min(core_.requested_start.load(), checkpoint ? checkpoint->offset : offset_max.value);
+}
+
+bool Trimmer::has_deferred() const {
+  const auto checkpoint = core_.checkpoint.get();
+  return std::max(requested_start(), checkpoint ? checkpoint->trim_offset : 0) >
+         core_.marks.start.load(std::memory_order_acquire);
+}
+
+// Pins do not hold back truncate_prefix. Following a pin record by record would cost a manifest
+// each time, so a partial move must free a segment.
+std::optional<std::uint64_t> Trimmer::deferred_start() const {
+  const auto checkpoint = core_.checkpoint.get();
+  const std::uint64_t replaced = checkpoint ? checkpoint->trim_offset : 0;
+  const std::uint64_t requested = requested_start();
+  const std::uint64_t allowed =
+      std::max(allowed_start(replaced), std::min(requested, core_.needed_offset.load()));
+  if (allowed <= core_.marks.start.load(std::memory_order_acquire)) return std::nullopt;
+  const auto list = core_.segments.list();
+  const bool frees = !list->sealed.empty() && list->sealed.front().end_offset <= allowed;
+  if (!frees && allowed != replaced && allowed != requested) return std::nullopt;
+  return allowed;
+}
+
+Result<void> Trimmer::trim_deferred() {
+  Forgotten forgotten;
+  {
+    const auto pins_stay = core_.pins.lock();
+    const std::lock_guard lock(structure_.mutex);
+    const auto start = deferred_start();
+    if (!start) return {};
+    VARVE_TRY_ASSIGN(forgotten, forget_below(std::min(*start, core_.marks.durable.load())));
+  }
+  tell_forgotten(forgotten,
+                 forgotten.start <= requested_start() ? "truncate_prefix" : "checkpoint");
   return {};
 }
 
@@ -96,15 +172,19 @@ std::uint64_t Trimmer::spare_entries(std::uint64_t new_start) const {
 
 // Moves the log's start there, which is durable and recorded, if it is not there yet; the files of
 // what is wholly before may then be removed. The caller holds the structure's lock.
-Result<Trimmer::Forgotten> Trimmer::forget_below(std::uint64_t new_start) {
+Result<Trimmer::Forgotten> Trimmer::forget_below(std::uint64_t new_start,
+                                                 const NewCheckpoint* replacement) {
   Watermarks& marks = core_.marks;
   if (core_.failure.happened()) return core_.failure.answer();
   const std::uint64_t old_start = marks.start.load(std::memory_order_acquire);
+  const auto checkpoint = replacement != nullptr ? replacement->meta : core_.checkpoint.get();
+  // The caller may have chosen the start before this checkpoint was stored.
+  if (checkpoint) new_start = std::min(new_start, checkpoint->offset);
   new_start = std::max(new_start, old_start);
   if (core_.replicated) new_start = spare_entries(new_start);
   Forgotten forgotten{old_start, std::max(new_start, old_start), {}};
   std::vector<SegmentMeta>& gone = forgotten.segments;
-  if (new_start <= old_start) {
+  if (new_start <= old_start && replacement == nullptr) {
     const SegmentTable recorded = structure_.manifest->segments();
     if (recorded.empty() || !recorded.front().sealed || recorded.front().end_offset > new_start) {
       if (has_spent()) structure_.show_sealed();  // memory may have run out when they went
@@ -114,6 +194,7 @@ Result<Trimmer::Forgotten> Trimmer::forget_below(std::uint64_t new_start) {
   VARVE_TRY(structure_.free_by_manifest([&](Manifest& manifest) {
     gone.clear();
     manifest.start_offset = forgotten.start;
+    manifest.checkpoint = checkpoint;
     manifest.forget_epochs();
     std::erase_if(manifest.segments, [&](const SegmentMeta& meta) {
       if (!meta.sealed || meta.end_offset > new_start) return false;
@@ -122,7 +203,10 @@ Result<Trimmer::Forgotten> Trimmer::forget_below(std::uint64_t new_start) {
       return true;
     });
   }));
-  marks.start.store(forgotten.start, std::memory_order_release);
+  {
+    const auto checkpoint_waits = core_.checkpoint.set(checkpoint);
+    marks.start.store(forgotten.start, std::memory_order_release);
+  }
   structure_.show_sealed();
   core_.segments.forget_below(new_start);
   core_.counters.removed.fetch_add(gone.size(), std::memory_order_relaxed);

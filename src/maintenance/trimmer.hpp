@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <mutex>
 #include <optional>
 #include <string_view>
@@ -27,6 +28,23 @@ class Trimmer {
   // Forgets the records below `new_start`, which are durable, then removes the files of the
   // segments that hold none besides.
   Result<void> trim_to(std::uint64_t new_start);
+
+  // Returns how far towards `wanted` pins and the replicator let the start move now.
+  std::uint64_t allowed_start(std::uint64_t wanted) const;
+
+  // Replaces or removes the checkpoint, and in the same manifest moves the start as far as allowed
+  // towards its trim offset. The records below it are durable. `check` is called with the locks
+  // held, and `no_compaction` is released before observers are called.
+  using Check = std::function<Result<void>()>;
+  Result<void> replace_checkpoint(const std::optional<CheckpointMeta>& checkpoint,
+                                  const Check& check, std::unique_lock<std::mutex> no_compaction);
+
+  // Whether the checkpoint, or truncate_prefix on a replica, asks for a later start.
+  bool has_deferred() const;
+  // Returns the start to move to for those, if a move is possible and worth a manifest now.
+  std::optional<std::uint64_t> deferred_start() const;
+  // Moves the start there, as far as the records are durable.
+  Result<void> trim_deferred();
 
   // Whether there are sealed segments that trim_when_due() and trim_to() remove wherever the log
   // starts.
@@ -61,9 +79,16 @@ class Trimmer {
     std::uint64_t wanted = 0;
     friend bool operator==(const Held&, const Held&) = default;
   };
+  // Wrapped, because the manifest may also be changed to have no checkpoint.
+  struct NewCheckpoint {
+    std::optional<CheckpointMeta> meta{};
+  };
+  std::optional<std::uint64_t> lowest_pin(std::int64_t now_ms) const;
+  std::uint64_t requested_start() const;
   Result<void> trim_sealed();
   std::uint64_t spare_entries(std::uint64_t new_start) const;
-  Result<Forgotten> forget_below(std::uint64_t new_start);
+  Result<Forgotten> forget_below(std::uint64_t new_start,
+                                 const NewCheckpoint* replacement = nullptr);
   void tell_forgotten(const Forgotten& forgotten, std::string_view why) const;
   void tell_held(const std::optional<Held>& held);
   bool remove_some();

@@ -69,6 +69,7 @@ Result<void> Follower::adopt(Recovered recovered) {
     list->sealed.push_back(segment.meta);
   }
   core_.replicated = manifest.replicated;
+  const auto checkpoint_waits = core_.checkpoint.set(manifest.checkpoint);
   core_.marks.start.store(manifest.start_offset, std::memory_order_release);
   core_.cleaned.store(manifest.cleaned_offset, std::memory_order_relaxed);
   if (recovered.active) {

@@ -11,6 +11,7 @@
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
+#include "varve/detail/state/checkpoint_cursor.hpp"
 
 namespace varve::inline v0 {
 
@@ -22,6 +23,32 @@ namespace {
 constexpr std::chrono::microseconds linger_min{10};
 constexpr std::chrono::microseconds linger_max{20'000};
 constexpr std::uint64_t pin_interval = 1024;  // records between two moves of the pin
+
+// Calls a handler for what is at `offset`, and turns its exception into an error.
+template <class T, class Call>
+Result<T> call_guarded([[maybe_unused]] Offset offset, Call call) {
+#if defined(__cpp_exceptions)
+  // Must not throw: the caller would take that for a lack of memory and call the handler again.
+  const auto threw = [&](const char* message) {
+    Error error(std::make_error_code(std::errc::operation_canceled));
+    (void)guarded([&] {
+      std::string context = "the handler threw at offset " + std::to_string(offset.value);
+      if (message != nullptr) context.append(": ").append(message);
+      error = {error.code(), std::move(context)};
+    });
+    return error;
+  };
+  try {
+    return call();
+  } catch (const std::exception& exception) {
+    return threw(exception.what());
+  } catch (...) {
+    return threw(nullptr);
+  }
+#else
+  return call();
+#endif
+}
 }  // namespace
 
 Subscription::Impl::Impl(std::shared_ptr<LogCore> of, Reader from, RecordHandler to,
@@ -76,33 +103,52 @@ void Subscription::Impl::run() noexcept {
 }
 
 Result<bool> Subscription::Impl::call_handler() {
-#if defined(__cpp_exceptions)
-  // Must not throw: the caller would take that for a lack of memory and call the handler again.
-  const auto threw = [&](const char* message) {
-    Error error(std::make_error_code(std::errc::operation_canceled));
-    (void)guarded([&] {
-      std::string context =
-          "the handler threw at offset " + std::to_string(reader_.record().offset.value);
-      if (message != nullptr) context.append(": ").append(message);
-      error = {error.code(), std::move(context)};
-    });
-    return error;
-  };
-  try {
-    return handler_(reader_.record());
-  } catch (const std::exception& exception) {
-    return threw(exception.what());
-  } catch (...) {
-    return threw(nullptr);
+  return call_guarded<bool>(reader_.record().offset, [&] { return handler_(reader_.record()); });
+}
+
+// Continues at the checkpoint if that is beyond the next record. One at offset 0 can hold an
+// initial state that no record gives.
+Result<void> Subscription::Impl::restore_if_behind() {
+  const auto is_needed = [from = next.load()](std::uint64_t at) { return at > from || from == 0; };
+  if (core_->refresher) VARVE_TRY(core_->refresher->refresh_structure());
+  // A checkpoint that is not needed may be damaged.
+  tried_ = core_->checkpoint.get();
+  if (tried_ && is_needed(tried_->offset)) {
+    VARVE_TRY_ASSIGN(auto checkpoint, read_checkpoint(core_));
+    if (checkpoint && is_needed(checkpoint->info().offset.value)) {
+      const Offset offset = checkpoint->info().offset;
+      VARVE_TRY(call_guarded<void>(offset, [&] { return restore_(*checkpoint); }));
+      next.store(offset.value, std::memory_order_release);
+      reader_.seek(offset);
+      if (pin_) move_pin();
+    }
   }
-#else
-  return handler_(reader_.record());
-#endif
+  restore_due_ = false;
+  return {};
+}
+
+// Whether a checkpoint replaces the records that a replay cannot read, or a peer may repair them.
+bool Subscription::Impl::can_resume_replay(const Error& error) {
+  if (core_->closed.load() || cursor().truncated_at_) return false;
+  const bool is_damaged = core_->checkpoint.is_damaged();
+  const auto checkpoint = core_->checkpoint.get();
+  if (restore_due_ && !is_damaged && checkpoint == tried_) return false;  // the handler's own error
+  if (error == Errc::corrupt && core_->options.replicator && !core_->refresher &&
+      !core_->failure.happened())
+    std::this_thread::sleep_for(milliseconds(100));
+  else if (error != Errc::offset_out_of_range || !checkpoint || checkpoint->offset <= next.load())
+    return false;
+  reader_.seek({next.load()});
+  return restore_due_ = true;
 }
 
 // Hands over all there is.
 Result<Subscription::Impl::Step> Subscription::Impl::drain() {
   for (;;) {
+    if (restore_due_ && !stopping_) {
+      if (const auto restored = restore_if_behind(); !restored) VARVE_TRY(meet(restored.error()));
+      continue;
+    }
     const std::uint64_t before = next.load();
     while (!stopping_.load(std::memory_order_relaxed) && reader_.advance()) {
       VARVE_TRY_ASSIGN(const bool more, call_handler());
@@ -135,6 +181,7 @@ void Subscription::Impl::move_pin() noexcept {
 // Passes over what is lost, if that is wanted. A process that lacks descriptors or memory may have
 // some again in a moment.
 Result<void> Subscription::Impl::meet(const Error& error) {
+  if (restore_ && can_resume_replay(error)) return {};
   if (const auto end = cursor().truncated_at_) {
     if (!options_.skip_lost) return error;
     next.store(*end, std::memory_order_release);

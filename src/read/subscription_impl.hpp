@@ -8,7 +8,9 @@
 #include <mutex>
 #include <optional>
 #include <thread>
+#include <utility>
 
+#include "varve/checkpoint.hpp"
 #include "varve/detail/base/failure.hpp"
 #include "varve/detail/base/process.hpp"
 #include "varve/detail/base/service_thread.hpp"
@@ -27,6 +29,11 @@ struct Subscription::Impl {
   Impl& operator=(const Impl&) = delete;
   ~Impl();
 
+  // Makes it a subscription of Log::replay. To be called before start().
+  void restore_with(RestoreHandler restore) noexcept {
+    restore_ = std::move(restore);
+    restore_due_ = true;
+  }
   Result<void> start();
   void stop() noexcept;
   bool here() const noexcept { return process_ == detail::process_generation(); }
@@ -45,6 +52,8 @@ struct Subscription::Impl {
   Result<void> meet(const Error& error);
   Result<Step> wait();
   Result<bool> call_handler();
+  Result<void> restore_if_behind();
+  bool can_resume_replay(const Error& error);
   const Reader::Impl& cursor() const noexcept { return *reader_.impl_; }
   void move_pin_if_due() noexcept;
   void move_pin() noexcept;
@@ -52,6 +61,9 @@ struct Subscription::Impl {
   std::shared_ptr<detail::LogCore> core_;
   Reader reader_;
   RecordHandler handler_;
+  RestoreHandler restore_{};
+  bool restore_due_ = false;
+  std::optional<detail::CheckpointMeta> tried_{};  // by the last restore
   SubscribeOptions options_;
   std::optional<Pin> pin_;
   const std::chrono::milliseconds renew_every_;  // before it counts no more

@@ -15,6 +15,7 @@
 #include <system_error>
 #include <utility>
 
+#include "checkpoint_journal.hpp"
 #include "pin_journal.hpp"
 #include "support/journal.hpp"
 #include "support/run_codec.hpp"
@@ -37,7 +38,8 @@ class Explorer {
                   .large_one_in = 12,
                   .plain_one_in = 2},
                  compacts(seed) ? 5 : 0),
-        compacts_(compacts(seed)) {}
+        compacts_(compacts(seed)),
+        stores_checkpoints_(seed % 3 == 0) {}
 
   // Lives one life. Returns what was wrong; empty if nothing was.
   std::string run() {
@@ -60,9 +62,11 @@ class Explorer {
   struct Expected {
     Journal records;
     PinJournal pins;
+    CheckpointJournal checkpoints;
 
     std::string check(const Log& log, Survived survived) {
       std::string what = records.check(log, survived);
+      if (what.empty()) what = checkpoints.check(log);
       return what.empty() ? pins.check(log) : what;
     }
   };
@@ -125,6 +129,7 @@ class Explorer {
       return;
     }
     if (wrong_ = pins_.check(*log); !wrong_.empty()) return;
+    if (wrong_ = checkpoints_.check(*log); !wrong_.empty()) return;
     if (faults_) inject_fault();
     for (std::uint64_t left = random_.between(6, 38); left > 0 && wrong_.empty(); --left) {
       step(*log);
@@ -145,10 +150,11 @@ class Explorer {
 
   void step(Log& log) {
     if (compacts_ && random_.one_in(10)) return compact(log);
+    if (stores_checkpoints_ && random_.one_in(6)) return change_checkpoint(log);
     switch (random_.below(14)) {
       case 0:
         compacted_below_ = compacts_ ? log.end_offset() : Offset{};
-        static_cast<void>(journal_.tick(log, retention_bytes_, pins_.lowest()));
+        static_cast<void>(journal_.tick(log, retention_bytes_, retained_from()));
         return;
       case 4:
       case 5:
@@ -165,8 +171,9 @@ class Explorer {
         return;
       case 3: {
         const std::uint64_t held = log.end_offset() - log.start_offset();
+        const Offset start = log.start_offset() + random_.below(held / 3 + 1);
         static_cast<void>(
-            journal_.truncate_prefix(log, log.start_offset() + random_.below(held / 3 + 1)));
+            journal_.truncate_prefix(log, std::min(start, checkpoints_.offset().value_or(start))));
         return;
       }
       default: {
@@ -194,6 +201,40 @@ class Explorer {
     expect_success(pinned, "pin");
   }
 
+  std::optional<std::uint64_t> retained_from() const {
+    const auto checkpoint = checkpoints_.offset();
+    if (!checkpoint) return pins_.lowest();
+    return std::min(checkpoint->value, pins_.lowest().value_or(checkpoint->value));
+  }
+
+  // Some checkpoints are beyond the end, and some keep records that they include.
+  void change_checkpoint(Log& log) {
+    const Offset end = log.end_offset();
+    if (random_.one_in(8)) return expect_success(checkpoints_.remove(log), "remove_checkpoint");
+    const Offset lowest = std::min(end, std::max(log.start_offset(), compacted_below_));
+    const Offset offset =
+        random_.one_in(5) ? end + random_.between(1, 50) : lowest + random_.below(end - lowest + 1);
+    if (offset > end && !checkpoints_.offset() && random_.one_in(2)) return skip_to(log, offset);
+    const Offset trim{offset.value - (offset <= end ? random_.below(offset.value + 1) / 8 : 0)};
+    const Offset pinned{pins_.lowest().value_or(trim.value)};
+    const Offset start = offset > end ? offset : std::min(trim, pinned);
+    const std::string state = random_.text(random_.below(random_.one_in(8) ? 140'000 : 2000));
+    journal_.allow_start(trim);
+    const auto stored = checkpoints_.store(log, {offset, state, start}, trim);
+    if (stored) {
+      journal_.durable_below(offset);
+      journal_.require_start(start);
+    }
+    expect_success(stored, "checkpoint");
+  }
+
+  void skip_to(Log& log, Offset offset) {
+    journal_.allow_start(offset);
+    const auto skipped = log.skip_to(offset);
+    if (skipped) journal_.require_start(offset);
+    expect_success(skipped, "skip_to");
+  }
+
   void roll(Log& log) {
     const auto sealed = log.roll();
     if (sealed) journal_.durable_below(*sealed);
@@ -203,7 +244,8 @@ class Explorer {
   // Stays above the records that may have superseded others.
   void truncate_suffix(Log& log) {
     const Offset end = log.end_offset() - random_.between(1, random_.one_in(3) ? 40 : 6);
-    const Offset new_end = std::max({end, log.start_offset(), compacted_below_});
+    const Offset new_end = std::max(
+        {end, log.start_offset(), compacted_below_, checkpoints_.offset().value_or(Offset{})});
     if (new_end >= log.end_offset()) return;
     expect_success(pins_.lower_to(new_end, [&] { return journal_.truncate_suffix(log, new_end); }),
                    "truncate_suffix");
@@ -224,7 +266,7 @@ class Explorer {
       return;
     }
     journal_.durable_below(end);
-    Expected journal{journal_, pins_};
+    Expected journal{journal_, pins_, checkpoints_};
     const auto copy = Log::open(to, options_of(choices_.bits()));
     std::string what = copy ? journal.check(*copy, Survived::process_death)
                             : "opening failed: " + copy.error().message();
@@ -336,7 +378,7 @@ class Explorer {
 
   // Recovers a state, holds it to the journal, appends, and loses the power again.
   std::string check(std::shared_ptr<FaultyStorage> storage, Survived survived) {
-    Expected journal{journal_, pins_};
+    Expected journal{journal_, pins_, checkpoints_};
     // While the first recovery is at work, one of the states that it leaves.
     std::shared_ptr<StorageBackend> interrupted;
     std::uint64_t until = choices_.below(24);
@@ -351,7 +393,7 @@ class Explorer {
     what = recover(medium_after(*storage, next_cut()), journal, Survived::power_loss, false);
     if (!what.empty()) return "after the power went again: " + what;
     if (!interrupted) return {};
-    Expected before{journal_, pins_};
+    Expected before{journal_, pins_, checkpoints_};
     what = recover(std::move(interrupted), before, Survived::power_loss, false);
     return what.empty() ? what : "after the power went while recovering: " + what;
   }
@@ -378,8 +420,10 @@ class Explorer {
   Random choices_;                 // which of the crashed states are looked at
   Journal journal_;
   PinJournal pins_;
+  CheckpointJournal checkpoints_;
   Offset compacted_below_{};
   const bool compacts_;
+  const bool stores_checkpoints_;
   const std::uint64_t retention_bytes_ = random_.one_in(2) ? 3 * small_segment : 0;
   std::shared_ptr<FaultyStorage> storage_ = std::make_shared<FaultyStorage>(make_memory_storage());
   bool faults_ = false;

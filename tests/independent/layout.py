@@ -88,6 +88,20 @@ class Replaced(NamedTuple):
     last_end: int
 
 
+class Checkpoint(NamedTuple):
+    """The checkpoint, as the manifest has it."""
+
+    id: int
+    offset: int
+    size: int
+    time: int
+    trim_offset: int
+
+    @property
+    def name(self) -> str:
+        return f"{self.offset:020}.{self.id:016x}.checkpoint"
+
+
 @dataclass
 class Manifest:
     log_id: bytes
@@ -101,6 +115,7 @@ class Manifest:
     epochs: list[Epoch]
     segments: list[Entry]
     replaced: dict[int, Replaced]  # by id of the compacted segment
+    checkpoint: Checkpoint | None = None
 
     def epoch_at(self, offset: int) -> int | None:
         return next((e.epoch for e in reversed(self.epochs) if e.first_offset <= offset), None)
@@ -112,13 +127,14 @@ def read_manifest(data: bytes) -> Manifest:
     (magic, version, size, log_id, _generation, start, next_id, flags, epochs, segments, dropped,
      next_offset, next_sequence, next_position, append_time, cleaned, compacted, zero) = layout.unpack_from(data)
     require(xxh3(data[:-8]) == int.from_bytes(data[-8:], "little"), "its check does not match")
-    has_prefix = version == 2 and bool(flags & REPLICATED_FLAG)
+    has_prefix = version == 3 or version == 2 and bool(flags & REPLICATED_FLAG)
     known = magic == b"VARVEMAN" and (version == 1 or has_prefix) and zero == 0
     require(known, "it is of another format", Unknown)
     require(flags <= CLEAN_FLAG | SALVAGING_FLAG | REPLICATED_FLAG | TRUNCATING_FLAG, "it has unknown flags", Unknown)
     require(not flags & SALVAGING_FLAG, "a salvage is under way")
     require(not flags & TRUNCATING_FLAG or flags & REPLICATED_FLAG and not flags & CLEAN_FLAG, "it is cut, and should not be")
-    epoch_table, end = unpack_table("<IIQ", data, layout.size + 16 * has_prefix, epochs)
+    checkpoints, end = unpack_table("<QQQqQ", data, layout.size + 16 * has_prefix, int(version == 3))
+    epoch_table, end = unpack_table("<IIQ", data, end, epochs)
     segment_table, end = unpack_table("<QQQQQQqII", data, end, segments)
     dropped_table, end = unpack_table("<QQ", data, end, dropped)
     replaced_table, end = unpack_table("<QQQQ", data, end, compacted)
@@ -127,6 +143,9 @@ def read_manifest(data: bytes) -> Manifest:
                         next_id, (next_offset, next_sequence, next_position), append_time,
                         [Epoch(*e) for e in epoch_table], [Entry(*s) for s in segment_table],
                         {r[0]: Replaced(*r) for r in replaced_table})
+    if checkpoints:
+        manifest.checkpoint = checkpoint = Checkpoint(*checkpoints[0])
+        require(max(start, checkpoint.trim_offset) <= checkpoint.offset, "it starts after its checkpoint")
     require(cleaned < 1 << 63, "it is clean up to where no offset is")
     listed = [entry.id for entry in manifest.segments if entry.id & COMPACTED_ID and entry.sealed == 1]
     in_order = [id for id in listed if id in manifest.replaced]
@@ -140,6 +159,24 @@ def read_manifest(data: bytes) -> Manifest:
                  for a, b in zip(manifest.epochs, manifest.epochs[1:]))
     require(ascend and all(epoch.zero == 0 for epoch in manifest.epochs), "its epochs are wrong")
     return manifest
+
+
+def read_checkpoint(data: bytes, log_id: bytes, listed: Checkpoint) -> bytes:
+    """The state in a checkpoint file."""
+    require(len(data) > 128 and xxh3(data[:120]) == int.from_bytes(data[120:128], "little"), "its header is damaged")
+    magic, version, flags, *identity, block_size = struct.unpack_from("<8sII16sQQqI", data)
+    require((magic, version, flags) == (b"VARVECKP", 1, 0), "it is of another format", Unknown)
+    require(identity == [log_id, listed.id, listed.offset, listed.time], "it is not the listed checkpoint")
+    state = b""
+    for number, at in enumerate(range(128, len(data), 24 + block_size)):
+        [(last, size, state_sum, header_sum)], begin = unpack_table("<IIQQ", data, at, 1)
+        block = data[begin : begin + block_size]
+        require(header_sum == xxh3(data[at : at + 16], listed.id + number), "a block's header is damaged")
+        require((size, state_sum) == (len(block), xxh3(block)), "a block is damaged")
+        require(last == (begin + size == len(data)), "it does not end with its last block")
+        state += block
+    require(len(state) == listed.size, "it does not have the listed size")
+    return state
 
 
 def read_high_watermark(data: bytes) -> int:

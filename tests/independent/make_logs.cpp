@@ -310,6 +310,21 @@ int main(int argc, char** argv) {
     replica.write();
     replica.die_taking_back();
   });
+  write_log(root / "checkpoint", [](const auto& directory) {
+    varve::Log log = open(directory);
+    append(log, 500);
+    log.checkpoint({300}, varve::bytes(std::string(150'000, 's')),
+                   {.keep_from = varve::Offset{250}})
+        .value();
+    log.close().value();
+  });
+  write_log(root / "checkpoint-beyond-end-killed", [](const auto& directory) {
+    varve::Log log = open(directory);
+    append(log, 100);
+    log.checkpoint({1000}, varve::Bytes()).value();
+    append(log, 10);
+    ::_exit(0);
+  });
   write_log(root / "last", [](const auto& directory) {
     varve::Log log = open(directory, varve::offset_max.value - 10);
     append(log, 10);

@@ -297,7 +297,7 @@ def durable_ends(segment: Segment, begin: int, base_position: int) -> Iterator[i
 
 def load(directory: Path) -> dict[str, bytes]:
     """The files that are the log. Whatever else is there holds nothing of it."""
-    part = re.compile(r"MANIFEST|REPLICA|\d{20}\.(log|idx|compact)")
+    part = re.compile(r"MANIFEST|REPLICA|\d{20}\.(log|idx|compact|[0-9a-f]{16}\.checkpoint)")
     return {path.name: path.read_bytes() for path in directory.iterdir() if part.fullmatch(path.name)}
 
 

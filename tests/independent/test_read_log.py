@@ -15,7 +15,7 @@ import unittest
 from collections.abc import Callable
 from pathlib import Path
 
-from layout import SEGMENT_HEADER_SIZE
+from layout import SEGMENT_HEADER_SIZE, read_checkpoint
 from read_log import Damage, LogReader, json_line, load
 
 HERE = Path(__file__).resolve().parent
@@ -80,6 +80,17 @@ class IndependentReader(unittest.TestCase):
         for log in sorted(self.made.iterdir()):
             with self.subTest(log=log.name):
                 self.check_same(log)
+
+    def test_checkpoints(self) -> None:
+        for name, offset, state in (("checkpoint", 300, b"s" * 150_000), ("checkpoint-beyond-end-killed", 1000, b"")):
+            with self.subTest(log=name):
+                files = load(self.made / name)
+                manifest = LogReader(files).manifest
+                listed = manifest.checkpoint
+                self.assertEqual(listed.offset, offset)
+                self.assertEqual(read_checkpoint(files[listed.name], manifest.log_id, listed), state)
+                shown = json.loads(varve("info", self.made / name, "--json"))["checkpoint"]
+                self.assertEqual((shown["offset"], shown["bytes"]), (offset, len(state)))
 
     def test_compressed_lines(self) -> None:
         lines = [b"key%d=%s" % (i % 700, self.choose.randbytes(self.choose.randrange(90)).hex().encode())

@@ -77,6 +77,10 @@ class Journal {
     return done;
   }
 
+  // Something else, such as a checkpoint, may move the start up to `start`, or has done so.
+  void allow_start(Offset start) { start_asked_ = std::max(start_asked_, start.value); }
+  void require_start(Offset start) { start_ = std::max(start_, start.value); }
+
   // Until it returns, and after Errc::failed, either all records from `end` on are gone or none is.
   Result<void> truncate_suffix(Log& log, Offset end) {
     if (truncating_) return log.truncate_suffix(end);  // the log has failed

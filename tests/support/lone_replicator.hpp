@@ -48,12 +48,14 @@ class LoneReplicator final : public Replicator {
   }
 
   bool supports_compaction() const noexcept override { return compacts; }
+  bool supports_checkpoints() const noexcept override { return checkpoints; }
 
   ReplicaLog& log() const { return *log_; }
 
   bool leads = true;
   bool agrees = true;  // whether what is appended is agreed on at once
   bool compacts = false;
+  bool checkpoints = true;
   Epoch epoch{1};
   int starts = 0;
   int stops = 0;

@@ -15,6 +15,7 @@
 #include "varve/detail/base/endian.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
+#include "varve/detail/checkpoint/checkpoint_format.hpp"
 #include "varve/detail/manifest/segment_table.hpp"
 #include "varve/detail/segment/segment_file.hpp"
 #include "varve/detail/segment/segment_meta.hpp"
@@ -74,6 +75,12 @@ struct ManifestFacts {
 
   std::vector<EpochStart> epochs{};
   std::vector<DroppedSegment> dropped{};
+  std::optional<CheckpointMeta> checkpoint{};
+
+  // The log was durable at least up to this offset, wherever its segments end.
+  std::uint64_t least_end_offset() const noexcept {
+    return checkpoint ? checkpoint->offset : start_offset;
+  }
 
   std::uint32_t epoch() const noexcept { return epochs.empty() ? 0 : epochs.back().epoch; }
 
@@ -229,6 +236,11 @@ inline constexpr std::size_t manifest_fixed_bytes = 120;
 // Only a replica with a compacted prefix has this version, and two more fields after the fixed part.
 inline constexpr std::uint32_t manifest_prefix_version = 2;
 inline constexpr std::size_t manifest_prefix_bytes = 16;
+// Only a log with a checkpoint has this version. It has those two fields, and then the
+// checkpoint's.
+inline constexpr std::uint32_t manifest_checkpoint_version = 3;
+inline constexpr std::size_t manifest_checkpoint_at = manifest_fixed_bytes + manifest_prefix_bytes;
+inline constexpr std::size_t manifest_checkpoint_bytes = 40;
 inline constexpr std::size_t manifest_epoch_bytes = 16;
 inline constexpr std::size_t manifest_segment_bytes = 64;
 inline constexpr std::size_t manifest_dropped_bytes = 16;
@@ -267,13 +279,40 @@ inline SegmentMeta get_segment(const std::byte* at) {
   return segment;
 }
 
+inline void put_checkpoint(std::byte* at, const CheckpointMeta& checkpoint) {
+  store_le(at, checkpoint.id);
+  store_le(at + 8, checkpoint.offset);
+  store_le(at + 16, checkpoint.bytes);
+  store_le(at + 24, checkpoint.time_ms);
+  store_le(at + 32, checkpoint.trim_offset);
+}
+
+inline CheckpointMeta get_checkpoint(const std::byte* at) {
+  return {load_le<std::uint64_t>(at), load_le<std::uint64_t>(at + 8),
+          load_le<std::uint64_t>(at + 16), load_le<std::int64_t>(at + 24),
+          load_le<std::uint64_t>(at + 32)};
+}
+
+// The lowest version that can express the manifest, so that earlier releases open what they can.
+inline std::uint32_t manifest_version(const ManifestFacts& manifest) noexcept {
+  if (manifest.checkpoint) return manifest_checkpoint_version;
+  return manifest.has_prefix() ? manifest_prefix_version : format_version;
+}
+
+// The size of the fields before the epochs.
+constexpr std::size_t manifest_head_bytes(std::uint32_t version) noexcept {
+  if (version == manifest_checkpoint_version)
+    return manifest_checkpoint_at + manifest_checkpoint_bytes;
+  return manifest_fixed_bytes + (version == manifest_prefix_version ? manifest_prefix_bytes : 0);
+}
+
 inline Error bad_manifest(const char* what) {
   return damage_error(std::string(manifest_name), what);
 }
 
 // Whether the last segment ends where a log that was closed does.
 inline bool ends_as_closed(const Manifest& manifest) {
-  if (manifest.start_offset > manifest.next_offset) return false;
+  if (manifest.least_end_offset() > manifest.next_offset) return false;
   if (manifest.segments.empty()) return true;
   const SegmentMeta& last = manifest.segments.back();
   return last.end_offset == manifest.next_offset && last.end_sequence == manifest.next_sequence &&
@@ -286,6 +325,11 @@ inline const char* inconsistency(const Manifest& manifest) {
       manifest.cleaned_offset > offset_max.value || manifest.prefix_offset > offset_max.value)
     return "an offset is out of bounds";
   if (manifest.next_position > position_max) return "a position is out of bounds";
+  if (const auto& checkpoint = manifest.checkpoint;
+      checkpoint &&
+      (checkpoint->offset < std::max(manifest.start_offset, checkpoint->trim_offset) ||
+       checkpoint->offset > offset_max.value || checkpoint->bytes > position_max))
+    return "the checkpoint entry is invalid";
   for (std::size_t i = 0; i < manifest.segments.size(); ++i) {
     const SegmentMeta& segment = manifest.segments[i];
     if (!segment.sealed && i + 1 != manifest.segments.size())
@@ -325,8 +369,7 @@ inline std::vector<std::byte> encode_manifest(const Manifest& manifest) {
   const auto compacted = static_cast<std::size_t>(
       std::count_if(manifest.segments.begin(), manifest.segments.end(),
                     [](const SegmentMeta& one) { return one.replaced.has_value(); }));
-  const std::size_t head =
-      manifest_fixed_bytes + (manifest.has_prefix() ? manifest_prefix_bytes : 0);
+  const std::size_t head = manifest_head_bytes(manifest_version(manifest));
   const std::size_t size = head + manifest.epochs.size() * manifest_epoch_bytes +
                            manifest.segments.size() * manifest_segment_bytes +
                            manifest.dropped.size() * manifest_dropped_bytes +
@@ -334,7 +377,7 @@ inline std::vector<std::byte> encode_manifest(const Manifest& manifest) {
   std::vector<std::byte> file(size);
   std::byte* at = file.data();
   store_le(at, manifest_magic);
-  store_le(at + 8, manifest.has_prefix() ? manifest_prefix_version : format_version);
+  store_le(at + 8, manifest_version(manifest));
   store_le(at + 12, static_cast<std::uint32_t>(size));
   store_le(at + 16, manifest.log.low);
   store_le(at + 24, manifest.log.high);
@@ -358,6 +401,7 @@ inline std::vector<std::byte> encode_manifest(const Manifest& manifest) {
     store_le(at + manifest_fixed_bytes, manifest.prefix_sequence);
     store_le(at + manifest_fixed_bytes + 8, manifest.prefix_offset);
   }
+  if (manifest.checkpoint) put_checkpoint(at + manifest_checkpoint_at, *manifest.checkpoint);
   at += head;
   for (const EpochStart& epoch : manifest.epochs) {
     store_le(at, epoch.epoch);
@@ -394,10 +438,12 @@ inline Result<Manifest> decode_manifest(Bytes file) {
       load_le<std::uint64_t>(at + file.size() - manifest_check_bytes))
     return bad_manifest("checksum mismatch");
   const auto flags = load_le<std::uint32_t>(at + 56);
+  const auto version = load_le<std::uint32_t>(at + 8);
+  const bool has_checkpoint = version == manifest_checkpoint_version;
   const bool has_prefix =
-      load_le<std::uint32_t>(at + 8) == manifest_prefix_version && (flags & flag_replicated) != 0;
+      has_checkpoint || (version == manifest_prefix_version && (flags & flag_replicated) != 0);
   if (!has_prefix) VARVE_TRY(check_version(file, "MANIFEST", "format"));
-  const std::size_t head = manifest_fixed_bytes + (has_prefix ? manifest_prefix_bytes : 0);
+  const std::size_t head = manifest_head_bytes(version);
   if (load_le<std::uint32_t>(at + 12) != file.size())
     return bad_manifest("the recorded size does not match the file size");
 
@@ -429,6 +475,7 @@ inline Result<Manifest> decode_manifest(Bytes file) {
     manifest.prefix_sequence = load_le<std::uint64_t>(at + manifest_fixed_bytes);
     manifest.prefix_offset = load_le<std::uint64_t>(at + manifest_fixed_bytes + 8);
   }
+  if (has_checkpoint) manifest.checkpoint = get_checkpoint(at + manifest_checkpoint_at);
   at += head;
   for (std::uint32_t i = 0; i < epochs; ++i, at += manifest_epoch_bytes)
     manifest.epochs.push_back({load_le<std::uint32_t>(at), load_le<std::uint64_t>(at + 8)});

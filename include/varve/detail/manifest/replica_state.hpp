@@ -4,6 +4,7 @@
 //        0  u64 high watermark, u64 cuts, u64 XXH3 of both: stored through a mapping, so that other
 //           processes see them at once
 //       64  u64 index of the last synced entry, u64 XXH3 of it with cuts as the seed
+//       96  u64 requested start offset, u64 XXH3 of it
 //      128  u64 XXH3 of what follows, u32 size, the replicator's notes
 //     4096  first copy
 //    20480  second copy
@@ -20,6 +21,7 @@
 
 #include <algorithm>
 #include <array>
+#include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -85,6 +87,10 @@ class ReplicaState {
   // Returns once a higher value cannot reappear after a power loss.
   Result<void> lower_synced_index(std::uint64_t index);
 
+  // The start offset that the application has asked for; 0: none. Durable on return. Any thread.
+  std::uint64_t requested_start() const noexcept { return requested_start_.load(); }
+  Result<void> set_requested_start(std::uint64_t offset);
+
   // See ReplicaLog::set_notes. Any thread.
   void set_notes(Bytes notes) noexcept;
   std::vector<std::byte> notes() const;
@@ -109,6 +115,9 @@ class ReplicaState {
   mutable std::mutex shown_mutex_;
   Shown shown_{};
   std::uint64_t synced_index_ = 0;
+  std::atomic<std::uint64_t> requested_start_{0};
+  // Held from a write to the end of its sync: only one of two concurrent syncs would see a failure.
+  std::mutex sync_mutex_;
 };
 
 inline constexpr std::uint64_t replica_state_magic = 0x4C50455245565256;  // "VRVEREPL"
@@ -120,6 +129,7 @@ inline constexpr std::size_t head_bytes = 32;
 
 inline constexpr std::size_t shown_bytes = 24;
 inline constexpr std::size_t synced_index_at = 64;
+inline constexpr std::size_t requested_start_at = 96;
 inline constexpr std::size_t notes_at = 128;
 inline constexpr std::size_t notes_head_bytes = 12;
 
@@ -246,6 +256,9 @@ inline Result<void> ReplicaState::map() {
   const std::byte* const synced = mapping_->data() + synced_index_at;
   if (checksum({synced, 8}, shown_.cuts) == load_le<std::uint64_t>(synced + 8))
     synced_index_ = load_le<std::uint64_t>(synced);
+  const std::byte* const requested = mapping_->data() + requested_start_at;
+  if (checksum({requested, 8}) == load_le<std::uint64_t>(requested + 8))
+    requested_start_ = load_le<std::uint64_t>(requested);
   return {};
 }
 
@@ -261,6 +274,7 @@ inline Result<void> ReplicaState::save(Bytes state) {
 
 inline Result<void> ReplicaState::write_copies() {
   const std::vector<std::byte> copy = encode_copy(layout_.version, ++generation_, state_);
+  const std::lock_guard lock(sync_mutex_);
   // The last one that is whole goes last: another may have been left half written for want of room.
   for (const std::size_t next : {1 - whole_, whole_}) {
     VARVE_TRY(file_->write_at({layout_.copies[next]}, copy));
@@ -297,6 +311,7 @@ inline void ReplicaState::raise_synced_index(std::uint64_t index) noexcept {
 
 // It also syncs if the value is low already, because an earlier attempt may have failed.
 inline Result<void> ReplicaState::lower_synced_index(std::uint64_t index) {
+  const std::lock_guard syncing(sync_mutex_);
   {
     const std::lock_guard lock(shown_mutex_);
     synced_index_ = std::min(synced_index_, index);
@@ -311,6 +326,18 @@ inline void ReplicaState::show_synced_index() noexcept {
   store_le(words + 8, checksum(Bytes(words).first(8), shown_.cuts));
   for (std::size_t at = 0; at < sizeof words; at += 8)
     store_release(mapping_->data() + synced_index_at + at, load_le<std::uint64_t>(words + at));
+}
+
+// One write, so that a kill leaves the old value or the new one.
+inline Result<void> ReplicaState::set_requested_start(std::uint64_t offset) {
+  std::byte words[16];
+  store_le(words, offset);
+  store_le(words + 8, checksum(Bytes(words).first(8)));
+  const std::lock_guard lock(sync_mutex_);
+  VARVE_TRY(file_->write_at({requested_start_at}, words));
+  VARVE_TRY(file_->sync());
+  requested_start_ = offset;
+  return {};
 }
 
 inline void ReplicaState::set_notes(Bytes notes) noexcept {

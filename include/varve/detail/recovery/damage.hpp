@@ -54,7 +54,7 @@ struct ScannedSegment {
 // What is known of the log before its tail.
 struct TailStart {
   LogEnd end{};
-  std::uint64_t start_offset = 0;  // of the log; everything below it was durable
+  std::uint64_t start_offset = 0;  // of the log or its checkpoint; everything below it was durable
   // Whether each segment must name its predecessor. False without a manifest, because compaction
   // and salvage write segments that do not.
   bool linked = true;

@@ -14,6 +14,7 @@
 
 #include "varve/detail/base/log_error.hpp"
 #include "varve/detail/base/try.hpp"
+#include "varve/detail/checkpoint/checkpoint_file.hpp"
 #include "varve/detail/manifest/manifest.hpp"
 #include "varve/detail/manifest/replica_state.hpp"
 #include "varve/detail/recovery/damage.hpp"
@@ -101,7 +102,7 @@ class Examiner {
     }
     const bool missing = manifest.has_value();
     if (!missing && manifest.error() != Errc::corrupt) return manifest.error();
-    if (found_.inventory.segments.empty() && missing)
+    if (found_.inventory.segments.empty() && found_.inventory.checkpoints.empty() && missing)
       return Error(Errc::not_a_log, storage_.describe() + ": there is no log here");
     rebuild_manifest(missing ? "missing" : manifest.error().context());
     return {};
@@ -193,6 +194,9 @@ class Examiner {
       const auto header = parse_segment_header(Bytes{block}.first(size), "");
       if (header) ++votes[{header->log.low, header->log.high}];
     }
+    for (const std::string& name : found_.inventory.checkpoints)
+      if (const auto file = CheckpointFile::open_unlisted(storage_, name))
+        ++votes[{file->header().log.low, file->header().log.high}];
     const auto most =
         std::max_element(votes.begin(), votes.end(),
                          [](const auto& a, const auto& b) { return a.second < b.second; });

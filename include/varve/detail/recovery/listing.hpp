@@ -33,7 +33,7 @@ inline TailStart tail_start(const Manifest& manifest) {
     end.segment_id = segments[sealed - 1].named_id();
     end.segment_end = segments[sealed - 1].named_end();
   }
-  return {end, manifest.start_offset};
+  return {end, manifest.least_end_offset()};
 }
 
 // Returns the segments that the manifest lists, from the one with index `first`, followed by those

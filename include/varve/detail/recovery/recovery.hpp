@@ -79,6 +79,10 @@ inline Result<void> check_manifest(const StorageBackend& storage, const Manifest
   if (!inventory.segments.empty())
     return damage_error(std::string(manifest_name),
                         "missing, although there are segments; run `varve salvage` to rebuild it");
+  if (!inventory.checkpoints.empty() && !inventory.has_replica_state)
+    return damage_error(
+        std::string(manifest_name),
+        "missing, although there is a checkpoint; run `varve salvage` to rebuild it");
   if (inventory.has_replica_state)
     return damage_error(std::string(manifest_name),
                         "missing from a replica; delete the directory and join the group "
@@ -301,7 +305,13 @@ inline Result<void> check_replicator(const StorageBackend& storage, const Manife
     return Error(Errc::invalid_argument,
                  storage.describe() +
                      ": the replica is compacted, and Options::replicator does not support that");
-  const bool empty = manifest.segments.empty() && manifest.next_offset == 0;
+  if (manifest.checkpoint && manifest.replicated && options.replicator &&
+      !options.replicator->supports_checkpoints())
+    return Error(
+        Errc::invalid_argument,
+        storage.describe() +
+            ": the replica has a checkpoint, and Options::replicator does not support that");
+  const bool empty = manifest.segments.empty() && manifest.next_offset == 0 && !manifest.checkpoint;
   if (manifest.replicated == (options.replicator != nullptr) || (!manifest.replicated && empty))
     return {};
   return Error(
@@ -385,6 +395,10 @@ inline Result<Recovered> recover_for_writing(StorageBackend& storage, const Opti
                                     "refuses a torn tail; open once with Recovery::drop_torn_tail");
   }
   VARVE_TRY(name_all_compacted(storage, *manifest, found.inventory));
+  // Before recovery needs space for a manifest. Those beside a damaged one may be of use to
+  // salvage.
+  if (!found.checkpoint_damage)
+    VARVE_TRY(remove_unlisted_checkpoints(storage, *manifest, found.inventory.checkpoints));
 
   Recovered recovered;
   recovered.report = report_of(found);

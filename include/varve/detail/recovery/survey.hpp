@@ -13,6 +13,7 @@
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/manifest/log_end.hpp"
 #include "varve/detail/manifest/manifest.hpp"
+#include "varve/detail/recovery/checkpoint_check.hpp"
 #include "varve/detail/recovery/damage.hpp"
 #include "varve/detail/recovery/inventory.hpp"
 #include "varve/detail/recovery/listing.hpp"
@@ -45,6 +46,7 @@ struct Survey {
   std::vector<Damage> torn{};
   std::vector<Damage> lost{};  // damage below the durable end; empty: nothing is lost
   bool bridged = false;        // other replicas have what is lost, and `end` is after it
+  std::optional<Damage> checkpoint_damage{};
 };
 
 // Reads the manifest and, unless it says that the log was closed properly, scans the tail.
@@ -69,6 +71,7 @@ class Surveyor {
 
   Result<Survey> run() {
     VARVE_TRY(check_listed());
+    VARVE_TRY(check_checkpoint());
     const TailStart start = tail_start(found_.manifest);
     found_.end = end_ = start.end;
     found_.durable_position = end_.next_position;
@@ -103,6 +106,18 @@ class Surveyor {
       }
     }
     return {};
+  }
+
+  // Its blocks are verified whenever they are read. A replica gets another one from its peers.
+  Result<void> check_checkpoint() {
+    std::optional<Damage>& damage = found_.checkpoint_damage;
+    VARVE_TRY_ASSIGN(damage, find_checkpoint_damage(storage_, found_.manifest, CheckDepth::header));
+    const bool repairable =
+        found_.manifest.replicated && options_.recovery != Recovery::fail_on_any_damage;
+    if (!damage || !writing_ || repairable) return {};
+    return damage_error(damage->file, damage->what +
+                                          "; restore a backup, or run `varve salvage` to continue "
+                                          "without the checkpoint");
   }
 
   // Of a listed segment's file. Nullopt: there is none.
@@ -295,6 +310,9 @@ class Surveyor {
       found_.durable_position = std::max(found_.durable_position, proven.value_or(0));
     }
     if (end_.next_position < found_.durable_position) return {};
+    if (const auto& checkpoint = found_.manifest.checkpoint;
+        checkpoint && end_.next_offset < checkpoint->offset)
+      return {};
     found_.end = end_;
     found_.bridged = true;
     return {};
@@ -339,6 +357,7 @@ inline RecoveryReport report_of(const Survey& found) {
   report.segments = found.manifest.segments.size();
   report.torn = found.torn;
   report.lost = found.lost;
+  if (found.checkpoint_damage) report.lost.push_back(*found.checkpoint_damage);
   report.unknown_files = found.inventory.unknown;
   if (report.clean) return report;
   for (const TailSegment& segment : found.tail) {

@@ -48,15 +48,28 @@ inline constexpr auto segment_rolled =
 inline constexpr auto segment_removed =
     event("segment_removed", LogLevel::info, "a segment was removed from the log", "file",
           "begin_offset", "end_offset", "bytes");
-inline constexpr auto records_forgotten = event(
-    "records_forgotten", LogLevel::info, "retention or truncate_prefix advanced the start offset",
-    "why", "old_start_offset", "start_offset", "segments");
+inline constexpr auto records_forgotten =
+    event("records_forgotten", LogLevel::info, "the start offset advanced", "why",
+          "old_start_offset", "start_offset", "segments");
 inline constexpr auto retention_held =
-    event("retention_held", LogLevel::info, "a pin prevents retention from deleting more",
+    event("retention_held", LogLevel::info, "a pin or checkpoint prevents deleting more",
           "pinned_offset", "wanted_start_offset");
 inline constexpr auto suffix_truncated =
     event("suffix_truncated", LogLevel::info, "truncate_suffix removed the newest records",
           "old_end_offset", "end_offset", "segments");
+inline constexpr auto records_skipped =
+    event("records_skipped", LogLevel::warn,
+          "a replica skipped records that its source had deleted, and received no checkpoint",
+          "begin_offset", "end_offset");
+inline constexpr auto checkpoint_stored =
+    event("checkpoint_stored", LogLevel::info, "a checkpoint is complete and durable", "offset",
+          "bytes", "took_seconds");
+inline constexpr auto checkpoint_received =
+    event("checkpoint_received", LogLevel::info, "a replica installed another replica's checkpoint",
+          "offset", "bytes");
+inline constexpr auto checkpoint_damaged =
+    event("checkpoint_damaged", LogLevel::error, "the checkpoint is missing or unreadable", "file",
+          "category", "code", "error");
 inline constexpr auto clock_skew =
     event("clock_skew", LogLevel::warn,
           "the log's append time is ahead of the clock: the clock was ahead, or is behind now",

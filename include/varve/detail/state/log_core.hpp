@@ -20,6 +20,7 @@
 #include "varve/detail/policy/pins.hpp"
 #include "varve/detail/policy/policies.hpp"
 #include "varve/detail/state/counters.hpp"
+#include "varve/detail/state/current_checkpoint.hpp"
 #include "varve/detail/state/event_log.hpp"
 #include "varve/detail/state/segment_set.hpp"
 #include "varve/detail/state/truncations.hpp"
@@ -68,6 +69,7 @@ struct LogCore {
   SegmentSet segments;
   Pins pins;
   Truncations truncations;
+  CurrentCheckpoint checkpoint;
   Failure failure;
   Counters counters;
   std::atomic<bool> closed{false};
@@ -87,6 +89,8 @@ struct LogCore {
   // Neither goes down.
   std::atomic<std::uint64_t> needed_entry{0};
   std::atomic<std::uint64_t> needed_offset{0};
+  // Where the application wants a replica to start, once the replicator allows it.
+  std::atomic<std::uint64_t> requested_start{0};
   // Where a reader has last met damage, plus one; 0 once the replicator has taken it.
   mutable std::atomic<std::uint64_t> damaged_end{0};
 

@@ -24,6 +24,7 @@ inline constexpr std::string_view index_new_suffix = ".idx.new";
 inline constexpr std::string_view salvaged_mark = ".salvaged-";
 inline constexpr std::string_view salvage_new_suffix = ".log.new";
 inline constexpr std::string_view compact_suffix = ".compact";
+inline constexpr std::string_view checkpoint_suffix = ".checkpoint";
 inline constexpr std::size_t base_offset_digits = 20;
 
 // "00000000000000524288.log": sorts by name as by offset.
@@ -62,6 +63,29 @@ inline std::optional<Offset> parse_segment_name(std::string_view name) {
   return parse_offset_name(name, segment_suffix);
 }
 
+struct CheckpointName {
+  Offset offset{};
+  std::uint64_t id = 0;
+};
+
+inline constexpr std::string_view lower_hex_digits = "0123456789abcdef";
+
+// "00000000000000000900.5d1c0a7e33b2f941.checkpoint": the offset, then the id.
+inline std::string checkpoint_name(CheckpointName checkpoint) {
+  std::string name = offset_name(checkpoint.offset, ".");
+  for (int shift = 60; shift >= 0; shift -= 4)
+    name += lower_hex_digits[checkpoint.id >> shift & 15];
+  return name.append(checkpoint_suffix);
+}
+
+inline bool is_checkpoint_name(std::string_view name) {
+  constexpr std::size_t id_begin = base_offset_digits + 1;
+  constexpr std::size_t id_end = id_begin + 16;
+  return name.size() == id_end + checkpoint_suffix.size() && name.ends_with(checkpoint_suffix) &&
+         parse_offset_name(name.substr(0, id_begin), ".") &&
+         name.find_first_not_of(lower_hex_digits, id_begin) == id_end;
+}
+
 // Whether a directory that holds this entry still counts as empty: other tools leave hidden files
 // such as .gitkeep in new directories, and the root of a volume has lost+found.
 inline bool is_ignored_name(std::string_view name) {
@@ -75,7 +99,7 @@ inline bool is_varve_name(std::string_view name) {
          name == staged_name || name.find(salvaged_mark) != std::string_view::npos ||
          parse_offset_name(name, segment_suffix) || parse_offset_name(name, index_suffix) ||
          parse_offset_name(name, index_new_suffix) || parse_offset_name(name, salvage_new_suffix) ||
-         parse_offset_name(name, compact_suffix);
+         parse_offset_name(name, compact_suffix) || is_checkpoint_name(name);
 }
 
 }  // namespace varve::inline v0::detail

@@ -1,0 +1,89 @@
+// The rules that keep a checkpoint plus the records after it complete. A log with a checkpoint
+// starts at or below it, ends at or above it, and is compacted only below it.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "varve/detail/manifest/manifest.hpp"
+#include "varve/detail/state/log_core.hpp"
+
+namespace varve::inline v0::detail {
+
+// Whether the log can take a checkpoint at `offset` now. `truncations`: Truncations::count() from
+// before the state was written.
+inline Result<void> check_checkpoint_offset(const LogCore& core, const ManifestKeeper& manifest,
+                                            Offset offset, std::uint64_t truncations) {
+  if (core.failure.happened()) return core.failure.answer();
+  const std::string cannot = "cannot store a checkpoint at offset " + std::to_string(offset.value);
+  const std::uint64_t start = core.marks.start.load(std::memory_order_acquire);
+  const std::uint64_t end =
+      core.replicated ? std::max(start, core.visible_end(Visible::committed)) : offset_max.value;
+  if (offset.value < start || offset.value > end)
+    return Error(Errc::offset_out_of_range, cannot + "; choose one from " + std::to_string(start) +
+                                                " to " + std::to_string(end) +
+                                                (core.replicated ? ", the high watermark" : ""));
+  if (const std::uint64_t cut = core.truncations.lowest_since(truncations); cut < offset.value)
+    return Error(Errc::offset_out_of_range, cannot + ": the log was truncated at offset " +
+                                                std::to_string(cut) + " while it was written");
+  const std::uint64_t compacted =
+      std::max(core.cleaned.load(), manifest.look([](const ManifestFacts& now) {
+        return now.has_prefix() ? now.prefix_offset : 0;
+      }));
+  if (offset.value < compacted)
+    return Error(Errc::invalid_argument,
+                 cannot + ": compaction may have deleted tombstones below offset " +
+                     std::to_string(compacted) + "; store it at or above that offset");
+  return {};
+}
+
+// Whether the log may start at `new_start`.
+inline Result<void> check_start_keeps_checkpoint(const LogCore& core, Offset new_start) {
+  const auto checkpoint = core.checkpoint.get();
+  if (!checkpoint || new_start.value <= checkpoint->offset) return {};
+  return Error(Errc::invalid_argument,
+               "cannot remove the records below offset " + std::to_string(new_start.value) +
+                   ": the checkpoint needs those from offset " +
+                   std::to_string(checkpoint->offset) + " on; store a later checkpoint instead");
+}
+
+// Whether the log may end at `new_end`.
+inline Result<void> check_end_keeps_checkpoint(const LogCore& core, Offset new_end) {
+  const auto checkpoint = core.checkpoint.get();
+  if (!checkpoint || new_end.value >= checkpoint->offset) return {};
+  return Error(Errc::invalid_argument,
+               "cannot truncate at offset " + std::to_string(new_end.value) +
+                   ": the checkpoint includes the records below offset " +
+                   std::to_string(checkpoint->offset) + "; store an earlier checkpoint first");
+}
+
+// Deletes the file of `checkpoint` unless it is still the log's. If that fails, opening does it.
+inline void remove_replaced_checkpoint(LogCore& core,
+                                       const std::optional<CheckpointMeta>& checkpoint) {
+  if (checkpoint && core.checkpoint.get() != checkpoint)
+    (void)core.storage->remove(checkpoint->name());
+}
+
+// What a replica's log will be after it was replaced by an image.
+struct ImageStart {
+  std::uint64_t start_offset = 0;
+  std::optional<CheckpointMeta> checkpoint{};
+};
+
+// The image's checkpoint wins, because it has just been verified. The replica's own one stays if
+// the image's records continue it. The start goes down only to reach the records that the previous
+// checkpoint stood for. `compacted_offset`: the end of the image's compacted prefix.
+inline ImageStart choose_image_start(const ImageStart& own, bool own_is_damaged,
+                                     const ImageStart& image, std::uint64_t compacted_offset) {
+  const std::uint64_t start = std::max(own.start_offset, image.start_offset);
+  if (image.checkpoint) return {std::min(start, image.checkpoint->offset), image.checkpoint};
+  if (!own.checkpoint) return {start, std::nullopt};
+  const bool fits = own.checkpoint->offset >= std::max(image.start_offset, compacted_offset);
+  const bool has_all_records = image.start_offset == 0;
+  if (fits && !(own_is_damaged && has_all_records)) return {start, own.checkpoint};
+  return image;
+}
+
+}  // namespace varve::inline v0::detail
