@@ -1,7 +1,7 @@
 # Groups of replicas in one thread, over a simulated disk, network and clocks. A program of its own, so that it can run for
 # hours, with any seed.
-add_executable(varve_sim main.cpp appends.cpp compaction.cpp invariants.cpp losses.cpp node.cpp
-                         troubles.cpp world.cpp)
+add_executable(varve_sim main.cpp appends.cpp checkpoints.cpp compaction.cpp invariants.cpp losses.cpp
+                         node.cpp troubles.cpp world.cpp)
 target_link_libraries(varve_sim PRIVATE varve::raft)
 target_include_directories(varve_sim PRIVATE "${PROJECT_SOURCE_DIR}/tests" "${PROJECT_SOURCE_DIR}/src")
 set_target_properties(varve_sim PROPERTIES CXX_EXTENSIONS OFF)

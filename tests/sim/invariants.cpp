@@ -46,7 +46,7 @@ void World::check_start(Node& node) {
   const std::vector<SegmentInfo> segments = node.log->segments();
   const Offset stored = segments.empty() ? start : segments.front().offsets.begin;
   // An image has the segment boundaries of another replica.
-  if (compacts() ? start > highest_trim_ : !trimmed_to_.contains(stored))
+  if (compacts() || stores_checkpoints() ? start > highest_trim_ : !trimmed_to_.contains(stored))
     violate(node.address() + " lacks retained records: it starts at offset " +
             std::to_string(stored.value) + ", where no replica was truncated");
 }
@@ -93,6 +93,7 @@ void World::check(Node& node) {
   }
   if (std::exchange(node.was_installing, installing) && !installing) check_keys(node);
   check_start(node);
+  check_checkpoint(node);
 
   // What one replica agreed on, all have.
   const std::uint64_t watermark = node.log->high_watermark().value;
@@ -152,6 +153,7 @@ void World::check_end() {
     if (const auto intact = reader.status(); !intact)
       violate(node->address() + " is damaged in the end: " + intact.error().message());
     check_keys(*node);
+    check_checkpoint(*node, true);
     if (node->log->high_watermark() != leader->log->high_watermark())
       violate(node->address() +
               " does not catch up: " + std::to_string(node->log->high_watermark().value) + " of " +

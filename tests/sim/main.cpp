@@ -123,6 +123,8 @@ int main(int count, char** arguments) {
     all.rotten += one.rotten;
     all.compactions += one.compactions;
     all.images += one.images;
+    all.checkpoints += one.checkpoints;
+    all.checkpoints_sent += one.checkpoints_sent;
     all.losses += one.losses;
     all.restores += one.restores;
     all.events += one.events;
@@ -147,6 +149,8 @@ int main(int count, char** arguments) {
   print(all.rotten, "damaged entries, ");
   print(all.compactions, "compactions, ");
   print(all.images, "images, ");
+  print(all.checkpoints, "checkpoints stored, ");
+  print(all.checkpoints_sent, "checkpoints sent, ");
   print(all.losses, "reported losses, ");
   print(all.restores, "restores, ");
   print(all.acknowledged, "acknowledged appends, ");

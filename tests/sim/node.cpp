@@ -44,9 +44,11 @@ Result<void> Node::open() {
   log.emplace(*std::move(opened));
   raft::ReplicaSettings settings;
   settings.address = address();
-  settings.window_entries = world.weather().window;
+  // With few entries in memory and frequent restart points, followers need the checkpoints.
+  const std::size_t window = world.stores_checkpoints() ? 30 : world.weather().window;
+  settings.window_entries = window;
   settings.fetched_bytes = 256 * settings.window_entries;  // so that it takes a few times
-  settings.restart_point_every_ms = world.weather().window;
+  settings.restart_point_every_ms = window;
   settings.idle_ms = world.weather().window;
   settings.idle_bytes = 1000;
   settings.image_idle_ms = 700;

@@ -34,6 +34,8 @@ struct Outcome {
   std::uint64_t images = 0;       // last parts sent
   std::uint64_t losses = 0;       // that a replica has reported
   std::uint64_t restores = 0;     // of all nodes
+  std::uint64_t checkpoints = 0;  // stored
+  std::uint64_t checkpoints_sent = 0;
 };
 
 Outcome run(const Plan& plan);

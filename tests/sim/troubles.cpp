@@ -75,6 +75,7 @@ void World::rot() {
   Node& node = *nodes_[0];
   if (!node.runs()) return;
   if (!node.log->tick()) return;  // so that it is recorded which segments are sealed
+  if (stores_checkpoints() && random_.one_in(2)) return damage_checkpoint(node);
   const std::vector<SegmentInfo> segments = node.log->segments();
   if (segments.empty()) return;
   const SegmentInfo& segment = segments[random_.below(segments.size())];

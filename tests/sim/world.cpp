@@ -13,8 +13,10 @@ void World::deliver(Node& from, const Member& to, std::vector<std::byte> message
   const auto said = raft::decode_message(message);
   if (!said) violate(from.address() + " says what makes no sense");
   check_said(from, **node, *said);
-  if (const auto* part = std::get_if<raft::ImagePart>(&*said); part != nullptr && part->last)
+  if (const auto* part = std::get_if<raft::ImagePart>(&*said); part != nullptr && part->last) {
     ++outcome.images;
+    if (from.handle->log().checkpoint_offset()) ++outcome.checkpoints_sent;
+  }
   if (weather_.confiding && !calm_ && node->get() != nodes_.front().get()) {
     const auto* const entries = std::get_if<raft::AppendEntries>(&*said);
     if (entries != nullptr && entries->prev_index > 0 && !entries->entries.empty()) return;
@@ -92,6 +94,7 @@ Outcome World::run() {
     if (weather_.confiding) at(400 * millisecond, [this] { stall(*nodes_.front()); });
     if (weather_.rots) at(600 * millisecond, [this] { rot(); });
     if (compacts()) at(500 * millisecond, [this] { compact(); });
+    if (stores_checkpoints()) at(500 * millisecond, [this] { store_checkpoint(); });
     if (weather_.forgets) at(500 * millisecond, [this] { forget(); });
     // The faults end, then the appends, then all is as it should be.
     const std::uint64_t healed = healed_at();

@@ -139,6 +139,7 @@ class Node final : public raft::ReplicaHost {
   std::uint64_t seen = 0;              // offsets that were compared with the others'
   std::uint64_t applied = 0;
   Offset checked_start{};
+  std::optional<Offset> checked_checkpoint{};
   bool led = false;
   bool shunned = false;  // nobody appends while it leads
   bool gone = false;     // for good
@@ -174,6 +175,7 @@ class World {
   Random& random() { return random_; }
   const Members& founders() const { return founders_; }
   unsigned write_quorum() const { return write_quorum_; }
+  bool stores_checkpoints() const { return plan_.seed % 5 < 2 && !weather_.forgets; }
 
   std::uint64_t now = 0;
   Outcome outcome{};
@@ -228,6 +230,13 @@ class World {
   void note_key(const RecordView& record);
   void compact();
   void check_keys(const Node& node);
+
+  // checkpoints.cpp
+  std::string state_at(Offset offset) const;
+  void keep_away(Node& node);
+  void store_checkpoint();
+  void damage_checkpoint(Node& node);
+  void check_checkpoint(Node& node, bool at_end = false);
 
   void step();
   std::vector<std::size_t> everybody() const;

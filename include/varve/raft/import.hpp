@@ -10,9 +10,9 @@
 namespace varve::inline v0::raft {
 
 // Copies the closed log in `source`, which may be trimmed or compacted, to a new replica in
-// `destination`. Offsets, timestamps, epochs, encoded batches and named pins are kept, and no codec
-// is needed. The replica is the only member of a new group, and takes the address of the node that
-// opens it. Other replicas then join as usual.
+// `destination`. Offsets, timestamps, epochs, encoded batches, named pins and the checkpoint are
+// kept, and no codec is needed. The replica is the only member of a new group, and takes the
+// address of the node that opens it. Other replicas then join as usual.
 //
 // `source` is only read, and is locked meanwhile. `destination` must not exist, but its parent
 // must. The replica is built in `destination` + ".importing" and renamed when it is durable, so

@@ -25,6 +25,8 @@ Result<void> Transport::start(const Options& options, std::shared_ptr<Logger> lo
   if (!node) return rename_options(node.error());
   address_ = node->address();
   control_.emplace(*node);
+  // Partitions are trimmed by retention, and tables repeat their state in their logs.
+  control_->expect_skipped_records();
   node_.emplace(*std::move(node));
   return {};
 }

@@ -4,7 +4,7 @@
 // The engine is stopped meanwhile. Fetched entries are committed, so the persistent state follows
 // them one by one. Other local entries were acknowledged and may be committed too, so they stay
 // until a fetched entry conflicts with them. An interrupted catch-up therefore loses nothing.
-// Where the entries are compacted, ImageCopy replaces the whole log.
+// Where the entries are compacted or replaced by a checkpoint, ImageCopy replaces the whole log.
 #pragma once
 
 #include <cstddef>

@@ -15,10 +15,13 @@ struct FetchLimit {
   Configuration configuration{};
 };
 
+// Whether the log has more than its entries, which a replica that skips to its start would miss.
+bool takes_image(const ReplicaLog& log) { return log.is_compacted() || log.checkpoint_offset(); }
+
 // Returns an encoded Forgotten or Compacted. It gives the position after the log's first entry, because the
 // epoch before that entry is unknown. If no committed entry is left, it gives the start.
 std::vector<std::byte> describe_start(const ReplicaLog& log, const FetchLimit& limit) {
-  const bool was_compacted = log.is_compacted();
+  const bool took_image = takes_image(log);
   const auto start = log.start();
   if (!start || start->index > limit.index) return {};
   ReplicaPoint begin = *start;
@@ -41,7 +44,7 @@ std::vector<std::byte> describe_start(const ReplicaLog& log, const FetchLimit& l
     for (const ReplicaEntry& entry : next->entries)
       if (reply.index + reply.next.size() < limit.index)
         reply.next.push_back({entry.epoch.value, entry.records});
-  if (was_compacted || log.is_compacted()) return encode_message(Compacted{std::move(reply)});
+  if (took_image || takes_image(log)) return encode_message(Compacted{std::move(reply)});
   return encode_message(std::move(reply));
 }
 

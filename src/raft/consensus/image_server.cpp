@@ -34,10 +34,16 @@ void ImageServer::receive(const Member& from, const FetchImage& message) {
 
 void ImageServer::begin(const Member& to, std::uint64_t least_index) {
   if (!engine_.running() || context_.membership.empty() || !engine_.find(to.id)) return;
-  const std::uint64_t index = context_.tail.committed();
+  // After a restart the checkpoint can be ahead of the engine, which may need the receiver to
+  // commit again. Its records are committed all the same.
+  const auto covered =
+      context_.tail.first_reaching(context_.log.checkpoint_offset().value_or(Offset{}).value);
+  if (!covered) return;
+  const std::uint64_t index = std::max(context_.tail.committed(), *covered);
   if (index == 0 || index < least_index || engine_.stored() < index) return;
   const Tail::Entry& last = *context_.tail.find(index);
-  const Configuration& configuration = context_.membership.oldest();
+  const Configuration* const known = context_.membership.as_of(index);
+  const Configuration& configuration = known != nullptr ? *known : context_.membership.oldest();
   const auto transfer = std::make_shared<Transfer>();
   transfer->head.image = context_.host.random() | 1;
   transfer->head.term = engine_.term();

@@ -1,5 +1,5 @@
-// ImageServer: sends images of the log to members that lack entries which are compacted here, or
-// whose own compacted records are damaged.
+// ImageServer: sends images of the log to members that lack entries which are compacted or
+// replaced by a checkpoint here, or whose own compacted records or checkpoint are damaged.
 //
 // While an image is in use, the log keeps the entries after it. Otherwise a source that compacts
 // often could overtake the receiver again and again.

@@ -14,6 +14,10 @@ constexpr int attempts_before_image = 2;  // a third replica may still have the 
 constexpr std::uint64_t doublings_max = 8;
 constexpr std::size_t compacted_scan_bytes = 1u << 20;
 
+bool is_damage(const Error& error) noexcept {
+  return error == Errc::corrupt || error.code() == std::errc::io_error;
+}
+
 }  // namespace
 
 void Scrubber::tick() {
@@ -39,19 +43,22 @@ void Scrubber::scrub() {
   scrubbing_ = true;
   const auto range = std::make_shared<ScannedRange>();
   const auto verified = std::make_shared<Result<std::optional<Offset>>>(std::optional<Offset>());
+  const auto checkpoint = std::make_shared<Result<void>>();
   // A damaged entry is read again until it is repaired, or deleted here or on the other replicas.
   const ReplicaPoint next = std::exchange(others_begin_, {}).value_or(position_);
   context_.host.run(
-      [this, range, verified, from = next, until = context_.tail.committed(),
+      [this, range, verified, checkpoint, from = next, until = context_.tail.committed(),
        compacted = compacted_position_] {
         *verified = context_.log.verify_compacted(compacted, compacted_scan_bytes);
+        *checkpoint = context_.log.verify_checkpoint(compacted_scan_bytes);
         const auto start = context_.log.start();
         const bool deleted = start && start->index > from.index;
         *range = scan_range(context_.log, deleted ? *start : from, until);
       },
-      [this, range, verified] {
+      [this, range, verified, checkpoint] {
         scrubbing_ = false;
         if (engine_.running()) note_verified(*verified);
+        if (engine_.running()) note_checkpoint(*checkpoint);
         if (engine_.running()) note_scrubbed(*range);
       },
       true);
@@ -126,9 +133,22 @@ void Scrubber::note_verified(const Result<std::optional<Offset>>& next) {
     compacted_damage_.reset();
     return;
   }
-  if (next.error() != Errc::corrupt && next.error().code() != std::errc::io_error) return;
+  if (!is_damage(next.error())) return;
   compacted_damage_ = next.error();
   yield_leadership();
+}
+
+// The application can also end the damage, by storing a new checkpoint.
+void Scrubber::note_checkpoint(const Result<void>& verified) {
+  if (!verified && !is_damage(verified.error())) return;
+  const bool replaced = std::exchange(checkpoint_replaced_, false);
+  if (!verified) {
+    checkpoint_damage_ = verified.error();
+    return yield_leadership();
+  }
+  if (!std::exchange(checkpoint_damage_, std::nullopt)) return;
+  if (replaced) ++repaired_;
+  image_attempts_ = next_image_ms_ = yields_ = next_yield_ms_ = 0;
 }
 
 void Scrubber::note_compacted(const Member& from) {
@@ -157,7 +177,7 @@ std::optional<Member> Scrubber::image_source() const {
 
 void Scrubber::on_image_finished(bool installed) noexcept {
   if (!installed) return postpone_image();
-  if (damage_ || image_damage()) ++repaired_;
+  if (damage_ || segment_damage_ || compacted_damage_) ++repaired_;
   segment_damage_.reset();
   unreadable_ = skipped_ = 0;
   damage_.reset();
@@ -166,6 +186,12 @@ void Scrubber::on_image_finished(bool installed) noexcept {
   others_begin_.reset();
   position_ = {};
   compacted_position_ = {};
+  if (checkpoint_damage_) {
+    // An image without a checkpoint may have left the damaged one. The next step tells.
+    checkpoint_replaced_ = true;
+    next_at_ms_ = 0;
+    return postpone_image();
+  }
   image_attempts_ = next_image_ms_ = yields_ = next_yield_ms_ = 0;
 }
 

@@ -1,7 +1,7 @@
 // Scrubber: rereads the committed log a little at a time. It replaces damaged entries with another
 // replica's, and compares intact ranges with the leader's. Compacted records differ between
-// replicas, so they are only verified. An image of another log repairs damage to them, and to a
-// segment as a whole.
+// replicas, as do checkpoints, so they are only verified. An image of another log repairs damage to
+// them, and to a segment as a whole.
 #pragma once
 
 #include <cstdint>
@@ -36,7 +36,7 @@ class Scrubber {
   const ReplicaPoint& position() const noexcept { return position_; }
   void clear_damage() noexcept { damage_.reset(); }
 
-  // The engine cannot start. The scrubber repairs damage that precedes the checkpoint and then
+  // The engine cannot start. The scrubber repairs damage that precedes the restart point and then
   // restarts the engine; CatchUp replaces other damage.
   void on_start_failed(const LogSuffix::Damage& damage);
   void on_started() noexcept { unrepaired_ = 0; }
@@ -53,7 +53,8 @@ class Scrubber {
 
   // Damage that only an image can repair.
   const std::optional<Error>& image_damage() const noexcept {
-    return segment_damage_ ? segment_damage_ : compacted_damage_;
+    if (segment_damage_) return segment_damage_;
+    return compacted_damage_ ? compacted_damage_ : checkpoint_damage_;
   }
   // Returns the member whose image should replace this log now, if any.
   std::optional<Member> image_source() const;
@@ -79,6 +80,7 @@ class Scrubber {
   void yield_leadership();
   void note_scrubbed(const ScannedRange& range);
   void note_verified(const Result<std::optional<Offset>>& next);
+  void note_checkpoint(const Result<void>& verified);
   bool needs_image() const noexcept;
   void postpone_image() noexcept;
   void ask_for_damaged();
@@ -115,6 +117,8 @@ class Scrubber {
 
   Offset compacted_position_{};
   std::optional<Error> compacted_damage_{};  // there
+  std::optional<Error> checkpoint_damage_{};
+  bool checkpoint_replaced_ = false;  // perhaps, by an image since that damage was found
   // A member that has compacted the damaged entry, and the requests for it since the first did.
   std::optional<Member> compacted_by_{};
   int asked_since_compacted_ = 0;

@@ -45,6 +45,8 @@ class Group final : public Replicator, public ReplicaHost {
   void await_write_quorum(Offset end, OffsetHandler done) override;
   Result<void> watch(ReplicationListener listener) override;
   bool supports_compaction() const noexcept override { return true; }
+  bool supports_checkpoints() const noexcept override { return true; }
+  bool expects_skipped_records() const noexcept override { return shared_->skips_records; }
 
   // ---- by the node's thread ----
   void tick();

@@ -17,6 +17,8 @@ class Idle final : public Replicator {
   Result<Offset> read_barrier(std::chrono::milliseconds) override { return Errc::not_leader; }
   Replication status() const override { return {}; }
   bool supports_compaction() const noexcept override { return true; }
+  bool supports_checkpoints() const noexcept override { return true; }
+  bool expects_skipped_records() const noexcept override { return true; }
   ReplicaLog& log() const { return *log_; }
 
  private:

@@ -87,6 +87,8 @@ void NodeControl::observe_epoch(std::string log, Epoch epoch) const {
 
 void NodeControl::use_clock_epochs() const { shared_->clock_epochs = true; }
 
+void NodeControl::expect_skipped_records() const { shared_->skips_records = true; }
+
 void NodeControl::add(std::string log, std::string member, bool votes, Done<void> done) const {
   constexpr std::chrono::seconds identify_max{5};
   Shared& shared = *shared_;

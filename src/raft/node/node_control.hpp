@@ -100,6 +100,9 @@ class VARVE_EXPORT NodeControl {
   // so that epochs do not repeat after a restore. Release 0.1 ignores messages with such epochs.
   void use_clock_epochs() const;
 
+  // From now on, the logs of this node do not warn when they skip records that a peer has deleted.
+  void expect_skipped_records() const;
+
   // ---- the logs that are open on this node; Errc::closed for any other ----
 
   // This replica's view. On the leader, every member with a `lag` has `lag_records` too.

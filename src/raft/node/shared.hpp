@@ -76,7 +76,8 @@ struct Shared {
   Caller caller{io, mesh.dialer(), mesh.troubles()};
   CallHandler handler;
   NodeControl::Listener listener;
-  std::atomic<bool> clock_epochs{false};  // any thread
+  std::atomic<bool> clock_epochs{false};   // any thread
+  std::atomic<bool> skips_records{false};  // any thread
 
  private:
   using Respond = std::function<void(Result<Payload>)>;

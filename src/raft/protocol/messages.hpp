@@ -173,8 +173,9 @@ struct Ended {
 };
 void io(auto& archive, Ended& message) { archive(message.term, message.index); }
 
-// The reply to a Fetch for entries that are compacted. Unlike Forgotten, it says that records before
-// `start` still exist, so a replica that lacks that entry needs an image. Release 0.1 ignores it.
+// The reply to a Fetch for entries that are compacted or replaced by a checkpoint. Unlike
+// Forgotten, it says that something stands for the records before `start`, so a replica that lacks
+// that entry needs an image. Release 0.1 ignores it.
 struct Compacted {
   Forgotten start{};
 };
