@@ -1,6 +1,7 @@
 // A service that survives machines: a key-value store over a replicated log, one process a node.
-// What is in the log is the store; each process applies it to a map of its own, and the map is made
-// again when the process is.
+// Each process applies the log to a map of its own. It stores that map as a checkpoint now and
+// then, which keeps the log short. A node that restarts or falls behind continues from a
+// checkpoint.
 //
 //   replicated_service DIRECTORY N NODE..
 //
@@ -21,6 +22,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <condition_variable>
 #include <cstdint>
 #include <cstdlib>
 #include <functional>
@@ -28,6 +30,7 @@
 #include <map>
 #include <mutex>
 #include <optional>
+#include <sstream>
 #include <string>
 #include <string_view>
 #include <thread>
@@ -44,11 +47,21 @@ int fail(const std::string& what) {
   return 1;
 }
 
-// The state that the log stands for.
+// A map that is rebuilt from the log's checkpoint and the records after it.
 class Store {
  public:
-  explicit Store(varve::Log log)
-      : log_(std::move(log)), reader_(log_.reader(log_.start_offset())) {}
+  explicit Store(varve::Log log) : log_(std::move(log)) {}
+
+  // The handlers run on one thread. `restore` runs at the start, and again if this node falls so
+  // far behind that it receives another node's checkpoint.
+  varve::Result<void> start() {
+    auto replay = log_.replay(
+        varve::Offset{0}, [this](varve::CheckpointReader& state) { return restore(state); },
+        [this](const varve::RecordView& record) { return apply(record); });
+    if (!replay) return replay.error();
+    replay_ = *std::move(replay);
+    return {};
+  }
 
   // Returns once a majority has it on disk. No value: the key goes.
   varve::Result<varve::Offset> set(std::string_view key, std::optional<std::string_view> value) {
@@ -62,17 +75,10 @@ class Store {
   varve::Result<std::optional<std::string>> get(const std::string& key) {
     const auto end = log_.read_barrier(std::chrono::seconds(5));
     if (!end) return end.error();
-    const std::lock_guard lock(mutex_);
-    while (reader_.next_offset() < *end) {
-      const varve::Offset at = reader_.next_offset();
-      const auto record = reader_.next();
-      if (!record.has_value()) {
-        // It has gone past what is damaged. Another replica mends that in a moment, and without it
-        // the map would be wrong for good.
-        reader_.seek(at);
-        return record.error();
-      }
-      if (*record) apply(**record);
+    std::unique_lock lock(mutex_);
+    if (!changed_.wait_for(lock, std::chrono::seconds(5), [&] { return applied_ >= *end; })) {
+      const auto status = replay_->status();
+      return status ? varve::Error(varve::Errc::timed_out) : status.error();
     }
     const auto found = values_.find(key);
     return found == values_.end() ? std::nullopt : std::optional(found->second);
@@ -81,25 +87,63 @@ class Store {
   std::string leader() const { return log_.replication().leader; }
 
  private:
-  void apply(const varve::RecordView& record) {
-    std::string key(varve::text(*record.key));
-    if (record.value)
-      values_[std::move(key)] = varve::text(*record.value);
-    else
-      values_.erase(key);
+  // A real service waits until the log is several times as large as its state.
+  static constexpr std::uint64_t records_per_checkpoint = 100;
+
+  bool apply(const varve::RecordView& record) {
+    const varve::Offset next = record.offset + 1;
+    {
+      const std::lock_guard lock(mutex_);
+      std::string key(varve::text(*record.key));
+      if (record.value)
+        values_[std::move(key)] = varve::text(*record.value);
+      else
+        values_.erase(key);
+      applied_ = next;
+    }
+    changed_.notify_all();
+    if (next.value % records_per_checkpoint != 0) return true;
+    // A failure loses nothing: the log keeps its records until a later checkpoint succeeds.
+    const auto stored = log_.checkpoint(next, [this](auto& state) { return save(state); });
+    if (!stored) std::cerr << "no checkpoint: " << stored.error().message() << '\n';
+    return true;
+  }
+
+  // One line for each key. It needs no lock, because only this thread changes the map.
+  varve::Result<void> save(varve::CheckpointWriter& state) const {
+    for (const auto& [key, value] : values_) {
+      const std::string line = key + ' ' + value + '\n';
+      if (auto written = state.write(varve::bytes(line)); !written) return written;
+    }
+    return {};
+  }
+
+  varve::Result<void> restore(varve::CheckpointReader& state) {
+    const auto text = state.read_all();
+    if (!text) return text.error();
+    std::map<std::string, std::string> values;
+    std::istringstream lines(*text);
+    for (std::string key; std::getline(lines, key, ' ');) std::getline(lines, values[key]);
+    const std::lock_guard lock(mutex_);
+    values_ = std::move(values);
+    applied_ = state.info().offset;
+    changed_.notify_all();
+    return {};
   }
 
   varve::Log log_;
-  std::mutex mutex_;  // of what follows
-  varve::Reader reader_;
+  std::mutex mutex_;  // of the map and its offset
+  std::condition_variable changed_;
   std::map<std::string, std::string> values_;
+  varve::Offset applied_{};
+  std::optional<varve::Subscription> replay_;  // last, so that it stops first
 };
 
 class Service {
  public:
   // `ports`: where the clients of each node go, by its address.
-  Service(varve::Log log, std::map<std::string, std::string> ports)
-      : store_(std::move(log)), ports_(std::move(ports)) {}
+  Service(Store& store, std::map<std::string, std::string> ports)
+      : store_(store), ports_(std::move(ports)) {}
 
   std::string answer(std::string_view line) {
     const std::string_view verb = take_word(line);
@@ -130,7 +174,7 @@ class Service {
     return port == ports_.end() ? "AGAIN" : "LEADER " + port->second;
   }
 
-  Store store_;
+  Store& store_;
   std::map<std::string, std::string> ports_;
 };
 
@@ -184,7 +228,9 @@ int main(int argc, char** argv) {
   options.replicator = node->replicator("store", {.founders = addresses});
   auto log = varve::Log::open(argv[1], options);
   if (!log) return fail(log.error().message());
-  Service service(*std::move(log), ports);
+  Store store(*std::move(log));
+  if (const auto started = store.start(); !started) return fail(started.error().message());
+  Service service(store, ports);
 
   const int listener = listen_on(ports[own]);
   if (listener < 0) return fail("cannot listen on port " + ports[own]);

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Shows a replicated log survive its leader: starts examples/replicated_service.cpp three times, has a client write, kills
-# the leader in the middle of it, and asks the others for everything that was acknowledged.
+# the leader in the middle of it, and asks the others for everything that was acknowledged. Then it restarts all nodes, which
+# restore their checkpoints, and asks again.
 #
 #   scripts/replicated_service.sh BUILD_DIR
 set -euo pipefail
@@ -83,13 +84,28 @@ acknowledged() {
   wc -l <"$work/acknowledged"
 }
 
+start_nodes() {
+  local i
+  pids=()
+  for i in 0 1 2; do
+    "$program" "$work/node$i" $((i + 1)) "${nodes[@]}" 3>&- &
+    pids+=($!)
+  done
+}
+
+count_lost() {
+  local i
+  lost=0
+  for ((i = 0; i < writes; ++i)); do
+    ask GET "key$i"
+    [[ $answer == "VALUE value $i" ]] || lost=$((lost + 1))
+  done
+}
+
 choose_ports
 nodes=()
 for i in 0 1 2; do nodes+=("127.0.0.1:$((first + i))/$((first + 3 + i))"); done
-for i in 0 1 2; do
-  "$program" "$work/node$i" $((i + 1)) "${nodes[@]}" &
-  pids+=($!)
-done
+start_nodes
 
 : >"$work/acknowledged"
 port=
@@ -107,10 +123,14 @@ wait "${pids[leader]}" 2>/dev/null || true # else the shell tells of it, too
 echo "== killed node $((leader + 1)), which led, after $(acknowledged) of $writes writes"
 wait "$writer"
 
-lost=0
-for ((i = 0; i < writes; ++i)); do
-  ask GET "key$i"
-  [[ $answer == "VALUE value $i" ]] || lost=$((lost + 1))
-done
+count_lost
 echo "== node $((port - first - 2)) leads now: $(acknowledged) writes were acknowledged, $lost of them are lost"
 ((lost == 0))
+
+unset 'pids[leader]'
+{ kill -9 "${pids[@]}" && wait; } 2>/dev/null
+checkpoints=$(find "$work" -name '*.checkpoint' | wc -l)
+start_nodes
+count_lost
+echo "== restarted all nodes from $checkpoints checkpoints: $lost writes are lost"
+((checkpoints > 0 && lost == 0))
