@@ -46,13 +46,16 @@ set(sources
     topic_rules.cpp
     catalog.cpp
     local_service.cpp
+    client/async_appends.cpp
     client/broker.cpp
     client/cluster_health.cpp
     client/consumer.cpp
+    client/consumer_async.cpp
     client/membership.cpp
     client/partitioner.cpp
     client/producer.cpp
     client/topic_replication.cpp
+    client/wakeup.cpp
     tiering/tier_metrics.cpp
     tiering/tiering.cpp)
 set(requires core compress)

@@ -1,4 +1,5 @@
 // Producers, consumers and transactions in the broker's process, at any node.
+#include "stream/event_loop_suite.hpp"
 #include "test_cluster.hpp"
 
 namespace varve::cluster {
@@ -36,6 +37,15 @@ TEST_CASE("cluster clients: presets choose the quorums that a topic describes", 
     CHECK(is.partitions.at(0).replicas.size() == is.replicas);
   }
   CHECK(quorums == Strings{"3/2/2", "3/1/3", "2/2/1"});
+}
+
+TEST_CASE("cluster clients: an event loop works at any node", "[cluster]") {
+  TestCluster nodes;
+  nodes.start();
+  nodes[1].create_topic("t").value();
+  nodes.settle();
+  const std::int32_t leader = nodes.leader("t");
+  stream::check_event_loop_clients(nodes[GENERATE(true, false) ? leader : other_than(leader)]);
 }
 
 TEST_CASE("cluster clients: records in flight survive their leader once and in order",

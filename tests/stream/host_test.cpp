@@ -69,11 +69,19 @@ TEST_CASE("host: a forked child gets errors from the broker, and destroys it wit
 
   test::Child child([&](const test::PipeEnd&, const test::PipeEnd&) {
     ::alarm(60);
-    const Errc codes[] = {
-        code_of(producer->append("t", {})), code_of(producer->send("t", {})),
-        code_of(producer->flush()),         code_of(consumer->next(0ms)),
-        code_of(consumer->commit()),        code_of(rig.broker->create_topic("u")),
-        code_of(rig.broker->topics()),      code_of(rig.broker->close())};
+    const Errc codes[] = {code_of(producer->append("t", {})),
+                          code_of(producer->send("t", {})),
+                          code_of(producer->flush()),
+                          code_of(consumer->next(0ms)),
+                          code_of(consumer->commit()),
+                          code_of(rig.broker->create_topic("u")),
+                          code_of(rig.broker->topics()),
+                          code_of(rig.broker->close()),
+                          code_of(consumer->seek({"t"})),
+                          code_of(consumer->try_next()),
+                          code_of(consumer->commit_async({})),
+                          code_of(consumer->watch({})),
+                          code_of(producer->append_async("t", {}, {}))};
     consumer.reset();
     transaction.reset();
     producer.reset();

@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -12,6 +13,7 @@
 #include "varve/result.hpp"
 #include "varve/stream/error.hpp"
 #include "varve/stream/types.hpp"
+#include "varve/watch.hpp"
 
 namespace varve::inline v0::stream {
 
@@ -49,6 +51,20 @@ class VARVE_EXPORT Consumer {
   // beyond `timeout`, by up to 30 seconds while it looks up where a partition begins.
   Result<std::optional<Message>> next(std::chrono::milliseconds timeout) &;
 
+  // Like next(), but never waits for the disk or the network: returns a record that has already been
+  // fetched, or nullopt. Joins, lookups and fetches continue between calls. After nullopt, call
+  // watch(). The record is valid until the next call of try_next(), next() or seek().
+  Result<std::optional<Message>> try_next() &;
+
+  // Calls `ready` once, always with success, when try_next() should be called again: records or
+  // another reply have arrived, or about a second has passed, so that the consumer sends its
+  // heartbeat and notices new partitions. See varve/watch.hpp. All consumers of a process share the
+  // thread. Keep one watch at a time; the Consumer may be used or destroyed meanwhile.
+  //
+  // Errors, after which `ready` is not called: Errc::broker_not_available, Errc::invalid_request
+  // (`ready` is empty), or the system's if the thread cannot start.
+  Result<Watch> watch(WatchHandler ready);
+
   // Continues one partition at `to`. Errors: Errc::unknown_topic_or_partition if the partition is
   // not assigned to this consumer. A group assigns partitions during next().
   //
@@ -60,6 +76,11 @@ class VARVE_EXPORT Consumer {
   // group. Errc::illegal_generation, Errc::unknown_member_id or Errc::rebalance_in_progress if the
   // partitions were reassigned; the records since the last commit are then delivered again.
   Result<void> commit();
+
+  // The same without waiting. If this succeeds, `done` (which may be empty) is called exactly once
+  // with the result: on a thread of the broker, where it must not block, or before this call returns.
+  // Wait for it before the next commit, which could otherwise be overtaken.
+  Result<void> commit_async(std::function<void(const Result<void>&)> done);
 
   // For each assigned partition, the offset after the records that next() has returned.
   std::vector<Location> positions() const;

@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <span>
 #include <string>
@@ -33,7 +34,14 @@ struct ProducerOptions {
 
   // send() writes a partition's batch when it reaches this size.
   std::uint32_t batch_bytes = 256u << 10;
+
+  // How many bytes the unfinished calls of append_async() may hold; one call always may. A call
+  // counts for its record and about 550 bytes more.
+  std::uint64_t async_bytes_max = 16u << 20;
 };
+
+// Receives the result of Producer::append_async.
+using AppendHandler = std::function<void(const Result<Location>&)>;
 
 class Transaction;
 
@@ -44,7 +52,7 @@ class VARVE_EXPORT Producer {
  public:
   Producer(Producer&&) noexcept;
   Producer& operator=(Producer&&) noexcept;
-  ~Producer();  // flushes; call flush() to see errors
+  ~Producer();  // flushes, and waits for the handlers of append_async(); flush() reports errors
 
   // Appends one record after all that were sent, and waits for ProducerOptions::ack.
   //
@@ -63,6 +71,21 @@ class VARVE_EXPORT Producer {
   // all of them atomic. Errors: as for append().
   Result<std::vector<Location>> append_batch(std::string_view topic,
                                              std::span<const Record> records);
+
+  // Like append(), but copies the record and returns without waiting for the disk, the network or
+  // another call. Records for one partition are stored in the order of these calls. They are
+  // independent of send(), append() and flush(), which do not wait for them.
+  //
+  // If this succeeds, `done` (which may be empty) is called exactly once, with the location or an
+  // error of append(). Handlers run in any order and possibly at the same time: on the broker's
+  // threads, or before this call returns. They may call append_async(), but must not block, close
+  // the Broker or destroy the Producer.
+  //
+  // Errors, after which nothing is stored and `done` is not called: EAGAIN (more than
+  // ProducerOptions::async_bytes_max would be in flight; try again after a handler has run),
+  // Errc::invalid_txn_state (the producer is transactional), Errc::broker_not_available, or an error
+  // of the partitioner or the codec.
+  Result<void> append_async(std::string_view topic, const Record& record, AppendHandler done);
 
   // Copies the record into a batch, which is written when it is full or by flush(). There is no
   // timer. An error in writing it is returned by the next flush().

@@ -9,8 +9,6 @@
 namespace varve::inline v0::stream {
 namespace {
 
-// How soon a consumer notices a rebalance or a new partition.
-constexpr Millis heartbeat_interval{100};
 constexpr Millis pause_after_error{1000};
 // How long a fetch may be overdue before next() returns without it.
 constexpr Millis remote_fetch_wait{2000};
@@ -25,7 +23,7 @@ Error partition_error(const TopicPartition& partition, const Status& status) {
 Consumer::Impl::Impl(std::shared_ptr<Service> service, std::vector<std::string> topics,
                      ConsumerOptions options)
     : service_(std::move(service)), topics_(std::move(topics)), options_(std::move(options)) {
-  if (!options_.group.empty()) membership_.emplace(*service_, topics_, options_);
+  if (!options_.group.empty()) membership_.emplace(*service_, topics_, options_, *wakeup_);
 }
 
 Consumer::Impl::~Impl() {
@@ -50,14 +48,18 @@ Result<bool> Consumer::Impl::follow_assignment(Clock::time_point deadline) {
   if (service_->is_closed()) return closed_status().error();
   const auto deleted =
       std::erase_if(cursors_, [&](const auto& cursor) { return is_deleted(cursor.second); });
-  if (deleted != 0) fetched_.clear();
+  if (deleted != 0) {
+    fetched_.clear();
+    lookup_ = {};
+  }
   if (!membership_) {
     VARVE_TRY(assign_all());
     return true;
   }
-  if (!membership_->is_current()) {
+  if (!membership_->is_current(waits_)) {
     interrupted_ = uncommitted_;
     cursors_.clear();
+    lookup_ = {};
     fetched_.clear();
     VARVE_TRY_ASSIGN(const bool joined, membership_->join(deadline));
     if (!joined) return false;
@@ -72,22 +74,33 @@ Result<bool> Consumer::Impl::follow_assignment(Clock::time_point deadline) {
 
 // A partition with offsets in an open transaction stays without a position until that has ended.
 Result<void> Consumer::Impl::look_up_positions() {
+  looking_up_ = false;
+  Result<void> result;
   std::vector<TopicPartition> missing;
-  for (const auto& [partition, cursor] : cursors_)
-    if (!cursor.position && cursor.paused_until <= Clock::now()) missing.push_back(partition);
-  if (missing.empty()) return {};
+  for (auto& [partition, cursor] : cursors_) {
+    if (cursor.resetting.valid()) {
+      if (auto found = reset(partition, cursor); !found) result = std::move(found);
+    } else if (!cursor.position && cursor.paused_until <= Clock::now()) {
+      missing.push_back(partition);
+    }
+  }
+  if (missing.empty()) lookup_ = {};  // seek() has made it obsolete
+  if (missing.empty() || !result) return result;
   FetchOffsetsResult committed;
   if (membership_) {
-    committed = wait_for<FetchOffsetsResult>([&](auto done) {
-      service_->fetch_offsets({options_.group, missing, true}, std::move(done));
-    });
+    if (!lookup_.result.valid()) {
+      lookup_.partitions = missing;
+      service_->fetch_offsets({options_.group, missing, true}, wakeup_->complete(lookup_.result));
+    }
+    if (!takes_now(lookup_.result)) return {};
+    missing = std::move(lookup_.partitions);
+    committed = lookup_.result.get();
     if (committed.error != Errc::none) return Error(committed.error, "reading the group's offsets");
   }
   committed.offsets.resize(missing.size());
-  Result<void> result;
   for (std::size_t i = 0; i < missing.size(); ++i) {
     Cursor& cursor = cursors_.at(missing[i]);
-    if (committed.offsets[i].error != Errc::none) continue;
+    if (cursor.position || committed.offsets[i].error != Errc::none) continue;
     if (committed.offsets[i].offset >= 0)
       cursor.position = committed.offsets[i].offset;
     else if (cursor.start)
@@ -101,9 +114,11 @@ Result<void> Consumer::Impl::look_up_positions() {
 Result<void> Consumer::Impl::reset(const TopicPartition& partition, Cursor& cursor) {
   const std::int64_t where =
       options_.start == Start::earliest ? ListOffsetRequest::earliest : ListOffsetRequest::latest;
-  const auto found = wait_for<OffsetResult>([&](auto done) {
-    service_->list_offset({partition, where, options_.isolation}, std::move(done));
-  });
+  if (!cursor.resetting.valid())
+    service_->list_offset({partition, where, options_.isolation},
+                          wakeup_->complete(cursor.resetting));
+  if (!takes_now(cursor.resetting)) return {};
+  const OffsetResult found = cursor.resetting.get();
   if (found.status.ok()) {
     cursor.position = cursor.start = found.offset;
     return {};
@@ -112,33 +127,45 @@ Result<void> Consumer::Impl::reset(const TopicPartition& partition, Cursor& curs
   return partition_error(partition, found.status);
 }
 
-void Consumer::Impl::start_fetch(Clock::time_point deadline) {
+void Consumer::Impl::start_fetch(Millis wait) {
   FetchRequest request;
   request.isolation = options_.isolation;
-  request.wait =
-      std::clamp(std::chrono::ceil<Millis>(deadline - Clock::now()), Millis(0), heartbeat_interval);
+  request.wait = wait;
   request.bytes_max = 4 << 20;
   for (const auto& [partition, cursor] : cursors_) {
-    if (cursor.position && cursor.paused_until <= Clock::now())
-      request.partitions.push_back({partition, *cursor.position});
+    if (cursor.can_fetch()) request.partitions.push_back({partition, *cursor.position});
   }
   auto& wanted = request.partitions;
-  if (wanted.empty()) return std::this_thread::sleep_for(request.wait);
+  if (wanted.empty()) return;
   // The first partition is served first, so they take turns.
   std::rotate(wanted.begin(),
               wanted.begin() + static_cast<std::ptrdiff_t>(fetches_++ % wanted.size()),
               wanted.end());
   fetching_.partitions = wanted;
   fetching_.due = Clock::now() + request.wait + remote_fetch_wait;
-  fetching_.cancel = service_->fetch(std::move(request), complete_future(fetching_.results));
+  fetching_.is_long = !waits_;
+  fetching_.cancel = service_->fetch(std::move(request), wakeup_->complete(fetching_.results));
+}
+
+void Consumer::Impl::end_long_fetch() {
+  if (fetching_.results.valid() && std::exchange(fetching_.is_long, false)) fetching_.cancel();
 }
 
 void Consumer::Impl::fetch(Clock::time_point deadline) {
-  if (!fetching_.results.valid()) start_fetch(deadline);
-  if (!fetching_.results.valid()) return;
+  const Millis wait =
+      std::clamp(std::chrono::ceil<Millis>(deadline - Clock::now()), Millis(0), heartbeat_interval);
+  const bool may_be_stale = fetching_.results.valid() && fetching_.is_long;
+  end_long_fetch();
+  if (!fetching_.results.valid()) start_fetch(wait);
+  if (!fetching_.results.valid()) return std::this_thread::sleep_for(wait);
   const auto until = std::max(fetching_.due, std::min(deadline, Clock::now() + heartbeat_interval));
   if (service_->cluster() && fetching_.results.wait_until(until) != std::future_status::ready)
     return;
+  accept_results();
+  if (may_be_stale && fetched_.empty()) fetch(deadline);
+}
+
+void Consumer::Impl::accept_results() {
   FetchResult results = fetching_.results.get();
   for (std::size_t i = 0; i < results.size(); ++i)
     accept(fetching_.partitions[i], std::move(results[i]));
@@ -188,6 +215,8 @@ Result<std::optional<Message>> Consumer::Impl::take() {
 }
 
 Result<std::optional<Message>> Consumer::Impl::next(Millis timeout) {
+  waits_ = true;
+  wakeup_->raise();  // it may leave records for try_next()
   Clock::time_point now = Clock::now();
   const auto deadline = now + std::clamp<Millis>(timeout, Millis(0), std::chrono::hours(24 * 365));
   for (bool fetched = false;; fetched = true, now = Clock::now()) {
@@ -212,6 +241,8 @@ Result<void> Consumer::Impl::seek(const Location& to) {
   cursor->second.position = cursor->second.sought =
       static_cast<std::int64_t>(std::min(to.offset, offset_max - 1).value);
   cursor->second.paused_until = {};
+  cursor->second.resetting = {};
+  wakeup_->raise();
   std::erase_if(fetched_, [&](const Fetched& one) { return one.partition == partition; });
   return {};
 }
@@ -227,7 +258,7 @@ std::vector<Location> Consumer::Impl::positions() const {
   return all;
 }
 
-Result<void> Consumer::Impl::commit(const TransactionRef& transaction) {
+Result<CommitRequest> Consumer::Impl::prepare_commit(const TransactionRef& transaction) {
   if (!membership_) return Error(Errc::invalid_group_id, "set ConsumerOptions::group to commit");
   if (service_->is_closed()) return closed_status().error();
   // The transaction may hold the results of records that will be delivered again.
@@ -240,19 +271,33 @@ Result<void> Consumer::Impl::commit(const TransactionRef& transaction) {
     if (cursor.position && !is_deleted(cursor))
       request.offsets.push_back({partition, *cursor.position});
   }
+  return request;
+}
+
+Error Consumer::Impl::commit_error(Errc code, const std::string& group) {
+  return {code, "committing the offsets of group '" + group + "'"};
+}
+
+Result<void> Consumer::Impl::commit(const TransactionRef& transaction) {
+  VARVE_TRY_ASSIGN(CommitRequest request, prepare_commit(transaction));
   if (request.offsets.empty()) return {};
   const auto result = wait_for<ItemErrors>(
       [&](auto done) { service_->commit_offsets(std::move(request), std::move(done)); });
   if (result.error == Errc::none) return {};
   check_at_ = {};
-  return Error(result.error, "committing the offsets of group '" + options_.group + "'");
+  return commit_error(result.error, options_.group);
 }
 
 void Consumer::Impl::rewind() {
   if (!membership_) return;
   uncommitted_ = interrupted_ = false;
   fetched_.clear();
-  for (auto& [partition, cursor] : cursors_) cursor.position.reset();
+  for (auto& [partition, cursor] : cursors_) {
+    cursor.position.reset();
+    cursor.resetting = {};
+  }
+  lookup_ = {};
+  wakeup_->raise();
   check_at_ = {};
 }
 
@@ -270,7 +315,10 @@ Result<std::optional<Message>> Consumer::next(Millis timeout) & {
   VARVE_TRY(impl_->service()->check_process());
   return impl_->next(timeout);
 }
-Result<void> Consumer::seek(const Location& to) { return impl_->seek(to); }
+Result<void> Consumer::seek(const Location& to) {
+  VARVE_TRY(impl_->service()->check_process());
+  return impl_->seek(to);
+}
 Result<void> Consumer::commit() {
   VARVE_TRY(impl_->service()->check_process());
   return impl_->commit({});

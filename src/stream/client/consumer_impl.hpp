@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "stream/client/membership.hpp"
+#include "stream/client/wakeup.hpp"
 #include "stream/records.hpp"
 #include "varve/stream/consumer.hpp"
 
@@ -27,6 +28,11 @@ struct Consumer::Impl {
   Result<void> seek(const Location& to);
   std::vector<Location> positions() const;
 
+  // See consumer_async.cpp.
+  Result<std::optional<Message>> try_next();
+  Result<Watch> watch(WatchHandler ready);
+  Result<void> commit_async(std::function<void(const Result<void>&)> done);
+
   // Stores the positions, in the transaction if one is given.
   Result<void> commit(const TransactionRef& transaction);
   // Continues at the group's committed offsets.
@@ -36,12 +42,24 @@ struct Consumer::Impl {
   const std::string& group() const { return options_.group; }
 
  private:
+  static constexpr Millis heartbeat_interval{100};  // how soon it notices a rebalance or partition
+
   struct Cursor {
     Uuid topic_id{};
     std::optional<std::int64_t> position{};  // nullopt: not looked up yet
     Clock::time_point paused_until{};        // after an error
     std::optional<std::int64_t> start{};     // where a rewind goes without a committed offset
     std::optional<std::int64_t> sought{};    // by seek(), until a fetch has succeeded
+    std::future<OffsetResult> resetting{};   // the lookup of ConsumerOptions::start
+
+    bool can_fetch() const {
+      return position && !resetting.valid() && paused_until <= Clock::now();
+    }
+  };
+  // The lookup of the group's offsets.
+  struct Lookup {
+    std::vector<TopicPartition> partitions{};
+    std::future<FetchOffsetsResult> result{};
   };
   struct Fetched {
     TopicPartition partition;
@@ -55,6 +73,7 @@ struct Consumer::Impl {
     std::future<FetchResult> results{};
     Cancel cancel{};
     Clock::time_point due{};
+    bool is_long = false;  // try_next() has started it, and nothing has cancelled it
   };
 
   // A deleted topic's position means nothing in a new topic with its name.
@@ -63,20 +82,40 @@ struct Consumer::Impl {
   Result<bool> follow_assignment(Clock::time_point deadline);
   Result<void> look_up_positions();
   Result<void> reset(const TopicPartition& partition, Cursor& cursor);
-  void start_fetch(Clock::time_point deadline);
+  void start_fetch(Millis wait);
   void fetch(Clock::time_point deadline);
+  void end_long_fetch();
+  void accept_results();
   void accept(const FetchPartition& wanted, FetchedPartition result);
   Result<std::optional<Message>> take();
+  Result<CommitRequest> prepare_commit(const TransactionRef& transaction);
+  static Error commit_error(Errc code, const std::string& group);
+
+  // Whether to take the result now. If not, look_up_positions() is to be called again.
+  template <class T>
+  bool takes_now(const std::future<T>& lookup) {
+    if (waits_ || has_result(lookup)) return true;
+    looking_up_ = true;
+    return false;
+  }
+
+  Result<std::optional<Message>> take_without_waiting();
+  bool fetches_all_positions() const;
+  Millis idle_interval() const;
 
   const std::shared_ptr<Service> service_;
   const std::vector<std::string> topics_;
   const ConsumerOptions options_;
+  const std::shared_ptr<Wakeup> wakeup_ = std::make_shared<Wakeup>();
   std::optional<Membership> membership_;
   std::map<TopicPartition, Cursor> cursors_;
+  Lookup lookup_;
   Fetching fetching_;
   std::deque<Fetched> fetched_;
   Clock::time_point check_at_{};  // when to send the next heartbeat
   std::size_t fetches_ = 0;
+  bool waits_ = true;  // false during try_next()
+  bool looking_up_ = false;
   bool uncommitted_ = false;  // next() has returned a record since the last commit
   bool interrupted_ = false;  // and a rebalance has discarded the positions since
 };

@@ -36,8 +36,8 @@ std::vector<std::vector<TopicPartition>> assign_partitions(
 }
 
 Membership::Membership(Service& service, const std::vector<std::string>& topics,
-                       const ConsumerOptions& options)
-    : service_(service), member_{options.group} {
+                       const ConsumerOptions& options, Wakeup& wakeup)
+    : service_(service), wakeup_(wakeup), member_{options.group} {
   const std::string subscription = encode_subscription(topics);
   request_.client_id = options.client_id;
   request_.client_host = "in-process";
@@ -62,19 +62,19 @@ std::size_t Membership::partition_count(const std::string& topic) const {
 }
 
 // An unreachable coordinator does not void the assignment: its successor knows the group.
-bool Membership::heartbeat() {
+bool Membership::heartbeat(bool waits) {
   Millis wait{0};
   if (!heartbeat_.valid()) {
     service_.heartbeat_async(member_, complete_future(heartbeat_));
-    wait = heartbeat_wait;
+    if (waits) wait = heartbeat_wait;
   }
   if (heartbeat_.wait_for(wait) != std::future_status::ready) return true;
   const Errc error = heartbeat_.get();
   return error == Errc::none || is_retriable(error);
 }
 
-bool Membership::is_current() {
-  current_ = current_ && heartbeat() &&
+bool Membership::is_current(bool waits) {
+  current_ = current_ && heartbeat(waits) &&
              std::all_of(assigned_counts_.begin(), assigned_counts_.end(), [&](const auto& topic) {
                return partition_count(topic.first) == topic.second;
              });
@@ -119,7 +119,7 @@ Result<void> Membership::handle(Errc error) {
 void Membership::send_join() {
   heartbeat_ = {};
   request_.member = member_;
-  service_.join_group(request_, complete_future(joining_));
+  service_.join_group(request_, wakeup_.complete(joining_));
 }
 
 void Membership::send_sync(const JoinResult& joined) {
@@ -139,7 +139,7 @@ void Membership::send_sync(const JoinResult& joined) {
   for (std::size_t i = 0; i < members.size(); ++i)
     request.assignments.push_back(
         {members[i].member_id, encode_assignment(std::move(assignments[i]))});
-  service_.sync_group(std::move(request), complete_future(syncing_));
+  service_.sync_group(std::move(request), wakeup_.complete(syncing_));
 }
 
 }  // namespace varve::inline v0::stream

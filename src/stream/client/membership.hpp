@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "stream/base/executor.hpp"
+#include "stream/client/wakeup.hpp"
 #include "stream/service.hpp"
 #include "varve/stream/consumer.hpp"
 
@@ -24,14 +25,16 @@ Done<T> complete_future(std::future<T>& future) {
 // It has no thread. A join goes on across calls, so one thread can drive several members.
 class Membership {
  public:
+  // `wakeup` is raised when a join can continue.
   Membership(Service& service, const std::vector<std::string>& topics,
-             const ConsumerOptions& options);
+             const ConsumerOptions& options, Wakeup& wakeup);
   Membership(const Membership&) = delete;
   Membership& operator=(const Membership&) = delete;
   ~Membership();
 
-  // Sends a heartbeat. False: the assignment is void; call join().
-  bool is_current();
+  // Sends a heartbeat. False: the assignment is void; call join(). Unless it `waits`, a later call
+  // sees the reply.
+  bool is_current(bool waits);
 
   // True when there is a new assignment, false if `deadline` comes first.
   Result<bool> join(Clock::time_point deadline);
@@ -40,13 +43,14 @@ class Membership {
   const std::vector<TopicPartition>& assignment() const { return assignment_; }
 
  private:
-  bool heartbeat();
+  bool heartbeat(bool waits);
   void send_join();
   void send_sync(const JoinResult& joined);
   Result<void> handle(Errc error);
   std::size_t partition_count(const std::string& topic) const;
 
   Service& service_;
+  Wakeup& wakeup_;
   JoinRequest request_;
   MemberRef member_;
   bool current_ = false;

@@ -22,9 +22,7 @@ Error transaction_ended() { return {Errc::invalid_txn_state, "the transaction ha
 Producer::Impl::Impl(std::shared_ptr<Service> service, ProducerOptions options)
     : service_(std::move(service)),
       options_(std::move(options)),
-      transaction_{options_.transactional_id} {
-  if (!options_.partitioner) options_.partitioner = key_hash();
-}
+      transaction_{options_.transactional_id} {}
 
 Producer::Impl::~Impl() {
   (void)detail::guarded([&] { (void)flush(); });
@@ -79,14 +77,8 @@ Result<std::pair<Producer::Impl::Topic*, std::int32_t>> Producer::Impl::route(
   }
   if (topic.needs_keys && !record.key)
     return Error(Errc::invalid_record, "a record of a compacted topic needs a key");
-  const auto count = static_cast<std::uint32_t>(topic.metadata->partitions.size());
-  const std::uint32_t partition = options_.partitioner(record, count);
-  if (partition >= count) {
-    return Error(Errc::unknown_topic_or_partition, "the partitioner chose partition " +
-                                                       std::to_string(partition) + " of " +
-                                                       std::to_string(count));
-  }
-  return std::pair(&topic, static_cast<std::int32_t>(partition));
+  VARVE_TRY_ASSIGN(const std::int32_t partition, partitioner_.choose(record, *topic.metadata));
+  return std::pair(&topic, partition);
 }
 
 // Adds the partitions to the transaction, unless they are part of it.
@@ -200,8 +192,20 @@ Result<void> Producer::Impl::send(std::string_view name, const Record& record) {
 }
 
 Result<Location> Producer::Impl::append(std::string_view name, const Record& record) {
-  VARVE_TRY_ASSIGN(auto locations, append_batch(name, {&record, 1}));
-  return std::move(locations.front());
+  VARVE_TRY(service_->check_process());
+  std::unique_lock lock(mutex_);
+  VARVE_TRY_ASSIGN(const auto target, route(name, record));
+  BatchBuilder builder;
+  builder.add(record, now());
+  write_all();
+  auto stored = start_append({std::string(name), target.second}, builder);
+  lock.unlock();
+
+  const ProduceResult result = stored.get();
+  if (!result.status.ok()) return error_of(result.status.code, result.status.message);
+  return Location{std::string(name),
+                  static_cast<std::uint32_t>(target.second),
+                  {static_cast<std::uint64_t>(result.base_offset)}};
 }
 
 Result<std::vector<Location>> Producer::Impl::append_batch(std::string_view name,
@@ -357,6 +361,10 @@ Result<Location> Producer::append(std::string_view topic, const Record& record) 
 Result<std::vector<Location>> Producer::append_batch(std::string_view topic,
                                                      std::span<const Record> records) {
   return impl_->append_batch(topic, records);
+}
+Result<void> Producer::append_async(std::string_view topic, const Record& record,
+                                    AppendHandler done) {
+  return impl_->async().append(topic, record, std::move(done));
 }
 Result<void> Producer::send(std::string_view topic, const Record& record) {
   return impl_->send(topic, record);

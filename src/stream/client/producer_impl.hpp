@@ -13,6 +13,8 @@
 #include <thread>
 #include <vector>
 
+#include "stream/client/async_appends.hpp"
+#include "stream/client/shared_partitioner.hpp"
 #include "stream/records.hpp"
 #include "stream/service.hpp"
 #include "varve/stream/producer.hpp"
@@ -35,6 +37,7 @@ struct Producer::Impl {
                                              std::span<const Record> records);
   Result<void> send(std::string_view topic, const Record& record);
   Result<void> flush();
+  AsyncAppends& async() noexcept { return async_; }
 
   Result<void> begin();
   Result<void> commit(Consumer::Impl* consumer);
@@ -76,6 +79,8 @@ struct Producer::Impl {
 
   const std::shared_ptr<Service> service_;
   ProducerOptions options_;
+  SharedPartitioner partitioner_{std::move(options_.partitioner)};
+  AsyncAppends async_{*service_, options_, partitioner_};
 
   std::mutex mutex_;  // the broker's threads never take it
   std::map<std::string, Topic, std::less<>> topics_;

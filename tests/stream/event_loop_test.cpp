@@ -1,0 +1,135 @@
+// The calls of producers and consumers that do not wait.
+#include "stream/event_loop_suite.hpp"
+
+namespace varve::stream {
+namespace {
+
+// Blocks every sync while it is closed.
+class GatedVolume final : public Volume {
+ public:
+  std::string describe() const override { return "gated"; }
+  Result<void> remove(std::string_view name) override { return inner_.remove(name); }
+  Result<std::shared_ptr<StorageBackend>> open(std::string_view name, bool create) override {
+    auto folder = inner_.open(name, create);
+    if (!folder) return folder;
+    const auto gated = std::make_shared<FaultyStorage>(*folder);
+    gated->on_call([this](StorageOp op, std::string_view) {
+      if (op == StorageOp::sync) closed.wait(true);
+    });
+    return std::shared_ptr<StorageBackend>(gated);
+  }
+
+  std::atomic<bool> closed{false};
+
+ private:
+  FaultyVolume inner_;
+};
+
+TEST_CASE("event loop: records are appended, followed and committed through callbacks") {
+  Rig rig;
+  rig.create();
+  check_event_loop_clients(*rig.broker);
+}
+
+TEST_CASE("event loop: a stalled disk causes EAGAIN, and a new topic keeps the order") {
+  const auto volume = std::make_shared<GatedVolume>();
+  BrokerOptions options;
+  options.auto_create_topics = true;
+  Broker broker = Broker::open(volume, options).value();
+  if (GENERATE(true, false)) broker.create_topic("t").value();
+  std::optional<Producer> producer(broker.producer({.async_bytes_max = 20'000}).value());
+
+  volume->closed = true;
+  std::vector<std::future<Result<Location>>> stored;
+  Result<void> accepted;
+  while (accepted && stored.size() < 1000)
+    accepted = producer->append_async("t", {bytes("key")}, handler_of(stored.emplace_back()));
+  stored.pop_back();
+  const bool completed_early = std::ranges::any_of(stored, is_ready<Result<Location>>);
+  volume->closed = false;
+  volume->closed.notify_all();
+
+  CHECK_FALSE(completed_early);
+  REQUIRE_FALSE(accepted);
+  CHECK(accepted.error().code() == std::errc::resource_unavailable_try_again);
+  REQUIRE(stored.size() > 10);
+  stored.front().wait();
+  producer->append_async("t", {bytes("key")}, handler_of(stored.emplace_back())).value();
+  producer.reset();
+  for (std::uint64_t i = 0; i < stored.size(); ++i) {
+    REQUIRE(is_ready(stored[i]));
+    CHECK(stored[i].get().value().offset == Offset{i});
+  }
+}
+
+TEST_CASE("event loop: each error of an append is reported once") {
+  Rig rig([](BrokerOptions& options) { options.auto_create_topics = false; });
+  rig.create("compacted", 1, {{"cleanup.policy", "compact"}});
+  Producer producer = rig.broker->producer().value();
+  const auto handled = [&](std::string_view topic) {
+    std::future<Result<Location>> stored;
+    producer.append_async(topic, {.value = bytes("a")}, handler_of(stored)).value();
+    return code_of(get_in_time(stored));
+  };
+  CHECK(handled("missing") == Errc::unknown_topic_or_partition);
+  CHECK(handled("no name") == Errc::invalid_topic);
+  CHECK(handled("compacted") == Errc::invalid_record);
+
+  bool called = false;
+  const auto refused = [&](Producer by) {
+    return code_of(by.append_async("compacted", {}, [&](const auto&) { called = true; }));
+  };
+  const auto beyond = [](const Record&, std::uint32_t count) { return count; };
+  CHECK(refused(rig.broker->producer({beyond}).value()) == Errc::unknown_topic_or_partition);
+  CHECK(refused(rig.broker->producer({.transactional_id = "id"}).value()) ==
+        Errc::invalid_txn_state);
+  rig.broker->close().value();
+  CHECK(refused(std::move(producer)) == Errc::broker_not_available);
+  CHECK_FALSE(called);
+}
+
+TEST_CASE("event loop: one thread drives two members through a rebalance") {
+  Rig rig;
+  rig.create("t", 2);
+  Consumer first = rig.broker->consumer({"t"}, {.group = "g"}).value();
+  rig.produce(batch_of({"a"}));
+  CHECK(follow(first, 1) == Strings{"a"});
+  Consumer second = rig.broker->consumer({"t"}, {.group = "g"}).value();
+  CHECK(comes_true([&] {
+    for (Consumer* member : {&first, &second}) (void)member->try_next().value();
+    return first.positions().size() == 1 && second.positions().size() == 1;
+  }));
+}
+
+TEST_CASE("event loop: a consumer continues at the start after its records were deleted") {
+  Rig rig;
+  rig.create();
+  Consumer consumer = rig.broker->consumer({"t"}).value();
+  for (const char* value : {"a", "b"}) rig.produce(batch_of({value}));
+  rig.call<OffsetResult>(&Service::delete_records, TopicPartition{"t", 0}, std::int64_t{1});
+  CHECK(follow(consumer, 1) == Strings{"b"});
+}
+
+TEST_CASE("event loop: an idle consumer waits in one fetch, and learns of the broker's end") {
+  Rig rig;
+  rig.create();
+  Consumer consumer = rig.broker->consumer({"t"}).value();
+  CHECK(code_of(consumer.commit_async({})) == Errc::invalid_group_id);
+  CHECK(comes_true([&] {
+    return !consumer.try_next().value() && rig.service().counters().fetches_waiting == 1;
+  }));
+
+  std::future<Result<void>> cancelled;
+  Watch watch = consumer.watch(handler_of(cancelled)).value();
+  const bool prevented = watch.cancel();
+  std::future<Result<void>> ready;
+  watch = consumer.watch(handler_of(ready)).value();
+  rig.broker.reset();
+  CHECK(get_in_time(ready));
+  CHECK(code_of(consumer.try_next()) == Errc::broker_not_available);
+  CHECK(code_of(consumer.watch([](const auto&) {})) == Errc::broker_not_available);
+  if (prevented) CHECK_THROWS_AS(cancelled.get(), std::future_error);
+}
+
+}  // namespace
+}  // namespace varve::stream
