@@ -48,7 +48,8 @@ GATEWAYS = {"kafka", "grpc", "http"}
 PUBLIC_MAY_INCLUDE = {f"{DETAIL}/base/varint.hpp", f"{DETAIL}/store/record_cursor.hpp"}
 
 # The only third-party headers that installed headers include.
-THIRD_PARTY = {f"{PUBLIC}/fmt.hpp": {"fmt/format.h"}}
+ASIO_HEADER = f"{PUBLIC}/asio.hpp"
+THIRD_PARTY = {f"{PUBLIC}/fmt.hpp": ("fmt/format.h",), ASIO_HEADER: ("asio/", "boost/asio/")}
 
 # The implementations of RaftEngine. No other file includes libraft or one of their headers.
 LIBRAFT = "src/raft/consensus/libraft/"
@@ -87,6 +88,8 @@ def may_include(path: str, target: str) -> bool:
     own, other = layer_of(path), layer_of(target)
     if own is None or other is None:
         return False
+    if target == ASIO_HEADER:  # it binds to the application's Asio, which no library may do
+        return own == "examples"
     if is_public(path) and not is_public(target):
         return target in PUBLIC_MAY_INCLUDE
     if other in (own, PUBLIC):
@@ -130,7 +133,8 @@ def check_file(path: str, errors: list[str]) -> list[str]:
                 errors.append(f"{path}: includes {target}, which is not below it")
         elif quote == '"' and not GENERATED.fullmatch(name):
             errors.append(f'{path}: includes "{name}", which does not exist')
-        elif installed and not STANDARD.fullmatch(name) and name not in THIRD_PARTY.get(path, ()):
+        elif (installed and not STANDARD.fullmatch(name)
+              and not name.startswith(THIRD_PARTY.get(path, ()))):
             errors.append(f"{path}: includes <{name}>, which is neither varve's nor standard")
     return targets
 

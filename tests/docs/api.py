@@ -120,7 +120,8 @@ def read_declarations(headers: dict[str, str], ctags: str) -> Iterator[Declarati
                 or parts[0] not in ("", "varve") or tag.get("scopeKind") == "function"):
             continue
         if (name == owner or name in BOILERPLATE or "override" in tag.get("properties", "")
-                or re.match(r"~|__anon|operator\b|VARVE_\w*(_H|EXPORT|API|NOEXCEPT)_?$", name)):
+                or re.match(r"~|__anon|operator\b|VARVE_\w*(_H|EXPORT|API|NOEXCEPT)_?$", name)
+                or name.startswith("VARVE_DETAIL_")):
             continue
         yield Declaration(name, owner, tag["path"], tag["line"],
                           tag["kind"] in ("function", "prototype"))
