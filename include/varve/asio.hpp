@@ -156,8 +156,7 @@ void launch(Handler handler, const Start& start) {
   // Before the start: the handler may then run on another thread, and clear the slot.
   if (watches && slot.is_connected()) {
     slot.assign([finish](io::cancellation_type_t) {
-      const auto own = finish;  // the slot may be cleared meanwhile
-      own(Error(std::make_error_code(std::errc::operation_canceled)));
+      finish(Error(std::make_error_code(std::errc::operation_canceled)));
     });
   }
   auto started = start(finish);

@@ -51,7 +51,7 @@ struct LogWatch final : WatchSource {
 
 Result<Watch> start_watch(const std::shared_ptr<LogCore>& core, WatchRequest request) {
   if (!request.ready) return Error(Errc::invalid_argument, "watch: the handler is empty");
-  WatchService& service = per_process<WatchService>();
+  auto& service = per_process<WatchService>();
   VARVE_TRY(service.start());
   auto source = std::make_unique<LogWatch>(service);
   source->ticket = service.hub.add(core, std::move(request));

@@ -192,7 +192,7 @@ struct Workers {
 bool BackgroundThread::calls_this() noexcept { return is_background_thread; }
 
 Result<std::shared_ptr<BackgroundThread>> BackgroundThread::shared(Kind kind) {
-  Workers& ours = per_process<Workers>();
+  auto& ours = per_process<Workers>();
   const std::lock_guard lock(ours.mutex);
   auto& running = ours.running[static_cast<std::size_t>(kind)];
   if (auto worker = running.lock()) return std::shared_ptr<BackgroundThread>(std::move(worker));

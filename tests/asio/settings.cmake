@@ -3,6 +3,8 @@ set_target_properties(${target} PROPERTIES UNITY_BUILD OFF)
 find_package(asio QUIET)
 if(asio_FOUND)
   target_link_libraries(${target} PRIVATE asio::asio)
+  # Asio 1.22 does not detect the standard coroutines of clang.
+  target_compile_definitions(${target} PRIVATE ASIO_HAS_CO_AWAIT ASIO_HAS_STD_COROUTINE)
 else()
   set_source_files_properties("${folder}/standalone_test.cpp" PROPERTIES HEADER_FILE_ONLY ON)
 endif()

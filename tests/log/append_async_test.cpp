@@ -190,6 +190,7 @@ TEST_CASE("append_async: close stores and completes every accepted call", "[asyn
   Completed completed;
   Log log = open_log(storage, GENERATE(small_log(), threaded_log()));
   std::vector<std::jthread> threads;
+  threads.reserve(3);
   for (int i = 0; i < 3; ++i) {
     threads.emplace_back([&] {
       for (;; std::this_thread::yield()) {

@@ -196,6 +196,7 @@ TEST_CASE("watch: no wake-up is lost between a reader and a writer", "[watch]") 
 
 TEST_CASE("watch: 2,000 watches on 200 logs need no more threads than one", "[watch]") {
   std::vector<Log> logs;
+  logs.reserve(200);
   for (int i = 0; i < 200; ++i) logs.push_back(open_log(make_memory_storage()));
   std::atomic<std::size_t> called = 0;
   const auto count = [&](const Result<void>& result) { called += result ? 1 : 0; };

@@ -76,7 +76,7 @@ TEST_CASE("event loop: each error of an append is reported once") {
   CHECK(handled("compacted") == Errc::invalid_record);
 
   bool called = false;
-  const auto refused = [&](Producer by) {
+  const auto refused = [&](auto&& by) {
     return code_of(by.append_async("compacted", {}, [&](const auto&) { called = true; }));
   };
   const auto beyond = [](const Record&, std::uint32_t count) { return count; };
@@ -84,7 +84,7 @@ TEST_CASE("event loop: each error of an append is reported once") {
   CHECK(refused(rig.broker->producer({.transactional_id = "id"}).value()) ==
         Errc::invalid_txn_state);
   rig.broker->close().value();
-  CHECK(refused(std::move(producer)) == Errc::broker_not_available);
+  CHECK(refused(producer) == Errc::broker_not_available);
   CHECK_FALSE(called);
 }
 

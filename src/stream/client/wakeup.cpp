@@ -80,7 +80,7 @@ void Wakeup::lower() {
 }
 
 Result<Watch> Wakeup::watch(Millis longest, WatchHandler ready) {
-  WatchTimers& timers = detail::per_process<WatchTimers>();
+  auto& timers = detail::per_process<WatchTimers>();
   VARVE_TRY(timers.start());
   auto waiter = std::make_shared<Waiter>(timers.executor, std::move(ready));
   Watch watch(std::make_unique<Waiter::Handle>(waiter));
