@@ -1,5 +1,6 @@
 // Checkpoints and skip_to on a log that is not replicated.
 #include <array>
+#include <set>
 #include <stdexcept>
 #include <string>
 
@@ -112,6 +113,30 @@ TEST_CASE("checkpoint: a failure to save leaves the log as it was", "[checkpoint
   CHECK(one.log.start_offset().value == 10);
   CHECK(checkpoint_files(*one.storage).size() == 1);
   CHECK(one.log.checkpoint({50}, bytes("new")));
+}
+
+TEST_CASE("checkpoint: a power loss leaves the old one or the new one, with its start",
+          "[checkpoint][crash]") {
+  const Offset offset{GENERATE(90u, 1000u)};
+  HundredRecords one;
+  REQUIRE(one.log.checkpoint({10}, bytes("old")));
+  REQUIRE(one.log.sync());
+  std::uint64_t seed = 0;
+  std::set<Offset> starts;
+  one.storage->on_call([&](StorageOp op, std::string_view) {
+    if (op == StorageOp::read || op == StorageOp::list) return;
+    for (int i = 0; i < 16; ++i) {
+      const auto state = make_memory_storage();
+      REQUIRE(one.storage->copy_medium({++seed}, *state));
+      const Log log = open_log(state);
+      const bool is_new = log.start_offset() == offset;
+      CHECK(checkpoint_text(log) == (is_new ? std::to_string(offset.value) + ":new" : "10:old"));
+      starts.insert(log.start_offset());
+    }
+  });
+  REQUIRE(one.log.checkpoint(offset, bytes("new")));
+  one.storage->on_call({});
+  CHECK(starts == std::set{Offset{10}, offset});
 }
 
 TEST_CASE("checkpoint: nothing removes the records after it, or its own end", "[checkpoint]") {
