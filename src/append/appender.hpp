@@ -261,6 +261,7 @@ class Appender {
 // Lets readers see what was appended, and counts it. The caller holds mutex_.
 [[gnu::always_inline]] inline void Appender::show(const OffsetRange& range,
                                                   std::uint64_t bytes) noexcept {
+  annotate_release(&core_->marks.end);
   core_->marks.end.store(range.end.value, std::memory_order_release);
   followers_.ring();
   core_->counters.records.add(range.end - range.begin);

@@ -52,6 +52,8 @@ varve_consumer_test(
   SOURCE "${CMAKE_CURRENT_SOURCE_DIR}/find_package"
   SETTINGS "-DWANTED_VERSION=${PROJECT_VERSION_MAJOR}.99"
   REFUSED "requested version \"${PROJECT_VERSION_MAJOR}.99\"")
+varve_consumer_test("ThreadSanitizer reports no false race" INSTALLED RUN run_threads
+                    SOURCE "${CMAKE_CURRENT_SOURCE_DIR}/thread_sanitizer")
 if(TARGET varve_c)
   varve_consumer_test("a project without C++" INSTALLED SOURCE "${CMAKE_CURRENT_SOURCE_DIR}/c_only" RUN hello)
 endif()

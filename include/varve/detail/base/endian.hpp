@@ -8,6 +8,8 @@
 #include <cstdint>
 #include <cstring>
 
+#include "varve/detail/base/thread_sanitizer.hpp"
+
 #ifndef __cpp_lib_atomic_ref
 #error "varve needs a standard library with std::atomic_ref: libstdc++ has it, libc++ 14 has not"
 #endif
@@ -35,10 +37,13 @@ inline std::uint64_t load_acquire(const std::byte* at) noexcept {
   // The file behind a read-only mapping is const to us alone, and atomic_ref wants a mutable
   // object.
   auto& word = *reinterpret_cast<std::uint64_t*>(const_cast<std::byte*>(at));
-  return std::atomic_ref<std::uint64_t>(word).load(std::memory_order_acquire);
+  const std::uint64_t value = std::atomic_ref<std::uint64_t>(word).load(std::memory_order_acquire);
+  annotate_acquire(at);
+  return value;
 }
 
 inline void store_release(std::byte* at, std::uint64_t value) noexcept {
+  annotate_release(at);
   std::atomic_ref<std::uint64_t>(*reinterpret_cast<std::uint64_t*>(at))
       .store(value, std::memory_order_release);
 }

@@ -8,6 +8,7 @@
 #include <string>
 #include <utility>
 
+#include "varve/detail/base/thread_sanitizer.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/segment/segment_meta.hpp"
 #include "varve/detail/store/block_sums.hpp"
@@ -72,6 +73,16 @@ struct SegmentFile {
   std::unique_ptr<PopulatedBlocks> populated{};  // of it, if it is for reading
   std::unique_ptr<BlockSums> block_sums{};       // of it
   SegmentHeader header{};
+
+  ~SegmentFile() {
+    release_as_last_owner([this]() noexcept {
+      block_sums.reset();
+      populated.reset();
+      mapping.reset();
+      file.reset();
+      std::string().swap(name);
+    });
+  }
 
   // Opens the file and checks that it is a segment of `log`, and the one called `id` if that is
   // given.

@@ -16,6 +16,7 @@
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/log_error.hpp"
 #include "varve/detail/base/system_error.hpp"
+#include "varve/detail/base/thread_sanitizer.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/policy/pins.hpp"
 #include "varve/detail/policy/policies.hpp"
@@ -98,6 +99,7 @@ struct LogCore {
   std::uint64_t visible_end(Visible visible) const noexcept {
     const bool durable = visible == Visible::durable || failure.happened();
     const std::uint64_t end = (durable ? marks.durable : marks.end).load(std::memory_order_acquire);
+    annotate_acquire(&marks.end);
     if (!replicated || visible == Visible::appended) return end;
     return std::min(end, marks.committed.load(std::memory_order_acquire));
   }
