@@ -29,6 +29,8 @@ def main():
         "vcpkg.json": json.loads(read("vcpkg.json")).get("version"),
         "packaging/vcpkg/ports/varve/vcpkg.json":
             json.loads(read("packaging/vcpkg/ports/varve/vcpkg.json")).get("version"),
+        "packaging/helm/varve/Chart.yaml":
+            first(r'^appVersion: "([^"]+)"', read("packaging/helm/varve/Chart.yaml")),
         # The newest release in it, whatever stands above as unreleased.
         "CHANGELOG.md": first(r"^## \[?v?(\d+\.\d+\.\d+)", read("CHANGELOG.md")),
     }

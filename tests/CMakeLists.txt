@@ -26,6 +26,7 @@ endif()
 
 if(NOT CMAKE_CXX_FLAGS MATCHES "-fsanitize") # which a compiler's refusal has nothing to do with
   add_subdirectory(compile_fail)
+  add_subdirectory(compatibility)
   add_subdirectory(docs)
 endif()
 if(VARVE_TEST_PACKAGING)
