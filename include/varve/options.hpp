@@ -11,6 +11,7 @@
 #include "varve/batch_view.hpp"
 #include "varve/compression.hpp"
 #include "varve/environment.hpp"
+#include "varve/hook.hpp"
 #include "varve/logger.hpp"
 #include "varve/observer.hpp"
 #include "varve/types.hpp"
@@ -106,12 +107,12 @@ struct Compaction {
   // Only segments that end at or before the returned offset are compacted, and only their records
   // supersede others. Called before each pass, and every second while it holds segments back.
   // Empty: no limit.
-  std::function<Offset()> limit{};
+  Hook<Offset(), offset_max> limit{};
 
   // Called with each batch that is stored with a codec and still has all its records, possibly
   // several times. If it returns true, the whole batch is removed and its records supersede none.
   // The result for a batch below `limit` must never change.
-  std::function<bool(const BatchView&)> discard{};
+  Hook<bool(const BatchView&), false> discard{};
 };
 
 // How Log::compact goes about it.
