@@ -70,7 +70,8 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU"
   set_source_files_properties(src/runtime/checksum.cpp PROPERTIES COMPILE_OPTIONS -O2)
 endif()
 
-file(GLOB varve_headers CONFIGURE_DEPENDS include/varve/*.hpp include/varve/detail/*/*.hpp)
+file(GLOB varve_headers CONFIGURE_DEPENDS include/varve/*.hpp include/varve/detail/*/*.hpp
+     include/varve/testing/*.hpp)
 
 varve_add_component(
   core

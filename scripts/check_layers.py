@@ -49,7 +49,8 @@ PUBLIC_MAY_INCLUDE = {f"{DETAIL}/base/varint.hpp", f"{DETAIL}/store/record_curso
 
 # The only third-party headers that installed headers include.
 ASIO_HEADER = f"{PUBLIC}/asio.hpp"
-THIRD_PARTY = {f"{PUBLIC}/fmt.hpp": ("fmt/format.h",), ASIO_HEADER: ("asio/", "boost/asio/")}
+THIRD_PARTY = {f"{PUBLIC}/fmt.hpp": ("fmt/format.h",), ASIO_HEADER: ("asio/", "boost/asio/"),
+               f"{PUBLIC}/testing/storage_contract.hpp": ("catch2/",)}
 
 # The implementations of RaftEngine. No other file includes libraft or one of their headers.
 LIBRAFT = "src/raft/consensus/libraft/"
@@ -72,6 +73,8 @@ def layer_of(path: str) -> str | None:
     folder = str(Path(path).parent)
     if folder == PUBLIC or folder in CORE:
         return folder
+    if folder == f"{PUBLIC}/testing":
+        return PUBLIC
     if path.startswith("examples/"):
         return "examples"
     for module in MODULES:

@@ -54,6 +54,8 @@ varve_consumer_test(
   REFUSED "requested version \"${PROJECT_VERSION_MAJOR}.99\"")
 varve_consumer_test("ThreadSanitizer reports no false race" INSTALLED RUN run_threads
                     SOURCE "${CMAKE_CURRENT_SOURCE_DIR}/thread_sanitizer")
+varve_consumer_test("the storage contract on a backend of one's own" INSTALLED RUN backend_test
+                    SOURCE "${CMAKE_CURRENT_SOURCE_DIR}/storage_contract")
 if(TARGET varve_c)
   varve_consumer_test("a project without C++" INSTALLED SOURCE "${CMAKE_CURRENT_SOURCE_DIR}/c_only" RUN hello)
 endif()
