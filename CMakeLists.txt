@@ -55,6 +55,11 @@ if(PROJECT_IS_TOP_LEVEL)
   endif()
 endif()
 
+# The optional modules, each after those that it needs.
+set(varve_modules c compress net raft tier stream cluster auth telemetry kafka grpc http)
+file(REMOVE "${PROJECT_BINARY_DIR}/skipped-modules.txt")
+add_subdirectory(cmake/dependencies)
+
 find_package(Threads REQUIRED)
 if(NOT TARGET xxHash::xxhash)
   find_package(xxHash 0.8 REQUIRED)
@@ -100,13 +105,6 @@ endif()
 # Only the header: the sources define XXH_INLINE_ALL, so xxHash is no dependency of who links varve.
 target_include_directories(
   varve SYSTEM PRIVATE $<TARGET_PROPERTY:xxHash::xxhash,INTERFACE_INCLUDE_DIRECTORIES>)
-
-# The optional modules, each after those that it needs.
-set(varve_modules c compress net raft tier stream cluster auth telemetry kafka grpc http)
-file(REMOVE "${PROJECT_BINARY_DIR}/skipped-modules.txt")
-if(VARVE_SKIP_UNAVAILABLE)
-  add_subdirectory(cmake/skip_unavailable)
-endif()
 
 # Not an option: the modules that open sockets need it.
 if(VARVE_WITH_RAFT OR VARVE_WITH_KAFKA OR VARVE_WITH_GRPC OR VARVE_WITH_HTTP)

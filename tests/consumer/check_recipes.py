@@ -25,6 +25,13 @@ class Recipes(unittest.TestCase):
         own = json.loads((ROOT / "vcpkg.json").read_text())["features"]
         self.assertEqual({part: own[part] for part in PARTS}, features)
 
+    def test_every_required_library_has_a_debian_package(self):
+        table = (ROOT / "cmake/dependencies/CMakeLists.txt").read_text()
+        files = [ROOT / "CMakeLists.txt", *(ROOT / "src").rglob("CMakeLists.txt")]
+        required = {name for file in files
+                    for name in re.findall(r"find_package\((\w+)[^)]* REQUIRED", file.read_text())}
+        self.assertEqual(required - set(re.findall(r"set\(debian_(\w+)", table)), {"Threads"})
+
 
 if __name__ == "__main__":
     unittest.main()

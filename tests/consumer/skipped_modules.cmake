@@ -16,15 +16,15 @@ function(expect_skipped expected)
   endif()
 endfunction()
 
-execute_process(COMMAND ${configure} -DCMAKE_DISABLE_FIND_PACKAGE_isal=ON RESULT_VARIABLE failed
-                ERROR_VARIABLE error)
-if(NOT failed OR NOT error MATCHES "isal")
-  message(FATAL_ERROR "configuring without ISA-L should have failed: ${error}")
+execute_process(COMMAND ${configure} -DCMAKE_DISABLE_FIND_PACKAGE_isal=ON -DCMAKE_DISABLE_FIND_PACKAGE_xxHash=ON
+                RESULT_VARIABLE failed ERROR_VARIABLE error)
+if(NOT failed OR NOT error MATCHES "VARVE_WITH_STREAM needs isal.*apt-get install libxxhash-dev libisal-dev\n")
+  message(FATAL_ERROR "configuring without xxHash and ISA-L should have named both packages: ${error}")
 endif()
 
 file(REMOVE_RECURSE "${binary}")
 expect_skipped(
-  "varve::stream: no supported version of isal was found\nvarve::auth: it needs varve::stream\n"
+  "varve::stream: no supported version of isal was found (Debian: libisal-dev)\nvarve::auth: it needs varve::stream\n"
   -DCMAKE_DISABLE_FIND_PACKAGE_isal=ON)
 if(EXISTS "${binary}/varve-stream.pc" OR NOT EXISTS "${binary}/varve-compress.pc")
   message(FATAL_ERROR "exactly the modules that were not skipped should have been configured")
