@@ -82,18 +82,27 @@ macro(varve_install_component)
     varve_find_own_libraries(${target} LIBDIR)
   endif()
 
+  # The core and the C API have Debian packages of their own.
+  set(runtime runtime)
+  set(development development)
+  if(VARVE_PACKAGE AND name MATCHES "^(core|c)$")
+    set(runtime ${name}_runtime)
+    set(development core_development)
+  endif()
+
   install(
     TARGETS ${target}
     EXPORT varve-${name}
     RUNTIME DESTINATION "${CMAKE_INSTALL_BINDIR}"
-    LIBRARY DESTINATION "${CMAKE_INSTALL_LIBDIR}" COMPONENT runtime NAMELINK_COMPONENT development
+    LIBRARY DESTINATION "${CMAKE_INSTALL_LIBDIR}" COMPONENT ${runtime} NAMELINK_COMPONENT ${development}
     ARCHIVE DESTINATION "${CMAKE_INSTALL_LIBDIR}"
-    FILE_SET HEADERS DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}")
+    FILE_SET HEADERS DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}" COMPONENT ${development})
   install(
     EXPORT varve-${name}
     FILE varve-${name}-targets.cmake
     NAMESPACE varve::
-    DESTINATION "${package_dir}")
+    DESTINATION "${package_dir}"
+    COMPONENT ${development})
 
   set(dependencies ${arg_FIND_DEPENDENCIES})
   if(type STREQUAL "STATIC_LIBRARY")
@@ -112,7 +121,7 @@ macro(varve_install_component)
   endforeach()
   set(dependencies_file "${PROJECT_BINARY_DIR}/varve-${name}-dependencies.cmake")
   file(WRITE "${dependencies_file}" ${load_required} ${dependencies})
-  install(FILES "${dependencies_file}" DESTINATION "${package_dir}")
+  install(FILES "${dependencies_file}" DESTINATION "${package_dir}" COMPONENT ${development})
 
   # One .pc file a component; core's is varve.pc.
   if(name STREQUAL "core")
@@ -147,7 +156,7 @@ macro(varve_install_component)
   configure_file("${PROJECT_SOURCE_DIR}/cmake/varve.pc.in" "${PROJECT_BINARY_DIR}/${pc_name}.pc"
                  @ONLY)
   install(FILES "${PROJECT_BINARY_DIR}/${pc_name}.pc"
-          DESTINATION "${CMAKE_INSTALL_LIBDIR}/pkgconfig")
+          DESTINATION "${CMAKE_INSTALL_LIBDIR}/pkgconfig" COMPONENT ${development})
 endmacro()
 
 function(varve_find_own_libraries target dir)
@@ -169,6 +178,10 @@ function(varve_install_package)
     "${PROJECT_BINARY_DIR}/varveConfigVersion.cmake"
     VERSION ${PROJECT_VERSION}
     COMPATIBILITY AnyNewerVersion) # a release adds to the API and removes nothing
-  install(FILES "${PROJECT_BINARY_DIR}/varveConfig.cmake"
-                "${PROJECT_BINARY_DIR}/varveConfigVersion.cmake" DESTINATION "${package_dir}")
+  set(development development)
+  if(VARVE_PACKAGE)
+    set(development core_development)
+  endif()
+  install(FILES "${PROJECT_BINARY_DIR}/varveConfig.cmake" "${PROJECT_BINARY_DIR}/varveConfigVersion.cmake"
+          DESTINATION "${package_dir}" COMPONENT ${development})
 endfunction()

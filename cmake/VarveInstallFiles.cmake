@@ -1,7 +1,8 @@
 # Install rules for everything but the libraries and the command itself.
 #
 # The install components are runtime, development, command and service. A plain `cmake --install`
-# leaves out service, which writes to /etc.
+# leaves out service, which writes to /etc. With VARVE_PACKAGE, the core and the C API are in core_runtime,
+# c_runtime and core_development.
 
 include(GNUInstallDirs)
 

@@ -1,15 +1,25 @@
-# CPack settings: three Debian packages and a tarball. The preset `package` turns them on.
+# CPack settings: Debian packages and a tarball. The presets `package` and `core` turn them on.
 
-if(NOT (VARVE_INSTALL AND BUILD_SHARED_LIBS AND TARGET varve_cli AND TARGET varve_kafka))
-  message(FATAL_ERROR "VARVE_PACKAGE needs VARVE_INSTALL, BUILD_SHARED_LIBS, VARVE_BUILD_CLI and "
-                      "varve::kafka with its libraries; use the preset package")
+if(NOT (VARVE_INSTALL AND BUILD_SHARED_LIBS AND TARGET varve_c) OR (TARGET varve_cli AND NOT TARGET varve_kafka))
+  message(FATAL_ERROR "VARVE_PACKAGE needs VARVE_INSTALL, BUILD_SHARED_LIBS, VARVE_WITH_C and, for the command, "
+                      "varve::kafka with its libraries; use the preset package or core")
 endif()
 
 set(VARVE_PACKAGE_MAINTAINER "varve developers <root@localhost>"
     CACHE STRING "The Maintainer field of the Debian packages")
 set(VARVE_PACKAGE_REVISION 1 CACHE STRING "The Debian revision; raise it to replace an installed build")
 
-set(varve_library "libvarve${varve_soversion}")
+set(varve_core_package "libvarve${varve_soversion}")
+set(varve_modules_package "libvarve-modules${varve_soversion}")
+get_target_property(varve_c_soversion varve_c SOVERSION)
+set(varve_c_package "libvarve-c${varve_c_soversion}")
+
+set(varve_has_modules FALSE)
+foreach(module IN LISTS varve_modules)
+  if(TARGET varve::${module} AND NOT module STREQUAL "c")
+    set(varve_has_modules TRUE)
+  endif()
+endforeach()
 
 # The licences of the code that is compiled into the binaries, and of libraft, as Debian states them.
 file(GLOB varve_notices
@@ -24,11 +34,18 @@ endif()
 foreach(notice IN LISTS varve_notices)
   string(REGEX REPLACE "^/usr/share/doc/(.*)-dev/copyright$" "\\1" name "${notice}")
   file(REAL_PATH "${notice}" notice)
-  install(FILES "${notice}" RENAME "${name}" DESTINATION "share/doc/${varve_library}/third-party" COMPONENT runtime)
+  if(name STREQUAL "libxxhash")
+    install(FILES "${notice}" RENAME "${name}" DESTINATION "share/doc/${varve_core_package}/third-party"
+            COMPONENT core_runtime)
+  elseif(varve_has_modules)
+    install(FILES "${notice}" RENAME "${name}" DESTINATION "share/doc/${varve_modules_package}/third-party"
+            COMPONENT runtime)
+  endif()
 endforeach()
-# libraft's notice refers to these.
-install(FILES /usr/share/common-licenses/GPL-3 /usr/share/common-licenses/LGPL-3 OPTIONAL
-        DESTINATION "share/doc/${varve_library}/third-party" COMPONENT runtime)
+if(TARGET varve_raft) # libraft's notice refers to these
+  install(FILES /usr/share/common-licenses/GPL-3 /usr/share/common-licenses/LGPL-3 OPTIONAL
+          DESTINATION "share/doc/${varve_modules_package}/third-party" COMPONENT runtime)
+endif()
 
 set(CPACK_GENERATOR DEB TGZ)
 set(CPACK_PACKAGE_CONTACT "${VARVE_PACKAGE_MAINTAINER}")
@@ -41,14 +58,13 @@ set(CPACK_INSTALL_DEFAULT_DIRECTORY_PERMISSIONS OWNER_READ OWNER_WRITE OWNER_EXE
                                                 GROUP_EXECUTE WORLD_READ WORLD_EXECUTE)
 # The binaries use this distribution's shared libraries, so the tarball's name says which it is.
 cmake_host_system_information(RESULT varve_system QUERY DISTRIB_INFO)
+set(varve_tarball varve)
+if(NOT varve_has_modules)
+  set(varve_tarball varve-core)
+endif()
 set(CPACK_PACKAGE_FILE_NAME
-    "varve-${PROJECT_VERSION}-${varve_system_ID}${varve_system_VERSION_ID}-${CMAKE_SYSTEM_PROCESSOR}")
+    "${varve_tarball}-${PROJECT_VERSION}-${varve_system_ID}${varve_system_VERSION_ID}-${CMAKE_SYSTEM_PROCESSOR}")
 
-set(CPACK_COMPONENTS_ALL runtime development command service)
-set(CPACK_COMPONENT_RUNTIME_GROUP library)
-set(CPACK_COMPONENT_DEVELOPMENT_GROUP headers)
-set(CPACK_COMPONENT_COMMAND_GROUP program)
-set(CPACK_COMPONENT_SERVICE_GROUP program)
 set(CPACK_DEB_COMPONENT_INSTALL ON)
 set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_PACKAGE_RELEASE "${VARVE_PACKAGE_REVISION}")
@@ -59,29 +75,55 @@ list(TRANSFORM varve_modules PREPEND "${PROJECT_BINARY_DIR}/src/"
      OUTPUT_VARIABLE CPACK_DEBIAN_PACKAGE_SHLIBDEPS_PRIVATE_DIRS)
 list(APPEND CPACK_DEBIAN_PACKAGE_SHLIBDEPS_PRIVATE_DIRS "${PROJECT_BINARY_DIR}")
 
-set(varve_same_library "${varve_library} (= ${PROJECT_VERSION}-${VARVE_PACKAGE_REVISION})")
+# varve_debian_package(<name> SECTION <section> DESCRIPTION <text> COMPONENTS <install component>...
+#                      [WITH <package of this build>...] [DEPENDS <other package>...])
+macro(varve_debian_package name)
+  cmake_parse_arguments(arg "" "SECTION;DESCRIPTION" "COMPONENTS;WITH;DEPENDS" ${ARGN})
+  string(MAKE_C_IDENTIFIER "${name}" group)
+  string(TOUPPER "${group}" group)
+  foreach(component IN LISTS arg_COMPONENTS)
+    list(APPEND CPACK_COMPONENTS_ALL ${component})
+    string(TOUPPER "${component}" component)
+    set(CPACK_COMPONENT_${component}_GROUP ${group})
+  endforeach()
+  list(TRANSFORM arg_WITH APPEND " (= ${PROJECT_VERSION}-${VARVE_PACKAGE_REVISION})")
+  string(JOIN ", " CPACK_DEBIAN_${group}_PACKAGE_DEPENDS ${arg_WITH} ${arg_DEPENDS})
+  set(CPACK_DEBIAN_${group}_PACKAGE_NAME ${name})
+  set(CPACK_DEBIAN_${group}_PACKAGE_SECTION ${arg_SECTION})
+  set(CPACK_DEBIAN_${group}_DESCRIPTION "${arg_DESCRIPTION}")
+  # Debian expects the licence of each package under the package's name.
+  list(GET arg_COMPONENTS 0 component)
+  install(FILES LICENSE RENAME copyright DESTINATION "share/doc/${name}" COMPONENT ${component})
+endmacro()
 
-set(CPACK_DEBIAN_LIBRARY_PACKAGE_NAME "${varve_library}")
-set(CPACK_DEBIAN_LIBRARY_PACKAGE_SECTION libs)
-set(CPACK_DEBIAN_LIBRARY_DESCRIPTION "The shared libraries of the log and of its modules.")
+set(CPACK_COMPONENTS_ALL "")
+varve_debian_package(${varve_core_package} SECTION libs COMPONENTS core_runtime
+                     DESCRIPTION "The shared library of the log.")
+# Apart from the core, whose packages of two versions can be installed side by side.
+varve_debian_package(${varve_c_package} SECTION libs COMPONENTS c_runtime WITH ${varve_core_package}
+                     DESCRIPTION "The shared library of the log's C API.")
+varve_debian_package(libvarve-core-dev SECTION libdevel COMPONENTS core_development
+                     WITH ${varve_core_package} ${varve_c_package}
+                     DESCRIPTION "The log's C++20 and C headers, CMake package and pkg-config files.")
+# Before 0.2 that package had these files.
+set(CPACK_DEBIAN_LIBVARVE_CORE_DEV_PACKAGE_BREAKS "libvarve-dev (<< 0.2)")
+set(CPACK_DEBIAN_LIBVARVE_CORE_DEV_PACKAGE_REPLACES "libvarve-dev (<< 0.2)")
 
-set(CPACK_DEBIAN_HEADERS_PACKAGE_NAME libvarve-dev)
-set(CPACK_DEBIAN_HEADERS_PACKAGE_SECTION libdevel)
-set(CPACK_DEBIAN_HEADERS_PACKAGE_DEPENDS "${varve_same_library}")
-set(CPACK_DEBIAN_HEADERS_DESCRIPTION "C++20 headers, the CMake package and the pkg-config files.")
+if(varve_has_modules)
+  varve_debian_package(${varve_modules_package} SECTION libs COMPONENTS runtime WITH ${varve_core_package}
+                       DESCRIPTION "The shared libraries of the modules.")
+  varve_debian_package(libvarve-dev SECTION libdevel COMPONENTS development
+                       WITH libvarve-core-dev ${varve_modules_package}
+                       DESCRIPTION "The modules' headers, CMake components and pkg-config files.")
+endif()
 
-set(CPACK_DEBIAN_PROGRAM_PACKAGE_NAME varve)
-set(CPACK_DEBIAN_PROGRAM_PACKAGE_SECTION database)
-set(CPACK_DEBIAN_PROGRAM_PACKAGE_DEPENDS "${varve_same_library}, passwd")
-set(CPACK_DEBIAN_PROGRAM_PACKAGE_RECOMMENDS ca-certificates)
-set(CPACK_DEBIAN_PROGRAM_DESCRIPTION "The varve command, and a systemd unit that runs the broker.")
-set(CPACK_DEBIAN_PROGRAM_PACKAGE_CONTROL_EXTRA conffiles postinst postrm prerm)
-list(TRANSFORM CPACK_DEBIAN_PROGRAM_PACKAGE_CONTROL_EXTRA
-     PREPEND "${PROJECT_SOURCE_DIR}/packaging/debian/")
-
-# Debian expects the licence of each package under the package's name.
-install(FILES LICENSE RENAME copyright DESTINATION "share/doc/${varve_library}" COMPONENT runtime)
-install(FILES LICENSE RENAME copyright DESTINATION share/doc/libvarve-dev COMPONENT development)
-install(FILES LICENSE RENAME copyright DESTINATION share/doc/varve COMPONENT command)
+if(TARGET varve_cli)
+  varve_debian_package(varve SECTION database COMPONENTS command service
+                       WITH ${varve_core_package} ${varve_modules_package} DEPENDS passwd
+                       DESCRIPTION "The varve command, and a systemd unit that runs the broker.")
+  set(CPACK_DEBIAN_VARVE_PACKAGE_RECOMMENDS ca-certificates)
+  set(CPACK_DEBIAN_VARVE_PACKAGE_CONTROL_EXTRA conffiles postinst postrm prerm)
+  list(TRANSFORM CPACK_DEBIAN_VARVE_PACKAGE_CONTROL_EXTRA PREPEND "${PROJECT_SOURCE_DIR}/packaging/debian/")
+endif()
 
 include(CPack)

@@ -51,11 +51,9 @@ endif()
 
 # What ./dev demo needs.
 add_custom_target(varve_demo)
-foreach(program IN ITEMS example_ingest_demo varve_cli)
-  if(TARGET ${program})
-    add_dependencies(varve_demo ${program})
-  endif()
-endforeach()
+if(TARGET example_ingest_demo)
+  add_dependencies(varve_demo example_ingest_demo)
+endif()
 
 if(TARGET varve::grpc)
   add_subdirectory(grpc)

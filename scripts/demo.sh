@@ -1,16 +1,16 @@
 #!/bin/sh
 # Shows varve at work: takes a real file of 100,000 lines or more into a log, durably, kills the
 # process in the middle, goes on, and compares what the log holds with the file, byte for byte.
-# Then does the same through a broker: see demo_broker.sh.
+# With `broker`, sends the file through a broker instead: see demo_broker.sh.
 #
-#   scripts/demo.sh BUILD_DIR
+#   scripts/demo.sh BUILD_DIR [broker]
 set -eu
 
 lines_min=100000
 lines_max=400000
 
-if [ $# -ne 1 ] || [ ! -d "$1" ]; then
-  echo "usage: scripts/demo.sh BUILD_DIR" >&2
+if [ $# -gt 2 ] || [ ! -d "${1:-}" ] || [ "${2:-broker}" != broker ]; then
+  echo "usage: scripts/demo.sh BUILD_DIR [broker]" >&2
   exit 2
 fi
 build=$1
@@ -49,7 +49,14 @@ count_lines() {
 }
 
 demo=$(program ingest_demo)
-if [ -z "$demo" ]; then
+varve=$(program varve)
+if [ $# -eq 2 ]; then
+  if [ -z "$varve" ] || ! "$varve" serve "$work/broker" --print-config >/dev/null ||
+    ! command -v kcat >/dev/null; then
+    echo "demo: the broker needs kcat and a varve built with -DVARVE_WITH_KAFKA=ON" >&2
+    exit 1
+  fi
+elif [ -z "$demo" ]; then
   echo "demo: there is no ingest_demo in $build; build the examples first" >&2
   exit 1
 fi
@@ -71,6 +78,10 @@ if [ "$(count_lines "$source")" -lt "$lines_min" ]; then
 fi
 echo "== $(count_lines "$source") lines in $source"
 
+if [ $# -eq 2 ]; then
+  exec "$(dirname "$0")/demo_broker.sh" "$varve" "$source" "$work"
+fi
+
 "$demo" "$work" "$source"
 
 # What the program says of itself, checked by others.
@@ -79,16 +90,7 @@ if cmp "$source" "$work/restored"; then
 else
   exit 1
 fi
-varve=$(program varve)
 if [ -n "$varve" ]; then
   echo "== varve verify $work/ingest.varve"
   "$varve" verify "$work/ingest.varve"
-fi
-
-if [ -n "$varve" ] && "$varve" serve "$work/broker" --print-config >/dev/null &&
-  command -v kcat >/dev/null; then
-  "$(dirname "$0")/demo_broker.sh" "$varve" "$source" "$work"
-else
-  echo "demo: the broker part needs kcat and a varve built with -DVARVE_WITH_KAFKA=ON" >&2
-  exit 1
 fi

@@ -6,7 +6,8 @@
 boost_package=libboost-dev
 if grep -qsx VERSION_CODENAME=bookworm /etc/os-release; then boost_package=libboost1.81-dev; fi
 
-build_packages=(g++ cmake ninja-build ccache pkg-config libfmt-dev libxxhash-dev libcli11-dev
+core_packages=(g++ cmake ninja-build ccache libxxhash-dev)
+build_packages=("${core_packages[@]}" pkg-config libfmt-dev libcli11-dev
   nlohmann-json3-dev libhowardhinnant-date-dev libutfcpp-dev)
 module_packages=(libzstd-dev liblz4-dev libsnappy-dev zlib1g-dev libraft-dev libasio-dev libssl-dev
   libcurl4-openssl-dev libpugixml-dev libisal-dev libspdlog-dev librdkafka-dev "$boost_package"

@@ -7,7 +7,7 @@
 ARG BASE=debian:12-slim
 
 FROM ${BASE} AS installed
-COPY build/packages/varve_*.deb build/packages/libvarve0*.deb /tmp/packages/
+COPY build/packages/varve_*.deb build/packages/libvarve0*.deb build/packages/libvarve-modules*.deb /tmp/packages/
 # A fixed id lets Kubernetes check runAsNonRoot, and keeps volumes readable across images.
 # Slim bases leave out /usr/share/doc, which has the third-party licences.
 RUN groupadd --gid 10001 varve \

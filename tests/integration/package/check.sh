@@ -43,9 +43,12 @@ calls_in() {
 }
 
 install_packages() {
+  say "installing the core, which needs no other package"
+  dpkg -i libvarve[0-9]*.deb libvarve-c[0-9]*.deb libvarve-core-dev_*.deb >/dev/null
+
   say "installing the command with only its own dependencies"
   apt_get update
-  apt_get install ./varve_*.deb ./libvarve[0-9]*.deb
+  apt_get install ./varve_*.deb ./libvarve-modules*.deb
   varve --version
   apt_get install ./libvarve-dev_*.deb cmake g++ iproute2 kcat make pkg-config procps strace systemd
 }
@@ -74,7 +77,8 @@ check_files() {
   varve completion bash | cmp - /usr/share/bash-completion/completions/varve
   varve completion zsh | cmp - /usr/share/zsh/vendor-completions/_varve
   grep -q MIT /usr/share/doc/varve/copyright
-  grep -q LGPL /usr/share/doc/libvarve[0-9]*/third-party/libraft
+  grep -q LGPL /usr/share/doc/libvarve-modules*/third-party/libraft
+  grep -q BSD /usr/share/doc/libvarve[0-9]*/third-party/libxxhash
 }
 
 # build_readme_program DIRECTORY [CMAKE_ARG..]
@@ -104,7 +108,7 @@ check_removal() {
   echo '// edited' >>/etc/varve/varve.json
   dpkg -i varve_*.deb >/dev/null
   grep -q edited /etc/varve/varve.json
-  dpkg --purge varve libvarve-dev "$(dpkg-deb -f libvarve[0-9]*.deb Package)" >/dev/null
+  for file in ./*.deb; do dpkg-deb -f "$file" Package; done | xargs dpkg --purge >/dev/null
   [[ ! -e /usr/bin/varve && ! -e /etc/varve ]] || fail "files were left"
 
   say "using the tarball"
