@@ -11,6 +11,7 @@
 #include "varve/file_storage.hpp"
 #include "varve/forwarding_storage.hpp"
 #include "varve/inspect.hpp"
+#include "varve/join.hpp"
 #include "varve/log.hpp"
 #include "varve/logger.hpp"
 #include "varve/memory_storage.hpp"

@@ -16,8 +16,8 @@
 
 namespace varve::inline v0::stream {
 
-// Topic settings by Kafka's names, such as {"retention.ms", "86400000"}. docs/guide/streams.md
-// lists them. An unknown name or a bad value is Errc::invalid_config.
+// Topic settings by Kafka's names, such as {"retention.ms", "86400000"}, as listed in
+// docs/reference/stream-options.md. An unknown name or a bad value is Errc::invalid_config.
 using TopicConfig = std::map<std::string, std::string, std::less<>>;
 
 // How many of a partition's RF replicas store a record before it is acknowledged (W).

@@ -38,7 +38,8 @@ struct RetryPolicy {
   std::chrono::milliseconds pause_max = std::chrono::seconds(10);
 };
 
-// Empty values are taken from each cloud's standard variables and files: docs/guide/tiering.md.
+// Empty values are taken from each cloud's standard variables and files: see
+// docs/reference/object-stores.md.
 struct StoreOptions {
   std::string endpoint{};           // such as "http://127.0.0.1:9000"
   std::string region{};             // S3
