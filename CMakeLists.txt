@@ -36,6 +36,7 @@ option(VARVE_WERROR "Treat warnings as errors" OFF)
 list(PREPEND CMAKE_MODULE_PATH "${PROJECT_SOURCE_DIR}/cmake") # before modules of a host's that are called the same
 include(VarveWarnings)
 include(VarveComponent)
+include(VarveRenames)
 
 set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME development)
 

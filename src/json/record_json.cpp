@@ -1,5 +1,9 @@
 #include "json/record_json.hpp"
 
+// See cmake/VarveRenames.cmake.
+#define date varve_date  // NOLINT(readability-identifier-naming): it replaces a namespace
+#define utf8 varve_utf8  // NOLINT(readability-identifier-naming): it replaces a namespace
+
 #include <date/date.h>
 #include <utf8.h>
 

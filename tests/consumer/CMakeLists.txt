@@ -83,6 +83,13 @@ if(TARGET varve_raft)
       REFUSED "version \"0.18.3\", but required is exact version")
   endif()
 endif()
+if(TARGET varve_kafka)
+  varve_consumer_test("a host with its own Asio" INSTALLED SOURCE "${CMAKE_CURRENT_SOURCE_DIR}/own_asio" RUN host)
+endif()
+add_test(NAME "consumer: no symbol can bind to a host's header-only library"
+         COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/check_symbols.py" "${CMAKE_NM}" "${prefix}")
+set_tests_properties("consumer: no symbol can bind to a host's header-only library"
+                     PROPERTIES LABELS consumer FIXTURES_REQUIRED installed)
 set(modules "")
 foreach(module IN LISTS varve_modules)
   if(TARGET varve::${module})

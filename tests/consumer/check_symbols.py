@@ -1,0 +1,49 @@
+"""Fails if an installed library defines a symbol that a host's header-only library may define too.
+
+    check_symbols.py NM PREFIX
+"""
+
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+# The process has one copy of these libraries, and their inline functions belong to that copy.
+LINKED = {"std", "__gnu_cxx", "__cxxabiv1", "__pstl", "fmt", "pugi", "grpc", "google", "absl"}
+LINKED_C = re.compile(r"operator |DW\.ref\.|__clang_|_(init|fini|edata|end)$|__bss_start$")
+NAMESPACE = re.compile(r"(?<![\w:>)}\]])(\w+)::")
+
+
+def is_foreign(symbol):
+    if "varve" in symbol:
+        return False
+    namespaces = set(NAMESPACE.findall(symbol))
+    if namespaces:
+        return not namespaces <= LINKED
+    return not LINKED_C.match(symbol) and not symbol.startswith("typeinfo ")
+
+
+def symbols_of(nm, library):
+    dynamic = [] if library.suffix == ".a" else ["--dynamic"]
+    command = [nm, "--demangle", "--defined-only", "--extern-only", *dynamic, library]
+    lines = subprocess.run(command, check=True, capture_output=True, text=True).stdout
+    return set(re.findall(r"^[0-9a-f]+ \w (.+)$", lines, re.MULTILINE))
+
+
+def main(nm, prefix):
+    assert is_foreign("asio::detail::scheduler::run(std::error_code&)")
+    assert is_foreign("asio_detail_posix_thread_function")
+    libraries = [one for one in Path(prefix).rglob("libvarve*") if one.suffix in (".a", ".so")]
+    assert libraries, f"{prefix} has no libraries"
+    found = False
+    for library in libraries:
+        foreign = sorted(filter(is_foreign, symbols_of(nm, library)), key=len)
+        if foreign:
+            found = True
+            print(f"{library.name} defines {len(foreign)} foreign symbols; see VarveRenames.cmake:",
+                  *foreign[:20], sep="\n  ")
+    return int(found)
+
+
+if __name__ == "__main__":
+    sys.exit(main(*sys.argv[1:]))
