@@ -15,7 +15,9 @@ from varve_server import TIMEOUT
 
 
 def copy(address):
-    producer = make_producer(address, transactional_id="copier", linger_ms=0, retry_backoff_ms=20)
+    # A backlog must not become a batch that a small segment cannot hold.
+    producer = make_producer(address, transactional_id="copier", linger_ms=0, retry_backoff_ms=20,
+                             batch_size=32_000)
     producer.init_transactions(TIMEOUT)  # aborts what a predecessor left open
     producer.list_topics("target", TIMEOUT)
     consumer = make_consumer(address, "copier", group_instance_id="copier")
