@@ -148,6 +148,9 @@ TEST_CASE("restore: a transaction that ends the other way is another history", "
   CHECK(site.read() == Strings{"open"} + plain);
 
   // The objects have the same batches as the log by the time that they are compared.
+  // Only a restore that looks like a restart lets the producer end its transaction again.
+  for (const std::int32_t id : site.ids())
+    std::filesystem::remove_all(site.backup_of("open", id) / "_stamp");
   site.restore("open");
   site.store->go_down();
   finish(false);
