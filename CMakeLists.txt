@@ -20,6 +20,7 @@ option(VARVE_INSTALL "Generate install rules" ${PROJECT_IS_TOP_LEVEL})
 option(VARVE_PACKAGE "Generate CPack settings for Debian packages and a tarball" OFF)
 option(VARVE_WITH_C "Build varve::c, the C API" OFF)
 option(VARVE_WITH_COMPRESS "Build varve::compress (needs zstd, lz4, Snappy and zlib)" OFF)
+option(VARVE_WITH_ENCRYPT "Build varve::encrypt (needs OpenSSL)" OFF)
 option(VARVE_WITH_RAFT "Build varve::raft (needs libraft)" OFF)
 option(VARVE_WITH_TIER "Build varve::tier (needs libcurl, pugixml, OpenSSL, nlohmann JSON and fmt)" OFF)
 option(VARVE_WITH_STREAM "Build varve::stream (needs VARVE_WITH_COMPRESS, ISA-L and fmt)" OFF)
@@ -57,7 +58,7 @@ if(PROJECT_IS_TOP_LEVEL)
 endif()
 
 # The optional modules, each after those that it needs.
-set(varve_modules c compress net raft tier stream cluster auth telemetry kafka grpc http)
+set(varve_modules c compress encrypt net raft tier stream cluster auth telemetry kafka grpc http)
 file(REMOVE "${PROJECT_BINARY_DIR}/skipped-modules.txt")
 add_subdirectory(cmake/dependencies)
 

@@ -17,6 +17,7 @@ PARTS = {
     "cli": ([], ["cli11", *JSON]),
     "c": ([], []),
     "compress": ([], ["lz4", "snappy", "zlib", "zstd"]),
+    "encrypt": ([], ["openssl"]),
     "raft": ([], ["asio", "openssl"]),
     "tier": ([], ["fmt", "libcurl", "nlohmann_json", "openssl", "pugixml"]),
     "stream": (["compress"], ["fmt", "isa-l"]),

@@ -27,6 +27,7 @@ CORE = [
 MODULES = {
     "c": [],
     "compress": [],
+    "encrypt": [],
     "json": [],
     "net": [],
     "raft/protocol": [],

@@ -93,6 +93,7 @@ if(VARVE_BUILD_BENCH)
 endif()
 
 set(compress_packages "zstd MODULE" "lz4 MODULE" Snappy ZLIB)
+set(encrypt_packages "OpenSSL 3")
 set(raft_packages "raft MODULE" asio "OpenSSL 3")
 set(tier_packages "CURL 7.88" pugixml "OpenSSL 3" nlohmann_json "fmt 9")
 set(stream_packages "isal MODULE" "fmt 9")

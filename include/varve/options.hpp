@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "varve/batch_view.hpp"
+#include "varve/cipher.hpp"
 #include "varve/compression.hpp"
 #include "varve/environment.hpp"
 #include "varve/hook.hpp"
@@ -238,6 +239,12 @@ struct Options {
   // find the end of every one. That takes about 60 more bytes for each small append. A replicated
   // log always does so.
   bool keep_batch_ends = false;
+
+  // Encrypts every new batch and checkpoint, after compression, and decrypts stored ones; see
+  // varve/encrypt/keys.hpp. Reads that lack the key fail with Errc::unsupported_format. So do
+  // appends and checkpoints without a cipher, once the log was opened for writing with one that
+  // encrypts. Give every replica the same keys.
+  std::shared_ptr<const Cipher> cipher{};
 };
 
 struct AppendOptions {

@@ -4,6 +4,7 @@
 #include "varve/batch.hpp"
 #include "varve/batch_view.hpp"
 #include "varve/checkpoint.hpp"
+#include "varve/cipher.hpp"
 #include "varve/compression.hpp"
 #include "varve/environment.hpp"
 #include "varve/error.hpp"

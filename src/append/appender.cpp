@@ -67,8 +67,8 @@ inline bool Appender::joins(std::uint64_t bytes, std::uint64_t count) const noex
 Result<OffsetRange> Appender::append(const MeasuredBatch& batch, const AppendOptions& options) {
   const Ack ack = options.ack.value_or(Ack::disk);
   const Compression* const how = encoder_.compression_of(options);
-  if (how != nullptr || (encoder_.is_large(batch) && !streaming_.load(std::memory_order_relaxed)))
-      [[unlikely]] {
+  if (how != nullptr || encoder_.encrypts() ||
+      (encoder_.is_large(batch) && !streaming_.load(std::memory_order_relaxed))) [[unlikely]] {
     VARVE_TRY_ASSIGN(const std::optional<OffsetRange> range, append_packed(batch, how, ack));
     if (range) return *range;
   }
@@ -117,7 +117,8 @@ Result<std::optional<OffsetRange>> Appender::append_packed(const MeasuredBatch& 
                                                            const Compression* how, Ack ack) {
   if (how != nullptr) {
     VARVE_TRY(encoder_.check_compression(*how));
-    if (batch.bytes < BatchPacker::native_bytes_min) return std::optional<OffsetRange>();
+    if (batch.bytes < BatchPacker::native_bytes_min && !encoder_.encrypts())
+      return std::optional<OffsetRange>();
   }
   const auto called = std::chrono::steady_clock::now();
   std::int64_t base_time_ms = 0;

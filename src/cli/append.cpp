@@ -177,6 +177,7 @@ Exit run(const AppendCommand& command) {
   Options options;
   if (const auto set = set_size_limits(command, options); !set) return fail(set.error());
   options.compression = command.compression;
+  options.cipher = command.cipher;
   options.file_mode = command.file_mode;
   Result<Log> log = Log::open(command.directory, std::move(options));
   if (!log) return fail(log.error());

@@ -3,6 +3,9 @@
 #ifdef VARVE_CLI_COMPRESS
 #include "varve/compress/codecs.hpp"
 #endif
+#ifdef VARVE_CLI_ENCRYPT
+#include "varve/encrypt/keys.hpp"
+#endif
 #ifdef VARVE_CLI_STREAM
 #include "varve/stream/codec.hpp"
 #endif
@@ -34,6 +37,15 @@ Result<Compression> parse_compression(std::string_view text) {
 }
 
 #endif
+
+Result<std::shared_ptr<const Cipher>> load_cipher([[maybe_unused]] std::string_view file) {
+#ifdef VARVE_CLI_ENCRYPT
+  return encrypt::load_key_file(file);
+#else
+  return Error(Errc::invalid_argument,
+               "this build has no encryption; rebuild with -DVARVE_WITH_ENCRYPT=ON");
+#endif
+}
 
 Options looking() {
   Options options;

@@ -1,4 +1,4 @@
-// The codecs that this command was built with.
+// The codecs and the encryption that this command was built with.
 #pragma once
 
 #include <memory>
@@ -14,6 +14,9 @@ std::vector<std::shared_ptr<const Codec>> all_codecs();
 
 // "none", "zstd", "zstd:9" and the like.
 Result<Compression> parse_compression(std::string_view text);
+
+// Loads a key file.
+Result<std::shared_ptr<const Cipher>> load_cipher(std::string_view file);
 
 // Options to look at a log with, whatever it was compressed with.
 Options looking();

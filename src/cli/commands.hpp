@@ -35,6 +35,7 @@ struct AppendCommand {
   std::optional<std::uint32_t> segment_bytes{};
   Compression compression{};
   std::optional<std::uint32_t> file_mode{};
+  std::shared_ptr<const Cipher> cipher{};
 };
 
 struct ReadCommand {
@@ -44,6 +45,7 @@ struct ReadCommand {
   std::optional<std::uint64_t> max{};
   bool follow = false;
   OutputFormat output{};
+  std::shared_ptr<const Cipher> cipher{};
 };
 
 // What info, verify and dump have in common.
@@ -59,6 +61,7 @@ struct TrimCommand {
   bool ignore_pins = false;
   bool dry_run = false;
   bool json = false;
+  std::shared_ptr<const Cipher> cipher{};
 };
 
 struct CompactCommand {
@@ -69,6 +72,7 @@ struct CompactCommand {
   bool all = false;
   bool dry_run = false;
   bool json = false;
+  std::shared_ptr<const Cipher> cipher{};
 };
 
 struct StatsCommand {

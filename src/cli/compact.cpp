@@ -63,6 +63,7 @@ Exit run(const CompactCommand& command) {
   Options options{.create = false};
   options.access = command.dry_run ? Access::read_only : Access::read_write;
   options.codecs = all_codecs();
+  options.cipher = command.cipher;
   options.background = Background::manual;  // what is done here is all that is to be done
   Compaction& compaction = options.compaction.emplace();
   if (command.key_map_bytes) compaction.key_map_bytes = *command.key_map_bytes;

@@ -26,6 +26,10 @@ Result<Place> read_trim_place(std::string_view text) {
   return place;
 }
 
+void add_key_file(Command& command, std::shared_ptr<const Cipher>& cipher) {
+  command.option("--key-file", "FILE", cipher, load_cipher, "The keys of an encrypted log");
+}
+
 void add_append(Command& varve) {
   Command& command = varve.add_command(
       "append", "Append each line of standard input as a record, and print its offset");
@@ -46,6 +50,7 @@ void add_append(Command& varve) {
   command.option("--file-mode", "MODE", append.file_mode, parse_file_mode,
                  "Octal mode of the log's files, such as 640 to let the group read (default: the "
                  "mode that the log has, or 600 for a new log)");
+  add_key_file(command, append.cipher);
   command.on_run([&append] { return run(append); });
 }
 
@@ -63,6 +68,7 @@ void add_read(Command& varve) {
       "POSITION is an offset, start, end, -N for the last N records, or a time such as "
       "'2024-02-29 12:30' (UTC) or '2h ago'. A time means the first record at or after it.\n\n"
       "A terminal shows control characters as text. Pipes and files get the exact bytes.");
+  add_key_file(command, read.cipher);
   command.on_run([&read] { return run(read); });
 }
 
@@ -111,6 +117,7 @@ void add_trim(Command& varve) {
   add_dry_run(command, trim.dry_run);
   add_json(command, trim.json);
   command.footer("Either --before or --keep-bytes is required.");
+  add_key_file(command, trim.cipher);
   command.on_run([&trim] {
     if (trim.before || trim.keep_bytes) return run(trim);
     complain("--before or --keep-bytes is required (see 'varve trim --help')");
@@ -138,6 +145,7 @@ void add_compact(Command& varve) {
                  "merged records stay longer (default: do not merge)");
   add_dry_run(command, compact.dry_run).excludes(all);
   add_json(command, compact.json);
+  add_key_file(command, compact.cipher);
   command.on_run([&compact] { return run(compact); });
 }
 

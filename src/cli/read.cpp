@@ -144,7 +144,9 @@ Offset find_readable(const Log& log, Timestamp time) {
 }  // namespace
 
 Exit run(const ReadCommand& command) {
-  const Result<Log> log = Log::open(command.directory, looking());
+  Options reading = looking();
+  reading.cipher = command.cipher;
+  const Result<Log> log = Log::open(command.directory, std::move(reading));
   if (!log) return fail(log.error());
   Result<Offset> from = offset_of(*log, command.from);
   Exit exit = Exit::ok;

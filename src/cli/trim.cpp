@@ -120,6 +120,7 @@ Exit run(const TrimCommand& command) {
   if (const auto allowed = refuse_broker_folder(command.directory); !allowed && !command.dry_run)
     return fail(allowed.error());
   Options options = looking();
+  options.cipher = command.cipher;
   options.access = command.dry_run ? Access::read_only : Access::read_write;
   Result<Log> log = Log::open(command.directory, options);
   if (!log) return fail(log.error());

@@ -11,12 +11,14 @@ namespace {
 
 class CheckpointedImage final : public ReplicaImage {
  public:
-  CheckpointedImage(CheckpointReader checkpoint, std::unique_ptr<ReplicaImage> records)
+  CheckpointedImage(std::unique_ptr<CheckpointCursor> checkpoint,
+                    std::unique_ptr<ReplicaImage> records)
       : checkpoint_(std::move(checkpoint)), records_(std::move(records)) {}
 
   Result<std::vector<std::byte>> next(std::size_t bytes_max) override {
     if (!checkpoint_) return records_->next(bytes_max);
-    const CheckpointPart place{checkpoint_->info(), position_};
+    const CheckpointPart place{checkpoint_->meta().stored_info(), position_,
+                               checkpoint_->meta().is_encrypted()};
     ImagePartBuilder part;
     do {
       VARVE_TRY_ASSIGN(const Bytes piece, checkpoint_->next());
@@ -30,22 +32,24 @@ class CheckpointedImage final : public ReplicaImage {
   bool done() const noexcept override { return records_->done(); }
 
  private:
-  std::optional<CheckpointReader> checkpoint_;
+  std::unique_ptr<CheckpointCursor> checkpoint_;
   const std::unique_ptr<ReplicaImage> records_;
   std::uint64_t position_ = 0;
 };
 
 }  // namespace
 
-std::unique_ptr<ReplicaImage> image_with_checkpoint(CheckpointReader checkpoint,
+std::unique_ptr<ReplicaImage> image_with_checkpoint(std::unique_ptr<CheckpointCursor> checkpoint,
                                                     std::unique_ptr<ReplicaImage> records) {
   return std::make_unique<CheckpointedImage>(std::move(checkpoint), std::move(records));
 }
 
 CheckpointReceiver::CheckpointReceiver(LogCore& core, const CheckpointPart& first)
     : info_(first.info),
-      output_(*core.storage, {core.log, random_bits(core.options.environment.get()),
-                              info_.offset.value, info_.time.time_since_epoch().count()}) {}
+      output_(
+          *core.storage,
+          {core.log, checkpoint_id(random_bits(core.options.environment.get()), first.encrypted),
+           info_.offset.value, info_.time.time_since_epoch().count()}) {}
 
 Result<void> CheckpointReceiver::add(const CheckpointPart& part, Bytes data) {
   if (complete_ || part.info != info_ || part.position != meta().bytes)

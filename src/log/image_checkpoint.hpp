@@ -7,13 +7,14 @@
 #include "log/image_format.hpp"
 #include "varve/checkpoint.hpp"
 #include "varve/detail/checkpoint/checkpoint_output.hpp"
+#include "varve/detail/state/checkpoint_cursor.hpp"
 #include "varve/detail/state/log_core.hpp"
 #include "varve/replicator.hpp"
 
 namespace varve::inline v0::detail {
 
 // Returns an image of `checkpoint` followed by `records`, none of whose parts is marked as first.
-std::unique_ptr<ReplicaImage> image_with_checkpoint(CheckpointReader checkpoint,
+std::unique_ptr<ReplicaImage> image_with_checkpoint(std::unique_ptr<CheckpointCursor> checkpoint,
                                                     std::unique_ptr<ReplicaImage> records);
 
 // Writes the checkpoint parts of an image to a file of the log, and deletes that file unless keep()

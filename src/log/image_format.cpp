@@ -17,17 +17,24 @@ constexpr std::uint32_t image_version = 1;
 constexpr std::uint32_t image_checkpoint_version = 2;
 constexpr std::uint32_t image_flag_first = 1;
 constexpr std::uint32_t image_flag_last = 2;
+constexpr std::uint32_t image_flag_encrypted = 4;
 constexpr std::size_t image_check_at = image_head_bytes - 8;
+
+std::uint32_t flags_of(const CheckpointPart& part) {
+  return (part.position == 0 ? image_flag_first : 0u) |
+         (part.encrypted ? image_flag_encrypted : 0u);
+}
 
 Result<ImageHead> parse_checkpoint_part(Bytes part) {
   const auto word = [&](std::size_t at) { return load_le<std::uint64_t>(part.data() + at); };
   const Bytes state = part.subspan(image_head_bytes);
   const std::chrono::milliseconds time(load_le<std::int64_t>(part.data() + 40));
-  const CheckpointPart place{{{word(16)}, word(32), Timestamp(time)}, word(24)};
-  const std::uint32_t flags = place.position == 0 ? image_flag_first : 0;
-  if (word(8) != part.size() || load_le<std::uint32_t>(part.data() + 4) != flags ||
-      place.info.offset > offset_max || place.info.bytes > position_max ||
-      place.position > place.info.bytes || state.size() > place.info.bytes - place.position)
+  const auto flags = load_le<std::uint32_t>(part.data() + 4);
+  const CheckpointPart place{
+      {{word(16)}, word(32), Timestamp(time)}, word(24), (flags & image_flag_encrypted) != 0};
+  if (word(8) != part.size() || flags != flags_of(place) || place.info.offset > offset_max ||
+      place.info.bytes > position_max || place.position > place.info.bytes ||
+      state.size() > place.info.bytes - place.position)
     return Error(Errc::corrupt, "a part of the image has an invalid head");
   if (checksum(state) != word(48))
     return Error(Errc::corrupt, "a part of the image's checkpoint does not match its checksum");
@@ -90,7 +97,7 @@ std::vector<std::byte> ImagePartBuilder::finish(const ImageHead& head) && {
 std::vector<std::byte> ImagePartBuilder::finish(const CheckpointPart& part) && {
   std::byte* const at = bytes_.data();
   store_le(at, image_checkpoint_version);
-  store_le(at + 4, part.position == 0 ? image_flag_first : 0u);
+  store_le(at + 4, flags_of(part));
   store_le(at + 8, std::uint64_t{bytes_.size()});
   store_le(at + 16, part.info.offset.value);
   store_le(at + 24, part.position);

@@ -21,6 +21,7 @@ inline constexpr std::uint64_t image_salt = 0;
 struct CheckpointPart {
   CheckpointInfo info{};
   std::uint64_t position = 0;  // in the state
+  bool encrypted = false;
 };
 
 struct ImageHead {

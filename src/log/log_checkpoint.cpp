@@ -28,11 +28,19 @@ Result<CheckpointInfo> Log::checkpoint(Offset offset, const SaveHandler& save,
   VARVE_TRY(impl_->report_failure(check()));
 
   Environment* const environment = core.options.environment.get();
-  CheckpointOutput output(
-      *core.storage,
-      {core.log, random_bits(environment), offset.value, now_ms(environment, Precision::exact)},
-      &core.closed);
-  VARVE_TRY(save(output));
+  VARVE_TRY(impl_->encoder->check_cipher());
+  const Cipher* const cipher = encrypting(core.options.cipher);
+  CheckpointOutput output(*core.storage,
+                          {core.log, checkpoint_id(random_bits(environment), cipher != nullptr),
+                           offset.value, now_ms(environment, Precision::exact)},
+                          &core.closed);
+  if (cipher != nullptr) {
+    EncryptingWriter writer(*cipher, output.meta(), output);
+    VARVE_TRY(save(writer));
+    VARVE_TRY(writer.finish());
+  } else {
+    VARVE_TRY(save(output));
+  }
   VARVE_TRY(output.finish());
   CheckpointMeta meta = output.meta();
   meta.trim_offset = std::min(offset, options.keep_from.value_or(offset)).value;

@@ -67,6 +67,12 @@ Result<void> check(const Options& options) {
   VARVE_TRY(check_times(options));
   if (std::find(options.codecs.begin(), options.codecs.end(), nullptr) != options.codecs.end())
     return bad_option("Options::codecs must not contain a null pointer");
+  if (options.cipher && options.cipher->overhead_bytes() > Cipher::overhead_bytes_max)
+    return bad_option("Options::cipher must add at most 64 bytes to a message");
+  const auto& codec = options.compression.codec;
+  if (options.cipher && (find_codec(options.codecs, encrypted_codec) != nullptr ||
+                         (codec && codec->id() == encrypted_codec)))
+    return bad_option("Options::cipher needs the codec id 127; give your codec one of 128 to 255");
   if (options.compaction && options.replicator && !options.replicator->supports_compaction())
     return bad_option(
         "Options::compaction is set, but Options::replicator does not support compaction");
@@ -156,7 +162,11 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
   core->checkpoint.set(recovered.manifest.checkpoint);
 
   manifest = std::make_shared<ManifestKeeper>(*core->storage, std::move(recovered.manifest));
-  encoder.emplace(core->options);
+  const bool was_encrypted = manifest->look([](const ManifestFacts& now) { return now.encrypted; });
+  const bool encrypts = encrypting(core->options.cipher) != nullptr;
+  if (core->options.cipher && encrypts != was_encrypted)
+    VARVE_TRY(manifest->update([encrypts](Manifest& next) { next.encrypted = encrypts; }));
+  encoder.emplace(core->options, /*lacks_cipher=*/was_encrypted && !core->options.cipher);
   appender = std::make_unique<Appender>(core, manifest, *encoder, recovered.end, std::move(active));
   chores = std::make_unique<Chores>(core, manifest, *appender);
   VARVE_TRY(chores->named_pins().recover());

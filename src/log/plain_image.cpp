@@ -143,11 +143,11 @@ Result<std::unique_ptr<ReplicaImage>> open_plain_image(std::shared_ptr<StorageBa
     return Error(Errc::corrupt, describe(log.report.lost.front()) + "; run `varve salvage` first");
   const auto core = std::make_shared<LogCore>(storage, log.manifest.log, options);
   core->checkpoint.set(log.manifest.checkpoint);
-  VARVE_TRY_ASSIGN(auto checkpoint, read_checkpoint(core));
+  VARVE_TRY_ASSIGN(auto checkpoint, CheckpointCursor::open(core));
   std::unique_ptr<ReplicaImage> records =
       std::make_unique<PlainImage>(std::move(storage), std::move(lock), log);
   if (!checkpoint) return records;
-  return image_with_checkpoint(*std::move(checkpoint), std::move(records));
+  return image_with_checkpoint(std::move(checkpoint), std::move(records));
 }
 
 }  // namespace

@@ -93,8 +93,8 @@ Result<std::unique_ptr<ReplicaImage>> make_replica_image(const std::shared_ptr<L
     VARVE_TRY_ASSIGN(auto segments, map_segments(*core, reader, *list, end.index));
     ImageHead head{true, false, core->marks.start.load(), reader.prefix_end(), end};
     // Last, so that it includes every record that was missing above.
-    VARVE_TRY_ASSIGN(auto checkpoint, read_checkpoint(core));
-    if (checkpoint && checkpoint->info().offset > end.offset) return unavailable;
+    VARVE_TRY_ASSIGN(auto checkpoint, CheckpointCursor::open(core));
+    if (checkpoint && checkpoint->meta().offset > end.offset.value) return unavailable;
     // Compaction may have deleted records because of later ones that the image would not have.
     if (core->needed_entry.load() > end.index || head.prefix.index > end.index) return unavailable;
     if (!segments) continue;
@@ -102,7 +102,7 @@ Result<std::unique_ptr<ReplicaImage>> make_replica_image(const std::shared_ptr<L
     std::unique_ptr<ReplicaImage> records =
         std::make_unique<MappedImage>(*std::move(segments), head);
     if (!checkpoint) return records;
-    return image_with_checkpoint(*std::move(checkpoint), std::move(records));
+    return image_with_checkpoint(std::move(checkpoint), std::move(records));
   }
   return Error(std::make_error_code(std::errc::device_or_resource_busy),
                "the segments keep changing; try again");

@@ -66,8 +66,10 @@ class PrefixCopier {
   }
 
   // Re-encodes a frame that crosses the new end or that a crash left open.
-  Result<std::uint64_t> copy_records(const Frame& frame) {
-    std::vector<std::byte> unpacked;
+  Result<std::uint64_t> copy_records(const Frame& stored) {
+    std::vector<std::byte> decrypted, unpacked;
+    VARVE_TRY_ASSIGN(const Frame frame, decrypt_frame(stored, from_.name, options_.codecs,
+                                                      options_.cipher.get(), decrypted));
     VARVE_TRY_ASSIGN(const NativeBody native,
                      native_body(frame, from_.name, options_.codecs, unpacked));
     const auto records = FrameRecords::parse(frame, native);
@@ -92,7 +94,7 @@ class PrefixCopier {
     }
     Frame shortened = frame;
     (frame.header.is_compacted() ? shortened.header.sync_lag : shortened.count) = span;
-    FrameMerger merger(to_, options_.codecs, options_.compression);
+    FrameMerger merger(to_, options_.codecs, options_.compression, encrypting(options_.cipher));
     VARVE_TRY(merger.add(shortened, judged));
     VARVE_TRY(merger.flush());
     return frame.header.sequence + judged.sequences;

@@ -13,6 +13,7 @@
 #include "varve/detail/segment/control_frame.hpp"
 #include "varve/detail/segment/segment_meta.hpp"
 #include "varve/detail/store/codec.hpp"
+#include "varve/detail/store/encrypted_body.hpp"
 
 namespace varve::inline v0 {
 
@@ -302,6 +303,21 @@ Result<void> Reader::Impl::update_file_size() {
   return {};
 }
 
+// Decrypts or decompresses a frame. What is wrong with its bytes is lost like other damage; what
+// only fails now, for want of the key, the codec or memory, still comes next.
+template <class Step>
+auto Reader::Impl::unpack(const Frame& frame, const Step& step) -> decltype(step()) {
+  position_ = frame.position;
+  expected_ = frame_base_;
+  auto unpacked = step();
+  if (!unpacked && unpacked.error() != Errc::corrupt) return unpacked;
+  position_ = frame.end();
+  expected_ = frame.end_offset();
+  if (unpacked) return unpacked;
+  VARVE_TRY(check_medium());
+  return lose(unpacked.error().context(), std::max(next, frame_base_), expected_);
+}
+
 Result<bool> Reader::Impl::enter_whole_frame(const Frame& frame) {
   from_index_ = false;
   position_ = frame.end();
@@ -321,9 +337,17 @@ Result<bool> Reader::Impl::enter_whole_frame(const Frame& frame) {
   if (next >= expected_) return false;  // all before what is wanted
   NativeBody native{frame.body, frame.header.append_time_ms};
   if (frame.header.is_compressed()) [[unlikely]] {
-    encoded_ = encoded_batch(frame);
+    const Options& options = core_->options;
+    const auto decrypt = [&] {
+      return decrypt_frame(frame, file_->name, options.codecs, options.cipher.get(), decrypted_);
+    };
+    VARVE_TRY_ASSIGN(const Frame plain, unpack(frame, decrypt));
+    encoded_ = encoded_batch(plain);
     if (encoded_ && encoded_->encoded->codec == verbatim_) return false;
-    VARVE_TRY_ASSIGN(native, unpack(frame));
+    const auto decompress = [&] {
+      return native_body(plain, file_->name, options.codecs, unpacked_);
+    };
+    VARVE_TRY_ASSIGN(native, unpack(frame, decompress));
     base_time_ms_ = native.base_time_ms;
   }
   rest = native.bytes;
@@ -353,20 +377,6 @@ bool Reader::Impl::enter_sparse_frame(const Frame& frame, const NativeBody& nati
   if (frame.count > 0 && records->offset_of(frame.count - 1) >= expected_) return false;
   sparse_ = records;
   return true;
-}
-
-// The records of a compressed frame. What cannot be decompressed is lost like other damage; what
-// only cannot be now, for want of the codec or of memory, still comes next.
-Result<NativeBody> Reader::Impl::unpack(const Frame& frame) {
-  position_ = frame.position;
-  expected_ = frame_base_;
-  auto native = native_body(frame, file_->name, core_->options.codecs, unpacked_);
-  if (!native && native.error() != Errc::corrupt) return native;
-  position_ = frame.end();
-  expected_ = frame.end_offset();
-  if (native) return native;
-  VARVE_TRY(check_medium());
-  return lose(native.error().context(), std::max(next, frame_base_), expected_);
 }
 
 void Reader::Impl::take_header(const FrameHeader& header) noexcept {

@@ -91,7 +91,8 @@ struct Reader::Impl : detail::RecordCursor {
   Result<void> update_file_size();
   Result<bool> enter_whole_frame(const detail::Frame& frame);
   bool enter_sparse_frame(const detail::Frame& frame, const detail::NativeBody& native);
-  Result<detail::NativeBody> unpack(const detail::Frame& frame);
+  template <class Step>
+  auto unpack(const detail::Frame& frame, const Step& step) -> decltype(step());
   void take_header(const detail::FrameHeader& header) noexcept;
   Result<void> check_medium() const;
   Result<bool> take_record();
@@ -137,7 +138,7 @@ struct Reader::Impl : detail::RecordCursor {
   bool sliced_ = false;            // it has records after frame_count_, which are not verified
 
   // What record points into in a frame that is compressed, or may be taken back.
-  std::vector<std::byte> unpacked_{}, copied_{};
+  std::vector<std::byte> unpacked_{}, decrypted_{}, copied_{};
 
   // For next_batch().
   std::optional<BatchView> encoded_{};  // the last compressed frame that was entered

@@ -110,6 +110,10 @@ struct BrokerOptions {
   // of the file system; a copy of the files is detected without it. Each name fences the
   // transactional producers once: the snapshot may lack the beginning of their transactions.
   std::string restore_name{};
+
+  // Encrypts the records, the broker's own state and the archive, as Options::cipher does. All
+  // nodes of a cluster need every key that any of them encrypts with.
+  std::shared_ptr<const Cipher> cipher{};
 };
 
 }  // namespace varve::inline v0::stream

@@ -12,6 +12,7 @@
 #include <string_view>
 #include <vector>
 
+#include "varve/cipher.hpp"
 #include "varve/export.hpp"
 #include "varve/inspect.hpp"
 #include "varve/log.hpp"
@@ -60,6 +61,7 @@ struct ArchiveOptions {
   std::vector<std::shared_ptr<const Codec>> codecs{};  // as Options::codecs
   std::stop_token stop{};                              // ends transfers with ECANCELED
   std::optional<std::uint64_t> history{};              // nullopt: the newest at open()
+  std::shared_ptr<const Cipher> cipher{};  // as Options::cipher; only reading records needs it
 };
 
 struct PushOptions {

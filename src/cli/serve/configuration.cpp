@@ -1,5 +1,6 @@
 #include "configuration.hpp"
 
+#include "cli/codecs.hpp"
 #include "config_file.hpp"
 
 namespace varve::cli::serve {
@@ -73,6 +74,8 @@ Configuration::Configuration() {
   declare_topics(settings, broker);
   declare_coordinators(settings, broker);
   declare_broker(settings, broker);
+  settings.add_path("broker.key_file", key_file)
+      .add_flag("--key-file", "FILE", "Encrypt the stored data with the keys in this file");
   settings
       .add_choice("log.format", log_format, {{"text", LogFormat::text}, {"json", LogFormat::json}})
       .add_flag("--log-format", "FORMAT", "Log to standard error as text (the default) or json");
@@ -95,6 +98,12 @@ Result<void> Configuration::load(const Sources& sources) {
   for (const Sources::Flag& flag : sources.flags)
     if (auto applied = settings.apply(flag.key, {.text = flag.text}); !applied)
       return Error(Errc::invalid_argument, flag.name + ": " + applied.error().context());
+  if (!key_file.empty()) {
+    auto cipher = load_cipher(key_file.string());
+    if (!cipher)
+      return Error(Errc::invalid_argument, "broker.key_file: " + cipher.error().message());
+    broker.cipher = *std::move(cipher);
+  }
   if (auto resolved = security.resolve(); !resolved) return resolved;
   if (auto resolved = cluster.resolve(security.is_insecure()); !resolved) return resolved;
   for (const auto& component : components)

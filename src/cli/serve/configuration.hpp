@@ -39,6 +39,7 @@ struct Configuration {
   std::string to_json() const;
 
   stream::BrokerOptions broker;
+  std::filesystem::path key_file;
   SecuritySettings security;
   ClusterSettings cluster;
   LogFormat log_format = LogFormat::text;

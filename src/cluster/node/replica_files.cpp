@@ -37,15 +37,16 @@ Result<void> create_empty_replica(stream::Volume& volume, const std::string& fol
   return volume.remove(plain);
 }
 
-Result<std::optional<stream::Continuation>> compare_with_archive(stream::Volume& volume,
+Result<std::optional<stream::Continuation>> compare_with_archive(stream::Context& broker,
                                                                  const LocalReplica& replica,
                                                                  stream::Tiering& tiering) {
-  VARVE_TRY_ASSIGN(auto storage, volume.open(folder_of(replica), false));
+  VARVE_TRY_ASSIGN(auto storage, broker.volume->open(folder_of(replica), false));
   varve::Options options;
   options.access = Access::read_only;
   options.background = Background::manual;
   options.codecs = compress::all_codecs();
   options.codecs.push_back(stream::batch_codec());
+  options.cipher = broker.options.cipher;
   VARVE_TRY_ASSIGN(const Log log, Log::open(std::move(storage), std::move(options)));
   return tiering.find_continuation(folder_of(replica), &log);
 }
@@ -57,7 +58,7 @@ Result<void> continue_after_archive(NodeCore& core, const LocalReplica& replica,
   stream::Volume& volume = *core.broker.volume;
   const std::string folder = folder_of(replica);
   VARVE_TRY(volume.remove(folder + ".old"));
-  VARVE_TRY_ASSIGN(const auto after, compare_with_archive(volume, replica, tiering));
+  VARVE_TRY_ASSIGN(const auto after, compare_with_archive(core.broker, replica, tiering));
   if (!after) return {};
   VARVE_TRY(create_empty_replica(volume, folder + ".new", &tiering, after));
   VARVE_TRY(after->has_all ? volume.rename(folder, folder + ".old")

@@ -54,6 +54,7 @@ Result<void> build_replica(ReplicaImage& image, const Log& source, const fs::pat
   options.file_mode = given.file_mode;
   options.environment = given.environment;
   options.logger = given.logger;
+  options.cipher = given.cipher;
   options.background = Background::manual;
   options.replicator = idle;
   VARVE_TRY_ASSIGN(Log log, Log::open(directory, options));

@@ -31,6 +31,7 @@ Options table_log_options(const Context& context) {
   options.batch_bytes_max = table_segment_bytes - 8192;
   options.reserve_bytes = 64u << 10;
   options.codecs = {compress::lz4()};
+  options.cipher = context.options.cipher;
   options.logger = context.options.logger;
   options.environment = context.options.environment;
   return options;

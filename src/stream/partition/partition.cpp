@@ -62,6 +62,7 @@ PartitionLogSpec Partition::log_spec() const {
   options.reserve_bytes = 16u << 10;
   options.codecs = compress::all_codecs();
   options.codecs.push_back(batch_codec());
+  options.cipher = context_.options.cipher;
   options.logger = context_.options.logger;
   options.environment = context_.options.environment;
   return spec;

@@ -17,6 +17,7 @@ Result<tier::Archive> open_archive(const TierContext& context, const std::string
       .prefix = archive_prefix(folder), .cache = std::move(cache), .stop = std::move(stop)};
   options.codecs = compress::all_codecs();
   options.codecs.push_back(batch_codec());
+  options.cipher = context.broker.options.cipher;
   return tier::Archive::open(context.store, std::move(options));
 }
 

@@ -31,7 +31,7 @@ Result<std::vector<Download>> plan_downloads(ArchiveState& state, Offset offset)
   std::vector<Download> plan;
   plan.reserve(count);
   for (const ArchivedSegment& segment : rest.first(count))
-    plan.push_back({state.store, segment, state.options.codecs});
+    plan.push_back({state.store, segment, state.options.codecs, state.options.cipher});
   return plan;
 }
 

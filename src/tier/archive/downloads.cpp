@@ -226,6 +226,7 @@ Result<Loaded> Downloads::fetch(Entry& entry, const std::stop_token& stop) const
   options.access = Access::read_only;
   options.background = Background::manual;
   options.codecs = download.codecs;
+  options.cipher = download.cipher;
   auto log = Log::open(files, std::move(options));
   if (!log)
     return log.error() == Errc::not_a_log ? Error(Errc::corrupt, "it has no manifest")

@@ -25,6 +25,7 @@ struct Download {
   std::shared_ptr<ObjectStore> store;
   ArchivedSegment segment;
   std::vector<std::shared_ptr<const Codec>> codecs;
+  std::shared_ptr<const Cipher> cipher;
 };
 
 // Any thread. An object that was used recently is not evicted for a background download: readers

@@ -86,7 +86,7 @@ build_readme_program() {
   cat >CMakeLists.txt <<'END'
 cmake_minimum_required(VERSION 3.23)
 project(readme LANGUAGES CXX)
-find_package(varve 0.1 REQUIRED COMPONENTS auth c cluster compress grpc http kafka raft stream telemetry tier)
+find_package(varve 0.1 REQUIRED COMPONENTS auth c cluster compress encrypt grpc http kafka raft stream telemetry tier)
 add_executable(readme readme.cpp)
 target_link_libraries(readme PRIVATE varve::core)
 END

@@ -31,8 +31,12 @@ struct MeasuredBatch {
 // Immutable. The options must outlive it.
 class BatchEncoder {
  public:
-  explicit BatchEncoder(const Options& options)
+  // With `lacks_cipher` it refuses all records.
+  explicit BatchEncoder(const Options& options, bool lacks_cipher = false)
       : options_(options),
+        cipher_(encrypting(options.cipher)),
+        lacks_cipher_(lacks_cipher),
+        is_plain_(!options.compression.codec && cipher_ == nullptr && !lacks_cipher),
         body_bytes_max_(greatest_body(options)),
         own_frame_bytes_(SegmentWriter::written_body_bytes(options.segment_bytes)) {}
 
@@ -40,6 +44,8 @@ class BatchEncoder {
   template <class Use>
   Result<OffsetRange> with_measured(std::span<const Record> records, bool needs_keys,
                                     const Use& use) const {
+    if (lacks_cipher_) [[unlikely]]
+      return check_cipher().error();
     if (needs_keys) VARVE_TRY(check_keys(records));
     if (records.size() == 1) {
       const RecordSize size = measure(records[0]);
@@ -50,6 +56,11 @@ class BatchEncoder {
     VARVE_TRY_ASSIGN(const std::uint64_t bytes, measure_all(records, *sizes));
     return use(MeasuredBatch{records, *sizes, bytes});
   }
+
+  Result<void> check_cipher() const {
+    return lacks_cipher_ ? missing_cipher("the log is") : Result<void>();
+  }
+  bool encrypts() const noexcept { return cipher_ != nullptr; }
 
   // Returns how an append is to be compressed, or null if it is not.
   const Compression* compression_of(const AppendOptions& append) const noexcept {
@@ -71,9 +82,10 @@ class BatchEncoder {
     return batch.bytes >= own_frame_bytes_;
   }
 
-  // Whether a single record of that size is within the limit, and the log does not compress.
+  // Whether a single record of that size is within the limit, and the log neither compresses
+  // nor encrypts.
   bool stays_plain(const RecordSize& size) const noexcept {
-    return !options_.compression.codec && body_size(size.total, 1) <= body_bytes_max_;
+    return is_plain_ && body_size(size.total, 1) <= body_bytes_max_;
   }
 
   // Encodes the batch as a frame body that borrows from `packer`. `how` is null or has passed
@@ -82,6 +94,11 @@ class BatchEncoder {
   Result<std::optional<FrameBody>> encode_frame(BatchPacker& packer, const MeasuredBatch& batch,
                                                 const Compression* how, std::int64_t base_time_ms,
                                                 std::int64_t timestamp_ms) const {
+    if (encrypts()) {
+      VARVE_TRY_ASSIGN(const bool compressed, pack_with_prefix(packer, batch, how, timestamp_ms));
+      return std::optional(FrameBody{packer.body(), packer.check(), batch.count(), flag_compressed,
+                                     packer.newest_ms(), compressed ? packer.native_bytes() : 0});
+    }
     if (how == nullptr) {
       packer.pack_plain(batch.records, batch.sizes, batch.bytes, base_time_ms, timestamp_ms);
     } else {
@@ -105,26 +122,38 @@ class BatchEncoder {
   Result<ReplicaEntry> encode_entry(BatchPacker& packer, const MeasuredBatch& batch,
                                     const Compression* how, std::int64_t base_time_ms) const {
     if (how != nullptr) VARVE_TRY(check_compression(*how));
-    bool smaller = false;
-    if (how != nullptr && batch.bytes >= BatchPacker::native_bytes_min) {
-      VARVE_TRY_ASSIGN(smaller,
-                       packer.pack(*how, batch.records, batch.sizes, batch.bytes, base_time_ms));
-    }
-    if (!smaller) packer.pack_stored(batch.records, batch.sizes, batch.bytes, base_time_ms);
+    VARVE_TRY(pack_with_prefix(packer, batch, how, base_time_ms));
     return ReplicaEntry{{}, batch.count(), packer.check(), packer.body()};
   }
 
   // Validates the batches of Log::submit and returns frame bodies that borrow from `buffer`.
   Result<std::span<const FrameBody>> wrap(EncodedFrames& buffer,
                                           std::span<const EncodedBatch> batches) const {
-    return buffer.build(batches, options_.codecs, body_bytes_max_);
+    VARVE_TRY(check_cipher());
+    return buffer.build(batches, options_.codecs, body_bytes_max_, cipher_);
   }
 
  private:
+  // Makes a body that carries its own base time. Returns whether it is compressed.
+  Result<bool> pack_with_prefix(BatchPacker& packer, const MeasuredBatch& batch,
+                                const Compression* how, std::int64_t base_time_ms) const {
+    bool smaller = false;
+    if (how != nullptr && batch.bytes >= BatchPacker::native_bytes_min) {
+      VARVE_TRY_ASSIGN(smaller,
+                       packer.pack(*how, batch.records, batch.sizes, batch.bytes, base_time_ms));
+    }
+    if (!smaller) packer.pack_stored(batch.records, batch.sizes, batch.bytes, base_time_ms);
+    if (encrypts()) VARVE_TRY(packer.encrypt(*cipher_));
+    return smaller;
+  }
+
   static std::uint32_t greatest_body(const Options& options) noexcept {
     constexpr std::uint32_t usual = 1u << 20;
     std::uint32_t fits = body_bytes_max(options.segment_bytes);
-    if (options.replicator) fits -= compressed_prefix_bytes;  // see encode_entry()
+    if (const Cipher* const cipher = encrypting(options.cipher))
+      fits -= static_cast<std::uint32_t>(encrypted_body_bytes(*cipher, 0));
+    else if (options.replicator)
+      fits -= compressed_prefix_bytes;  // see encode_entry()
     return std::min(options.batch_bytes_max.value_or(usual), fits);
   }
 
@@ -165,6 +194,9 @@ class BatchEncoder {
   }
 
   const Options& options_;
+  const Cipher* const cipher_;
+  const bool lacks_cipher_;
+  const bool is_plain_;
   const std::uint32_t body_bytes_max_;
   const std::uint64_t own_frame_bytes_;
 };

@@ -1,6 +1,7 @@
 // EncodedFrames: the batches of one Log::submit as frame bodies, built before any lock is taken.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <span>
@@ -10,6 +11,7 @@
 #include "varve/batch_view.hpp"
 #include "varve/detail/base/checksum.hpp"
 #include "varve/detail/base/try.hpp"
+#include "varve/detail/store/encrypted_body.hpp"
 #include "varve/detail/store/native_body.hpp"
 
 namespace varve::inline v0::detail {
@@ -28,23 +30,32 @@ struct FrameBody {
 
 class EncodedFrames {
  public:
-  // Validates and copies the batches. The result is valid until the next call.
+  // Validates and copies the batches, or encrypts them if there is a `cipher`. The result is valid until the next call.
   Result<std::span<const FrameBody>> build(std::span<const EncodedBatch> batches, Codecs codecs,
-                                           std::uint32_t body_bytes_max) {
+                                           std::uint32_t body_bytes_max,
+                                           const Cipher* cipher = nullptr) {
     if (batches.empty()) return Error(Errc::invalid_argument, "submit needs at least one batch");
     std::size_t total = 0;
     for (std::size_t i = 0; i < batches.size(); ++i) {
       VARVE_TRY(check(batches[i], i, codecs, body_bytes_max));
-      total += compressed_prefix_bytes + batches[i].bytes.size();
+      const std::size_t size = batches[i].bytes.size();
+      total +=
+          cipher != nullptr ? encrypted_body_bytes(*cipher, size) : compressed_prefix_bytes + size;
     }
     if (buffer_.size() < total) buffer_.resize(total);
     frames_.clear();
     std::byte* at = buffer_.data();
     for (const EncodedBatch& batch : batches) {
       const std::int64_t newest_ms = batch.max_timestamp.time_since_epoch().count();
-      store_compressed_prefix(at, {batch.codec, batch.native_bytes,
-                                   batch.base_time.time_since_epoch().count(), newest_ms});
-      const Bytes body(at, put_bytes(at + compressed_prefix_bytes, batch.bytes));
+      std::array<std::byte, compressed_prefix_bytes> prefix{};
+      store_compressed_prefix(
+          prefix.data(),
+          {batch.codec, batch.native_bytes, batch.base_time.time_since_epoch().count(), newest_ms});
+      const std::span<std::byte> rest(at, buffer_.data() + total);
+      VARVE_TRY_ASSIGN(const Bytes body,
+                       cipher != nullptr ? encrypt_body(*cipher, prefix, batch.bytes, rest)
+                                         : Result<Bytes>(Bytes(
+                                               at, put_bytes(put_bytes(at, prefix), batch.bytes))));
       if (!parse_compressed_prefix(body, batch.records))
         return refuse(Errc::invalid_argument, frames_.size(),
                       std::to_string(batch.records) + " records cannot have " +

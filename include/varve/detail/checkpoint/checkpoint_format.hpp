@@ -12,6 +12,7 @@
 #include <string>
 
 #include "varve/checkpoint.hpp"
+#include "varve/cipher.hpp"
 #include "varve/detail/base/checksum.hpp"
 #include "varve/detail/base/endian.hpp"
 #include "varve/detail/base/try.hpp"
@@ -28,18 +29,34 @@ inline constexpr std::uint32_t checkpoint_block_bytes = 64u << 10;
 inline constexpr std::uint32_t checkpoint_block_bytes_max = 16u << 20;
 inline constexpr std::uint32_t checkpoint_flag_last_block = 1;
 
+// An encrypted state is a series of chunks: a message, padded to Cipher::overhead_bytes_max more
+// than its plain text. All but the last have this size.
+inline constexpr std::size_t encrypted_chunk_bytes = 64u << 10;
+inline constexpr std::uint64_t checkpoint_id_encrypted = std::uint64_t{1} << 63;
+
+constexpr std::uint64_t checkpoint_id(std::uint64_t random, bool encrypted) noexcept {
+  return encrypted ? random | checkpoint_id_encrypted : random & ~checkpoint_id_encrypted;
+}
+
 // A checkpoint as the manifest lists it.
 struct CheckpointMeta {
-  std::uint64_t id = 0;  // random
+  std::uint64_t id = 0;  // see checkpoint_id()
   std::uint64_t offset = 0;
-  std::uint64_t bytes = 0;  // of the state
+  std::uint64_t bytes = 0;  // of the state as it is stored
   std::int64_t time_ms = 0;
   // The log is to start here, as soon as pins and the replicator allow it. At most `offset`.
   std::uint64_t trim_offset = 0;
 
   std::string name() const { return checkpoint_name({{offset}, id}); }
-  CheckpointInfo info() const noexcept {
+  bool is_encrypted() const noexcept { return (id & checkpoint_id_encrypted) != 0; }
+  CheckpointInfo stored_info() const noexcept {
     return {{offset}, bytes, Timestamp(std::chrono::milliseconds(time_ms))};
+  }
+  CheckpointInfo info() const noexcept {
+    CheckpointInfo plain = stored_info();
+    const std::uint64_t chunks = (bytes + encrypted_chunk_bytes - 1) / encrypted_chunk_bytes;
+    if (is_encrypted()) plain.bytes -= std::min(bytes, chunks * Cipher::overhead_bytes_max);
+    return plain;
   }
   friend bool operator==(const CheckpointMeta&, const CheckpointMeta&) = default;
 };

@@ -162,7 +162,7 @@ inline Compactor::Compactor(LogCore& core, std::vector<SegmentMeta> sealed, cons
       pace_(pace),
       progress_(progress),
       now_ms_(now_ms(core.options.environment.get(), Precision::exact)),
-      judge_(how_, core.options.codecs, now_ms_) {
+      judge_(how_, core.options.codecs, core.options.cipher.get(), now_ms_) {
   if (!sealed_.empty() && sealed_.front().base_offset > left_alone_from_) {
     // The log has forgotten it. Whether others after it were left alone, too, nobody remembers.
     cleaned_ = 0;
@@ -235,8 +235,10 @@ Result<bool> Compactor::walk(const SegmentMeta& meta, Visit visit) {
 inline Result<bool> Compactor::note_keys(const Frame& frame, const SegmentMeta& meta,
                                          std::optional<std::uint64_t>& left_out) {
   if (frame.header.is_control() || frame.end_offset() <= cleaned_) return true;
-  if (judge_.is_discarded(frame)) return true;
-  VARVE_TRY_ASSIGN(const auto held, judge_.records_of(frame, meta));
+  VARVE_TRY_ASSIGN(const auto plain, judge_.decrypt(frame, meta));
+  if (!plain) return false;
+  if (judge_.is_discarded(*plain)) return true;
+  VARVE_TRY_ASSIGN(const auto held, judge_.records_of(*plain, meta));
   if (!held) return false;
   Bytes left = held->records();
   RecordView record;
@@ -333,7 +335,9 @@ inline Result<void> Compactor::plan_segment(std::size_t i) {
           plan.bytes += frame.header.frame_bytes();
           return true;
         }
-        VARVE_TRY_ASSIGN(known, judge_.judge(frame, sealed_[i], plan.tombstones_may_go, judged));
+        VARVE_TRY_ASSIGN(const auto plain, judge_.decrypt(frame, sealed_[i]));
+        if (!plain) return known = false;
+        VARVE_TRY_ASSIGN(known, judge_.judge(*plain, sealed_[i], plan.tombstones_may_go, judged));
         if (!known) return false;
         plan.records += frame.count;
         plan.records_removed += judged.superseded;
@@ -342,7 +346,7 @@ inline Result<void> Compactor::plan_segment(std::size_t i) {
         plan.changes = plan.changes || judged.changed;
         if (!judged.changed) {
           plan.bytes += frame.header.frame_bytes();
-        } else if (judge_.keeps_codec(frame) && !judged.kept.empty()) {
+        } else if (judge_.keeps_codec(*plain) && !judged.kept.empty()) {
           // About: its records hardly get larger, but the table of their offsets compresses badly.
           plan.bytes += frame.header.frame_bytes() + compacted_delta_bytes * judged.kept.size();
         } else if (!judged.kept.empty()) {
@@ -408,7 +412,8 @@ inline Result<Rewritten> Compactor::rewrite(const Group& group) {
   VARVE_TRY_ASSIGN(const auto file,
                    core_.storage->open(compact_name({first.base_offset}), OpenMode::create));
   SegmentOutput output(*file, header, made.index.get());
-  FrameMerger merger(output, core_.options.codecs, core_.options.compression);
+  FrameMerger merger(output, core_.options.codecs, core_.options.compression,
+                     encrypting(core_.options.cipher));
   JudgedFrame judged;
   bool known = true;
   for (std::size_t i = group.first; i < group.last; ++i) {
@@ -418,10 +423,12 @@ inline Result<Rewritten> Compactor::rewrite(const Group& group) {
           const FrameHeader& from = frame.header;
           const bool ends = i + 1 == group.last && control_kind(frame) == ControlKind::segment_end;
           if (!from.is_control()) {
+            VARVE_TRY_ASSIGN(const auto plain, judge_.decrypt(frame, sealed_[i]));
+            if (!plain) return known = false;
             VARVE_TRY_ASSIGN(known,
-                             judge_.judge(frame, sealed_[i], plans_[i].tombstones_may_go, judged));
+                             judge_.judge(*plain, sealed_[i], plans_[i].tombstones_may_go, judged));
             if (!known) return false;
-            VARVE_TRY(merger.add(frame, judged));
+            VARVE_TRY(merger.add(judged.changed ? *plain : frame, judged));
           } else if (from.is_entry() || ends) {
             // An entry of a log that was replicated has a number of its own. The end says when the
             // last record came; where there was none, nothing here does.

@@ -20,11 +20,11 @@
 
 namespace varve::inline v0::detail {
 
-// For one pass, and one thread. `how` and `codecs` outlive it.
+// For one pass, and one thread. `how`, `codecs` and `cipher` outlive it.
 class FrameJudge {
  public:
-  FrameJudge(const Compaction& how, Codecs codecs, std::int64_t now_ms)
-      : how_(how), codecs_(codecs), now_ms_(now_ms) {}
+  FrameJudge(const Compaction& how, Codecs codecs, const Cipher* cipher, std::int64_t now_ms)
+      : how_(how), codecs_(codecs), cipher_(cipher), now_ms_(now_ms) {}
 
   // Sets what judge() decides by. `map` has the latest offset of each key below `map_end`, and
   // outlives the judge. `log_time_ms` is the append time of the pass's last segment.
@@ -33,6 +33,10 @@ class FrameJudge {
     map_end_ = map_end;
     log_time_ms_ = log_time_ms;
   }
+
+  // The members below take this form of a frame. It is valid until the next call. Nullopt: the
+  // frame fails its authentication.
+  Result<std::optional<Frame>> decrypt(const Frame& frame, const SegmentMeta& meta);
 
   Result<bool> judge(const Frame& frame, const SegmentMeta& meta, bool tombstones_may_go,
                      JudgedFrame& judged);
@@ -52,12 +56,23 @@ class FrameJudge {
 
   const Compaction& how_;
   const Codecs codecs_;
+  const Cipher* const cipher_;
   const std::int64_t now_ms_;
   const KeyMap* map_ = nullptr;
   std::uint64_t map_end_ = 0;
   std::int64_t log_time_ms_ = no_time;
   std::vector<std::byte> unpacked_{};  // the records of the last compressed frame
+  std::vector<std::byte> decrypted_{};
 };
+
+inline Result<std::optional<Frame>> FrameJudge::decrypt(const Frame& frame,
+                                                        const SegmentMeta& meta) {
+  if (!is_encrypted(frame, codecs_)) return std::optional(frame);
+  const auto plain = decrypt_frame(frame, meta.name(), codecs_, cipher_, decrypted_);
+  if (plain) return std::optional(*plain);
+  if (plain.error() == Errc::corrupt) return std::optional<Frame>();
+  return plain.error();
+}
 
 inline bool FrameJudge::is_discarded(const Frame& frame) const {
   if (!how_.discard) return false;

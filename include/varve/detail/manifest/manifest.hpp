@@ -56,6 +56,9 @@ struct ManifestFacts {
   // A replicator keeps it like its replicas.
   bool replicated = false;
 
+  // A writer without a cipher must not add records or checkpoints.
+  bool encrypted = false;
+
   // What stands after the end of the last segment, and the files of those dropped, must go before
   // anything is done with the log: see truncate_suffix.hpp.
   bool truncating = false;
@@ -250,6 +253,7 @@ inline constexpr std::uint32_t flag_clean = 1;
 inline constexpr std::uint32_t flag_salvaging = 2;
 inline constexpr std::uint32_t flag_replicated = 4;
 inline constexpr std::uint32_t flag_truncating = 8;
+inline constexpr std::uint32_t flag_encrypted = 16;
 inline constexpr std::uint32_t flag_sealed = 1;
 inline constexpr std::uint64_t manifest_bytes_max = 1u << 30;
 
@@ -387,6 +391,7 @@ inline std::vector<std::byte> encode_manifest(const Manifest& manifest) {
   store_le(at + 56, (manifest.clean ? flag_clean : 0u) |
                         (manifest.salvaging ? flag_salvaging : 0u) |
                         (manifest.replicated ? flag_replicated : 0u) |
+                        (manifest.encrypted ? flag_encrypted : 0u) |
                         (manifest.truncating ? flag_truncating : 0u));
   store_le(at + 60, static_cast<std::uint32_t>(manifest.epochs.size()));
   store_le(at + 64, static_cast<std::uint32_t>(manifest.segments.size()));
@@ -465,6 +470,7 @@ inline Result<Manifest> decode_manifest(Bytes file) {
   manifest.clean = (flags & flag_clean) != 0;
   manifest.salvaging = (flags & flag_salvaging) != 0;
   manifest.replicated = (flags & flag_replicated) != 0;
+  manifest.encrypted = (flags & flag_encrypted) != 0;
   manifest.truncating = (flags & flag_truncating) != 0;
   manifest.next_offset = load_le<std::uint64_t>(at + 72);
   manifest.next_sequence = load_le<std::uint64_t>(at + 80);

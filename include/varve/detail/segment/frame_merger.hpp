@@ -11,6 +11,7 @@
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/segment/segment_output.hpp"
 #include "varve/detail/store/codec.hpp"
+#include "varve/detail/store/encrypted_body.hpp"
 #include "varve/detail/store/frame_records.hpp"
 #include "varve/detail/store/native_body.hpp"
 #include "varve/detail/store/store.hpp"
@@ -41,10 +42,12 @@ struct JudgedFrame {
 // was compressed stays so, by itself.
 class FrameMerger {
  public:
-  // `how` gives the level for its own codec; others have the usual one.
-  FrameMerger(SegmentOutput& output, Codecs codecs, const Compression& how)
-      : output_(output), codecs_(codecs), how_(how) {}
+  // `how` gives the level for its own codec; others have the usual one. `cipher` encrypts what
+  // is not taken as it is.
+  FrameMerger(SegmentOutput& output, Codecs codecs, const Compression& how, const Cipher* cipher)
+      : output_(output), codecs_(codecs), how_(how), cipher_(cipher) {}
 
+  // `frame` is decrypted if it has changed, and as it is stored otherwise.
   Result<void> add(const Frame& frame, const JudgedFrame& judged) {
     const FrameHeader& header = frame.header;
     if (judged.changed && header.is_compressed() && !judged.kept.empty()) {
@@ -105,6 +108,9 @@ class FrameMerger {
         fields_.flags |= flag_compressed;
       }
     }
+    if (cipher_ != nullptr && count > 0) {
+      VARVE_TRY_ASSIGN(made, encrypt(made));
+    }
     VARVE_TRY(output_.append(fields_, made, count,
                              dense ? sync_lag_unknown : static_cast<std::uint32_t>(span),
                              newest_ms_));
@@ -160,6 +166,19 @@ class FrameMerger {
     return Bytes(packed_).first(compressed_prefix_bytes + size);
   }
 
+  Result<Bytes> encrypt(Bytes body) {
+    if ((fields_.flags & flag_compressed) == 0) {
+      fields_.flags |= flag_compressed;
+      packed_.resize(compressed_prefix_bytes + body.size());
+      store_compressed_prefix(packed_.data(),
+                              {std::nullopt, static_cast<std::uint32_t>(body.size()),
+                               fields_.append_time_ms, newest_ms_});
+      put_bytes(packed_.data() + compressed_prefix_bytes, body);
+      body = packed_;
+    }
+    return encrypt_body(*cipher_, body, body_);
+  }
+
   // Whether what is left of a frame can join what was gathered so far.
   bool takes(const Frame& frame, const JudgedFrame& judged) const noexcept {
     if (!any_) return true;
@@ -175,6 +194,7 @@ class FrameMerger {
   SegmentOutput& output_;
   const Codecs codecs_;
   const Compression& how_;
+  const Cipher* const cipher_;
   bool any_ = false;
   bool has_tombstones_ = false;
   FrameFields fields_{};

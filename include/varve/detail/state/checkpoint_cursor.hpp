@@ -13,7 +13,9 @@
 #include "varve/detail/base/log_error.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/checkpoint/checkpoint_file.hpp"
+#include "varve/detail/checkpoint/encrypted_state.hpp"
 #include "varve/detail/state/log_core.hpp"
+#include "varve/detail/store/encrypted_body.hpp"
 
 namespace varve::inline v0::detail {
 
@@ -84,8 +86,13 @@ inline Result<std::optional<CheckpointReader>> read_checkpoint(
     const std::shared_ptr<LogCore>& core) {
   VARVE_TRY_ASSIGN(auto cursor, CheckpointCursor::open(core));
   if (!cursor) return std::optional<CheckpointReader>();
-  const CheckpointInfo info = cursor->meta().info();
-  return std::optional(CheckpointReader(info, std::move(cursor)));
+  const CheckpointMeta meta = cursor->meta();
+  CheckpointReader stored(meta.stored_info(), std::move(cursor));
+  if (!meta.is_encrypted()) return std::optional(std::move(stored));
+  if (!core->options.cipher) return in_log(*core->storage, missing_cipher(meta.name() + " is"));
+  return std::optional(CheckpointReader(
+      meta.info(),
+      std::make_unique<DecryptingSource>(core->options.cipher, meta, std::move(stored))));
 }
 
 }  // namespace varve::inline v0::detail

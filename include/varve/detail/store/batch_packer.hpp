@@ -11,6 +11,7 @@
 #include "varve/detail/base/checksum.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/store/codec.hpp"
+#include "varve/detail/store/encrypted_body.hpp"
 #include "varve/detail/store/format.hpp"
 #include "varve/detail/store/native_body.hpp"
 #include "varve/record.hpp"
@@ -64,6 +65,15 @@ class BatchPacker {
     put_bytes(body_.data() + compressed_prefix_bytes, {native_.data(), native_bytes_});
     plain_ = false;
     check_ = checksum(body());
+  }
+
+  // Encrypts what pack() or pack_stored() made.
+  Result<void> encrypt(const Cipher& cipher) {
+    VARVE_TRY_ASSIGN(const Bytes encrypted, encrypt_body(cipher, body(), native_));
+    size_ = encrypted.size();
+    body_.swap(native_);
+    check_ = checksum(body());
+    return {};
   }
 
   // Instead of what pack() made, what it was made of.

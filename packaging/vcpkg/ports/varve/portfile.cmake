@@ -24,6 +24,7 @@ vcpkg_check_features(
     cli VARVE_BUILD_CLI
     cluster VARVE_WITH_CLUSTER
     compress VARVE_WITH_COMPRESS
+    encrypt VARVE_WITH_ENCRYPT
     grpc VARVE_WITH_GRPC
     http VARVE_WITH_HTTP
     kafka VARVE_WITH_KAFKA

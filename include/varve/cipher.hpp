@@ -1,0 +1,43 @@
+// Cipher: the interface for encryption at rest. varve::encrypt implements it on OpenSSL.
+#pragma once
+
+#include <cstddef>
+#include <span>
+
+#include "varve/result.hpp"
+#include "varve/types.hpp"
+
+namespace varve::inline v0 {
+
+// Authenticated encryption of record batches and checkpoints: see Options::cipher. A message must
+// name its key and carry its nonce. The members may be called from any number of threads at once,
+// and throw nothing but std::bad_alloc. Inputs and outputs do not overlap.
+class Cipher {
+ public:
+  static constexpr std::size_t overhead_bytes_max = 64;
+
+  Cipher() = default;
+  Cipher(const Cipher&) = delete;
+  Cipher& operator=(const Cipher&) = delete;
+  virtual ~Cipher() = default;
+
+  // How much longer every message is than its plain text: at most overhead_bytes_max, and the same
+  // for as long as data of this cipher is stored.
+  virtual std::size_t overhead_bytes() const noexcept = 0;
+
+  // False for a cipher that only decrypts: new data is then stored in plain text. Constant.
+  virtual bool can_encrypt() const noexcept { return true; }
+
+  // Fills `message`, which has plain.size() + overhead_bytes() bytes. `associated` is authenticated,
+  // but not stored. An error fails the operation that needed the message.
+  virtual Result<void> encrypt(Bytes plain, Bytes associated,
+                               std::span<std::byte> message) const = 0;
+
+  // Fills `plain`, which has message.size() - overhead_bytes() bytes. Errors:
+  // Errc::unsupported_format if the key is missing or wrong, and Errc::corrupt only if the key is
+  // right but `message` or `associated` was changed. The log treats the latter as damage.
+  virtual Result<void> decrypt(Bytes message, Bytes associated,
+                               std::span<std::byte> plain) const = 0;
+};
+
+}  // namespace varve::inline v0

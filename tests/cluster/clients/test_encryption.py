@@ -1,0 +1,101 @@
+"""Brokers with a key file store no plain text, on one node and in a cluster."""
+
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+
+from common import create_topic, make_consumer, make_producer, read_all, send, values_of
+from confluent_kafka import TopicPartition
+from varve_cluster import Cluster, varve
+from varve_server import TIMEOUT, Server, wait_until
+
+FIRST, SECOND = "1 " + "a1" * 32, "2 " + "b2" * 32
+TIERED = {"remote.storage.enable": "true", "local.retention.bytes": "1", "segment.bytes": "65536"}
+COMPACTED = {"cleanup.policy": "compact", "segment.bytes": "65536"}
+
+
+class Encryption:
+    def setUp(self):
+        self.shared = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.keys = self.shared / "keys"
+        self.keys.write_text(FIRST)
+        (self.shared / "store").mkdir()
+        self.open({"broker.key_file": self.keys, "tier.url": (self.shared / "store").as_uri(),
+                   "tier.interval": "100ms"})
+
+    def stop(self):
+        for node in self.nodes:
+            node.stop()
+
+    def write(self, topic, first, count):
+        values = [b"SECRET %06d" % n + b"." * 1000 for n in range(first, first + count)]
+        producer = make_producer(self.address, batch_size=8000)
+        self.assertEqual(send(producer, topic, values, key=b"SECRET key",
+                              headers={"SECRET name": b"SECRET header"}), [])
+        return values
+
+    def test_nothing_is_stored_in_plain_text(self):
+        create_topic(self.address, "tiered", 1, TIERED, replicas=len(self.nodes))
+        create_topic(self.address, "compacted", 1, COMPACTED, replicas=len(self.nodes))
+        values = self.write("tiered", 0, 200)
+        latest = self.write("compacted", 0, 200)[-1]
+        consumer = make_consumer(self.address, "SECRET group")
+        consumer.commit(offsets=[TopicPartition("tiered", 0, 7)], asynchronous=False)
+        consumer.close()
+        self.stop()
+        self.keys.write_text(f"{SECOND}\n{FIRST}\n")
+        self.start()
+        values += self.write("tiered", 200, 200)
+
+        wait_until(lambda: not any(any(node.directory.glob("tiered-0*/" + "0" * 20 + ".log"))
+                                   for node in self.nodes), "the first segment to be archived")
+        self.assertEqual(values_of(read_all(self.address, "tiered")), values)
+        wait_until(lambda: len(read_all(self.address, "compacted")) < 200, "compaction")
+        self.assertEqual(values_of(read_all(self.address, "compacted"))[-1], latest)
+        consumer = make_consumer(self.address, "SECRET group")
+        self.assertEqual(consumer.committed([TopicPartition("tiered", 0)], TIMEOUT)[0].offset, 7)
+        consumer.close()
+        self.stop()
+        folders = [self.shared, *(node.directory for node in self.nodes)]
+        found = subprocess.run(["grep", "-rl", "SECRET", *folders], capture_output=True, text=True)
+        self.assertEqual((found.returncode, found.stdout), (1, ""))
+
+    def test_a_missing_or_wrong_key_stops_the_start(self):
+        create_topic(self.address, "plain", replicas=len(self.nodes))
+        values = self.write("plain", 0, 3)
+        self.stop()
+        node = self.nodes[0]
+        folder = next(node.directory.glob("plain-0*"))
+        self.assertIn("no key was given", varve("read", folder, check=False).stderr)
+        self.assertIn("SECRET 000000", varve("read", folder, "--key-file", self.keys).stdout)
+        for text, words in [(SECOND, "key 1 is missing"), ("1 " + "c3" * 32, "not the secret"),
+                            (None, "no key was given")]:
+            self.keys.write_text(text or FIRST)
+            node.settings["broker.key_file"] = self.keys if text else ""
+            with self.assertRaisesRegex(RuntimeError, words):
+                node.start()
+            self.assertNotIn("damaged", node.log())
+        node.settings["broker.key_file"] = self.keys
+        self.start()
+        self.assertEqual(values_of(read_all(self.address, "plain")), values)
+
+
+class OneNode(Encryption, unittest.TestCase):
+    def open(self, settings):
+        server = self.enterContext(Server(settings))
+        self.nodes, self.address, self.start = [server], server.address, server.start
+
+
+class ThreeNodes(Encryption, unittest.TestCase):
+    def open(self, settings):
+        self.cluster = self.enterContext(Cluster(3, settings))
+        self.nodes, self.address = self.cluster.nodes, self.cluster.bootstrap
+
+    def start(self):
+        self.cluster.start()
+        self.cluster.wait_healthy()
+
+
+if __name__ == "__main__":
+    unittest.main()
