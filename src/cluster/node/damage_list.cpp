@@ -2,7 +2,7 @@
 
 #include <cerrno>
 
-#include "raft/consensus/old_copy.hpp"
+#include "raft/node/node_control.hpp"
 #include "varve/detail/base/log_error.hpp"
 
 namespace varve::inline v0::cluster {

@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "raft/consensus/old_copy.hpp"
 #include "varve/raft/node.hpp"
 
 namespace varve::inline v0::raft {
