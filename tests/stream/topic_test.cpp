@@ -1,4 +1,5 @@
 #include <filesystem>
+#include <set>
 
 #include "stream/rig.hpp"
 #include "support/temp_dir.hpp"
@@ -130,19 +131,26 @@ TEST_CASE("topics: retention and segment size change while the topic is in use")
 TEST_CASE("broker: a directory has one broker, and the longest topic name fits in it") {
   const test::TempDir directory;
   const std::string name(249, 'n');
+  using Folders = std::set<std::string>;
+  const auto folders = [&] {
+    Folders all;
+    for (const auto& entry : std::filesystem::directory_iterator(directory.path()))
+      all.insert(entry.path().filename());
+    return all;
+  };
   {
     Broker broker = Broker::open(directory.path()).value();
     const auto second = Broker::open(directory.path());
     REQUIRE_FALSE(second);
     CHECK(second.error() == varve::Errc::locked);
-    CHECK(std::distance(std::filesystem::directory_iterator(directory.path()), {}) == 1);
+    CHECK(folders() == Folders{"_metadata", "_stamp"});
     broker.producer().value().append(name, {.value = bytes("v")}).value();
   }
   Broker broker = Broker::open(directory.path()).value();
   CHECK(broker.topics().value().at(0).partitions.at(0) == OffsetRange{{0}, {1}});
   broker.remove_topic(name).value();
   CHECK(std::filesystem::is_empty(directory.path() / "_producers"));
-  CHECK(std::distance(std::filesystem::directory_iterator(directory.path()), {}) == 3);
+  CHECK(folders() == Folders{"_metadata", "_producers", "_reserve", "_stamp"});
 
   Log::open(directory.path() / "log").value().append({.value = bytes("v")}).value();
   CHECK_FALSE(Broker::open(directory.path() / "log"));
