@@ -62,6 +62,25 @@ TEST_CASE("event loop: a stalled disk causes EAGAIN, and a new topic keeps the o
   }
 }
 
+TEST_CASE("event loop: a handler that appends again neither recurses nor outlives the producer") {
+  Rig rig([](BrokerOptions& options) { options.auto_create_topics = false; });
+  rig.create();
+  const std::string topic = GENERATE("missing", "t");
+  std::atomic<int> handled = 0;
+  std::atomic<Errc> refusal = Errc::none;
+  AppendHandler again;
+  {
+    Producer producer = rig.broker->producer({.ack = Ack::os}).value();
+    again = [&](const Result<Location>&) {
+      if (const auto next = producer.append_async(topic, {}, again); !next) refusal = code_of(next);
+      ++handled;
+    };
+    producer.append_async(topic, {}, again).value();
+    REQUIRE(test::comes_true([&] { return handled > 0; }));
+  }
+  CHECK(refusal == (topic == "t" ? Errc::broker_not_available : Errc::unknown_topic_or_partition));
+}
+
 TEST_CASE("event loop: each error of an append is reported once") {
   Rig rig([](BrokerOptions& options) { options.auto_create_topics = false; });
   rig.create("compacted", 1, {{"cleanup.policy", "compact"}});

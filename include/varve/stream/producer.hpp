@@ -83,8 +83,9 @@ class VARVE_EXPORT Producer {
   //
   // Errors, after which nothing is stored and `done` is not called: EAGAIN (more than
   // ProducerOptions::async_bytes_max would be in flight; try again after a handler has run),
-  // Errc::invalid_txn_state (the producer is transactional), Errc::broker_not_available, or an error
-  // of the partitioner or the codec.
+  // Errc::invalid_txn_state (the producer is transactional), Errc::broker_not_available (also while the
+  // Producer is destroyed), or an error of the partitioner or the codec. A call from a handler also
+  // returns any other error that occurs at once.
   Result<void> append_async(std::string_view topic, const Record& record, AppendHandler done);
 
   // Copies the record into a batch, which is written when it is full or by flush(). There is no

@@ -1,5 +1,7 @@
 #include "stream/client/async_appends.hpp"
 
+#include <atomic>
+#include <thread>
 #include <utility>
 
 #include <fmt/format.h>
@@ -10,6 +12,11 @@
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {
+namespace {
+
+thread_local bool in_append_handler = false;
+
+}  // namespace
 
 // One append, which counts as in flight from admit() until it is finished or destroyed.
 class AsyncAppends::Call {
@@ -28,6 +35,8 @@ class AsyncAppends::Call {
 
   // Requires the owner's lock.
   Result<void> admit() {
+    if (owner_.closing_)
+      return Error(Errc::broker_not_available, "the producer is being destroyed");
     const std::uint64_t limit = owner_.options_.async_bytes_max;
     if (owner_.bytes_ != 0 && owner_.bytes_ + bytes_ > limit) {
       return Error(std::make_error_code(std::errc::resource_unavailable_try_again),
@@ -47,11 +56,25 @@ class AsyncAppends::Call {
     std::unique_lock lock(owner_.mutex_);
     owner_.bytes_ -= bytes_;  // first, so that the handler can append again
     lock.unlock();
-    if (done_) (void)detail::guarded([&] { done_(result); });
+    const bool was_in_handler = std::exchange(in_append_handler, true);
+    (void)detail::guarded([&] {
+      if (!result && handler_thread_.load() == std::this_thread::get_id())
+        refusal_ = result.error();
+      else if (done_)
+        done_(result);
+    });
+    in_append_handler = was_in_handler;
     done_ = nullptr;
     lock.lock();
     --owner_.calls_;
     owner_.ended_.notify_all();
+  }
+
+  // When append() ends. A handler that retries would recurse without end if the new call failed
+  // inside it too, so such an error is returned instead.
+  Result<void> take_refusal() {
+    handler_thread_ = std::thread::id();
+    return std::move(refusal_);
   }
 
   const Timestamp now;
@@ -63,10 +86,14 @@ class AsyncAppends::Call {
   const std::uint64_t bytes_;
   AppendHandler done_;
   bool in_flight_ = false;
+  std::atomic<std::thread::id> handler_thread_{in_append_handler ? std::this_thread::get_id()
+                                                                 : std::thread::id()};
+  Result<void> refusal_{};  // only for the thread of append()
 };
 
-AsyncAppends::~AsyncAppends() {
+void AsyncAppends::close() {
   std::unique_lock lock(mutex_);
+  closing_ = true;
   ended_.wait(lock, [&] { return calls_ == 0 && held_.empty(); });
 }
 
@@ -78,6 +105,12 @@ Result<void> AsyncAppends::append(std::string_view topic, const Record& record,
     return Error(Errc::invalid_txn_state,
                  "append_async cannot be part of a transaction; use send()");
   const auto call = std::make_shared<Call>(*this, record, std::move(done));
+  VARVE_TRY(start(topic, record, call));
+  return call->take_refusal();
+}
+
+Result<void> AsyncAppends::start(std::string_view topic, const Record& record,
+                                 const std::shared_ptr<Call>& call) {
   const TopicPtr metadata = service_.topic(topic);
 
   std::unique_lock lock(mutex_);
@@ -125,19 +158,22 @@ void AsyncAppends::release_held(const std::string& topic, const TopicResult& res
   for (;;) {
     std::unique_lock lock(mutex_);
     const auto queue = held_.find(topic);
-    if (queue->second.empty()) {
-      held_.erase(queue);
+    if (queue->second.empty() || !resolved.status.ok()) {
+      // A handler that appends again must look the topic up again.
+      const auto ended = held_.extract(queue);
       ended_.notify_all();
+      lock.unlock();
+      for (const Held& one : ended.mapped())
+        if (!detail::guarded([&] { one.call->finish(resolved.status.error()); }))
+          one.call->finish(Error(Errc::unknown_server_error));
       return;
     }
     const Held next = std::move(queue->second.front());
     queue->second.pop_front();
     lock.unlock();
     Result<void> started = Error(Errc::unknown_server_error);
-    (void)detail::guarded([&] {
-      started = resolved.status.ok() ? produce(*resolved.topic, *next.record.begin(), next.call)
-                                     : resolved.status.result();
-    });
+    (void)detail::guarded(
+        [&] { started = produce(*resolved.topic, *next.record.begin(), next.call); });
     if (!started) next.call->finish(std::move(started).error());
   }
 }

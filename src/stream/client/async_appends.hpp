@@ -24,7 +24,10 @@ class AsyncAppends {
       : service_(service), options_(options), partitioner_(partitioner) {}
   AsyncAppends(const AsyncAppends&) = delete;
   AsyncAppends& operator=(const AsyncAppends&) = delete;
-  ~AsyncAppends();  // waits until all handlers have returned
+  ~AsyncAppends() { close(); }
+
+  // Refuses further calls, and waits until all handlers have returned.
+  void close();
 
   Result<void> append(std::string_view topic, const Record& record, AppendHandler done);
 
@@ -35,6 +38,8 @@ class AsyncAppends {
     std::shared_ptr<Call> call;
   };
 
+  Result<void> start(std::string_view topic, const Record& record,
+                     const std::shared_ptr<Call>& call);
   Result<void> produce(const TopicMetadata& topic, const Record& record,
                        const std::shared_ptr<Call>& call);
   void release_held(const std::string& topic, const TopicResult& resolved);
@@ -47,6 +52,7 @@ class AsyncAppends {
   std::condition_variable ended_;
   std::uint64_t bytes_ = 0;
   std::size_t calls_ = 0;
+  bool closing_ = false;
   std::map<std::string, std::deque<Held>, std::less<>> held_;  // while their topic is resolved
 };
 

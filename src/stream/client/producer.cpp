@@ -348,11 +348,14 @@ Result<void> Producer::Impl::end(bool commit) {
 Producer::Producer(std::shared_ptr<Impl> impl) noexcept : impl_(std::move(impl)) {}
 Producer::Producer(Producer&&) noexcept = default;
 Producer& Producer::operator=(Producer&& other) noexcept {
+  // First, because its handlers may still call this Producer.
+  if (this != &other && impl_ && !impl_->is_inherited()) impl_->async().close();
   const Producer replaced(std::exchange(impl_, std::move(other.impl_)));
   return *this;
 }
 Producer::~Producer() {
   if (impl_ && impl_->is_inherited()) abandon(impl_);
+  if (impl_) impl_->async().close();
 }
 
 Result<Location> Producer::append(std::string_view topic, const Record& record) {
