@@ -334,6 +334,8 @@ Log::Log(std::unique_ptr<Impl> impl) noexcept : impl_(std::move(impl)) {}
 Log::Log(Log&&) noexcept = default;
 Log& Log::operator=(Log&& other) noexcept {
   if (this != &other) {
+    // First in place, because the handlers of queued appends may still call this Log.
+    if (impl_ && impl_->here() && !impl_->closes_here()) impl_->end();
     { const Log ended(std::move(*this)); }
     impl_ = std::move(other.impl_);
   }

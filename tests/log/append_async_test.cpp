@@ -57,6 +57,14 @@ Result<void> queue_text(Log& log, std::string_view value, SubmitHandler done,
 
 }  // namespace
 
+TEST_CASE("append_async: a handler may call a log that is being replaced", "[async]") {
+  Log log = open_log(make_memory_storage());
+  Result<void> nested;
+  REQUIRE(queue_text(log, "first", [&](const auto&) { nested = queue_text(log, "second", {}); }));
+  log = open_log(make_memory_storage());
+  CHECK(fails_with(nested, Errc::closed));
+}
+
 TEST_CASE("append_async: records are copied, share one sync and complete in order", "[async]") {
   const auto storage = std::make_shared<FaultyStorage>(make_memory_storage());
   Completed completed;
