@@ -111,7 +111,8 @@ enum {
 
 /* Appends `count` records, at least one, as an atomic batch with consecutive offsets. Sets
  * *first_offset unless that is NULL.
- * Errors that append nothing: INVALID_ARGUMENT, BATCH_TOO_LARGE, NO_SPACE, READ_ONLY.
+ * Errors that append nothing: INVALID_ARGUMENT, BATCH_TOO_LARGE, NO_SPACE, READ_ONLY,
+ * UNSUPPORTED_FORMAT (the log is encrypted).
  * After FAILED or -ENOMEM the batch may or may not be in the log. */
 int varve_append(varve_log* log, const varve_record* records, size_t count, int ack,
                  uint64_t* first_offset);
@@ -130,7 +131,8 @@ uint64_t varve_durable_offset(const varve_log* log);
 int varve_find_time(const varve_log* log, int64_t timestamp_ms, uint64_t* offset);
 
 /* Durably removes the records below `new_start`. Pins do not prevent it.
- * Errors: OFFSET_OUT_OF_RANGE above the end offset, FAILED, READ_ONLY. */
+ * Errors: OFFSET_OUT_OF_RANGE above the end offset, INVALID_ARGUMENT above a checkpoint, FAILED,
+ * READ_ONLY. */
 int varve_truncate_prefix(varve_log* log, uint64_t new_start);
 
 /* Durably and atomically removes the records from `new_end` on. Pins above it move to it, and readers
