@@ -70,7 +70,7 @@ class CheckpointReader {
 
   // Returns the next piece of the state without copying it, or no bytes after the last. The piece
   // is valid until the next read.
-  Result<Bytes> next() { return rest_.empty() ? source_->next() : std::exchange(rest_, {}); }
+  Result<Bytes> next() & { return rest_.empty() ? source_->next() : std::exchange(rest_, {}); }
 
   // Fills `out` and returns the number of bytes, which is less only at the end of the state.
   Result<std::size_t> read(std::span<std::byte> out) {

@@ -25,8 +25,9 @@ class Cipher {
   // for as long as data of this cipher is stored.
   virtual std::size_t overhead_bytes() const noexcept = 0;
 
-  // False for a cipher that only decrypts: new data is then stored in plain text. Constant.
-  virtual bool can_encrypt() const noexcept { return true; }
+  // False: appends and checkpoints are stored in plain text. Encrypted records that compaction or
+  // truncation rewrites are still encrypted again. Constant.
+  virtual bool encrypts_new_data() const noexcept { return true; }
 
   // Fills `message`, which has plain.size() + overhead_bytes() bytes. `associated` is authenticated,
   // but not stored. An error fails the operation that needed the message.

@@ -241,7 +241,7 @@ struct Options {
   bool keep_batch_ends = false;
 
   // Encrypts every new batch and checkpoint, after compression, and decrypts stored ones; see
-  // varve/encrypt/keys.hpp. Reads that lack the key fail with Errc::unsupported_format. So do
+  // varve/encrypt/keys.hpp. Reads that lack the key fail with Errc::unsupported_format, and so does opening for writing if the cipher lacks the key of the last record. So do
   // appends and checkpoints without a cipher, once the log was opened for writing with one that
   // encrypts. Give every replica the same keys.
   std::shared_ptr<const Cipher> cipher{};

@@ -368,6 +368,11 @@ class Salvager {
     Manifest& manifest = found_.manifest;
     // Frames tell when their first records came. A log that was closed knows when the last one did.
     if (!manifest.clean) time_ms_ = std::max(time_ms_, now_ms(nullptr, Precision::exact));
+    if (found_.manifest_rebuilt) {
+      const auto is_encrypted = [](const auto& one) { return one.scan.compressed.any_encrypted; };
+      manifest.encrypted = std::ranges::any_of(found_.segments, is_encrypted) ||
+                           (manifest.checkpoint && manifest.checkpoint->is_encrypted());
+    }
     manifest.segments = kept_;
     manifest.dropped.insert(manifest.dropped.end(), dropped_.begin(), dropped_.end());
     manifest.clean = true;

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "codecs.hpp"
 #include "record_json.hpp"
 
 namespace varve::cli {
@@ -67,6 +68,10 @@ Result<Place> read_place(std::string_view text) {
                     "a time with an offset such as +01:00",
                     text, format_rfc3339(*time).value_or("UTC")));
   return parsed->place;
+}
+
+void add_key_file(Command& command, std::shared_ptr<const Cipher>& cipher) {
+  command.option("--key-file", "FILE", cipher, load_cipher, "The keys of encrypted data");
 }
 
 }  // namespace varve::cli

@@ -8,6 +8,7 @@
 #include "parse.hpp"
 #include "record_input.hpp"
 #include "record_output.hpp"
+#include "varve/cipher.hpp"
 
 namespace varve::cli {
 
@@ -23,5 +24,7 @@ void add_output_format(Command& command, OutputFormat& format);
 
 // parse_place() at the current time. Warns if it assumed UTC and the local zone is another.
 Result<Place> read_place(std::string_view text);
+
+void add_key_file(Command& command, std::shared_ptr<const Cipher>& cipher);
 
 }  // namespace varve::cli

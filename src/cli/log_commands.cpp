@@ -26,10 +26,6 @@ Result<Place> read_trim_place(std::string_view text) {
   return place;
 }
 
-void add_key_file(Command& command, std::shared_ptr<const Cipher>& cipher) {
-  command.option("--key-file", "FILE", cipher, load_cipher, "The keys of an encrypted log");
-}
-
 void add_append(Command& varve) {
   Command& command = varve.add_command(
       "append", "Append each line of standard input as a record, and print its offset");

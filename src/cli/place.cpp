@@ -8,7 +8,7 @@ namespace {
 
 // Compaction and salvage leave offsets without records, so this counts records in a window that
 // doubles until it has enough of them.
-Offset offset_of_last(const Log& log, std::uint64_t records) {
+Result<Offset> offset_of_last(const Log& log, std::uint64_t records) {
   const Offset start = log.start_offset();
   const Offset end = std::max(start, log.high_watermark());
   if (records == 0) return end;
@@ -18,7 +18,10 @@ Offset offset_of_last(const Log& log, std::uint64_t records) {
     Reader counter = log.reader(from, {.until = end});
     std::uint64_t found = 0;
     while (counter.advance()) ++found;
-    if (!counter.status()) return from;  // the caller's reader reports it
+    if (const auto counted = counter.status(); !counted) {
+      if (counted.error() == Errc::unsupported_format) return counted.error();
+      return from;  // the caller's reader reports it
+    }
     if (found < records && from > start) continue;
     if (found <= records) return from;
     Reader skipper = log.reader(from, {.until = end});

@@ -56,9 +56,10 @@ class Printer {
 std::optional<Offset> until_offset(const Log& log, Offset from, const ReadCommand& command) {
   std::optional<Offset> until;
   if (!command.follow && from <= log.end_offset()) until = log.end_offset();
-  // A time is compared record by record. No other position can fail to resolve.
+  // A time is compared record by record. Any other position fails only where reading does.
   if (command.until && !std::holds_alternative<Timestamp>(*command.until))
-    until = std::min(until.value_or(offset_max), *offset_of(log, *command.until));
+    until =
+        std::min(until.value_or(offset_max), offset_of(log, *command.until).value_or(offset_max));
   return until;
 }
 

@@ -5,7 +5,7 @@
 
 #include <algorithm>
 #include <atomic>
-#include <map>
+#include <list>
 #include <string>
 #include <utility>
 
@@ -85,24 +85,26 @@ class Keyring final : public Cipher {
     const std::string name = "key " + std::to_string(key.id);
     if (key.secret == Key().secret)
       return Error(Errc::invalid_argument, name + " is all zeros; use 32 random bytes");
-    const auto [entry, is_new] = keys_.try_emplace(key.id, key);
-    if (!is_new)
-      return Error(Errc::invalid_argument, name + " is given twice; each key needs its own id");
-    if (is_current) current_ = &entry->second;
-    return entry->second.compute_check();
+    // Secrets may share an id, so that data which was written with both can be read.
+    KeyPool& added = keys_.emplace_back(key);
+    VARVE_TRY(added.compute_check());
+    if (find(key.id, added.check()) != &added)
+      return Error(Errc::invalid_argument, name + " is given twice; delete one of them");
+    if (is_current && current_ == nullptr) current_ = &added;
+    return {};
   }
 
   std::size_t overhead_bytes() const noexcept override {
     return message_head_bytes + Xaes::tag_bytes;
   }
-  bool can_encrypt() const noexcept override { return current_ != nullptr; }
+  bool encrypts_new_data() const noexcept override { return current_ != nullptr; }
 
   Result<void> encrypt(Bytes plain, Bytes associated, std::span<std::byte> message) const override {
-    if (current_ == nullptr) return Error(Errc::invalid_argument, "this cipher only decrypts");
-    detail::store_le(message.data(), current_->id());
-    detail::store_le(message.data() + 4, current_->check());
+    const KeyPool& key = current_ != nullptr ? *current_ : keys_.front();
+    detail::store_le(message.data(), key.id());
+    detail::store_le(message.data() + 4, key.check());
     const std::span<std::byte> nonce = message.subspan(key_name_bytes, Xaes::nonce_bytes);
-    return current_->use([&](Xaes& xaes) {
+    return key.use([&](Xaes& xaes) {
       return RAND_bytes(reinterpret_cast<unsigned char*>(nonce.data()), Xaes::nonce_bytes) == 1 &&
              xaes.encrypt(nonce, plain, associated, message.subspan(message_head_bytes));
     });
@@ -113,14 +115,15 @@ class Keyring final : public Cipher {
     const auto refuse = [id](Errc code, const char* why) {
       return Error(code, "key " + std::to_string(id) + why);
     };
-    const auto key = keys_.find(id);
-    if (key == keys_.end())
-      return refuse(Errc::unsupported_format, " is missing; add it to the keys");
-    if (key->second.check() != detail::load_le<std::uint32_t>(message.data() + 4))
+    const KeyPool* const key = find(id, detail::load_le<std::uint32_t>(message.data() + 4));
+    if (key == nullptr) {
       return refuse(Errc::unsupported_format,
-                    " is not the secret that encrypted the data; use the original key");
+                    std::ranges::count(keys_, id, &KeyPool::id) == 0
+                        ? " is missing; add it to the keys"
+                        : " is not the secret that encrypted the data; use the original key");
+    }
     bool authentic = false;
-    VARVE_TRY(key->second.use([&](Xaes& xaes) {
+    VARVE_TRY(key->use([&](Xaes& xaes) {
       return xaes.decrypt(message.subspan(key_name_bytes, Xaes::nonce_bytes),
                           message.subspan(message_head_bytes), associated, plain, authentic);
     }));
@@ -130,7 +133,13 @@ class Keyring final : public Cipher {
   }
 
  private:
-  std::map<std::uint32_t, KeyPool> keys_;
+  const KeyPool* find(std::uint32_t id, std::uint32_t check) const {
+    for (const KeyPool& key : keys_)
+      if (key.id() == id && key.check() == check) return &key;
+    return nullptr;
+  }
+
+  std::list<KeyPool> keys_;
   const KeyPool* current_ = nullptr;
 };
 
@@ -143,7 +152,7 @@ Result<std::shared_ptr<const Cipher>> make_cipher(std::span<const Key> keys,
                  "there are " + std::to_string(keys.size()) + " keys; give 1 to 256");
   auto keyring = std::make_shared<Keyring>();
   for (const Key& key : keys) VARVE_TRY(keyring->add(key, key.id == current));
-  if (current && !keyring->can_encrypt())
+  if (current && !keyring->encrypts_new_data())
     return Error(Errc::invalid_argument,
                  "the current key " + std::to_string(*current) + " is not among the keys");
   return std::shared_ptr<const Cipher>(std::move(keyring));

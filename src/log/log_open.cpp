@@ -118,7 +118,16 @@ Result<Log> Log::open(std::shared_ptr<StorageBackend> storage, Options options) 
   core.events.write(events::opened, writes ? "read_write" : "read_only",
                     Offset{core.marks.start.load()}, Offset{core.marks.end.load()}, report.segments,
                     report.took);
-  return Log(*std::move(impl));
+  Log log(*std::move(impl));
+  // A writer with the wrong keys would leave a log that no reader has all keys for.
+  if (writes && core.options.cipher && log.end_offset() > log.start_offset()) {
+    Reader last = log.reader({log.end_offset().value - 1}, {.visible = Visible::appended});
+    if (const auto read = last.next(); !read.has_value() && is_key_error(read.error())) {
+      core.events.write_error(events::open_failed, read.error());
+      return read.error();
+    }
+  }
+  return log;
 }
 
 Result<std::unique_ptr<Log::Impl>> Log::Impl::open(std::shared_ptr<StorageBackend> storage,
@@ -166,7 +175,10 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
   const bool encrypts = encrypting(core->options.cipher) != nullptr;
   if (core->options.cipher && encrypts != was_encrypted)
     VARVE_TRY(manifest->update([encrypts](Manifest& next) { next.encrypted = encrypts; }));
-  encoder.emplace(core->options, /*lacks_cipher=*/was_encrypted && !core->options.cipher);
+  // Salvage cannot tell an application's own codec with that id from encryption.
+  const bool has_own_codec = find_codec(core->options.codecs, encrypted_codec) != nullptr;
+  encoder.emplace(core->options,
+                  /*lacks_cipher=*/was_encrypted && !core->options.cipher && !has_own_codec);
   appender = std::make_unique<Appender>(core, manifest, *encoder, recovered.end, std::move(active));
   chores = std::make_unique<Chores>(core, manifest, *appender);
   VARVE_TRY(chores->named_pins().recover());

@@ -92,10 +92,10 @@ class PrefixCopier {
           std::max<std::int64_t>(judged.newest_ms, record.timestamp.time_since_epoch().count());
       if (record.key && !record.value) ++judged.tombstones;
     }
-    Frame shortened = frame;
+    Frame shortened = stored;
     (frame.header.is_compacted() ? shortened.header.sync_lag : shortened.count) = span;
-    FrameMerger merger(to_, options_.codecs, options_.compression, encrypting(options_.cipher));
-    VARVE_TRY(merger.add(shortened, judged));
+    FrameMerger merger(to_, options_.codecs, options_.compression, options_.cipher.get());
+    VARVE_TRY(merger.add(shortened, frame, judged));
     VARVE_TRY(merger.flush());
     return frame.header.sequence + judged.sequences;
   }

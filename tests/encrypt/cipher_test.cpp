@@ -71,6 +71,8 @@ TEST_CASE("cipher: every change is noticed, and a wrong key is not damage", "[en
   const encrypt::Key other = test_key(1, 9);
   CHECK(fails_with(decrypted_by(*encrypt::make_cipher({&other, 1}, 1).value(), message, "head"),
                    Errc::unsupported_format, {"key 1 is not the secret"}));
+  const encrypt::Key both[] = {other, test_key(1, 1)};
+  CHECK(decrypted_by(*encrypt::make_cipher(both, 1).value(), message, "head").value() == "secret");
   CHECK(ERR_peek_error() == 0);
 }
 
@@ -100,7 +102,7 @@ TEST_CASE("cipher: a key file is read as people save it", "[encrypt]") {
   const auto cipher = cipher_of_file(content).value();
   CHECK(decrypted_by(*test_cipher({10}, 10), encrypted_by(*cipher, "new")).value() == "new");
   CHECK(decrypted_by(*cipher, encrypted_by(*test_cipher({2}, 2), "old")).value() == "old");
-  CHECK_FALSE(cipher_of_file("none\n2 " + second).value()->can_encrypt());
+  CHECK_FALSE(cipher_of_file("none\n2 " + second).value()->encrypts_new_data());
 }
 
 TEST_CASE("cipher: bad keys are refused without showing them", "[encrypt]") {

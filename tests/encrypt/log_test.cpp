@@ -12,6 +12,7 @@
 #include "support/paths.hpp"
 #include "support/run_codec.hpp"
 #include "varve/detail/store/store.hpp"
+#include "varve/salvage.hpp"
 
 namespace varve::test {
 namespace {
@@ -103,8 +104,13 @@ TEST_CASE("encryption: compaction and truncation keep the records encrypted", "[
   kept.emplace_back("SECRET own");
   append_secret(log, "SECRET hot", kept.emplace_back("SECRET new"));
   log.roll().value();
-  CHECK(log.compact().value().records_removed == 61);
   append_pair("SECRET last", "SECRET cut");
+  if (GENERATE(false, true)) {
+    REQUIRE(log.close());
+    options.cipher = test_cipher({1}, std::nullopt);
+    log = open_log(storage, options);
+  }
+  CHECK(log.compact().value().records_removed == 61);
   REQUIRE(log.truncate_suffix({log.end_offset().value - 1}));
 
   CHECK(read_values(log, {0}) == kept);
@@ -145,14 +151,22 @@ TEST_CASE("encryption: a missing or wrong key is an error and changes nothing", 
                  : variant == 1 ? test_cipher({2}, 2)
                                 : encrypt::make_cipher({&wrong, 1}, 1).value();
   {
+    if (other.cipher) {
+      CHECK(fails_with(Log::open(storage, other), Errc::unsupported_format, {"key 1"}));
+      other.access = Access::read_only;
+    } else if (GENERATE(false, true)) {
+      REQUIRE(storage->remove("MANIFEST"));
+      REQUIRE(salvage(*storage));
+    }
     Log log = open_log(storage, other);
+    CHECK(log.last_checkpoint().value().value().info().bytes == 5);
     Reader reader = log.reader({0});
     for (int attempt = 0; attempt < 2; ++attempt)
       CHECK(fails_with(reader.next(), Errc::unsupported_format, {"offsets [0, 1)", "key"}));
-    CHECK(fails_with(log.compact(), Errc::unsupported_format, {"key"}));
     CHECK(fails_with(log.last_checkpoint().and_then([](auto state) { return state->read_all(); }),
                      Errc::unsupported_format, {"key"}));
     if (!other.cipher) {
+      CHECK(fails_with(log.compact(), Errc::unsupported_format, {"key"}));
       const Record record{bytes("key"), bytes("plain")};
       CHECK(fails_with(log.append(record, os_ack), Errc::unsupported_format, {"is encrypted"}));
       CHECK(fails_with(Encoded(Encoded::Pairs{{"key", "plain"}}).submit(log),
@@ -166,7 +180,7 @@ TEST_CASE("encryption: a missing or wrong key is an error and changes nothing", 
   CHECK(checkpoint_text(log) == "2:state");
 }
 
-TEST_CASE("encryption: keys rotate, and a cipher that only decrypts turns it off", "[encrypt]") {
+TEST_CASE("encryption: keys rotate, and encryption can be turned off", "[encrypt]") {
   const auto storage = make_memory_storage();
   const auto append_with = [&](std::shared_ptr<const Cipher> cipher, const char* value) {
     Log log = open_log(storage, with_cipher(std::move(cipher)));

@@ -90,4 +90,14 @@ VARVE_EXPORT Result<MetadataPosition> metadata_position(const std::filesystem::p
 // Errors: varve::Errc::locked, varve::Errc::invalid_argument (not a member's directory).
 VARVE_EXPORT Result<void> recover(const std::filesystem::path& directory);
 
+// The last three for a directory that BrokerOptions::cipher encrypts. `cipher` may be null. They fail
+// with varve::Errc::unsupported_format if it lacks a key.
+VARVE_EXPORT Result<void> import_encrypted_broker(const std::filesystem::path& directory,
+                                                  const Options& options,
+                                                  const std::shared_ptr<const Cipher>& cipher);
+VARVE_EXPORT Result<MetadataPosition> encrypted_metadata_position(
+    const std::filesystem::path& directory, const std::shared_ptr<const Cipher>& cipher);
+VARVE_EXPORT Result<void> recover_encrypted(const std::filesystem::path& directory,
+                                            const std::shared_ptr<const Cipher>& cipher);
+
 }  // namespace varve::inline v0::cluster

@@ -22,15 +22,15 @@ struct Key {
   std::array<std::byte, 32> secret{};  // random bytes, not a password
 };
 
-// Returns a cipher that decrypts with all `keys`, and encrypts with the one whose id is `current`.
-// With nullopt it only decrypts. It copies the keys, may be shared by any logs and threads, and adds
-// 48 bytes to a message. Errors: Errc::invalid_argument (not 1 to 256 keys, an id twice, a secret of
+// Returns a cipher that decrypts with all `keys`, and encrypts with the first whose id is `current`.
+// With nullopt, new data stays in plain text. It copies the keys, may be shared by any logs and threads, and adds
+// 48 bytes to a message. Errors: Errc::invalid_argument (not 1 to 256 keys, a key twice, a secret of
 // zeros, no key `current`), or std::errc::protocol_error if OpenSSL fails.
 VARVE_EXPORT Result<std::shared_ptr<const Cipher>> make_cipher(
     std::span<const Key> keys, std::optional<std::uint32_t> current);
 
 // The same from a text file of up to 64 KiB. Each line has an id and a secret of 64 hexadecimal
-// digits, and '#' begins a comment. The first key encrypts, unless a line "none" precedes it.
+// digits, and '#' begins a comment. The first key is the current one, unless a line "none" precedes it.
 // Errors: Errc::invalid_argument, which names the line but never its text, or the system's.
 VARVE_EXPORT Result<std::shared_ptr<const Cipher>> load_key_file(const std::filesystem::path& file);
 

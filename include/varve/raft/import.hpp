@@ -17,7 +17,7 @@ namespace varve::inline v0::raft {
 // `source` is only read, and is locked meanwhile. `destination` must not exist, but its parent
 // must. The replica is built in `destination` + ".importing" and renamed when it is durable, so
 // after a crash either `destination` is complete or the call can be repeated. Of `options`, only
-// segment_bytes, index_interval_bytes, file_mode, environment and logger are used.
+// segment_bytes, index_interval_bytes, file_mode, environment, logger and cipher are used. Encrypted records are copied as they are.
 //
 // Errors: EEXIST, Errc::locked, Errc::not_a_log, Errc::invalid_argument (`source` is a replica),
 // Errc::corrupt, Errc::no_space, or the system's.

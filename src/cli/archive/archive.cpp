@@ -25,6 +25,7 @@ struct ArchiveCommand {
   bool yes = false;
   bool roll = false;
   bool allow_gap = false;
+  std::shared_ptr<const Cipher> cipher{};
   bool json = false;
 };
 
@@ -92,6 +93,7 @@ Result<tier::PushReport> push_log(const ArchiveCommand& command, tier::Archive& 
 
 Exit run_archive_push(ArchiveCommand& command) {
   Options options = looking();
+  options.cipher = command.cipher;
   options.create = false;
   options.background = Background::manual;
   if (command.roll || command.keep_bytes) options.access = Access::read_write;
@@ -101,7 +103,9 @@ Exit run_archive_push(ArchiveCommand& command) {
   if (options.access == Access::read_write) complain_of_torn(log->recovery());
   command.store.create = true;
   const auto store = open_named_store(command);
-  auto archive = store ? tier::Archive::open(*store, {.codecs = all_codecs()}) : store.error();
+  auto archive =
+      store ? tier::Archive::open(*store, {.codecs = all_codecs(), .cipher = command.cipher})
+            : store.error();
   if (!archive) return fail_archive(archive.error());
   const auto report = push_log(command, *archive, *log);
   if (!report) return fail_archive(report.error());
@@ -262,6 +266,7 @@ void add_archive_commands(Command& varve) {
               "the writer's lock");
   push.flag("--allow-gap", settings.allow_gap,
             "Continue although records were deleted before they were archived");
+  add_key_file(push, settings.cipher);
   push.on_run([&settings] { return run_archive_push(settings); });
 
   Command& list = archive.add_command("list", "List the segments of an archive");

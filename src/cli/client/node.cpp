@@ -14,6 +14,7 @@ namespace {
 
 struct NodeRequest {
   std::string node{};  // an id or an address
+  std::shared_ptr<const Cipher> cipher{};
   bool wait = false;
   bool force = false;
   std::filesystem::path directory{};
@@ -129,7 +130,9 @@ Exit import_directory(NodeRequest& request) {
     return Exit::usage;
   }
   request.options.listen = request.options.address;
-  if (const auto done = cluster::import_broker(request.directory, request.options); !done)
+  if (const auto done =
+          cluster::import_encrypted_broker(request.directory, request.options, request.cipher);
+      !done)
     return fail(done.error());
   Report report(false);
   report.line(fmt::format(
@@ -139,7 +142,7 @@ Exit import_directory(NodeRequest& request) {
 }
 
 Exit recover_directory(const NodeRequest& request) {
-  const auto position = cluster::metadata_position(request.directory);
+  const auto position = cluster::encrypted_metadata_position(request.directory, request.cipher);
   if (!position) return fail(position.error());
   Report report(false);
   report.line(fmt::format("metadata position: recoveries {}, epoch {}, index {}",
@@ -148,7 +151,8 @@ Exit recover_directory(const NodeRequest& request) {
     report.line("nothing was changed; add --yes on the survivor with the greatest position");
     return report.finish({});
   }
-  if (const auto done = cluster::recover(request.directory); !done) return fail(done.error());
+  if (const auto done = cluster::recover_encrypted(request.directory, request.cipher); !done)
+    return fail(done.error());
   report.line(
       "this node is now the only voter; start it, run 'varve node remove --force' for each lost "
       "node, then 'varve partition recover'");
@@ -159,6 +163,7 @@ void add_offline_node_commands(Command& node, NodeRequest& request) {
   Command& convert = node.add_command(
       "import", "Convert a stopped single-node broker into the first node of a new cluster");
   convert.argument("DIR", request.directory, "The broker's directory");
+  add_key_file(convert, request.cipher);
   convert.argument("ADDRESS", request.options.address, "The node's permanent cluster address");
   convert.option("--cluster", "NAME", request.options.name, "Name of the cluster (default: varve)")
       .variable("VARVE_CLUSTER_NAME");
@@ -168,6 +173,7 @@ void add_offline_node_commands(Command& node, NodeRequest& request) {
   Command& recover = node.add_command(
       "recover", "Make a stopped node the only metadata voter, after a majority is lost for good");
   recover.argument("DIR", request.directory, "The directory of a surviving node");
+  add_key_file(recover, request.cipher);
   recover.flag("--yes", request.yes,
                "Confirm, although recent changes may be lost. Without it, the command only reports "
                "how recent the node's metadata is");

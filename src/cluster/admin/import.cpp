@@ -169,7 +169,8 @@ Result<void> stage_and_commit(const fs::path& directory, stream::Context& contex
 
   VARVE_TRY(context.volume->remove(staging_folder));
   VARVE_TRY(context.volume->open(staging_folder, true));
-  VARVE_TRY_ASSIGN(const auto staged, stopped_context(directory / staging_folder));
+  VARVE_TRY_ASSIGN(const auto staged,
+                   stopped_context(directory / staging_folder, context.options.cipher));
   Staging staging(directory, context, *staged, std::move(identity));
   if (auto copied = staging.run(metadata, options.rack); !copied) {
     (void)context.volume->remove(staging_folder);
@@ -195,7 +196,12 @@ Result<void> install_staged(const fs::path& directory, stream::Volume& volume) {
 }  // namespace
 
 Result<void> import_broker(const fs::path& directory, const Options& options) {
-  VARVE_TRY_ASSIGN(const auto context, stopped_context(directory));
+  return import_encrypted_broker(directory, options, nullptr);
+}
+
+Result<void> import_encrypted_broker(const fs::path& directory, const Options& options,
+                                     const std::shared_ptr<const Cipher>& cipher) {
+  VARVE_TRY_ASSIGN(const auto context, stopped_context(directory, cipher));
   if (!context->volume->open(stream::node_folder, false))
     VARVE_TRY(stage_and_commit(directory, *context, options));
   LocalState local(*context);

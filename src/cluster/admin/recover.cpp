@@ -22,7 +22,16 @@ Result<Identity> open_member(const stream::Context& context, LocalState& local) 
 }  // namespace
 
 Result<MetadataPosition> metadata_position(const std::filesystem::path& directory) {
-  VARVE_TRY_ASSIGN(const auto context, stopped_context(directory));
+  return encrypted_metadata_position(directory, nullptr);
+}
+
+Result<void> recover(const std::filesystem::path& directory) {
+  return recover_encrypted(directory, nullptr);
+}
+
+Result<MetadataPosition> encrypted_metadata_position(const std::filesystem::path& directory,
+                                                     const std::shared_ptr<const Cipher>& cipher) {
+  VARVE_TRY_ASSIGN(const auto context, stopped_context(directory, cipher));
   LocalState local(*context);
   VARVE_TRY_ASSIGN(const Identity identity, open_member(*context, local));
   const auto last = raft::last_entry(directory / metadata_folder);
@@ -33,8 +42,9 @@ Result<MetadataPosition> metadata_position(const std::filesystem::path& director
 }
 
 // The other nodes replace their copies when they hear of the new generation, so it is stored last.
-Result<void> recover(const std::filesystem::path& directory) {
-  VARVE_TRY_ASSIGN(const auto context, stopped_context(directory));
+Result<void> recover_encrypted(const std::filesystem::path& directory,
+                               const std::shared_ptr<const Cipher>& cipher) {
+  VARVE_TRY_ASSIGN(const auto context, stopped_context(directory, cipher));
   LocalState local(*context);
   VARVE_TRY_ASSIGN(Identity identity, open_member(*context, local));
   VARVE_TRY(KeptCopies(*context, local).salvage_if_damaged(metadata_folder));

@@ -12,14 +12,14 @@ namespace varve::inline v0::cluster {
 
 // The context has no threads, so only the blocking members of a Table work with it.
 inline Result<std::unique_ptr<stream::Context>> stopped_context(
-    const std::filesystem::path& directory) {
+    const std::filesystem::path& directory, const std::shared_ptr<const Cipher>& cipher) {
   std::error_code error;
   if (!std::filesystem::is_directory(directory, error))
     return Error(varve::Errc::invalid_argument, directory.string() + " is not a directory");
   VARVE_TRY_ASSIGN(auto volume, stream::open_file_volume(directory));
   auto context = std::make_unique<stream::Context>();
   context->volume = std::move(volume);
-  VARVE_TRY_ASSIGN(context->options, stream::prepare_options({}));
+  VARVE_TRY_ASSIGN(context->options, stream::prepare_options({.cipher = cipher}));
   return context;
 }
 

@@ -6,6 +6,7 @@
 #include "stream/format/stored_batch.hpp"
 #include "stream/format/wire.hpp"
 #include "varve/detail/base/checksum.hpp"
+#include "varve/detail/base/log_error.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/stream/codec.hpp"
 
@@ -108,6 +109,7 @@ Result<LogDifference> compare_pieces(Pieces& local, Pieces& archived) {
   auto theirs = archived.next();
   for (;;) {
     if (!ours.has_value()) return ours.error();
+    if (!theirs.has_value() && detail::is_key_error(theirs.error())) return theirs.error();
     if (!theirs.has_value()) return LogDifference{.unreadable = true};
     if (!*ours && !*theirs)
       return LogDifference{damage, found.equal_before, false, damage.has_value()};

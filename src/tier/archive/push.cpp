@@ -7,6 +7,7 @@
 #include "tier/archive/packed_segment.hpp"
 #include "tier/store/text.hpp"
 #include "varve/detail/base/guard.hpp"
+#include "varve/detail/base/log_error.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::tier {
@@ -123,7 +124,7 @@ class Pusher {
     auto same =
         compare_records({std::max({start, last->offsets.begin, archive_.offsets().begin}), end});
     // One unreadable object must not stop all later uploads.
-    if (!same && similar &&
+    if (!same && similar && !detail::is_key_error(same.error()) &&
         (same.error() == Errc::corrupt || same.error() == Errc::unsupported_format ||
          same.error() == Errc::offset_out_of_range))
       return {};

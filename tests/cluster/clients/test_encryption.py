@@ -86,6 +86,32 @@ class OneNode(Encryption, unittest.TestCase):
         server = self.enterContext(Server(settings))
         self.nodes, self.address, self.start = [server], server.address, server.start
 
+    def test_import_and_recovery_take_the_keys(self):
+        create_topic(self.address, "plain")
+        self.write("plain", 0, 3)
+        consumer = make_consumer(self.address, "SECRET group")
+        consumer.commit(offsets=[TopicPartition("plain", 0, 2)], asynchronous=False)
+        consumer.close()
+        self.stop()
+        directory = self.nodes[0].directory
+        for command in (["import", directory, "127.0.0.1:7400"], ["recover", directory]):
+            self.assertIn("no key was given", varve("node", *command, "--yes", check=False).stderr)
+            varve("node", *command, "--yes", "--key-file", self.keys)
+        self.assertEqual(subprocess.run(["grep", "-rq", "SECRET", directory]).returncode, 1)
+
+    def test_commands_delete_nothing_without_the_keys(self):
+        keys, url = ["--key-file", self.keys], (self.shared / "archive").as_uri()
+        for name in ("first", "second"):
+            line = '{"value": "%s", "timestamp": "2024-02-29T12:00:00Z"}\n' % name
+            varve("append", self.shared / name, "--json", *keys, text=3 * line)
+        log = self.shared / "second"
+        varve("archive", "push", self.shared / "first", url, "--roll", *keys)
+        push = ["archive", "push", log, url, "--roll", "--keep-bytes", "1"]
+        for command, words in [(push, "no key was given"), (push + keys, "differ"),
+                               (["trim", log, "--before", "-1"], "no key was given")]:
+            self.assertIn(words, varve(*command, check=False).stderr)
+        self.assertEqual(varve("read", log, *keys).stdout, 3 * "second\n")
+
 
 class ThreeNodes(Encryption, unittest.TestCase):
     def open(self, settings):

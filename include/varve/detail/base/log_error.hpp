@@ -37,4 +37,13 @@ inline Error for_replica(const Error& error) {
                             "directory and join the group again"};
 }
 
+// Whether data could not be read because its key is missing or wrong.
+inline bool is_key_error(const Error& error) {
+  const auto says = [&](const char* words) {
+    return error.context().find(words) != std::string::npos;
+  };
+  return error == Errc::unsupported_format &&
+         (says("no key was given") || says("cannot be decrypted"));
+}
+
 }  // namespace varve::inline v0::detail

@@ -15,6 +15,7 @@
 #include "varve/cipher.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/checkpoint/checkpoint_format.hpp"
+#include "varve/detail/store/encrypted_body.hpp"
 
 namespace varve::inline v0::detail {
 
@@ -77,7 +78,7 @@ class EncryptingWriter final : public CheckpointWriter {
   Result<void> status_{};
 };
 
-// One thread at a time. After an error, every read returns it.
+// One thread at a time. After an error, such as a null `cipher`, every read returns it.
 class DecryptingSource final : public CheckpointReader::Source {
  public:
   DecryptingSource(std::shared_ptr<const Cipher> cipher, const CheckpointMeta& meta,
@@ -95,6 +96,7 @@ class DecryptingSource final : public CheckpointReader::Source {
 
  private:
   Result<void> decrypt_chunk() {
+    if (!cipher_) return missing_cipher(meta_.name() + " is");
     chunk_.resize(encrypted_chunk_bytes);
     VARVE_TRY_ASSIGN(const std::size_t size, stored_.read(chunk_));
     if (size < Cipher::overhead_bytes_max)

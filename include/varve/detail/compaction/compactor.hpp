@@ -413,7 +413,7 @@ inline Result<Rewritten> Compactor::rewrite(const Group& group) {
                    core_.storage->open(compact_name({first.base_offset}), OpenMode::create));
   SegmentOutput output(*file, header, made.index.get());
   FrameMerger merger(output, core_.options.codecs, core_.options.compression,
-                     encrypting(core_.options.cipher));
+                     core_.options.cipher.get());
   JudgedFrame judged;
   bool known = true;
   for (std::size_t i = group.first; i < group.last; ++i) {
@@ -428,7 +428,7 @@ inline Result<Rewritten> Compactor::rewrite(const Group& group) {
             VARVE_TRY_ASSIGN(known,
                              judge_.judge(*plain, sealed_[i], plans_[i].tombstones_may_go, judged));
             if (!known) return false;
-            VARVE_TRY(merger.add(judged.changed ? *plain : frame, judged));
+            VARVE_TRY(merger.add(frame, *plain, judged));
           } else if (from.is_entry() || ends) {
             // An entry of a log that was replicated has a number of its own. The end says when the
             // last record came; where there was none, nothing here does.

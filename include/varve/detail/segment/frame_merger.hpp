@@ -42,18 +42,18 @@ struct JudgedFrame {
 // was compressed stays so, by itself.
 class FrameMerger {
  public:
-  // `how` gives the level for its own codec; others have the usual one. `cipher` encrypts what
-  // is not taken as it is.
+  // `how` gives the level for its own codec; others have the usual one. `cipher` may be null.
   FrameMerger(SegmentOutput& output, Codecs codecs, const Compression& how, const Cipher* cipher)
       : output_(output), codecs_(codecs), how_(how), cipher_(cipher) {}
 
-  // `frame` is decrypted if it has changed, and as it is stored otherwise.
-  Result<void> add(const Frame& frame, const JudgedFrame& judged) {
+  // `frame` is as it is stored, and `decrypted` is what was judged.
+  Result<void> add(const Frame& frame, const Frame& decrypted, const JudgedFrame& judged) {
     const FrameHeader& header = frame.header;
     if (judged.changed && header.is_compressed() && !judged.kept.empty()) {
       VARVE_TRY(flush());
       VARVE_TRY(gather(frame, judged));
-      const auto prefix = parse_compressed_prefix(frame.body, frame.count);
+      was_encrypted_ = is_encrypted(frame, codecs_);
+      const auto prefix = parse_compressed_prefix(decrypted.body, decrypted.count);
       const Codec* codec = prefix && prefix->codec ? find_codec(codecs_, *prefix->codec) : nullptr;
       return flush(codec != nullptr && !codec->can_compress() ? how_.codec.get() : codec);
     }
@@ -108,13 +108,13 @@ class FrameMerger {
         fields_.flags |= flag_compressed;
       }
     }
-    if (cipher_ != nullptr && count > 0) {
+    if (cipher_ != nullptr && count > 0 && (was_encrypted_ || cipher_->encrypts_new_data())) {
       VARVE_TRY_ASSIGN(made, encrypt(made));
     }
     VARVE_TRY(output_.append(fields_, made, count,
                              dense ? sync_lag_unknown : static_cast<std::uint32_t>(span),
                              newest_ms_));
-    any_ = has_tombstones_ = false;
+    any_ = has_tombstones_ = was_encrypted_ = false;
     horizon_ms_ = newest_ms_ = no_time;
     bytes_.clear();
     records_.clear();
@@ -197,6 +197,7 @@ class FrameMerger {
   const Cipher* const cipher_;
   bool any_ = false;
   bool has_tombstones_ = false;
+  bool was_encrypted_ = false;
   FrameFields fields_{};
   std::uint64_t end_offset_ = 0;
   std::uint64_t end_sequence_ = 0;

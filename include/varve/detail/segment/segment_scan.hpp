@@ -14,6 +14,7 @@
 #include "varve/detail/segment/control_frame.hpp"
 #include "varve/detail/segment/segment_file.hpp"
 #include "varve/detail/segment/segment_walk.hpp"
+#include "varve/detail/store/encrypted_body.hpp"
 #include "varve/detail/store/native_body.hpp"
 #include "varve/observer.hpp"
 #include "varve/result.hpp"
@@ -25,11 +26,13 @@ struct CompressedFrames {
   std::uint64_t frames = 0;
   std::uint64_t bytes = 0;         // of their bodies
   std::uint64_t native_bytes = 0;  // what those were before they were compressed
+  bool any_encrypted = false;
 
   // Counts a good frame.
   void add(const Frame& frame) noexcept {
     if (!frame.header.is_compressed()) return;
     const auto prefix = parse_compressed_prefix(frame.body, frame.count);
+    any_encrypted = any_encrypted || is_encrypted(frame, {});
     if (!prefix || !prefix->codec) return;  // the place of one, or none
     ++frames;
     bytes += frame.body.size();

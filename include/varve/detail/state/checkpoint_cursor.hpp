@@ -15,7 +15,6 @@
 #include "varve/detail/checkpoint/checkpoint_file.hpp"
 #include "varve/detail/checkpoint/encrypted_state.hpp"
 #include "varve/detail/state/log_core.hpp"
-#include "varve/detail/store/encrypted_body.hpp"
 
 namespace varve::inline v0::detail {
 
@@ -89,7 +88,6 @@ inline Result<std::optional<CheckpointReader>> read_checkpoint(
   const CheckpointMeta meta = cursor->meta();
   CheckpointReader stored(meta.stored_info(), std::move(cursor));
   if (!meta.is_encrypted()) return std::optional(std::move(stored));
-  if (!core->options.cipher) return in_log(*core->storage, missing_cipher(meta.name() + " is"));
   return std::optional(CheckpointReader(
       meta.info(),
       std::make_unique<DecryptingSource>(core->options.cipher, meta, std::move(stored))));

@@ -23,9 +23,10 @@ inline constexpr std::size_t encrypted_head_bytes = compressed_prefix_bytes + 2;
 
 // The cipher for new data; null if that is stored in plain text.
 inline const Cipher* encrypting(const std::shared_ptr<const Cipher>& cipher) noexcept {
-  return cipher && cipher->can_encrypt() ? cipher.get() : nullptr;
+  return cipher && cipher->encrypts_new_data() ? cipher.get() : nullptr;
 }
 
+// is_key_error() knows this wording.
 inline Error missing_cipher(const std::string& what) {
   return {Errc::unsupported_format,
           what + " encrypted, and no key was given; pass the key file, or set Options::cipher"};
@@ -77,8 +78,9 @@ inline Result<Frame> decrypt_frame(Frame frame, const std::string& file, Codecs 
   const Bytes body = frame.body;
   const std::size_t overhead = encrypted_body_bytes(*cipher, 0);
   if (body.size() < overhead || body[compressed_prefix_bytes] != encrypted_body_version)
-    return Error(Errc::unsupported_format,
-                 subject() + " are encrypted by another cipher, or by a newer release of varve");
+    return Error(
+        Errc::unsupported_format,
+        subject() + " cannot be decrypted: another cipher or a newer release of varve wrote them");
   const std::size_t size = compressed_prefix_bytes + body.size() - overhead;
   scratch.resize(std::max(scratch.size(), size));
   const std::span<std::byte> plain = std::span(scratch).first(size);
