@@ -113,7 +113,6 @@ Result<void> DirectService::open_tiering() {
 
 Result<void> DirectService::open() {
   VARVE_TRY(agent_.open());
-  context_.stamp.open(*context_.volume);
   VARVE_TRY(open_tiering());
   VARVE_TRY(context_.executor.start(context_.options.threads));
   schedule_expiration();

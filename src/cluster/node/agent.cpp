@@ -70,6 +70,8 @@ Admission::Ports Agent::admission_ports() {
 
 Result<void> Agent::open() {
   VARVE_TRY(claim_directory(core_));
+  // Otherwise once it has joined, so that a node which is refused leaves its directory empty.
+  if (core_.identity.is_member()) core_.broker.stamp.open(*core_.broker.volume);
   return replicas_.load();
 }
 
@@ -241,7 +243,9 @@ void Agent::open_metadata(const Identity& identity, bool discard) {
       if (keep) VARVE_TRY(core_.kept.keep(metadata_folder, *keep));
       VARVE_TRY(core_.broker.volume->remove(metadata_folder));
     }
-    return core_.local.store(identity);
+    VARVE_TRY(core_.local.store(identity));
+    if (!old.is_member()) core_.broker.stamp.open(*core_.broker.volume);
+    return {};
   };
   core_.on_disk(prepare, [this, identity](const Result<void>& stored) {
     if (!stored) return fail(stored.error());
