@@ -1,6 +1,9 @@
 #include "grpc/failure.hpp"
 
+// See cmake/VarveRenames.cmake.
+#define utf8 varve_utf8  // NOLINT(readability-identifier-naming): it replaces a namespace
 #include <utf8.h>
+#undef utf8
 
 #include <iterator>
 #include <utility>
@@ -63,11 +66,11 @@ void require_ok(const stream::Status& status, std::string field) {
 }
 
 std::string to_utf8(std::string_view text) {
-  if (utf8::is_valid(text.begin(), text.end())) return std::string(text);
+  if (varve_utf8::is_valid(text.begin(), text.end())) return std::string(text);
   std::string valid;
   // The padding keeps older versions of the library from throwing at a truncated last character.
   const std::string padded = std::string(text) + ' ';
-  utf8::replace_invalid(padded.begin(), padded.end(), std::back_inserter(valid));
+  varve_utf8::replace_invalid(padded.begin(), padded.end(), std::back_inserter(valid));
   if (valid.ends_with(' ')) valid.pop_back();
   return valid;
 }
