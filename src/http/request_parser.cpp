@@ -1,8 +1,8 @@
 #include "http/request_parser.hpp"
 
 // See cmake/VarveRenames.cmake. Boost names its user configuration by a macro, which would change.
-#define BOOST_NO_USER_CONFIG
-#define boost varve_boost  // NOLINT(readability-identifier-naming): it replaces a namespace
+#define BOOST_NO_USER_CONFIG  // NOLINT(readability-identifier-naming): Boost reads it
+#define boost varve_boost     // NOLINT(readability-identifier-naming): it replaces a namespace
 
 #include <boost/beast/http/parser.hpp>
 #include <boost/beast/http/string_body.hpp>
