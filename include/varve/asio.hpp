@@ -144,13 +144,6 @@ void launch(Handler handler, const Start& start) {
   const auto finish = [operations, id](const Result<T>& result) {
     operations->template finish<Pending>(id, result);
   };
-  // If start() throws, the handler must not keep its executor running.
-  struct Unwind {
-    decltype(finish)* end;
-    ~Unwind() {
-      if (end != nullptr) (*end)(Error(std::make_error_code(std::errc::operation_canceled)));
-    }
-  } unwind{&finish};
 
   constexpr bool watches = std::is_same_v<decltype(start(finish)), Result<Watch>>;
   // Before the start: the handler may then run on another thread, and clear the slot.
@@ -159,8 +152,19 @@ void launch(Handler handler, const Start& start) {
       finish(Error(std::make_error_code(std::errc::operation_canceled)));
     });
   }
-  auto started = start(finish);
-  unwind.end = nullptr;
+  auto started = [&] {
+#if __cpp_exceptions
+    try {
+      return start(finish);
+    } catch (...) {
+      // The handler must not keep its executor running.
+      finish(Error(std::make_error_code(std::errc::operation_canceled)));
+      throw;
+    }
+#else
+    return start(finish);
+#endif
+  }();
   if (!started) return finish(started.error());
   if constexpr (watches) operations->attach(id, *std::move(started));
 }

@@ -11,7 +11,7 @@
 namespace varve::test {
 namespace {
 
-io::awaitable<void> append_all(Log& log, std::vector<Result<OffsetRange>>& results) {
+inline io::awaitable<void> append_all(Log& log, std::vector<Result<OffsetRange>>& results) {
   const auto loop = std::this_thread::get_id();
   const Record record{.value = bytes("a")};
   results.push_back(co_await async_append(log, record, {}, io::use_awaitable));
@@ -24,7 +24,7 @@ io::awaitable<void> append_all(Log& log, std::vector<Result<OffsetRange>>& resul
   CHECK(log.close());
 }
 
-io::awaitable<void> follow(Reader reader, std::string& values, Result<void>& ended) {
+inline io::awaitable<void> follow(Reader reader, std::string& values, Result<void>& ended) {
   while (ended) {
     for (const RecordView& record : reader) values += text(*record.value);
     ended = co_await async_wait(reader, io::use_awaitable);
@@ -91,8 +91,8 @@ TEST_CASE(VARVE_TEST_ASIO ": a context may be destroyed before its operations en
 }
 
 #ifdef VARVE_TEST_STREAM
-io::awaitable<void> echo(stream::Producer& producer, stream::Consumer& consumer,
-                         std::string& seen) {
+inline io::awaitable<void> echo(stream::Producer& producer, stream::Consumer& consumer,
+                                std::string& seen) {
   const Record record{.value = bytes("a")};
   const auto stored = co_await async_append(producer, "t", record, io::use_awaitable);
   CHECK(stored.value().offset == Offset{0});
