@@ -19,7 +19,7 @@ int main() try {
 
   auto broker = varve::stream::Broker::open(varve::stream::make_memory_volume()).value();
   const auto server = varve::kafka::Server::start(broker, {.listen = "127.0.0.1:0"}).value();
-  const std::string address = server.address();
+  const std::string& address = server.address();
   asio::ip::tcp::socket socket(loop);
   socket.connect({asio::ip::address_v4::loopback(),
                   static_cast<unsigned short>(std::stoi(address.substr(address.rfind(':') + 1)))});
