@@ -299,6 +299,7 @@ TEST_CASE("tiered cluster: changes of leader and replicas neither fork nor downl
   Site site(4);
   stream::TopicConfig config = Site::tiered();
   const char* const total = GENERATE("-1", "60000", "1");
+  CAPTURE(total);
   config["retention.bytes"] = total;
   site.create(config);
   site.with_each_leader([&] {
@@ -317,7 +318,8 @@ TEST_CASE("tiered cluster: changes of leader and replicas neither fork nor downl
   // still on its way.
   CHECK(site.metric(&TierMetrics::downloads) < site.metric(&TierMetrics::uploads));
   if (total[0] == '-') CHECK(site.read(end + 5) == Strings(last.begin() + 5, last.end()));
-  CHECK(site.events("tier_history_forked") + site.events("invariant_violated") == 0);
+  CHECK(site.events("tier_history_forked") == 0);
+  CHECK(site.events("invariant_violated") == 0);
 }
 
 TEST_CASE("tiered cluster: a default sticks to the topics that it applied to", "[tier]") {
