@@ -13,12 +13,12 @@ namespace varve::detail {
 namespace {
 
 constexpr std::uint64_t salt = 0x5A17;
-constexpr Position start{segment_header_bytes};
+constexpr Position first_frame{segment_header_bytes};
 
 // A writer at its first open frame, and somebody who follows.
 struct Frames {
   std::vector<std::byte> bytes = std::vector<std::byte>(16u << 10);
-  Store writer{bytes.data(), salt, start};
+  Store writer{bytes.data(), salt, first_frame};
   test::BufferSource source{bytes};
 
   Frames() { writer.open({}, sync_lag_unknown); }
@@ -29,7 +29,7 @@ struct Frames {
     writer.add(encode_record(writer.tail(), record, measure(record), 0, 0), true);
   }
   GrowingFrame read() {
-    const auto frame = FrameReader(source, salt).read(start);
+    const auto frame = FrameReader(source, salt).read(first_frame);
     REQUIRE(frame);
     REQUIRE(frame->state == FrameState::open);
     return GrowingFrame(*frame);
@@ -64,7 +64,7 @@ TEST_CASE("growing frame: the durability word is as it is now", "[store]") {
   Frames frames;
   GrowingFrame growing = frames.read();
   frames.writer.certify(7);
-  CHECK(growing.grow(frames.source).value()->durability == durability_word(7, salt, start));
+  CHECK(growing.grow(frames.source).value()->durability == durability_word(7, salt, first_frame));
 }
 
 TEST_CASE("growing frame: one that was sealed is to be read anew", "[store]") {
