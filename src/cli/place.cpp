@@ -8,7 +8,7 @@ namespace {
 
 // Compaction and salvage leave offsets without records, so this counts records in a window that
 // doubles until it has enough of them.
-Result<Offset> offset_of_last(const Log& log, std::uint64_t records) {
+Result<Offset> offset_of_last(const Log& log, std::uint64_t records, Counting counting) {
   const Offset start = log.start_offset();
   const Offset end = std::max(start, log.high_watermark());
   if (records == 0) return end;
@@ -19,24 +19,27 @@ Result<Offset> offset_of_last(const Log& log, std::uint64_t records) {
     std::uint64_t found = 0;
     while (counter.advance()) ++found;
     if (const auto counted = counter.status(); !counted) {
-      if (counted.error() == Errc::unsupported_format) return counted.error();
-      return from;  // the caller's reader reports it
+      if (counting == Counting::exact || counted.error() == Errc::unsupported_format)
+        return counted.error();
+      return from;
     }
     if (found < records && from > start) continue;
     if (found <= records) return from;
     Reader skipper = log.reader(from, {.until = end});
     while (found-- > records && skipper.advance()) {
     }
+    if (const auto skipped = skipper.status(); !skipped) return skipped.error();
     return skipper.next_offset();
   }
 }
 
 }  // namespace
 
-Result<Offset> offset_of(const Log& log, const Place& place) {
+Result<Offset> offset_of(const Log& log, const Place& place, Counting counting) {
   if (const auto* offset = std::get_if<Offset>(&place)) return *offset;
   if (const auto* time = std::get_if<Timestamp>(&place)) return log.find(*time);
-  if (const auto* last = std::get_if<Last>(&place)) return offset_of_last(log, last->records);
+  if (const auto* last = std::get_if<Last>(&place))
+    return offset_of_last(log, last->records, counting);
   // In a replicated log, a new leader may still overwrite what follows the high watermark.
   if (std::holds_alternative<End>(place)) return log.high_watermark();
   return log.start_offset();

@@ -6,7 +6,14 @@
 
 namespace varve::cli {
 
-// Only the search for a time can fail. An Offset is returned as it is, even outside the log.
-Result<Offset> offset_of(const Log& log, const Place& place);
+// What happens if the last records cannot be counted because some are unreadable.
+enum class Counting {
+  exact,     // the error is returned
+  estimate,  // an offset before them is returned, and the caller's reader reports the error
+};
+
+// Searching for a time and counting records can fail. An Offset is returned as it is, even outside
+// the log.
+Result<Offset> offset_of(const Log& log, const Place& place, Counting counting = Counting::exact);
 
 }  // namespace varve::cli

@@ -58,8 +58,8 @@ std::optional<Offset> until_offset(const Log& log, Offset from, const ReadComman
   if (!command.follow && from <= log.end_offset()) until = log.end_offset();
   // A time is compared record by record. Any other position fails only where reading does.
   if (command.until && !std::holds_alternative<Timestamp>(*command.until))
-    until =
-        std::min(until.value_or(offset_max), offset_of(log, *command.until).value_or(offset_max));
+    until = std::min(until.value_or(offset_max),
+                     offset_of(log, *command.until, Counting::estimate).value_or(offset_max));
   return until;
 }
 
@@ -149,7 +149,7 @@ Exit run(const ReadCommand& command) {
   reading.cipher = command.cipher;
   const Result<Log> log = Log::open(command.directory, std::move(reading));
   if (!log) return fail(log.error());
-  Result<Offset> from = offset_of(*log, command.from);
+  Result<Offset> from = offset_of(*log, command.from, Counting::estimate);
   Exit exit = Exit::ok;
   if (!from) {
     exit = fail(from.error());

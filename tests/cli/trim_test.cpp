@@ -75,3 +75,15 @@ TEST_CASE("cli: stats are the gauges, for people, scripts and Prometheus", "[cli
   CHECK(scraped.out.find("_total") == std::string::npos);
   CHECK(scraped.out.find("compaction_key_map_bytes") == std::string::npos);
 }
+
+TEST_CASE("cli: trim and pin refuse to count back over damage", "[cli][trim]") {
+  const LogDir dir;
+  dir.fill(10);
+  dir.damage({6});
+  check_complaint(run_varve({"trim", dir.path(), "--before", "-5"}), corrupt);
+  check_complaint(run_varve({"pin", "set", dir.path(), "reader", "-5"}), corrupt);
+  CHECK(dir.open().start_offset() == varve::Offset{0});
+  const Outcome read = run_varve({"read", dir.path(), "--from", "-5"});
+  CHECK(read.exit == corrupt);
+  CHECK(read.out.find("record 9") != std::string::npos);
+}
