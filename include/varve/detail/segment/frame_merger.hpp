@@ -2,6 +2,7 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -167,16 +168,13 @@ class FrameMerger {
   }
 
   Result<Bytes> encrypt(Bytes body) {
-    if ((fields_.flags & flag_compressed) == 0) {
-      fields_.flags |= flag_compressed;
-      packed_.resize(compressed_prefix_bytes + body.size());
-      store_compressed_prefix(packed_.data(),
-                              {std::nullopt, static_cast<std::uint32_t>(body.size()),
-                               fields_.append_time_ms, newest_ms_});
-      put_bytes(packed_.data() + compressed_prefix_bytes, body);
-      body = packed_;
-    }
-    return encrypt_body(*cipher_, body, body_);
+    if ((fields_.flags & flag_compressed) != 0) return encrypt_body(*cipher_, body, body_);
+    fields_.flags |= flag_compressed;
+    std::array<std::byte, compressed_prefix_bytes> prefix{};
+    store_compressed_prefix(prefix.data(), {std::nullopt, static_cast<std::uint32_t>(body.size()),
+                                            fields_.append_time_ms, newest_ms_});
+    packed_.resize(encrypted_body_bytes(*cipher_, body.size()));
+    return encrypt_body(*cipher_, prefix, body, packed_);
   }
 
   // Whether what is left of a frame can join what was gathered so far.

@@ -43,7 +43,6 @@ class BatchPacker {
     if (size_ + frame_header_bytes >= native_bytes) return false;
     store_compressed_prefix(
         body_.data(), {codec.id(), static_cast<std::uint32_t>(native_bytes), now_ms, newest_ms_});
-    check_ = checksum(body());
     return true;
   }
 
@@ -64,7 +63,6 @@ class BatchPacker {
                                            now_ms, newest_ms_});
     put_bytes(body_.data() + compressed_prefix_bytes, {native_.data(), native_bytes_});
     plain_ = false;
-    check_ = checksum(body());
   }
 
   // Encrypts what pack() or pack_stored() made.
@@ -72,7 +70,6 @@ class BatchPacker {
     VARVE_TRY_ASSIGN(const Bytes encrypted, encrypt_body(cipher, body(), native_));
     size_ = encrypted.size();
     body_.swap(native_);
-    check_ = checksum(body());
     return {};
   }
 
@@ -80,12 +77,11 @@ class BatchPacker {
   void stay_plain() noexcept {
     plain_ = true;
     size_ = native_bytes_;
-    check_ = checksum(body());
   }
 
   Bytes body() const noexcept { return {plain_ ? native_.data() : body_.data(), size_}; }
   bool is_plain() const noexcept { return plain_; }
-  std::uint64_t check() const noexcept { return check_; }  // of the body
+  std::uint64_t check() const noexcept { return checksum(body()); }
   std::size_t native_bytes() const noexcept { return native_bytes_; }
   std::int64_t newest_ms() const noexcept { return newest_ms_; }
 
@@ -124,7 +120,6 @@ class BatchPacker {
   bool plain_ = false;
   std::size_t size_ = 0;  // of what was made
   std::size_t native_bytes_ = 0;
-  std::uint64_t check_ = 0;
   std::int64_t newest_ms_ = no_time;
 };
 
