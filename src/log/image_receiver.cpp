@@ -9,6 +9,7 @@
 #include "varve/detail/compaction/compactor.hpp"
 #include "varve/detail/manifest/dropped.hpp"
 #include "varve/detail/segment/control_frame.hpp"
+#include "varve/detail/store/encrypted_body.hpp"
 
 namespace varve::inline v0::detail {
 
@@ -57,6 +58,7 @@ Result<void> ImageReceiver::add_frame(const Frame& frame, const SegmentState& af
   }
   if (!output_) VARVE_TRY(begin_segment(header));
   epoch_ = std::max(epoch_, header.epoch);
+  has_encrypted_frame_ = has_encrypted_frame_ || is_encrypted(frame, core_.options.codecs);
   return output_->append(FrameFields::like(header, header.flags), frame.body, frame.count,
                          header.is_compacted() ? header.sync_lag : sync_lag_unknown,
                          after.newest_ms);

@@ -38,6 +38,10 @@ class ImageReceiver {
     return checkpoint_ ? std::optional(checkpoint_->meta()) : std::nullopt;
   }
 
+  bool has_encrypted_data() const noexcept {
+    return has_encrypted_frame_ || (checkpoint_ && checkpoint_->meta().is_encrypted());
+  }
+
   // Gives the files their final names, durably. The manifest must list them already.
   Result<void> name_files();
 
@@ -57,6 +61,7 @@ class ImageReceiver {
   bool follows_checkpoint_ = false;      // the next part is the first with frames
   std::optional<SegmentState> state_{};  // after the last frame
   std::uint32_t epoch_ = 0;
+  bool has_encrypted_frame_ = false;
   LogEnd end_{};                         // after the last finished segment
   std::vector<SegmentMeta> segments_{};  // the last is being written if there is an output_
   std::vector<std::unique_ptr<GrowingIndex>> indexes_{};

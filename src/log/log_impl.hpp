@@ -165,6 +165,7 @@ struct Log::Impl {
   Result<void> start_background();
   Result<void> start_compactor();
   bool watch_removals();
+  Result<void> check_keys() const;
   Result<std::unique_ptr<detail::ReplicaState>> open_replica_state();
   Result<void> close();
   void end() noexcept;

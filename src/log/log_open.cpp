@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "log/log_impl.hpp"
+#include "read/reader_impl.hpp"
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/log_error.hpp"
 #include "varve/detail/policy/compaction.hpp"
@@ -118,16 +119,18 @@ Result<Log> Log::open(std::shared_ptr<StorageBackend> storage, Options options) 
   core.events.write(events::opened, writes ? "read_write" : "read_only",
                     Offset{core.marks.start.load()}, Offset{core.marks.end.load()}, report.segments,
                     report.took);
-  Log log(*std::move(impl));
-  // A writer with the wrong keys would leave a log that no reader has all keys for.
-  if (writes && core.options.cipher && log.end_offset() > log.start_offset()) {
-    Reader last = log.reader({log.end_offset().value - 1}, {.visible = Visible::appended});
-    if (const auto read = last.next(); !read.has_value() && is_key_error(read.error())) {
-      core.events.write_error(events::open_failed, read.error());
-      return read.error();
-    }
-  }
-  return log;
+  return Log(*std::move(impl));
+}
+
+// A writer with the wrong keys would leave a log that no reader has all keys for.
+Result<void> Log::Impl::check_keys() const {
+  const std::uint64_t end = core->marks.end.load();
+  if (!core->options.cipher || end <= core->marks.start.load()) return {};
+  Reader last(std::make_unique<Reader::Impl>(core, Offset{end - 1},
+                                             ReadOptions{.visible = Visible::appended}));
+  const auto read = last.next();
+  if (!read.has_value() && is_key_error(read.error())) return read.error();
+  return {};
 }
 
 Result<std::unique_ptr<Log::Impl>> Log::Impl::open(std::shared_ptr<StorageBackend> storage,
@@ -169,6 +172,7 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
   core->marks.end.store(recovered.end.next_offset);
   core->cleaned.store(recovered.manifest.cleaned_offset);
   core->checkpoint.set(recovered.manifest.checkpoint);
+  VARVE_TRY(check_keys());
 
   manifest = std::make_shared<ManifestKeeper>(*core->storage, std::move(recovered.manifest));
   const bool was_encrypted = manifest->look([](const ManifestFacts& now) { return now.encrypted; });
@@ -186,7 +190,8 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
   if (core->options.replicator) {
     core->replicated = true;
     VARVE_TRY_ASSIGN(auto state, open_replica_state());
-    replica = std::make_unique<ReplicaWriter>(core, manifest, *appender, *chores, std::move(state));
+    replica = std::make_unique<ReplicaWriter>(core, manifest, *encoder, *appender, *chores,
+                                              std::move(state));
     appender->mark_end();
   }
   appender->file_watch().start(*lock);

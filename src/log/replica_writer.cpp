@@ -39,10 +39,12 @@ LogEnd end_of(const SegmentMeta& meta, std::int64_t append_time_ms) {
 }  // namespace
 
 ReplicaWriter::ReplicaWriter(std::shared_ptr<LogCore> core,
-                             std::shared_ptr<ManifestKeeper> manifest, Appender& appender,
-                             Chores& chores, std::unique_ptr<ReplicaState> state)
+                             std::shared_ptr<ManifestKeeper> manifest, BatchEncoder& encoder,
+                             Appender& appender, Chores& chores,
+                             std::unique_ptr<ReplicaState> state)
     : core_(std::move(core)),
       manifest_(std::move(manifest)),
+      encoder_(encoder),
       appender_(appender),
       chores_(chores),
       state_(std::move(state)),
@@ -113,7 +115,23 @@ Result<void> ReplicaWriter::answer(const Result<void>& result) const {
   return as_no_space(result.error());
 }
 
+bool ReplicaWriter::expects_plain_text() const noexcept {
+  return !core_->options.cipher && !encoder_.lacks_cipher();
+}
+
+// Otherwise this replica would append plain text to an encrypted log when it leads.
+Result<void> ReplicaWriter::note_encrypted_data() {
+  VARVE_TRY(answer_state(manifest_->update([](Manifest& next) { next.encrypted = true; })));
+  encoder_.note_missing_cipher();
+  return {};
+}
+
 Result<void> ReplicaWriter::append(std::span<const ReplicaEntry> entries) {
+  const auto has_cipher_text = [&](const ReplicaEntry& entry) {
+    return entry.records > 0 && is_encrypted(entry.body, core_->options.codecs);
+  };
+  if (expects_plain_text() && std::ranges::any_of(entries, has_cipher_text))
+    VARVE_TRY(note_encrypted_data());
   const auto stored = appender_.append_entries(entries);
   auto appended = answer(stored);
   const bool lacked_room =
@@ -339,6 +357,7 @@ Result<void> ReplicaWriter::install_image() {
   if (!no_snapshot)
     return Error(std::make_error_code(std::errc::device_or_resource_busy),
                  "a snapshot is in progress");
+  if (expects_plain_text() && receiver_->has_encrypted_data()) VARVE_TRY(note_encrypted_data());
   VARVE_TRY(answer_state(state_->lower_synced_index(receiver_->end().next_sequence)));
   std::vector<SegmentMeta> gone;
   const Offset committed_before = committed();

@@ -24,7 +24,8 @@ namespace varve::inline v0::detail {
 class ReplicaWriter final : public ReplicaLog {
  public:
   ReplicaWriter(std::shared_ptr<LogCore> core, std::shared_ptr<ManifestKeeper> manifest,
-                Appender& appender, Chores& chores, std::unique_ptr<ReplicaState> state);
+                BatchEncoder& encoder, Appender& appender, Chores& chores,
+                std::unique_ptr<ReplicaState> state);
   ReplicaWriter(const ReplicaWriter&) = delete;
   ReplicaWriter& operator=(const ReplicaWriter&) = delete;
 
@@ -73,6 +74,8 @@ class ReplicaWriter final : public ReplicaLog {
   Result<Appender::NewEnd> truncate_after(std::uint64_t index, bool& begun);
   Result<Appender::NewEnd> begin_at(const ReplicaPoint& start, std::vector<SegmentMeta>& gone,
                                     bool& begun);
+  bool expects_plain_text() const noexcept;
+  Result<void> note_encrypted_data();
   Result<void> begin_image();
   Result<Appender::NewEnd> replace_by_image(std::vector<SegmentMeta>& gone, bool& begun);
   std::vector<SegmentMeta> all_segments(const SegmentList& list) const;
@@ -84,6 +87,7 @@ class ReplicaWriter final : public ReplicaLog {
 
   const std::shared_ptr<LogCore> core_;
   const std::shared_ptr<ManifestKeeper> manifest_;
+  BatchEncoder& encoder_;
   Appender& appender_;
   Chores& chores_;
   const std::unique_ptr<ReplicaState> state_;

@@ -180,6 +180,39 @@ TEST_CASE("encryption: a missing or wrong key is an error and changes nothing", 
   CHECK(checkpoint_text(log) == "2:state");
 }
 
+TEST_CASE("encryption: a refused key file does not turn encryption off", "[encrypt]") {
+  const auto storage = make_memory_storage();
+  {
+    Log log = open_log(storage, with_cipher(test_cipher({1}, 1)));
+    append_text(log, "SECRET").value();
+  }
+  CHECK(fails_with(Log::open(storage, with_cipher(test_cipher({2}, std::nullopt))),
+                   Errc::unsupported_format, {"key 1"}));
+  Log log = open_log(storage, with_cipher(nullptr));
+  CHECK(fails_with(append_text(log, "plain"), Errc::unsupported_format, {"is encrypted"}));
+}
+
+TEST_CASE("encryption: a replica without keys refuses appends once it has encrypted data",
+          "[encrypt]") {
+  CompactedReplica source;
+  source.log.reset();
+  source.log.emplace(open_log(source.storage, with_cipher(test_cipher({1}, 1), source.options())));
+  append_secret(*source.log, "key", "SECRET");
+  source.log->sync().value();
+
+  CompactedReplica replica;
+  if (GENERATE(false, true)) {
+    REQUIRE(replica.install(*source.image()));
+  } else {
+    const ReplicaEntries sent =
+        source.entries().read(source.entries().start().value(), 4096).value();
+    REQUIRE(replica.entries().append(sent.entries));
+  }
+  if (GENERATE(false, true)) replica.open();
+  CHECK(fails_with(replica.log->append({bytes("key"), bytes("plain")}, os_ack),
+                   Errc::unsupported_format, {"is encrypted"}));
+}
+
 TEST_CASE("encryption: keys rotate, and encryption can be turned off", "[encrypt]") {
   const auto storage = make_memory_storage();
   const auto append_with = [&](std::shared_ptr<const Cipher> cipher, const char* value) {

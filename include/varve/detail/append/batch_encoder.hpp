@@ -3,6 +3,7 @@
 #pragma once
 
 #include <algorithm>
+#include <atomic>
 #include <cstdint>
 #include <optional>
 #include <span>
@@ -28,7 +29,7 @@ struct MeasuredBatch {
   std::uint32_t count() const noexcept { return static_cast<std::uint32_t>(records.size()); }
 };
 
-// Immutable. The options must outlive it.
+// Thread-safe. The options must outlive it.
 class BatchEncoder {
  public:
   // With `lacks_cipher` it refuses all records.
@@ -44,7 +45,7 @@ class BatchEncoder {
   template <class Use>
   Result<OffsetRange> with_measured(std::span<const Record> records, bool needs_keys,
                                     const Use& use) const {
-    if (lacks_cipher_) [[unlikely]]
+    if (lacks_cipher()) [[unlikely]]
       return check_cipher().error();
     if (needs_keys) VARVE_TRY(check_keys(records));
     if (records.size() == 1) {
@@ -58,8 +59,11 @@ class BatchEncoder {
   }
 
   Result<void> check_cipher() const {
-    return lacks_cipher_ ? missing_cipher("the log is") : Result<void>();
+    return lacks_cipher() ? missing_cipher("the log is") : Result<void>();
   }
+  bool lacks_cipher() const noexcept { return lacks_cipher_.load(std::memory_order_relaxed); }
+  // For a replica without a cipher that has received encrypted data.
+  void note_missing_cipher() noexcept { lacks_cipher_.store(true, std::memory_order_relaxed); }
   bool encrypts() const noexcept { return cipher_ != nullptr; }
 
   // Returns how an append is to be compressed, or null if it is not.
@@ -195,7 +199,7 @@ class BatchEncoder {
 
   const Options& options_;
   const Cipher* const cipher_;
-  const bool lacks_cipher_;
+  std::atomic<bool> lacks_cipher_;
   const bool is_plain_;
   const std::uint32_t body_bytes_max_;
   const std::uint64_t own_frame_bytes_;

@@ -58,10 +58,14 @@ inline Result<Bytes> encrypt_body(const Cipher& cipher, Bytes body, std::vector<
 }
 
 // An application of release 0.1 may have a codec with that id.
-inline bool is_encrypted(const Frame& frame, Codecs codecs) noexcept {
-  return frame.header.is_compressed() && !frame.body.empty() &&
-         frame.body[0] == static_cast<std::byte>(encrypted_codec) &&
+inline bool is_encrypted(Bytes compressed_body, Codecs codecs) noexcept {
+  return !compressed_body.empty() &&
+         compressed_body[0] == static_cast<std::byte>(encrypted_codec) &&
          find_codec(codecs, encrypted_codec) == nullptr;
+}
+
+inline bool is_encrypted(const Frame& frame, Codecs codecs) noexcept {
+  return frame.header.is_compressed() && is_encrypted(frame.body, codecs);
 }
 
 // Returns a verified frame with the compressed body that it wraps, in `scratch`, or as it is if it
