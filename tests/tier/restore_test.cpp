@@ -322,6 +322,22 @@ TEST_CASE("tiered cluster: changes of leader and replicas neither fork nor downl
   CHECK(site.events("invariant_violated") == 0);
 }
 
+TEST_CASE("tiered cluster: a replica that leads as soon as it has caught up knows of deletions",
+          "[tier]") {
+  Site site(4);
+  site.create(Site::tiered("-1"));
+  site.write("some", 80);
+  site.await_archived();
+  const Strings before = site.segments();
+  site.delete_records(60);
+  REQUIRE(comes_true([&] { return !site.has_all(before); }));
+  site.move_to({4, 1, 2});
+  site.write("more", 40);
+  site.await_archived();
+  CHECK(site.events("tier_history_forked") == 0);
+  CHECK(site.offset(stream::ListOffsetRequest::earliest) == 60);
+}
+
 TEST_CASE("tiered cluster: a default sticks to the topics that it applied to", "[tier]") {
   Site site(GENERATE(1, 3));
   const auto restart = [&](const cluster::Ids& with_default) {

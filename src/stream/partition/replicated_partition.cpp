@@ -110,7 +110,7 @@ Result<void> ReplicatedPartition::load() {
 Result<void> ReplicatedPartition::apply_settings() {
   VARVE_TRY(replicator_->set_write_quorum(settings_->write_quorum));
   auto applied = apply_policies();
-  if (archive_) (void)archive_->truncate_prefix(std::min(deleted_below_.load(), end_));
+  share_deletion();
   if (applied || !settings_->compaction || applied.error() != varve::Errc::invalid_argument)
     return applied;
   // The replicator does not support it. Keeping all records is better than serving none.

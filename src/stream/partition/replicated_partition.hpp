@@ -89,6 +89,7 @@ class ReplicatedPartition final : public Partition {
   void on_replay_error(const Error& error);
   void after_apply();
   void store_snapshot();
+  void share_deletion();
   void trim(Millis retry_after);
   void request_donation();
   void use_donation();

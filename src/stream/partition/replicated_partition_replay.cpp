@@ -84,6 +84,8 @@ void ReplicatedPartition::on_replay_error(const Error& error) {
 
 void ReplicatedPartition::after_apply() {
   if (!log_) return;
+  // Before it leads: a leader that is unaware of a deletion would archive those records again.
+  share_deletion();
   {
     Deferred after;
     const std::lock_guard lock(mutex_);
@@ -173,12 +175,16 @@ void ReplicatedPartition::set_start_offset(std::int64_t offset) {
   post(shared(), [](Self& self) { self.trim(Millis(0)); });
 }
 
+void ReplicatedPartition::share_deletion() {
+  if (archive_) (void)archive_->truncate_prefix(std::min(deleted_below_.load(), end_));
+}
+
 // The log keeps what replication still needs, and this replica may be behind, so it can take
 // several attempts.
 void ReplicatedPartition::trim(Millis retry_after) {
   if (!log_) return;
+  share_deletion();
   const std::int64_t start = std::min(deleted_below_.load(), end_);
-  if (archive_) (void)archive_->truncate_prefix(start);
   if (start > log_->start_offset()) {
     if (snapshot_offset_ < start) store_snapshot();
     (void)log_->truncate_prefix(start);  // the replicator reports a failure of the log
