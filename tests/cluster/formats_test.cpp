@@ -1,21 +1,15 @@
 // golden/control_v1.txt holds version 1 of the control plane's records and messages, one a line: a
 // name, then the bytes in hexadecimal. It never changes once released.
-#include <fstream>
-#include <map>
-
 #include <fmt/format.h>
 
+#include "cluster/golden_samples.hpp"
 #include "cluster/metadata/metadata.hpp"
 #include "cluster/metadata/record_format.hpp"
 #include "cluster/protocol/messages.hpp"
 #include "cluster/protocol/relayed.hpp"
-#include "support/catch.hpp"
-#include "support/paths.hpp"
 
 namespace varve::cluster {
 namespace {
-
-using Samples = std::map<std::string, std::string>;
 
 constexpr Uuid sample_id{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16};
 constexpr GroupId sample_group{sample_id, 0};
@@ -119,17 +113,6 @@ Samples make_level_2_samples() {
   all["relayed-reply"] = text(encode_relayed_reply(stream::Buffer{std::byte{1}}));
   all["relayed-failure"] = text(encode_relayed_reply(Error(varve::Errc::indeterminate)));
   return all;
-}
-
-void check_golden(const Samples& samples, const char* name) {
-  std::string lines;
-  for (const auto& [key, value] : samples) {
-    lines += key + " ";
-    for (const char byte : value) lines += fmt::format("{:02x}", static_cast<unsigned char>(byte));
-    lines += "\n";
-  }
-  std::ifstream file(test::tests_dir / "cluster/golden" / name);
-  CHECK(lines == std::string(std::istreambuf_iterator<char>(file), {}));
 }
 
 }  // namespace
