@@ -195,6 +195,13 @@ struct ServiceCalls {
     return promise->get_future();
   }
 
+  void create(const std::string& name = "t", std::uint32_t partitions = 1,
+              TopicConfig config = {}) {
+    const CreateTopicRequest request{name, static_cast<std::int32_t>(partitions),
+                                     std::move(config)};
+    call<TopicResult>(&Service::create_topic, request).status.result().value();
+  }
+
   ProduceResult produce(Buffer batch, TopicPartition to = {"t", 0}, Ack ack = Ack::disk) {
     return call<ProduceResult>(&Service::produce,
                                make_produce_request(std::move(to), std::move(batch), ack));
@@ -271,11 +278,6 @@ struct Rig final : ServiceCalls {
   }
 
   Service& service() override { return *broker->service(); }
-
-  void create(const std::string& name = "t", std::uint32_t partitions = 1,
-              TopicConfig config = {}) {
-    broker->create_topic(name, {.partitions = partitions, .config = std::move(config)}).value();
-  }
 };
 
 template <class T>

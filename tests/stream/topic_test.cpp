@@ -1,23 +1,12 @@
 #include <filesystem>
 #include <set>
 
-#include "stream/rig.hpp"
+#include "stream/topic_suite.hpp"
 #include "support/temp_dir.hpp"
 #include "varve/log.hpp"
 
 namespace varve::stream {
 namespace {
-
-ConfigEntry setting_of(Rig& rig, const std::string& name) {
-  for (const ConfigEntry& entry : rig.service().describe_config(*rig.service().topic("t")))
-    if (entry.name == name) return entry;
-  return {};
-}
-
-Errc alter(Rig& rig, std::vector<ConfigChange> changes, bool validate_only = false) {
-  const AlterConfigRequest request{"t", std::move(changes), false, validate_only};
-  return rig.call<Status>(&Service::alter_config, request).code;
-}
 
 TEST_CASE("topics: names, ids, settings, values and the cluster id survive a power cut") {
   Rig rig;
@@ -44,53 +33,20 @@ TEST_CASE("topics: names, ids, settings, values and the cluster id survive a pow
 
 TEST_CASE("topics: bad names, counts and settings are refused") {
   Rig rig([](BrokerOptions& options) { options.partitions_max = 10; });
-  for (const std::string& name :
-       Strings{"", ".", "..", "a/b", "a b", "\xC3\xA4", {"a\0b", 3}, std::string(250, 'x')})
-    CHECK(code_of(rig.broker->create_topic(name)) == Errc::invalid_topic);
-  CHECK(code_of(rig.broker->create_topic("t", {.partitions = 0})) == Errc::invalid_partitions);
-  CHECK(code_of(rig.broker->create_topic("t", {.partitions = ~0u})) == Errc::policy_violation);
-  const std::vector<TopicConfig> bad = {{{"nonsense", "1"}},
-                                        {{"retention.ms", "1h"}},
-                                        {{"retention.ms", "-2"}},
-                                        {{"min.insync.replicas", "2"}},
-                                        {{"cleanup.policy", "delete,shred"}},
-                                        {{"min.cleanable.dirty.ratio", "nan"}},
-                                        {{"segment.bytes", "9999999999"}}};
-  for (const TopicConfig& config : bad)
-    CHECK(code_of(rig.broker->create_topic("t", {.config = config})) == Errc::invalid_config);
-  CHECK(rig.call<TopicResult>(&Service::create_topic, CreateTopicRequest{"t", 2, {}, true})
-            .status.ok());
-  CHECK(rig.service().topics().empty());
-  rig.create("t", 2);
-  CHECK(code_of(rig.broker->create_topic("t")) == Errc::topic_already_exists);
-  CHECK(rig.call<Status>(&Service::add_partitions, "t", 2, false).code == Errc::invalid_partitions);
-  CHECK(rig.produce(batch_of({"a"}), {"t", -1}).status.code == Errc::unknown_topic_or_partition);
+  suite::check_bad_topics(rig, *rig.broker);
+  CHECK(code_of(rig.broker->create_topic("u", {.config = {{"min.insync.replicas", "2"}}})) ==
+        Errc::invalid_config);
 }
 
 TEST_CASE("topics: a topic is created on first use only if both sides allow it") {
   const bool allowed = GENERATE(true, false);
   Rig rig([&](BrokerOptions& options) { options.auto_create_topics = allowed; });
-  CHECK_FALSE(rig.call<TopicResult>(&Service::resolve_topic, "t", false).topic);
-  auto first = rig.start<TopicResult>(&Service::resolve_topic, "t", true);
-  CHECK(rig.call<TopicResult>(&Service::resolve_topic, "t", true).status.ok() == allowed);
-  CHECK(first.get().status.ok() == allowed);
+  suite::check_first_use(rig, allowed);
 }
 
 TEST_CASE("topics: settings report their source and change one by one") {
   Rig rig;
-  rig.create();
-  CHECK(setting_of(rig, "segment.bytes").source == ConfigSource::broker);
-  CHECK(setting_of(rig, "cleanup.policy").source == ConfigSource::built_in);
-  CHECK(alter(rig, {{"cleanup.policy", ConfigOp::append, "compact"}}, true) == Errc::none);
-  CHECK(setting_of(rig, "cleanup.policy").value == "delete");
-  CHECK(alter(rig, {{"cleanup.policy", ConfigOp::append, "compact"}}) == Errc::none);
-  CHECK(setting_of(rig, "cleanup.policy").value == "delete,compact");
-  CHECK(setting_of(rig, "cleanup.policy").source == ConfigSource::topic);
-  CHECK(alter(rig, {{"cleanup.policy", ConfigOp::subtract, "delete"}}) == Errc::none);
-  CHECK(setting_of(rig, "cleanup.policy").value == "compact");
-  CHECK(alter(rig, {{"retention.ms", ConfigOp::append, "1"}}) == Errc::invalid_config);
-  CHECK(alter(rig, {{"cleanup.policy", ConfigOp::remove}}) == Errc::none);
-  CHECK(rig.service().topic("t")->config.empty());
+  suite::check_settings(rig);
 }
 
 TEST_CASE("topics: a topic that is created again has neither records nor offsets") {
@@ -114,18 +70,14 @@ TEST_CASE("topics: a topic that is created again has neither records nor offsets
   CHECK(rig.committed("g").offset == -1);
 }
 
+TEST_CASE("topics: deletion ends fetches and removes records and offsets") {
+  Rig rig;
+  suite::check_created_again(rig, *rig.broker);
+}
+
 TEST_CASE("topics: retention and segment size change while the topic is in use") {
   Rig rig;
-  rig.create();
-  const std::string large(7000, 'x');
-  rig.produce(batch_of({large}));
-  REQUIRE(alter(rig, {{"segment.bytes", ConfigOp::set, "16384"}}) == Errc::none);
-  CHECK(rig.produce(batch_of({large, large})).status.code == Errc::message_too_large);
-  for (int i = 1; i < 30; ++i) REQUIRE(rig.produce(batch_of({large})).base_offset == i);
-  CHECK(rig.read().size() == 30);
-  REQUIRE(alter(rig, {{"retention.bytes", ConfigOp::set, "20000"}}) == Errc::none);
-  CHECK(comes_true([&] { return rig.offset(ListOffsetRequest::earliest).offset > 20; }));
-  CHECK(rig.fetch(0).status.code == Errc::offset_out_of_range);
+  suite::check_changes_in_use(rig);
 }
 
 TEST_CASE("broker: a directory has one broker, and the longest topic name fits in it") {

@@ -1,4 +1,4 @@
-#include "stream/transactional_client.hpp"
+#include "stream/transaction_suite.hpp"
 #include "varve/log.hpp"
 #include "varve/stream/codec.hpp"
 
@@ -9,81 +9,24 @@ using Client = TransactionalClient;
 
 TEST_CASE("transactions: read-committed consumers see only what is committed and stable") {
   Rig rig;
-  rig.create();
-  Client one(rig, "one");
-  Client two(rig, "two");
-  rig.produce(batch_of({"plain"}));
-  one.write("aborted");
-  two.write("committed");
-  one.commit_offset(7);
-  REQUIRE(two.end(true) == Errc::none);
-  CHECK(rig.read() == Strings{"plain"});
-  CHECK(rig.fetch(0).last_stable_offset == 1);
-  CHECK(rig.committed("g").error == Errc::unstable_offset_commit);
-  REQUIRE(one.end(false) == Errc::none);
-  CHECK(rig.committed("g").offset == -1);
-  one.write("later");
-  one.commit_offset(8);
-
-  SECTION("running") {}
-  SECTION("restarted") { rig.restart(); }
-  SECTION("power cut") { rig.cut_power(); }
-  CHECK(rig.read() == Strings{"plain", "committed"});
-  REQUIRE(one.end(true) == Errc::none);
-  CHECK(rig.read() == Strings{"plain", "committed", "later"});
-  CHECK(rig.read(Isolation::read_uncommitted).size() == 4);
-  CHECK(rig.fetch(5).aborted.empty());
-  CHECK(rig.committed("g").offset == 8);
+  suite::check_isolation(rig, [&] {
+    SECTION("running") {}
+    SECTION("restarted") { rig.restart(); }
+    SECTION("power cut") { rig.cut_power(); }
+  });
 }
 
 TEST_CASE("transactions: requests out of turn are refused, and repeated ones succeed") {
   Rig rig;
-  rig.create("t", 2);
-  Client client(rig, "id");
-  CHECK(client.end(true) == Errc::invalid_txn_state);
-  CHECK(client.produce("x") == Errc::invalid_txn_state);
-  const std::vector<TopicPartition> some{{"t", 0}, {"t", 2}};
-  CHECK(rig.call<ItemErrors>(&Service::add_partitions_to_transaction, client.ref, some).items ==
-        std::vector{Errc::operation_not_attempted, Errc::unknown_topic_or_partition});
-  client.write("a");
-  CHECK(client.produce("x", 1) == Errc::invalid_txn_state);
-  CHECK(rig.produce(batch_of({"x"}, {{}, client.ref.producer, 1})).status.code ==
-        Errc::invalid_txn_state);
-  CHECK(client.end(true) == Errc::none);
-  CHECK(client.end(true) == Errc::none);
-  CHECK(client.end(false) == Errc::invalid_txn_state);
-  CHECK(client.produce("late") == Errc::invalid_txn_state);
-
-  const auto init = [&](const InitProducerRequest& request) {
-    return rig.call<InitProducerResult>(&Service::init_producer, request);
-  };
-  CHECK(init({""}).status.code == Errc::invalid_request);
-  CHECK(init({"id", 16min}).status.code == Errc::invalid_transaction_timeout);
-  const ProducerId next = init({"id", 1min, client.ref.producer}).producer;
-  CHECK(next.epoch == client.ref.producer.epoch + 1);
-  CHECK(init({"id", 1min, client.ref.producer}).producer == next);
-  CHECK(init({"id", 1min, {next.id + 1, 0}}).status.code == Errc::producer_fenced);
+  suite::check_out_of_turn(rig);
 }
 
 TEST_CASE("transactions: a new producer or the timeout aborts and fences the old one") {
   Rig rig;
-  rig.create();
-  Client old(rig, "id");
-  old.write("zombie");
-  old.commit_offset(1);
-  SECTION("new producer") { rig.init("id"); }
-  SECTION("timeout across a restart") {
+  suite::check_fencing(rig, [&] {
     rig.clock->advance(11min);
     rig.cut_power();
-    REQUIRE(comes_true([&] { return old.state() == TransactionState::complete_abort; }));
-  }
-  CHECK(old.produce("x") == Errc::invalid_producer_epoch);
-  CHECK(old.add(0) == Errc::producer_fenced);
-  CHECK(old.end(true) == Errc::producer_fenced);
-  rig.produce(batch_of({"after"}));
-  CHECK(rig.read() == Strings{"after"});
-  CHECK(rig.committed("g").error == Errc::none);
-  CHECK(rig.committed("g").offset == -1);
+  });
 }
 
 TEST_CASE("transactions: a decided transaction completes although a marker failed") {

@@ -1,0 +1,122 @@
+// The single node's suites for topics, groups and transactions, in a cluster.
+#include "cluster/test_cluster.hpp"
+#include "stream/group_suite.hpp"
+#include "stream/topic_suite.hpp"
+#include "stream/transaction_suite.hpp"
+
+namespace varve::stream {
+namespace {
+
+// Three nodes with the options of a Rig. The requests go to a node that does not coordinate.
+struct ClusterRig final : ServiceCalls {
+  std::shared_ptr<TestClock> clock = std::make_shared<TestClock>();
+  cluster::TestCluster nodes;
+  std::int32_t asked = 1;
+
+  explicit ClusterRig(const std::function<void(BrokerOptions&)>& adjust = {}) {
+    for (std::int32_t id = 1; id <= nodes.size(); ++id) {
+      BrokerOptions& options = nodes.node(id).broker_options;
+      options.environment = clock;
+      options.topic_defaults = {{"segment.bytes", "65536"}};
+      options.groups.session_timeout_min = 1ms;
+      nodes.node(id).options.balance_leaders = false;
+      nodes.node(id).options.handover_timeout = 0ms;
+      if (adjust) adjust(options);
+    }
+    restart();
+  }
+
+  void restart() {
+    nodes.stop_all();
+    nodes.start();
+    REQUIRE(call<Listing<GroupDescription>>(&Service::list_groups_async).error == Errc::none);
+    const auto at_first = wait_for<Listing<GroupDescription>>(
+        [&](auto done) { nodes.service(1).direct().list_groups_async(done); });
+    asked = at_first.error == Errc::none ? 2 : 1;
+  }
+
+  Broker& broker() { return nodes[asked]; }
+  Service& service() override { return nodes.service(asked); }
+};
+
+TEST_CASE("cluster suite: bad topics are refused", "[cluster][suite]") {
+  ClusterRig rig([](BrokerOptions& options) { options.partitions_max = 10; });
+  suite::check_bad_topics(rig, rig.broker());
+}
+
+TEST_CASE("cluster suite: a topic is created on first use", "[cluster][suite]") {
+  const bool allowed = GENERATE(true, false);
+  ClusterRig rig([&](BrokerOptions& options) { options.auto_create_topics = allowed; });
+  suite::check_first_use(rig, allowed);
+}
+
+TEST_CASE("cluster suite: settings change one by one", "[cluster][suite]") {
+  ClusterRig rig;
+  suite::check_settings(rig);
+}
+
+TEST_CASE("cluster suite: settings change while a topic is in use", "[cluster][suite]") {
+  ClusterRig rig;
+  suite::check_changes_in_use(rig);
+}
+
+TEST_CASE("cluster suite: a topic that is created again is empty", "[cluster][suite]") {
+  ClusterRig rig;
+  suite::check_created_again(rig, rig.broker());
+}
+
+TEST_CASE("cluster suite: a rebalance waits for all members", "[cluster][suite]") {
+  ClusterRig rig;
+  suite::check_rebalance(rig);
+}
+
+TEST_CASE("cluster suite: bad joins are refused", "[cluster][suite]") {
+  ClusterRig rig([](BrokerOptions& options) { options.groups.members_max = 2; });
+  suite::check_bad_joins(rig);
+}
+
+TEST_CASE("cluster suite: a silent member is removed", "[cluster][suite]") {
+  ClusterRig rig;
+  suite::check_silent_member(rig);
+}
+
+TEST_CASE("cluster suite: a static member returns without a rebalance", "[cluster][suite]") {
+  ClusterRig rig;
+  suite::check_static_member(rig);
+}
+
+TEST_CASE("cluster suite: a group continues after a restart", "[cluster][suite]") {
+  ClusterRig rig;
+  suite::check_group_continues(rig, [&]() -> Broker& {
+    rig.restart();
+    return rig.broker();
+  });
+}
+
+TEST_CASE("cluster suite: only unused groups and offsets can be deleted", "[cluster][suite]") {
+  ClusterRig rig;
+  suite::check_group_deletion(rig, rig.broker());
+}
+
+TEST_CASE("cluster suite: consumers see only committed records", "[cluster][suite]") {
+  ClusterRig rig;
+  suite::check_isolation(rig, [&] {
+    if (GENERATE(false, true)) rig.restart();
+  });
+}
+
+TEST_CASE("cluster suite: requests out of turn are refused", "[cluster][suite]") {
+  ClusterRig rig;
+  suite::check_out_of_turn(rig);
+}
+
+TEST_CASE("cluster suite: a new producer or the timeout fences the old one", "[cluster][suite]") {
+  ClusterRig rig;
+  suite::check_fencing(rig, [&] {
+    rig.clock->advance(11min);
+    rig.restart();
+  });
+}
+
+}  // namespace
+}  // namespace varve::stream
