@@ -114,8 +114,9 @@ void World::check(Node& node) {
   }
   if (const auto status = reader.status(); !status) {
     const bool rotten = weather_.rots && &node == nodes_.front().get();
-    // A cut within the last frame is found as damage, and that entry is fetched again.
-    const bool repairing = node.tampered && installing;
+    // A cut within the last frame is found as damage, and that entry is fetched again: at once if a
+    // restart reads it, and otherwise by the scrubber.
+    const bool repairing = node.tampered && (installing || reader.next_offset() == node.cut_end);
     if ((!rotten && !repairing) || status.error() != Errc::corrupt)
       violate(node.address() + " cannot read what was agreed on: " + status.error().message());
     return;  // until it is repaired

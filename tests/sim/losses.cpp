@@ -69,6 +69,7 @@ void World::cut_tail(Node& node) {
       segments.back().bytes <= header)
     return at(now + 20 * millisecond, [this, &node] { cut_tail(node); });
   test::Files files = node.copy().files;
+  node.cut_end = node.log->end_offset();
   node.crash(1);
   std::vector<std::byte>& file = files.at(segments.back().file);
   const std::size_t size = file.size();

@@ -144,7 +144,8 @@ class Node final : public raft::ReplicaHost {
   bool shunned = false;  // nobody appends while it leads
   bool gone = false;     // for good
   bool was_installing = false;
-  bool tampered = false;  // it may have lost data, and has not reported that
+  bool tampered = false;            // it may have lost data, and has not reported that
+  std::optional<Offset> cut_end{};  // where its log ended before its last segment was cut
 };
 
 class World {
