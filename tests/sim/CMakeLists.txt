@@ -15,6 +15,8 @@ endfunction()
 varve_sim_test("replicas lose nothing that they acknowledged" sim --seed 1 --seeds ${VARVE_TEST_SIM_SEEDS})
 varve_sim_test("a reader that is stuck at damage does not delay its repair" sim --seed 5005113)
 varve_sim_test("a replica whose last frame is cut fetches it again" sim --seed 6001314)
+varve_sim_test("a cut in a last frame before the restart point is repaired" sim --seed 8003506)
+varve_sim_test("a damaged former leader loses its last entries before it asks for an image" sim --seed 8007825)
 foreach(first IN ITEMS 1 501 1001 1501)
   varve_sim_test("replicas lose nothing that they acknowledged, from seed ${first}" "sim;long"
                  --seed ${first} --seeds 500)

@@ -167,6 +167,11 @@ std::optional<Member> Scrubber::image_source() const {
   if (!engine_.running()) return blocks_start() ? compacted_by_ : std::nullopt;
   const Member leader = leaders_.leader();
   if (engine_.leads() || leader.address.empty()) return std::nullopt;
+  // An image must reach the last entry. The leader may be about to truncate one of an earlier term,
+  // and cannot do so while this replica waits for the image.
+  const Tail& tail = context_.tail;
+  if (tail.last_index() > tail.committed() && tail.last().term < engine_.term())
+    return std::nullopt;
   Members sources{leader};  // it may be damaged too
   for (const Member& member : engine_.members())
     if (member.id != leader.id && member.id != context_.state->id &&
