@@ -77,8 +77,10 @@ inline void check_changes_in_use(ServiceCalls& rig) {
   CHECK(rig.fetch(0).status.code == Errc::offset_out_of_range);
 }
 
-inline void check_created_again(ServiceCalls& rig, Broker& broker) {
+// Returns the id of the deleted topic.
+inline Uuid check_created_again(ServiceCalls& rig, Broker& broker) {
   rig.create();
+  const Uuid deleted = rig.service().topic("t")->id;
   rig.produce(batch_of({"old"}));
   REQUIRE(rig.commit({"g"}, 1) == Errc::none);
   auto waiting = rig.start<FetchResult>(&Service::fetch, FetchRequest{{{{"t", 0}, 1}}, {}, 1h});
@@ -88,6 +90,7 @@ inline void check_created_again(ServiceCalls& rig, Broker& broker) {
   rig.create();
   CHECK(rig.committed("g").offset == -1);
   CHECK(rig.read().empty());
+  return deleted;
 }
 
 }  // namespace varve::stream::suite

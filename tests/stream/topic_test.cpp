@@ -51,16 +51,8 @@ TEST_CASE("topics: settings report their source and change one by one") {
 
 TEST_CASE("topics: a topic that is created again has neither records nor offsets") {
   Rig rig;
-  rig.create();
-  rig.produce(batch_of({"old"}));
-  REQUIRE(rig.commit({"g"}, 1) == Errc::none);
-  const std::string folder = "t-0." + to_text(rig.service().topic("t")->id);
-  auto waiting = rig.start<FetchResult>(&Service::fetch, FetchRequest{{{{"t", 0}, 1}}, {}, 1h});
   rig.volume->keeps_folders = true;
-  rig.broker->remove_topic("t").value();
-  CHECK(waiting.get().at(0).status.code == Errc::unknown_topic_or_partition);
-  rig.create();
-  CHECK(rig.committed("g").offset == -1);
+  const std::string folder = "t-0." + to_text(suite::check_created_again(rig, *rig.broker));
 
   CHECK(rig.volume->folder(folder));
   rig.volume->keeps_folders = false;
