@@ -74,7 +74,7 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU"
    AND NOT xxHash_VERSION VERSION_EQUAL 0.8.1)
   add_compile_definitions(XXH_NO_INLINE_HINTS=1)
   set(varve_checksum_options -O2) # so that it still inlines them where speed matters
-  set_source_files_properties(src/runtime/checksum.cpp PROPERTIES COMPILE_OPTIONS -O2)
+  set_source_files_properties(src/core/runtime/checksum.cpp PROPERTIES COMPILE_OPTIONS -O2)
 endif()
 
 file(GLOB varve_headers CONFIGURE_DEPENDS include/varve/*.hpp include/varve/detail/*/*.hpp
@@ -89,20 +89,21 @@ varve_add_component(
   PKG_CONFIG_LIBS "-pthread" "-ldl")
 # dladdr and dlopen are in libdl before glibc 2.34.
 target_link_libraries(varve PUBLIC Threads::Threads PRIVATE ${CMAKE_DL_LIBS})
+target_include_directories(varve PRIVATE "${PROJECT_SOURCE_DIR}/src/core")
 foreach(folder IN ITEMS runtime storage append read maintenance admin log)
-  add_subdirectory(src/${folder})
+  add_subdirectory(src/core/${folder})
 endforeach()
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")
   # Called only where the processor has them.
   set(varve_avx2_options -mavx2 ${varve_checksum_options})
-  set_source_files_properties(src/runtime/checksum_avx2.cpp PROPERTIES COMPILE_OPTIONS
-                                                               "${varve_avx2_options}")
+  set_source_files_properties(src/core/runtime/checksum_avx2.cpp
+                              PROPERTIES COMPILE_OPTIONS "${varve_avx2_options}")
   set(varve_avx512_options -mavx512f ${varve_checksum_options})
   if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU") # gcc 12 warns of its own header
     list(APPEND varve_avx512_options "-Wno-maybe-uninitialized" "-Wno-uninitialized")
   endif()
-  set_source_files_properties(src/runtime/checksum_avx512.cpp PROPERTIES COMPILE_OPTIONS
-                                                                 "${varve_avx512_options}")
+  set_source_files_properties(src/core/runtime/checksum_avx512.cpp
+                              PROPERTIES COMPILE_OPTIONS "${varve_avx512_options}")
 endif()
 # Only the header: the sources define XXH_INLINE_ALL, so xxHash is no dependency of who links varve.
 target_include_directories(

@@ -19,7 +19,7 @@ CORE = [
     *(f"{DETAIL}/{name}"
       for name in ("base store index segment checkpoint manifest policy recovery state append "
                    "compaction").split()),
-    *(f"src/{name}" for name in "runtime storage append read maintenance admin log".split()),
+    *(f"src/core/{name}" for name in "runtime storage append read maintenance admin log".split()),
 ]
 
 # Each module (src/NAME and include/varve/NAME) with the modules whose private headers it may use.
@@ -63,7 +63,7 @@ GENERATED = re.compile(r".*\.(pb\.h|inc)")
 
 def resolve(path: str, name: str) -> str | None:
     """Returns the project file that `name` means in `path`, or None for any other header."""
-    for folder in ((ROOT / path).parent, ROOT / "include", ROOT / "src"):
+    for folder in ((ROOT / path).parent, ROOT / "include", ROOT / "src", ROOT / "src/core"):
         if (folder / name).is_file():
             return str((folder / name).resolve().relative_to(ROOT))
     return None

@@ -16,21 +16,21 @@ LEAST = 90.0  # per cent of the branches of each part
 
 PARTS = {
     "log": [
-        "src/log/log.cpp",
-        "src/log/log_append.cpp",
-        "src/log/log_lookup.cpp",
-        "src/admin/log_status.cpp",
+        "src/core/log/log.cpp",
+        "src/core/log/log_append.cpp",
+        "src/core/log/log_lookup.cpp",
+        "src/core/admin/log_status.cpp",
         "include/varve/detail/state/log_core.hpp",
     ],
     "appender": [
-        "src/append/appender.cpp",
-        "src/append/appender_background.cpp",
-        "src/append/appender_flush.cpp",
+        "src/core/append/appender.cpp",
+        "src/core/append/appender_background.cpp",
+        "src/core/append/appender_flush.cpp",
         "include/varve/detail/append/batch_encoder.hpp",
         "include/varve/detail/append/group_commit.hpp",
         "include/varve/detail/segment/segment_space.hpp",
         "include/varve/detail/segment/segment_writer.hpp",
-        "src/maintenance/chores.cpp",
+        "src/core/maintenance/chores.cpp",
     ],
     "recovery": [
         "include/varve/detail/recovery/damage.hpp",

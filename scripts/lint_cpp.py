@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
-INCLUDE_DIRECTORIES = [ROOT / name for name in ("include", "src", "tests", "bench")]
+INCLUDE_DIRECTORIES = [ROOT / name for name in ("include", "src", "src/core", "tests", "bench")]
 INCLUDE = re.compile(r'^\s*#\s*include\s*[<"]([^">]+)[">]', re.MULTILINE)
 PASSED = Path(os.environ.get("VARVE_TOOLS", Path.home() / ".cache/varve")) / "lint"
 

@@ -69,8 +69,9 @@ endif()
 
 # What all test programs share.
 add_library(varve_test_support OBJECT support/paths.cpp)
-target_include_directories(varve_test_support PUBLIC "${CMAKE_CURRENT_SOURCE_DIR}"
-                                                     "${PROJECT_SOURCE_DIR}/src")
+target_include_directories(
+  varve_test_support PUBLIC "${CMAKE_CURRENT_SOURCE_DIR}" "${PROJECT_SOURCE_DIR}/src"
+                            "${PROJECT_SOURCE_DIR}/src/core")
 # In one file, so that ccache has the others also for another clone.
 set_source_files_properties(
   support/paths.cpp

@@ -34,7 +34,8 @@ foreach(source IN LISTS sources)
   set(target varve_${stem})
   add_executable(${target} ${source})
   target_include_directories(${target} PRIVATE "${PROJECT_SOURCE_DIR}/tests"
-                                               "${PROJECT_SOURCE_DIR}/src")
+                                               "${PROJECT_SOURCE_DIR}/src"
+                                               "${PROJECT_SOURCE_DIR}/src/core")
   target_link_libraries(${target} PRIVATE varve::core)
   set_target_properties(${target} PROPERTIES CXX_EXTENSIONS OFF)
   varve_set_warnings(${target})
