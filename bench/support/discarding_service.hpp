@@ -4,7 +4,7 @@
 #include <memory>
 #include <utility>
 
-#include "stream/service.hpp"
+#include "stream/api/service.hpp"
 #include "varve/stream/broker.hpp"
 
 namespace varve::inline v0::stream {

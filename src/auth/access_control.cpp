@@ -6,7 +6,7 @@
 #include "auth/access_state.hpp"
 #include "auth/crypto.hpp"
 #include "auth/stored_format.hpp"
-#include "stream/service.hpp"
+#include "stream/api/service.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/stream/broker.hpp"
 

@@ -11,25 +11,21 @@ set(sources
     admin/admin.cpp
     admin/import.cpp
     admin/recover.cpp
-    broker.cpp
-    controller/controller.cpp
-    controller/level_survey.cpp
-    controller/placement.cpp
-    controller/planner.cpp
-    controller/planner_moves.cpp
-    controller/planner_topics.cpp
-    direct_service.cpp
     metadata/metadata.cpp
     node/admission.cpp
     node/agent.cpp
     node/agent_messages.cpp
+    node/broker.cpp
     node/commands.cpp
+    node/controller.cpp
     node/damage_list.cpp
     node/descriptions.cpp
     node/detours.cpp
+    node/direct_service.cpp
     node/disk_watch.cpp
     node/gossip.cpp
     node/kept_copies.cpp
+    node/level_survey.cpp
     node/local_state.cpp
     node/metadata_replica.cpp
     node/next_step.cpp
@@ -42,6 +38,10 @@ set(sources
     node/steward.cpp
     node/transport.cpp
     node/views.cpp
+    planning/placement.cpp
+    planning/planner.cpp
+    planning/planner_moves.cpp
+    planning/planner_topics.cpp
     protocol/messages.cpp
     protocol/relayed.cpp
     routing/append_lanes.cpp

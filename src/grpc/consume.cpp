@@ -5,7 +5,7 @@
 #include <fmt/format.h>
 
 #include "grpc/handlers.hpp"
-#include "stream/records.hpp"
+#include "stream/format/records.hpp"
 #include "varve/v1/broker.pb.h"
 
 namespace varve::inline v0::grpc {

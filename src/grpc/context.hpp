@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "net/rate_limit.hpp"
-#include "stream/service.hpp"
+#include "stream/api/service.hpp"
 #include "varve/grpc/server.hpp"
 
 namespace varve::inline v0::grpc {

@@ -6,8 +6,8 @@
 
 #include <fmt/format.h>
 
-#include "stream/batch_check.hpp"
-#include "stream/records.hpp"
+#include "stream/format/records.hpp"
+#include "stream/topic/batch_check.hpp"
 #include "varve/stream/partitioner.hpp"
 
 namespace varve::inline v0::http {

@@ -14,7 +14,7 @@
 #include "net/memory_pool.hpp"
 #include "net/rate_limit.hpp"
 #include "net/worker.hpp"
-#include "stream/service.hpp"
+#include "stream/api/service.hpp"
 #include "varve/auth/listener_security.hpp"
 #include "varve/http/limits.hpp"
 #include "varve/stream/observer.hpp"

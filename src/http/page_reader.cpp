@@ -5,7 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "http/failure.hpp"
-#include "stream/records.hpp"
+#include "stream/format/records.hpp"
 #include "varve/detail/base/guard.hpp"
 
 namespace varve::inline v0::http {

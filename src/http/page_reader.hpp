@@ -16,7 +16,7 @@
 #include "net/mailbox.hpp"
 #include "net/memory_pool.hpp"
 #include "net/worker.hpp"
-#include "stream/service.hpp"
+#include "stream/api/service.hpp"
 
 namespace varve::inline v0::http {
 

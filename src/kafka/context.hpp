@@ -10,7 +10,7 @@
 #include "net/mailbox.hpp"
 #include "net/memory_pool.hpp"
 #include "net/worker.hpp"
-#include "stream/service.hpp"
+#include "stream/api/service.hpp"
 #include "varve/auth/sasl.hpp"
 #include "varve/kafka/server.hpp"
 

@@ -12,13 +12,28 @@ set(sources
     base/directory_stamp.cpp
     base/error.cpp
     base/executor.cpp
-    base/replicated_table.cpp
-    base/table.cpp
-    base/table_format.cpp
     base/volume.cpp
+    client/async_appends.cpp
+    client/broker.cpp
+    client/cluster_health.cpp
+    client/consumer.cpp
+    client/consumer_async.cpp
+    client/membership.cpp
+    client/partitioner.cpp
+    client/producer.cpp
+    client/topic_replication.cpp
+    client/wakeup.cpp
+    coordinator/coordinator.cpp
     format/batch.cpp
+    format/records.cpp
     format/stored_batch.cpp
-    records.cpp
+    group/consumer_protocol.cpp
+    group/group.cpp
+    group/group_coordinator.cpp
+    group/group_offsets.cpp
+    node/basic_service.cpp
+    node/catalog.cpp
+    node/local_service.cpp
     partition/append_queue.cpp
     partition/damage_watch.cpp
     partition/fetch.cpp
@@ -32,32 +47,17 @@ set(sources
     partition/replicated_partition.cpp
     partition/replicated_partition_append.cpp
     partition/replicated_partition_replay.cpp
-    partition/topic_settings.cpp
-    group/consumer_protocol.cpp
-    group/group.cpp
-    group/group_coordinator.cpp
-    group/group_offsets.cpp
+    partition/tiering.cpp
+    table/replicated_table.cpp
+    table/table.cpp
+    table/table_format.cpp
+    tiering/tier_metrics.cpp
+    topic/batch_check.cpp
+    topic/topic_rules.cpp
+    topic/topic_settings.cpp
     transaction/producer_ids.cpp
     transaction/transaction_coordinator.cpp
-    transaction/transaction_record.cpp
-    coordinator/coordinator.cpp
-    basic_service.cpp
-    batch_check.cpp
-    topic_rules.cpp
-    catalog.cpp
-    local_service.cpp
-    client/async_appends.cpp
-    client/broker.cpp
-    client/cluster_health.cpp
-    client/consumer.cpp
-    client/consumer_async.cpp
-    client/membership.cpp
-    client/partitioner.cpp
-    client/producer.cpp
-    client/topic_replication.cpp
-    client/wakeup.cpp
-    tiering/tier_metrics.cpp
-    tiering/tiering.cpp)
+    transaction/transaction_record.cpp)
 set(requires core compress)
 if(TARGET varve_tier)
   list(

@@ -1,7 +1,7 @@
 // The metrics of a broker, its topics and its consumer groups.
 #pragma once
 
-#include "stream/service.hpp"
+#include "stream/api/service.hpp"
 #include "varve/detail/base/prometheus_text.hpp"
 #include "varve/telemetry/monitor.hpp"
 

@@ -1,7 +1,7 @@
 // The metrics of a cluster, as one of its nodes sees it.
 #pragma once
 
-#include "stream/service.hpp"
+#include "stream/api/service.hpp"
 #include "varve/detail/base/prometheus_text.hpp"
 
 namespace varve::inline v0::telemetry {

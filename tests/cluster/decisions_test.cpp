@@ -2,9 +2,9 @@
 #include <algorithm>
 #include <set>
 
-#include "cluster/controller/placement.hpp"
 #include "cluster/node/next_step.hpp"
 #include "cluster/node/recovery.hpp"
+#include "cluster/planning/placement.hpp"
 #include "support/catch.hpp"
 
 namespace varve::cluster {

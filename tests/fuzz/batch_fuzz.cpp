@@ -6,9 +6,9 @@
 
 #include "fuzz/fuzz.hpp"
 #include "stream/api/groups.hpp"
+#include "stream/format/records.hpp"
 #include "stream/format/stored_batch.hpp"
 #include "stream/format/wire.hpp"
-#include "stream/records.hpp"
 #include "varve/compress/codecs.hpp"
 #include "varve/stream/codec.hpp"
 

@@ -3,7 +3,7 @@
 #include <numeric>
 
 #include "kafka/rig.hpp"
-#include "stream/service.hpp"
+#include "stream/api/service.hpp"
 
 namespace varve::test {
 namespace {

@@ -1,6 +1,6 @@
 // Requests that arrive on a connection which their client has abandoned.
 #include "kafka/rig.hpp"
-#include "stream/service.hpp"
+#include "stream/api/service.hpp"
 
 namespace varve::test {
 namespace {

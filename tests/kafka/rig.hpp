@@ -16,7 +16,7 @@
 #include <utility>
 
 #include "kafka/samples.hpp"
-#include "stream/records.hpp"
+#include "stream/format/records.hpp"
 #include "support/catch.hpp"
 #include "support/comes_true.hpp"
 #include "varve/kafka/server.hpp"

@@ -1,6 +1,6 @@
 // What a violated invariant does.
-#include "stream/base/table.hpp"
 #include "stream/partition/partition.hpp"
+#include "stream/table/table.hpp"
 #include "stream/transaction/transaction_record.hpp"
 #include "stream/transactional_client.hpp"
 

@@ -10,8 +10,8 @@
 #include <string>
 #include <vector>
 
-#include "stream/records.hpp"
-#include "stream/service.hpp"
+#include "stream/api/service.hpp"
+#include "stream/format/records.hpp"
 #include "support/catch.hpp"
 #include "support/comes_true.hpp"
 #include "varve/faulty_storage.hpp"

@@ -5,7 +5,7 @@
 #include <string>
 #include <utility>
 
-#include "stream/service.hpp"
+#include "stream/api/service.hpp"
 #include "support/catch.hpp"
 #include "support/comes_true.hpp"
 #include "support/temp_dir.hpp"

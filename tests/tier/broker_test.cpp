@@ -4,7 +4,7 @@
 #include <future>
 
 #include "archive_rig.hpp"
-#include "stream/service.hpp"
+#include "stream/api/service.hpp"
 #include "support/comes_true.hpp"
 #include "support/temp_dir.hpp"
 #include "varve/tier/stores.hpp"

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "cluster/direct_service.hpp"
+#include "cluster/node/direct_service.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::cluster {

@@ -6,12 +6,12 @@
 #include <utility>
 
 #include "cluster/admin/stopped_directory.hpp"
-#include "cluster/controller/planner.hpp"
 #include "cluster/node/startup.hpp"
+#include "cluster/planning/planner.hpp"
 #include "stream/base/missing_folder.hpp"
-#include "stream/catalog.hpp"
 #include "stream/coordinator/coordinator.hpp"
 #include "stream/format/wire.hpp"
+#include "stream/node/catalog.hpp"
 #include "varve/cluster/broker.hpp"
 #include "varve/file_storage.hpp"
 

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "cluster/controller/placement.hpp"
+#include "cluster/planning/placement.hpp"
 #include "stream/api/cluster.hpp"
 #include "stream/api/topics.hpp"
 #include "stream/base/executor.hpp"

@@ -7,9 +7,9 @@
 #include <mutex>
 #include <string>
 
-#include "cluster/controller/controller.hpp"
 #include "cluster/node/admission.hpp"
 #include "cluster/node/commands.hpp"
+#include "cluster/node/controller.hpp"
 #include "cluster/node/damage_list.hpp"
 #include "cluster/node/detours.hpp"
 #include "cluster/node/disk_watch.hpp"

@@ -5,7 +5,7 @@
 
 #include "cluster/node/agent.hpp"
 #include "cluster/node/recovery.hpp"
-#include "stream/topic_rules.hpp"
+#include "stream/topic/topic_rules.hpp"
 
 namespace varve::inline v0::cluster {
 namespace {

@@ -2,7 +2,7 @@
 #include <algorithm>
 
 #include "cluster/node/views.hpp"
-#include "stream/topic_rules.hpp"
+#include "stream/topic/topic_rules.hpp"
 
 namespace varve::inline v0::cluster {
 namespace {

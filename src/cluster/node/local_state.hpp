@@ -5,8 +5,8 @@
 #include <vector>
 
 #include "cluster/metadata/records.hpp"
-#include "stream/base/table.hpp"
-#include "stream/basic_service.hpp"
+#include "stream/node/basic_service.hpp"
+#include "stream/table/table.hpp"
 
 namespace varve::inline v0::cluster {
 

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "cluster/controller/planner.hpp"
+#include "cluster/planning/planner.hpp"
 
 namespace varve::inline v0::cluster {
 

@@ -9,7 +9,7 @@
 #include <optional>
 
 #include "cluster/node/node_core.hpp"
-#include "stream/base/replicated_table.hpp"
+#include "stream/table/replicated_table.hpp"
 
 namespace varve::inline v0::cluster {
 

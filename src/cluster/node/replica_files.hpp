@@ -3,7 +3,7 @@
 
 #include "cluster/metadata/records.hpp"
 #include "cluster/node/node_core.hpp"
-#include "stream/tiering/tiering.hpp"
+#include "stream/partition/tiering.hpp"
 #include "varve/raft/node.hpp"
 #include "varve/stream/volume.hpp"
 

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "cluster/node/replica_files.hpp"
-#include "stream/topic_rules.hpp"
+#include "stream/topic/topic_rules.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::cluster {

@@ -7,9 +7,9 @@
 #include <memory>
 #include <string>
 
+#include "stream/api/service.hpp"
 #include "stream/base/context.hpp"
 #include "stream/coordinator/coordinator.hpp"
-#include "stream/service.hpp"
 
 namespace varve::inline v0::cluster {
 

@@ -5,7 +5,7 @@
 
 #include "cluster/routing/append_lanes.hpp"
 #include "cluster/routing/routed_fetch.hpp"
-#include "stream/forwarding_service.hpp"
+#include "stream/node/forwarding_service.hpp"
 
 namespace varve::inline v0::cluster::routing {
 namespace {

@@ -4,7 +4,7 @@
 #include <memory>
 
 #include "cluster/routing/peers.hpp"
-#include "stream/service.hpp"
+#include "stream/api/service.hpp"
 
 namespace varve::inline v0::cluster {
 

@@ -7,7 +7,7 @@
 #include <fmt/format.h>
 
 #include "stream/base/context.hpp"
-#include "stream/records.hpp"
+#include "stream/format/records.hpp"
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/try.hpp"
 

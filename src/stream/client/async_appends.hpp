@@ -10,8 +10,8 @@
 #include <string>
 #include <string_view>
 
+#include "stream/api/service.hpp"
 #include "stream/client/shared_partitioner.hpp"
-#include "stream/service.hpp"
 #include "varve/batch.hpp"
 #include "varve/stream/producer.hpp"
 

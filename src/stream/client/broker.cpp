@@ -8,7 +8,7 @@
 #include "stream/client/consumer_impl.hpp"
 #include "stream/client/producer_impl.hpp"
 #include "stream/client/topic_replication.hpp"
-#include "stream/local_service.hpp"
+#include "stream/node/local_service.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {

@@ -6,7 +6,7 @@
 #include <optional>
 #include <vector>
 
-#include "stream/service.hpp"
+#include "stream/api/service.hpp"
 
 namespace varve::inline v0::stream {
 

@@ -10,7 +10,7 @@
 
 #include "stream/client/membership.hpp"
 #include "stream/client/wakeup.hpp"
-#include "stream/records.hpp"
+#include "stream/format/records.hpp"
 #include "varve/stream/consumer.hpp"
 
 namespace varve::inline v0::stream {

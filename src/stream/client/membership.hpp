@@ -7,9 +7,9 @@
 #include <string>
 #include <vector>
 
+#include "stream/api/service.hpp"
 #include "stream/base/executor.hpp"
 #include "stream/client/wakeup.hpp"
-#include "stream/service.hpp"
 #include "varve/stream/consumer.hpp"
 
 namespace varve::inline v0::stream {

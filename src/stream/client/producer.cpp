@@ -4,8 +4,8 @@
 #include "stream/base/context.hpp"
 #include "stream/client/consumer_impl.hpp"
 #include "stream/client/producer_impl.hpp"
-#include "stream/partition/topic_settings.hpp"
-#include "stream/topic_rules.hpp"
+#include "stream/topic/topic_rules.hpp"
+#include "stream/topic/topic_settings.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {

@@ -13,10 +13,10 @@
 #include <thread>
 #include <vector>
 
+#include "stream/api/service.hpp"
 #include "stream/client/async_appends.hpp"
 #include "stream/client/shared_partitioner.hpp"
-#include "stream/records.hpp"
-#include "stream/service.hpp"
+#include "stream/format/records.hpp"
 #include "varve/stream/producer.hpp"
 
 namespace varve::inline v0::stream {

@@ -5,7 +5,7 @@
 #include <map>
 #include <string>
 
-#include "stream/partition/topic_settings.hpp"
+#include "stream/topic/topic_settings.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {

@@ -4,7 +4,7 @@
 #include <optional>
 #include <string_view>
 
-#include "stream/service.hpp"
+#include "stream/api/service.hpp"
 #include "varve/stream/types.hpp"
 
 namespace varve::inline v0::stream {

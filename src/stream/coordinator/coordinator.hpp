@@ -13,8 +13,8 @@
 #include "stream/api/groups.hpp"
 #include "stream/api/partitions.hpp"
 #include "stream/api/transactions.hpp"
-#include "stream/base/replicated_table.hpp"
-#include "stream/base/table.hpp"
+#include "stream/table/replicated_table.hpp"
+#include "stream/table/table.hpp"
 
 namespace varve::inline v0::stream {
 

@@ -7,8 +7,8 @@
 
 #include <fmt/format.h>
 
+#include "stream/format/records.hpp"
 #include "stream/format/wire.hpp"
-#include "stream/records.hpp"
 #include "varve/compress/codecs.hpp"
 #include "varve/compress/decompress.hpp"
 #include "varve/detail/base/try.hpp"

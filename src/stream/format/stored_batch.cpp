@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "stream/records.hpp"
+#include "stream/format/records.hpp"
 #include "varve/detail/base/endian.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/stream/codec.hpp"

@@ -11,9 +11,9 @@
 
 #include "stream/api/transactions.hpp"
 #include "stream/base/context.hpp"
-#include "stream/base/store.hpp"
 #include "stream/group/group.hpp"
 #include "stream/group/group_offsets.hpp"
+#include "stream/table/store.hpp"
 
 namespace varve::inline v0::stream {
 

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "stream/api/groups.hpp"
-#include "stream/base/store.hpp"
+#include "stream/table/store.hpp"
 
 namespace varve::inline v0::stream {
 

@@ -15,7 +15,7 @@
 #include "stream/partition/partition_ports.hpp"
 #include "stream/partition/partition_reader.hpp"
 #include "stream/partition/producer_state.hpp"
-#include "stream/partition/topic_settings.hpp"
+#include "stream/topic/topic_settings.hpp"
 
 namespace varve::inline v0::stream {
 

@@ -8,7 +8,7 @@
 
 #include "stream/api/groups.hpp"
 #include "stream/partition/partition_log.hpp"
-#include "stream/tiering/tiering.hpp"
+#include "stream/partition/tiering.hpp"
 #include "varve/replicator.hpp"
 
 namespace varve::inline v0::stream {

@@ -6,8 +6,8 @@
 
 #include <fmt/format.h>
 
+#include "stream/format/records.hpp"
 #include "stream/format/stored_batch.hpp"
-#include "stream/records.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {

@@ -8,7 +8,7 @@
 #include "stream/api/partitions.hpp"
 #include "stream/partition/damage_watch.hpp"
 #include "stream/partition/partition_log.hpp"
-#include "stream/tiering/tiering.hpp"
+#include "stream/partition/tiering.hpp"
 
 namespace varve::inline v0::stream {
 

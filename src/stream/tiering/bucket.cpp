@@ -5,8 +5,8 @@
 
 #include <fmt/format.h>
 
-#include "stream/catalog.hpp"
 #include "stream/format/wire.hpp"
+#include "stream/node/catalog.hpp"
 #include "stream/tiering/continuation.hpp"
 #include "stream/transaction/producer_ids.hpp"
 #include "varve/detail/base/checksum.hpp"

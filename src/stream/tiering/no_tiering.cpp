@@ -1,5 +1,5 @@
 // For builds without varve::tier.
-#include "stream/tiering/tiering.hpp"
+#include "stream/partition/tiering.hpp"
 
 namespace varve::inline v0::stream {
 

@@ -5,7 +5,7 @@
 #include <mutex>
 #include <set>
 
-#include "stream/catalog.hpp"
+#include "stream/node/catalog.hpp"
 #include "stream/partition/producer_snapshots.hpp"
 #include "stream/tiering/bucket.hpp"
 #include "stream/tiering/continuation.hpp"

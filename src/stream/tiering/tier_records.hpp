@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-#include "stream/tiering/tiering.hpp"
+#include "stream/partition/tiering.hpp"
 
 namespace varve::inline v0::stream {
 

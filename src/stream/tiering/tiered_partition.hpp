@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
+#include "stream/partition/tiering.hpp"
 #include "stream/tiering/tier_context.hpp"
-#include "stream/tiering/tiering.hpp"
 #include "stream/tiering/uploader.hpp"
 
 namespace varve::inline v0::stream {

@@ -6,7 +6,7 @@
 #include <optional>
 #include <vector>
 
-#include "stream/base/table.hpp"
+#include "stream/table/table.hpp"
 
 namespace varve::inline v0::stream {
 

@@ -5,8 +5,8 @@
 #include <string>
 
 #include "stream/base/context.hpp"
-#include "stream/base/store.hpp"
 #include "stream/format/wire.hpp"
+#include "stream/table/store.hpp"
 
 namespace varve::inline v0::stream {
 

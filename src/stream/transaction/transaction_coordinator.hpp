@@ -14,7 +14,7 @@
 
 #include "stream/api/groups.hpp"
 #include "stream/base/context.hpp"
-#include "stream/base/store.hpp"
+#include "stream/table/store.hpp"
 #include "stream/transaction/producer_ids.hpp"
 #include "stream/transaction/transaction_record.hpp"
 

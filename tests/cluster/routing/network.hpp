@@ -7,7 +7,7 @@
 #include "cluster/routing/calls.hpp"
 #include "cluster/routing/routing_service.hpp"
 #include "replicas.hpp"
-#include "stream/forwarding_service.hpp"
+#include "stream/node/forwarding_service.hpp"
 
 namespace varve::stream {
 

@@ -1,4 +1,4 @@
-#include "stream/base/replicated_table.hpp"
+#include "stream/table/replicated_table.hpp"
 
 #include <array>
 

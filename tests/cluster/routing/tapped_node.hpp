@@ -1,7 +1,7 @@
 // A node of a real cluster whose calls a test delays and repeats.
 #pragma once
 
-#include "cluster/direct_service.hpp"
+#include "cluster/node/direct_service.hpp"
 #include "cluster/routing/calls.hpp"
 #include "cluster/routing/routing_service.hpp"
 #include "deployment.hpp"

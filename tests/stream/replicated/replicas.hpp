@@ -4,8 +4,8 @@
 #include <array>
 #include <future>
 
-#include "stream/catalog.hpp"
 #include "stream/format/batch.hpp"
+#include "stream/node/catalog.hpp"
 #include "stream/partition/fetch.hpp"
 #include "stream/partition/partition.hpp"
 #include "stream/rig.hpp"

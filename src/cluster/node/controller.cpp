@@ -1,0 +1,269 @@
+#include "cluster/node/controller.hpp"
+
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "cluster/metadata/record_format.hpp"
+
+namespace varve::inline v0::cluster {
+namespace {
+
+Status not_controller() {
+  return {stream::Errc::not_controller, "this node is not the controller"};
+}
+
+Status unreachable(const std::string& address, const Status& why) {
+  return {stream::Errc::broker_not_available,
+          fmt::format("the controller cannot reach this node at {}: {}", address, why.message)};
+}
+
+Status outdated_release(const std::string& address) {
+  return {
+      stream::Errc::invalid_request,
+      fmt::format("the cluster has been upgraded, and uses formats that the release of varve at "
+                  "{} does not know; run the release that the other nodes run",
+                  address)};
+}
+
+// Executing any of the others at the wrong time could undo a later command.
+bool is_repeatable(const Command& command) {
+  return std::holds_alternative<command::Sync>(command) ||
+         std::holds_alternative<command::Register>(command);
+}
+
+Done<Response<Outcome>> with_refusal(Status refusal, Done<Response<Outcome>> done) {
+  return [refusal = std::move(refusal), done = std::move(done)](Response<Outcome> response) {
+    if (response.status.ok()) response.status = refusal;
+    done(std::move(response));
+  };
+}
+
+}  // namespace
+
+void Controller::set_leadership(std::optional<stream::Leadership> leadership) {
+  leadership_ = leadership;
+  wake();
+  pump();
+}
+
+void Controller::execute(const std::string& from, message::Execute request,
+                         Done<Response<Outcome>> done) {
+  if (!leadership_) return done({not_controller()});
+  const auto job = std::make_shared<Job>(Job{from, std::move(request), std::move(done)});
+  std::holds_alternative<command::Register>(job->request.command) ? verify_release(job)
+                                                                  : enqueue(job);
+}
+
+void Controller::verify_release(const JobPtr& job) {
+  const auto use = [this, job](const Response<Release>& release) {
+    job->level = level_of(release).value_or(0);
+    const NodeRecord& node = std::get<command::Register>(job->request.command).node;
+    const NodeRecord* const known = core_.metadata->node_at(node.address);
+    if (known != nullptr && known->directory == node.directory) return enqueue(job);
+    if (job->level != 0) return verify_directory(job);
+    job->done({unreachable(job->from, release.status)});
+  };
+  core_.send(job->from, message::AskRelease{}, core_.node_timeout(), use);
+}
+
+// A new directory is accepted only if it is what the cluster reaches at its address.
+void Controller::verify_directory(const JobPtr& job) {
+  const auto check = [this, job](const Response<Greeting>& greeting) {
+    if (!greeting.status.ok()) return job->done({unreachable(job->from, greeting.status)});
+    if (greeting.value.boot == std::get<command::Register>(job->request.command).boot)
+      return enqueue(job);
+    job->done({{stream::Errc::duplicate_broker_registration,
+                fmt::format("another node is running at {}; give this one an address of its own",
+                            job->from)}});
+  };
+  core_.send(job->from, message::Hello{}, core_.node_timeout(), check);
+}
+
+void Controller::enqueue(const JobPtr& job) {
+  constexpr std::size_t jobs_max = 10'000;
+  if (jobs_.size() >= jobs_max)
+    return job->done(
+        {{stream::Errc::broker_not_available, "the controller has too many requests"}});
+  jobs_.push_back(job);
+  if (core_.broker.supports(stream::Feature::confirmed_commands) &&
+      !is_repeatable(job->request.command))
+    confirm(job);
+  pump();
+}
+
+// A command that arrives after its sender has given up, or has got its outcome, is dropped. The job
+// keeps its place in the queue meanwhile, so nothing that was requested later can precede it.
+void Controller::confirm(const JobPtr& job) {
+  job->confirming = true;
+  const auto use = [this, job](const Response<bool>& awaited) {
+    job->confirming = false;
+    if (!awaited.status.ok()) {
+      job->obstacle = unreachable(job->from, awaited.status);
+    } else if (!awaited.value) {
+      job->obstacle = {stream::Errc::request_timed_out, "the command has expired"};
+    }
+    pump();
+  };
+  core_.send(job->from, message::IsAwaited{job->request.id}, core_.node_timeout(), use);
+}
+
+void Controller::wake() {
+  if (!leadership_ || std::exchange(wake_posted_, true)) return;
+  core_.post_after(core_.tick(), [this] {
+    wake_posted_ = false;
+    maintenance_due_ = true;
+    if (leadership_ && core_.metadata->cluster() &&
+        core_.metadata->level() < stream::protocol_level_latest)
+      survey_.start();
+    pump();
+  });
+}
+
+// Only an entry that an old copy of a node's directory lacks can expose that copy.
+void Controller::tick() {
+  const std::uint32_t level = core_.metadata->level();
+  if (leadership_ && core_.ready && !writing_ && level > stream::protocol_level_first &&
+      core_.metadata->nodes().size() > 1 &&
+      Clock::now() - written_at_ > 10 * core_.options.election)
+    write({{put(LevelRecord{level})}}, nullptr);
+}
+
+void Controller::pump() {
+  if (!leadership_) {
+    for (const JobPtr& job : std::exchange(jobs_, {})) job->done({not_controller()});
+    return;
+  }
+  if (writing_ || !found() || raise_level()) return;
+  if (core_.ready && std::exchange(maintenance_due_, false)) {
+    if (Plan plan = planner().maintain(); !plan.changes.empty())
+      return write(std::move(plan), nullptr);
+  }
+  while (!writing_ && !jobs_.empty() && !jobs_.front()->confirming) {
+    const JobPtr job = std::move(jobs_.front());
+    jobs_.pop_front();
+    job->obstacle.ok() ? start(*job) : job->done({job->obstacle});
+  }
+}
+
+// Returns true once the cluster is founded. It starts at the level of its initial nodes.
+bool Controller::found() {
+  if (core_.metadata->cluster()) return true;
+  if (core_.identity.founders.empty() || survey_.is_running()) return false;
+  if (!std::exchange(founders_surveyed_, true)) {
+    survey_.start();
+    return false;
+  }
+  Plan plan = planner().found(core_.identity.founders);
+  if (const auto level = survey_.take(); level > stream::protocol_level_first)
+    plan.changes.push_back(put(LevelRecord{*level}));
+  write(std::move(plan), nullptr);
+  return false;
+}
+
+// Returns true if it has begun a write.
+bool Controller::raise_level() {
+  const auto level = survey_.take();
+  if (level <= core_.metadata->level()) return false;
+  write({{put(LevelRecord{*level})}}, [this, level](const Response<Outcome>& response) {
+    if (response.status.ok())
+      core_.broker.log(LogLevel::info, "cluster_upgraded", {{"level", std::int64_t{*level}}});
+  });
+  return true;
+}
+
+// Even without changes there is a write. It confirms that no other node has become the controller.
+void Controller::start(Job& job) {
+  const std::uint64_t id = job.request.id;
+  const NodeRecord* const sender = core_.metadata->node_at(job.from);
+  const NodeId sender_id = sender != nullptr ? sender->id : -1;
+  if (auto first = find_receipt(sender_id, id))
+    return write({{}, first->value.result}, with_refusal(first->status, std::move(job.done)));
+  if (job.level != 0 && job.level < stream::protocol_level_latest) survey_.invalidate();
+  if (job.level != 0 && job.level < core_.metadata->level())
+    return write({}, with_refusal(outdated_release(job.from), std::move(job.done)));
+
+  auto planned = planner().plan(job.request.command);
+  const Status status = planned ? Status() : stream::to_status(planned.error());
+  Plan plan = std::move(planned).value_or(Plan());
+  const Receipt receipt{id, plan.result};
+  if (!core_.broker.supports(stream::Feature::confirmed_commands)) {
+    if (!plan.changes.empty())
+      plan.changes.push_back({shared_receipt_key(id), encode_record(receipt)});
+  } else if (!is_repeatable(job.request.command)) {
+    // Also of a refusal: a second copy of the command must not succeed where the first has failed.
+    plan.changes.push_back({receipt_key(sender_id, id), encode_record(receipt, status)});
+  }
+  write(std::move(plan), with_refusal(status, std::move(job.done)));
+}
+
+std::optional<Response<Outcome>> Controller::find_receipt(NodeId sender, std::uint64_t id) const {
+  const auto table = replica_.table();
+  if (!table) return std::nullopt;
+  Receipt receipt;
+  Status status;
+  if (const auto own = table->get(receipt_key(sender, id));
+      own && decode_record(*own, receipt, status) && receipt.command == id)
+    return Response<Outcome>{std::move(status), {0, receipt.result}};
+  if (const auto shared = table->get(shared_receipt_key(id));
+      shared && decode_record(*shared, receipt) && receipt.command == id)
+    return Response<Outcome>{{}, {0, receipt.result}};
+  return std::nullopt;
+}
+
+void Controller::write(Plan plan, Done<Response<Outcome>> done) {
+  writing_ = true;
+  Changes changes = std::move(plan.changes);
+  if (!changes.empty()) written_at_ = Clock::now();
+  const auto finish = core_.on_strand<Response<Outcome>>(
+      [this, events = std::move(plan.events), done = std::move(done)](Response<Outcome> response) {
+        writing_ = false;
+        if (response.status.code == stream::Errc::not_coordinator)
+          response.status = not_controller();
+        if (response.status.ok())
+          for (const PlanEvent& event : events) log(event);
+        if (response.status.code == stream::Errc::not_controller && !replica_.table())
+          leadership_.reset();
+        if (done) done(std::move(response));
+        pump();
+      });
+  const auto table = replica_.table();
+  if (!table) return finish({not_controller()});
+  table->write(*leadership_, std::move(changes),
+               [finish, source = table.get(), result = plan.result](Status status) {
+                 const Outcome outcome{status.ok() ? source->position() : 0, result};
+                 finish({std::move(status), outcome});
+               });
+}
+
+Planner Controller::planner() const {
+  Observations seen;
+  seen.is_usable = [this](NodeId node) { return !gossip_.is_down(node) && !gossip_.is_full(node); };
+  seen.is_alive = [this](NodeId node) { return gossip_.is_alive(node); };
+  seen.is_down = [this](NodeId node) { return gossip_.is_down(node); };
+  seen.report = [this](const GroupId& group) {
+    const Gossip::Hint* const hint = gossip_.leader(group);
+    return hint != nullptr ? &hint->report : nullptr;
+  };
+  seen.random = [this] { return core_.broker.options.environment->random(); };
+  seen.random_uuid = [this] { return core_.broker.random_uuid(); };
+  return {*core_.metadata, core_.broker.options, std::move(seen)};
+}
+
+void Controller::log(const PlanEvent& event) const {
+  const stream::Context& broker = core_.broker;
+  const LogField topic{"topic", event.topic};
+  const std::int64_t number = event.number;
+  if (event.topic.empty()) {
+    broker.log(LogLevel::info, event.name, {{"node", number}, {"address", event.detail}});
+  } else if (event.name == "topic_created") {
+    broker.log(LogLevel::info, event.name, {topic, {"partitions", number}});
+  } else if (event.name == "topic_deleted") {
+    broker.log(LogLevel::info, event.name, {topic});
+  } else {
+    broker.log(event.name == "partition_recovered" ? LogLevel::warn : LogLevel::info, event.name,
+               {topic, {"partition", number}, {"nodes", event.detail}});
+  }
+}
+
+}  // namespace varve::inline v0::cluster

@@ -1,0 +1,240 @@
+#include "cluster/node/direct_service.hpp"
+
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "stream/topic/topic_rules.hpp"
+#include "varve/detail/base/try.hpp"
+
+namespace varve::inline v0::cluster {
+
+DirectService::DirectService(std::shared_ptr<stream::Volume> volume, stream::BrokerOptions broker,
+                             Options options)
+    : BasicService(std::move(volume), std::move(broker)),
+      coordinator_(context_, coordinator_ports()),
+      agent_(context_, std::move(options), partition_ports_, coordinator_),
+      peers_(context_, *this, coordinator_, peer_ports()) {
+  connect_partitions();
+}
+
+stream::Coordinator::Ports DirectService::coordinator_ports() {
+  stream::Coordinator::Ports ports;
+  ports.replicate = [this] { return agent_.replicas().replicate(coordinator_group); };
+  ports.on_replication = [this](const Replication& state) {
+    agent_.on_replication(coordinator_group, state);
+  };
+  ports.topic_id = [this](const TopicPartition& id) {
+    const auto group = views().metadata()->find(id);
+    return group ? std::optional(group->topic) : std::nullopt;
+  };
+  ports.metadata_position = [this] { return views().metadata()->position(); };
+  ports.sync_metadata = [this](Done<Status> done) { submit(command::Sync{}, std::move(done)); };
+  ports.write_marker = [this](const stream::MarkerRequest& marker,
+                              stream::Coordinator::CheckOffice check_office, Done<Status> done) {
+    peers_.write_marker(marker, std::move(check_office), std::move(done));
+  };
+  ports.recoveries = [this] { return recoveries(coordinator_group); };
+  return ports;
+}
+
+Peers::Ports DirectService::peer_ports() {
+  Peers::Ports ports;
+  ports.call = [this](std::string address, stream::Buffer request, Millis timeout,
+                      Transport::Callback<stream::Buffer> done) {
+    agent_.relay().call(std::move(address), std::move(request), timeout, std::move(done));
+  };
+  ports.write_marker = [this](const stream::MarkerRequest& marker, Done<Status> done) {
+    const auto partition = find_partition(marker.to);
+    if (!partition) return done({stream::Errc::not_leader_or_follower, missing(marker.to).message});
+    partition->write_marker(marker, std::move(done));
+  };
+  ports.lead = [this](const TopicPartition& id, std::int64_t producer) -> Peers::Lead {
+    const auto partition = find_partition(id);
+    if (!partition) return {missing(id)};
+    const stream::PartitionView view = partition->view();
+    return {view.status, view.leader_epoch, partition->coordinator_epoch(producer)};
+  };
+  return ports;
+}
+
+void DirectService::connect_partitions() {
+  stream::PartitionPorts& ports = partition_ports_;
+  ports.replicate = [this](const TopicPartition& id, const Uuid& topic) {
+    return agent_.replicas().replicate({topic, id.partition});
+  };
+  ports.confirm_transaction = [this](stream::ProducerId producer, const TopicPartition& id,
+                                     Done<stream::Errc> done) {
+    peers_.check_transaction(producer, id, std::move(done));
+  };
+  ports.confirm_marker_owed = [this](std::int64_t producer, const TopicPartition& id,
+                                     Done<Result<bool>> done) {
+    peers_.owes_marker(producer, id, std::move(done));
+  };
+  ports.rewind_offsets = [this](stream::RewindRequest request, Done<Status> done) {
+    request.recoveries = recoveries({request.topic_id, request.partition.partition});
+    peers_.rewind_offsets(request, std::move(done));
+  };
+  ports.store_start_offset = [this](const TopicPartition& id, const Uuid& topic,
+                                    std::int64_t offset, Done<Status> done) {
+    submit(command::SetStartOffset{{topic, id.partition}, offset}, std::move(done));
+  };
+  ports.fetch_producers = [this](const std::string& leader, const TopicPartition& id,
+                                 const Uuid& topic, Done<Result<std::string>> done) {
+    agent_.fetch_producers(leader, {topic, id.partition}, std::move(done));
+  };
+  ports.on_replica_change = [this](const TopicPartition& id, const Uuid& topic,
+                                   const stream::ReplicaStatus& status) {
+    agent_.on_replication({topic, id.partition}, status.replication);
+  };
+}
+
+Result<void> DirectService::open_tiering() {
+  stream::ClusterTierPorts ports;
+  ports.scan = [this](std::string_view prefix) { return scan_metadata(prefix); };
+  ports.write = [this](std::vector<KeyValue> changes, Done<Status> done) {
+    const auto table = agent_.table();
+    const auto leadership = table ? table->leadership() : std::nullopt;
+    if (!leadership) return done({stream::Errc::not_controller, "this node is not the controller"});
+    table->write(*leadership, std::move(changes), std::move(done));
+  };
+  ports.is_controller = [this] {
+    const auto table = agent_.table();
+    return table && table->leadership() && cluster()->ready;
+  };
+  ports.mark_tiered = [this](std::string topic, Done<Status> done) {
+    const stream::ConfigChange change{"remote.storage.enable", stream::ConfigOp::set, "true"};
+    submit(command::AlterConfig{{std::move(topic), {change}}}, std::move(done));
+  };
+  VARVE_TRY_ASSIGN(partition_ports_.tiering,
+                   stream::open_cluster_tiering(context_, std::move(ports)));
+  return {};
+}
+
+Result<void> DirectService::open() {
+  VARVE_TRY(agent_.open());
+  VARVE_TRY(open_tiering());
+  VARVE_TRY(context_.executor.start(context_.options.threads));
+  schedule_expiration();
+  return agent_.start([this](const std::string& from, stream::Buffer request, raft::Reply reply) {
+    if (!from.empty() && !request.empty() && request.front() == Peers::tag)
+      return peers_.receive(std::move(request), std::move(reply));
+    agent_.receive(from, std::move(request), std::move(reply));
+  });
+}
+
+Result<void> DirectService::close() {
+  const std::lock_guard lock(closing_);
+  if (context_.closed) return closed_;
+  agent_.hand_over();
+  context_.closed = true;
+  peers_.close();
+  if (partition_ports_.tiering) partition_ports_.tiering->stop();
+  closed_ = agent_.close_replicas();
+  context_.executor.stop();
+  if (auto closed = agent_.close(); closed_) closed_ = std::move(closed);
+  return closed_;
+}
+
+stream::BrokerCounters DirectService::counters() const {
+  stream::BrokerCounters all = basic_counters();
+  const MetadataPtr metadata = views().metadata();
+  all.topics = metadata->topics().size();
+  all.partitions = metadata->partition_count();
+  coordinator_.count(all);
+  return all;
+}
+
+std::uint32_t DirectService::recoveries(const GroupId& group) const {
+  const MetadataPtr metadata = views().metadata();
+  const Assignment* const assignment = metadata->assignment(group);
+  return assignment != nullptr ? assignment->generation : 0;
+}
+
+void DirectService::submit(Command command, Done<Status> done) {
+  agent_.submit(std::move(command), [done = std::move(done)](Response<Outcome> response) {
+    done(std::move(response.status));
+  });
+}
+
+// Until the node is ready, it cannot know that a topic does not exist.
+void DirectService::resolve_topic(std::string name, bool create, Done<stream::TopicResult> done) {
+  if (cluster()->ready)
+    return BasicService::resolve_topic(std::move(name), create, std::move(done));
+  submit(command::Sync{},
+         [this, name = std::move(name), create, done = std::move(done)](Status status) {
+           if (!status.ok()) return done({std::move(status)});
+           BasicService::resolve_topic(name, create, done);
+         });
+}
+
+void DirectService::create_topic(stream::CreateTopicRequest request,
+                                 Done<stream::TopicResult> done) {
+  if (Status status = stream::check_topic_name(request.name); !status.ok())
+    return done({std::move(status)});
+  const auto use = [this, request, done = std::move(done)](const Response<Outcome>& response) {
+    if (!response.status.ok()) return done({response.status});
+    if (!request.validate_only) {
+      return agent_.await_leaders(
+          request.name, [done, name = request.name](stream::TopicPtr topic) {
+            done({topic ? Status() : stream::unknown_topic(name), std::move(topic)});
+          });
+    }
+    std::size_t count = request.assignments.size();
+    if (count == 0) {
+      count = request.partitions == -1 ? context_.options.default_partitions
+                                       : static_cast<std::size_t>(request.partitions);
+    }
+    const stream::PartitionMetadata unplaced{-1, 0, NodeIds(response.value.result, -1), {}};
+    done({{},
+          std::make_shared<const stream::TopicMetadata>(stream::TopicMetadata{
+              request.name, {}, std::vector(count, unplaced), request.config})});
+  };
+  agent_.submit(command::CreateTopic{std::move(request)}, use);
+}
+
+void DirectService::add_partitions(std::string name, std::int32_t total, bool validate_only,
+                                   Done<Status> done) {
+  const auto use = [this, name, validate_only, done = std::move(done)](Status status) {
+    if (!status.ok() || validate_only) return done(std::move(status));
+    agent_.await_leaders(name, [done](const stream::TopicPtr&) { done({}); });
+  };
+  submit(command::AddPartitions{std::move(name), total, validate_only}, use);
+}
+
+std::optional<std::string> DirectService::value(std::string_view space,
+                                                std::string_view key) const {
+  const auto table = agent_.table();
+  return table ? table->get(stream::value_key(space, key)) : std::nullopt;
+}
+
+std::vector<KeyValue> DirectService::scan_metadata(std::string_view prefix) const {
+  const auto table = agent_.table();
+  return table ? table->scan(prefix) : std::vector<KeyValue>();
+}
+
+void DirectService::write_values(std::string space, std::vector<KeyValue> changes,
+                                 Done<Status> done) {
+  std::vector<KeyValue> checked = changes;
+  if (Status refused = stream::prepare_values(space, checked); !refused.ok())
+    return done(std::move(refused));
+  submit(command::WriteValues{std::move(space), std::move(changes)}, std::move(done));
+}
+
+std::shared_ptr<stream::Partition> DirectService::find_partition(const TopicPartition& id) const {
+  const auto group = views().metadata()->find(id);
+  return group ? agent_.replicas().find(*group) : nullptr;
+}
+
+Status DirectService::missing(const TopicPartition& id) const {
+  if (context_.closed) return stream::closed_status();
+  if (cluster()->ready && !views().metadata()->find(id)) return stream::unknown_partition(id);
+  return {stream::Errc::not_leader_or_follower, "this node does not have the partition open"};
+}
+
+void DirectService::expire() {
+  context_.reserve.keep(*context_.volume);
+  for (const auto& partition : agent_.replicas().partitions()) partition->expire_producers();
+}
+
+}  // namespace varve::inline v0::cluster

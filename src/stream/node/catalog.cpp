@@ -1,0 +1,290 @@
+#include "stream/node/catalog.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "stream/api/service.hpp"
+#include "stream/format/wire.hpp"
+#include "stream/partition/producer_snapshots.hpp"
+#include "varve/detail/base/try.hpp"
+
+namespace varve::inline v0::stream {
+namespace {
+
+constexpr std::size_t concurrent_opens = 2;
+
+std::string deleted_key(const TopicMetadata& topic) {
+  return std::string(deleted_prefix) + to_text(topic.id);
+}
+
+Status first_failure(const std::vector<Status>& statuses) {
+  const auto failed =
+      std::find_if(statuses.begin(), statuses.end(), [](const Status& one) { return !one.ok(); });
+  return failed == statuses.end() ? Status() : *failed;
+}
+
+void close_partitions(const Catalog::Partitions& partitions, const Status& reason,
+                      Done<Status> done) {
+  const Gather<Status> closed(partitions.size(), [done = std::move(done)](const auto& statuses) {
+    done(first_failure(statuses));
+  });
+  for (std::size_t i = 0; i < partitions.size(); ++i) partitions[i]->close(reason, closed.slot(i));
+}
+
+}  // namespace
+
+std::string topic_key(const TopicMetadata& topic) { return std::string(topic_prefix) + topic.name; }
+
+std::string encode_topic(const TopicMetadata& topic) {
+  WireWriter out = WireWriter::versioned();
+  out.string(topic.name).uuid(topic.id).count(topic.partitions.size()).count(topic.config.size());
+  for (const auto& [name, value] : topic.config) out.string(name).string(value);
+  return out.take();
+}
+
+std::optional<TopicMetadata> decode_topic(std::string_view value) {
+  WireReader in = WireReader::versioned(value);
+  TopicMetadata topic{in.string(), in.uuid()};
+  const std::int32_t partitions = in.i32();
+  for (std::size_t left = in.count(); left > 0; --left) {
+    std::string name = in.string();
+    topic.config[std::move(name)] = in.string();
+  }
+  if (!in.done() || partitions < 1 || !check_topic_name(topic.name).ok()) return std::nullopt;
+  topic.partitions.resize(static_cast<std::size_t>(partitions));
+  return topic;
+}
+
+Catalog::Catalog(Context& context, Table& metadata, const PartitionPorts& ports,
+                 std::function<void(const Uuid&)> on_deleted)
+    : context_(context),
+      metadata_(metadata),
+      ports_(ports),
+      on_deleted_(std::move(on_deleted)),
+      strand_(context.executor) {}
+
+Result<void> Catalog::load() {
+  for (const KeyValue& entry : metadata_.scan(topic_prefix)) {
+    auto topic = decode_topic(*entry.value);
+    if (!topic) return metadata_.undecodable();
+    const auto settings = resolve_settings(topic->config, context_.options);
+    if (!settings) {
+      return Error(varve::Errc::invalid_argument,
+                   fmt::format("topic '{}': {}", topic->name, settings.error().context()));
+    }
+    if (settings->tiered && !is_tiered(topic->config)) {  // by a new default, which update() stores
+      VARVE_TRY(update(*std::move(topic), false));
+      continue;
+    }
+    install(std::make_shared<const TopicMetadata>(*std::move(topic)), *settings);
+  }
+  return {};
+}
+
+void Catalog::start() {
+  const auto all = std::make_shared<const Partitions>(partitions());
+  for (std::size_t i = 0; i < concurrent_opens; ++i) open_next(all, i);
+  for (const KeyValue& entry : metadata_.scan(deleted_prefix)) {
+    if (auto topic = decode_topic(*entry.value))
+      strand_.post([this, deleted = *std::move(topic)] { erase_files(deleted); });
+  }
+}
+
+// A few at a time, so that a request for one partition does not queue behind all the others.
+void Catalog::open_next(const std::shared_ptr<const Partitions>& all, std::size_t index) {
+  if (index >= all->size() || context_.closed) return;
+  (*all)[index]->settle(
+      [this, all, index](const Status&) { open_next(all, index + concurrent_opens); });
+}
+
+Status Catalog::close() {
+  return wait_for<Status>([&](const Done<Status>& done) {
+    strand_.post([this, done] { close_partitions(partitions(), closed_status(), done); });
+  });
+}
+
+std::vector<TopicPtr> Catalog::topics() const {
+  std::vector<TopicPtr> all;
+  const std::lock_guard lock(mutex_);
+  for (const auto& [name, topic] : topics_) all.push_back(topic.metadata);
+  return all;
+}
+
+TopicPtr Catalog::topic(std::string_view name) const {
+  const std::lock_guard lock(mutex_);
+  const auto found = topics_.find(name);
+  return found == topics_.end() ? nullptr : found->second.metadata;
+}
+
+TopicPtr Catalog::topic(const Uuid& id) const {
+  const std::lock_guard lock(mutex_);
+  const auto found = by_id_.find(id);
+  return found == by_id_.end() ? nullptr : found->second;
+}
+
+std::shared_ptr<Partition> Catalog::partition(const TopicPartition& id) const {
+  const std::lock_guard lock(mutex_);
+  const auto found = topics_.find(id.topic);
+  const auto index = static_cast<std::size_t>(id.partition);
+  if (found == topics_.end() || index >= found->second.partitions.size()) return nullptr;
+  return found->second.partitions[index];
+}
+
+Catalog::Partitions Catalog::partitions() const {
+  Partitions all;
+  const std::lock_guard lock(mutex_);
+  for (const auto& [name, topic] : topics_)
+    all.insert(all.end(), topic.partitions.begin(), topic.partitions.end());
+  return all;
+}
+
+std::optional<Uuid> Catalog::topic_id(const TopicPartition& id) const {
+  const TopicPtr found = topic(id.topic);
+  if (!found || static_cast<std::size_t>(id.partition) >= found->partitions.size())
+    return std::nullopt;
+  return found->id;
+}
+
+void Catalog::count(BrokerCounters& counters) const {
+  const std::lock_guard lock(mutex_);
+  counters.topics = topics_.size();
+  counters.partitions = partition_count_;
+}
+
+// Deleting a topic and lowering its retention are the remedies for a full disk.
+Status Catalog::write_urgently(const Table::Changes& changes) {
+  Status status = metadata_.write_now(changes);
+  if (status.code != Errc::storage_error || !context_.reserve.release(*context_.volume))
+    return status;
+  return metadata_.write_now(changes);
+}
+
+Result<TopicPtr> Catalog::update(TopicMetadata topic, bool validate_only) {
+  if (context_.closed) return closed_status().error();
+  const TopicPtr old = this->topic(topic.name);
+  VARVE_TRY_ASSIGN(
+      const TopicSettings settings,
+      accept_config(topic.config, old ? old->config : TopicConfig(), context_.options));
+  auto next = std::make_shared<const TopicMetadata>(std::move(topic));
+  if (validate_only) return next;
+  const Table::Changes changes{{topic_key(*next), encode_topic(*next)}};
+  const bool is_new = !this->topic(next->name);
+  VARVE_TRY((is_new ? metadata_.write_now(changes) : write_urgently(changes)).result());
+  if (is_new) context_.reserve.keep(*context_.volume);
+  install(next, settings);
+  return next;
+}
+
+void Catalog::install(const TopicPtr& topic, const TopicSettings& settings) {
+  const auto shared = std::make_shared<const TopicSettings>(settings);
+  const std::lock_guard lock(mutex_);
+  Topic& entry = topics_[topic->name];
+  entry.metadata = by_id_[topic->id] = topic;
+  for (; entry.partitions.size() < topic->partitions.size(); ++partition_count_) {
+    TopicPartition id{topic->name, static_cast<std::int32_t>(entry.partitions.size())};
+    entry.partitions.push_back(make_partition(context_, ports_, std::move(id), topic->id, shared));
+  }
+}
+
+void Catalog::create(CreateTopicRequest request, Done<TopicResult> done) {
+  if (Status status = check_topic_name(request.name); !status.ok())
+    return done({std::move(status)});
+  if (request.partitions == -1)
+    request.partitions = static_cast<std::int32_t>(context_.options.default_partitions);
+  strand_.post([this, request = std::move(request), done = std::move(done)] {
+    if (topic(request.name)) return done({topic_exists(request.name)});
+    if (Status status =
+            check_partition_count(request.partitions, 0, partition_count_, context_.options);
+        !status.ok())
+      return done({std::move(status)});
+    TopicMetadata next{request.name, request.validate_only ? Uuid() : context_.random_uuid(),
+                       std::vector<PartitionMetadata>(static_cast<std::size_t>(request.partitions)),
+                       request.config};
+    const auto created = update(std::move(next), request.validate_only);
+    if (!created) return done({to_status(created.error())});
+    if (!request.validate_only) {
+      context_.log(LogLevel::info, "topic_created",
+                   {{"topic", request.name}, {"partitions", std::int64_t{request.partitions}}});
+    }
+    done({{}, *created});
+  });
+}
+
+void Catalog::add_partitions(std::string name, std::int32_t total, bool validate_only,
+                             Done<Status> done) {
+  strand_.post([this, name = std::move(name), total, validate_only, done = std::move(done)] {
+    const TopicPtr old = topic(name);
+    if (!old) return done(unknown_topic(name));
+    if (Status status = check_partition_count(total, old->partitions.size(), partition_count_,
+                                              context_.options);
+        !status.ok())
+      return done(std::move(status));
+    TopicMetadata next = *old;
+    next.partitions.resize(static_cast<std::size_t>(total));
+    const auto updated = update(std::move(next), validate_only);
+    done(updated ? Status() : to_status(updated.error()));
+  });
+}
+
+void Catalog::alter(AlterConfigRequest request, Done<Status> done) {
+  strand_.post([this, request = std::move(request), done = std::move(done)] {
+    const TopicPtr old = topic(request.topic);
+    if (!old) return done(unknown_topic(request.topic));
+    const auto updated =
+        apply_changes(old->config, request, context_.options).and_then([&](TopicConfig config) {
+          return update({old->name, old->id, old->partitions, std::move(config)},
+                        request.validate_only);
+        });
+    if (!updated) return done(to_status(updated.error()));
+    if (request.validate_only) return done({});
+    const auto settings = std::make_shared<const TopicSettings>(
+        *resolve_settings((*updated)->config, context_.options));
+    const Partitions& affected = topics_.find(request.topic)->second.partitions;
+    // The change is stored. A partition that fails here gets it when it is reopened.
+    const Gather<Status> applied(affected.size(), [done](const auto&) { done({}); });
+    for (std::size_t i = 0; i < affected.size(); ++i)
+      affected[i]->configure(settings, applied.slot(i));
+  });
+}
+
+void Catalog::remove(std::string name, Done<Status> done) {
+  strand_.post([this, name = std::move(name), done = std::move(done)] {
+    if (context_.closed) return done(closed_status());
+    const TopicPtr old = topic(name);
+    if (!old) return done(unknown_topic(name));
+    Status stored = write_urgently({{topic_key(*old)}, {deleted_key(*old), encode_topic(*old)}});
+    if (!stored.ok()) return done(std::move(stored));
+    std::unique_lock lock(mutex_);
+    const Partitions closing = std::move(topics_.extract(name).mapped().partitions);
+    by_id_.erase(old->id);
+    partition_count_ -= closing.size();
+    lock.unlock();
+    on_deleted_(old->id);
+    context_.log(LogLevel::info, "topic_deleted", {{"topic", name}});
+    close_partitions(closing, unknown_topic(name), [this, old, done](const Status&) {
+      context_.executor.post_flush([this, old, done] {
+        erase_files(*old);
+        done({});
+      });
+    });
+  });
+}
+
+// After a failure, the next start tries again.
+void Catalog::erase_files(const TopicMetadata& topic) {
+  for (std::int32_t i = 0; i < std::ssize(topic.partitions); ++i) {
+    const std::string folder = Partition::folder_name({topic.name, i}, topic.id);
+    const auto removed = context_.volume->remove(folder).and_then(
+        [&] { return remove_producer_snapshot(*context_.volume, folder); });
+    if (removed) continue;
+    return context_.log(LogLevel::warn, "topic_files_kept",
+                        {{"folder", folder}, {"error", removed.error().message()}});
+  }
+  // A topic that is not tiered has objects if it was restored from before it became so.
+  if (ports_.tiering ? !ports_.tiering->remove_topic(topic) : is_tiered(topic.config)) return;
+  (void)metadata_.write_now({{deleted_key(topic)}});
+}
+
+}  // namespace varve::inline v0::stream

@@ -1,0 +1,124 @@
+// What the broker knows of tiered storage. This header needs nothing of varve::tier.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "stream/api/partitions.hpp"
+#include "stream/partition/partition_log.hpp"
+#include "stream/table/table.hpp"
+
+namespace varve::inline v0::stream {
+
+class Partition;
+
+// One archived segment, ready to be read.
+struct ArchivedPart {
+  std::shared_ptr<PartitionLog> log{};
+  std::vector<AbortedTransaction> aborted{};  // all that overlap it
+  std::string name{};                         // of the object
+  Task evict{};  // drops the cached copy, so that an object that was repaired is read again
+  // Instead of `log`, if these offsets are in no readable object.
+  std::optional<DamagedRange> damage{};
+};
+
+// The history of one partition, which is listed when it is first needed. Any thread.
+class PartitionArchive {
+ public:
+  virtual ~PartitionArchive() = default;
+
+  // Records below it are deleted. Known even during an outage. Never blocks.
+  virtual std::int64_t start_offset() const = 0;
+
+  // These two wait for the disk only. After configure(), the log's retention deletes only what is
+  // archived. Objects are deleted in the background.
+  virtual Result<void> configure(PartitionLog& log, const Retention& total) = 0;
+  virtual Result<void> truncate_prefix(std::int64_t offset) = 0;
+
+  // The segment with `offset`. Unless it is cached, the result has no log, and `ready` is called
+  // when another attempt is worthwhile. If the cache is full, `ready` is not called.
+  virtual Result<ArchivedPart> try_open(std::int64_t offset, Task ready) = 0;
+
+  // Runs `lookup` on a thread that may wait for the store, as the next three members do.
+  virtual void post(Task lookup) = 0;
+  virtual Result<ArchivedPart> open(std::int64_t offset) = 0;
+  virtual Result<std::int64_t> find(Timestamp time, PartitionLog& local) = 0;
+  virtual Result<std::optional<Timestamp>> max_timestamp() = 0;
+
+  // A replica is about to serve as the leader. Never blocks.
+  virtual void begin_leading() {}
+
+  // The partition is closed for good. Ends its transfers.
+  virtual void detach() = 0;
+};
+
+// Where a new log must begin so that it continues the archive of a lost one.
+struct Continuation {
+  std::string folder{};  // of the partition
+  Offset end{};
+  std::uint64_t history = 0;
+  std::uint64_t origin = 0;
+  bool has_all = true;  // the archive is known to have all records of the surviving log
+};
+
+class Tiering {
+ public:
+  virtual ~Tiering() = default;
+
+  // `topics` returns the broker's current topics.
+  virtual Result<void> start(std::function<std::vector<TopicPtr>()> topics) = 0;
+  // Ends all transfers and threads.
+  virtual void stop() = 0;
+
+  virtual Result<std::shared_ptr<PartitionArchive>> attach(std::weak_ptr<Partition> partition,
+                                                           const std::string& folder) = 0;
+  // Whether that log has been tiered, whatever its topic's settings say now.
+  virtual bool was_tiered(PartitionLog& log) const = 0;
+
+  // These three block, also for the store.
+
+  // For a forced recovery. `survivor` is the replica that is left, or null. nullopt unless the
+  // archive has committed records that it lacks.
+  virtual Result<std::optional<Continuation>> find_continuation(const std::string& folder,
+                                                                const Log* survivor) = 0;
+  // Creates an empty log in the folder `into`, which must have none.
+  virtual Result<void> create_log(const std::string& into, const Continuation& after) = 0;
+  // On a single node, before a log is opened. If a tiered partition has lost its log, this creates
+  // one that continues the archive.
+  virtual Result<void> replace_lost_log(const std::string& folder) = 0;
+
+  // Durably schedules the deletion of a topic's objects. Its partitions are closed.
+  virtual Result<void> remove_topic(const TopicMetadata& topic) = 0;
+
+  virtual TierMetrics metrics() const = 0;
+};
+
+// Checks that the store is this broker's, and rebuilds `metadata` and the partitions from it if
+// that is requested. Returns null without TierOptions::store.
+Result<std::unique_ptr<Tiering>> open_tiering(Context& context, Table& metadata);
+
+// The cluster's metadata table, of which tiering uses the keys that begin with "tier/".
+struct ClusterTierPorts {
+  std::function<std::vector<KeyValue>(std::string_view prefix)> scan{};
+  std::function<void(std::vector<KeyValue>, Done<Status>)> write{};  // fails unless is_controller()
+  std::function<bool()> is_controller{};
+  // Stores remote.storage.enable=true with the topic. Any node may ask.
+  std::function<void(std::string topic, Done<Status>)> mark_tiered{};
+};
+
+// The same for a node of a cluster. It does not wait for the store or for a quorum. Instead of
+// remove_topic(), use tier_erasure().
+VARVE_EXPORT Result<std::unique_ptr<Tiering>> open_cluster_tiering(Context& context,
+                                                                   ClusterTierPorts ports);
+
+// In the metadata, until a deleted topic's objects are gone.
+inline constexpr std::string_view erasure_prefix = "tier/deleted/";
+
+// Add it to the write that deletes a tiered topic. The controller then deletes the topic's objects.
+VARVE_EXPORT KeyValue tier_erasure(const TopicMetadata& topic);
+
+}  // namespace varve::inline v0::stream

@@ -1,0 +1,31 @@
+// What makes a topic or a change of it valid, on a single node and in a cluster.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <limits>
+#include <string_view>
+
+#include "stream/api/topics.hpp"
+#include "stream/topic/topic_settings.hpp"
+
+namespace varve::inline v0::stream {
+
+// For resolve_settings(), where the quorums do not matter.
+inline constexpr std::uint32_t any_replicas = std::numeric_limits<std::int32_t>::max();
+
+VARVE_EXPORT Status unknown_topic(std::string_view name);
+VARVE_EXPORT Status unknown_partition(const TopicPartition& id);
+VARVE_EXPORT Status topic_exists(std::string_view name);
+
+// Whether a topic with `existing` partitions may grow to `total`, if all topics together have `all`.
+VARVE_EXPORT Status check_partition_count(std::int32_t total, std::size_t existing, std::size_t all,
+                                          const BrokerOptions& broker);
+
+// Validates `config` as the successor of `old`, which is empty for a new topic, and adds to it what
+// must not follow the broker's defaults. Errors: Errc::invalid_config.
+VARVE_EXPORT Result<TopicSettings> accept_config(TopicConfig& config, const TopicConfig& old,
+                                                 const BrokerOptions& broker,
+                                                 std::uint32_t replicas = 1);
+
+}  // namespace varve::inline v0::stream

@@ -1,0 +1,418 @@
+#include "stream/topic/topic_settings.hpp"
+
+#include <algorithm>
+#include <charconv>
+#include <limits>
+#include <set>
+
+#include <fmt/format.h>
+
+#include "varve/detail/base/try.hpp"
+
+namespace varve::inline v0::stream {
+namespace {
+
+struct Setting {
+  std::string_view name;
+  ConfigType type;
+  std::string_view value;        // the default
+  std::int64_t min;              // of an integer
+  std::string_view choices;      // separated by commas; empty: any text
+  std::string_view broker_name;  // Kafka's name for the broker's default
+  std::string_view help;
+};
+
+constexpr std::string_view unlimited = "9223372036854775807";
+constexpr std::string_view no_effect = "Accepted for compatibility with Kafka. It has no effect.";
+constexpr std::size_t setting_bytes_max = 1024;
+
+// Ordered by name.
+constexpr Setting known_settings[] = {
+    {"cleanup.policy", ConfigType::list, "delete", 0, "compact,delete", "log.cleanup.policy",
+     "delete applies retention; compact keeps the latest record of each key."},
+    {"compression.type", ConfigType::string, "producer", 0,
+     "uncompressed,gzip,snappy,lz4,zstd,producer", "compression.type",
+     "The codec of stored batches. producer keeps the one that the client used."},
+    {"delete.retention.ms", ConfigType::int64, "86400000", 0, "", "log.cleaner.delete.retention.ms",
+     "How long compaction keeps a tombstone."},
+    {"file.delete.delay.ms", ConfigType::int64, "60000", 0, "", "", no_effect},
+    {"flush.messages", ConfigType::int64, unlimited, 1, "", "", no_effect},
+    {"flush.ms", ConfigType::int64, unlimited, 0, "", "", no_effect},
+    {"follower.replication.throttled.replicas", ConfigType::list, "", 0, "", "", no_effect},
+    {"index.interval.bytes", ConfigType::int32, "4096", 0, "", "", no_effect},
+    {"leader.replication.throttled.replicas", ConfigType::list, "", 0, "", "", no_effect},
+    {"local.retention.bytes", ConfigType::int64, "-2", -2, "", "log.local.retention.bytes",
+     "How much of a tiered partition stays on disk. -1: no limit; -2: retention.bytes."},
+    {"local.retention.ms", ConfigType::int64, "-2", -2, "", "log.local.retention.ms",
+     "How long segments of a tiered partition stay on disk. -1: no limit; -2: retention.ms."},
+    {"max.compaction.lag.ms", ConfigType::int64, unlimited, 1, "",
+     "log.cleaner.max.compaction.lag.ms", "Compaction starts when a record has waited this long."},
+    {"max.message.bytes", ConfigType::int32, "1048588", 0, "", "message.max.bytes",
+     "The largest batch, after compression."},
+    {"message.downconversion.enable", ConfigType::boolean, "false", 0, "", "", no_effect},
+    {"message.format.version", ConfigType::string, "3.0-IV1", 0, "", "", no_effect},
+    {"message.timestamp.after.max.ms", ConfigType::int64, unlimited, 0, "", "",
+     "How far a record's timestamp may be ahead of the broker's clock."},
+    {"message.timestamp.before.max.ms", ConfigType::int64, unlimited, 0, "", "",
+     "How far a record's timestamp may be behind the broker's clock."},
+    {"message.timestamp.difference.max.ms", ConfigType::int64, unlimited, 0, "", "",
+     "How far a record's timestamp may differ from the broker's clock."},
+    {"message.timestamp.type", ConfigType::string, "CreateTime", 0, "CreateTime,LogAppendTime",
+     "log.message.timestamp.type", "Whether records keep the client's time or get the broker's."},
+    {"min.cleanable.dirty.ratio", ConfigType::real, "0.5", 0, "", "log.cleaner.min.cleanable.ratio",
+     "Compaction starts when this share of a partition has not been compacted."},
+    {"min.compaction.lag.ms", ConfigType::int64, "0", 0, "", "log.cleaner.min.compaction.lag.ms",
+     "Records are not compacted until this long after their append."},
+    {"min.insync.replicas", ConfigType::int32, "1", 1, "", "min.insync.replicas",
+     "A lower bound for write.quorum. It cannot exceed the number of replicas."},
+    {"preallocate", ConfigType::boolean, "false", 0, "", "", no_effect},
+    {"remote.storage.enable", ConfigType::boolean, "false", 0, "", "",
+     "Upload sealed segments to the broker's tier store. It cannot be turned off again."},
+    {"retention.bytes", ConfigType::int64, "-1", -1, "", "log.retention.bytes",
+     "The size of a partition above which old segments are deleted. -1: no limit."},
+    {"retention.ms", ConfigType::int64, "-1", -1, "", "log.retention.ms",
+     "The time after its last append at which a segment is deleted. -1: no limit."},
+    {"segment.bytes", ConfigType::int32, "67108864", 14, "", "log.segment.bytes",
+     "The size of a segment. Values below 16 KiB or above 1 GiB count as those limits."},
+    {"segment.index.bytes", ConfigType::int32, "10485760", 4, "", "", no_effect},
+    {"segment.jitter.ms", ConfigType::int64, "0", 0, "", "", no_effect},
+    {"segment.ms", ConfigType::int64, "604800000", 1, "", "log.roll.ms",
+     "A segment is sealed when its first record is this old."},
+    {"unclean.leader.election.enable", ConfigType::boolean, "false", 0, "", "", no_effect},
+    {"write.quorum", ConfigType::int32, "-1", -1, "", "",
+     "How many replicas store a batch before it is acknowledged. -1: a majority."},
+};
+
+Result<const Setting*> find_setting(std::string_view name) {
+  for (const Setting& setting : known_settings)
+    if (setting.name == name) return &setting;
+  return Error(Errc::invalid_config, fmt::format("unknown topic setting '{:.100}'", name));
+}
+
+std::string_view trim_spaces(std::string_view value) {
+  value.remove_prefix(std::min(value.size(), value.find_first_not_of(" \t")));
+  return value.substr(0, value.find_last_not_of(" \t") + 1);
+}
+
+std::vector<std::string> split_list(std::string_view list) {
+  std::vector<std::string> items;
+  while (!list.empty()) {
+    const std::size_t comma = std::min(list.find(','), list.size());
+    if (const auto item = trim_spaces(list.substr(0, comma)); !item.empty())
+      items.emplace_back(item);
+    list.remove_prefix(std::min(comma + 1, list.size()));
+  }
+  return items;
+}
+
+bool list_has(std::string_view list, std::string_view item) {
+  const auto items = split_list(list);
+  return std::find(items.begin(), items.end(), item) != items.end();
+}
+
+template <class T>
+std::optional<T> parse_setting(std::string_view value) {
+  value = trim_spaces(value);
+  T number{};
+  const auto [end, error] = std::from_chars(value.data(), value.data() + value.size(), number);
+  if (error != std::errc() || end != value.data() + value.size()) return std::nullopt;
+  return number;
+}
+
+// What `value` should be instead; empty if it is valid.
+std::string expectation(const Setting& setting, std::string_view value) {
+  if (value.size() > setting_bytes_max) return "shorter";
+  switch (setting.type) {
+    case ConfigType::int32:
+    case ConfigType::int64: {
+      const std::int64_t max = setting.type == ConfigType::int32
+                                   ? std::numeric_limits<std::int32_t>::max()
+                                   : std::numeric_limits<std::int64_t>::max();
+      const auto number = parse_setting<std::int64_t>(value);
+      if (number && *number >= setting.min && *number <= max) return {};
+      return fmt::format("an integer from {} to {}", setting.min, max);
+    }
+    case ConfigType::real: {
+      const auto number = parse_setting<double>(value);
+      return number && *number >= 0 && *number <= 1 ? "" : "a number from 0 to 1";
+    }
+    case ConfigType::boolean:
+      return list_has("true,false,True,False,TRUE,FALSE", trim_spaces(value)) ? ""
+                                                                              : "true or false";
+    case ConfigType::string:
+      if (setting.choices.empty() || list_has(setting.choices, trim_spaces(value))) return {};
+      return fmt::format("one of {}", setting.choices);
+    case ConfigType::list:
+      for (const std::string& item : split_list(value))
+        if (!setting.choices.empty() && !list_has(setting.choices, item))
+          return fmt::format("a list of {}", setting.choices);
+      break;
+  }
+  return {};
+}
+
+Result<void> check_config(const TopicConfig& config) {
+  for (const auto& [name, value] : config) {
+    VARVE_TRY_ASSIGN(const Setting* setting, find_setting(name));
+    if (const std::string expected = expectation(*setting, value); !expected.empty()) {
+      return Error(Errc::invalid_config,
+                   fmt::format("{} is '{:.100}'; it must be {}", name, value, expected));
+    }
+  }
+  return {};
+}
+
+// The values of a topic whose settings are valid.
+class EffectiveConfig {
+ public:
+  EffectiveConfig(const TopicConfig& own, const BrokerOptions& broker)
+      : own_(own), defaults_(broker.topic_defaults) {}
+
+  std::string_view fallback(std::string_view name) const {
+    const auto found = defaults_.find(name);
+    if (name == "remote.storage.enable" && list_has(string("cleanup.policy"), "compact"))
+      return "false";
+    // A cold read waits for a whole segment.
+    if (name == "segment.bytes" && found == defaults_.end() && flag("remote.storage.enable"))
+      return "16777216";
+    return found != defaults_.end() ? found->second : (*find_setting(name))->value;
+  }
+  std::string_view string(std::string_view name) const {
+    const auto found = own_.find(name);
+    return trim_spaces(found != own_.end() ? found->second : fallback(name));
+  }
+  bool is_own(std::string_view name) const { return own_.contains(name); }
+  bool flag(std::string_view name) const { return list_has("true,True,TRUE", string(name)); }
+  std::int64_t number(std::string_view name) const {
+    return parse_setting<std::int64_t>(string(name)).value_or(0);
+  }
+  // At most a century, so that adding it to a time cannot overflow.
+  Millis duration(std::string_view name) const { return std::min(Millis(number(name)), century); }
+  // Zero for "no limit", as in Options.
+  Millis limit(std::string_view name) const {
+    const Millis value = duration(name);
+    return value.count() < 0 || value == century ? Millis(0) : std::max(value, Millis(1));
+  }
+
+ private:
+  static constexpr Millis century = std::chrono::hours(100 * 365 * 24);
+
+  const TopicConfig& own_;
+  const TopicConfig& defaults_;
+};
+
+BatchRules resolve_rules(const EffectiveConfig& config, const TopicSettings& settings) {
+  BatchRules rules;
+  const std::size_t fits =
+      settings.segment_bytes - TopicSettings::segment_overhead_bytes - BatchHeader::bytes;
+  rules.bytes_max = std::min(
+      {static_cast<std::size_t>(config.number("max.message.bytes")), fits, records_bytes_limit});
+  rules.needs_keys = settings.compaction.has_value();
+  rules.log_append_time = config.string("message.timestamp.type") == "LogAppendTime";
+  const std::int64_t difference = config.number("message.timestamp.difference.max.ms");
+  rules.before_ms_max = std::min(difference, config.number("message.timestamp.before.max.ms"));
+  rules.after_ms_max = std::min(difference, config.number("message.timestamp.after.max.ms"));
+  const std::string_view codec = config.string("compression.type");
+  if (codec != "producer") rules.codec = 0;
+  for (const CodecId id : {CodecId::gzip, CodecId::snappy, CodecId::lz4, CodecId::zstd})
+    if (varve::to_text(id) == codec) rules.codec = static_cast<int>(id);
+  return rules;
+}
+
+Result<void> resolve_tiering(const EffectiveConfig& config, const BrokerOptions& broker,
+                             TopicSettings& settings) {
+  settings.tiered = config.flag("remote.storage.enable");
+  if (!settings.tiered) return {};
+  if (!broker.tier.store) {
+    return Error(Errc::invalid_config,
+                 "remote.storage.enable needs a store; start the broker with --tier URL "
+                 "(BrokerOptions::tier)");
+  }
+  if (settings.compaction)
+    return Error(Errc::invalid_config, "a compacted topic cannot have remote.storage.enable");
+  for (const std::string total : {"retention.bytes", "retention.ms"}) {
+    const std::int64_t local = config.number("local." + total);
+    const std::int64_t limit = config.number(total);
+    if (config.is_own("local." + total) && limit >= 0 && (local == -1 || local > limit))
+      return Error(Errc::invalid_config, fmt::format("local.{0} must not exceed {0}", total));
+  }
+  // The total also bounds a local limit that comes from the broker's defaults.
+  const auto lesser = [](auto a, auto b) {
+    return a == decltype(a){} || b == decltype(a){} ? std::max(a, b) : std::min(a, b);
+  };
+  const std::int64_t size = config.number("local.retention.bytes");
+  const auto bytes = static_cast<std::uint64_t>(size < 0 ? 0 : std::max<std::int64_t>(size, 1));
+  settings.local_retention.bytes = lesser(bytes, settings.retention.bytes);
+  settings.local_retention.age = lesser(config.limit("local.retention.ms"), settings.retention.age);
+  return {};
+}
+
+Result<void> resolve_quorum(const EffectiveConfig& config, std::uint32_t replicas,
+                            TopicSettings& settings) {
+  for (const std::string_view name : {"write.quorum", "min.insync.replicas"}) {
+    const std::int64_t wanted = config.number(name);
+    if (wanted != 0 && wanted <= replicas) continue;
+    if (replicas == 1) {
+      return Error(
+          Errc::invalid_config,
+          fmt::format("{} is {}; it must be 1, because the topic has one replica", name, wanted));
+    }
+    return Error(Errc::invalid_config,
+                 fmt::format("{} is {}; it must be from 1 to {}, the topic's number of replicas",
+                             name, wanted, replicas));
+  }
+  const std::int64_t own = config.number("write.quorum");
+  const std::int64_t quorum = std::max(own < 0 ? std::int64_t{replicas / 2 + 1} : own,
+                                       config.number("min.insync.replicas"));
+  settings.write_quorum = static_cast<std::uint32_t>(quorum);
+  settings.voters = static_cast<std::uint32_t>(std::min<std::int64_t>(replicas, 2 * quorum - 1));
+  return {};
+}
+
+std::string edit_list(std::string_view list, const ConfigChange& change) {
+  std::vector<std::string> items = split_list(list);
+  for (std::string& item : split_list(change.value)) {
+    const bool present = std::find(items.begin(), items.end(), item) != items.end();
+    if (change.op == ConfigOp::subtract) std::erase(items, item);
+    if (change.op == ConfigOp::append && !present) items.push_back(std::move(item));
+  }
+  std::string joined;
+  for (const std::string& item : items) joined += (joined.empty() ? "" : ",") + item;
+  return joined;
+}
+
+}  // namespace
+
+Result<TopicSettings> resolve_settings(const TopicConfig& own, const BrokerOptions& broker,
+                                       std::uint32_t replicas) {
+  VARVE_TRY(check_config(broker.topic_defaults));
+  VARVE_TRY(check_config(own));
+  const EffectiveConfig config(own, broker);
+  TopicSettings settings;
+  const std::int64_t segment =
+      std::clamp<std::int64_t>(config.number("segment.bytes"), 16 << 10, 1 << 30);
+  settings.segment_bytes = static_cast<std::uint32_t>((segment + 4095) / 4096 * 4096);
+  settings.segment_age = config.limit("segment.ms");
+  settings.deletes = list_has(config.string("cleanup.policy"), "delete");
+  if (settings.deletes) {
+    const std::int64_t size = config.number("retention.bytes");
+    settings.retention.bytes =
+        size < 0 ? 0 : static_cast<std::uint64_t>(std::max<std::int64_t>(size, 1));
+    settings.retention.age = config.limit("retention.ms");
+  }
+  VARVE_TRY(resolve_quorum(config, replicas, settings));
+  if (config.number("max.compaction.lag.ms") < config.number("min.compaction.lag.ms"))
+    return Error(Errc::invalid_config, "max.compaction.lag.ms is less than min.compaction.lag.ms");
+  if (list_has(config.string("cleanup.policy"), "compact")) {
+    Compaction& compaction = settings.compaction.emplace();
+    compaction.min_dirty_ratio = *parse_setting<double>(config.string("min.cleanable.dirty.ratio"));
+    compaction.min_lag = config.duration("min.compaction.lag.ms");
+    compaction.max_lag = config.limit("max.compaction.lag.ms");
+    compaction.delete_retention = config.duration("delete.retention.ms");
+  }
+  VARVE_TRY(resolve_tiering(config, broker, settings));
+  settings.rules = resolve_rules(config, settings);
+  settings.rules.uncompressed_bytes_max = broker.uncompressed_batch_bytes_max;
+  return settings;
+}
+
+Result<TopicConfig> apply_changes(TopicConfig config, const AlterConfigRequest& request,
+                                  const BrokerOptions& broker) {
+  if (request.replace) config.clear();
+  std::set<std::string_view> seen;
+  for (const ConfigChange& change : request.changes) {
+    VARVE_TRY_ASSIGN(const Setting* setting, find_setting(change.name));
+    if (!seen.insert(change.name).second)
+      return Error(Errc::invalid_request, fmt::format("{} is changed twice", change.name));
+    if (change.op == ConfigOp::set) {
+      config[change.name] = change.value;
+    } else if (change.op == ConfigOp::remove) {
+      config.erase(change.name);
+    } else if (change.op != ConfigOp::append && change.op != ConfigOp::subtract) {
+      return Error(Errc::invalid_request, fmt::format("unknown operation on {}", change.name));
+    } else if (setting->type != ConfigType::list || change.value.size() > setting_bytes_max) {
+      return Error(Errc::invalid_config,
+                   fmt::format("cannot append to or subtract from {}", change.name));
+    } else {
+      std::string list = edit_list(EffectiveConfig(config, broker).string(change.name), change);
+      config[change.name] = std::move(list);
+    }
+  }
+  return config;
+}
+
+bool is_tiered(const TopicConfig& config) {
+  const auto found = config.find("remote.storage.enable");
+  return found != config.end() && found->second == "true";
+}
+
+TopicConfig to_config(const TopicOptions& options) {
+  TopicConfig config = options.config;  // emplace() below keeps these
+  const auto set_unless_zero = [&](const char* name, auto value) {
+    if (value != 0) config.emplace(name, std::to_string(value));
+  };
+  set_unless_zero("retention.bytes", options.retention.bytes);
+  set_unless_zero("retention.ms", options.retention.age.count());
+  if (const auto& compaction = options.compaction) {
+    const bool deletes = options.retention.bytes != 0 || options.retention.age.count() != 0;
+    config.emplace("cleanup.policy", deletes ? "compact,delete" : "compact");
+    config.emplace("min.cleanable.dirty.ratio", fmt::format("{}", compaction->min_dirty_ratio));
+    config.emplace("delete.retention.ms", std::to_string(compaction->delete_retention.count()));
+    set_unless_zero("min.compaction.lag.ms", compaction->min_lag.count());
+    set_unless_zero("max.compaction.lag.ms", compaction->max_lag.count());
+  }
+  return config;
+}
+
+std::vector<ConfigEntry> describe_settings(const TopicConfig& own, const BrokerOptions& broker) {
+  const EffectiveConfig config(own, broker);
+  std::vector<ConfigEntry> entries;
+  for (const Setting& setting : known_settings) {
+    ConfigSource source = ConfigSource::built_in;
+    if (broker.topic_defaults.contains(setting.name)) source = ConfigSource::broker;
+    if (own.contains(setting.name)) source = ConfigSource::topic;
+    entries.push_back({std::string(setting.name), std::string(config.string(setting.name)), source,
+                       std::string(config.fallback(setting.name)), setting.type, false,
+                       setting.help});
+  }
+  return entries;
+}
+
+std::vector<ConfigEntry> describe_broker_settings(const BrokerOptions& broker) {
+  std::vector<ConfigEntry> entries;
+  for (ConfigEntry& entry : describe_settings({}, broker)) {
+    entry.name = (*find_setting(entry.name))->broker_name;
+    entry.read_only = true;
+    if (!entry.name.empty()) entries.push_back(std::move(entry));
+  }
+  const auto add = [&](const char* name, ConfigType type, auto value) {
+    const std::string shown = fmt::format("{}", value);
+    entries.push_back({name, shown, ConfigSource::broker, shown, type, true});
+  };
+  const auto add_time = [&](const char* name, Millis value) {
+    add(name, ConfigType::int64, value.count());
+  };
+  add("auto.create.topics.enable", ConfigType::boolean, broker.auto_create_topics);
+  add("broker.id", ConfigType::int32, single_node_id);
+  add("default.replication.factor", ConfigType::int32, 1);
+  add("delete.topic.enable", ConfigType::boolean, true);
+  add("fetch.max.bytes", ConfigType::int32, broker.fetch_bytes_max);
+  add("group.max.size", ConfigType::int32, broker.groups.members_max);
+  add("num.io.threads", ConfigType::int32, broker.threads);
+  add("remote.log.storage.system.enable", ConfigType::boolean, broker.tier.store != nullptr);
+  add("num.partitions", ConfigType::int32, broker.default_partitions);
+  add("offset.metadata.max.bytes", ConfigType::int32, broker.groups.offset_metadata_bytes_max);
+  add("offsets.retention.minutes", ConfigType::int32,
+      broker.groups.offset_retention.count() / 60'000);
+  add_time("group.initial.rebalance.delay.ms", broker.groups.initial_rebalance_delay);
+  add_time("group.max.session.timeout.ms", broker.groups.session_timeout_max);
+  add_time("group.min.session.timeout.ms", broker.groups.session_timeout_min);
+  add_time("producer.id.expiration.ms", broker.transactions.producer_expiration);
+  add_time("transaction.max.timeout.ms", broker.transactions.timeout_max);
+  add_time("transactional.id.expiration.ms", broker.transactions.id_expiration);
+  std::sort(entries.begin(), entries.end(),
+            [](const ConfigEntry& a, const ConfigEntry& b) { return a.name < b.name; });
+  return entries;
+}
+
+}  // namespace varve::inline v0::stream
