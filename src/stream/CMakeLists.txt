@@ -53,6 +53,7 @@ set(sources
     table/table_format.cpp
     tiering/tier_metrics.cpp
     topic/batch_check.cpp
+    topic/broker_options.cpp
     topic/topic_rules.cpp
     topic/topic_settings.cpp
     transaction/producer_ids.cpp

@@ -22,34 +22,6 @@ using detail::PrometheusText;
 
 constexpr std::size_t group_name_bytes_max = 255;
 
-void write_counters(const stream::BrokerCounters& all, PrometheusText& text) {
-  text.single("broker_records_in_total", "Records appended.", all.records_in);
-  text.single("broker_batches_in_total", "Batches appended.", all.batches_in);
-  text.single("broker_bytes_in_total", "Bytes of appended batches.", all.bytes_in);
-  text.single("broker_bytes_out_total", "Bytes of fetched batches.", all.bytes_out);
-  text.single("broker_batches_refused_total", "Batches refused.", all.batches_refused);
-  text.single("broker_batches_duplicate_total", "Retried batches that were already stored.",
-              all.batches_duplicate);
-  text.single("broker_fetches_total", "Fetches.", all.fetches);
-  text.single("broker_flushes_total", "Flushes of partitions.", all.flushes);
-  text.single("broker_storage_errors_total", "Storage errors.", all.storage_errors);
-  text.single("broker_rebalances_total", "Rebalances of groups.", all.rebalances);
-  text.single("broker_offset_commits_total", "Offset commits.", all.offset_commits);
-  text.single("broker_transactions_committed_total", "Transactions committed.",
-              all.transactions_committed);
-  text.single("broker_transactions_aborted_total", "Transactions aborted.",
-              all.transactions_aborted);
-  text.single("broker_topics", "Topics.", all.topics);
-  text.single("broker_partitions", "Partitions.", all.partitions);
-  text.single("broker_partitions_offline", "Partitions that fail their requests.",
-              all.partitions_offline);
-  text.single("broker_partitions_damaged", "Partitions with records that cannot be read.",
-              all.partitions_damaged);
-  text.single("broker_groups", "Consumer groups.", all.groups);
-  text.single("broker_transactions_open", "Open transactions.", all.transactions_open);
-  text.single("broker_fetches_waiting", "Fetches that wait for records.", all.fetches_waiting);
-}
-
 // A metric whose labels come from clients, with a limit on its series.
 class Family {
  public:
@@ -251,7 +223,8 @@ void write_broker_metrics(stream::Service& service, const MetricsOptions& option
               prometheus_label("version", VARVE_VERSION_STRING) + ',' +
                   prometheus_label("cluster_id", service.cluster_id()),
               1);
-  write_counters(service.counters(), text);
+  service.counters().each(
+      [&](auto name, auto help, auto value) { text.single(name, help, value); });
   write_cluster_metrics(service, text);
   if (service.options().tier.store) text.append(stream::prometheus_text(service.tier_metrics()));
   Scrape(service, options).write(text);

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "stream/api/common.hpp"
+#include "stream/api/counters.hpp"
 #include "varve/stream/options.hpp"
 
 namespace varve::inline v0::stream {
@@ -88,31 +89,6 @@ struct AlterConfigRequest {
 struct KeyValue {
   std::string key{};
   std::optional<std::string> value{};  // nullopt deletes the key
-};
-
-// Totals since the broker was opened, then current values.
-struct BrokerCounters {
-  std::uint64_t records_in = 0;
-  std::uint64_t batches_in = 0;
-  std::uint64_t bytes_in = 0;
-  std::uint64_t bytes_out = 0;
-  std::uint64_t batches_refused = 0;
-  std::uint64_t batches_duplicate = 0;
-  std::uint64_t fetches = 0;
-  std::uint64_t flushes = 0;
-  std::uint64_t storage_errors = 0;
-  std::uint64_t rebalances = 0;
-  std::uint64_t offset_commits = 0;
-  std::uint64_t transactions_committed = 0;
-  std::uint64_t transactions_aborted = 0;
-
-  std::uint64_t topics = 0;
-  std::uint64_t partitions = 0;
-  std::uint64_t partitions_offline = 0;
-  std::uint64_t groups = 0;
-  std::uint64_t transactions_open = 0;
-  std::uint64_t fetches_waiting = 0;
-  std::uint64_t partitions_damaged = 0;
 };
 
 }  // namespace varve::inline v0::stream

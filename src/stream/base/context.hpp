@@ -9,6 +9,7 @@
 #include <string_view>
 
 #include "stream/api/common.hpp"
+#include "stream/api/counters.hpp"
 #include "stream/base/directory_stamp.hpp"
 #include "stream/base/disk_reserve.hpp"
 #include "stream/base/executor.hpp"
@@ -18,26 +19,6 @@
 #include "varve/stream/volume.hpp"
 
 namespace varve::inline v0::stream {
-
-struct Counters {
-  using Counter = std::atomic<std::uint64_t>;
-  Counter records_in{0};
-  Counter batches_in{0};
-  Counter bytes_in{0};
-  Counter bytes_out{0};
-  Counter batches_refused{0};
-  Counter batches_duplicate{0};
-  Counter fetches{0};
-  Counter flushes{0};
-  Counter storage_errors{0};
-  Counter rebalances{0};
-  Counter offset_commits{0};
-  Counter transactions_committed{0};
-  Counter transactions_aborted{0};
-  Counter partitions_offline{0};
-  Counter fetches_waiting{0};
-  Counter partitions_damaged{0};
-};
 
 inline Status closed_status() { return {Errc::broker_not_available, "the broker is closed"}; }
 

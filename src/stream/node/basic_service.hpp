@@ -9,16 +9,12 @@
 #include "stream/api/service.hpp"
 #include "stream/base/context.hpp"
 #include "stream/partition/partition.hpp"
+#include "stream/topic/broker_options.hpp"
 
 namespace varve::inline v0::stream {
 
 // Only the directory of a cluster's node has this folder.
 inline constexpr const char* node_folder = "_node";
-
-// Validates `options` and supplies the system's Environment if they have none. The topic defaults
-// must suit a topic with `replicas` replicas.
-VARVE_EXPORT Result<BrokerOptions> prepare_options(BrokerOptions options,
-                                                   std::uint32_t replicas = 1);
 
 // The key of a value in the metadata table.
 VARVE_EXPORT std::string value_key(std::string_view space, std::string_view key);
@@ -64,7 +60,7 @@ class VARVE_EXPORT BasicService : public Service {
 
   void schedule_expiration();
   // All but the numbers of topics, partitions, groups and transactions.
-  BrokerCounters basic_counters() const;
+  BrokerCounters basic_counters() const { return context_.counters.read(); }
 
   Context context_;
   PartitionPorts partition_ports_;

@@ -1,0 +1,61 @@
+// The broker's counters. docs/reference/metrics.md has a line for each.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+
+// X(name, suffix, help) is the metric varve_broker_<name><suffix>. With the suffix "_total" it is a
+// total since the broker was opened, and otherwise a current value.
+#define VARVE_BROKER_COUNTERS(X)                                              \
+  X(records_in, "_total", "Records appended.")                                \
+  X(batches_in, "_total", "Batches appended.")                                \
+  X(bytes_in, "_total", "Bytes of appended batches.")                         \
+  X(bytes_out, "_total", "Bytes of fetched batches.")                         \
+  X(batches_refused, "_total", "Batches refused.")                            \
+  X(batches_duplicate, "_total", "Retried batches that were already stored.") \
+  X(fetches, "_total", "Fetches.")                                            \
+  X(flushes, "_total", "Flushes of partitions.")                              \
+  X(storage_errors, "_total", "Storage errors.")                              \
+  X(rebalances, "_total", "Rebalances of groups.")                            \
+  X(offset_commits, "_total", "Offset commits.")                              \
+  X(transactions_committed, "_total", "Transactions committed.")              \
+  X(transactions_aborted, "_total", "Transactions aborted.")                  \
+  X(topics, "", "Topics.")                                                    \
+  X(partitions, "", "Partitions.")                                            \
+  X(partitions_offline, "", "Partitions that fail their requests.")           \
+  X(partitions_damaged, "", "Partitions with records that cannot be read.")   \
+  X(groups, "", "Consumer groups.")                                           \
+  X(transactions_open, "", "Open transactions.")                              \
+  X(fetches_waiting, "", "Fetches that wait for records.")
+
+namespace varve::inline v0::stream {
+
+// The values at one time.
+struct BrokerCounters {
+#define VARVE_FIELD(name, suffix, help) std::uint64_t name = 0;
+  VARVE_BROKER_COUNTERS(VARVE_FIELD)
+#undef VARVE_FIELD
+
+  // Calls visit(metric, help, value) for each counter.
+  void each(const auto& visit) const {
+#define VARVE_VISIT(name, suffix, help) visit("broker_" #name suffix, help, name);
+    VARVE_BROKER_COUNTERS(VARVE_VISIT)
+#undef VARVE_VISIT
+  }
+};
+
+// What the parts of a broker increment. The numbers of topics, partitions, groups and open
+// transactions stay zero here: Service::counters() asks their owners.
+struct Counters {
+#define VARVE_FIELD(name, suffix, help) std::atomic<std::uint64_t> name{0};
+  VARVE_BROKER_COUNTERS(VARVE_FIELD)
+#undef VARVE_FIELD
+
+  BrokerCounters read() const {
+#define VARVE_READ(name, suffix, help) name,
+    return {VARVE_BROKER_COUNTERS(VARVE_READ)};
+#undef VARVE_READ
+  }
+};
+
+}  // namespace varve::inline v0::stream

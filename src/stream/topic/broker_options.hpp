@@ -1,0 +1,16 @@
+// The validation of BrokerOptions, which includes that of the topic defaults.
+#pragma once
+
+#include <cstdint>
+
+#include "varve/result.hpp"
+#include "varve/stream/options.hpp"
+
+namespace varve::inline v0::stream {
+
+// Validates `options` and supplies the system's Environment if they have none. The topic defaults
+// must suit a topic with `replicas` replicas.
+VARVE_EXPORT Result<BrokerOptions> prepare_options(BrokerOptions options,
+                                                   std::uint32_t replicas = 1);
+
+}  // namespace varve::inline v0::stream
