@@ -20,8 +20,9 @@ struct BareContext {
 };
 
 TEST_CASE("invariants: a violation takes the partition offline until it is reopened") {
-  const PartitionPorts ports;
+  PartitionPorts ports;
   BareContext host;
+  ports.flusher = std::make_unique<Flusher>(host.context);
   const auto settings =
       std::make_shared<TopicSettings>(resolve_settings({}, host.context.options).value());
   const auto partition = make_partition(host.context, ports, {"t", 0}, Uuid{1}, settings);

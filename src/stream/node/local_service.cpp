@@ -20,7 +20,7 @@ constexpr const char* cluster_key = "cluster";
 // Connects the catalog and the coordinators, and routes each request to one of them.
 class LocalService final : public BasicService {
  public:
-  LocalService(std::shared_ptr<Volume> volume, BrokerOptions options, OpenPartitionLog open_log)
+  LocalService(std::shared_ptr<Volume> volume, BrokerOptions options)
       : BasicService(std::move(volume), std::move(options)),
         catalog_(context_, metadata_, partition_ports_,
                  [this](const Uuid& id) { groups_.drop_topic(id); }),
@@ -41,13 +41,7 @@ class LocalService final : public BasicService {
                        [this](const auto& group, auto producer, bool commit, auto done) {
                          groups_.complete_transaction(group, producer.id, commit, std::move(done));
                        }}) {
-    partition_ports_.open_log = [this, next = std::move(open_log)](Volume& folders,
-                                                                   PartitionLogSpec spec) {
-      const auto& tiering = partition_ports_.tiering;
-      return (tiering ? tiering->replace_lost_log(spec.folder) : Result<void>()).and_then([&] {
-        return next(folders, std::move(spec));
-      });
-    };
+    partition_ports_.flusher = std::make_unique<Flusher>(context_);
     partition_ports_.check_transaction = [this](auto producer, const auto& id) {
       return transactions_.check_write(producer, id);
     };
@@ -275,12 +269,10 @@ class LocalService final : public BasicService {
 }  // namespace
 
 Result<std::shared_ptr<Service>> open_local_service(std::shared_ptr<Volume> volume,
-                                                    BrokerOptions options,
-                                                    OpenPartitionLog open_log) {
+                                                    BrokerOptions options) {
   if (!volume) return Error(varve::Errc::invalid_argument, "the broker's volume is null");
   VARVE_TRY_ASSIGN(options, prepare_options(std::move(options)));
-  auto service =
-      std::make_shared<LocalService>(std::move(volume), std::move(options), std::move(open_log));
+  auto service = std::make_shared<LocalService>(std::move(volume), std::move(options));
   VARVE_TRY(service->open());
   return std::shared_ptr<Service>(std::move(service));
 }

@@ -4,13 +4,12 @@
 #include <memory>
 
 #include "stream/api/service.hpp"
-#include "stream/partition/partition_log.hpp"
+#include "varve/stream/volume.hpp"
 
 namespace varve::inline v0::stream {
 
 // Errors: those of Broker::open().
-VARVE_EXPORT Result<std::shared_ptr<Service>> open_local_service(
-    std::shared_ptr<Volume> volume, BrokerOptions options,
-    OpenPartitionLog open_log = open_local_log);
+VARVE_EXPORT Result<std::shared_ptr<Service>> open_local_service(std::shared_ptr<Volume> volume,
+                                                                 BrokerOptions options);
 
 }  // namespace varve::inline v0::stream

@@ -150,7 +150,7 @@ bool LocalPartition::claim_flush() {
 }
 
 void LocalPartition::start_flush() {
-  context_.executor.post_flush([self = shared()] { self->flush(); });
+  ports_.flusher->start([self = shared()] { self->flush(); });
 }
 
 void LocalPartition::flush() {

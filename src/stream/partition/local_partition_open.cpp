@@ -85,7 +85,8 @@ Result<void> LocalPartition::open_log(bool create) {
   PartitionLogSpec spec = log_spec();
   spec.options.create = create;
   spec.options.observer = std::make_shared<Rolls>(shared());
-  VARVE_TRY_ASSIGN(auto log, ports_.open_log(*context_.volume, std::move(spec)));
+  if (ports_.tiering) VARVE_TRY(ports_.tiering->replace_lost_log(folder_));
+  VARVE_TRY_ASSIGN(auto log, open_local_log(*context_.volume, std::move(spec)));
   {
     const std::lock_guard lock(mutex_);
     log_.swap(log);

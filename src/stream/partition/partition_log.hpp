@@ -63,13 +63,9 @@ struct PartitionLogSpec {
   Options options{};  // `create` is false until the partition gets its first batch
 };
 
-// Returns null if there is no log and `spec.options.create` is false.
-using OpenPartitionLog =
-    std::function<Result<std::shared_ptr<PartitionLog>>(Volume& volume, PartitionLogSpec spec)>;
-
 std::shared_ptr<PartitionLog> wrap_log(std::shared_ptr<Log> log);
 
-// A Log in the volume's folder.
+// A Log in the volume's folder. Returns null if there is none and `spec.options.create` is false.
 VARVE_EXPORT Result<std::shared_ptr<PartitionLog>> open_local_log(Volume& volume,
                                                                   PartitionLogSpec spec);
 

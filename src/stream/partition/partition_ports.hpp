@@ -7,7 +7,7 @@
 #include <string>
 
 #include "stream/api/groups.hpp"
-#include "stream/partition/partition_log.hpp"
+#include "stream/partition/flusher.hpp"
 #include "stream/partition/tiering.hpp"
 #include "varve/replicator.hpp"
 
@@ -23,13 +23,12 @@ struct ReplicaStatus {
 // The functions are called without a lock, and must not block. A `Done` must be called exactly once
 // within a bounded time, on any thread, and at the latest before the broker's executor is destroyed.
 struct PartitionPorts {
-  OpenPartitionLog open_log = open_local_log;
-
   // Optional. A partition that has been opened appends no records until this has succeeded.
   std::function<void(const RewindRequest&, Done<Status>)> rewind_offsets{};
 
-  // A single node sets these two.
+  // A single node sets these three.
 
+  std::unique_ptr<Flusher> flusher{};
   // Errc::none if the producer's ongoing transaction includes the partition.
   std::function<Errc(ProducerId, const TopicPartition&)> check_transaction{};
   // Whether the coordinator is going to send the partition a marker for the producer.

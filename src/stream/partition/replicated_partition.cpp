@@ -83,7 +83,7 @@ Result<void> ReplicatedPartition::load() {
   PartitionLogSpec spec = log_spec();
   spec.options.observer = std::make_shared<Rolls>(*this);
   spec.options.replicator = replicator_;
-  VARVE_TRY_ASSIGN(auto log, ports_.open_log(*context_.volume, std::move(spec)));
+  VARVE_TRY_ASSIGN(auto log, open_local_log(*context_.volume, std::move(spec)));
   auto recovered = load_producer_snapshot(*context_.volume, folder_, *log);
   {
     const std::lock_guard lock(mutex_);
