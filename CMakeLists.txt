@@ -58,7 +58,8 @@ if(PROJECT_IS_TOP_LEVEL)
 endif()
 
 # The optional modules, each after those that it needs.
-set(varve_modules c compress encrypt net raft tier stream cluster auth telemetry kafka grpc http)
+set(varve_modules c compress encrypt net raft tier stream cluster auth telemetry gateway kafka
+                  grpc http)
 file(REMOVE "${PROJECT_BINARY_DIR}/skipped-modules.txt")
 add_subdirectory(cmake/dependencies)
 
@@ -112,6 +113,9 @@ target_include_directories(
 # Not an option: the modules that open sockets need it.
 if(VARVE_WITH_RAFT OR VARVE_WITH_KAFKA OR VARVE_WITH_GRPC OR VARVE_WITH_HTTP)
   set(VARVE_WITH_NET ON)
+endif()
+if(VARVE_WITH_GRPC OR VARVE_WITH_HTTP)
+  set(VARVE_WITH_GATEWAY ON)
 endif()
 
 if(VARVE_BUILD_CLI OR VARVE_WITH_HTTP)

@@ -38,9 +38,10 @@ MODULES = {
     "cluster": ["raft/node", "stream"],
     "auth": ["stream"],
     "telemetry": ["stream"],
+    "gateway": ["net", "stream"],
     "kafka": ["net", "stream", "auth", "telemetry"],
-    "grpc": ["net", "stream", "auth", "telemetry"],
-    "http": ["json", "net", "stream", "auth", "telemetry"],
+    "grpc": ["net", "stream", "auth", "telemetry", "gateway"],
+    "http": ["json", "net", "stream", "auth", "telemetry", "gateway"],
     "cli": ["json"],
 }
 GATEWAYS = {"kafka", "grpc", "http"}

@@ -59,6 +59,7 @@ target_link_libraries(
   PUBLIC varve::stream varve::auth
   PRIVATE fmt::fmt gRPC::grpc++ gRPC::grpc++_reflection protobuf::libprotobuf absl::strings)
 varve_use_net(varve_grpc)
+target_sources(varve_grpc PRIVATE $<TARGET_OBJECTS:varve_gateway>)
 
 if(VARVE_INSTALL)
   include(GNUInstallDirs)

@@ -10,27 +10,6 @@
 namespace varve::inline v0::grpc {
 namespace {
 
-std::string_view operation_name(Operation operation) {
-  switch (operation) {
-    case Operation::read:
-      return "Read";
-    case Operation::write:
-      return "Write";
-    case Operation::create:
-      return "Create";
-    case Operation::remove:
-      return "Delete";
-    case Operation::alter:
-      return "Alter";
-    case Operation::alter_configs:
-      return "AlterConfigs";
-    case Operation::idempotent_write:
-      return "IdempotentWrite";
-    default:
-      return "Describe";
-  }
-}
-
 Failure unauthenticated(std::string why) {
   return {GRPC_STATUS_UNAUTHENTICATED, "authorization", std::move(why)};
 }
@@ -48,27 +27,24 @@ void Call::step(const std::function<void()>& work) noexcept {
 }
 
 void Call::log_in(const std::string& authorization, const std::function<void()>& next) {
-  const auth::ListenerSecurity& security = context.options.security;
-  if (!security.needs_login(principal)) return next();
+  if (!caller.needs_login()) return next();
   std::string login;
   if (!absl::StartsWithIgnoreCase(authorization, "Basic ") ||
       !absl::Base64Unescape(authorization.substr(6), &login) ||
       login.find(':') == std::string::npos)
     throw unauthenticated("send this metadata with the value 'Basic BASE64(USER:PASSWORD)'");
   const std::string user = login.substr(0, login.find(':'));
-  const auto checked = [this, user, next](auth::PasswordCheck check) {
-    if (check == auth::PasswordCheck::busy)
-      throw Failure{GRPC_STATUS_UNAVAILABLE, "", "too many logins are in progress; retry later"};
-    if (check != auth::PasswordCheck::accepted) {
-      context.report(LogLevel::warn, "grpc_login_failed", {{"host", principal.host}});
-      throw unauthenticated("the user name or the password is wrong");
-    }
-    principal.kind = auth::Principal::Kind::user;
-    principal.name = user;
-    next();
-  };
-  security.access->check_password(user, login.substr(user.size() + 1), principal.host,
-                                  then<auth::PasswordCheck>(checked));
+  caller.log_in(
+      *this, user, login.substr(user.size() + 1), [this, next](auth::PasswordCheck check) {
+        if (check == auth::PasswordCheck::busy)
+          throw Failure{GRPC_STATUS_UNAVAILABLE, "",
+                        "too many logins are in progress; retry later"};
+        if (check != auth::PasswordCheck::accepted) {
+          context.report(LogLevel::warn, "grpc_login_failed", {{"host", caller.principal.host}});
+          throw unauthenticated("the user name or the password is wrong");
+        }
+        next();
+      });
 }
 
 void Call::require_running() {
@@ -109,30 +85,17 @@ void Call::interrupt() {
   if (cancel) cancel();
 }
 
-bool Call::allows(Operation operation, ResourceType type, std::string_view name) const {
-  return context.options.security.allows(principal, operation, type, name);
-}
-
-void Call::authorize(Operation operation, ResourceType type, std::string_view name,
-                     std::string field) const {
-  if (allows(operation, type, name)) return;
-  const std::string who = principal.to_text();
+void Call::refuse_if(const std::optional<gateway::Denial>& denial, std::string field) const {
+  if (!denial) return;
+  const std::string who = caller.principal.to_text();
   context.report(LogLevel::info, "grpc_access_denied",
                  {{"principal", who},
-                  {"host", principal.host},
+                  {"host", caller.principal.host},
                   {"request", method.name()},
-                  {"resource", name.substr(0, 255)}});
-  const char* const kind = type == ResourceType::topic   ? "topic"
-                           : type == ResourceType::group ? "group"
-                                                         : "cluster";
+                  {"resource", denial->resource.substr(0, 255)}});
   throw Failure{GRPC_STATUS_PERMISSION_DENIED, std::move(field),
-                fmt::format("{} needs an ACL that allows {} on the {} {}", who,
-                            operation_name(operation), kind, in_quotes(name))};
-}
-
-void Call::authorize_creation(std::string_view topic) const {
-  if (!allows(Operation::create, ResourceType::cluster, auth::cluster_name))
-    authorize(Operation::create, ResourceType::topic, topic, "topic");
+                fmt::format("{} needs an ACL that allows {} {}", who, denial->permission,
+                            in_quotes(denial->resource))};
 }
 
 stream::TopicPtr Call::find_topic(Operation operation, std::string_view name,

@@ -6,6 +6,7 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -66,10 +67,14 @@ class Call : public std::enable_shared_from_this<Call> {
   void fetch(stream::FetchRequest request, std::function<void(stream::FetchedPartition)> next);
 
   stream::Service& service() const { return *context.service; }
-  bool allows(Operation operation, ResourceType type, std::string_view name) const;
+  std::shared_ptr<stream::Service> shared_service() const { return context.service; }
   void authorize(Operation operation, ResourceType type, std::string_view name,
-                 std::string field) const;
-  void authorize_creation(std::string_view topic) const;
+                 std::string field) const {
+    refuse_if(caller.check(operation, type, name), std::move(field));
+  }
+  void authorize_creation(std::string_view topic) const {
+    refuse_if(caller.check_topic_creation(topic), "topic");
+  }
   // Authorizes first, so that a denied client does not learn which topics exist.
   stream::TopicPtr find_topic(Operation operation, std::string_view name,
                               const std::string& field = "topic") const;
@@ -80,7 +85,7 @@ class Call : public std::enable_shared_from_this<Call> {
 
   Context& context;
   const Method& method;
-  auth::Principal principal;
+  gateway::Caller caller{context.options.security, context.request_rates};
   std::string first_topic;  // for traces
 
  protected:
@@ -93,6 +98,8 @@ class Call : public std::enable_shared_from_this<Call> {
   virtual void finish(const Failure& outcome) noexcept = 0;
 
  private:
+  void refuse_if(const std::optional<gateway::Denial>& denial, std::string field) const;
+
   std::mutex fetch_mutex_;
   stream::Cancel cancel_fetch_;
   std::uint64_t fetches_ = 0;

@@ -217,7 +217,7 @@ void fetch_offsets(Call& call) {
     v1::FetchOffsetsResponse response;
     for (const stream::CommittedOffset& offset : result.offsets) {
       if (offset.offset < 0 ||
-          !call.allows(Operation::describe, ResourceType::topic, offset.partition.topic))
+          !call.caller.allows(Operation::describe, ResourceType::topic, offset.partition.topic))
         continue;
       v1::GroupOffset& added = *response.add_offsets();
       added.set_topic(offset.partition.topic);

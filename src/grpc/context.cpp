@@ -6,16 +6,6 @@
 #include "net/tls_context.hpp"
 
 namespace varve::inline v0::grpc {
-namespace {
-
-bool try_spend(net::RateLimit& rate) {
-  const auto now = SteadyClock::now();
-  if (rate.paid_until() >= now) return false;
-  rate.spend(1, now);
-  return true;
-}
-
-}  // namespace
 
 Context::Context(std::shared_ptr<stream::Service> broker, ServerOptions settings)
     : service(std::move(broker)), options(std::move(settings)) {}
@@ -39,19 +29,6 @@ std::vector<CallPtr> Context::calls() const {
   return all;
 }
 
-bool Context::spend_rate(const std::string& host) {
-  const std::uint64_t limit = options.limits.requests_per_second_max;
-  if (limit == 0) return true;
-  const std::lock_guard lock(mutex_);
-  return try_spend(rates_.try_emplace(host, limit).first->second);
-}
-
-void Context::forget_idle_hosts() {
-  const auto idle_since = SteadyClock::now() - std::chrono::seconds(1);
-  const std::lock_guard lock(mutex_);
-  std::erase_if(rates_, [&](const auto& entry) { return entry.second.paid_until() < idle_since; });
-}
-
 std::optional<CertificateIdentity> Context::identify(const std::string& certificate) {
   constexpr std::size_t identities_max = 1024;
   {
@@ -68,7 +45,7 @@ std::optional<CertificateIdentity> Context::identify(const std::string& certific
 
 void Context::report(LogLevel level, std::string_view name,
                      std::initializer_list<LogField> fields) {
-  if (const std::lock_guard lock(mutex_); !try_spend(reports_)) return;
+  if (const std::lock_guard lock(mutex_); !reports_.try_spend(SteadyClock::now())) return;
   net::log_event(options.logger.get(), level, name, fields);
 }
 

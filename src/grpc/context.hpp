@@ -13,6 +13,7 @@
 #include <string_view>
 #include <vector>
 
+#include "gateway/caller.hpp"
 #include "net/rate_limit.hpp"
 #include "stream/api/service.hpp"
 #include "varve/grpc/server.hpp"
@@ -32,10 +33,6 @@ class Context {
   void remove(const Call& call);
   std::vector<CallPtr> calls() const;
 
-  // Counts one request of `host`. Returns false if that exceeds its rate.
-  bool spend_rate(const std::string& host);
-  void forget_idle_hosts();
-
   // The names in a verified certificate in PEM format. Parsing is slow, so they are cached.
   std::optional<CertificateIdentity> identify(const std::string& certificate);
 
@@ -46,6 +43,7 @@ class Context {
 
   const std::shared_ptr<stream::Service> service;
   const ServerOptions options;
+  gateway::HostRates request_rates{options.limits.requests_per_second_max};
   std::string advertised;  // set before the first call
   std::atomic<bool> stopping{false};
   std::atomic<std::size_t> unsent_bytes{0};
@@ -54,7 +52,6 @@ class Context {
  private:
   mutable std::mutex mutex_;
   std::map<const Call*, CallPtr> calls_;
-  std::map<std::string, net::RateLimit> rates_;
   std::map<std::string, CertificateIdentity> identities_;
   net::RateLimit reports_{20};
 };

@@ -1,37 +1,18 @@
 // Produce, ProduceStream and InitProducer.
-#include <atomic>
-#include <map>
+#include <memory>
+#include <optional>
 #include <vector>
 
 #include <fmt/format.h>
 
+#include "gateway/record_append.hpp"
 #include "grpc/handlers.hpp"
-#include "stream/format/records.hpp"
-#include "stream/topic/batch_check.hpp"
-#include "varve/stream/partitioner.hpp"
 #include "varve/v1/broker.pb.h"
 
 namespace varve::inline v0::grpc {
 namespace {
 
 constexpr int request_records_max = 100'000;
-
-// The records of a request that go to one partition.
-struct Part {
-  stream::BatchBuilder builder{};
-  std::vector<int> indexes{};  // in the request
-  stream::Buffer batch{};
-  stream::ProduceResult result{};
-};
-using Parts = std::map<std::int32_t, Part>;
-
-struct Appending {
-  std::string topic{};
-  Ack ack = Ack::disk;
-  Parts parts{};
-  int records = 0;
-  std::atomic<std::size_t> pending{0};
-};
 
 void check_fields(const v1::ProduceRequest& request) {
   if (request.records().empty() || request.records_size() > request_records_max)
@@ -62,120 +43,69 @@ Record view_of(const v1::Record& message, std::vector<Header>& headers) {
   return record;
 }
 
-void require_accepted(const Part& part, stream::ProduceResult result) {
-  if (result.status.ok()) return;
-  if (result.record_errors.empty()) {
-    const bool of_sequence = result.status.code == stream::Errc::out_of_order_sequence_number;
-    throw to_failure(result.status, of_sequence ? "producer.sequence" : "records");
+void require_accepted(std::optional<gateway::Refusal> refusal) {
+  if (!refusal) return;
+  stream::Status& status = refusal->status;
+  if (!refusal->fault) {
+    const bool of_sequence = status.code == stream::Errc::out_of_order_sequence_number;
+    throw to_failure(status, of_sequence ? "producer.sequence" : "records");
   }
-  // The broker's message, "record N ...", counts within the batch.
-  const stream::RecordError& error = result.record_errors.front();
-  const std::size_t prefix = fmt::formatted_size("record {}", error.index);
-  result.status.message = "the record" + error.message.substr(prefix);
-  const int index = part.indexes.at(static_cast<std::size_t>(error.index));
-  throw to_failure(result.status, fmt::format("records[{}]", index));
+  status.message = "the record" + *refusal->fault;
+  throw to_failure(status, fmt::format("records[{}]", refusal->record));
 }
 
-Parts encode(const Call& call, const v1::ProduceRequest& request,
-             const stream::TopicMetadata& topic) {
-  if (request.has_partition()) require_partition(topic, request.partition());
-  const auto count = static_cast<std::uint32_t>(topic.partitions.size());
-  const std::uint32_t keyless = call.context.turn++ % count;
-  const Timestamp now = call.service().options().environment->now();
-  Parts parts;
-  std::vector<Header> headers;
-  for (int index = 0; index < request.records_size(); ++index) {
-    const Record record = view_of(request.records(index), headers);
-    std::int32_t partition = request.partition();
-    if (!request.has_partition())
-      partition = static_cast<std::int32_t>(
-          record.key ? stream::partition_for_key(*record.key, count) : keyless);
-    Part& part = parts[partition];
-    part.builder.add(record, now);
-    part.indexes.push_back(index);
+// Each partition gets one batch, so that its records are appended atomically.
+std::shared_ptr<gateway::RecordAppend> encode(const Call& call, const v1::ProduceRequest& request,
+                                              stream::TopicPtr topic) {
+  gateway::AppendOptions options;
+  if (request.has_partition()) {
+    require_partition(*topic, request.partition());
+    options.partition = request.partition();
   }
-  stream::BatchOptions options;
+  options.turn = call.context.turn++;
+  options.ack = request.ack() == v1::ACK_OS ? Ack::os : Ack::disk;
   if (request.has_producer()) {
-    options.producer = {request.producer().producer_id(), 0};
-    options.base_sequence = request.producer().sequence();
+    options.batch.producer = {request.producer().producer_id(), 0};
+    options.batch.base_sequence = request.producer().sequence();
   }
-  for (auto& [partition, part] : parts) {
-    auto batch = part.builder.finish(options);
-    if (!batch) throw to_failure(stream::to_status(batch.error()), "records");
-    part.batch = *std::move(batch);
-  }
-  return parts;
-}
-
-void check_parts(const Call& call, const Parts& parts, const stream::TopicMetadata& topic) {
-  for (const auto& [partition, part] : parts)
-    require_accepted(part, stream::check_batch(call.service(), topic, part.batch));
-}
-
-void reply_with_locations(Call& call, const Appending& appending) {
-  v1::ProduceResponse response;
-  for (int index = 0; index < appending.records; ++index) response.add_records();
-  for (const auto& [partition, part] : appending.parts) {
-    require_accepted(part, part.result);
-    std::int64_t offset = part.result.base_offset;
-    for (const int index : part.indexes) {
-      response.mutable_records(index)->set_partition(partition);
-      response.mutable_records(index)->set_offset(offset++);
-    }
-  }
-  call.reply(response);
-}
-
-void submit(Call& call, const std::shared_ptr<Appending>& appending) {
-  appending->pending = appending->parts.size();
-  const std::shared_ptr<stream::Service> service = call.context.service;
-  for (auto& entry : appending->parts) {
-    Part* const part = &entry.second;
-    service->produce(
-        stream::make_produce_request({appending->topic, entry.first}, std::move(part->batch),
-                                     appending->ack),
-        call.then<stream::ProduceResult>([&call, appending, part](stream::ProduceResult result) {
-          part->result = std::move(result);
-          if (--appending->pending == 0) reply_with_locations(call, *appending);
-        }));
-  }
-}
-
-void append(Call& call, const v1::ProduceRequest& request, const stream::TopicMetadata& topic) {
-  using Descriptions = std::vector<stream::PartitionDescription>;
-  const auto appending = std::make_shared<Appending>();
-  appending->topic = topic.name;
-  appending->ack = request.ack() == v1::ACK_OS ? Ack::os : Ack::disk;
-  appending->parts = encode(call, request, topic);
-  appending->records = request.records_size();
-  if (appending->parts.size() == 1) return submit(call, appending);
-
-  // Nothing is appended if one batch is invalid or one partition is offline.
-  check_parts(call, appending->parts, topic);
-  std::vector<stream::TopicPartition> partitions;
-  partitions.reserve(appending->parts.size());
-  for (const auto& entry : appending->parts) partitions.push_back({topic.name, entry.first});
-  const auto described = [&call, appending](const Descriptions& all) {
-    for (const stream::PartitionDescription& one : all) require_ok(one.status, "topic");
-    submit(call, appending);
+  const auto at = [&request](std::size_t index, std::vector<Header>& headers) {
+    return view_of(request.records(static_cast<int>(index)), headers);
   };
-  call.service().describe_partitions(std::move(partitions), false,
-                                     call.then<Descriptions>(described));
+  auto batches = std::make_shared<gateway::RecordAppend>(std::move(topic), options);
+  const auto count = static_cast<std::size_t>(request.records_size());
+  require_ok(batches->encode(call.service(), count, at), "records");
+  return batches;
+}
+
+void append(Call& call, const v1::ProduceRequest& request, stream::TopicPtr topic) {
+  const auto batches = encode(call, request, std::move(topic));
+  // Nothing is appended if one batch is invalid. The broker checks a single batch itself.
+  if (batches->batch_count() > 1) require_accepted(batches->check(call.service()));
+  batches->send(call, [&call, batches](const stream::Status& online) {
+    require_ok(online, "topic");
+    require_accepted(batches->failure());
+    v1::ProduceResponse response;
+    for (const gateway::RecordAppend::Stored& stored : batches->stored()) {
+      auto* const location = response.add_records();
+      location->set_partition(stored.partition);
+      location->set_offset(stored.offset);
+    }
+    call.reply(response);
+  });
 }
 
 void create_and_append(Call& call, v1::ProduceRequest request) {
   require_ok(stream::check_topic_name(request.topic()), "topic");
   call.authorize_creation(request.topic());
   // A request that the new topic would refuse does not create it.
-  stream::TopicMetadata planned{.name = request.topic()};
-  planned.partitions.resize(call.service().options().default_partitions);
-  check_parts(call, encode(call, request, planned), planned);
+  const stream::TopicPtr planned = gateway::planned_topic(call.service(), request.topic());
+  require_accepted(encode(call, request, planned)->check(call.service()));
   const auto kept = std::make_shared<v1::ProduceRequest>(std::move(request));
   call.service().resolve_topic(
-      planned.name, true,
+      planned->name, true,
       call.then<stream::TopicResult>([&call, kept](const stream::TopicResult& result) {
         require_ok(result.status, "topic");
-        append(call, *kept, *result.topic);
+        append(call, *kept, result.topic);
       }));
 }
 
@@ -188,13 +118,13 @@ void produce(Call& call) {
   check_fields(request);
   if (call.service().options().auto_create_topics && !call.service().topic(request.topic()))
     return create_and_append(call, std::move(request));
-  append(call, request, *call.find_topic(Operation::write, request.topic()));
+  append(call, request, call.find_topic(Operation::write, request.topic()));
 }
 
 void init_producer(Call& call) {
   call.request<v1::InitProducerRequest>();
   const auto& access = call.context.options.security.access;
-  if (access && !access->allows_any(call.principal, Operation::write, ResourceType::topic))
+  if (access && !access->allows_any(call.caller.principal, Operation::write, ResourceType::topic))
     call.authorize(Operation::idempotent_write, ResourceType::cluster, auth::cluster_name, "");
   call.service().init_producer(
       {}, call.then<stream::InitProducerResult>([&call](const stream::InitProducerResult& result) {

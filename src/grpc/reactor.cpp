@@ -59,7 +59,8 @@ class Reactor final : public Call,
 
   void start(bool admitted) {
     step([&] {
-      principal = context.options.security.identify(host_of_peer(rpc_->peer()), certificate());
+      caller.principal =
+          context.options.security.identify(host_of_peer(rpc_->peer()), certificate());
       if (!admitted)
         throw Failure{GRPC_STATUS_RESOURCE_EXHAUSTED, "",
                       fmt::format("the limit is {} calls in progress; retry later",
@@ -123,7 +124,7 @@ class Reactor final : public Call,
   }
 
   void spend_rate() {
-    if (context.spend_rate(principal.host)) return;
+    if (caller.try_spend_rate()) return;
     throw Failure{GRPC_STATUS_RESOURCE_EXHAUSTED, "",
                   fmt::format("the limit is {} requests a second; retry later",
                               context.options.limits.requests_per_second_max)};
@@ -197,7 +198,7 @@ class Reactor final : public Call,
                            .traceparent = metadata("traceparent")});
     const std::chrono::duration<double> took = latency;
     net::log_event(context.options.logger.get(), LogLevel::debug, "grpc_request",
-                   {{"host", principal.host},
+                   {{"host", caller.principal.host},
                     {"request", method.name()},
                     {"status", static_cast<std::int64_t>(code)},
                     {"request_bytes", static_cast<std::int64_t>(request_bytes_)},

@@ -164,7 +164,7 @@ class Server::Impl {
   void tick() {
     report_health();
     if (context_.service->is_closed()) server_->GetHealthCheckService()->Shutdown();
-    context_.forget_idle_hosts();
+    context_.request_rates.forget_idle_hosts();
     const auto now = SteadyClock::now();
     for (const CallPtr& call : context_.calls()) call->enforce_timeouts(now);
   }

@@ -92,7 +92,7 @@ void list_topics(Call& call) {
   call.request<v1::ListTopicsRequest>();
   v1::ListTopicsResponse response;
   for (const stream::TopicPtr& topic : call.service().topics()) {
-    if (!call.allows(Operation::describe, ResourceType::topic, topic->name)) continue;
+    if (!call.caller.allows(Operation::describe, ResourceType::topic, topic->name)) continue;
     v1::TopicSummary& added = *response.add_topics();
     added.set_name(topic->name);
     added.set_partition_count(static_cast<std::int32_t>(topic->partitions.size()));
@@ -121,7 +121,7 @@ void describe_topic(Call& call) {
     add_replication(stream::describe_replication(call.service(),
                                                  *stream::latest_metadata(call.service(), topic)),
                     response);
-    if (call.allows(Operation::describe_configs, ResourceType::topic, topic->name))
+    if (call.caller.allows(Operation::describe_configs, ResourceType::topic, topic->name))
       for (const stream::ConfigEntry& entry : call.service().describe_config(*topic))
         (*response.mutable_config())[entry.name] = to_utf8(entry.value);
     call.reply(response);

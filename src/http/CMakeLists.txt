@@ -69,3 +69,4 @@ target_include_directories(varve_http PRIVATE "${CMAKE_CURRENT_BINARY_DIR}/gener
 set_source_files_properties(assets.cpp request_parser.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 varve_use_json(varve_http)
 varve_use_net(varve_http)
+target_sources(varve_http PRIVATE $<TARGET_OBJECTS:varve_gateway>)

@@ -92,8 +92,7 @@ void begin_request(Exchange& exchange) {
   check_origin(exchange);
   if (preflight) return answer_preflight(exchange);
   check_encodings(exchange.request);
-  if (exchange.context().security.needs_login(exchange.principal))
-    return log_in_with_basic(exchange);
+  if (exchange.caller.needs_login()) return log_in_with_basic(exchange);
   exchange.admit();
 }
 

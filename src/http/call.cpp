@@ -5,29 +5,11 @@
 #include "varve/detail/base/guard.hpp"
 
 namespace varve::inline v0::http {
-namespace {
-
-std::string_view operation_name(Operation operation) {
-  switch (operation) {
-    case Operation::read:
-      return "Read";
-    case Operation::write:
-      return "Write";
-    case Operation::create:
-      return "Create";
-    case Operation::remove:
-      return "Delete";
-    case Operation::alter:
-      return "Alter";
-    default:
-      return "Describe";
-  }
-}
-
-}  // namespace
 
 Call::Call(Context& context, auth::Principal who)
-    : principal(std::move(who)), context_(context), lease_(context.request_memory) {}
+    : caller(context.security, *context.request_rates, std::move(who)),
+      context_(context),
+      lease_(context.request_memory) {}
 
 void Call::step(const std::function<void()>& work) noexcept {
   if (finished_) return;
@@ -58,14 +40,11 @@ void Call::offload(net::Worker& worker, std::function<void()> work, std::functio
   });
 }
 
-void Call::spend_rate() {
-  const std::uint64_t limit = context_.limits.requests_per_second_max;
-  if (limit == 0) return;
-  net::RateLimit& rate = context_.request_rates.try_emplace(principal.host, limit).first->second;
-  if (rate.paid_until() > started_)
-    throw Failure(429, "too_many_requests",
-                  fmt::format("the limit is {} requests a second; retry later", limit));
-  rate.spend(1, started_);
+void Call::spend_rate() const {
+  if (caller.try_spend_rate()) return;
+  throw Failure(429, "too_many_requests",
+                fmt::format("the limit is {} requests a second; retry later",
+                            context_.limits.requests_per_second_max));
 }
 
 void Call::hold_memory(std::size_t size) {
@@ -73,46 +52,30 @@ void Call::hold_memory(std::size_t size) {
 }
 
 void Call::log_in(const std::string& user, std::string_view password, std::function<void()> next) {
-  const auto checked = [this, user, next = std::move(next)](auth::PasswordCheck check) {
+  caller.log_in(*this, user, password, [this, next = std::move(next)](auth::PasswordCheck check) {
     if (check == auth::PasswordCheck::busy)
       throw Failure(503, "busy", "too many logins are in progress; retry later");
     if (check != auth::PasswordCheck::accepted) {
       context_.report(LogLevel::warn, "http_login_failed",
-                      {{"listener", context_.listener}, {"host", principal.host}});
+                      {{"listener", context_.listener}, {"host", caller.principal.host}});
       throw Failure(401, "unauthenticated", "the user name or the password is wrong");
     }
-    principal.kind = auth::Principal::Kind::user;
-    principal.name = user;
     next();
-  };
-  context_.security.access->check_password(user, password, principal.host,
-                                           then<auth::PasswordCheck>(checked));
+  });
 }
 
-bool Call::allows(Operation operation, ResourceType type, std::string_view resource) const {
-  return context_.security.allows(principal, operation, type, resource);
-}
-
-void Call::authorize(Operation operation, ResourceType type, std::string_view resource) const {
-  if (allows(operation, type, resource)) return;
-  const std::string who = principal.to_text();
+void Call::refuse_if(const std::optional<gateway::Denial>& denial) const {
+  if (!denial) return;
+  const std::string who = caller.principal.to_text();
   context_.report(LogLevel::info, "http_access_denied",
                   {{"listener", context_.listener},
                    {"principal", who},
-                   {"host", principal.host},
+                   {"host", caller.principal.host},
                    {"request", name},
-                   {"resource", resource.substr(0, 255)}});
-  const char* const kind = type == ResourceType::topic   ? "topic"
-                           : type == ResourceType::group ? "group"
-                                                         : "cluster";
+                   {"resource", denial->resource.substr(0, 255)}});
   throw Failure(403, "access_denied",
-                fmt::format("{} needs an ACL that allows {} on the {} {}", who,
-                            operation_name(operation), kind, in_quotes(resource)));
-}
-
-void Call::authorize_creation(std::string_view topic) const {
-  if (!allows(Operation::create, ResourceType::cluster, auth::cluster_name))
-    authorize(Operation::create, ResourceType::topic, topic);
+                fmt::format("{} needs an ACL that allows {} {}", who, denial->permission,
+                            in_quotes(denial->resource)));
 }
 
 stream::TopicPtr Call::find_topic(Operation operation, std::string_view topic) const {
@@ -132,7 +95,7 @@ void Call::finish(unsigned status, std::size_t response_bytes) {
   }
   net::log_event(context_.logger.get(), LogLevel::debug, "http_request",
                  {{"listener", context_.listener},
-                  {"host", principal.host},
+                  {"host", caller.principal.host},
                   {"request", name},
                   {"status", std::int64_t{status}},
                   {"request_bytes", static_cast<std::int64_t>(request_bytes)},

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -29,6 +30,7 @@ class Call : public std::enable_shared_from_this<Call> {
 
   Context& context() const noexcept { return context_; }
   stream::Service& service() const noexcept { return *context_.service; }
+  std::shared_ptr<stream::Service> shared_service() const noexcept { return context_.service; }
 
   bool is_finished() const noexcept { return finished_; }
 
@@ -50,23 +52,25 @@ class Call : public std::enable_shared_from_this<Call> {
   void offload(net::Worker& worker, std::function<void()> work, std::function<void()> next);
 
   // Throws if the client's address has exceeded the request rate.
-  void spend_rate();
+  void spend_rate() const;
 
   // Counts memory until the call ends. Throws if a large request finds the budget used up.
   void hold_memory(std::size_t size);
 
-  // Checks the password, sets `principal` and runs `next`.
+  // Checks the password, sets the caller's principal and runs `next`.
   void log_in(const std::string& user, std::string_view password, std::function<void()> next);
 
-  // Whether the client may do this, for filtering a listing.
-  bool allows(Operation operation, ResourceType type, std::string_view resource) const;
-  // Throws unless it may.
-  void authorize(Operation operation, ResourceType type, std::string_view resource) const;
-  void authorize_creation(std::string_view topic) const;
+  // These throw unless the caller may do it.
+  void authorize(Operation operation, ResourceType type, std::string_view resource) const {
+    refuse_if(caller.check(operation, type, resource));
+  }
+  void authorize_creation(std::string_view topic) const {
+    refuse_if(caller.check_topic_creation(topic));
+  }
   // Authorizes first, so that a denial does not reveal whether the topic exists.
   stream::TopicPtr find_topic(Operation operation, std::string_view topic) const;
 
-  auth::Principal principal;
+  gateway::Caller caller;
   std::string_view name = "unknown";  // of the route or action; static text
   stream::CompletedRequest::Kind request_kind = stream::CompletedRequest::Kind::other;
   std::size_t request_bytes = 0;
@@ -78,6 +82,8 @@ class Call : public std::enable_shared_from_this<Call> {
   void finish(unsigned status, std::size_t response_bytes);
 
  private:
+  void refuse_if(const std::optional<gateway::Denial>& denial) const;
+
   Context& context_;
   net::Lease lease_;
   const SteadyClock::time_point started_ = SteadyClock::now();

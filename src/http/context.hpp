@@ -5,9 +5,9 @@
 #include <initializer_list>
 #include <map>
 #include <memory>
-#include <string>
 #include <string_view>
 
+#include "gateway/caller.hpp"
 #include "http/page_reader.hpp"
 #include "net/log_event.hpp"
 #include "net/mailbox.hpp"
@@ -26,11 +26,8 @@ using net::SteadyClock;
 struct Context {
   // Logs what clients cause at will: each event at most ten times a second.
   void report(LogLevel level, std::string_view event, std::initializer_list<LogField> fields) {
-    net::RateLimit& rate = event_rates.try_emplace(event, 10).first->second;
-    const auto now = SteadyClock::now();
-    if (rate.paid_until() > now) return;
-    rate.spend(1, now);
-    net::log_event(logger.get(), level, event, fields);
+    if (event_rates.try_emplace(event, 10).first->second.try_spend(SteadyClock::now()))
+      net::log_event(logger.get(), level, event, fields);
   }
 
   std::string_view listener{};  // "http" or "json-tcp"
@@ -45,10 +42,10 @@ struct Context {
   std::shared_ptr<net::MemoryPool> response_memory{};
   std::unique_ptr<net::Worker> worker{};  // parses and encodes; it never waits for the disk
   std::unique_ptr<PageReader> pages{};
+  std::unique_ptr<gateway::HostRates> request_rates{};
 
   bool stopping = false;
-  std::uint32_t next_turn = 0;                            // spreads records without keys
-  std::map<std::string, net::RateLimit> request_rates{};  // by IP address
+  std::uint32_t next_turn = 0;  // spreads records without keys
   std::map<std::string_view, net::RateLimit> event_rates{};
 };
 

@@ -51,6 +51,8 @@ Gateway::Gateway(Context settings, Connect connect)
   context_.worker = std::make_unique<net::Worker>("varve-http-json");
   context_.pages =
       std::make_unique<PageReader>(*context_.service, context_.mailbox, context_.response_memory);
+  context_.request_rates =
+      std::make_unique<gateway::HostRates>(context_.limits.requests_per_second_max);
 }
 
 Result<void> Gateway::listen(const std::string& address) {
@@ -118,9 +120,7 @@ void Gateway::tick() {
     if (connection && connection->is_open()) detail::guarded([&] { connection->tick(now); });
     return !connection || !connection->is_open();
   });
-  std::erase_if(context_.request_rates, [now](const auto& entry) {
-    return entry.second.paid_until() < now - std::chrono::seconds(1);
-  });
+  context_.request_rates->forget_idle_hosts();
   context_.pages->resume();
   if (context_.stopping && (connections_.empty() || now >= stop_by_)) io_.stop();
 }

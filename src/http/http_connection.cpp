@@ -73,7 +73,7 @@ void HttpConnection::read_head() {
 }
 
 void HttpConnection::begin_body() {
-  if (!context_.security.needs_login(exchange_->principal)) socket_->trust();
+  if (!exchange_->caller.needs_login()) socket_->trust();
   socket_->set_deadline(context_.limits.transfer_timeout, "the body took too long");
   if (!parser_->is_done() && exchange_->request.header("expect"))
     send("HTTP/1.1 100 Continue\r\n\r\n");
@@ -82,7 +82,7 @@ void HttpConnection::begin_body() {
 
 void HttpConnection::read_body() {
   // A probe needs no login, and no body.
-  const bool wanted = !context_.security.needs_login(exchange_->principal);
+  const bool wanted = !exchange_->caller.needs_login();
   if (wanted) parse();
   if (wanted && !parser_->is_done()) return read_more(body_read_bytes);
   socket_->clear_deadline();

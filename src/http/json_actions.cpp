@@ -169,7 +169,7 @@ void JsonCall::parse(std::string_view line, const std::string& default_topic) {
 void JsonCall::run() {
   const Fields fields(*request_);
   if (name == "login") return log_in_with(fields);
-  if (context().security.needs_login(principal))
+  if (caller.needs_login())
     throw Failure(401, "unauthenticated",
                   R"(begin with {"action":"login","user":"...","password":"..."})");
   if (name == "write") return write(fields);
@@ -190,10 +190,10 @@ void JsonCall::fail(const Failure& failure) {
 
 void JsonCall::log_in_with(const Fields& fields) {
   fields.allow_only({"action", "user", "password"});
-  if (!context().security.needs_login(principal))
+  if (!caller.needs_login())
     throw invalid_field("action", "cannot be login: this connection needs none");
   log_in(fields.required_text("user"), fields.required_text("password"), [this] {
-    respond(200, to_line({{"status", "ok"}, {"principal", principal.to_text()}}));
+    respond(200, to_line({{"status", "ok"}, {"principal", caller.principal.to_text()}}));
   });
 }
 
@@ -202,15 +202,15 @@ void JsonCall::write(const Fields& fields) {
                      "traceparent"});
   const auto append = std::make_shared<Append>();
   append->records.push_back(record_of_message(fields));
-  append->ack = to_ack(fields.text("ack"));
-  append->turn = turn_;
+  append->options.ack = to_ack(fields.text("ack"));
+  append->options.turn = turn_;
   authorize_append(*this, topic_name);
   with_message_fields([&] { append->check_new_topic(service(), topic_name); });
   open_topic(*this, topic_name, [this, append](const stream::TopicPtr& topic) {
     with_message_fields([&] { append->prepare(service(), topic); });
     append->send(*this, [this, append] {
-      require_ok(append->status);
-      const Append::Stored& stored = append->stored.front();
+      if (const auto failed = append->batches->failure()) throw Failure(failed->status);
+      const gateway::RecordAppend::Stored& stored = append->batches->stored().front();
       respond(200, to_line({{"status", "ok"},
                             {"topic", topic_name},
                             {"partition", stored.partition},

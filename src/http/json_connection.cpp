@@ -40,7 +40,7 @@ void JsonConnection::send_replies() {
   while (!closing_ && !running_.empty() && running_.front()->is_finished()) {
     const std::shared_ptr<JsonCall> call = std::move(running_.front());
     running_.pop_front();
-    principal_ = call->principal;
+    principal_ = call->caller.principal;
     send(std::move(call->reply));
     closing_ = call->closes;
     if (closing_) socket_->close_after_writes("");

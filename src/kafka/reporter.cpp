@@ -83,9 +83,7 @@ bool Reporter::count(std::uint64_t Statistics::*counter, RateLimit& events) {
   const auto now = SteadyClock::now();
   const std::lock_guard lock(mutex_);
   ++(statistics_.*counter);
-  if (events.paid_until() > now) return false;
-  events.spend(1, now);
-  return true;
+  return events.try_spend(now);
 }
 
 }  // namespace varve::inline v0::kafka

@@ -21,6 +21,13 @@ class RateLimit {
                   std::chrono::duration_cast<SteadyClock::duration>(cost);
   }
 
+  // Spends 1, unless more has been spent than the rate allows.
+  bool try_spend(SteadyClock::time_point now) noexcept {
+    if (paid_until_ > now) return false;
+    spend(1, now);
+    return true;
+  }
+
   // The time until which more has been spent than the rate allows.
   SteadyClock::time_point paid_until() const noexcept { return paid_until_; }
 

@@ -12,7 +12,7 @@ using Lags = std::vector<stream::PartitionLag>;
 
 void hide_denied_topics(const Exchange& exchange, Lags& lags) {
   std::erase_if(lags, [&](const stream::PartitionLag& one) {
-    return !exchange.allows(Operation::describe, ResourceType::topic, one.partition.topic);
+    return !exchange.caller.allows(Operation::describe, ResourceType::topic, one.partition.topic);
   });
 }
 
@@ -127,9 +127,9 @@ void list_groups(Exchange& exchange) {
   using Groups = stream::Listing<stream::GroupDescription>;
   const auto listed = [&exchange](Groups groups) {
     require_ok({groups.error});
-    if (!exchange.allows(Operation::describe, ResourceType::cluster, auth::cluster_name)) {
+    if (!exchange.caller.allows(Operation::describe, ResourceType::cluster, auth::cluster_name)) {
       std::erase_if(groups.items, [&](const stream::GroupDescription& group) {
-        return !exchange.allows(Operation::describe, ResourceType::group, group.group);
+        return !exchange.caller.allows(Operation::describe, ResourceType::group, group.group);
       });
     }
     summarize_groups(exchange, groups.items);
@@ -168,7 +168,7 @@ void get_offsets(Exchange& exchange) {
     require_group_ok(result.error, name);
     Json offsets = Json::array();
     for (const stream::CommittedOffset& one : result.offsets)
-      if (exchange.allows(Operation::describe, ResourceType::topic, one.partition.topic))
+      if (exchange.caller.allows(Operation::describe, ResourceType::topic, one.partition.topic))
         offsets.push_back({{"topic", one.partition.topic},
                            {"partition", one.partition.partition},
                            {"offset", one.offset},

@@ -116,8 +116,9 @@ void tail(Exchange& exchange, bool whole_topic) {
       if (const auto found = resumed.find(cursor.partition); found != resumed.end())
         cursor = {cursor.partition, found->second, true};
     exchange.respond(std::make_shared<EventStream>(
-        exchange.context(), EventStream::Setup{exchange.principal, topic, isolation_of(exchange),
-                                               whole_topic, std::move(cursors)}));
+        exchange.context(),
+        EventStream::Setup{exchange.caller.principal, topic, isolation_of(exchange), whole_topic,
+                           std::move(cursors)}));
   };
   std::vector<stream::TopicPartition> partitions;
   if (whole_topic) {
@@ -139,15 +140,15 @@ void send_page(Exchange& exchange, const Page& page) {
 }
 
 // A storage failure can hit some batches only. The reply then says which records are stored.
-void send_offsets(Exchange& exchange, const Append& append) {
+void send_offsets(Exchange& exchange, const gateway::RecordAppend& append) {
   Response response{200, "{"};
-  if (!append.status.ok()) {
-    const Failure failure(append.status);
+  if (const auto failed = append.failure()) {
+    const Failure failure(failed->status);
     response = {failure.status, to_line(failure.to_json())};
     response.body.replace(response.body.size() - 2, 2, ",");  // reopens the object
   }
   response.body += R"("records":[)";
-  for (const Append::Stored& one : append.stored) {
+  for (const gateway::RecordAppend::Stored& one : append.stored()) {
     if (!response.body.ends_with('[')) response.body += ',';
     if (one.offset < 0) {
       response.body += "null";
@@ -167,15 +168,15 @@ void produce_records(Exchange& exchange) {
   const std::string name = exchange.variable("topic");
   authorize_append(exchange, name);
   const auto append = std::make_shared<Append>();
-  append->partition = exchange.number("partition", 0, INT32_MAX);
-  append->ack = to_ack(exchange.parameter("ack"));
-  append->turn = exchange.context().next_turn++;
+  append->options.partition = exchange.number("partition", 0, INT32_MAX);
+  append->options.ack = to_ack(exchange.parameter("ack"));
+  append->options.turn = exchange.context().next_turn++;
   net::Worker& worker = *exchange.context().worker;
   const auto opened = [&exchange, &worker, append](const stream::TopicPtr& topic) {
     exchange.offload(
         worker, [&exchange, append, topic] { append->prepare(exchange.service(), topic); },
         [&exchange, append] {
-          append->send(exchange, [&exchange, append] { send_offsets(exchange, *append); });
+          append->send(exchange, [&exchange, append] { send_offsets(exchange, *append->batches); });
         });
   };
   // Validation comes first, so that a refused request creates no topic.

@@ -51,7 +51,7 @@ void get_metrics(Exchange& exchange) {
 void get_broker(Exchange& exchange) {
   exchange.respond(200, {{"cluster_id", exchange.service().cluster_id()},
                          {"version", VARVE_VERSION_STRING},
-                         {"principal", exchange.principal.to_text()}});
+                         {"principal", exchange.caller.principal.to_text()}});
 }
 
 }  // namespace varve::inline v0::http

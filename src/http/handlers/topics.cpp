@@ -73,7 +73,7 @@ Json topic_detail(const Exchange& exchange, const stream::TopicMetadata& topic,
     partitions.push_back(std::move(entry));
   }
   Json config = Json::array();
-  if (exchange.allows(Operation::describe_configs, ResourceType::topic, topic.name)) {
+  if (exchange.caller.allows(Operation::describe_configs, ResourceType::topic, topic.name)) {
     for (const stream::ConfigEntry& entry : exchange.service().describe_config(topic))
       config.push_back({{"name", entry.name},
                         {"value", entry.value},
@@ -133,7 +133,7 @@ std::string creation_field(stream::Errc code) {
 void list_topics(Exchange& exchange) {
   std::vector<stream::TopicPtr> topics = exchange.service().topics();
   std::erase_if(topics, [&](const stream::TopicPtr& topic) {
-    return !exchange.allows(Operation::describe, ResourceType::topic, topic->name);
+    return !exchange.caller.allows(Operation::describe, ResourceType::topic, topic->name);
   });
   std::vector<stream::TopicPartition> all;
   for (const stream::TopicPtr& topic : topics)
