@@ -39,12 +39,16 @@ MODULES = {
     "auth": ["stream"],
     "telemetry": ["stream"],
     "gateway": ["net", "stream"],
-    "kafka": ["net", "stream", "auth", "telemetry"],
+    "kafka/wire": [],
+    "kafka": ["net", "stream", "auth", "telemetry", "kafka/wire"],
     "grpc": ["net", "stream", "auth", "telemetry", "gateway"],
     "http": ["json", "net", "stream", "auth", "telemetry", "gateway"],
-    "cli": ["json"],
+    "cli": ["json", "kafka/wire"],
 }
 GATEWAYS = {"kafka", "grpc", "http"}
+
+# The only private header of the broker that the command includes.
+CLI_MAY_INCLUDE = {"src/stream/topic/quorum_preset.hpp"}
 
 # The only detail headers that public headers include.
 PUBLIC_MAY_INCLUDE = {f"{DETAIL}/base/varint.hpp", f"{DETAIL}/store/record_cursor.hpp"}
@@ -80,7 +84,9 @@ def layer_of(path: str) -> str | None:
     if path.startswith("examples/"):
         return "examples"
     for module in MODULES:
-        if path.startswith((f"src/{module}/", f"{PUBLIC}/{module.split('/')[0]}/")):
+        top = module.split("/")[0]  # its public headers belong to it, or else to its first part
+        if path.startswith(f"src/{module}/") or (path.startswith(f"{PUBLIC}/{top}/")
+                                                 and (module == top or top not in MODULES)):
             return module
     return None
 
@@ -98,6 +104,8 @@ def may_include(path: str, target: str) -> bool:
     if is_public(path) and not is_public(target):
         return target in PUBLIC_MAY_INCLUDE
     if other in (own, PUBLIC):
+        return True
+    if own == "cli" and target in CLI_MAY_INCLUDE:
         return True
     if own == "examples":
         # layers.cpp shows the classes below Log.

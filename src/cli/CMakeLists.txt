@@ -1,4 +1,4 @@
-# The varve command. It uses the promised headers only, as any program would.
+# The varve command. It reaches logs and brokers through the public headers only, as any program would.
 
 find_package(CLI11 REQUIRED)
 find_package(date REQUIRED)

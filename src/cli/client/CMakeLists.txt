@@ -24,7 +24,7 @@ add_library(
   user.cpp
   wire_client.cpp)
 target_include_directories(varve_cli_client PRIVATE "${PROJECT_SOURCE_DIR}/src")
-target_link_libraries(varve_cli_client PRIVATE varve::core fmt::fmt nlohmann_json::nlohmann_json
+target_link_libraries(varve_cli_client PRIVATE varve::kafka fmt::fmt nlohmann_json::nlohmann_json
                                                OpenSSL::SSL RdKafka::rdkafka)
 target_compile_definitions(varve_cli_client PRIVATE VARVE_CLI_CLIENT)
 if(TARGET varve_cluster)

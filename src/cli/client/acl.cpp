@@ -10,6 +10,7 @@
 
 #include "cli/parse.hpp"
 #include "commands.hpp"
+#include "kafka/wire/acls.hpp"
 #include "wire_client.hpp"
 
 namespace varve::cli {
@@ -22,9 +23,7 @@ using auth::PatternType;
 using auth::Permission;
 using auth::ResourceType;
 
-constexpr WireClient::Api describe_acls{29, 2};
-constexpr WireClient::Api create_acls{30, 2};
-constexpr WireClient::Api delete_acls{31, 2};
+constexpr int acl_version = 2;  // of all three requests
 
 // Indexed by the values of the protocol.
 constexpr std::array<std::string_view, 13> operation_names{"",
@@ -115,26 +114,6 @@ std::vector<AclFilter> filters_of(const AclRequest& request) {
   return filters;
 }
 
-// An ACL and a filter have the same layout.
-template <class AclOrFilter>
-void write_acl(WireWriter& out, const AclOrFilter& acl) {
-  out.integer(acl.resource_type).string(acl.resource_name).integer(acl.pattern_type);
-  out.string(acl.principal).string(acl.host).integer(acl.operation).integer(acl.permission).end();
-}
-
-Acl read_acl_resource(WireReader& in) {
-  return {in.integer<ResourceType>(), in.string(), in.integer<PatternType>()};
-}
-
-Acl read_acl_entry(WireReader& in, Acl acl) {
-  acl.principal = in.string();
-  acl.host = in.string();
-  acl.operation = in.integer<Operation>();
-  acl.permission = in.integer<Permission>();
-  in.end();
-  return acl;
-}
-
 void print_acls(std::vector<Acl> acls, Report& report) {
   std::sort(acls.begin(), acls.end());
   acls.erase(std::unique(acls.begin(), acls.end()), acls.end());
@@ -166,21 +145,18 @@ Result<void> create_acl(WireClient& client, const AclRequest& request, Report& r
     acls.push_back({filter.resource_type, filter.resource_name.value_or(""), filter.pattern_type,
                     *request.principal, request.host.value_or("*"), filter.operation,
                     request.deny ? Permission::deny : Permission::allow});
-  WireWriter out;
-  out.count(acls.size());
-  for (const Acl& acl : acls) write_acl(out, acl);
-  Result<WireReader> response = client.call(create_acls, out.end());
+  wire::CreateAclsRequest creation;
+  for (const Acl& acl : acls) creation.bindings.push_back(wire::to_message<wire::AclBinding>(acl));
+  const auto response = client.call(std::move(creation), acl_version);
   if (!response) return response.error();
-  response->integer<std::int32_t>();  // throttle time
-  response->count();
+  if (response->outcomes.size() != acls.size()) return invalid_response();
   std::vector<Acl> created;
   Result<void> all;
-  for (const Acl& acl : acls) {
-    if (Result<void> one = response->outcome("cannot create the ACL"))
-      created.push_back(acl);
+  for (std::size_t i = 0; i < acls.size(); ++i) {
+    if (Result<void> one = check_outcome(response->outcomes[i], "cannot create the ACL"))
+      created.push_back(acls[i]);
     else
       all = std::move(one);
-    response->end();
   }
   if (!created.empty()) print_acls(created, report);
   return all;
@@ -190,19 +166,15 @@ Result<void> list_acls(WireClient& client, const AclRequest& request, Report& re
   std::vector<Acl> acls;
   for (AclFilter& filter : filters_of(request)) {
     if (filter.pattern_type == PatternType::literal) filter.pattern_type = PatternType::match;
-    WireWriter out;
-    write_acl(out, filter);
-    Result<WireReader> response = client.call(describe_acls, out);
+    const auto response = client.call(
+        wire::DescribeAclsRequest{wire::to_message<wire::AclFilter>(filter)}, acl_version);
     if (!response) return response.error();
-    response->integer<std::int32_t>();  // throttle time
-    VARVE_CLI_TRY(response->outcome("cannot list the ACLs"));
-    for (std::size_t resources = response->count(); resources > 0; --resources) {
-      const Acl resource = read_acl_resource(*response);
-      for (std::size_t entries = response->count(); entries > 0 && response->status(); --entries)
-        acls.push_back(read_acl_entry(*response, resource));
-      response->end();
-    }
-    VARVE_CLI_TRY(response->status());
+    VARVE_CLI_TRY(check_outcome(*response, "cannot list the ACLs"));
+    for (const auto& resource : response->resources)
+      for (const auto& entry : resource.entries)
+        acls.push_back(wire::from_message<Acl>(
+            wire::AclBinding{resource.type, resource.name, resource.pattern, entry.principal,
+                             entry.host, entry.operation, entry.permission}));
   }
   print_acls(acls, report);
   return {};
@@ -213,23 +185,19 @@ Result<void> delete_acl(WireClient& client, const AclRequest& request, Report& r
     return Error(Errc::invalid_argument,
                  "give --principal or a resource such as --topic, or --all to delete without them");
   constexpr std::string_view what = "cannot delete the ACLs";
-  const std::vector<AclFilter> filters = filters_of(request);
-  WireWriter out;
-  out.count(filters.size());
-  for (const AclFilter& filter : filters) write_acl(out, filter);
-  Result<WireReader> response = client.call(delete_acls, out.end());
+  wire::DeleteAclsRequest deletion;
+  for (const AclFilter& filter : filters_of(request))
+    deletion.filters.push_back(wire::to_message<wire::AclFilter>(filter));
+  const auto response = client.call(std::move(deletion), acl_version);
   if (!response) return response.error();
-  response->integer<std::int32_t>();  // throttle time
   std::vector<Acl> deleted;
-  for (std::size_t results = response->count(); results > 0; --results) {
-    VARVE_CLI_TRY(response->outcome(what));
-    for (std::size_t matches = response->count(); matches > 0; --matches) {
-      VARVE_CLI_TRY(response->outcome(what));
-      deleted.push_back(read_acl_entry(*response, read_acl_resource(*response)));
+  for (const auto& outcome : response->outcomes) {
+    VARVE_CLI_TRY(check_outcome(outcome, what));
+    for (const wire::DeletedAcl& match : outcome.deleted) {
+      VARVE_CLI_TRY(check_outcome(match, what));
+      deleted.push_back(wire::from_message<Acl>(match.binding));
     }
-    response->end();
   }
-  VARVE_CLI_TRY(response->status());
   if (deleted.empty()) complain("warning: no ACL matches; see 'varve acl list'");
   print_acls(deleted, report);
   return {};

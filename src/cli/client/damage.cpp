@@ -6,12 +6,11 @@
 #include <string_view>
 #include <vector>
 
+#include "kafka/wire/transactions.hpp"
 #include "wire_client.hpp"
 
 namespace varve::cli {
 namespace {
-
-constexpr WireClient::Api describe_producers{61, 0};
 
 // Takes `before` and a number off the front of `line`.
 bool take_offset(std::string_view& line, std::string_view before, std::int64_t& offset) {
@@ -35,29 +34,18 @@ std::optional<Obstacle> next_damage(std::string_view lines, std::int64_t positio
   return std::nullopt;
 }
 
-void read_obstacles(WireReader& response, const PartitionOffsets& positions,
-                    std::map<TopicPartition, Obstacle>& found) {
-  response.integer<std::int32_t>();  // throttle time
-  for (std::size_t topics = response.count(); topics > 0; --topics) {
-    const std::string topic = response.string();
-    for (std::size_t partitions = response.count(); partitions > 0; --partitions) {
-      const TopicPartition id{topic, response.integer<std::int32_t>()};
-      const auto code = response.integer<std::int16_t>();
-      const std::string message = response.string();
-      for (std::size_t producers = response.count(); producers > 0; --producers) {
-        for (int field = 0; field < 3; ++field) {  // six numbers, of 36 bytes together
-          response.integer<std::int64_t>();
-          response.integer<std::int32_t>();
-        }
-        response.end();
-      }
-      response.end();
-      if (!response.status() || !positions.contains(id)) return;
+void read_obstacles(const wire::DescribeProducersResponse& response,
+                    const PartitionOffsets& positions, std::map<TopicPartition, Obstacle>& found) {
+  for (const auto& topic : response.topics) {
+    for (const auto& partition : topic.partitions) {
+      const TopicPartition id{topic.name, partition.index};
+      if (!positions.contains(id)) return;
+      const auto code = static_cast<int>(partition.error);
+      const std::string message = partition.message.value_or("");
       if (code == RD_KAFKA_RESP_ERR_KAFKA_STORAGE_ERROR) found[id] = {"it is offline: " + message};
       if (const auto damage = next_damage(code == 0 ? message : "", positions.at(id)))
         found[id] = *damage;
     }
-    response.end();
   }
 }
 
@@ -79,13 +67,10 @@ std::map<TopicPartition, Obstacle> find_obstacles(const Client& client,
         if (partition.leader == broker.id && positions.contains({name, partition.id}))
           led.push_back(partition.id);
       if (led.empty()) continue;
-      WireWriter request;
-      request.count(1).string(name).count(led.size());
-      for (const std::int32_t partition : led) request.integer(partition);
       connection.brokers = {{broker.host, std::to_string(broker.port)}};
-      const auto wire = WireClient::connect(connection);
-      if (!wire) continue;
-      if (auto response = (*wire)->call(describe_producers, request.end().end()))
+      const auto leader = WireClient::connect(connection);
+      if (!leader) continue;
+      if (const auto response = (*leader)->call(wire::DescribeProducersRequest{{{name, led}}}, 0))
         read_obstacles(*response, positions, found);
     }
   }

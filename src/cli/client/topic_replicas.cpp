@@ -3,50 +3,22 @@
 #include <algorithm>
 
 #include "cli/parse.hpp"
+#include "kafka/wire/records.hpp"
+#include "stream/topic/quorum_preset.hpp"
 #include "wire_client.hpp"
 
 namespace varve::cli {
-namespace {
-
-constexpr WireClient::Api describe_log_dirs{35, 2};
-
-void read_lags(WireReader& response, std::int32_t node, ReplicaLags& lags) {
-  response.integer<std::int32_t>();  // throttle time
-  for (std::size_t directories = response.count(); directories > 0; --directories) {
-    response.integer<std::int16_t>();  // error code
-    response.string();                 // path
-    for (std::size_t topics = response.count(); topics > 0; --topics) {
-      response.string();
-      for (std::size_t partitions = response.count(); partitions > 0; --partitions) {
-        const auto partition = response.integer<std::int32_t>();
-        response.integer<std::int64_t>();  // size
-        const auto lag = response.integer<std::int64_t>();
-        response.integer<std::int8_t>();  // whether it is a future replica
-        response.end();
-        if (lag >= 0 && response.status()) lags[{partition, node}] = lag;
-      }
-      response.end();
-    }
-    response.end();
-  }
-}
-
-}  // namespace
 
 Result<stream::Quorum> parse_quorum_preset(std::string_view text) {
   std::string name = normalized(text);
-  std::ranges::replace(name, '_', '-');
-  if (name == "balanced") return stream::Quorum::balanced;
-  if (name == "write-optimized" || name == "write-optimised")
-    return stream::Quorum::write_optimized;
-  if (name == "read-optimized" || name == "read-optimised") return stream::Quorum::read_optimized;
+  if (name.ends_with("ised")) name[name.size() - 3] = 'z';
+  if (const auto preset = stream::find_quorum_preset(name)) return *preset;
   return bad_value(text, "is not balanced, write-optimized or read-optimized");
 }
 
 std::string write_quorum_setting(stream::Quorum preset, std::int64_t replicas) {
-  if (preset == stream::Quorum::balanced) return "-1";  // a majority, also after RF changes
-  if (preset == stream::Quorum::read_optimized) return std::to_string(replicas);
-  return std::to_string(std::max<std::int64_t>(replicas / 2, 1));
+  const auto quorum = stream::preset_write_quorum(preset, static_cast<std::uint32_t>(replicas));
+  return quorum ? std::to_string(*quorum) : "-1";
 }
 
 std::optional<std::int64_t> write_quorum_of(const std::map<std::string, std::string>& settings,
@@ -64,10 +36,10 @@ std::optional<std::int64_t> write_quorum_of(const std::map<std::string, std::str
 ReplicaLags replica_lags(const Client& client, const rd_kafka_metadata_t& metadata) {
   const rd_kafka_metadata_topic_t& topic = *metadata.topics;
   const auto partitions = span_of(topic.partitions, topic.partition_cnt);
-  WireWriter request;
-  request.count(1).string(std::string(topic.topic)).count(partitions.size());
-  for (const auto& partition : partitions) request.integer(partition.id);
-  request.end().end();
+  wire::Topic<std::int32_t> asked{topic.topic};
+  for (const auto& partition : partitions) asked.partitions.push_back(partition.id);
+  wire::DescribeLogDirsRequest request;
+  request.topics.emplace().push_back(std::move(asked));
 
   ReplicaLags lags;
   Connection connection = client.connection();
@@ -78,10 +50,14 @@ ReplicaLags replica_lags(const Client& client, const rd_kafka_metadata_t& metada
     });
     if (!has_followers_here) continue;
     connection.brokers = {{broker.host, std::to_string(broker.port)}};
-    const auto wire = WireClient::connect(connection);
-    if (!wire) continue;
-    if (auto response = (*wire)->call(describe_log_dirs, request))
-      read_lags(*response, broker.id, lags);
+    const auto follower = WireClient::connect(connection);
+    if (!follower) continue;
+    const auto response = (*follower)->call(request, 2);
+    if (!response) continue;
+    for (const auto& directory : response->directories)
+      for (const auto& stored : directory.topics)
+        for (const auto& partition : stored.partitions)
+          if (partition.lag >= 0) lags[{partition.index, broker.id}] = partition.lag;
   }
   for (const auto& partition : partitions) lags[{partition.id, partition.leader}] = 0;
   return lags;

@@ -6,14 +6,12 @@
 
 #include "cli/parse.hpp"
 #include "commands.hpp"
+#include "kafka/wire/security.hpp"
 #include "scram.hpp"
 #include "wire_client.hpp"
 
 namespace varve::cli {
 namespace {
-
-constexpr WireClient::Api describe_credentials{50, 0};
-constexpr WireClient::Api alter_credentials{51, 0};
 
 struct UserRequest {
   std::string name{};
@@ -26,34 +24,27 @@ using UserCredentials = std::map<std::string, std::map<ScramHash, std::int32_t>>
 
 Result<UserCredentials> credentials_of_all(WireClient& client) {
   constexpr std::string_view what = "cannot list the users";
-  Result<WireReader> response = client.call(describe_credentials, WireWriter().null().end());
+  const auto response = client.call(wire::DescribeUserScramCredentialsRequest{}, 0);
   if (!response) return response.error();
-  response->integer<std::int32_t>();  // throttle time
-  VARVE_CLI_TRY(response->outcome(what));
+  VARVE_CLI_TRY(check_outcome(*response, what));
   UserCredentials users;
-  for (std::size_t left = response->count(); left > 0; --left) {
-    auto& credentials = users[response->string()];
-    VARVE_CLI_TRY(response->outcome(what));
-    for (std::size_t count = response->count(); count > 0; --count) {
-      const auto hash = response->integer<ScramHash>();
-      credentials[hash] = response->integer<std::int32_t>();
-      response->end();
-    }
-    response->end();
+  for (const auto& user : response->users) {
+    VARVE_CLI_TRY(check_outcome(user, what));
+    auto& credentials = users[user.name];
+    for (const auto& credential : user.credentials)
+      credentials[static_cast<ScramHash>(credential.mechanism)] = credential.iterations;
   }
-  VARVE_CLI_TRY(response->status());
   return users;
 }
 
 // Kafka accepts only one change per user in a request.
-Result<void> alter_credential(WireClient& client, const WireWriter& request,
+Result<void> alter_credential(WireClient& client,
+                              const wire::AlterUserScramCredentialsRequest& request,
                               std::string_view what) {
-  Result<WireReader> response = client.call(alter_credentials, request);
+  const auto response = client.call(request, 0);
   if (!response) return response.error();
-  response->integer<std::int32_t>();  // throttle time
-  response->count();
-  response->string();  // the user
-  return response->outcome(what);
+  if (response->users.empty()) return invalid_response();
+  return check_outcome(response->users.front(), what);
 }
 
 // Sets both credentials, so that no mechanism keeps an old password.
@@ -66,9 +57,10 @@ Result<void> set_password(WireClient& client, const UserRequest& request, std::s
   const auto iterations = static_cast<std::int32_t>(request.iterations);
   for (const ScramHash hash : {ScramHash::sha256, ScramHash::sha512}) {
     const std::string salt = random_salt();
-    WireWriter upsertion;
-    upsertion.count(0).count(1).string(request.name).integer(hash).integer(iterations);
-    upsertion.string(salt).string(salted_password(hash, *password, salt, iterations)).end().end();
+    const wire::Blob salted{salted_password(hash, *password, salt, iterations)};
+    wire::AlterUserScramCredentialsRequest upsertion;
+    upsertion.upsertions.push_back(
+        {request.name, static_cast<wire::Int8>(hash), iterations, {salt}, salted});
     VARVE_CLI_TRY(alter_credential(client, upsertion, what));
   }
   return {};
@@ -119,8 +111,8 @@ Result<void> delete_user(WireClient& client, const UserRequest& request, Report&
   if (!users->contains(request.name))
     return broker_error(what + ": it does not exist; see 'varve user list'");
   for (const auto& credential : users->at(request.name)) {
-    WireWriter deletion;
-    deletion.count(1).string(request.name).integer(credential.first).end().count(0).end();
+    wire::AlterUserScramCredentialsRequest deletion;
+    deletion.deletions.push_back({request.name, static_cast<wire::Int8>(credential.first)});
     VARVE_CLI_TRY(alter_credential(client, deletion, what));
   }
   report.item({{"user", json_of(request.name)}, {"deleted", true}}, "deleted user " + request.name);

@@ -11,14 +11,15 @@
 
 #include <fmt/format.h>
 
+#include "kafka/wire/security.hpp"
 #include "scram.hpp"
 
 namespace varve::cli {
 namespace {
 
-constexpr WireClient::Api sasl_handshake{17, 1, false};
-constexpr WireClient::Api sasl_authenticate{36, 2};
 constexpr std::uint32_t response_bytes_max = 64u << 20;
+// A listing may have more elements than the server accepts in a request.
+constexpr std::size_t response_elements_max = response_bytes_max / 8;
 
 // Why the last socket or OpenSSL call failed. errno must have been 0 before it.
 std::string stream_failure() {
@@ -30,6 +31,10 @@ std::string stream_failure() {
 }
 
 }  // namespace
+
+Error invalid_response() {
+  return broker_error("the response is not valid; check that --broker is a Kafka listener");
+}
 
 Error WireClient::io_error() const { return connection_.unreachable(stream_failure()); }
 
@@ -96,53 +101,51 @@ Result<void> WireClient::start_tls(const std::string& host) {
       fmt::format("certificate verify failed: {}", X509_verify_cert_error_string(verdict)));
 }
 
-Result<std::string> WireClient::receive(std::size_t size) {
-  std::string bytes(size, '\0');
+Result<void> WireClient::receive(std::size_t size) {
+  received_.resize(size);
   for (std::size_t done = 0, got = 0; done < size; done += got) {
     errno = 0;
-    if (BIO_read_ex(stream_.get(), &bytes[done], size - done, &got) != 1) return io_error();
+    if (BIO_read_ex(stream_.get(), &received_[done], size - done, &got) != 1) return io_error();
   }
-  return bytes;
+  return {};
 }
 
-Result<WireReader> WireClient::call(Api api, const WireWriter& request) {
-  WireWriter message;
-  message.integer(api.key).integer(api.version).integer(++correlation_).classic_string("varve");
-  if (api.flexible) message.end();
-  message.raw(request.bytes());
-  WireWriter frame;
-  frame.integer(static_cast<std::int32_t>(message.bytes().size())).raw(message.bytes());
+Result<wire::Decoder> WireClient::exchange(const wire::Frame& request, const wire::Api& api,
+                                           int version) {
   std::size_t sent = 0;
-  for (std::string_view rest = frame.bytes(); !rest.empty(); rest.remove_prefix(sent)) {
-    errno = 0;
-    if (BIO_write_ex(stream_.get(), rest.data(), rest.size(), &sent) != 1) return io_error();
+  for (const Bytes piece : request.pieces()) {
+    for (Bytes rest = piece; !rest.empty(); rest = rest.subspan(sent)) {
+      errno = 0;
+      if (BIO_write_ex(stream_.get(), rest.data(), rest.size(), &sent) != 1) return io_error();
+    }
   }
   const auto foreign = [&] { return connection_.unreachable("the reply is not a Kafka response"); };
-  Result<std::string> prefix = receive(4);
-  if (!prefix) return prefix.error();
-  const auto size = WireReader(*prefix).integer<std::uint32_t>();
+  std::uint32_t size = 0;
+  VARVE_CLI_TRY(receive(sizeof size));
+  wire::Decoder(bytes(received_), 0, false)(size);
   if (size > response_bytes_max) return foreign();
-  Result<std::string> bytes = receive(size);
-  if (!bytes) return bytes.error();
-  WireReader response(*std::move(bytes));
-  if (response.integer<std::int32_t>() != correlation_) return foreign();
-  if (api.flexible) response.end();
+  VARVE_CLI_TRY(receive(size));
+  wire::Decoder response(bytes(received_), version, api.flexible(version), response_elements_max);
+  std::int32_t correlation = 0;
+  response(correlation);
+  if (correlation != correlation_) return foreign();
+  response.skip_tags();
   return response;
 }
 
 Result<std::string> WireClient::authenticate(const std::string& token) {
-  Result<WireReader> response = call(sasl_authenticate, WireWriter().string(token).end());
+  const auto response = call(wire::SaslAuthenticateRequest{{token}}, 2);
   if (!response) return response.error();
-  if (const Result<void> outcome = response->outcome("SASL"); !outcome)
+  if (const Result<void> outcome = check_outcome(*response, "SASL"); !outcome)
     return connection_.login_failed(outcome.error().context());
-  return response->string();
+  return response->token.data;
 }
 
 Result<void> WireClient::log_in() {
   const std::string& mechanism = connection_.mechanism;
-  Result<WireReader> handshake = call(sasl_handshake, WireWriter().classic_string(mechanism));
+  const auto handshake = call(wire::SaslHandshakeRequest{mechanism}, 1);
   if (!handshake) return handshake.error();
-  if (handshake->integer<std::int16_t>() != 0)
+  if (handshake->error != wire::Code::none)
     return connection_.login_failed("the broker does not offer " + mechanism);
   if (mechanism == "PLAIN") {
     VARVE_CLI_TRY(authenticate('\0' + connection_.user + '\0' + connection_.password));

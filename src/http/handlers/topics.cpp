@@ -7,6 +7,7 @@
 #include "http/fields.hpp"
 #include "http/handlers/handlers.hpp"
 #include "stream/client/topic_replication.hpp"
+#include "stream/topic/quorum_preset.hpp"
 
 namespace varve::inline v0::http {
 namespace {
@@ -107,7 +108,7 @@ stream::CreateTopicRequest creation_request(const stream::Service& service, cons
   const auto count = [&](const char* field) {
     return static_cast<std::uint32_t>(fields.integer(field, 1, INT32_MAX).value_or(0));
   };
-  const auto preset = stream::parse_quorum(fields.text("quorum").value_or("balanced"));
+  const auto preset = stream::find_quorum_preset(fields.text("quorum").value_or("balanced"));
   if (!preset) throw invalid_field("quorum", "must be balanced, write-optimized or read-optimized");
   const stream::TopicOptions options{.config = topic_config_of(fields),
                                      .replicas = count("replicas"),

@@ -56,7 +56,7 @@ std::optional<std::size_t> Decoder::length(std::size_t prefix_bytes) noexcept {
 std::optional<std::size_t> Decoder::array_size() noexcept {
   const auto count = length(4);
   elements_ += count.value_or(0);
-  if (elements_ <= elements_max) return count;
+  if (elements_ <= element_limit_) return count;
   fail();
   return std::nullopt;
 }
@@ -64,7 +64,7 @@ std::optional<std::size_t> Decoder::array_size() noexcept {
 void Decoder::skip_tags() noexcept {
   if (!flexible_) return;
   for (std::uint32_t count = varint(); count > 0 && ok_; --count) {
-    if (++elements_ > elements_max) return fail();
+    if (++elements_ > element_limit_) return fail();
     varint();
     take(varint());
   }

@@ -54,8 +54,9 @@ class VARVE_EXPORT Decoder {
   static constexpr std::size_t elements_max = 250'000;
   static constexpr std::size_t string_bytes_max = 32'767;
 
-  Decoder(Bytes input, int version, bool flexible) noexcept
-      : rest_(input), version_(version), flexible_(flexible) {}
+  Decoder(Bytes input, int version, bool flexible,
+          std::size_t element_limit = elements_max) noexcept
+      : rest_(input), version_(version), flexible_(flexible), element_limit_(element_limit) {}
 
   template <class T>
   void operator()(T& field, int first = 0, int last = any_version) {
@@ -114,6 +115,7 @@ class VARVE_EXPORT Decoder {
   Bytes rest_;
   int version_;
   bool flexible_;
+  std::size_t element_limit_;
   bool ok_ = true;
   std::size_t elements_ = 0;
 };
