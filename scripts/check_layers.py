@@ -30,6 +30,7 @@ MODULES = {
     "encrypt": [],
     "json": [],
     "net": [],
+    "options": [],
     "raft/protocol": [],
     "raft/consensus": ["raft/protocol"],
     "raft/node": ["net", "raft/protocol", "raft/consensus"],
@@ -114,6 +115,8 @@ def may_include(path: str, target: str) -> bool:
         return own in CORE and other in CORE[:CORE.index(own)]
     if other == f"{DETAIL}/base":
         return own != "cli"
+    if other == "options":  # the checks that the modules define and the command calls
+        return True
     if own in GATEWAYS and other in GATEWAYS:
         return False
     order = list(MODULES)

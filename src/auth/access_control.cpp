@@ -6,6 +6,7 @@
 #include "auth/access_state.hpp"
 #include "auth/crypto.hpp"
 #include "auth/stored_format.hpp"
+#include "options/checks.hpp"
 #include "stream/api/service.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/stream/broker.hpp"
@@ -48,6 +49,16 @@ std::vector<Operation> operations_on(ResourceType type) {
 
 }  // namespace
 
+Result<void> check_login(std::string_view user, std::string_view password) {
+  VARVE_TRY(validate_user_name(user));
+  return validate_password(password);
+}
+
+Result<void> check_super_user(std::string_view name) {
+  return check_rules(
+      {{!name.empty() && name != "User:", "a super user has an empty name; remove it"}});
+}
+
 Result<std::shared_ptr<AccessControl>> AccessControl::open(stream::Broker& broker,
                                                            AccessOptions options) {
   auto impl = std::make_unique<Impl>();
@@ -55,8 +66,8 @@ Result<std::shared_ptr<AccessControl>> AccessControl::open(stream::Broker& broke
   if (!impl->service) return Error(Errc::closed, "the Broker was moved from");
   impl->enforce_acls = options.enforce_acls;
   for (std::string& name : options.super_users) {
+    VARVE_TRY(check_super_user(name));
     if (name.starts_with("User:")) name.erase(0, 5);
-    if (name.empty()) return Error(Errc::invalid_argument, "a super user has an empty name");
     impl->super_users.insert(std::move(name));
   }
   impl->users.decoy_key = random_bytes(32);  // stored with the first user

@@ -50,11 +50,15 @@ Result<void> validate(const Credential& credential) {
   return {};
 }
 
+Result<void> validate_password(std::string_view password) {
+  if (!password.empty() && password.size() <= password_bytes_max) return {};
+  return Error(Errc::invalid_argument, "the password must have 1 to 1,024 bytes");
+}
+
 Result<Credential> make_credential(Mechanism mechanism, std::string_view password,
                                    std::uint32_t iterations) {
   VARVE_TRY(check_parameters(mechanism, iterations));
-  if (password.empty() || password.size() > password_bytes_max)
-    return Error(Errc::invalid_argument, "the password must have 1 to 1,024 bytes");
+  VARVE_TRY(validate_password(password));
   const std::string salt = random_bytes(32);
   std::string salted = salt_password(mechanism, password, salt, iterations);
   if (salt.empty() || salted.empty())

@@ -36,6 +36,8 @@ std::optional<std::string> from_base64(std::string_view text);
 // Hashes the password as the credential prescribes and compares the result.
 bool verify_password(const Credential& credential, std::string_view password);
 
+Result<void> validate_password(std::string_view password);
+
 // Returns Errc::invalid_argument unless every field is in range.
 Result<void> validate(const Credential& credential);
 

@@ -17,6 +17,7 @@
 #include "grpc/wire.hpp"
 #include "net/address.hpp"
 #include "net/tls_context.hpp"
+#include "options/checks.hpp"
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/try.hpp"
 
@@ -24,24 +25,6 @@ namespace varve::inline v0::grpc {
 namespace {
 
 constexpr std::chrono::seconds drain_timeout{5};
-
-Result<void> check_options(const ServerOptions& options) {
-  const auto refuse = [](const char* why) { return Error(Errc::invalid_argument, why); };
-  const Limits& limits = options.limits;
-  if (limits.connections_max == 0 || limits.calls_max == 0 || limits.response_memory_bytes == 0)
-    return refuse("connections_max, calls_max and response_memory_bytes must be positive");
-  if (limits.request_bytes_max < 1024 || limits.request_bytes_max > std::size_t{1} << 30)
-    return refuse("request_bytes_max must be from 1 KiB to 1 GiB");
-  if (limits.request_memory_bytes < limits.request_bytes_max)
-    return refuse("request_memory_bytes must be at least request_bytes_max");
-  if (limits.login_timeout.count() <= 0 || limits.transfer_timeout.count() <= 0 ||
-      limits.idle_timeout.count() <= 0)
-    return refuse("login_timeout, transfer_timeout and idle_timeout must be positive");
-  if (options.security.tls && options.security.tls_version_min != TlsVersion::tls1_2)
-    return refuse("the gRPC listener cannot require TLS 1.3; set the minimum version to 1.2");
-  if (options.advertise.empty()) return {};
-  return net::check_address("advertise", options.advertise);
-}
 
 Result<std::shared_ptr<::grpc::ServerCredentials>> server_credentials(
     const auth::ListenerSecurity& security) {
@@ -96,6 +79,25 @@ std::unique_ptr<::grpc::Server> build_with_health(::grpc::ServerBuilder& builder
 }
 
 }  // namespace
+
+Result<void> check_options(const ServerOptions& options) {
+  const Limits& limits = options.limits;
+  VARVE_TRY(net::check_address("listen", options.listen, 0));
+  if (!options.advertise.empty()) VARVE_TRY(net::check_address("advertise", options.advertise));
+  return check_rules(
+      {{limits.connections_max > 0, "connections_max must be positive"},
+       {limits.calls_max > 0, "calls_max must be positive"},
+       {limits.request_bytes_max >= 1024 && limits.request_bytes_max <= std::size_t{1} << 30,
+        "request_bytes_max must be from 1 KiB to 1 GiB"},
+       {limits.request_memory_bytes >= limits.request_bytes_max,
+        "request_memory_bytes must be at least request_bytes_max"},
+       {limits.response_memory_bytes > 0, "response_memory_bytes must be positive"},
+       {limits.login_timeout.count() > 0, "login_timeout must be positive"},
+       {limits.transfer_timeout.count() > 0, "transfer_timeout must be positive"},
+       {limits.idle_timeout.count() > 0, "idle_timeout must be positive"},
+       {!options.security.tls || options.security.tls_version_min == TlsVersion::tls1_2,
+        "tls_version_min must be 1.2, because the gRPC listener cannot require TLS 1.3"}});
+}
 
 class Server::Impl {
  public:

@@ -3,6 +3,7 @@
 #include <asio/post.hpp>
 #include <utility>
 
+#include "net/address.hpp"
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/try.hpp"
 
@@ -17,21 +18,21 @@ net::ListenerOptions listener_options(const Limits& limits) {
           .stream = {limits.login_timeout, limits.transfer_timeout}};
 }
 
-Result<void> check_limits(const Limits& limits) {
-  const auto refuse = [](const char* why) { return Error(Errc::invalid_argument, why); };
-  if (limits.connections_max == 0) return refuse("connections_max must be positive");
-  if (limits.request_bytes_max == 0 || limits.request_bytes_max > std::size_t{1} << 30)
-    return refuse("request_bytes_max must be from 1 byte to 1 GiB");
-  if (limits.request_memory_bytes < limits.request_bytes_max)
-    return refuse("request_memory_bytes must be at least request_bytes_max");
-  if (limits.response_memory_bytes == 0) return refuse("response_memory_bytes must be positive");
-  if (limits.login_timeout.count() <= 0 || limits.transfer_timeout.count() <= 0 ||
-      limits.idle_timeout.count() <= 0)
-    return refuse("login_timeout, transfer_timeout and idle_timeout must be positive");
-  return {};
-}
-
 }  // namespace
+
+Result<void> check_listener(const std::string& address, const Limits& limits) {
+  VARVE_TRY(net::check_address("listen", address, 0));
+  return check_rules(
+      {{limits.connections_max > 0, "connections_max must be positive"},
+       {limits.request_bytes_max > 0 && limits.request_bytes_max <= std::size_t{1} << 30,
+        "request_bytes_max must be from 1 byte to 1 GiB"},
+       {limits.request_memory_bytes >= limits.request_bytes_max,
+        "request_memory_bytes must be at least request_bytes_max"},
+       {limits.response_memory_bytes > 0, "response_memory_bytes must be positive"},
+       {limits.login_timeout.count() > 0, "login_timeout must be positive"},
+       {limits.transfer_timeout.count() > 0, "transfer_timeout must be positive"},
+       {limits.idle_timeout.count() > 0, "idle_timeout must be positive"}});
+}
 
 Gateway::Gateway(Context settings, Connect connect)
     : context_(std::move(settings)),
@@ -57,7 +58,6 @@ Gateway::Gateway(Context settings, Connect connect)
 
 Result<void> Gateway::listen(const std::string& address) {
   const auth::ListenerSecurity& security = context_.security;
-  VARVE_TRY(check_limits(context_.limits));
   VARVE_TRY_ASSIGN(const auto endpoint, net::resolve_listen_address("listen", address));
   VARVE_TRY(security.check(address, endpoint.address().is_loopback()));
   if (security.tls) {

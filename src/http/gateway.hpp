@@ -16,6 +16,7 @@
 #include "net/listener.hpp"
 #include "net/socket.hpp"
 #include "net/tls_context.hpp"
+#include "options/checks.hpp"
 #include "varve/detail/base/service_thread.hpp"
 #include "varve/stream/broker.hpp"
 
@@ -57,11 +58,15 @@ class Gateway {
   std::unique_ptr<detail::ServiceThread> thread_;
 };
 
+// What check_options() checks for both servers.
+Result<void> check_listener(const std::string& address, const Limits& limits);
+
 // Makes a server's Impl, which has a `gateway`, and starts it.
 template <class Impl, class Options>
 Result<std::unique_ptr<Impl>> start_gateway(stream::Broker& broker, std::string_view listener,
                                             const Options& options) {
   if (!broker.service()) return Error(Errc::invalid_argument, "the broker was moved from");
+  if (auto valid = check_options(options); !valid) return valid.error();
   try {
     auto impl = std::make_unique<Impl>(Context{listener, broker.service(), options.security,
                                                options.limits, options.logger, options.observer},

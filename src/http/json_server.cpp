@@ -16,9 +16,13 @@ struct JsonServer::Impl {
   Gateway gateway;
 };
 
-Result<JsonServer> JsonServer::start(stream::Broker& broker, const JsonServerOptions& options) {
+Result<void> check_options(const JsonServerOptions& options) {
   if (const stream::Status valid = stream::check_topic_name(options.topic); !valid.ok())
-    return Error(Errc::invalid_argument, "the default topic: " + valid.message);
+    return Error(Errc::invalid_argument, "topic: " + valid.message);
+  return check_listener(options.listen, options.limits);
+}
+
+Result<JsonServer> JsonServer::start(stream::Broker& broker, const JsonServerOptions& options) {
   auto impl = start_gateway<Impl>(broker, "json-tcp", options);
   if (!impl) return impl.error();
   return JsonServer(*std::move(impl));

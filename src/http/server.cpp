@@ -44,14 +44,18 @@ struct Server::Impl {
   std::mutex stop_mutex;
 };
 
-Result<Server> Server::start(stream::Broker& broker, const ServerOptions& options) {
+Result<void> check_options(const ServerOptions& options) {
   for (const std::string& origin : options.origins) {
     const std::vector<std::string_view> parts = split_at(origin, '/');
     if (parts.size() < 3 || !parts[0].ends_with(':') || parts[2].empty() ||
         (parts.size() > 3 && !parts[3].empty()))
-      return Error(Errc::invalid_argument, "the origin " + in_quotes(origin) +
-                                               " is not SCHEME://HOST or SCHEME://HOST:PORT");
+      return Error(Errc::invalid_argument,
+                   "origins: " + in_quotes(origin) + " is not SCHEME://HOST or SCHEME://HOST:PORT");
   }
+  return check_listener(options.listen, options.limits);
+}
+
+Result<Server> Server::start(stream::Broker& broker, const ServerOptions& options) {
   auto impl = start_gateway<Impl>(broker, "http", options);
   if (!impl) return impl.error();
   return Server(*std::move(impl));

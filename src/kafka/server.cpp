@@ -14,6 +14,7 @@
 #include "net/listener.hpp"
 #include "net/socket.hpp"
 #include "net/tls_context.hpp"
+#include "options/checks.hpp"
 #include "varve/detail/base/service_thread.hpp"
 #include "varve/detail/base/try.hpp"
 
@@ -60,7 +61,7 @@ class Server::Impl {
   Result<void> listen() {
     const ServerOptions& options = context_.options;
     const auth::ListenerSecurity& security = options.security;
-    VARVE_TRY(check_limits(options.limits));
+    VARVE_TRY(check_options(options));
     VARVE_TRY_ASSIGN(const auto endpoint, net::resolve_listen_address("listen", options.listen));
     VARVE_TRY_ASSIGN(advertised_, advertised_address(options, endpoint.address().is_unspecified()));
     VARVE_TRY(security.check(options.listen, endpoint.address().is_loopback()));

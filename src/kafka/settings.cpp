@@ -1,31 +1,28 @@
 #include "kafka/settings.hpp"
 
-#include <fmt/format.h>
-
 #include "kafka/frame_reader.hpp"
 #include "net/address.hpp"
+#include "options/checks.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::kafka {
 
-Result<void> check_limits(const Limits& limits) {
-  const auto refuse = [](std::string_view name, std::string_view rule) {
-    return Error(Errc::invalid_argument, fmt::format("{} must be {}", name, rule));
-  };
-  constexpr std::size_t memory_min = std::size_t{1} << 20;
-  if (limits.connections_max == 0) return refuse("connections_max", "at least 1");
-  if (limits.request_bytes_max < FrameReader::small_frame_bytes_max ||
-      limits.request_bytes_max > std::size_t{1} << 30)
-    return refuse("request_bytes_max", "between 8 KiB and 1 GiB");
-  if (limits.request_memory_bytes < memory_min)
-    return refuse("request_memory_bytes", "at least 1 MiB");
-  if (limits.response_memory_bytes < memory_min)
-    return refuse("response_memory_bytes", "at least 1 MiB");
-  if (limits.login_timeout.count() <= 0) return refuse("login_timeout", "positive");
-  if (limits.transfer_timeout.count() <= 0) return refuse("transfer_timeout", "positive");
-  if (limits.idle_timeout.count() <= 0) return refuse("idle_timeout", "positive");
-  if (limits.replication_factor_max == 0) return refuse("replication_factor_max", "at least 1");
-  return {};
+Result<void> check_options(const ServerOptions& options) {
+  constexpr std::size_t mib = std::size_t{1} << 20;
+  const Limits& limits = options.limits;
+  VARVE_TRY(net::check_address("listen", options.listen, 0));
+  VARVE_TRY(advertised_address(options, false));
+  return check_rules(
+      {{limits.connections_max > 0, "connections_max must be at least 1"},
+       {limits.request_bytes_max >= FrameReader::small_frame_bytes_max &&
+            limits.request_bytes_max <= 1024 * mib,
+        "request_bytes_max must be between 8 KiB and 1 GiB"},
+       {limits.request_memory_bytes >= mib, "request_memory_bytes must be at least 1 MiB"},
+       {limits.response_memory_bytes >= mib, "response_memory_bytes must be at least 1 MiB"},
+       {limits.login_timeout.count() > 0, "login_timeout must be positive"},
+       {limits.transfer_timeout.count() > 0, "transfer_timeout must be positive"},
+       {limits.idle_timeout.count() > 0, "idle_timeout must be positive"},
+       {limits.replication_factor_max > 0, "replication_factor_max must be at least 1"}});
 }
 
 Result<AdvertisedAddress> advertised_address(const ServerOptions& options,

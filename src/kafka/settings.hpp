@@ -14,8 +14,7 @@ struct AdvertisedAddress {
   std::optional<std::uint16_t> port{};  // nothing: the listener's
 };
 
-// Both return Errc::invalid_argument, naming the setting.
-Result<void> check_limits(const Limits& limits);
+// Errors: Errc::invalid_argument, naming the setting.
 Result<AdvertisedAddress> advertised_address(const ServerOptions& options,
                                              bool listens_on_wildcard);
 

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "options/checks.hpp"
 #include "telemetry/broker_metrics.hpp"
 #include "telemetry/request_metrics.hpp"
 #include "telemetry/tracer.hpp"
@@ -67,13 +68,18 @@ class BrokerMonitor final : public Monitor {
 
 }  // namespace
 
-Result<std::shared_ptr<Monitor>> Monitor::start(stream::Broker& broker, MonitorOptions options) {
-  const auto& service = broker.service();
-  if (!service) return Error(Errc::invalid_argument, "the broker was moved from");
+Result<void> check_options(const MonitorOptions& options) {
   if (options.metrics.timeout.count() <= 0 || options.metrics.timeout > std::chrono::hours(1))
     return Error(Errc::invalid_argument, "metrics.timeout must be from 1 ms to 1 hour");
   if (const auto checked = options.tracing.check(); !checked)
     return Error(Errc::invalid_argument, "tracing." + checked.error().context());
+  return {};
+}
+
+Result<std::shared_ptr<Monitor>> Monitor::start(stream::Broker& broker, MonitorOptions options) {
+  const auto& service = broker.service();
+  if (!service) return Error(Errc::invalid_argument, "the broker was moved from");
+  if (const auto valid = check_options(options); !valid) return valid.error();
   std::unique_ptr<Tracer> tracer;
   if (!options.tracing.endpoint.empty()) {
     tracer = std::make_unique<Tracer>(std::move(options.tracing), service->cluster_id(),

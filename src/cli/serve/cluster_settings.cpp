@@ -13,15 +13,6 @@ namespace {
 
 constexpr std::size_t own_log_descriptors = 32;
 
-Setting& add_address_list(Settings& settings, std::string key, std::vector<std::string>& target) {
-  const auto set = [&target](const Value& value) {
-    target = items_of(value);
-    return Result<void>();
-  };
-  return settings.add(
-      {std::move(key), set, [&target] { return nlohmann::json(target); }, Setting::Shape::list});
-}
-
 std::size_t single_node_descriptors(const stream::Broker& broker) {
   constexpr std::size_t per_partition = 3;
   std::size_t count = own_log_descriptors;
@@ -35,13 +26,14 @@ std::size_t single_node_descriptors(const stream::Broker& broker) {
 void ClusterSettings::declare(Settings& settings) {
   settings.add_address("cluster.listen", options_.listen)
       .add_flag("--cluster", "HOST:PORT", "Be a node of a cluster, and listen here for the others");
-  settings.add_text("cluster.advertise", options_.address)
-      .add_flag(
-          "--cluster-advertise", "HOST:PORT",
-          "The permanent address at which the other nodes reach this one (default: --cluster)");
-  add_address_list(settings, "cluster.peers", options_.peers)
+  Setting& advertise = settings.add_text("cluster.advertise", options_.address);
+  advertise.field = "cluster.address";
+  advertise.add_flag(
+      "--cluster-advertise", "HOST:PORT",
+      "The permanent address at which the other nodes reach this one (default: --cluster)");
+  settings.add_list("cluster.peers", options_.peers)
       .add_flag("--peers", "A,B,C", "The addresses of all nodes that start the cluster together");
-  add_address_list(settings, "cluster.join", options_.join)
+  settings.add_list("cluster.join", options_.join)
       .add_flag("--join", "HOST:PORT", "Join the cluster of this node; HOST may be a DNS name");
   settings.add_text("cluster.rack", options_.rack)
       .add_flag("--rack", "NAME", "The node's rack or zone; replicas are spread over racks");
@@ -54,15 +46,16 @@ void ClusterSettings::declare(Settings& settings) {
   settings.add_path("cluster.authority", tls_.authority)
       .add_flag("--cluster-authority", "FILE", "The CA that signs the certificates of all nodes");
   settings.add_bool("cluster.insecure", options_.insecure);
-  settings.add_duration("cluster.election_timeout", options_.election);
-  settings.add_duration("cluster.heartbeat_interval", options_.heartbeat);
+  settings.add_duration("cluster.election_timeout", options_.election).field = "cluster.election";
+  settings.add_duration("cluster.heartbeat_interval", options_.heartbeat).field =
+      "cluster.heartbeat";
   settings.add_bool("cluster.balance_leaders", options_.balance_leaders);
   settings.add_duration("cluster.balance_delay", options_.balance_delay, {});
   settings.add_duration("cluster.request_timeout", options_.request_timeout);
   settings.add_duration("cluster.handover_timeout", options_.handover_timeout, {});
 }
 
-Result<void> ClusterSettings::resolve(bool insecure) {
+Result<void> ClusterSettings::resolve([[maybe_unused]] const Settings& settings, bool insecure) {
   const auto invalid = [](std::string why) {
     return Error(Errc::invalid_argument, std::move(why));
   };
@@ -77,7 +70,11 @@ Result<void> ClusterSettings::resolve(bool insecure) {
         "--cluster-authority");
   if (has_tls) options_.tls = tls_;
   options_.insecure = !has_tls && (options_.insecure || insecure);
+#ifdef VARVE_CLI_CLUSTER
+  return settings.explain("cluster.", cluster::check_node_options(options_));
+#else
   return {};
+#endif
 }
 
 #ifdef VARVE_CLI_CLUSTER

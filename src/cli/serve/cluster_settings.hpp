@@ -17,7 +17,7 @@ class ClusterSettings {
   void declare(Settings& settings);
 
   // Call once the settings are final. `insecure` is the setting that applies to all listeners.
-  Result<void> resolve(bool insecure);
+  Result<void> resolve(const Settings& settings, bool insecure);
 
   bool is_on() const noexcept { return !options_.listen.empty(); }
 

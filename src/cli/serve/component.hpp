@@ -9,6 +9,7 @@
 #include <system_error>
 #include <vector>
 
+#include "options/checks.hpp"
 #include "settings.hpp"
 #include "varve/auth/listener_security.hpp"
 #include "varve/logger.hpp"
@@ -43,6 +44,12 @@ class Component {
 
   // Called when the settings are final, before the broker is opened.
   virtual Result<void> prepare(stream::BrokerOptions& /*options*/) { return {}; }
+
+  // Refuses the values that start() would refuse. A component that is off accepts any.
+  virtual Result<void> check(const Settings& /*settings*/,
+                             const auth::ListenerSecurity& /*security*/) const {
+    return {};
+  }
 
   // Does nothing if the settings turn the component off. A listener logs `listening`.
   virtual Result<void> start(Runtime& runtime) = 0;

@@ -65,8 +65,8 @@ void blank_extensions(std::string& text) {
 // text of numbers.
 class ConfigReader final : public nlohmann::json::json_sax_t {
  public:
-  ConfigReader(const Settings& settings, std::filesystem::path base)
-      : settings_(settings), base_(std::move(base)) {}
+  ConfigReader(Settings& settings, std::filesystem::path file)
+      : settings_(settings), file_(std::move(file)) {}
 
   const std::string& problem() const noexcept { return problem_; }
 
@@ -128,13 +128,14 @@ class ConfigReader final : public nlohmann::json::json_sax_t {
   bool apply(Value value) {
     if (sections_.empty()) return refuse(not_an_object);
     if (!seen_.insert(key_).second) return refuse("'" + key_ + "' is set twice; remove one");
-    value.base = base_;
+    value.base = file_.parent_path();
+    value.source = file_.string();
     const Result<void> applied = settings_.apply(key_, std::move(value));
     return applied || refuse(applied.error().context());
   }
 
-  const Settings& settings_;
-  std::filesystem::path base_;
+  Settings& settings_;
+  std::filesystem::path file_;
   std::vector<std::string> sections_;  // the key prefix of each open object
   std::string key_;
   bool is_empty_ = false;  // the innermost object
@@ -163,7 +164,7 @@ Result<std::string> read_text_file(const std::filesystem::path& file) {
   return text;
 }
 
-Result<void> apply_config_file(const Settings& settings, const std::filesystem::path& file) {
+Result<void> apply_config_file(Settings& settings, const std::filesystem::path& file) {
   auto text = read_text_file(file);
   if (!text) return text.error();
   const auto is_blank = [&] { return text->find_first_not_of(" \t\r\n") == std::string::npos; };
@@ -171,7 +172,7 @@ Result<void> apply_config_file(const Settings& settings, const std::filesystem::
   if (is_blank()) return file_error(file, "is empty; write {} to use the defaults");
   blank_extensions(*text);
   if (is_blank()) return {};
-  ConfigReader reader(settings, file.parent_path());
+  ConfigReader reader(settings, file);
   if (nlohmann::json::sax_parse(*text, &reader)) return {};
   return file_error(file, reader.problem());
 }

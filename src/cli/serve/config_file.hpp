@@ -13,6 +13,6 @@ Result<std::string> read_text_file(const std::filesystem::path& file);
 
 // Nested objects and dotted keys are equivalent. Errors are Errc::invalid_argument; they name the
 // file and never quote a password.
-Result<void> apply_config_file(const Settings& settings, const std::filesystem::path& file);
+Result<void> apply_config_file(Settings& settings, const std::filesystem::path& file);
 
 }  // namespace varve::cli::serve

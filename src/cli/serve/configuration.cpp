@@ -21,8 +21,10 @@ Result<std::string> topic_setting_text(const std::string& name, const std::strin
 
 void declare_topics(Settings& settings, stream::BrokerOptions& broker) {
   settings.add_bool("topics.auto_create", broker.auto_create_topics);
-  settings.add_count("topics.default_partitions", broker.default_partitions, 1, INT32_MAX);
-  settings.add_count("topics.partitions_max", broker.partitions_max, 1, INT32_MAX);
+  settings.add_count("topics.default_partitions", broker.default_partitions).field =
+      "broker.default_partitions";
+  settings.add_count("topics.partitions_max", broker.partitions_max, 1, INT32_MAX).field =
+      "broker.partitions_max";
   const auto set_default = [&broker](const Value& value) -> Result<void> {
     const std::string name = normalized(value.name);
     auto text = topic_setting_text(name, *value.text);
@@ -35,7 +37,8 @@ void declare_topics(Settings& settings, stream::BrokerOptions& broker) {
     for (const auto& [name, text] : broker.topic_defaults) all[name] = text;
     return all;
   };
-  settings.add({"topics.defaults", set_default, get_defaults, Setting::Shape::map, '.'});
+  settings.add({"topics.defaults", set_default, get_defaults, Setting::Shape::map, '.'}).field =
+      "broker.topic_defaults";
 }
 
 void declare_coordinators(Settings& settings, stream::BrokerOptions& broker) {
@@ -56,10 +59,10 @@ void declare_coordinators(Settings& settings, stream::BrokerOptions& broker) {
 }
 
 void declare_broker(Settings& settings, stream::BrokerOptions& broker) {
-  settings.add_count("broker.threads", broker.threads, 3, 1024);
+  settings.add_count("broker.threads", broker.threads);
   settings.add_duration("broker.flush_delay", broker.flush_delay, {});
   settings.add_size("broker.uncompressed_batch_bytes_max", broker.uncompressed_batch_bytes_max,
-                    1024, 1U << 30);
+                    1024);
   settings.add_size("broker.fetch_bytes_max", broker.fetch_bytes_max, 1024, 1U << 30);
   settings.add_duration("broker.expiration_interval", broker.expiration_interval);
   settings.add_text("broker.restore_name", broker.restore_name);
@@ -96,7 +99,7 @@ Result<void> Configuration::load(const Sources& sources) {
   if (!unknown) return unknown.error();
   unknown_variables = *std::move(unknown);
   for (const Sources::Flag& flag : sources.flags)
-    if (auto applied = settings.apply(flag.key, {.text = flag.text}); !applied)
+    if (auto applied = settings.apply(flag.key, {.text = flag.text, .source = flag.name}); !applied)
       return Error(Errc::invalid_argument, flag.name + ": " + applied.error().context());
   if (!key_file.empty()) {
     auto cipher = load_cipher(key_file.string());
@@ -104,11 +107,14 @@ Result<void> Configuration::load(const Sources& sources) {
       return Error(Errc::invalid_argument, "broker.key_file: " + cipher.error().message());
     broker.cipher = *std::move(cipher);
   }
-  if (auto resolved = security.resolve(); !resolved) return resolved;
-  if (auto resolved = cluster.resolve(security.is_insecure()); !resolved) return resolved;
-  for (const auto& component : components)
+  if (auto resolved = security.resolve(settings); !resolved) return resolved;
+  if (auto resolved = cluster.resolve(settings, security.listener().insecure); !resolved)
+    return resolved;
+  for (const auto& component : components) {
+    if (auto checked = component->check(settings, security.listener()); !checked) return checked;
     if (auto prepared = component->prepare(broker); !prepared) return prepared;
-  return {};
+  }
+  return settings.explain("broker.", stream::check_options(broker, cluster.is_on()));
 }
 
 std::string Configuration::to_json() const {

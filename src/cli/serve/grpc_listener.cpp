@@ -17,24 +17,29 @@ class GrpcListener final : public Component {
     settings.add_address("grpc.listen", options_.listen)
         .add_flag("--grpc", "HOST:PORT", "Serve gRPC clients here");
     settings.add_text("grpc.advertise", options_.advertise);
-    settings.add_count("grpc.connections_max", limits.connections_max, 1);
-    settings.add_count("grpc.connections_per_host_max", limits.connections_per_host_max, 0);
-    settings.add_count("grpc.calls_max", limits.calls_max, 1);
-    settings.add_size("grpc.request_bytes_max", limits.request_bytes_max, kib, kib * kib * kib);
+    settings.add_count("grpc.connections_max", limits.connections_max);
+    settings.add_count("grpc.connections_per_host_max", limits.connections_per_host_max);
+    settings.add_count("grpc.calls_max", limits.calls_max);
+    settings.add_size("grpc.request_bytes_max", limits.request_bytes_max);
     settings.add_size("grpc.request_memory_bytes", limits.request_memory_bytes, kib * kib);
     settings.add_size("grpc.response_memory_bytes", limits.response_memory_bytes, 8 * kib);
-    settings.add_count("grpc.requests_per_second_max", limits.requests_per_second_max, 0);
+    settings.add_count("grpc.requests_per_second_max", limits.requests_per_second_max);
     settings.add_duration("grpc.login_timeout", limits.login_timeout);
     settings.add_duration("grpc.transfer_timeout", limits.transfer_timeout);
     settings.add_duration("grpc.idle_timeout", limits.idle_timeout);
   }
 
-#ifndef VARVE_CLI_GRPC
-  Result<void> prepare(stream::BrokerOptions& /*options*/) override {
+  Result<void> check([[maybe_unused]] const Settings& settings,
+                     [[maybe_unused]] const auth::ListenerSecurity& security) const override {
     if (options_.listen.empty()) return {};
+#ifdef VARVE_CLI_GRPC
+    grpc::ServerOptions options = options_;
+    options.security = security;
+    return settings.explain("grpc.", grpc::check_options(options));
+#else
     return Error(Errc::invalid_argument, "--grpc is not in this build; it needs VARVE_WITH_GRPC");
-  }
 #endif
+  }
 
   Result<void> start(Runtime& runtime) override {
     if (options_.listen.empty()) return {};

@@ -9,19 +9,13 @@
 namespace varve::cli::serve {
 namespace {
 
-#ifdef VARVE_CLI_HTTP
-constexpr bool http_is_built = true;
-#else
-constexpr bool http_is_built = false;
-#endif
-
 class HttpListeners final : public Component {
  public:
   void declare(Settings& settings) override {
     settings.add_address("http.listen", http_options_.listen)
         .add_flag("--http", "HOST:PORT", "Serve the HTTP API and the web console here");
-    declare_list(settings, "http.hosts", http_options_.hosts);
-    declare_list(settings, "http.origins", http_options_.origins);
+    settings.add_list("http.hosts", http_options_.hosts);
+    settings.add_list("http.origins", http_options_.origins);
     declare_limits(settings, "http.", http_options_.limits);
     settings.add_address("json_tcp.listen", json_options_.listen)
         .add_flag("--json-tcp", "HOST:PORT", "Serve line-delimited JSON over TCP here");
@@ -29,10 +23,10 @@ class HttpListeners final : public Component {
     declare_limits(settings, "json_tcp.", json_options_.limits);
   }
 
-  Result<void> prepare(stream::BrokerOptions& /*options*/) override {
-    if (http_is_built || (http_options_.listen.empty() && json_options_.listen.empty())) return {};
-    return Error(Errc::invalid_argument,
-                 "--http and --json-tcp need a varve that is built with -DVARVE_WITH_HTTP=ON");
+  Result<void> check(const Settings& settings,
+                     const auth::ListenerSecurity& /*security*/) const override {
+    const auto checked = check_one(settings, "http.", http_options_);
+    return checked ? check_one(settings, "json_tcp.", json_options_) : checked;
   }
 
   Result<void> start([[maybe_unused]] Runtime& runtime) override {
@@ -50,23 +44,25 @@ class HttpListeners final : public Component {
   void stop() noexcept override { servers_.clear(); }
 
  private:
-  static void declare_list(Settings& settings, std::string key, std::vector<std::string>& target) {
-    const auto set = [&target](const Value& value) {
-      target = items_of(value);
-      return Result<void>();
-    };
-    settings.add(
-        {std::move(key), set, [&target] { return nlohmann::json(target); }, Setting::Shape::list});
+  static Result<void> check_one([[maybe_unused]] const Settings& settings,
+                                [[maybe_unused]] const std::string& section, const auto& options) {
+    if (options.listen.empty()) return {};
+#ifdef VARVE_CLI_HTTP
+    return settings.explain(section, http::check_options(options));
+#else
+    return Error(Errc::invalid_argument,
+                 "--http and --json-tcp need a varve that is built with -DVARVE_WITH_HTTP=ON");
+#endif
   }
 
   static void declare_limits(Settings& settings, const std::string& prefix, http::Limits& limits) {
     constexpr std::uint64_t kib = 1024;
-    settings.add_count(prefix + "connections_max", limits.connections_max, 1);
-    settings.add_count(prefix + "connections_per_host_max", limits.connections_per_host_max, 0);
-    settings.add_size(prefix + "request_bytes_max", limits.request_bytes_max, kib, kib * kib * kib);
+    settings.add_count(prefix + "connections_max", limits.connections_max);
+    settings.add_count(prefix + "connections_per_host_max", limits.connections_per_host_max);
+    settings.add_size(prefix + "request_bytes_max", limits.request_bytes_max, kib);
     settings.add_size(prefix + "request_memory_bytes", limits.request_memory_bytes, kib * kib);
     settings.add_size(prefix + "response_memory_bytes", limits.response_memory_bytes, kib * kib);
-    settings.add_count(prefix + "requests_per_second_max", limits.requests_per_second_max, 0);
+    settings.add_count(prefix + "requests_per_second_max", limits.requests_per_second_max);
     settings.add_duration(prefix + "login_timeout", limits.login_timeout);
     settings.add_duration(prefix + "transfer_timeout", limits.transfer_timeout);
     settings.add_duration(prefix + "idle_timeout", limits.idle_timeout);

@@ -12,7 +12,6 @@ namespace {
 class KafkaListener final : public Component {
  public:
   void declare(Settings& settings) override {
-    constexpr std::uint64_t kib = 1024;
     kafka::Limits& limits = options_.limits;
     settings.add_address("kafka.listen", options_.listen)
         .add_flag("--kafka", "HOST:PORT",
@@ -20,18 +19,23 @@ class KafkaListener final : public Component {
     settings.add_text("kafka.advertise", options_.advertise)
         .add_flag("--advertise", "HOST[:PORT]",
                   "The address that Kafka clients are told to use, behind NAT or a port mapping");
-    settings.add_count("kafka.connections_max", limits.connections_max, 1);
-    settings.add_count("kafka.connections_per_host_max", limits.connections_per_host_max, 0);
-    settings.add_size("kafka.request_bytes_max", limits.request_bytes_max, 8 * kib,
-                      kib * kib * kib);
-    settings.add_size("kafka.request_memory_bytes", limits.request_memory_bytes, 8 * kib);
-    settings.add_size("kafka.response_memory_bytes", limits.response_memory_bytes, 8 * kib);
-    settings.add_count("kafka.requests_per_second_max", limits.requests_per_second_max, 0);
-    settings.add_size("kafka.bytes_per_second_max", limits.bytes_per_second_max, 0);
+    settings.add_count("kafka.connections_max", limits.connections_max);
+    settings.add_count("kafka.connections_per_host_max", limits.connections_per_host_max);
+    settings.add_size("kafka.request_bytes_max", limits.request_bytes_max);
+    settings.add_size("kafka.request_memory_bytes", limits.request_memory_bytes);
+    settings.add_size("kafka.response_memory_bytes", limits.response_memory_bytes);
+    settings.add_count("kafka.requests_per_second_max", limits.requests_per_second_max);
+    settings.add_size("kafka.bytes_per_second_max", limits.bytes_per_second_max);
     settings.add_duration("kafka.login_timeout", limits.login_timeout);
     settings.add_duration("kafka.transfer_timeout", limits.transfer_timeout);
     settings.add_duration("kafka.idle_timeout", limits.idle_timeout);
-    settings.add_count("kafka.replication_factor_max", limits.replication_factor_max, 1);
+    settings.add_count("kafka.replication_factor_max", limits.replication_factor_max);
+  }
+
+  Result<void> check(const Settings& settings,
+                     const auth::ListenerSecurity& /*security*/) const override {
+    if (options_.listen.empty()) return {};
+    return settings.explain("kafka.", kafka::check_options(options_));
   }
 
   Result<void> start(Runtime& runtime) override {

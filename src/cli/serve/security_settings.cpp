@@ -4,6 +4,7 @@
 #include <memory>
 
 #include "config_file.hpp"
+#include "options/checks.hpp"
 #include "server_log.hpp"
 
 namespace varve::cli::serve {
@@ -49,8 +50,10 @@ void SecuritySettings::declare(Settings& settings) {
   settings.add_choice("tls.certificate_name", listener_.certificate_name,
                       {{"subject", auth::CertificateName::subject},
                        {"common_name", auth::CertificateName::common_name}});
-  settings.add_choice("tls.version_min", listener_.tls_version_min,
-                      {{"1.2", TlsVersion::tls1_2}, {"1.3", TlsVersion::tls1_3}});
+  settings
+      .add_choice("tls.version_min", listener_.tls_version_min,
+                  {{"1.2", TlsVersion::tls1_2}, {"1.3", TlsVersion::tls1_3}})
+      .field = "grpc.tls_version_min";
 
   const auto set_mechanisms = [this](const Value& value) -> Result<void> {
     auto parsed = parse_mechanisms(value);
@@ -71,10 +74,6 @@ void SecuritySettings::declare(Settings& settings) {
 
 void SecuritySettings::declare_users(Settings& settings) {
   const auto secret = [] { return nlohmann::json(); };
-  const auto set_super_users = [this](const Value& value) {
-    super_users_ = items_of(value);
-    return Result<void>();
-  };
   const auto set_admin_password = [this](const Value& value) -> Result<void> {
     if (value.text->empty()) return Error(Errc::invalid_argument, "the password is empty");
     admin_password_ = *value.text;
@@ -84,8 +83,7 @@ void SecuritySettings::declare_users(Settings& settings) {
     passwords_[value.name] = *value.text;
     return Result<void>();
   };
-  settings.add({"auth.super_users", set_super_users,
-                [this] { return nlohmann::json(super_users_); }, Setting::Shape::list});
+  settings.add_list("auth.super_users", super_users_);
   settings.add_text("auth.admin", admin_);
   settings.add({"auth.admin_password", set_admin_password, secret});
   settings.add_path("auth.admin_password_file", admin_password_file_)
@@ -95,7 +93,30 @@ void SecuritySettings::declare_users(Settings& settings) {
   settings.add({"auth.users", set_user, secret, Setting::Shape::map});
 }
 
-Result<void> SecuritySettings::resolve() {
+// Before the administrator is added to the users.
+Result<void> SecuritySettings::check_users(const Settings& settings) const {
+  std::vector<std::pair<std::string, Result<void>>> checks;  // by key
+  const bool has_admin = !admin_password_.empty();
+  if (has_admin) {
+    checks.emplace_back("auth.admin", auth::check_login(admin_, "any password"));
+    checks.emplace_back(
+        admin_password_file_.empty() ? "auth.admin_password" : "auth.admin_password_file",
+        auth::check_login(admin_, admin_password_));
+    checks.emplace_back("auth.admin", auth::check_super_user(admin_));
+  }
+  for (const auto& [user, password] : passwords_)
+    if (!has_admin || user != admin_)
+      checks.emplace_back("auth.users." + user, auth::check_login(user, password));
+  for (const std::string& name : super_users_)
+    checks.emplace_back("auth.super_users", auth::check_super_user(name));
+  for (const auto& [key, checked] : checks)
+    if (!checked)
+      return Error(Errc::invalid_argument,
+                   settings.describe(key) + ": " + checked.error().context());
+  return {};
+}
+
+Result<void> SecuritySettings::resolve(const Settings& settings) {
   const auto invalid = [](std::string why) {
     return Error(Errc::invalid_argument, std::move(why));
   };
@@ -120,6 +141,7 @@ Result<void> SecuritySettings::resolve() {
     if (admin_password_.empty())
       return invalid(admin_password_file_.string() + ": the first line must hold the password");
   }
+  if (auto checked = check_users(settings); !checked) return checked;
   if (!admin_password_.empty()) {
     passwords_[admin_] = admin_password_;
     super_users_.push_back(admin_);

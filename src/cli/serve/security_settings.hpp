@@ -18,9 +18,9 @@ class SecuritySettings {
   void declare(Settings& settings);
 
   // Call once the settings are final. Reads the password file and fills in dependent defaults.
-  Result<void> resolve();
+  Result<void> resolve(const Settings& settings);
 
-  bool is_insecure() const noexcept { return listener_.insecure; }
+  const auth::ListenerSecurity& listener() const noexcept { return listener_; }  // without `access`
 
   // Loads the broker's users and ACLs.
   Result<auth::ListenerSecurity> open(stream::Broker& broker) const;
@@ -30,6 +30,7 @@ class SecuritySettings {
 
  private:
   void declare_users(Settings& settings);
+  Result<void> check_users(const Settings& settings) const;
 
   auth::ListenerSecurity listener_;
   Tls tls_;

@@ -134,6 +134,15 @@ Setting& Settings::add_text(std::string key, std::string& target) {
   return add_parsed(std::move(key), target, parse, [](const std::string& text) { return text; });
 }
 
+Setting& Settings::add_list(std::string key, std::vector<std::string>& target) {
+  const auto set = [&target](const Value& value) {
+    target = items_of(value);
+    return Result<void>();
+  };
+  return add(
+      {std::move(key), set, [&target] { return nlohmann::json(target); }, Setting::Shape::list});
+}
+
 Setting& Settings::add_path(std::string key, std::filesystem::path& target) {
   const auto set = [&target](const Value& value) -> Result<void> {
     const std::string text = trimmed_text(*value.text);
@@ -169,7 +178,7 @@ bool Settings::is_section(std::string_view key) const {
   });
 }
 
-Result<void> Settings::apply(std::string_view key, Value value) const {
+Result<void> Settings::apply(std::string_view key, Value value) {
   const std::string given = trimmed_text(key);
   const std::string canonical = canonical_key(given);
   std::vector<std::string> keys;
@@ -178,6 +187,8 @@ Result<void> Settings::apply(std::string_view key, Value value) const {
     keys.push_back(is_map ? setting.key + ".NAME" : setting.key);
     if (is_map ? !canonical.starts_with(setting.key + ".") : canonical != setting.key) continue;
     if (is_map) value.name = given.substr(setting.key.size() + 1);
+    if (value.text || value.items)
+      typed_[is_map ? setting.key + "." + value.name : setting.key] = {given, value.source};
     return naming(given, set_checked(setting, value));
   }
   if (!is_section(canonical)) return unknown_name("setting", given, closest_name(canonical, keys));
@@ -189,7 +200,7 @@ Result<void> Settings::apply(std::string_view key, Value value) const {
 }
 
 // Returns whether the variable is known.
-Result<bool> Settings::apply_variable(const std::string& name, const std::string& text) const {
+Result<bool> Settings::apply_variable(const std::string& name, const std::string& text) {
   std::vector<std::string> names;
   bool in_a_section = false;
   for (const Setting& setting : all_) {
@@ -203,6 +214,7 @@ Result<bool> Settings::apply_variable(const std::string& name, const std::string
     Value value{.text = text};
     if (is_map) value.name = normalized(name.substr(variable.size() + 1));
     std::ranges::replace(value.name, '_', setting.name_separator);
+    typed_[is_map ? setting.key + "." + value.name : setting.key] = {name, "the environment"};
     if (auto set = naming(name, setting.set(value)); !set) return set.error();
     return true;
   }
@@ -214,7 +226,7 @@ Result<bool> Settings::apply_variable(const std::string& name, const std::string
 }
 
 Result<std::vector<std::string>> Settings::apply_variables(
-    const std::vector<std::string>& environment) const {
+    const std::vector<std::string>& environment) {
   std::vector<std::string> unknown;
   for (const std::string& entry : environment) {
     const std::size_t equals = entry.find('=');
@@ -225,6 +237,48 @@ Result<std::vector<std::string>> Settings::apply_variables(
     if (!*known) unknown.push_back(name);
   }
   return unknown;
+}
+
+std::string Settings::describe(const std::string& key) const {
+  const auto setting = std::ranges::find(all_, key, &Setting::key);
+  std::string value;
+  if (setting != all_.end() && setting->is_number) {
+    const nlohmann::json now = setting->get();
+    value = fmt::format("'{}' ", now.is_string() ? now.get<std::string>() : now.dump());
+  }
+  const auto typed = typed_.find(key);
+  if (typed == typed_.end()) return value.empty() ? key : key + " (" + value + "by default)";
+  return fmt::format("{} ({}from {})", typed->second.first, value, typed->second.second);
+}
+
+const Setting* Settings::find_field(const std::string& section, std::string word) const {
+  if (const std::size_t scope = word.rfind("::"); scope != std::string::npos)
+    word.erase(0, scope + 2);
+  const auto found = std::ranges::find_if(all_, [&](const Setting& one) {
+    return one.field == section + word || one.key == section + word || one.key == word;
+  });
+  return found == all_.end() ? nullptr : &*found;
+}
+
+Result<void> Settings::explain(const std::string& section, const Result<void>& checked) const {
+  if (checked) return checked;
+  std::string text = checked.error().context();
+  const std::size_t last = text.rfind(' ') + 1;
+  if (const Setting* other = find_field(section, text.substr(last)); other && other->is_number)
+    text = text.substr(0, last) + describe(other->key);
+  const std::size_t end = std::min(text.find(' '), text.find(": "));
+  if (const Setting* setting = find_field(section, text.substr(0, end))) {
+    // Of a map, the entry with the longest name that the message has.
+    std::string key = setting->key;
+    for (const auto& [entry, typed] : typed_) {
+      if (entry.starts_with(setting->key + ".") && entry.size() > key.size() &&
+          normalized(text).find(normalized(entry.substr(setting->key.size() + 1))) !=
+              std::string::npos)
+        key = entry;
+    }
+    text.replace(0, end, describe(key));
+  }
+  return Error(Errc::invalid_argument, text);
 }
 
 std::vector<std::string> items_of(const Value& value) {

@@ -9,9 +9,11 @@
 #include <filesystem>
 #include <functional>
 #include <limits>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -28,6 +30,7 @@ struct Value {
   std::optional<std::vector<std::string>> items{};  // a JSON array
   std::filesystem::path base{};                     // the directory that relative paths start in
   std::string name{};                               // of the entry, if the setting is a map
+  std::string source{};                             // the file or the flag, for errors
 };
 
 struct Setting {
@@ -38,6 +41,8 @@ struct Setting {
   std::function<nlohmann::json()> get{};  // in a form that `set` accepts; null for a secret
   Shape shape = Shape::scalar;
   char name_separator = '_';  // replaces '_' in the name of a map entry from the environment
+  bool is_number = false;     // a count, size or duration, which errors may quote
+  std::string field{};        // "SECTION.FIELD" of the module's option, if that differs from `key`
 
   std::string flag{};       // "--kafka"; empty if there is only --set
   std::string flag_form{};  // "HOST:PORT"; empty for a switch
@@ -52,13 +57,15 @@ struct Setting {
 };
 
 // Each add function binds a key to a target, whose current value is the default. Targets must
-// outlive the table.
+// outlive the table. An option's range is in its module (options/checks.hpp). A bound here is one
+// that the command has and the library does not.
 class Settings {
  public:
   Setting& add(Setting setting) { return all_.emplace_back(std::move(setting)); }
   Setting& add_bool(std::string key, bool& target);
   Setting& add_bool(std::string key, std::optional<bool>& target);
   Setting& add_text(std::string key, std::string& target);
+  Setting& add_list(std::string key, std::vector<std::string>& target);
   Setting& add_path(std::string key, std::filesystem::path& target);
   Setting& add_duration(std::string key, std::chrono::milliseconds& target,
                         std::chrono::milliseconds min = std::chrono::milliseconds(1));
@@ -66,13 +73,13 @@ class Settings {
   Setting& add_address(std::string key, std::string& target);
 
   template <class Number>
-  Setting& add_count(std::string key, Number& target, std::uint64_t min,
+  Setting& add_count(std::string key, Number& target, std::uint64_t min = 0,
                      std::uint64_t max = std::numeric_limits<Number>::max()) {
     return add_parsed(std::move(key), target, count_between(min, max),
                       [](Number number) { return number; });
   }
   template <class Number>
-  Setting& add_size(std::string key, Number& target, std::uint64_t min,
+  Setting& add_size(std::string key, Number& target, std::uint64_t min = 0,
                     std::uint64_t max = std::numeric_limits<Number>::max()) {
     return add_parsed(std::move(key), target, size_between(min, max), size_text);
   }
@@ -96,12 +103,17 @@ class Settings {
   }
 
   // Errors are Errc::invalid_argument and name the key. Case and '-' for '_' do not matter in it.
-  Result<void> apply(std::string_view key, Value value) const;
+  Result<void> apply(std::string_view key, Value value);
 
   // Applies the VARVE_* entries of `environment` (NAME=VALUE) that are not empty. An unknown name
   // that looks like a mistyped setting is an error. Returns the other unknown names.
-  Result<std::vector<std::string>> apply_variables(
-      const std::vector<std::string>& environment) const;
+  Result<std::vector<std::string>> apply_variables(const std::vector<std::string>& environment);
+
+  // The setting, or an entry of a map, as the user typed it and with its source.
+  std::string describe(const std::string& key) const;
+
+  // Rewrites the error of a module's check in terms of the settings of `section`, such as "kafka.".
+  Result<void> explain(const std::string& section, const Result<void>& checked) const;
 
   // Whether keys continue after `key`, as they do after "kafka" and "topics.defaults".
   bool is_section(std::string_view key) const;
@@ -119,12 +131,18 @@ class Settings {
       target = static_cast<Target>(*parsed);
       return {};
     };
-    return add({std::move(key), set, [&target, show] { return nlohmann::json(show(target)); }});
+    Setting& added =
+        add({std::move(key), set, [&target, show] { return nlohmann::json(show(target)); }});
+    added.is_number =
+        std::is_integral_v<Target> || std::is_same_v<Target, std::chrono::milliseconds>;
+    return added;
   }
 
-  Result<bool> apply_variable(const std::string& name, const std::string& text) const;
+  Result<bool> apply_variable(const std::string& name, const std::string& text);
+  const Setting* find_field(const std::string& section, std::string word) const;
 
   std::deque<Setting> all_;
+  std::map<std::string, std::pair<std::string, std::string>> typed_;  // name and source, by key
 };
 
 // The items of a list: a JSON array, or text separated by semicolons or commas. A part with '=' is a

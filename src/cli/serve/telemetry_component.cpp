@@ -12,7 +12,7 @@ class TelemetryComponent final : public Component {
  public:
   void declare(Settings& settings) override {
     telemetry::TracingOptions& tracing = options_.tracing;
-    settings.add_count("metrics.series_max", options_.metrics.series_max, 0);
+    settings.add_count("metrics.series_max", options_.metrics.series_max);
     settings.add_duration("metrics.timeout", options_.metrics.timeout);
     settings.add_text("tracing.endpoint", tracing.endpoint)
         .add_flag("--otlp", "URL", "Send traces of produce and consume to this OTLP/HTTP receiver");
@@ -24,17 +24,25 @@ class TelemetryComponent final : public Component {
         {"tracing.headers", set_header, [] { return nlohmann::json(); }, Setting::Shape::map, '-'});
     settings.add_path("tracing.ca_file", tracing.ca_file);
     settings.add_text("tracing.service_name", tracing.service_name);
-    settings.add_count("tracing.sample_percent", tracing.sample_percent, 0, 100);
-    settings.add_count("tracing.queue_spans_max", tracing.queue_spans_max, 2, 1U << 20);
+    settings.add_count("tracing.sample_percent", tracing.sample_percent);
+    settings.add_count("tracing.queue_spans_max", tracing.queue_spans_max, 0, 1U << 20);
     settings.add_duration("tracing.interval", tracing.interval);
     settings.add_duration("tracing.timeout", tracing.timeout);
     settings.add_duration("tracing.shutdown_timeout", tracing.shutdown_timeout, {});
   }
 
-  Result<void> prepare(stream::BrokerOptions& /*options*/) override {
-    if (const auto checked = options_.tracing.check(); !checked)
-      return Error(Errc::invalid_argument, "tracing." + checked.error().context());
-    return {};
+  Result<void> check(const Settings& settings,
+                     const auth::ListenerSecurity& /*security*/) const override {
+    for (const auto& [name, value] : options_.tracing.headers) {
+      const auto checked = telemetry::TracingOptions{.headers = {{name, value}}}.check();
+      if (checked) continue;
+      // A malformed name may hold a secret, as in "Authorization: Basic c2VjcmV0=".
+      const bool has_name = telemetry::TracingOptions{.headers = {{name, ""}}}.check().has_value();
+      return Error(Errc::invalid_argument,
+                   settings.describe(has_name ? "tracing.headers." + name : "tracing.headers") +
+                       ": " + checked.error().context());
+    }
+    return settings.explain("", telemetry::check_options(options_));
   }
 
   Result<void> start(Runtime& runtime) override {

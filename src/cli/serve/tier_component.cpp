@@ -29,9 +29,9 @@ class TierComponent final : public Component {
     settings.add_count("tier.attempts", store_.retry.attempts, 1, 100);
     settings.add_duration("tier.connect_timeout", store_.connect_timeout);
     settings.add_duration("tier.stall_timeout", store_.stall_timeout);
-    settings.add_size("tier.cache_bytes", options_.cache_bytes, 0);
-    settings.add_count("tier.upload_threads", options_.upload_threads, 1, 64);
-    settings.add_count("tier.download_threads", options_.download_threads, 1, 64);
+    settings.add_size("tier.cache_bytes", options_.cache_bytes);
+    settings.add_count("tier.upload_threads", options_.upload_threads);
+    settings.add_count("tier.download_threads", options_.download_threads);
     settings.add_duration("tier.interval", options_.interval);
     settings.add_path("tier.metrics_file", metrics_file_);
   }

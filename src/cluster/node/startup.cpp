@@ -79,25 +79,26 @@ Result<void> check_address(std::string_view what, const std::string& address, bo
 }
 
 Result<void> check_options(const Options& options) {
-  VARVE_TRY(check_address("the cluster listener", options.listen, true));
-  if (!options.address.empty()) VARVE_TRY(check_address("the node's address", options.address));
+  VARVE_TRY(check_address("listen", options.listen, true));
+  if (!options.address.empty()) VARVE_TRY(check_address("address", options.address));
   if (!options.peers.empty() && !options.join.empty())
-    return bad_start("give a node either peers or nodes to join, not both");
+    return bad_start("peers and nodes to join are alternatives; give a node one of them, not both");
   if (options.name.empty() || options.name.size() > 255)
-    return bad_start("the name of a cluster has 1 to 255 bytes");
+    return bad_start("name must have 1 to 255 bytes");
   constexpr std::size_t addresses_max = 64;
   if (options.peers.size() + options.join.size() > addresses_max)
-    return bad_start("list at most 64 peers or nodes to join; more nodes can join later");
+    return bad_start(fmt::format("{} must list at most 64 nodes; more can join later",
+                                 options.join.empty() ? "peers" : "join"));
   std::set<std::string> listed;
   for (const std::string& peer : options.peers) {
-    VARVE_TRY(check_address("a peer", peer));
-    if (!listed.insert(peer).second) return bad_start("the peer " + peer + " is listed twice");
+    VARVE_TRY(check_address("peers: an entry", peer));
+    if (!listed.insert(peer).second) return bad_start("peers: " + peer + " is listed twice");
   }
-  for (const std::string& seed : options.join) VARVE_TRY(check_address("a node to join", seed));
+  for (const std::string& seed : options.join) VARVE_TRY(check_address("join: an entry", seed));
   if (options.rack.size() > 255 ||
       std::any_of(options.rack.begin(), options.rack.end(),
                   [](char c) { return static_cast<unsigned char>(c) < 0x20 || c == 0x7F; }))
-    return bad_start("a rack has at most 255 bytes, and no control characters");
+    return bad_start("rack must have at most 255 bytes, and no control characters");
   const std::pair<const char*, Millis> times[] = {{"election", options.election},
                                                   {"balance_delay", options.balance_delay},
                                                   {"request_timeout", options.request_timeout},

@@ -1,5 +1,7 @@
 #include "cluster/node/transport.hpp"
 
+#include "cluster/node/startup.hpp"
+#include "options/checks.hpp"
 #include "varve/detail/base/guard.hpp"
 
 namespace varve::inline v0::cluster {
@@ -16,12 +18,20 @@ Error rename_options(const Error& error) {
   return {error.code(), std::move(context)};
 }
 
+raft::NodeOptions node_options(const Options& options, std::shared_ptr<Logger> logger) {
+  return {options.name,     options.listen,   options.address,   options.tls,
+          options.insecure, options.election, options.heartbeat, std::move(logger)};
+}
+
 }  // namespace
 
+Result<void> check_node_options(const Options& options) {
+  if (auto valid = check_options(options); !valid) return valid;
+  return raft::check_options(node_options(options, nullptr));
+}
+
 Result<void> Transport::start(const Options& options, std::shared_ptr<Logger> logger) {
-  auto node =
-      raft::Node::start({options.name, options.listen, options.address, options.tls,
-                         options.insecure, options.election, options.heartbeat, std::move(logger)});
+  auto node = raft::Node::start(node_options(options, std::move(logger)));
   if (!node) return rename_options(node.error());
   address_ = node->address();
   control_.emplace(*node);

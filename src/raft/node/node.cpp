@@ -76,7 +76,7 @@ Result<void> check_limits(const NodeOptions& options) {
 
 }  // namespace
 
-Result<Node> Node::start(NodeOptions options) {
+Result<void> check_options(const NodeOptions& options) {
   if (options.heartbeat.count() < 1)
     return Error(Errc::invalid_argument, "NodeOptions::heartbeat must be at least 1 ms");
   if (options.election < 2 * options.heartbeat)
@@ -90,6 +90,11 @@ Result<Node> Node::start(NodeOptions options) {
   if (!options.address.empty())
     if (auto valid = net::check_address("NodeOptions::address", options.address); !valid)
       return valid.error();
+  return {};
+}
+
+Result<Node> Node::start(NodeOptions options) {
+  if (auto valid = check_options(options); !valid) return valid.error();
   try {
     // Threads and connections are this process's. What a child of it has is a copy, and stays as it
     // is.

@@ -169,6 +169,9 @@ class VARVE_EXPORT NodeControl {
   std::shared_ptr<Shared> shared_;
 };
 
+// The part of Node::start() that needs no network or file.
+VARVE_EXPORT Result<void> check_options(const NodeOptions& options);
+
 // NodeControl::call for a program that is no node. Blocks, and has the same errors.
 VARVE_EXPORT Result<Payload> call_node(const std::string& address, Payload request,
                                        const Cluster::Options& options);

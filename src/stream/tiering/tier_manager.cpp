@@ -48,12 +48,6 @@ class TierManager final : public Tiering {
 
   Result<void> open() {
     const TierOptions& options = context_.broker.options.tier;
-    if (options.upload_threads < 1 || options.upload_threads > 64 || options.download_threads < 1 ||
-        options.download_threads > 64 || options.interval <= Millis(0) ||
-        options.interval > std::chrono::hours(24)) {
-      return Error(varve::Errc::invalid_argument,
-                   "BrokerOptions::tier needs 1 to 64 threads and an interval of 1 ms to 24 h");
-    }
     VARVE_TRY(in_cluster() ? check_store() : bucket_.open(*table_));
     VARVE_TRY_ASSIGN(auto folder, context_.broker.volume->open(cache_folder, true));
     cache_ = std::make_shared<tier::Cache>(

@@ -1,10 +1,10 @@
 #include "stream/topic/broker_options.hpp"
 
 #include <algorithm>
-#include <limits>
 #include <utility>
 
-#include "stream/topic/topic_settings.hpp"
+#include "options/checks.hpp"
+#include "stream/topic/topic_rules.hpp"
 #include "varve/detail/base/clock.hpp"
 #include "varve/detail/base/try.hpp"
 
@@ -19,19 +19,30 @@ class SystemEnvironment final : public Environment {
   std::uint64_t random() noexcept override { return detail::random_bits(nullptr); }
 };
 
-Result<void> check_broker_options(const BrokerOptions& options, std::uint32_t replicas) {
+}  // namespace
+
+Result<void> check_options(const BrokerOptions& options, bool in_cluster) {
   const auto bad = [](const std::string& what) {
     return Error(varve::Errc::invalid_argument, "BrokerOptions::" + what);
   };
-  constexpr std::uint32_t count_max = std::numeric_limits<std::int32_t>::max();
-  if (options.threads < 3 || options.threads > 1024) return bad("threads must be 3 to 1024");
-  if (options.default_partitions == 0 ||
-      options.default_partitions > std::min(options.partitions_max, count_max))
-    return bad("default_partitions must be 1 to partitions_max");
-  if (options.uncompressed_batch_bytes_max > records_bytes_limit)
-    return bad("uncompressed_batch_bytes_max must be at most 256 MiB");
-  if (options.expiration_interval <= Millis(0)) return bad("expiration_interval must be positive");
-  if (options.restore_name.size() > 200) return bad("restore_name must have at most 200 bytes");
+  const auto within = [](std::uint32_t count, std::uint32_t min, std::uint32_t max) {
+    return count >= min && count <= max;
+  };
+  const TierOptions tier = options.tier.store ? options.tier : TierOptions();
+  VARVE_TRY(check_rules(
+      {{within(options.threads, 3, 1024), "threads must be 3 to 1024"},
+       {within(options.default_partitions, 1,
+               std::min<std::uint32_t>(options.partitions_max, INT32_MAX)),
+        "default_partitions must be 1 to partitions_max"},
+       {options.uncompressed_batch_bytes_max <= records_bytes_limit,
+        "uncompressed_batch_bytes_max must be at most 256 MiB"},
+       {options.expiration_interval > Millis(0), "expiration_interval must be positive"},
+       {options.restore_name.size() <= 200, "restore_name must have at most 200 bytes"},
+       {within(tier.upload_threads, 1, 64), "tier.upload_threads must be 1 to 64"},
+       {within(tier.download_threads, 1, 64), "tier.download_threads must be 1 to 64"},
+       {tier.interval > Millis(0) && tier.interval <= std::chrono::hours(24),
+        "tier.interval must be from 1 ms to 24 hours"}},
+      "BrokerOptions::"));
   const std::pair<const char*, Millis> times[] = {
       {"flush_delay", options.flush_delay},
       {"expiration_interval", options.expiration_interval},
@@ -46,15 +57,14 @@ Result<void> check_broker_options(const BrokerOptions& options, std::uint32_t re
     if (time < Millis(0) || time > std::chrono::hours(100 * 366 * 24))
       return bad(std::string(name) + " must be between zero and 100 years");
   }
-  if (const auto settings = resolve_settings({}, options, replicas); !settings)
+  // In a cluster, whether a default write quorum fits is checked for each topic.
+  if (const auto settings = resolve_settings({}, options, in_cluster ? any_replicas : 1); !settings)
     return bad("topic_defaults: " + settings.error().context());
   return {};
 }
 
-}  // namespace
-
 Result<BrokerOptions> prepare_options(BrokerOptions options, std::uint32_t replicas) {
-  VARVE_TRY(check_broker_options(options, replicas));
+  VARVE_TRY(check_options(options, replicas > 1));
   if (!options.environment) options.environment = std::make_shared<SystemEnvironment>();
   return options;
 }
