@@ -7,6 +7,7 @@
 
 #include "log_dir.hpp"
 #include "served.hpp"
+#include "support/reserved_port.hpp"
 
 using namespace varve::test;
 using Catch::Contains;
@@ -170,9 +171,7 @@ TEST_CASE("cli: a group commits nothing that could not be printed", "[cli][clien
 }
 
 TEST_CASE("cli: a broker that is not running is reported with the remedy", "[cli][client]") {
-  Served broker;
-  broker.process().send(SIGKILL);
-  broker.process().wait();
+  const ReservedPort broker;  // the port of a stopped broker could go to another test's server
   for (Arguments command : {Arguments{"topic", "list"}, Arguments{"produce", "t"},
                             Arguments{"consume", "t", "-g", "g"}, Arguments{"acl", "list"}}) {
     command.insert(command.end(), {"--broker", broker.address(), "--timeout", "1h"});

@@ -1,10 +1,6 @@
 // TestCluster: brokers of one cluster in this process, on loopback ports and temporary directories.
 #pragma once
 
-#include <netinet/in.h>
-#include <sys/socket.h>
-#include <unistd.h>
-
 #include <cstdlib>
 #include <deque>
 #include <filesystem>
@@ -17,6 +13,7 @@
 #include <fmt/format.h>
 
 #include "stream/rig.hpp"
+#include "support/reserved_port.hpp"
 #include "support/temp_dir.hpp"
 #include "varve/cluster/admin.hpp"
 #include "varve/cluster/broker.hpp"
@@ -28,34 +25,8 @@ using stream::code_of;
 using stream::patience;
 using stream::Strings;
 using test::comes_true;
+using test::ReservedPort;
 using Ids = std::vector<std::int32_t>;
-
-// A port that nothing else gets while its node is down. The socket is bound and never listens.
-class ReservedPort {
- public:
-  ReservedPort() {
-    const int yes = 1;
-    ::setsockopt(socket_, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes);
-    sockaddr_in local{};
-    local.sin_family = AF_INET;
-    local.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    socklen_t size = sizeof local;
-    REQUIRE(::bind(socket_, reinterpret_cast<sockaddr*>(&local), size) == 0);
-    REQUIRE(::getsockname(socket_, reinterpret_cast<sockaddr*>(&local), &size) == 0);
-    port_ = ntohs(local.sin_port);
-  }
-  ReservedPort(const ReservedPort&) = delete;
-  ReservedPort& operator=(const ReservedPort&) = delete;
-  ~ReservedPort() { ::close(socket_); }
-
-  std::string address(std::string_view host = "127.0.0.1") const {
-    return fmt::format("{}:{}", host, port_);
-  }
-
- private:
-  int socket_ = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-  std::uint16_t port_ = 0;
-};
 
 // Counts events by name. With VARVE_TEST_LOG set in the environment, it also prints them.
 class NodeEvents final : public Logger {
