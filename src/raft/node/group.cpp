@@ -8,210 +8,119 @@
 #include <system_error>
 #include <utility>
 
-#include "net/address.hpp"
 #include "net/insist.hpp"
-#include "raft/node/check_name.hpp"
-#include "varve/detail/base/guard.hpp"
 
 namespace varve::inline v0::raft {
 namespace {
 
-constexpr std::uint64_t look_again_ms = 100;
 constexpr std::uint64_t connect_every_ms = 100;
 
 std::uint64_t in_ms(std::chrono::milliseconds duration) noexcept {
   return static_cast<std::uint64_t>(duration.count());
 }
 
+template <class Message>
+std::optional<Message> decode_whole(Bytes payload) {
+  Message message;
+  Decoder decoder(payload);
+  decoder(message);
+  return decoder.done() ? std::optional(std::move(message)) : std::nullopt;
+}
+
 }  // namespace
 
 Group::Group(std::shared_ptr<Shared> shared, std::string log, Origin origin,
              std::optional<Founding> founding)
-    : shared_(std::move(shared)),
-      log_(std::move(log)),
-      origin_(std::move(origin)),
-      given_(std::move(founding)),
-      election_timer_(in_ms(shared_->options.election), in_ms(shared_->options.heartbeat)) {}
+    : core_{std::move(shared), std::move(log), *this,
+            [this](bool thorough) { tell_changes(thorough); }},
+      origin_(core_, std::move(origin), std::move(founding)),
+      election_timer_(in_ms(core_.shared->options.election),
+                      in_ms(core_.shared->options.heartbeat)) {}
 
 // ---- hosts' threads ----------------------------------------------------------------------------
 
 Result<void> Group::start(ReplicaLog& log) {
-  if (::getpid() != shared_->process)
+  if (::getpid() != core_.shared->process)
     return Error(Errc::closed,
                  "the Node belongs to the parent process; start another after fork()");
-  if (replica_log_ != nullptr)
+  if (core_.replica_log != nullptr)
     return Error(Errc::invalid_argument,
                  "this replicator is already in use; call Node::replicator once for each log");
-  if (auto valid = check_origin(); !valid) return valid;
+  if (auto valid = origin_.check(); !valid) return valid;
+  ReplicaSettings settings;
+  settings.address = core_.address();
+  settings.election_ms = static_cast<unsigned>(core_.shared->options.election.count());
+  settings.heartbeat_ms = static_cast<unsigned>(core_.shared->options.heartbeat.count());
+  settings.has_other_voters = has_other_voters_;
   // Here, for the node's other logs must not wait until this one is read.
-  auto replica = open_replica(log);
+  auto replica = origin_.open_replica(log, std::move(settings));
   if (!replica) return replica.error();
-  writes_.emplace(shared_->writers);
-  reads_.emplace(shared_->readers);
-  replica_log_ = &log;
+  writes_.emplace(core_.shared->writers);
+  reads_.emplace(core_.shared->readers);
+  core_.replica_log = &log;
   Result<void> started = Error(std::make_error_code(std::errc::not_enough_memory));
-  shared_->call([&] { started = attach(*replica); });
+  core_.shared->call([&] { started = attach(*replica); });
   if (!started) stop();
   return started;
 }
 
-Result<std::unique_ptr<Replica>> Group::open_replica(ReplicaLog& log) {
-  ReplicaSettings settings;
-  settings.address = shared_->mesh.address();
-  settings.election_ms = static_cast<unsigned>(shared_->options.election.count());
-  settings.heartbeat_ms = static_cast<unsigned>(shared_->options.heartbeat.count());
-  settings.has_other_voters = has_other_voters_;
-  if (given_)
-    if (auto assumed = assume_given_id(log); !assumed) return assumed.error();
-  auto replica = std::make_unique<Replica>(*this, log, std::move(settings));
-  if (auto opened = replica->open(); !opened) return opened.error();
-  if (replica->is_new())
-    if (auto told = given_ ? found_as_given(*replica) : check_told(); !told) return told.error();
-  return replica;
-}
-
 // On the node's thread.
 Result<void> Group::attach(std::unique_ptr<Replica>& replica) {
-  if (!shared_->groups.emplace(log_, this).second)
-    return Error(Errc::invalid_argument, "the log '" + log_ + "' is already open on this node");
-  replica_ = std::move(replica);
-  opened_ms_ = steady_ms();
-  if (!replica_->is_new()) {
-    auto started = replica_->start();
-    begun_ = true;
-    if (!started) return started;
-    joining_ = !origin_.invited;  // it may have been stopped before it was what it is to be
-  }
-  find_origin();
-  if (given_ && given_->members.front().id == replica_->id() && replica_->term() == 1)
-    election_timer_.lead_first(1, opened_ms_);
-  {
-    const std::lock_guard lock(mutex_);
-    open_ = true;
-  }
+  if (!core_.shared->groups.emplace(core_.log, this).second)
+    return Error(Errc::invalid_argument,
+                 "the log '" + core_.log + "' is already open on this node");
+  core_.replica = std::move(replica);
+  if (auto attached = origin_.attach(); !attached) return attached;
+  if (origin_.leads_first()) election_timer_.lead_first(1, steady_ms());
+  submissions_.set_open(true);
   // After that, so that no call of set_write_quorum() or watch() is missed.
-  if (begun_) replica_->set_write_quorum(write_quorum_);
+  if (origin_.begun()) core_.replica->set_write_quorum(core_.write_quorum);
   adopt_listeners();
   tell_changes(true);
   return {};
 }
 
-Result<void> Group::check_origin() const {
-  if (auto valid = check_name("the replicated log's name", log_); !valid) return valid;
-  for (const std::string& seed : origin_.seeds)
-    if (auto valid = net::check_address("Origin::seeds", seed); !valid) return valid;
-  for (auto founder = origin_.founders.begin(); founder != origin_.founders.end(); ++founder) {
-    if (auto valid = net::check_address("Origin::founders", *founder); !valid) return valid;
-    if (std::find(origin_.founders.begin(), founder, *founder) != founder)
-      return Error(Errc::invalid_argument, "Origin::founders: '" + *founder + "' is listed twice");
-  }
-  return {};
-}
-
-// A new log without an Origin may be one whose disk was lost, while the other replicas go on.
-Result<void> Group::check_told() const {
-  if (!origin_.votes && !origin_.founders.empty())
-    return Error(Errc::invalid_argument,
-                 "Origin::votes must be true when Origin::founders is set; add non-voters with "
-                 "Origin::seeds");
-  if (origin_.invited || !origin_.seeds.empty() || !origin_.founders.empty()) return {};
-  return Error(Errc::invalid_argument, "the log '" + log_ +
-                                           "' is new on this node; set Origin::founders, "
-                                           "Origin::seeds or Origin::invited");
-}
-
 void Group::stop() noexcept {
-  if (replica_log_ == nullptr) return;
-  shared_->call([this] {
-    const std::lock_guard lock(mutex_);
-    open_ = false;
-    const auto known = shared_->groups.find(log_);
-    if (known != shared_->groups.end() && known->second == this) shared_->groups.erase(known);
+  if (core_.replica_log == nullptr) return;
+  core_.shared->call([this] {
+    submissions_.set_open(false);
+    const auto known = core_.shared->groups.find(core_.log);
+    if (known != core_.shared->groups.end() && known->second == this)
+      core_.shared->groups.erase(known);
   });
   writes_->close();
   reads_->close();
   // After whatever these two have posted.
-  shared_->call([this] {
-    replica_.reset();
-    for (const Replica::Proposal& one : std::exchange(proposals_, {})) one.done(closed_error());
+  core_.shared->call([this] {
+    core_.replica.reset();
+    submissions_.fail_queued();
     // Jobs that never ran may own callbacks.
     writes_.reset();
     reads_.reset();
   });
-  replica_log_ = nullptr;
+  core_.replica_log = nullptr;
   election_timer_.cancel();
   scrub_turn_.reset();
   offer_.reset();
   watchers_ = {};
   summary_ = {};
-  begun_ = joining_ = false;
-  founding_.reset();
-  refused_.clear();
-  met_.clear();
-  lives_at_.clear();
+  origin_.reset();
+  members_.reset();
   events_ = {};
 }
 
-Result<void> Group::check_size(const ReplicaEntry& batch) {
-  constexpr std::size_t envelope_bytes = 4096;  // what else a message has
-  if (batch.body.size() > PeerConnection::payload_bytes_max - envelope_bytes)
-    return Error(Errc::batch_too_large,
-                 "a batch of " + std::to_string(batch.body.size()) +
-                     " bytes exceeds the replication message limit of " +
-                     std::to_string(PeerConnection::payload_bytes_max - envelope_bytes));
-  return {};
-}
-
-Result<OffsetRange> Group::append(const ReplicaEntry& batch, Ack ack) {
-  if (auto fits = check_size(batch); !fits) return fits.error();
-  const net::Pending<OffsetRange> range(
-      Error(Errc::indeterminate, "out of memory while waiting for the result of the append"));
-  Replica::Proposal proposal{EntryBuffer(batch), ack, range.answer()};
-  if (!queue_if_open(proposal)) return closed_error();
-  return range.get();
-}
-
-// Moves from `proposal` if it returns true.
-bool Group::queue_if_open(Replica::Proposal& proposal) {
-  const std::lock_guard lock(mutex_);
-  if (!open_) return false;
-  // Whoever comes until the node's thread has looked goes along. Not posted later: stop() may
-  // have answered by then, and this be gone.
-  if (proposals_.empty()) asio::post(shared_->io, [this] { take_proposals(); });
-  proposals_.push_back(std::move(proposal));
-  return true;
-}
-
-void Group::take_proposals() {
-  std::vector<Replica::Proposal> proposals;
-  {
-    const std::lock_guard lock(mutex_);
-    proposals.swap(proposals_);
-  }
-  propose(std::move(proposals));
-}
-
-void Group::propose(std::vector<Replica::Proposal> proposals) {
-  // One that failed before it had begun says so, too.
-  if (replica_ && (begun_ || (!founding_ && replica_->failure())))
-    return replica_->append(std::move(proposals));
-  const Error why = replica_ ? not_begun() : closed_error();
-  for (const Replica::Proposal& one : proposals) one.done(why);
-}
-
-Result<Offset> Group::read_barrier(std::chrono::milliseconds timeout) {
-  const net::Pending<Offset> end;
-  shared_->call([this, answer = end.answer()] {
-    if (replica_ && !founding_) return replica_->read_barrier(answer);
-    answer(replica_ ? not_begun() : closed_error());
+Result<void> Group::set_write_quorum(std::uint32_t members) {
+  core_.write_quorum = members;
+  submissions_.post_if_open([this] {
+    if (origin_.begun()) core_.replica->set_write_quorum(core_.write_quorum);  // else begin() does
   });
-  return end.get(timeout, "a majority of the replicas did not respond");
+  return {};
 }
 
 Replication Group::status() const {
   Replication now;
-  shared_->call([&] {
-    if (replica_) now = current_status();
+  core_.shared->call([&] {
+    if (core_.replica) now = members_.status();
   });
   return now;
 }
@@ -226,9 +135,9 @@ std::uint64_t Group::random() {
 }
 
 bool Group::send(const Member& to, std::vector<std::byte> message) {
-  return shared_->mesh.send(to.address,
-                            {Kind::replica, log_, replica_->id(), to.id, replica_->group()},
-                            std::move(message));
+  return core_.shared->mesh.send(
+      to.address, {Kind::replica, core_.log, core_.replica->id(), to.id, core_.replica->group()},
+      std::move(message));
 }
 
 std::function<void()> Group::job_of(std::function<void()> work, std::function<void()> done) {
@@ -236,8 +145,8 @@ std::function<void()> Group::job_of(std::function<void()> work, std::function<vo
     const bool worked = detail::guarded(work);
     // Posted before stop() goes on, so the replica is still there, and waits for this.
     net::insist([&] {
-      asio::post(shared_->io, [this, worked, done] {
-        if (replica_) worked ? drive(done) : replica_->lack_memory();
+      asio::post(core_.shared->io, [this, worked, done] {
+        if (core_.replica) worked ? core_.drive(done) : core_.replica->lack_memory();
         tell_changes();
       });
     });
@@ -245,7 +154,7 @@ std::function<void()> Group::job_of(std::function<void()> work, std::function<vo
 }
 
 void Group::run(std::function<void()> work, std::function<void()> done, bool aside) {
-  if (!aside) shared_->budgets.note_catch_up_progress(this, steady_ms());
+  if (!aside) core_.shared->budgets.note_catch_up_progress(this, steady_ms());
   (aside ? reads_ : writes_)->run(job_of(std::move(work), std::move(done)));
 }
 
@@ -257,7 +166,7 @@ void Group::keep(std::function<void()> work, std::function<void()> done) {
 // Seconds since 2026. A clock that is absurdly far ahead would use up all floors, so it gives none.
 std::uint64_t Group::term_floor() {
   using namespace std::chrono;
-  if (!shared_->clock_epochs) return 0;
+  if (!core_.shared->clock_epochs) return 0;
   const auto since = duration_cast<seconds>(system_clock::now() - sys_days(year(2026) / 1 / 1));
   const auto floor = static_cast<std::uint64_t>(std::max<std::int64_t>(since.count(), 0));
   return floor <= clock_term_max ? floor : 0;
@@ -265,27 +174,27 @@ std::uint64_t Group::term_floor() {
 
 // The repair of known damage advances with each step, and must not wait for the other logs.
 bool Group::may_scrub() {
-  return replica_->damage() || shared_->budgets.may_scrub(scrub_turn_, steady_ms());
+  return core_.replica->damage() || core_.shared->budgets.may_scrub(scrub_turn_, steady_ms());
 }
 
 std::uint64_t Group::window_bytes(std::uint64_t configured) {
-  return std::min(configured, shared_->budgets.window_share());
+  return std::min(configured, core_.shared->budgets.window_share());
 }
 
 bool Group::begin_catch_up() {
-  catch_up_refused_ = !shared_->budgets.begin_catch_up(this, steady_ms());
+  catch_up_refused_ = !core_.shared->budgets.begin_catch_up(this, steady_ms());
   if (!catch_up_refused_) offer_.reset();
   return !catch_up_refused_;
 }
 
-void Group::end_catch_up() noexcept { shared_->end_catch_up(*this); }
+void Group::end_catch_up() noexcept { core_.shared->end_catch_up(*this); }
 
 // The leader repeats a refused offer only after three election timeouts, so a node with many short
 // catch-ups would mostly wait. To the replica, a kept offer is just a late message.
 void Group::receive(const std::string& address, const Envelope& envelope, Bytes payload) {
-  drive([&] { replica_->receive(envelope.from, address, envelope.group, payload); });
+  core_.drive([&] { core_.replica->receive(envelope.from, address, envelope.group, payload); });
   if (!std::exchange(catch_up_refused_, false)) return;
-  if (!offer_) shared_->awaiting_catch_up.push_back(log_);
+  if (!offer_) core_.shared->awaiting_catch_up.push_back(core_.log);
   offer_ = Offer{address, envelope, {payload.begin(), payload.end()}};
 }
 
@@ -295,78 +204,92 @@ void Group::resume_catch_up() {
 }
 
 void Group::tick() {
-  if (!replica_ || founding_) return;
+  if (!core_.replica || origin_.founding()) return;
   const std::uint64_t now = steady_ms();
-  if (begun_ && election_timer_.before_tick(replica_->term(), now))
-    drive([this] { replica_->tick(); });
-  if (begun_ && !joining_) arrive();
-  if (begun_ &&
-      now - connected_ms_ >= std::max(connect_every_ms, in_ms(shared_->options.election) / 2)) {
+  if (origin_.begun() && election_timer_.before_tick(core_.replica->term(), now))
+    core_.drive([this] { core_.replica->tick(); });
+  if (origin_.begun() &&
+      now - connected_ms_ >=
+          std::max(connect_every_ms, in_ms(core_.shared->options.election) / 2)) {
     // Followers have nothing to say to each other until the leader is gone, and then there is no
     // time to lose.
     connected_ms_ = now;
-    for (const Member& member : replica_->members())
-      if (member.id != replica_->id()) shared_->mesh.connect_to(member.address);
+    for (const Member& member : core_.replica->members())
+      if (member.id != core_.replica->id()) core_.shared->mesh.connect_to(member.address);
   }
-  if ((!begun_ || joining_) && now - looked_ms_ >= look_again_ms) find_origin();
+  origin_.tick(now);
   tell_changes(true);
 }
 
 bool Group::peer_gone(const std::string& address) {
-  if (!begun_ || replica_->leads() || replica_->leader() != address) return false;
-  const Members members = replica_->members();
+  if (!origin_.begun() || core_.replica->leads() || core_.replica->leader() != address)
+    return false;
+  const Members members = core_.replica->members();
   const auto before = std::count_if(members.begin(), members.end(), [&](const Member& one) {
-    return one.role == MemberRole::voter && one.address != address && one.id < replica_->id();
+    return one.role == MemberRole::voter && one.address != address && one.id < core_.replica->id();
   });
-  election_timer_.leader_lost(replica_->term(), static_cast<std::uint64_t>(before), steady_ms());
+  election_timer_.leader_lost(core_.replica->term(), static_cast<std::uint64_t>(before),
+                              steady_ms());
   return true;
 }
 
 void Group::handle(const std::string& address, const Envelope& envelope, Bytes payload) {
-  if (founding_) return;  // it is said again
-  Decoder decoder(payload);
-  switch (envelope.kind) {
-    case Kind::replica:
-      // Who has another id by now is not the one that was meant. Nor does anybody know the only
-      // founder of a log that is new.
-      if (envelope.to != replica_->id() || (!begun_ && !joining_ && founds_alone())) {
-        if (replica_->is_new()) note_living_at(address);
-      } else if (begun_ || joining_) {
-        if (!begun_) begin();
-        receive(address, envelope, payload);
-      }
-      return tell_changes();
-    case Kind::meet: {
-      Meet message;
-      decoder(message);
-      if (decoder.done()) meet(address, message);
-      return;
-    }
-    case Kind::join: {
-      Join message;
-      decoder(message);
-      if (!decoder.done() || !begun_) return;
-      if (replica_->leads())
-        take_in(message);
-      else if (const std::string leader = replica_->leader(); !leader.empty())
-        shared_->mesh.send(address, {Kind::leader, log_, 0, 0}, encode(Leader{leader}));
-      return;
-    }
-    case Kind::leader: {
-      Leader message;
-      decoder(message);
-      if (decoder.done() && joining_)
-        shared_->mesh.send(message.address, {Kind::join, log_, 0, 0}, encode(join()));
-      return;
-    }
-    default:
-      return;
+  if (origin_.founding()) return;  // it is said again
+  if (envelope.kind == Kind::replica) {
+    if (origin_.accepts(address, envelope.to)) receive(address, envelope, payload);
+    tell_changes();
+  } else if (envelope.kind == Kind::meet) {
+    if (const auto meet = decode_whole<Meet>(payload)) origin_.meet(address, *meet);
+  } else if (envelope.kind == Kind::join) {
+    if (const auto join = decode_whole<Join>(payload)) members_.handle_join(address, *join);
+  } else if (envelope.kind == Kind::leader) {
+    if (const auto leader = decode_whole<Leader>(payload)) origin_.ask_leader(*leader);
   }
 }
 
-// Who was taken in by others is what they made it.
-void Group::arrive() {
-  if (!replica_->has_arrived() && committed_role()) drive([this] { replica_->arrive(); });
+// ---- listeners ---------------------------------------------------------------------------------
+
+Result<void> Group::watch(ReplicationListener listener) {
+  {
+    const std::lock_guard lock(mutex_);
+    new_listeners_.push_back(std::move(listener));
+  }
+  submissions_.post_if_open([this] { adopt_listeners(); });  // else start() does
+  return {};
+}
+
+void Group::adopt_listeners() {
+  std::vector<ReplicationListener> listeners;
+  {
+    const std::lock_guard lock(mutex_);
+    listeners.swap(new_listeners_);
+  }
+  if (listeners.empty()) return;
+  const Replication state = tell_state();
+  for (ReplicationListener& listener : listeners) watchers_.add(std::move(listener), state);
+}
+
+void Group::introduce(const NodeControl::Listener& listener) {
+  Watchers::call(listener, core_.log, tell_state());
+}
+
+Replication Group::tell_state() {
+  Replication state = members_.status();
+  if (watchers_.tell_state(state)) Watchers::call(core_.shared->listener, core_.log, state);
+  watchers_.tell_committed(state.high_watermark);
+  return state;
+}
+
+// Building the whole state is too slow for every message, so changes of the members and the in-sync
+// set wait for a `thorough` call.
+void Group::tell_changes(bool thorough) {
+  if (!core_.replica) return;
+  events_.tell(core_.shared->options.logger.get(), core_.log, *core_.replica, origin_.begun());
+  if (origin_.founding() || (watchers_.empty() && !core_.shared->listener)) return;
+  const Summary now{core_.replica->term(), core_.replica->known_leader().id,
+                    core_.replica->failure().has_value()};
+  if (std::exchange(summary_, now) != now || thorough) return (void)tell_state();
+  watchers_.tell_committed(core_.replica_log->committed());
 }
 
 }  // namespace varve::inline v0::raft

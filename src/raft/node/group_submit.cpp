@@ -1,8 +1,8 @@
-// Group: the calls that report their results through callbacks, and the listeners.
+#include "raft/node/group_submit.hpp"
+
 #include <algorithm>
 #include <utility>
 
-#include "raft/node/group.hpp"
 #include "raft/node/once.hpp"
 
 namespace varve::inline v0::raft {
@@ -27,21 +27,77 @@ struct Submitted {
   }
 };
 
+Error closed_error() { return {Errc::closed, "the replicated log is not open"}; }
+
+Result<void> check_size(const ReplicaEntry& batch) {
+  constexpr std::size_t envelope_bytes = 4096;  // what else a message has
+  if (batch.body.size() > PeerConnection::payload_bytes_max - envelope_bytes)
+    return Error(Errc::batch_too_large,
+                 "a batch of " + std::to_string(batch.body.size()) +
+                     " bytes exceeds the replication message limit of " +
+                     std::to_string(PeerConnection::payload_bytes_max - envelope_bytes));
+  return {};
+}
+
 }  // namespace
 
-// stop() waits for what was posted before it cleared `open_`, so the job finds the replica.
-bool Group::post_if_open(auto job) {
+void GroupSubmissions::set_open(bool open) {
+  const std::lock_guard lock(mutex_);
+  open_ = open;
+}
+
+void GroupSubmissions::fail_queued() {
+  for (const Replica::Proposal& one : std::exchange(proposals_, {})) one.done(closed_error());
+}
+
+Result<OffsetRange> GroupSubmissions::append(const ReplicaEntry& batch, Ack ack) {
+  if (auto fits = check_size(batch); !fits) return fits.error();
+  const net::Pending<OffsetRange> range(
+      Error(Errc::indeterminate, "out of memory while waiting for the result of the append"));
+  Replica::Proposal proposal{EntryBuffer(batch), ack, range.answer()};
+  if (!queue_if_open(proposal)) return closed_error();
+  return range.get();
+}
+
+// Moves from `proposal` if it returns true.
+bool GroupSubmissions::queue_if_open(Replica::Proposal& proposal) {
   const std::lock_guard lock(mutex_);
   if (!open_) return false;
-  asio::post(shared_->io, [this, job = std::move(job)]() mutable {
-    drive(job);
-    tell_changes();
-  });
+  // Whoever comes until the node's thread has looked goes along. Not posted later: stop() may
+  // have answered by then, and this be gone.
+  if (proposals_.empty()) asio::post(core_.shared->io, [this] { take_proposals(); });
+  proposals_.push_back(std::move(proposal));
   return true;
 }
 
-Result<void> Group::submit(std::span<const ReplicaEntry> entries, Offset expected_end,
-                           std::function<void(const Result<OffsetRange>&)> done) {
+void GroupSubmissions::take_proposals() {
+  std::vector<Replica::Proposal> proposals;
+  {
+    const std::lock_guard lock(mutex_);
+    proposals.swap(proposals_);
+  }
+  propose(std::move(proposals));
+}
+
+void GroupSubmissions::propose(std::vector<Replica::Proposal> proposals) {
+  // One that failed before it had begun says so, too.
+  if (core_.replica && (origin_.begun() || (!origin_.founding() && core_.replica->failure())))
+    return core_.replica->append(std::move(proposals));
+  const Error why = core_.replica ? origin_.not_begun() : closed_error();
+  for (const Replica::Proposal& one : proposals) one.done(why);
+}
+
+Result<Offset> GroupSubmissions::read_barrier(std::chrono::milliseconds timeout) {
+  const net::Pending<Offset> end;
+  core_.shared->call([this, answer = end.answer()] {
+    if (core_.replica && !origin_.founding()) return core_.replica->read_barrier(answer);
+    answer(core_.replica ? origin_.not_begun() : closed_error());
+  });
+  return end.get(timeout, "a majority of the replicas did not respond");
+}
+
+Result<void> GroupSubmissions::submit(std::span<const ReplicaEntry> entries, Offset expected_end,
+                                      Appended done) {
   if (entries.empty()) return Error(Errc::invalid_argument, "submit needs at least one entry");
   const auto submitted = std::make_shared<Submitted>(Submitted{entries.size()});
   std::vector<Replica::Proposal> proposals;
@@ -60,8 +116,7 @@ Result<void> Group::submit(std::span<const ReplicaEntry> entries, Offset expecte
   return posted ? Result<void>() : closed_error();
 }
 
-void Group::append_async(const ReplicaEntry& batch, Ack ack,
-                         std::function<void(const Result<OffsetRange>&)> done) {
+void GroupSubmissions::append_async(const ReplicaEntry& batch, Ack ack, Appended done) {
   if (const auto fits = check_size(batch); !fits) return done(fits.error());
   Replica::Proposal proposal{EntryBuffer(batch), ack};
   proposal.done = once<OffsetRange>(std::move(done), Errc::indeterminate);
@@ -71,74 +126,23 @@ void Group::append_async(const ReplicaEntry& batch, Ack ack,
   });
 }
 
-void Group::submit_barrier(OffsetHandler done) {
+void GroupSubmissions::submit_barrier(Replicator::OffsetHandler done) {
   const auto finish = once<Offset>(std::move(done), Errc::closed);
-  const bool posted = post_if_open(
-      [this, finish] { begun_ ? replica_->read_barrier(finish) : finish(not_begun()); });
+  const bool posted = post_if_open([this, finish] {
+    origin_.begun() ? core_.replica->read_barrier(finish) : finish(origin_.not_begun());
+  });
   if (!posted) finish(closed_error());
 }
 
-Result<void> Group::set_write_quorum(std::uint32_t members) {
-  write_quorum_ = members;
-  post_if_open([this] {
-    if (begun_) replica_->set_write_quorum(write_quorum_);  // else begin() does
-  });
-  return {};
-}
-
-void Group::await_write_quorum(Offset end, OffsetHandler done) {
+void GroupSubmissions::await_write_quorum(Offset end, Replicator::OffsetHandler done) {
   const auto finish = once<Offset>(std::move(done), Errc::closed);
   const bool posted = post_if_open([this, end, finish] {
-    if (!begun_) return finish(not_begun());
-    replica_->await_write_quorum(end, [end, finish](const Result<void>& stored) {
+    if (!origin_.begun()) return finish(origin_.not_begun());
+    core_.replica->await_write_quorum(end, [end, finish](const Result<void>& stored) {
       finish(stored ? Result<Offset>(end) : stored.error());
     });
   });
   if (!posted) finish(closed_error());
-}
-
-// ---- listeners ---------------------------------------------------------------------------------
-
-Result<void> Group::watch(ReplicationListener listener) {
-  {
-    const std::lock_guard lock(mutex_);
-    new_listeners_.push_back(std::move(listener));
-  }
-  post_if_open([this] { adopt_listeners(); });  // else start() does
-  return {};
-}
-
-void Group::adopt_listeners() {
-  std::vector<ReplicationListener> listeners;
-  {
-    const std::lock_guard lock(mutex_);
-    listeners.swap(new_listeners_);
-  }
-  if (listeners.empty()) return;
-  const Replication state = tell_state();
-  for (ReplicationListener& listener : listeners) watchers_.add(std::move(listener), state);
-}
-
-void Group::introduce(const NodeControl::Listener& listener) {
-  Watchers::call(listener, log_, tell_state());
-}
-
-Replication Group::tell_state() {
-  Replication state = current_status();
-  if (watchers_.tell_state(state)) Watchers::call(shared_->listener, log_, state);
-  watchers_.tell_committed(state.high_watermark);
-  return state;
-}
-
-// Building the whole state is too slow for every message, so changes of the members and the in-sync
-// set wait for a `thorough` call.
-void Group::tell_changes(bool thorough) {
-  if (!replica_) return;
-  events_.tell(shared_->options.logger.get(), log_, *replica_, begun_);
-  if (founding_ || (watchers_.empty() && !shared_->listener)) return;
-  const Summary now{replica_->term(), replica_->known_leader().id, replica_->failure().has_value()};
-  if (std::exchange(summary_, now) != now || thorough) return (void)tell_state();
-  watchers_.tell_committed(replica_log_->committed());
 }
 
 }  // namespace varve::inline v0::raft

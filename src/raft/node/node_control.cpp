@@ -10,10 +10,10 @@
 namespace varve::inline v0::raft {
 namespace {
 
-// On the node's thread: calls action(group, done) if the log is open.
+// On the node's thread: calls action(members, done) if the log is open.
 void with_group(Shared& shared, const std::string& log, const auto& done, const auto& action) {
   const auto group = shared.groups.find(log);
-  if (group != shared.groups.end()) return action(*group->second, done);
+  if (group != shared.groups.end()) return action(group->second->members(), done);
   done(Error(Errc::closed, "the log '" + log + "' is not open on this node"));
 }
 
@@ -60,20 +60,20 @@ void NodeControl::watch(Listener listener) const {
 
 void NodeControl::status(std::string log, Done<Replication> done) const {
   post_to_group(*shared_, std::move(log), std::move(done),
-                [](Group& group, const auto& finish) { group.measure(finish); });
+                [](GroupMembers& group, const auto& finish) { group.measure(finish); });
 }
 
 void NodeControl::confirmed_status(std::string log, Recollection other,
                                    Done<Confirmation> done) const {
   post_to_group(*shared_, std::move(log), std::move(done),
-                [other = std::move(other)](Group& group, const auto& finish) {
+                [other = std::move(other)](GroupMembers& group, const auto& finish) {
                   group.confirm(other, finish);
                 });
 }
 
 void NodeControl::recall(std::string log, std::string leader, Done<Recollection> done) const {
   post_to_group(*shared_, std::move(log), std::move(done),
-                [leader = std::move(leader)](Group& group, const auto& finish) {
+                [leader = std::move(leader)](GroupMembers& group, const auto& finish) {
                   finish(group.recall(leader));
                 });
 }
@@ -81,7 +81,7 @@ void NodeControl::recall(std::string log, std::string leader, Done<Recollection>
 void NodeControl::observe_epoch(std::string log, Epoch epoch) const {
   asio::post(shared_->io, [&shared = *shared_, log = std::move(log), epoch] {
     if (const auto group = shared.groups.find(log); group != shared.groups.end())
-      group->second->observe_epoch(epoch);
+      group->second->members().observe_epoch(epoch);
   });
 }
 
@@ -93,13 +93,13 @@ void NodeControl::add(std::string log, std::string member, bool votes, Done<void
   constexpr std::chrono::seconds identify_max{5};
   Shared& shared = *shared_;
   const auto identify = [&shared, log, member = std::move(member), votes, identify_max](
-                            Group& leader, const Done<void>& finish) {
+                            GroupMembers& leader, const Done<void>& finish) {
     if (const auto leads = leader.check_leads(); !leads) return finish(leads);
     const auto identified = [&shared, log, member, votes, finish](const Result<Payload>& reply) {
       auto identity = decode_identity(member, reply);
       if (!identity) return finish(identity.error());
       identity->self.role = votes ? MemberRole::voter : MemberRole::standby;
-      with_group(shared, log, finish, [&](Group& group, const Done<void>& added) {
+      with_group(shared, log, finish, [&](GroupMembers& group, const Done<void>& added) {
         group.add(identity->self, identity->is_new, added);
       });
     };
@@ -112,14 +112,14 @@ void NodeControl::add(std::string log, std::string member, bool votes, Done<void
 
 void NodeControl::set_role(std::string log, std::string member, bool votes, Done<void> done) const {
   post_to_group(*shared_, std::move(log), std::move(done),
-                [member = std::move(member), votes](Group& group, const auto& finish) {
+                [member = std::move(member), votes](GroupMembers& group, const auto& finish) {
                   group.set_role(member, votes, finish);
                 });
 }
 
 void NodeControl::remove(std::string log, std::string member, Done<void> done) const {
   post_to_group(*shared_, std::move(log), std::move(done),
-                [member = std::move(member)](Group& group, const auto& finish) {
+                [member = std::move(member)](GroupMembers& group, const auto& finish) {
                   if (group.check_leads() && !group.find_member(member)) return finish({});
                   group.remove(member, finish);
                 });
@@ -127,7 +127,7 @@ void NodeControl::remove(std::string log, std::string member, Done<void> done) c
 
 void NodeControl::transfer(std::string log, std::string member, Done<void> done) const {
   post_to_group(*shared_, std::move(log), std::move(done),
-                [member = std::move(member)](Group& group, const auto& finish) {
+                [member = std::move(member)](GroupMembers& group, const auto& finish) {
                   group.transfer(member, finish);
                 });
 }

@@ -136,7 +136,7 @@ void Shared::ask(const std::string& log, Bytes payload, const std::function<void
   Decoder decoder(payload);
   decoder(question);
   const auto group = groups.find(log);
-  if (group != groups.end() && decoder.done()) return group->second->ask(question, done);
+  if (group != groups.end() && decoder.done()) return group->second->members().ask(question, done);
   done({static_cast<std::int32_t>(Errc::invalid_argument),
         mesh.address() + " has no log '" + log + "' open",
         {}});

@@ -1,0 +1,53 @@
+// GroupSubmissions: carries appends and barriers from the hosts' threads to the node's thread.
+#pragma once
+
+#include <mutex>
+#include <vector>
+
+#include "raft/node/group_origin.hpp"
+
+namespace varve::inline v0::raft {
+
+class GroupSubmissions {
+ public:
+  using Appended = std::function<void(const Result<OffsetRange>&)>;
+
+  GroupSubmissions(const GroupCore& core, const GroupOrigin& origin)
+      : core_(core), origin_(origin) {}
+
+  // By the node's thread. Requests fail with Errc::closed unless it is open.
+  void set_open(bool open);
+  void fail_queued();  // once it is closed
+
+  // By any thread. See Replicator.
+  Result<OffsetRange> append(const ReplicaEntry& batch, Ack ack);
+  void append_async(const ReplicaEntry& batch, Ack ack, Appended done);
+  Result<void> submit(std::span<const ReplicaEntry> entries, Offset expected_end, Appended done);
+  Result<Offset> read_barrier(std::chrono::milliseconds timeout);
+  void submit_barrier(Replicator::OffsetHandler done);
+  void await_write_quorum(Offset end, Replicator::OffsetHandler done);
+
+  // Group::stop() waits for what was posted before it closed this, so the job finds the replica.
+  bool post_if_open(auto job) {
+    const std::lock_guard lock(mutex_);
+    if (!open_) return false;
+    asio::post(core_.shared->io, [this, job = std::move(job)]() mutable {
+      core_.drive(job);
+      core_.tell_changes(false);
+    });
+    return true;
+  }
+
+ private:
+  bool queue_if_open(Replica::Proposal& proposal);
+  void take_proposals();
+  void propose(std::vector<Replica::Proposal> proposals);
+
+  const GroupCore& core_;
+  const GroupOrigin& origin_;
+  std::mutex mutex_;
+  std::vector<Replica::Proposal> proposals_;  // until the node's thread has looked
+  bool open_ = false;
+};
+
+}  // namespace varve::inline v0::raft
