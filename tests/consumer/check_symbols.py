@@ -14,10 +14,12 @@ LINKED = {"std", "__gnu_cxx", "__cxxabiv1", "__pstl", "fmt", "pugi", "grpc", "go
 LINKED_C = re.compile(r"_ZN[KRO]*St|operator |DW\.ref\.|__clang_|"
                       r"_(init|fini|edata|end)$|__bss_start$")
 NAMESPACE = re.compile(r"(?<![\w:>)}\]])(\w+)::")
+# The linker defines a symbol for each version node in src/c/exports.map.
+VERSION_NODE = re.compile(r"VARVE_C_\d+\.\d+")
 
 
 def is_foreign(symbol):
-    if "varve" in symbol:
+    if "varve" in symbol or VERSION_NODE.fullmatch(symbol):
         return False
     namespaces = set(NAMESPACE.findall(symbol))
     if namespaces:
@@ -35,6 +37,7 @@ def symbols_of(nm, library):
 def main(nm, prefix):
     assert is_foreign("asio::detail::scheduler::run(std::error_code&)")
     assert is_foreign("asio_detail_posix_thread_function")
+    assert is_foreign("asio_signal_handler@@VARVE_C_0.2")
     libraries = [one for one in Path(prefix).rglob("libvarve*") if one.suffix in (".a", ".so")]
     assert libraries, f"{prefix} has no libraries"
     found = False
