@@ -31,13 +31,16 @@ option(VARVE_WITH_KAFKA "Build varve::kafka (needs VARVE_WITH_AUTH and Asio)" OF
 option(VARVE_WITH_GRPC "Build varve::grpc (needs VARVE_WITH_AUTH, Asio, gRPC and protobuf)" OFF)
 option(VARVE_WITH_HTTP "Build varve::http (needs VARVE_WITH_AUTH, Asio and Boost.Beast)" OFF)
 option(VARVE_SKIP_UNAVAILABLE "Skip an enabled module whose libraries are missing, instead of failing" OFF)
-option(VARVE_FAST_COMPILE "For development: optimize only the core and Raft" OFF)
+option(VARVE_FAST_COMPILE "For development: build quickly, and optimize only the core and Raft" OFF)
 option(VARVE_WERROR "Treat warnings as errors" OFF)
 
 list(PREPEND CMAKE_MODULE_PATH "${PROJECT_SOURCE_DIR}/cmake") # before modules of a host's that are called the same
 include(VarveWarnings)
 include(VarveComponent)
 include(VarveRenames)
+if(VARVE_FAST_COMPILE)
+  include(VarveFastCompile)
+endif()
 
 set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME development)
 

@@ -16,6 +16,7 @@ test_packages=(btrfs-progs e2fsprogs curl netcat-openbsd python3-jsonschema
   catch2 iproute2 openssl python3 python3-xxhash kcat python3-confluent-kafka
   python3-kafka python3-lz4 python3-snappy python3-zstandard
   python3-grpcio python3-protobuf groff-base zsh universal-ctags)
+speed_packages=(mold) # builds work without them
 bench_packages=(curl libbenchmark-dev librocksdb-dev libleveldb-dev liblmdb-dev libsqlite3-dev python3
   libnats-dev nats-server libuv1-dev)
 lint_packages=(clang clang-tidy flake8 git libbenchmark-dev libnats-dev libuv1-dev mypy python3 shellcheck)

@@ -85,7 +85,11 @@ else()
   target_link_libraries(varve_test_support PUBLIC Catch2::Catch2)
 endif()
 set_target_properties(varve_test_support PROPERTIES CXX_EXTENSIONS OFF)
-set(compiled_fast -O0) # to optimize what Catch2 makes of tests takes longest
+# Catch2 reports the file and line of a failure itself. A sanitizer needs the line tables to do so.
+if(VARVE_FAST_COMPILE AND NOT CMAKE_CXX_FLAGS MATCHES "-fsanitize" AND NOT CMAKE_BUILD_TYPE STREQUAL "Debug")
+  set(no_line_tables -g0)
+endif()
+set(compiled_fast -O0 ${no_line_tables}) # to optimize what Catch2 makes of tests takes longest
 if(VARVE_TEST_PCH)
   file(TOUCH "${CMAKE_CURRENT_BINARY_DIR}/pch.cpp")
   add_library(varve_test_pch OBJECT "${CMAKE_CURRENT_BINARY_DIR}/pch.cpp")
@@ -146,7 +150,7 @@ foreach(folder IN LISTS folders)
   varve_set_warnings(${target})
   if(name STREQUAL "recovery")
     # These read whole logs some hundred thousand times, and most of a reader is in headers.
-    target_compile_options(${target} PRIVATE -O1)
+    target_compile_options(${target} PRIVATE -O1 ${no_line_tables})
   else()
     target_compile_options(${target} PRIVATE ${compiled_fast})
     if(VARVE_TEST_PCH)
