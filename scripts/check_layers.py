@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Fails on an include that points up the layers, an include cycle, or a file outside any layer.
 
-A file may include public headers of the core, its own folder, and the folders that CORE or MODULES
-allow it. docs/internals/architecture.md describes the layers.
+A file may include public headers of the core, its own folder, and the folders that CORE, MODULES
+or FOLDERS allow it. docs/internals/architecture.md describes the layers.
 """
 
 import graphlib
@@ -48,6 +48,13 @@ MODULES = {
 }
 GATEWAYS = {"kafka", "grpc", "http"}
 
+# The folders of these modules from the bottom up. A folder may include the folders before it.
+FOLDERS = {
+    "stream": "api format base table topic partition group transaction coordinator tiering node "
+              "client".split(),
+    "cluster": "metadata protocol routing planning node admin".split(),
+}
+
 # The only private header of the broker that the command includes.
 CLI_MAY_INCLUDE = {"src/stream/topic/quorum_preset.hpp"}
 
@@ -75,6 +82,14 @@ def resolve(path: str, name: str) -> str | None:
     return None
 
 
+def folder_rank(path: str) -> int | None:
+    """Returns the position in FOLDERS, -1 if it is missing there, or None for other modules."""
+    top, module, *rest = Path(path).parts
+    if top != "src" or module not in FOLDERS:
+        return None
+    return FOLDERS[module].index(rest[0]) if rest[0] in FOLDERS[module] else -1
+
+
 def layer_of(path: str) -> str | None:
     """Returns PUBLIC, an entry of CORE, a key of MODULES, "examples", or None."""
     folder = str(Path(path).parent)
@@ -84,6 +99,8 @@ def layer_of(path: str) -> str | None:
         return PUBLIC
     if path.startswith("examples/"):
         return "examples"
+    if folder_rank(path) == -1:
+        return None
     for module in MODULES:
         top = module.split("/")[0]  # its public headers belong to it, or else to its first part
         if path.startswith(f"src/{module}/") or (path.startswith(f"{PUBLIC}/{top}/")
@@ -104,6 +121,9 @@ def may_include(path: str, target: str) -> bool:
         return own == "examples"
     if is_public(path) and not is_public(target):
         return target in PUBLIC_MAY_INCLUDE
+    own_rank, other_rank = folder_rank(path), folder_rank(target)
+    if own == other and own_rank is not None and other_rank is not None:
+        return other_rank <= own_rank
     if other in (own, PUBLIC):
         return True
     if own == "cli" and target in CLI_MAY_INCLUDE:

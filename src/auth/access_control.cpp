@@ -20,15 +20,15 @@ constexpr std::size_t removal_bytes_max = std::size_t{128} << 10;  // of one ato
 
 Result<void> store(stream::Service& service, std::vector<stream::KeyValue> changes) {
   const auto start = [&](auto done) {
-    service.write_values(std::string(stored::space), std::move(changes), std::move(done));
+    service.catalog().write_values(std::string(stored::space), std::move(changes), std::move(done));
   };
   return stream::wait_for<stream::Status>(start).result();
 }
 
 Result<void> load_all(const stream::Service& service, UserSet& users, AclSet& acls) {
-  if (const auto view = service.cluster(); view && !view->ready)
+  if (const auto view = service.catalog().cluster(); view && !view->ready)
     return Error(stream::Errc::broker_not_available, "this node has not joined its cluster yet");
-  for (const stream::KeyValue& entry : service.values(stored::space))
+  for (const stream::KeyValue& entry : service.catalog().values(stored::space))
     VARVE_TRY(stored::load(entry.key, entry.value.value_or(""), users, acls));
   return {};
 }
@@ -71,7 +71,7 @@ Result<std::shared_ptr<AccessControl>> AccessControl::open(stream::Broker& broke
     impl->super_users.insert(std::move(name));
   }
   impl->users.decoy_key = random_bytes(32);  // stored with the first user
-  impl->replicated = impl->service->cluster() != nullptr;
+  impl->replicated = impl->service->catalog().cluster() != nullptr;
   if (!impl->replicated) VARVE_TRY(load_all(*impl->service, impl->users, impl->acls));
   return std::shared_ptr<AccessControl>(new AccessControl(std::move(impl)));
 }
@@ -80,9 +80,9 @@ AccessControl::AccessControl(std::unique_ptr<Impl> impl) : impl_(std::move(impl)
 AccessControl::~AccessControl() = default;
 
 void AccessControl::Impl::refresh() {
-  if (!replicated || revision == service->values_revision()) return;
+  if (!replicated || revision == service->catalog().values_revision()) return;
   const std::lock_guard reloading(reload_mutex);
-  const std::uint64_t loading = service->values_revision();
+  const std::uint64_t loading = service->catalog().values_revision();
   if (revision == loading) return;
   UserSet next_users{{}, users.decoy_key};
   AclSet next_acls;

@@ -16,12 +16,13 @@ set(sources
     node/agent.cpp
     node/agent_messages.cpp
     node/broker.cpp
+    node/cluster_catalog.cpp
     node/commands.cpp
     node/controller.cpp
     node/damage_list.cpp
     node/descriptions.cpp
     node/detours.cpp
-    node/direct_service.cpp
+    node/cluster_node.cpp
     node/disk_watch.cpp
     node/gossip.cpp
     node/kept_copies.cpp

@@ -72,8 +72,8 @@ class RecordAppend : public std::enable_shared_from_this<RecordAppend> {
         if (!one.status.ok()) return next(one.status);
       self->send_batches(call, next);
     };
-    call.shared_service()->describe_partitions(std::move(used), false,
-                                               call.template then<Described>(described));
+    call.shared_service()->send(stream::DescribePartitions{std::move(used), false},
+                                call.template then<Described>(described));
   }
 
   // After send(): the first batch that failed, and all records in the order of the request.

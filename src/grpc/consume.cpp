@@ -70,8 +70,9 @@ class Reading : public std::enable_shared_from_this<Reading> {
       self->at_committed_ = true;
       self->begin_at(committed.offset);
     };
-    call_.service().fetch_offsets(
-        {request_.group(), std::vector<stream::TopicPartition>{partition_}},
+    call_.service().send(
+        stream::FetchOffsetsRequest{request_.group(),
+                                    std::vector<stream::TopicPartition>{partition_}},
         call_.then<stream::FetchOffsetsResult>(found));
   }
 
@@ -95,8 +96,8 @@ class Reading : public std::enable_shared_from_this<Reading> {
       require_ok(result.status, "topic");
       next(result.offset);
     };
-    call_.service().list_offset({partition_, time, isolation_},
-                                call_.then<stream::OffsetResult>(found));
+    call_.service().send(stream::ListOffsetRequest{partition_, time, isolation_},
+                         call_.then<stream::OffsetResult>(found));
   }
 
   void begin_at(std::int64_t offset) {
@@ -206,7 +207,7 @@ void commit_offsets(Call& call) {
       require_ok({errors.items[index]}, fmt::format("offsets[{}]", index));
     call.reply(v1::CommitOffsetsResponse());
   };
-  call.service().commit_offsets(std::move(commit), call.then<stream::ItemErrors>(committed));
+  call.service().send(std::move(commit), call.then<stream::ItemErrors>(committed));
 }
 
 void fetch_offsets(Call& call) {
@@ -227,7 +228,8 @@ void fetch_offsets(Call& call) {
     }
     call.reply(response);
   };
-  call.service().fetch_offsets({request.group()}, call.then<stream::FetchOffsetsResult>(found));
+  call.service().send(stream::FetchOffsetsRequest{request.group()},
+                      call.then<stream::FetchOffsetsResult>(found));
 }
 
 }  // namespace varve::inline v0::grpc

@@ -121,7 +121,7 @@ class Server::Impl {
         ::grpc::ServerBuilder::experimental_type::ExternalConnectionType::FROM_FD, credentials);
     server_ = build_with_health(builder);
     if (!server_) return Error(Errc::invalid_argument, "gRPC refused the listener's settings");
-    context_.service->advertise("grpc", context_.advertised);
+    context_.service->catalog().advertise("grpc", context_.advertised);
     report_health();
     return acceptor_.start([this](int listener, int socket) { adopt(listener, socket); },
                            [this] { tick(); });
@@ -156,7 +156,7 @@ class Server::Impl {
 
   // A node serves once it has joined its cluster.
   void report_health() {
-    const stream::ClusterViewPtr cluster = context_.service->cluster();
+    const stream::ClusterViewPtr cluster = context_.service->catalog().cluster();
     const bool ready = !cluster || cluster->ready;
     if (std::exchange(serving_, ready) == ready) return;
     for (const char* service : {"", "varve.v1.Broker"})

@@ -80,7 +80,7 @@ void Call::refuse_if(const std::optional<gateway::Denial>& denial) const {
 
 stream::TopicPtr Call::find_topic(Operation operation, std::string_view topic) const {
   authorize(operation, ResourceType::topic, topic);
-  if (stream::TopicPtr found = service().topic(topic)) return found;
+  if (stream::TopicPtr found = service().catalog().topic(topic)) return found;
   throw Failure(404, "unknown_topic", fmt::format("the topic {} does not exist", in_quotes(topic)));
 }
 

@@ -76,7 +76,7 @@ void EventStream::write_id(std::string& out) const {
 
 void EventStream::check_topic() {
   const std::string& name = setup_.topic->name;
-  const stream::TopicPtr topic = context_.service->topic(name);
+  const stream::TopicPtr topic = context_.service->catalog().topic(name);
   if (!context_.security.allows(setup_.principal, auth::Operation::read, auth::ResourceType::topic,
                                 name)) {
     failure_.emplace(403, "access_denied", "the permission to read the topic was removed");

@@ -55,8 +55,8 @@ class RangeScan : public std::enable_shared_from_this<RangeScan> {
       self->partitions_ = std::move(all);
       self->open_partition();
     };
-    call_.service().describe_partitions(partitions_of(topic), false,
-                                        call_.then<Partitions>(described));
+    call_.service().send(stream::DescribePartitions{partitions_of(topic), false},
+                         call_.then<Partitions>(described));
   }
 
  private:
@@ -69,8 +69,9 @@ class RangeScan : public std::enable_shared_from_this<RangeScan> {
       self->offset_ = result.offset < 0 ? INT64_MAX : std::max(self->offset_, result.offset);
       self->read_page();
     };
-    call_.service().list_offset({partitions_[index_].id, start_, stream::Isolation::read_committed},
-                                call_.then<stream::OffsetResult>(found));
+    call_.service().send(stream::ListOffsetRequest{partitions_[index_].id, start_,
+                                                   stream::Isolation::read_committed},
+                         call_.then<stream::OffsetResult>(found));
   }
 
   void read_page() {
@@ -163,7 +164,7 @@ void JsonCall::parse(std::string_view line, const std::string& default_topic) {
   traceparent = fields.text("traceparent").value_or("");
   if (name == "write") request_kind = stream::CompletedRequest::Kind::produce;
   if (name == "read") request_kind = stream::CompletedRequest::Kind::consume;
-  runs_alone = name != "write" || !service().topic(topic_name);
+  runs_alone = name != "write" || !service().catalog().topic(topic_name);
 }
 
 void JsonCall::run() {
@@ -225,7 +226,8 @@ void JsonCall::read(const Fields& fields) {
   const auto scan = std::make_shared<RangeScan>(*this, fields);
   authorize(Operation::read, ResourceType::topic, topic_name);
   // The default topic does not exist until the first write.
-  if (fields.find("topic") == nullptr && !service().topic(topic_name)) return scan->start({});
+  if (fields.find("topic") == nullptr && !service().catalog().topic(topic_name))
+    return scan->start({});
   scan->start(*find_topic(Operation::read, topic_name));
 }
 

@@ -23,7 +23,7 @@ std::int64_t visible_end(const PageRequest& request, const stream::FetchedPartit
 }
 
 bool has_leader(const stream::Service& service, const stream::TopicPartition& of) {
-  const stream::TopicPtr topic = service.topic(of.topic);
+  const stream::TopicPtr topic = service.catalog().topic(of.topic);
   const auto index = static_cast<std::size_t>(of.partition);
   return !topic || index >= topic->partitions.size() || topic->partitions[index].leader >= 0;
 }

@@ -14,7 +14,7 @@ void Call::start(std::function<void()> completed) {
   completed_ = std::move(completed);
   run_step([this] {
     // A node without the metadata would deny that topics and users exist. Clients try another.
-    if (const auto cluster = service().cluster(); cluster && !cluster->ready) {
+    if (const auto cluster = service().catalog().cluster(); cluster && !cluster->ready) {
       outcome = {.respond = false, .disconnect = ""};
     } else {
       handle();

@@ -73,7 +73,8 @@ class Server::Impl {
     address_ = net::to_text(listener_.endpoint());
     const std::uint16_t port = advertised_.port.value_or(listener_.endpoint().port());
     // An empty host stands for that of the node's cluster address.
-    context_.service->advertise(options.listener_name, net::join_address(advertised_.host, port));
+    context_.service->catalog().advertise(options.listener_name,
+                                          net::join_address(advertised_.host, port));
     if (security.access) context_.worker = std::make_unique<net::Worker>("varve-kafka-acl");
     VARVE_TRY_ASSIGN(thread_, detail::ServiceThread::start("varve-kafka", [this] { run(); }));
     return {};

@@ -18,12 +18,14 @@ set(sources
     client/cluster_health.cpp
     client/consumer.cpp
     client/consumer_async.cpp
+    client/group_lag.cpp
     client/membership.cpp
     client/partitioner.cpp
     client/producer.cpp
     client/topic_replication.cpp
     client/wakeup.cpp
-    coordinator/coordinator.cpp
+    coordinator/coordinator_shard.cpp
+    coordinator/replicated_coordinator.cpp
     format/batch.cpp
     format/records.cpp
     format/stored_batch.cpp
@@ -31,9 +33,9 @@ set(sources
     group/group.cpp
     group/group_coordinator.cpp
     group/group_offsets.cpp
-    node/basic_service.cpp
-    node/catalog.cpp
-    node/local_service.cpp
+    node/node_service.cpp
+    node/local_catalog.cpp
+    node/local_node.cpp
     partition/append_queue.cpp
     partition/damage_watch.cpp
     partition/fetch.cpp
@@ -54,6 +56,8 @@ set(sources
     tiering/tier_metrics.cpp
     topic/batch_check.cpp
     topic/broker_options.cpp
+    topic/catalog.cpp
+    topic/metadata_format.cpp
     topic/topic_rules.cpp
     topic/topic_settings.cpp
     transaction/producer_ids.cpp

@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "stream/client/group_lag.hpp"
 #include "telemetry/cluster_metrics.hpp"
 #include "varve/version.hpp"
 
@@ -90,11 +91,11 @@ class Scrape {
   struct Group {
     std::string label{};
     std::size_t members = 0;
-    std::future<std::vector<stream::PartitionLag>> lags{};
+    std::future<stream::Listing<stream::PartitionLag>> lags{};
   };
 
   void ask_topics(stream::Service& service) {
-    for (const stream::TopicPtr& topic : service.topics()) {
+    for (const stream::TopicPtr& topic : service.catalog().topics()) {
       if (topics_.size() == series_max_) {
         truncated_ = true;
         break;
@@ -104,21 +105,23 @@ class Scrape {
       for (std::int32_t i = 0; i < std::ssize(topic->partitions); ++i)
         all.push_back({topic->name, i});
       topics_.push_back({prometheus_label("topic", topic->name)});
-      service.describe_partitions(std::move(all), false, completing(topics_.back().partitions));
+      service.send(stream::DescribePartitions{std::move(all), false},
+                   completing(topics_.back().partitions));
     }
   }
 
   void ask_groups(stream::Service& service) {
     std::set<std::string> labels;  // a name with invalid UTF-8 can have the label of another
-    for (const stream::GroupDescription& group : service.list_groups()) {
+    // Only the coordinator reports groups, and it answers these from memory.
+    for (const stream::GroupDescription& group : service.direct().ask(stream::ListGroups{}).items) {
       if (groups_.size() == series_max_ || group.group.size() > group_name_bytes_max ||
           !labels.insert(prometheus_label("group", group.group)).second) {
         truncated_ = true;
         continue;
       }
       groups_.push_back({prometheus_label("group", group.group),
-                         service.describe_group(group.group).members.size()});
-      service.group_lag(group.group, completing(groups_.back().lags));
+                         service.direct().ask(stream::DescribeGroup{group.group}).members.size()});
+      stream::group_lag(service, group.group, completing(groups_.back().lags));
     }
   }
 
@@ -191,8 +194,10 @@ class Scrape {
     for (Group& group : groups_) {
       members.add(group.label, group.members);
       if (!arrives(group.lags)) continue;
+      const auto lags = group.lags.get();
+      if (lags.error != stream::Errc::none) ++late_;
       std::map<std::string, std::int64_t> topic_lags;  // by labels
-      for (const stream::PartitionLag& one : group.lags.get()) {
+      for (const stream::PartitionLag& one : lags.items) {
         const std::string topic =
             group.label + ',' + prometheus_label("topic", one.partition.topic);
         const std::string labels = with_partition(topic, one.partition.partition);
@@ -221,7 +226,7 @@ void write_broker_metrics(stream::Service& service, const MetricsOptions& option
   text.head("broker_info", "Always 1; the labels identify the broker.", "gauge");
   text.sample("broker_info", "",
               prometheus_label("version", VARVE_VERSION_STRING) + ',' +
-                  prometheus_label("cluster_id", service.cluster_id()),
+                  prometheus_label("cluster_id", service.catalog().cluster_id()),
               1);
   service.counters().each(
       [&](auto name, auto help, auto value) { text.single(name, help, value); });

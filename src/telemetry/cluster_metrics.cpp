@@ -11,8 +11,8 @@ namespace {
 // Leaders report their followers, so each replica is counted by one node.
 std::int64_t greatest_follower_lag(const stream::Service& service, std::int32_t self) {
   std::int64_t greatest = 0;
-  for (const stream::TopicPtr& topic : service.topics()) {
-    for (const stream::ReplicaLag& lag : service.replica_lag(*topic)) {
+  for (const stream::TopicPtr& topic : service.catalog().topics()) {
+    for (const stream::ReplicaLag& lag : service.catalog().replica_lag(*topic)) {
       const auto index = static_cast<std::size_t>(lag.partition);
       if (index < topic->partitions.size() && topic->partitions[index].leader == self)
         greatest = std::max(greatest, lag.records);
@@ -24,7 +24,7 @@ std::int64_t greatest_follower_lag(const stream::Service& service, std::int32_t 
 }  // namespace
 
 void write_cluster_metrics(const stream::Service& service, detail::PrometheusText& text) {
-  const stream::ClusterViewPtr view = service.cluster();
+  const stream::ClusterViewPtr view = service.catalog().cluster();
   if (!view) return;
   const auto flag = [&](const char* name, const char* help, bool value) {
     text.single(name, help, value ? 1 : 0);

@@ -82,7 +82,7 @@ Result<std::shared_ptr<Monitor>> Monitor::start(stream::Broker& broker, MonitorO
   if (const auto valid = check_options(options); !valid) return valid.error();
   std::unique_ptr<Tracer> tracer;
   if (!options.tracing.endpoint.empty()) {
-    tracer = std::make_unique<Tracer>(std::move(options.tracing), service->cluster_id(),
+    tracer = std::make_unique<Tracer>(std::move(options.tracing), service->catalog().cluster_id(),
                                       options.logger ? options.logger : service->options().logger);
     if (const auto started = tracer->start(); !started) return started.error();
   }

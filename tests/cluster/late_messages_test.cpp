@@ -28,7 +28,7 @@ GroupId start_with_group(TestCluster& nodes) {
   nodes[1].create_topic("t", {.partitions = 1}).value();
   append_values(nodes[1], "t", numbered(0, 3));
   nodes.settle();
-  return {nodes.service(1).topic("t")->id, 0};
+  return {nodes.service(1).catalog().topic("t")->id, 0};
 }
 
 }  // namespace

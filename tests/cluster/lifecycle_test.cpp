@@ -12,7 +12,7 @@ TEST_CASE("cluster: a replicated topic survives the loss of its leader", "[clust
   CHECK(status(nodes[2]).cluster_id == status(nodes[3]).cluster_id);
 
   nodes[2].create_topic("t", {.partitions = 3}).value();
-  CHECK(nodes.service(2).topic("t")->partitions[0].replicas.size() == 3);
+  CHECK(nodes.service(2).catalog().topic("t")->partitions[0].replicas.size() == 3);
   append_values(nodes[2], "t", numbered(0, 20));
   nodes.settle();
 
@@ -22,7 +22,8 @@ TEST_CASE("cluster: a replicated topic survives the loss of its leader", "[clust
   CHECK(all_values(nodes[nodes.any()], "t") == numbered(0, 40));
   nodes[nodes.any()].create_topic("later").value();
   append_values(nodes[nodes.any()], "later", {"x"});
-  CHECK(comes_true([&] { return !nodes.service(nodes.any()).cluster()->find(lost)->alive; }));
+  CHECK(comes_true(
+      [&] { return !nodes.service(nodes.any()).catalog().cluster()->find(lost)->alive; }));
 
   nodes.start({lost});
   nodes.settle();
@@ -125,9 +126,9 @@ TEST_CASE("cluster: every node learns the others' endpoints", "[cluster][lifecyc
   TestCluster nodes(2);
   nodes.node(2).options.rack = "r2";
   nodes.start();
-  nodes.service(2).advertise("kafka", "b.example:9092");
-  CHECK(
-      comes_true([&] { return nodes.service(1).cluster()->find(2)->endpoints.contains("kafka"); }));
+  nodes.service(2).catalog().advertise("kafka", "b.example:9092");
+  CHECK(comes_true(
+      [&] { return nodes.service(1).catalog().cluster()->find(2)->endpoints.contains("kafka"); }));
   const auto described = Admin(nodes.node(1).options.listen).describe().value();
   CHECK(described.nodes.at(1).endpoints.at("kafka") == "b.example:9092");
   CHECK(described.nodes.at(1).rack == "r2");
@@ -137,7 +138,8 @@ TEST_CASE("cluster: closing a node ends the requests that wait", "[cluster][life
   TestCluster nodes;
   nodes.open(1);
   std::promise<stream::Status> deleted;
-  nodes.service(1).delete_topic("t", [&](const auto& status) { deleted.set_value(status); });
+  nodes.service(1).catalog().delete_topic("t",
+                                          [&](const auto& status) { deleted.set_value(status); });
   nodes[1].close().value();
   CHECK(deleted.get_future().get().code == stream::Errc::broker_not_available);
   CHECK(code_of(nodes[1].create_topic("t")) == stream::Errc::broker_not_available);

@@ -70,7 +70,7 @@ TEST_CASE("cluster: a move survives the controller, and can be cancelled", "[clu
 
   nodes.stop(4);
   nodes.admin().reassign("t", 0, {4, 3}).value();
-  const stream::Reassignment move = nodes.service(1).reassignments().at(0);
+  const stream::Reassignment move = nodes.service(1).catalog().reassignments().at(0);
   CHECK(move.adding == Ids{4, 3});
   CHECK(move.removing == Ids{1, 2});
   REQUIRE(comes_true([&] { return nodes.admin().partitions("t").value()[0].replicas[1].in_sync; }));
@@ -116,7 +116,7 @@ TEST_CASE("cluster: leadership returns on request if balancing is off", "[cluste
   nodes.start();
   const auto elect = [&] {
     return stream::wait_for<stream::Status>([&](auto done) {
-             nodes.service(1).elect_leader({"t", 0}, done);
+             nodes.service(1).catalog().elect_leader({"t", 0}, done);
            })
         .code;
   };

@@ -8,8 +8,7 @@ namespace {
 
 // As a Kafka client asks for it.
 stream::InitProducerResult ask_producer_id(TestCluster& nodes, std::int32_t node) {
-  return stream::wait_for<stream::InitProducerResult>(
-      [&](auto done) { nodes.service(node).direct().init_producer({}, done); });
+  return nodes.service(node).direct().ask(stream::InitProducerRequest{});
 }
 
 std::int64_t producer_id_from(TestCluster& nodes, std::int32_t node) {

@@ -112,7 +112,7 @@ TEST_CASE("cluster: an imported broker keeps its offsets and grows", "[cluster][
     append_in_transaction(single, "aborted", false);
     commit_first(single, "t", 4);
     REQUIRE(stream::wait_for<stream::Status>([&](auto done) {
-              single.service()->write_values("auth", {{"user", "secret"}}, done);
+              single.service()->catalog().write_values("auth", {{"user", "secret"}}, done);
             }).ok());
     CHECK(import_broker(first.directory, first.options).error() == Errc::locked);
   }
@@ -135,8 +135,8 @@ TEST_CASE("cluster: an imported broker keeps its offsets and grows", "[cluster][
   nodes.settle();
   nodes.stop(1);
   CHECK(next_in_group(nodes[3], "t", 7) == numbered(4, 11));
-  CHECK(nodes.service(3).value("auth", "user") == "secret");
-  CHECK(nodes.service(3).topic("t")->config.at("retention.ms") == "86400000");
+  CHECK(nodes.service(3).catalog().value("auth", "user") == "secret");
+  CHECK(nodes.service(3).catalog().topic("t")->config.at("retention.ms") == "86400000");
   append_values(nodes[3], "unused", {"x"});
 }
 

@@ -212,14 +212,12 @@ inline Strings next_values(stream::Consumer& consumer, std::size_t count) {
 inline Strings all_values(stream::Broker& broker, const std::string& topic) {
   std::optional<std::size_t> count;
   REQUIRE(comes_true([&] {
-    const auto found = broker.service()->topic(topic);
+    const auto found = broker.service()->catalog().topic(topic);
     if (!found) return false;
     count = 0;
     for (std::int32_t i = 0; i < std::ssize(found->partitions); ++i) {
       for (const std::int64_t at : {-1, -2}) {  // the end, then the start
-        const auto result = stream::wait_for<stream::OffsetResult>([&](auto done) {
-          broker.service()->list_offset({{topic, i}, at}, done);
-        });
+        const auto result = broker.service()->ask(stream::ListOffsetRequest{{topic, i}, at});
         if (!result.status.ok()) return false;
         *count += static_cast<std::size_t>(at == -1 ? result.offset : -result.offset);
       }

@@ -8,16 +8,15 @@ TEST_CASE("cluster: topics change on every node", "[cluster][topics]") {
   nodes.start();
   nodes[1].create_topic("t").value();
   CHECK(code_of(nodes[2].create_topic("t")) == stream::Errc::topic_already_exists);
-  CHECK(nodes.service(2).topic("t") != nullptr);
+  CHECK(nodes.service(2).catalog().topic("t") != nullptr);
   append_values(nodes[2], "t", numbered(0, 10));
 
-  const auto deleted = stream::wait_for<stream::OffsetResult>([&](auto done) {
-    nodes.service(3).delete_records({"t", 0}, 4, done);
-  });
+  const auto deleted = nodes.service(3).ask(stream::DeleteRecords{{"t", 0}, 4});
   CHECK(deleted.offset == 4);
   nodes[3].alter_topic("t", {.partitions = 2, .config = {{"retention.ms", "86400000"}}}).value();
-  CHECK(nodes.service(3).topic("t")->partitions.size() == 2);
-  CHECK(comes_true([&] { return nodes.service(1).topic("t")->config.contains("retention.ms"); }));
+  CHECK(nodes.service(3).catalog().topic("t")->partitions.size() == 2);
+  CHECK(comes_true(
+      [&] { return nodes.service(1).catalog().topic("t")->config.contains("retention.ms"); }));
 
   nodes.settle();
   const std::int32_t away = nodes.leader("t");
@@ -66,7 +65,7 @@ TEST_CASE("cluster: an impossible topic is refused and nothing changes", "[clust
   CHECK(code_of(nodes[2].create_topic("a b")) == stream::Errc::invalid_topic);
   CHECK(code_of(nodes[2].create_topic("t", {.partitions = 2'000'000'000})) ==
         stream::Errc::policy_violation);
-  CHECK(nodes.service(2).topics().empty());
+  CHECK(nodes.service(2).catalog().topics().empty());
 
   nodes[2].create_topic("t", {.write_quorum = 2}).value();
   const Admin admin(nodes.node(2).options.listen);

@@ -75,9 +75,8 @@ struct WireProducer {
 using CommittedValues = std::vector<std::string>;
 
 std::int64_t offset_of_g(KafkaRig& rig) {
-  return stream::wait_for<stream::FetchOffsetsResult>([&](auto done) {
-           rig.broker.service()->fetch_offsets({"g", {{{"x", 0}}}}, done);
-         })
+  return rig.broker.service()
+      ->ask(stream::FetchOffsetsRequest{"g", {{{"x", 0}}}})
       .offsets.at(0)
       .offset;
 }
@@ -187,12 +186,11 @@ TEST_CASE("kafka protocol: OffsetCommit has its own retention time in versions 2
   commit("longest", std::numeric_limits<std::int64_t>::max());
   commit("brief", 1);
   REQUIRE(comes_true([&] {
-    return stream::wait_for<stream::FetchOffsetsResult>(
-               [&](auto done) { rig.broker.service()->fetch_offsets({"brief"}, done); })
-        .offsets.empty();
+    return rig.broker.service()->ask(stream::FetchOffsetsRequest{"brief"}).offsets.empty();
   }));
   CHECK(offset_of_g(rig) == 42);
-  CHECK(rig.broker.service()->describe_group("longest").state == stream::GroupState::empty);
+  CHECK(rig.broker.service()->ask(stream::DescribeGroup{"longest"}).state ==
+        stream::GroupState::empty);
 }
 
 }  // namespace

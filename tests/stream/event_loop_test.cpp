@@ -125,7 +125,7 @@ TEST_CASE("event loop: a consumer continues at the start after its records were 
   rig.create();
   Consumer consumer = rig.broker->consumer({"t"}).value();
   for (const char* value : {"a", "b"}) rig.produce(batch_of({value}));
-  rig.call<OffsetResult>(&Service::delete_records, TopicPartition{"t", 0}, std::int64_t{1});
+  rig.ask(DeleteRecords{TopicPartition{"t", 0}, std::int64_t{1}});
   CHECK(follow(consumer, 1) == Strings{"b"});
 }
 

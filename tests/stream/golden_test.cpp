@@ -45,7 +45,7 @@ std::string golden_text(const char* name = "v1.txt") {
 // Leaves an aborted transaction and an open one, and a stable group with a static member.
 void write_golden_state(Rig& rig) {
   rig.create("t", 1, {{"retention.ms", "86400000"}});
-  rig.call<Status>(&Service::write_values, "users", std::vector<KeyValue>{{"name", "value"}});
+  rig.call<Status>(&Catalog::write_values, "users", std::vector<KeyValue>{{"name", "value"}});
   const Header headers[] = {{"h", bytes("1")}, {"null", std::nullopt}};
   const Record records[] = {{bytes("k"), bytes("plain"), headers, Timestamp(5ms)}, {bytes("gone")}};
   rig.produce(encode_batch(records, golden_time).value());
@@ -57,23 +57,19 @@ void write_golden_state(Rig& rig) {
                          10min,
                          "consumer",
                          {{"range", encode_subscription({"t"})}}};
-  const auto joined = rig.call<JoinResult>(&Service::join_group, join);
+  const auto joined = rig.ask(join);
   const MemberRef member{"g", joined.generation, joined.member_id};
-  rig.call<SyncResult>(
-      &Service::sync_group,
-      SyncRequest{member, {}, {}, {{member.member_id, encode_assignment({{"t", 0}})}}});
-  rig.call<ItemErrors>(&Service::commit_offsets, CommitRequest{member, {{{"t", 0}, 1, 0, "note"}}});
+  rig.ask(SyncRequest{member, {}, {}, {{member.member_id, encode_assignment({{"t", 0}})}}});
+  rig.ask(CommitRequest{member, {{{"t", 0}, 1, 0, "note"}}});
 
   const TransactionRef transaction{"id", rig.init("id")};
   for (std::int32_t i = 0; i < 2; ++i) {
-    rig.call<ItemErrors>(&Service::add_partitions_to_transaction, transaction,
-                         std::vector<TopicPartition>{{"t", 0}});
+    rig.ask(AddPartitionsToTransaction{transaction, std::vector<TopicPartition>{{"t", 0}}});
     rig.produce(batch_of({i == 0 ? "aborted" : "open"}, {{}, transaction.producer, i, true}));
-    if (i == 0) rig.call<Errc>(&Service::end_transaction, transaction, false);
+    if (i == 0) rig.ask(EndTransaction{transaction, false});
   }
-  rig.call<Errc>(&Service::add_offsets_to_transaction, transaction, "g");
-  rig.call<ItemErrors>(&Service::commit_offsets,
-                       CommitRequest{member, {{{"t", 0}, 2}}, "id", transaction.producer});
+  rig.ask(AddOffsetsToTransaction{transaction, "g"});
+  rig.ask(CommitRequest{member, {{{"t", 0}, 2}}, "id", transaction.producer});
 }
 
 // The key of a batch is its record count, native size and greatest timestamp.
@@ -145,14 +141,13 @@ TEST_CASE("golden: a broker continues from format version 1") {
   rig.volume = std::make_shared<FaultyVolume>();
   restore_state(*rig.volume, golden_text());
   rig.restart();
-  CHECK(rig.service().topic("t")->config.at("retention.ms") == "86400000");
-  CHECK(rig.service().value("users", "name") == "value");
-  CHECK(rig.service().describe_group("g").members.at(0).instance_id == "static");
+  CHECK(rig.service().catalog().topic("t")->config.at("retention.ms") == "86400000");
+  CHECK(rig.service().catalog().value("users", "name") == "value");
+  CHECK(rig.service().ask(DescribeGroup{"g"}).members.at(0).instance_id == "static");
   CHECK(rig.committed("g").error == Errc::unstable_offset_commit);
   CHECK(rig.read() == Strings{"plain", "null"});
   CHECK(rig.produce(batch_of({"open"}, {{}, {0, 0}, 1, true})).base_offset == 4);
-  CHECK(rig.call<Errc>(&Service::end_transaction, TransactionRef{"id", {0, 0}}, true) ==
-        Errc::none);
+  CHECK(rig.ask(EndTransaction{TransactionRef{"id", {0, 0}}, true}) == Errc::none);
   CHECK(rig.read() == Strings{"plain", "null", "open"});
   CHECK(rig.committed("g").offset == 2);
   CHECK(rig.init().id >= 1000);
@@ -172,9 +167,7 @@ TEST_CASE("golden: a broker continues from format version 1") {
 TEST_CASE("golden: an offset with a retention time, or beyond the end, has version 2") {
   Rig rig(fix_environment);
   rig.create();
-  rig.call<ItemErrors>(
-      &Service::commit_offsets,
-      CommitRequest{.member = {"h"}, .offsets = {{{"t", 0}, 9, 0, "note"}}, .retention = 1h});
+  rig.ask(CommitRequest{.member = {"h"}, .offsets = {{{"t", 0}, 9, 0, "note"}}, .retention = 1h});
   rig.broker.reset();
   const Log log = Log::open(rig.volume->folder("_groups"), {.access = Access::read_only}).value();
   std::string stored;

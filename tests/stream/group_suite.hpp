@@ -15,29 +15,25 @@ inline MemberRef ref_of(const JoinResult& joined, std::optional<std::string> ins
   return {"g", joined.generation, joined.member_id, std::move(instance)};
 }
 
-inline JoinResult join(ServiceCalls& rig, const JoinRequest& request) {
-  return rig.call<JoinResult>(&Service::join_group, request);
-}
+inline JoinResult join(ServiceCalls& rig, const JoinRequest& request) { return rig.ask(request); }
 
 // The leader assigns each member its own id.
 inline SyncResult sync(ServiceCalls& rig, const JoinResult& joined) {
   SyncRequest request{ref_of(joined)};
   for (const JoinedMember& one : joined.members)
     request.assignments.push_back({one.member_id, one.member_id});
-  return rig.call<SyncResult>(&Service::sync_group, request);
+  return rig.ask(request);
 }
 
 inline Errc heartbeat(ServiceCalls& rig, const MemberRef& member) {
-  return rig.call<Errc>(&Service::heartbeat_async, member);
+  return rig.ask(Heartbeat{member});
 }
 
-inline GroupState state_of(ServiceCalls& rig) {
-  return rig.call<GroupDescription>(&Service::describe_group_async, "g").state;
-}
+inline GroupState state_of(ServiceCalls& rig) { return rig.ask(DescribeGroup{"g"}).state; }
 
 // In a cluster, a later request could otherwise reach the coordinator first.
 inline std::future<JoinResult> begin_rebalance(ServiceCalls& rig, const JoinRequest& request) {
-  auto joined = rig.start<JoinResult>(&Service::join_group, request);
+  auto joined = rig.send(request);
   REQUIRE(comes_true([&] { return state_of(rig) == GroupState::preparing_rebalance; }));
   return joined;
 }
@@ -78,7 +74,7 @@ inline void check_rebalance(ServiceCalls& rig) {
   CHECK(rig.commit(ref_of(leader), 2) == Errc::rebalance_in_progress);
   CHECK(rig.commit({"g"}, 2) == Errc::unknown_member_id);
 
-  auto assigned = rig.start<SyncResult>(&Service::sync_group, SyncRequest{ref_of(follower)});
+  auto assigned = rig.send(SyncRequest{ref_of(follower)});
   CHECK_FALSE(is_ready(assigned));
   sync(rig, leader);
   CHECK(assigned.get().assignment == follower.member_id);
@@ -134,7 +130,7 @@ inline void check_static_member(ServiceCalls& rig) {
   CHECK(heartbeat(rig, ref_of(follower, "b")) == Errc::none);
 
   const std::vector<LeavingMember> leaving{{"", "a"}, {"", "nobody"}};
-  CHECK(rig.call<ItemErrors>(&Service::leave_group, "g", leaving).items ==
+  CHECK(rig.ask(LeaveGroup{"g", leaving}).items ==
         std::vector{Errc::none, Errc::unknown_member_id});
   CHECK(heartbeat(rig, ref_of(follower, "b")) == Errc::rebalance_in_progress);
 }
@@ -161,17 +157,15 @@ inline void check_group_deletion(ServiceCalls& rig, Broker& broker) {
   rig.commit(ref_of(leader), 2, {"u", 0});
   CHECK(rig.commit(ref_of(leader), 2, {"u", 1}) == Errc::unknown_topic_or_partition);
   const CommitRequest wordy{ref_of(leader), {{{"t", 0}, 5, -1, std::string(4097, 'm')}}};
-  CHECK(rig.call<ItemErrors>(&Service::commit_offsets, wordy).items.at(0) ==
-        Errc::offset_metadata_too_large);
+  CHECK(rig.ask(wordy).items.at(0) == Errc::offset_metadata_too_large);
   const std::vector<TopicPartition> both{{"t", 0}, {"u", 0}};
-  CHECK(rig.call<ItemErrors>(&Service::delete_offsets, "g", both).items ==
+  CHECK(rig.ask(DeleteOffsets{"g", both}).items ==
         std::vector{Errc::group_subscribed_to_topic, Errc::none});
   CHECK(rig.committed("g").offset == 1);
   CHECK(rig.committed("g", {"u", 0}).offset == -1);
   CHECK(code_of(broker.remove_group("g")) == Errc::non_empty_group);
 
-  rig.call<ItemErrors>(&Service::leave_group, "g",
-                       std::vector<LeavingMember>{{leader.member_id}, {follower.member_id}});
+  rig.ask(LeaveGroup{"g", std::vector<LeavingMember>{{leader.member_id}, {follower.member_id}}});
   CHECK(state_of(rig) == GroupState::empty);
   broker.remove_group("g").value();
   CHECK(code_of(broker.remove_group("g")) == Errc::group_id_not_found);

@@ -35,7 +35,7 @@ TEST_CASE("groups: only unused groups and offsets can be deleted") {
   Rig rig;
   suite::check_group_deletion(rig, *rig.broker);
   rig.cut_power();
-  CHECK(rig.service().list_groups().empty());
+  CHECK(rig.service().ask(ListGroups{}).items.empty());
 }
 
 TEST_CASE("groups: offsets expire a week after the last member has left") {
@@ -55,12 +55,12 @@ TEST_CASE("groups: offsets expire a week after the last member has left") {
   pass(8 * 24h);
   REQUIRE(checked());
   pass(6 * 24h);
-  rig.call<ItemErrors>(&Service::leave_group, "g", std::vector<LeavingMember>{{member.member_id}});
+  rig.ask(LeaveGroup{"g", std::vector<LeavingMember>{{member.member_id}}});
   rig.clock->advance(2 * 24h);
   REQUIRE(checked());
   CHECK(rig.committed("g").offset == 1);
   rig.clock->advance(6 * 24h);
-  CHECK(comes_true([&] { return rig.service().list_groups().empty(); }));
+  CHECK(comes_true([&] { return rig.service().ask(ListGroups{}).items.empty(); }));
 }
 
 }  // namespace

@@ -62,7 +62,8 @@ TEST_CASE("invariants: a partition does not serve a producer state that contradi
   Rig rig([&](BrokerOptions& options) { options.logger = events; });
   rig.create();
   rig.produce(batch_of({"a"}));
-  const std::string folder = Partition::folder_name({"t", 0}, rig.service().topic("t")->id);
+  const std::string folder =
+      Partition::folder_name({"t", 0}, rig.service().catalog().topic("t")->id);
   rig.broker.reset();
   ProducerState state;
   state.add_batch({.base_offset = 5,
@@ -104,8 +105,7 @@ TEST_CASE("invariants: a coordinator stops before it gives a producer id to a se
   rig.broker.reset();
   Log::open(rig.volume->folder("_metadata")).value().append({bytes("producer_ids")}).value();
   rig.restart();
-  CHECK(rig.call<InitProducerResult>(&Service::init_producer, InitProducerRequest{"second"})
-            .status.code == Errc::coordinator_not_available);
+  CHECK(rig.ask(InitProducerRequest{"second"}).status.code == Errc::coordinator_not_available);
   CHECK(events->count("invariant_violated") == 1);
   CHECK(first.add(0) == Errc::coordinator_not_available);
   CHECK(rig.produce(batch_of({"a"})).status.ok());

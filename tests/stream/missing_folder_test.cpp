@@ -10,7 +10,7 @@ TEST_CASE("missing folders: a partition stays offline until its folder is back")
   Rig rig([&](BrokerOptions& options) { options.logger = events; });
   rig.create("t", 2);
   rig.produce(batch_of({"lost"}));
-  const std::string folder = "t-0." + to_text(rig.service().topic("t")->id);
+  const std::string folder = "t-0." + to_text(rig.service().catalog().topic("t")->id);
   if (!clean_stop) rig.volume->lose_power();
   rig.broker.reset();
   rig.volume->restore_power({0, 0.0});

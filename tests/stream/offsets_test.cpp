@@ -7,7 +7,9 @@
 namespace varve::stream {
 namespace {
 
-std::string folder_of_t(Rig& rig) { return "t-0." + to_text(rig.service().topic("t")->id); }
+std::string folder_of_t(Rig& rig) {
+  return "t-0." + to_text(rig.service().catalog().topic("t")->id);
+}
 
 // Leaves the broker closed, with the first `kept` of the records "a" to "e". The group "g" has
 // committed offset 4, and "behind" offset 1.

@@ -98,17 +98,16 @@ TEST_CASE("offsets: lookups by time find records inside batches, and deletion mo
   CHECK(rig.offset(11).timestamp == 50);
   CHECK(rig.offset(51).offset == -1);
   CHECK(rig.offset(ListOffsetRequest::max_timestamp).offset == 1);
-  CHECK(rig.call<OffsetResult>(&Service::end_of_epoch, TopicPartition{"t", 0}, 0, 0).offset == 4);
+  CHECK(rig.ask(EndOfEpoch{TopicPartition{"t", 0}, 0, 0}).offset == 4);
 
-  CHECK(rig.call<OffsetResult>(&Service::delete_records, TopicPartition{"t", 0}, 5).status.code ==
-        Errc::offset_out_of_range);
-  CHECK(rig.call<OffsetResult>(&Service::delete_records, TopicPartition{"t", 0}, 2).offset == 2);
+  CHECK(rig.ask(DeleteRecords{TopicPartition{"t", 0}, 5}).status.code == Errc::offset_out_of_range);
+  CHECK(rig.ask(DeleteRecords{TopicPartition{"t", 0}, 2}).offset == 2);
   rig.cut_power();
   CHECK(rig.offset(ListOffsetRequest::earliest).offset == 2);
   CHECK(rig.offset(0).offset == 2);
   CHECK(rig.offset(ListOffsetRequest::max_timestamp).timestamp == 30);
   CHECK(rig.read().size() == 2);
-  CHECK(rig.call<OffsetResult>(&Service::delete_records, TopicPartition{"t", 0}, -1).offset == 4);
+  CHECK(rig.ask(DeleteRecords{TopicPartition{"t", 0}, -1}).offset == 4);
   CHECK(rig.produce(batch_of({"after"})).base_offset == 4);
   CHECK(rig.read() == Strings{"after"});
 }
@@ -148,9 +147,7 @@ TEST_CASE("idempotence: epochs fence, sequences wrap, and idle producers expire"
   CHECK(rig.produce(sequenced({9, 2}, 0)).status.ok());
   const auto producers = [&] {
     const std::vector<TopicPartition> ids{{"t", 0}};
-    return rig.call<std::vector<PartitionDescription>>(&Service::describe_partitions, ids, true)
-        .at(0)
-        .producers;
+    return rig.ask(DescribePartitions{ids, true}).at(0).producers;
   };
   CHECK(producers().at(0).producer == ProducerId{9, 2});
   rig.clock->advance(25h);
@@ -215,8 +212,8 @@ TEST_CASE("faults: a failed metadata write has no effect, and the next one succe
   CHECK(code_of(rig.broker->create_topic("lost")) == Errc::storage_error);
   rig.create("after");
   rig.cut_power({1, 1.0});
-  CHECK(rig.service().topics().size() == 2);
-  CHECK_FALSE(rig.service().topic("lost"));
+  CHECK(rig.service().catalog().topics().size() == 2);
+  CHECK_FALSE(rig.service().catalog().topic("lost"));
 }
 
 TEST_CASE("faults: damage in one partition stops neither the start nor the others") {

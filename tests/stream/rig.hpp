@@ -181,17 +181,31 @@ struct ServiceCalls {
   virtual ~ServiceCalls() = default;
   virtual Service& service() = 0;
 
-  // call<Status>(&Service::delete_topic, "t")
-  template <class T, class Member, class... Args>
-  T call(Member member, Args... args) {
-    return wait_for<T>([&](Done<T> done) { (service().*member)(args..., std::move(done)); });
+  template <class R>
+  typename R::Reply ask(R request) {
+    return service().ask(std::move(request));
   }
 
   // The same without waiting.
+  template <class R>
+  std::future<typename R::Reply> send(R request) {
+    return start<typename R::Reply>(&Service::send<R>, request);
+  }
+
+  // For other members of Service and those of Catalog: call<Status>(&Catalog::delete_topic, "t")
   template <class T, class Member, class... Args>
-  std::future<T> start(Member member, Args... args) {
+  T call(Member member, Args... args) {
+    return start<T>(member, args...).get();
+  }
+
+  template <class T, class Member, class Class, class... Args>
+  std::future<T> start(Member Class::*member, Args... args) {
     auto promise = std::make_shared<std::promise<T>>();
-    (service().*member)(args..., [promise](T value) { promise->set_value(std::move(value)); });
+    const Done<T> done = [promise](T value) { promise->set_value(std::move(value)); };
+    if constexpr (std::same_as<Class, Catalog>)
+      (service().catalog().*member)(args..., done);
+    else
+      (service().*member)(args..., done);
     return promise->get_future();
   }
 
@@ -199,7 +213,7 @@ struct ServiceCalls {
               TopicConfig config = {}) {
     const CreateTopicRequest request{name, static_cast<std::int32_t>(partitions),
                                      std::move(config)};
-    call<TopicResult>(&Service::create_topic, request).status.result().value();
+    call<TopicResult>(&Catalog::create_topic, request).status.result().value();
   }
 
   ProduceResult produce(Buffer batch, TopicPartition to = {"t", 0}, Ack ack = Ack::disk) {
@@ -213,7 +227,7 @@ struct ServiceCalls {
   }
 
   OffsetResult offset(std::int64_t time, const TopicPartition& of = {"t", 0}) {
-    return call<OffsetResult>(&Service::list_offset, ListOffsetRequest{of, time});
+    return ask(ListOffsetRequest{of, time});
   }
 
   Strings read(Isolation isolation = Isolation::read_committed,
@@ -230,21 +244,17 @@ struct ServiceCalls {
   }
 
   ProducerId init(std::optional<std::string> id = std::nullopt, Millis timeout = 10min) {
-    const auto result = call<InitProducerResult>(&Service::init_producer,
-                                                 InitProducerRequest{std::move(id), timeout});
+    const auto result = ask(InitProducerRequest{std::move(id), timeout});
     result.status.result().value();
     return result.producer;
   }
 
   Errc commit(const MemberRef& member, std::int64_t value, const TopicPartition& of = {"t", 0}) {
-    return call<ItemErrors>(&Service::commit_offsets, CommitRequest{member, {{of, value}}})
-        .items.at(0);
+    return ask(CommitRequest{member, {{of, value}}}).items.at(0);
   }
 
   CommittedOffset committed(const std::string& group, const TopicPartition& of = {"t", 0}) {
-    return call<FetchOffsetsResult>(&Service::fetch_offsets,
-                                    FetchOffsetsRequest{group, {{of}}, true})
-        .offsets.at(0);
+    return ask(FetchOffsetsRequest{group, {{of}}, true}).offsets.at(0);
   }
 };
 

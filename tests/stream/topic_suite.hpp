@@ -6,7 +6,8 @@
 namespace varve::stream::suite {
 
 inline ConfigEntry setting_of(ServiceCalls& rig, const std::string& name) {
-  for (const ConfigEntry& entry : rig.service().describe_config(*rig.service().topic("t")))
+  for (const ConfigEntry& entry :
+       rig.service().catalog().describe_config(*rig.service().catalog().topic("t")))
     if (entry.name == name) return entry;
   return {};
 }
@@ -14,7 +15,7 @@ inline ConfigEntry setting_of(ServiceCalls& rig, const std::string& name) {
 inline Errc alter(ServiceCalls& rig, std::vector<ConfigChange> changes,
                   bool validate_only = false) {
   const AlterConfigRequest request{"t", std::move(changes), false, validate_only};
-  return rig.call<Status>(&Service::alter_config, request).code;
+  return rig.call<Status>(&Catalog::alter_config, request).code;
 }
 
 // The broker allows ten partitions.
@@ -32,20 +33,30 @@ inline void check_bad_topics(ServiceCalls& rig, Broker& broker) {
                                         {{"segment.bytes", "9999999999"}}};
   for (const TopicConfig& config : bad)
     CHECK(code_of(broker.create_topic("t", {.config = config})) == Errc::invalid_config);
-  CHECK(rig.call<TopicResult>(&Service::create_topic, CreateTopicRequest{"t", 2, {}, true})
+  CHECK(rig.call<TopicResult>(&Catalog::create_topic, CreateTopicRequest{"t", 2, {}, true})
             .status.ok());
-  CHECK(rig.service().topics().empty());
+  CHECK(rig.service().catalog().topics().empty());
   rig.create("t", 2);
   CHECK(code_of(broker.create_topic("t")) == Errc::topic_already_exists);
-  CHECK(rig.call<Status>(&Service::add_partitions, "t", 2, false).code == Errc::invalid_partitions);
+  CHECK(rig.call<Status>(&Catalog::add_partitions, "t", 2, false).code == Errc::invalid_partitions);
   CHECK(rig.produce(batch_of({"a"}), {"t", -1}).status.code == Errc::unknown_topic_or_partition);
 }
 
 inline void check_first_use(ServiceCalls& rig, bool allowed) {
-  CHECK_FALSE(rig.call<TopicResult>(&Service::resolve_topic, "t", false).topic);
-  auto first = rig.start<TopicResult>(&Service::resolve_topic, "t", true);
-  CHECK(rig.call<TopicResult>(&Service::resolve_topic, "t", true).status.ok() == allowed);
+  CHECK_FALSE(rig.call<TopicResult>(&Catalog::resolve_topic, "t", false).topic);
+  auto first = rig.start<TopicResult>(&Catalog::resolve_topic, "t", true);
+  CHECK(rig.call<TopicResult>(&Catalog::resolve_topic, "t", true).status.ok() == allowed);
   CHECK(first.get().status.ok() == allowed);
+}
+
+inline void check_broker_settings(ServiceCalls& rig, std::int32_t id, std::size_t replicas) {
+  TopicConfig settings;
+  for (const ConfigEntry& entry : rig.service().catalog().describe_broker_config())
+    settings[entry.name] = entry.value;
+  CHECK(settings["broker.id"] == std::to_string(id));
+  CHECK(settings["default.replication.factor"] == std::to_string(replicas));
+  rig.create();
+  CHECK(rig.service().catalog().topic("t")->partitions.at(0).replicas.size() == replicas);
 }
 
 inline void check_settings(ServiceCalls& rig) {
@@ -61,7 +72,7 @@ inline void check_settings(ServiceCalls& rig) {
   CHECK(setting_of(rig, "cleanup.policy").value == "compact");
   CHECK(alter(rig, {{"retention.ms", ConfigOp::append, "1"}}) == Errc::invalid_config);
   CHECK(alter(rig, {{"cleanup.policy", ConfigOp::remove}}) == Errc::none);
-  CHECK(rig.service().topic("t")->config.empty());
+  CHECK(rig.service().catalog().topic("t")->config.empty());
 }
 
 inline void check_changes_in_use(ServiceCalls& rig) {
@@ -80,7 +91,7 @@ inline void check_changes_in_use(ServiceCalls& rig) {
 // Returns the id of the deleted topic.
 inline Uuid check_created_again(ServiceCalls& rig, Broker& broker) {
   rig.create();
-  const Uuid deleted = rig.service().topic("t")->id;
+  const Uuid deleted = rig.service().catalog().topic("t")->id;
   rig.produce(batch_of({"old"}));
   REQUIRE(rig.commit({"g"}, 1) == Errc::none);
   auto waiting = rig.start<FetchResult>(&Service::fetch, FetchRequest{{{{"t", 0}, 1}}, {}, 1h});

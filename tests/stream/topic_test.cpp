@@ -11,24 +11,24 @@ namespace {
 TEST_CASE("topics: names, ids, settings, values and the cluster id survive a power cut") {
   Rig rig;
   rig.create("t", 3, {{"retention.ms", "5000"}});
-  REQUIRE(rig.call<Status>(&Service::add_partitions, "t", 5, false).ok());
-  REQUIRE(rig.call<Status>(&Service::write_values, "users",
+  REQUIRE(rig.call<Status>(&Catalog::add_partitions, "t", 5, false).ok());
+  REQUIRE(rig.call<Status>(&Catalog::write_values, "users",
                            std::vector<KeyValue>{{"a", "1"}, {"b", "2"}})
               .ok());
-  REQUIRE(rig.call<Status>(&Service::write_values, "users", std::vector<KeyValue>{{"a"}}).ok());
-  CHECK(rig.service().values_revision() == 2);
-  const Uuid id = rig.service().topic("t")->id;
-  const std::string cluster = rig.service().cluster_id();
+  REQUIRE(rig.call<Status>(&Catalog::write_values, "users", std::vector<KeyValue>{{"a"}}).ok());
+  CHECK(rig.service().catalog().values_revision() == 2);
+  const Uuid id = rig.service().catalog().topic("t")->id;
+  const std::string cluster = rig.service().catalog().cluster_id();
   CHECK(cluster.size() == 22);
 
   rig.cut_power();
-  CHECK(rig.service().cluster_id() == cluster);
-  REQUIRE(rig.service().topic(id));
-  CHECK(rig.service().topic(id)->partitions.size() == 5);
-  CHECK(rig.service().topic(id)->config == TopicConfig{{"retention.ms", "5000"}});
-  CHECK(rig.service().value("users", "b") == "2");
-  CHECK(rig.service().values("users").size() == 1);
-  CHECK(rig.service().values("user").empty());
+  CHECK(rig.service().catalog().cluster_id() == cluster);
+  REQUIRE(rig.service().catalog().topic(id));
+  CHECK(rig.service().catalog().topic(id)->partitions.size() == 5);
+  CHECK(rig.service().catalog().topic(id)->config == TopicConfig{{"retention.ms", "5000"}});
+  CHECK(rig.service().catalog().value("users", "b") == "2");
+  CHECK(rig.service().catalog().values("users").size() == 1);
+  CHECK(rig.service().catalog().values("user").empty());
 }
 
 TEST_CASE("topics: bad names, counts and settings are refused") {
@@ -42,6 +42,11 @@ TEST_CASE("topics: a topic is created on first use only if both sides allow it")
   const bool allowed = GENERATE(true, false);
   Rig rig([&](BrokerOptions& options) { options.auto_create_topics = allowed; });
   suite::check_first_use(rig, allowed);
+}
+
+TEST_CASE("topics: a single node reports its id and one replica") {
+  Rig rig;
+  suite::check_broker_settings(rig, single_node_id, 1);
 }
 
 TEST_CASE("topics: settings report their source and change one by one") {
@@ -105,8 +110,7 @@ TEST_CASE("broker: closing completes waiting requests, and later ones fail") {
   Rig rig([](BrokerOptions& options) { options.groups.initial_rebalance_delay = 1h; });
   rig.create();
   auto fetch = rig.start<FetchResult>(&Service::fetch, FetchRequest{{{{"t", 0}, 0}}, {}, 1h});
-  auto join = rig.start<JoinResult>(&Service::join_group,
-                                    JoinRequest{{"g"}, "", "", 1min, 2h, "type", {{"p"}}});
+  auto join = rig.send(JoinRequest{{"g"}, "", "", 1min, 2h, "type", {{"p"}}});
   Producer producer = rig.broker->producer().value();
   Consumer consumer = rig.broker->consumer({"t"}).value();
   rig.broker->close().value();
@@ -125,11 +129,11 @@ TEST_CASE("broker: the metadata log stays small however often a value changes") 
   rig.create();
   for (int i = 0; i < 60; ++i) {
     const std::vector<KeyValue> change{{"k", std::string(100'000, 'a') + std::to_string(i)}};
-    REQUIRE(rig.call<Status>(&Service::write_values, "s", change).ok());
+    REQUIRE(rig.call<Status>(&Catalog::write_values, "s", change).ok());
   }
   rig.cut_power();
-  CHECK(rig.service().value("s", "k")->ends_with("a59"));
-  CHECK(rig.service().topic("t"));
+  CHECK(rig.service().catalog().value("s", "k")->ends_with("a59"));
+  CHECK(rig.service().catalog().topic("t"));
   const Log log = Log::open(rig.volume->folder("_metadata"), {.access = Access::read_only}).value();
   CHECK(log.end_offset() - log.start_offset() < 20);
 }

@@ -37,7 +37,7 @@ inline void check_out_of_turn(ServiceCalls& rig) {
   CHECK(client.end(true) == Errc::invalid_txn_state);
   CHECK(client.produce("x") == Errc::invalid_txn_state);
   const std::vector<TopicPartition> some{{"t", 0}, {"t", 2}};
-  CHECK(rig.call<ItemErrors>(&Service::add_partitions_to_transaction, client.ref, some).items ==
+  CHECK(rig.ask(AddPartitionsToTransaction{client.ref, some}).items ==
         std::vector{Errc::operation_not_attempted, Errc::unknown_topic_or_partition});
   client.write("a");
   CHECK(client.produce("x", 1) == Errc::invalid_txn_state);
@@ -48,9 +48,7 @@ inline void check_out_of_turn(ServiceCalls& rig) {
   CHECK(client.end(false) == Errc::invalid_txn_state);
   CHECK(client.produce("late") == Errc::invalid_txn_state);
 
-  const auto init = [&](const InitProducerRequest& request) {
-    return rig.call<InitProducerResult>(&Service::init_producer, request);
-  };
+  const auto init = [&](const InitProducerRequest& request) { return rig.ask(request); };
   CHECK(init({""}).status.code == Errc::invalid_request);
   CHECK(init({"id", 16min}).status.code == Errc::invalid_transaction_timeout);
   const ProducerId next = init({"id", 1min, client.ref.producer}).producer;

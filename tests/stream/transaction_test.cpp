@@ -71,7 +71,7 @@ TEST_CASE("transactions: an idle id expires, and an open transaction does not") 
   Client busy(rig, "busy");
   busy.write("a");
   rig.clock->advance(8 * 24h);
-  CHECK(comes_true([&] { return rig.service().list_transactions().size() == 1; }));
+  CHECK(comes_true([&] { return rig.service().ask(ListTransactions{}).items.size() == 1; }));
   CHECK(idle.add(0) == Errc::invalid_producer_id_mapping);
   CHECK(busy.end(true) == Errc::none);
   CHECK(rig.read() == Strings{"a"});

@@ -15,7 +15,7 @@ struct TransactionalClient {
 
   Errc add(std::int32_t partition) {
     const std::vector<TopicPartition> one{{"t", partition}};
-    return rig.call<ItemErrors>(&Service::add_partitions_to_transaction, ref, one).items.at(0);
+    return rig.ask(AddPartitionsToTransaction{ref, one}).items.at(0);
   }
   Errc produce(const std::string& value, std::int32_t partition = 0) {
     const Buffer batch = batch_of({value}, {{}, ref.producer, sequences[partition], true});
@@ -28,16 +28,12 @@ struct TransactionalClient {
     REQUIRE(produce(value, partition) == Errc::none);
   }
   void commit_offset(std::int64_t offset) {
-    REQUIRE(rig.call<Errc>(&Service::add_offsets_to_transaction, ref, "g") == Errc::none);
+    REQUIRE(rig.ask(AddOffsetsToTransaction{ref, "g"}) == Errc::none);
     const CommitRequest request{{"g"}, {{{"t", 0}, offset}}, ref.transactional_id, ref.producer};
-    REQUIRE(rig.call<ItemErrors>(&Service::commit_offsets, request).error == Errc::none);
+    REQUIRE(rig.ask(request).error == Errc::none);
   }
-  Errc end(bool commit) { return rig.call<Errc>(&Service::end_transaction, ref, commit); }
-  TransactionState state() {
-    return rig
-        .call<TransactionDescription>(&Service::describe_transaction_async, ref.transactional_id)
-        .state;
-  }
+  Errc end(bool commit) { return rig.ask(EndTransaction{ref, commit}); }
+  TransactionState state() { return rig.ask(DescribeTransaction{ref.transactional_id}).state; }
 };
 
 }  // namespace varve::stream

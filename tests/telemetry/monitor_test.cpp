@@ -25,8 +25,7 @@ struct Monitored {
     stream::CommitRequest request;
     request.member.group = group;
     request.offsets.push_back({{topic, 0}, 0});
-    stream::wait_for<stream::ItemErrors>(
-        [&](auto done) { broker.service()->commit_offsets(request, done); });
+    broker.service()->ask(request);
   }
 
   TempDir directory;

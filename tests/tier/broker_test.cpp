@@ -95,9 +95,7 @@ struct TieredBroker {
   }
 
   stream::OffsetResult look_up(std::int64_t timestamp) const {
-    return stream::wait_for<stream::OffsetResult>([&](auto done) {
-      broker->service()->list_offset({{"t", 0}, timestamp}, done);
-    });
+    return broker->service()->ask(stream::ListOffsetRequest{{"t", 0}, timestamp});
   }
   std::int64_t start() const { return look_up(stream::ListOffsetRequest::earliest).offset; }
   std::int64_t local_start() const {
@@ -165,8 +163,7 @@ TEST_CASE("tiered topic: read-committed consumers skip archived aborted records"
   rig.volume = stream::make_memory_volume();
   rig.open(true).value();
   CHECK(rig.read(0, 35) == Numbers(committed.begin(), committed.begin() + 35));
-  const auto id = stream::wait_for<stream::InitProducerResult>(
-      [&](auto done) { rig.broker->service()->init_producer({}, done); });
+  const auto id = rig.broker->service()->ask(stream::InitProducerRequest{});
   CHECK(id.producer.id >= std::int64_t{1} << 40);
 }
 
@@ -246,9 +243,7 @@ TEST_CASE("tiered topic: retention, DeleteRecords and deletion remove objects", 
   rig.write(0, 120);
   rig.await_local_start(100);
   const std::size_t all = rig.objects().size();
-  const auto deleted = stream::wait_for<stream::OffsetResult>([&](auto done) {
-    rig.broker->service()->delete_records({"t", 0}, 50, done);
-  });
+  const auto deleted = rig.broker->service()->ask(stream::DeleteRecords{{"t", 0}, 50});
   CHECK(deleted.offset == 50);
   CHECK(rig.fetch({49})[0].status.code == stream::Errc::offset_out_of_range);
   CHECK(rig.look_up(0).offset == 50);

@@ -7,9 +7,7 @@ namespace {
 // Through a node that may not be the leader.
 std::string damage_of(Site& site) {
   const auto described =
-      stream::wait_for<std::vector<stream::PartitionDescription>>([&](auto done) {
-        site.nodes.service(site.nodes.size()).describe_partitions({{"t", 0}}, false, done);
-      });
+      site.nodes.service(site.nodes.size()).ask(stream::DescribePartitions{{{"t", 0}}, false});
   return described.at(0).status.message;
 }
 
@@ -91,9 +89,7 @@ TEST_CASE("damage: a search by time reports it too", "[tier]") {
   site.create({});
   site.write("some", 40);
   flip_in_segments(site.folder(1), "some-0 ");
-  const auto found = stream::wait_for<stream::OffsetResult>([&](auto done) {
-    site.broker().service()->list_offset({{"t", 0}, 0}, done);
-  });
+  const auto found = site.broker().service()->ask(stream::ListOffsetRequest{{"t", 0}, 0});
   CHECK_THAT(found.status.message, Catch::Contains("offsets [0, 1) are damaged"));
   CHECK(site.events("records_damaged") == 1);
 }

@@ -114,31 +114,22 @@ TEST_CASE("restore: until the fork, no replica deletes or serves anything by the
 TEST_CASE("restore: a transaction that ends the other way is another history", "[tier]") {
   Site site(GENERATE(1, 3));
   site.create();
-  const auto call = [&]<class T>(auto member, auto... arguments) {
-    return stream::wait_for<T>(
-        [&](auto done) { (*site.broker().service().*member)(arguments..., done); });
-  };
-  using stream::Service;
+  const auto service = [&]() -> stream::Service& { return *site.broker().service(); };
   const stream::ProducerId producer =
-      call.operator()<stream::InitProducerResult>(&Service::init_producer,
-                                                  stream::InitProducerRequest{"x", 10min})
-          .producer;
+      service().ask(stream::InitProducerRequest{"x", 10min}).producer;
   const stream::TransactionRef transaction{"x", producer};
-  REQUIRE(call.operator()<stream::ItemErrors>(&Service::add_partitions_to_transaction, transaction,
-                                              std::vector<stream::TopicPartition>{{"t", 0}})
-              .items.at(0) == stream::Errc::none);
-  call.operator()<stream::ProduceResult>(
-          &Service::produce,
-          stream::make_produce_request(
-              {"t", 0}, stream::batch_of({"open"}, {{}, producer, 0, true}), Ack::disk))
+  REQUIRE(service().ask(stream::AddPartitionsToTransaction{transaction, {{"t", 0}}}).items.at(0) ==
+          stream::Errc::none);
+  const auto open = stream::make_produce_request(
+      {"t", 0}, stream::batch_of({"open"}, {{}, producer, 0, true}), Ack::disk);
+  stream::wait_for<stream::ProduceResult>([&](auto done) { service().produce(open, done); })
       .status.result()
       .value();
   const Strings plain = site.write("plain", 40);
   const auto finish = [&](bool commit) {
     site.start();
     REQUIRE(comes_true([&] {
-      return call.operator()<stream::Errc>(&Service::end_transaction, transaction, commit) ==
-             stream::Errc::none;
+      return service().ask(stream::EndTransaction{transaction, commit}) == stream::Errc::none;
     }));
     REQUIRE(comes_true([&] { return site.end() >= 42; }));
   };
@@ -361,7 +352,8 @@ TEST_CASE("tiered cluster: a default sticks to the topics that it applied to", "
   site.store->before({});
   site.await_trimmed();
   site.with_each_leader([&] { CHECK(site.read() == values); });
-  CHECK(site.broker().service()->topic("t")->config.at("remote.storage.enable") == "true");
+  CHECK(site.broker().service()->catalog().topic("t")->config.at("remote.storage.enable") ==
+        "true");
   site.broker().remove_topic("t").value();
   CHECK(comes_true([&] { return site.store->list("", {}).value().size() == 1; }));
 }

@@ -116,9 +116,8 @@ class Site {
   std::int64_t offset(std::int64_t time) {
     stream::OffsetResult result;
     REQUIRE(comes_true([&] {
-      result = stream::wait_for<stream::OffsetResult>([&](auto done) {
-        broker().service()->list_offset({{"t", 0}, time, stream::Isolation::read_committed}, done);
-      });
+      result = broker().service()->ask(
+          stream::ListOffsetRequest{{"t", 0}, time, stream::Isolation::read_committed});
       return result.status.ok();
     }));
     return result.offset;
@@ -147,11 +146,7 @@ class Site {
   }
 
   void delete_records(std::int64_t below) {
-    stream::wait_for<stream::OffsetResult>([&](auto done) {
-      broker().service()->delete_records({"t", 0}, below, done);
-    })
-        .status.result()
-        .value();
+    broker().service()->ask(stream::DeleteRecords{{"t", 0}, below}).status.result().value();
   }
 
   // The partition's folder on that node; empty if it has none.

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "cluster/node/direct_service.hpp"
+#include "cluster/node/cluster_node.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::cluster {
@@ -10,7 +10,7 @@ namespace varve::inline v0::cluster {
 struct Admin::Impl {
   Result<stream::Buffer> call(stream::Buffer request) const {
     if (!service) return raft::call_node(address, std::move(request), options);
-    DirectService* const node = DirectService::of(*service);
+    ClusterNode* const node = ClusterNode::of(*service);
     if (node == nullptr) return stream::not_a_cluster().error();
     return stream::wait_for<stream::Buffer>([&](Done<stream::Buffer> done) {
       node->agent().receive(

@@ -9,9 +9,9 @@
 #include "cluster/node/startup.hpp"
 #include "cluster/planning/planner.hpp"
 #include "stream/base/missing_folder.hpp"
-#include "stream/coordinator/coordinator.hpp"
+#include "stream/coordinator/replicated_coordinator.hpp"
 #include "stream/format/wire.hpp"
-#include "stream/node/catalog.hpp"
+#include "stream/topic/metadata_format.hpp"
 #include "varve/cluster/broker.hpp"
 #include "varve/file_storage.hpp"
 
@@ -121,8 +121,8 @@ class Staging {
     VARVE_TRY(groups.open(false));
     VARVE_TRY(transactions.open(false));
     replicas_.push_back({coordinator_group});
-    return stage_table(stream::Coordinator::folder, [&](stream::Table& table) {
-      return stream::Coordinator::import_tables(metadata, groups, transactions, table);
+    return stage_table(stream::ReplicatedCoordinator::folder, [&](stream::Table& table) {
+      return stream::ReplicatedCoordinator::import_tables(metadata, groups, transactions, table);
     });
   }
 

@@ -5,7 +5,7 @@
 #include <memory>
 
 #include "stream/base/context.hpp"
-#include "stream/node/basic_service.hpp"
+#include "stream/topic/broker_options.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::cluster {

@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 
 #include "cluster/metadata/record_format.hpp"
-#include "stream/node/basic_service.hpp"
+#include "stream/topic/metadata_format.hpp"
 #include "varve/cluster/admin.hpp"
 
 namespace varve::inline v0::cluster {

@@ -9,10 +9,10 @@
 #include <utility>
 #include <vector>
 
+#include "cluster/metadata/encoding.hpp"
 #include "cluster/metadata/records.hpp"
-#include "cluster/routing/encoding.hpp"
 
-namespace varve::inline v0::cluster::routing {
+namespace varve::inline v0::cluster::encoding {
 
 using TextMap = std::map<std::string, std::string, std::less<>>;
 
@@ -65,7 +65,7 @@ void fields(auto& io, LocalReplica& v) {
   io(v.group, v.topic, v.generation, v.metadata_generation, v.has_begun);
 }
 
-}  // namespace varve::inline v0::cluster::routing
+}  // namespace varve::inline v0::cluster::encoding
 
 namespace varve::inline v0::cluster {
 
@@ -73,7 +73,7 @@ inline constexpr std::uint8_t record_version = 1;
 
 template <class... T>
 std::string encode_record(const T&... parts) {
-  routing::Encoder out;
+  encoding::Encoder out;
   out(record_version, parts...);
   return std::string(text(out.take()));
 }
@@ -81,7 +81,7 @@ std::string encode_record(const T&... parts) {
 // Returns false if `value` has another version or other fields.
 template <class... T>
 bool decode_record(std::string_view value, T&... parts) {
-  routing::Decoder in(bytes(value));
+  encoding::Decoder in(bytes(value));
   std::uint8_t version = 0;
   in(version);
   if (version != record_version) return false;

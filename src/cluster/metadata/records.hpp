@@ -7,7 +7,6 @@
 #include <string>
 #include <vector>
 
-#include "cluster/planning/placement.hpp"
 #include "stream/api/cluster.hpp"
 #include "stream/api/topics.hpp"
 #include "stream/base/executor.hpp"
@@ -22,6 +21,9 @@ using stream::NodeState;
 using stream::Status;
 using stream::TopicPartition;
 using stream::Uuid;
+
+using NodeId = std::int32_t;
+using NodeIds = std::vector<NodeId>;
 
 inline bool contains(const NodeIds& nodes, NodeId node) {
   return std::find(nodes.begin(), nodes.end(), node) != nodes.end();

@@ -10,7 +10,7 @@
 namespace varve::inline v0::cluster {
 
 Agent::Agent(stream::Context& context, Options options, const stream::PartitionPorts& ports,
-             stream::Coordinator& coordinator)
+             stream::ReplicatedCoordinator& coordinator)
     : ports_(ports),
       coordinator_(coordinator),
       core_(context, std::move(options)),

@@ -29,7 +29,7 @@ class Agent {
  public:
   // The constructor only stores the references.
   Agent(stream::Context& context, Options options, const stream::PartitionPorts& ports,
-        stream::Coordinator& coordinator);
+        stream::ReplicatedCoordinator& coordinator);
 
   // Locks the directory and takes the port. After an error, a new directory is left empty.
   Result<void> open();
@@ -119,7 +119,7 @@ class Agent {
   void probe_damaged(const GroupId& group, const Respond<ProbeResult>& done);
 
   const stream::PartitionPorts& ports_;
-  stream::Coordinator& coordinator_;
+  stream::ReplicatedCoordinator& coordinator_;
   NodeCore core_;
   Gossip gossip_;
   Views views_;

@@ -2,9 +2,10 @@
 
 #include <utility>
 
-#include "cluster/node/direct_service.hpp"
+#include "cluster/node/cluster_node.hpp"
 #include "cluster/node/startup.hpp"
 #include "cluster/routing/routing_service.hpp"
+#include "stream/topic/broker_options.hpp"
 #include "stream/topic/topic_rules.hpp"
 #include "varve/detail/base/try.hpp"
 
@@ -23,26 +24,24 @@ Result<stream::Broker> open_broker(std::shared_ptr<stream::Volume> volume,
   VARVE_TRY(check_options(options));
   options.address = fixed_address(options);
   // Whether a default write quorum fits is checked for each topic.
-
   VARVE_TRY_ASSIGN(broker, stream::prepare_options(std::move(broker), stream::any_replicas));
-  const auto direct =
-      std::make_shared<DirectService>(std::move(volume), std::move(broker), std::move(options));
-  VARVE_TRY(direct->open());
-  return stream::Broker(make_routing_service(direct, direct->peers()));
+  const auto node =
+      std::make_shared<ClusterNode>(std::move(volume), std::move(broker), std::move(options));
+  VARVE_TRY(node->open());
+  return stream::Broker(make_routing_service({node, &node->direct()}, node->peers()));
 }
 
 NodeStatus status(const stream::Broker& broker) {
-  if (DirectService* node = DirectService::of(*broker.service()))
-    return node->agent().views().status();
-  return {true, stream::single_node_id, {}, broker.service()->cluster_id()};
+  if (ClusterNode* node = ClusterNode::of(*broker.service())) return node->agent().views().status();
+  return {true, stream::single_node_id, {}, broker.service()->catalog().cluster_id()};
 }
 
 void hand_over(const stream::Broker& broker) {
-  if (DirectService* node = DirectService::of(*broker.service())) node->agent().hand_over();
+  if (ClusterNode* node = ClusterNode::of(*broker.service())) node->agent().hand_over();
 }
 
 Result<void> wait_until_ready(const stream::Broker& broker, std::chrono::milliseconds timeout) {
-  DirectService* const node = DirectService::of(*broker.service());
+  ClusterNode* const node = ClusterNode::of(*broker.service());
   if (node == nullptr) return {};
   const NodeStatus now = node->agent().views().await_status(timeout);
   if (now.failure) return *now.failure;

@@ -4,7 +4,7 @@
 
 #include "cluster/metadata/metadata.hpp"
 #include "cluster/metadata/record_format.hpp"
-#include "stream/coordinator/coordinator.hpp"
+#include "stream/coordinator/replicated_coordinator.hpp"
 #include "varve/detail/base/log_error.hpp"
 #include "varve/detail/base/try.hpp"
 
@@ -96,7 +96,7 @@ Result<void> LocalState::erase_kept_copy(const std::string& folder) {
 
 std::string folder_of(const LocalReplica& replica) {
   if (replica.group == metadata_group) return metadata_folder;
-  if (replica.group == coordinator_group) return stream::Coordinator::folder;
+  if (replica.group == coordinator_group) return stream::ReplicatedCoordinator::folder;
   return stream::Partition::folder_name({replica.topic, replica.group.partition},
                                         replica.group.topic);
 }

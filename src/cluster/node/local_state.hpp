@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "cluster/metadata/records.hpp"
-#include "stream/node/basic_service.hpp"
+#include "stream/node/broker_node.hpp"
 #include "stream/table/table.hpp"
 
 namespace varve::inline v0::cluster {

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "cluster/node/replica_files.hpp"
+#include "stream/api/service.hpp"
 #include "stream/topic/topic_rules.hpp"
 #include "varve/detail/base/try.hpp"
 
@@ -18,7 +19,7 @@ Status replica_closed() {
 }  // namespace
 
 Replicas::Replicas(NodeCore& core, Steward& steward, const Views& views, DamageList& damage,
-                   const stream::PartitionPorts& ports, stream::Coordinator& coordinator)
+                   const stream::PartitionPorts& ports, stream::ReplicatedCoordinator& coordinator)
     : core_(core),
       steward_(steward),
       views_(views),

@@ -14,7 +14,7 @@
 #include "cluster/node/node_core.hpp"
 #include "cluster/node/steward.hpp"
 #include "cluster/node/views.hpp"
-#include "stream/coordinator/coordinator.hpp"
+#include "stream/coordinator/replicated_coordinator.hpp"
 #include "stream/partition/partition.hpp"
 #include "varve/raft/node.hpp"
 
@@ -27,7 +27,7 @@ class Replicas {
   using PartitionPtr = std::shared_ptr<stream::Partition>;
 
   Replicas(NodeCore& core, Steward& steward, const Views& views, DamageList& damage,
-           const stream::PartitionPorts& ports, stream::Coordinator& coordinator);
+           const stream::PartitionPorts& ports, stream::ReplicatedCoordinator& coordinator);
 
   // How many replicas are opened or closed at a time. Each occupies a worker of the broker.
   std::uint32_t jobs_max() const { return std::min(core_.broker.options.threads - 2, 8u); }
@@ -111,7 +111,7 @@ class Replicas {
   const Views& views_;
   DamageList& damage_;
   const stream::PartitionPorts& ports_;
-  stream::Coordinator& coordinator_;
+  stream::ReplicatedCoordinator& coordinator_;
   std::uint64_t directory_ = 0;
 
   std::map<GroupId, Slot> slots_;

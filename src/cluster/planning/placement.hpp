@@ -8,12 +8,9 @@
 #include <string>
 #include <vector>
 
-#include "varve/export.hpp"
+#include "cluster/metadata/records.hpp"
 
 namespace varve::inline v0::cluster {
-
-using NodeId = std::int32_t;
-using NodeIds = std::vector<NodeId>;
 
 struct Candidate {
   NodeId id = -1;

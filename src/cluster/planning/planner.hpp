@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "cluster/metadata/metadata.hpp"
+#include "cluster/planning/placement.hpp"
 #include "cluster/protocol/messages.hpp"
 #include "stream/topic/topic_settings.hpp"
 

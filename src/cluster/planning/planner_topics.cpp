@@ -5,8 +5,8 @@
 #include <fmt/format.h>
 
 #include "cluster/planning/planner.hpp"
-#include "stream/node/basic_service.hpp"
 #include "stream/partition/tiering.hpp"
+#include "stream/topic/metadata_format.hpp"
 #include "stream/topic/topic_rules.hpp"
 
 namespace varve::inline v0::cluster {
@@ -62,7 +62,7 @@ Status Planner::add(const command::CreateTopic& command) {
   TopicRecord topic{request.name, seen_.random_uuid(), request.partitions, request.config};
   std::int64_t factor = request.replicas;
   if (factor == -1)
-    factor = std::min<std::int64_t>(3, static_cast<std::int64_t>(placement().size()));
+    factor = std::min(stream::default_replicas, static_cast<std::int64_t>(placement().size()));
   if (topic.partitions == -1)
     topic.partitions = static_cast<std::int32_t>(broker_.default_partitions);
   if (!request.assignments.empty()) {

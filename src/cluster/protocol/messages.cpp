@@ -7,7 +7,7 @@
 #include "cluster/metadata/record_format.hpp"
 #include "stream/base/features.hpp"
 
-namespace varve::inline v0::cluster::routing {
+namespace varve::inline v0::cluster::encoding {
 
 template <class... T>
 void fields(Encoder& out, std::variant<T...>& v) {
@@ -108,7 +108,7 @@ void fields(auto& io, cluster::PartitionDescription& v) {
 }
 void fields(auto& io, PartitionRecovery& v) { io(v.topic, v.partition, v.survivor); }
 
-}  // namespace varve::inline v0::cluster::routing
+}  // namespace varve::inline v0::cluster::encoding
 
 namespace varve::inline v0::cluster {
 namespace {
@@ -118,13 +118,13 @@ constexpr std::uint8_t control_version = 1;
 }  // namespace
 
 stream::Buffer encode_request(const Envelope& envelope) {
-  routing::Encoder out;
+  encoding::Encoder out;
   out(static_cast<std::uint8_t>(control_tag), control_version, envelope.cluster, envelope.message);
   return out.take();
 }
 
 Result<Envelope> decode_request(Bytes request) {
-  routing::Decoder in(request);
+  encoding::Decoder in(request);
   std::uint8_t tag = 0;
   std::uint8_t version = 0;
   in(tag, version);
@@ -147,14 +147,14 @@ std::optional<std::uint32_t> level_of(const Response<Release>& response) {
 }
 
 stream::Buffer encode_refusal(const Status& status) {
-  routing::Encoder out;
+  encoding::Encoder out;
   out(status, false);
   return out.take();
 }
 
 template <class T>
 stream::Buffer encode_response(const Response<T>& response) {
-  routing::Encoder out;
+  encoding::Encoder out;
   out(response.status, true, response.value);
   return out.take();
 }
@@ -170,7 +170,7 @@ Response<T> decode_response(const Result<stream::Buffer>& reply) {
   }
   Response<T> response;
   bool has_value = false;
-  routing::Decoder in(*reply);
+  encoding::Decoder in(*reply);
   in(response.status, has_value);
   if (has_value) in(response.value);
   if (in.done() && (has_value || !response.status.ok())) return response;

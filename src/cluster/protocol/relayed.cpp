@@ -1,6 +1,6 @@
 #include "cluster/protocol/relayed.hpp"
 
-#include "cluster/routing/encoding.hpp"
+#include "cluster/metadata/encoding.hpp"
 
 namespace varve::inline v0::cluster {
 namespace {
@@ -15,13 +15,13 @@ constexpr std::uint8_t relay_unknown = 'U';
 }  // namespace
 
 stream::Buffer encode_relayed(const RelayedCall& call) {
-  routing::Encoder out;
+  encoding::Encoder out;
   out(relayed_tag, relayed_version, call.arrives, call.address, call.timeout, call.request);
   return out.take();
 }
 
 std::optional<RelayedCall> decode_relayed(Bytes request) {
-  routing::Decoder in(request);
+  encoding::Decoder in(request);
   std::uint8_t tag = 0;
   std::uint8_t version = 0;
   RelayedCall call;
@@ -32,7 +32,7 @@ std::optional<RelayedCall> decode_relayed(Bytes request) {
 }
 
 stream::Buffer encode_relayed_reply(const Result<stream::Buffer>& reply) {
-  routing::Encoder out;
+  encoding::Encoder out;
   if (reply) {
     out(relay_replied, *reply);
   } else {
@@ -43,7 +43,7 @@ stream::Buffer encode_relayed_reply(const Result<stream::Buffer>& reply) {
 }
 
 Result<stream::Buffer> decode_relayed_reply(Bytes reply) {
-  routing::Decoder in(reply);
+  encoding::Decoder in(reply);
   std::uint8_t outcome = 0;
   Bytes body;
   in(outcome, body);

@@ -49,7 +49,7 @@ std::int32_t set_producer(stream::ProduceRequest& request, stream::ProducerId pr
 void AppendLanes::produce(stream::ProduceRequest request, Done<stream::ProduceResult> done) {
   const Router::Route route = router_.locate(request.to);
   if (route.is_final) return done({route.status});
-  const stream::TopicPtr topic = router_.direct().topic(request.to.topic);
+  const stream::TopicPtr topic = router_.direct().catalog().topic(request.to.topic);
   if (!topic) return done({{Errc::leader_not_available, route.status.message}});
   const std::size_t size = queued_bytes(request);
   Pending batch{std::move(request), std::move(done), topic->id,
@@ -112,7 +112,7 @@ void AppendLanes::pump(const LanePtr& lane) {
   if (!take_waiting(*lane)) return;
   const Router::Route route = router_.locate(lane->partition);
   if (route.node < 0) return retry(lane, route.status, route.is_final);
-  if (Pending& first = lane->sending.front(); !router_.direct().topic(first.topic_id)) {
+  if (Pending& first = lane->sending.front(); !router_.direct().catalog().topic(first.topic_id)) {
     finish(*lane, first, {{Errc::unknown_topic_or_partition, "the topic was deleted"}});
     lane->sending.pop_front();
     return router_.context().executor.post([self = shared_from_this(), lane] { self->pump(lane); });
@@ -145,7 +145,7 @@ bool AppendLanes::find_producer(const LanePtr& lane) {
   if (waits) parked_.push_back(lane);
   if (std::exchange(asking_, true)) return !waits;
   lock.unlock();
-  router_.request(std::nullopt, InitProducerCall{},
+  router_.request(std::nullopt, stream::InitProducerRequest{},
                   [self = shared_from_this()](const auto& result) { self->on_producer(result); },
                   {producer_id_wait, producer_id_wait});
   return !waits;

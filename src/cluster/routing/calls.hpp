@@ -8,12 +8,11 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <type_traits>
 #include <variant>
 #include <vector>
 
-#include "stream/api/groups.hpp"
-#include "stream/api/partitions.hpp"
-#include "stream/api/transactions.hpp"
+#include "stream/api/requests.hpp"
 #include "stream/base/executor.hpp"
 
 namespace varve::inline v0::cluster::routing {
@@ -23,32 +22,28 @@ using stream::Clock;
 using stream::Done;
 using stream::Errc;
 using stream::Millis;
+using stream::Owner;
+using stream::RequestTraits;
 using stream::Status;
+using stream::Subject;
+using stream::Target;
 using stream::TopicPartition;
 
 inline constexpr std::uint8_t protocol_version = 1;
 inline constexpr std::uint8_t stamped_version = 2;
-
-// The leader of a partition, or the coordinator (nullopt).
-using Target = std::optional<TopicPartition>;
 
 // The error of a call that was not run, and may succeed at the next attempt.
 inline Errc unreachable_code(const Target& target) {
   return target ? Errc::leader_not_available : Errc::coordinator_not_available;
 }
 
-// What a call changes. Two subjects overlap if they have the same name and share a partition.
-struct Subject {
-  Target target{};
-  std::string name{};
-  std::vector<TopicPartition> partitions{};  // none: all
-};
-
 // The permission to make one call. See TicketBook.
 struct Ticket {
   Status status{};
   std::uint64_t number = 0;
   std::int32_t coordinator_epoch = 0;  // the greatest in the markers of TicketCall::producer_id
+
+  void fields(auto& io) { io(status, number, coordinator_epoch); }
 };
 
 // The ticket that a call comes with.
@@ -57,230 +52,90 @@ struct Stamp {
   std::uint64_t use = 0;     // from 1; only the ticket of a ProduceCall has more than one
 };
 
-// Each call names its Reply. A call that is about several items says how many with items(), and
-// its reply must have as many.
+// The calls below are requests that only nodes send. See stream/api/request.hpp.
 
-// ---- for the leader of a partition ----
-
-// Batches for one partition, appended in order.
+// Batches for one partition, appended in order. Its subject depends on the sender.
 struct ProduceCall {
   using Reply = std::vector<stream::ProduceResult>;
+  static constexpr RequestTraits traits{.kind = 0, .owner = Owner::leader};
   stream::Uuid topic_id{};
   std::vector<stream::ProduceRequest> batches{};
-  std::size_t items() const { return batches.size(); }
-  void list(auto& io) { io(topic_id, batches); }
+
+  Reply failed(const Status& why) const { return {batches.size(), stream::ProduceResult{why}}; }
+  void fields(auto& io) { io(topic_id, batches); }
 };
 
 struct FetchCall {
   using Reply = stream::FetchResult;
+  static constexpr RequestTraits traits{.kind = 1, .owner = Owner::leader, .may_repeat = true};
   std::uint64_t id = 0;  // for CancelFetchCall
   stream::FetchRequest request{};
-  std::size_t items() const { return request.partitions.size(); }
-  void list(auto& io) { io(id, request); }
+
+  Reply failed(const Status& why) const {
+    return {request.partitions.size(), stream::FetchedPartition{why}};
+  }
+  void fields(auto& io) { io(id, request); }
 };
 
 struct CancelFetchCall {
   using Reply = Errc;
+  static constexpr RequestTraits traits{.kind = 2, .owner = Owner::leader, .may_repeat = true};
   std::uint64_t id = 0;
-  void list(auto& io) { io(id); }
-};
 
-struct ListOffsetCall {
-  using Reply = stream::OffsetResult;
-  stream::ListOffsetRequest request{};
-  void list(auto& io) { io(request); }
-};
-
-struct EndOfEpochCall {
-  using Reply = stream::OffsetResult;
-  TopicPartition of{};
-  std::int32_t epoch = -1;
-  std::int32_t current_epoch = -1;
-  void list(auto& io) { io(of, epoch, current_epoch); }
-};
-
-struct DeleteRecordsCall {
-  using Reply = stream::OffsetResult;
-  TopicPartition of{};
-  std::int64_t offset = -1;
-  void list(auto& io) { io(of, offset); }
-};
-
-struct DescribePartitionsCall {
-  using Reply = std::vector<stream::PartitionDescription>;
-  std::vector<TopicPartition> partitions{};
-  bool with_producers = false;
-  std::size_t items() const { return partitions.size(); }
-  void list(auto& io) { io(partitions, with_producers); }
+  static Reply failed(const Status& why) { return why.code; }
+  void fields(auto& io) { io(id); }
 };
 
 struct MarkerCall {
   using Reply = Status;
+  static constexpr RequestTraits traits{.kind = 7, .owner = Owner::leader};
   TopicPartition to{};
   stream::ProducerId producer{};
   bool commit = false;
   std::int32_t coordinator_epoch = 0;
-  void list(auto& io) { io(to, producer, commit, coordinator_epoch); }
+
+  static Reply failed(const Status& why) { return why; }
+  std::optional<Subject> subject() const {
+    return stream::partition_subject("marker", static_cast<std::uint64_t>(producer.id), to);
+  }
+  void fields(auto& io) { io(to, producer, commit, coordinator_epoch); }
 };
 
-// ---- for the coordinator ----
-
-struct JoinCall {
-  using Reply = stream::JoinResult;
-  stream::JoinRequest request{};
-  void list(auto& io) { io(request); }
-};
-
-struct SyncCall {
-  using Reply = stream::SyncResult;
-  stream::SyncRequest request{};
-  void list(auto& io) { io(request); }
-};
-
-struct HeartbeatCall {
-  using Reply = Errc;
-  stream::MemberRef member{};
-  void list(auto& io) { io(member); }
-};
-
-struct LeaveCall {
-  using Reply = stream::ItemErrors;
-  std::string group{};
-  std::vector<stream::LeavingMember> members{};
-  std::size_t items() const { return members.size(); }
-  void list(auto& io) { io(group, members); }
-};
-
-struct ListGroupsCall {
-  using Reply = stream::Listing<stream::GroupDescription>;
-  void list(auto& /*io*/) {}
-};
-
-struct DescribeGroupCall {
-  using Reply = stream::GroupDescription;
-  std::string group{};
-  void list(auto& io) { io(group); }
-};
-
-struct DeleteGroupCall {
-  using Reply = Errc;
-  std::string group{};
-  void list(auto& io) { io(group); }
-};
-
-struct CommitCall {
-  using Reply = stream::ItemErrors;
-  stream::CommitRequest request{};
-  std::size_t items() const { return request.offsets.size(); }
-  void list(auto& io) { io(request); }
-};
-
-struct FetchOffsetsCall {
-  using Reply = stream::FetchOffsetsResult;
-  stream::FetchOffsetsRequest request{};
-  void list(auto& io) { io(request); }
-};
-
-struct DeleteOffsetsCall {
-  using Reply = stream::ItemErrors;
-  std::string group{};
-  std::vector<TopicPartition> partitions{};
-  std::size_t items() const { return partitions.size(); }
-  void list(auto& io) { io(group, partitions); }
-};
-
-struct InitProducerCall {
-  using Reply = stream::InitProducerResult;
-  stream::InitProducerRequest request{};
-  void list(auto& io) { io(request); }
-};
-
-struct AddPartitionsCall {
-  using Reply = stream::ItemErrors;
-  stream::TransactionRef transaction{};
-  std::vector<TopicPartition> partitions{};
-  std::size_t items() const { return partitions.size(); }
-  void list(auto& io) { io(transaction, partitions); }
-};
-
-struct AddOffsetsCall {
-  using Reply = Errc;
-  stream::TransactionRef transaction{};
-  std::string group{};
-  void list(auto& io) { io(transaction, group); }
-};
-
-struct EndTransactionCall {
-  using Reply = Errc;
-  stream::TransactionRef transaction{};
-  bool commit = false;
-  void list(auto& io) { io(transaction, commit); }
-};
-
-struct ListTransactionsCall {
-  using Reply = stream::Listing<stream::TransactionDescription>;
-  void list(auto& /*io*/) {}
-};
-
-struct DescribeTransactionCall {
-  using Reply = stream::TransactionDescription;
-  std::string id{};
-  void list(auto& io) { io(id); }
-};
-
-struct CheckTransactionCall {
-  using Reply = Errc;
-  stream::ProducerId producer{};
-  TopicPartition partition{};
-  void list(auto& io) { io(producer, partition); }
-};
-
-struct OwesMarkerCall {
-  using Reply = Errc;
-  std::int64_t producer_id = -1;
-  TopicPartition partition{};
-  void list(auto& io) { io(producer_id, partition); }
-};
-
-// Needs Feature::recovery_counts.
-struct RewindCall {
-  using Reply = Errc;
-  stream::RewindRequest request{};
-  void list(auto& io) { io(request); }
-};
-
-// ---- for either ----
-
-// Needs Feature::call_tickets.
+// For the subject's target. Needs Feature::call_tickets.
 struct TicketCall {
   using Reply = Ticket;
+  static constexpr RequestTraits traits{.kind = 27, .may_repeat = true};
   Subject subject{};
   std::int64_t producer_id = -1;  // of a marker
-  void list(auto& io) { io(subject.target, subject.name, subject.partitions, producer_id); }
+
+  static Reply failed(const Status& why) { return {why}; }
+  void fields(auto& io) { io(subject.target, subject.name, subject.partitions, producer_id); }
 };
 
-void fields(auto& io, Ticket& v) { io(v.status, v.number, v.coordinator_epoch); }
+// Only declared, for the type of Call.
+template <class... Leader, class... Coordinator>
+std::variant<ProduceCall, FetchCall, CancelFetchCall, MarkerCall, TicketCall, Leader...,
+             Coordinator...>
+any_call(const stream::AnySent<Leader...>&, const stream::AnySent<Coordinator...>&);
 
-// A call's kind is its index here, so add new ones at the end.
-using Call = std::variant<ProduceCall, FetchCall, CancelFetchCall, ListOffsetCall, EndOfEpochCall,
-                          DeleteRecordsCall, DescribePartitionsCall, MarkerCall, JoinCall, SyncCall,
-                          HeartbeatCall, LeaveCall, ListGroupsCall, DescribeGroupCall,
-                          DeleteGroupCall, CommitCall, FetchOffsetsCall, DeleteOffsetsCall,
-                          InitProducerCall, AddPartitionsCall, AddOffsetsCall, EndTransactionCall,
-                          ListTransactionsCall, DescribeTransactionCall, CheckTransactionCall,
-                          OwesMarkerCall, RewindCall, TicketCall>;
+// A variant of the replies to `Calls`, each type once.
+template <class Calls, class... Found>
+struct RepliesTo {
+  using Type = std::variant<Found...>;
+};
+template <class C, class... Rest, class... Found>
+struct RepliesTo<std::variant<C, Rest...>, Found...>
+    : std::conditional_t<(std::is_same_v<typename C::Reply, Found> || ...),
+                         RepliesTo<std::variant<Rest...>, Found...>,
+                         RepliesTo<std::variant<Rest...>, Found..., typename C::Reply>> {};
 
-using Reply = std::variant<Errc, Status, ProduceCall::Reply, FetchCall::Reply, stream::OffsetResult,
-                           DescribePartitionsCall::Reply, stream::JoinResult, stream::SyncResult,
-                           stream::ItemErrors, ListGroupsCall::Reply, stream::GroupDescription,
-                           stream::FetchOffsetsResult, stream::InitProducerResult,
-                           ListTransactionsCall::Reply, stream::TransactionDescription, Ticket>;
+using Call = decltype(any_call(std::declval<stream::LeaderRequest>(),
+                               std::declval<stream::CoordinatorRequest>()));
+using Reply = RepliesTo<Call>::Type;
 
 // Nullopt for a call that does no harm if it arrives late or twice. `sender` is unique to the
 // sending process.
 VARVE_EXPORT std::optional<Subject> subject_of(const Call& call, std::uint64_t sender = 0);
-Subject subject_of(const stream::CommitRequest& request);
-Subject transaction_subject(const std::string& transactional_id);
 
 VARVE_EXPORT Buffer encode_call(const Call& call, Stamp stamp = {});
 // The batches of a ProduceCall borrow from `request`. Errors: Errc::invalid_request.

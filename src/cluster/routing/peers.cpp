@@ -18,7 +18,7 @@ stream::Errc confirmation(stream::Errc error) {
 // office. Across nodes the coordinator epoch shows who is in office, unless the partition has a
 // greater one. That may be from before a restore, so a barrier decides.
 routing::Router::Review review_marker(routing::MarkerCall call,
-                                      stream::Coordinator::CheckOffice check_office) {
+                                      stream::ReplicatedCoordinator::CheckOffice check_office) {
   return [call = std::move(call), check_office = std::move(check_office)](
              const routing::Ticket& ticket, const auto& done) {
     const bool behind = ticket.coordinator_epoch > call.coordinator_epoch;
@@ -33,8 +33,8 @@ routing::Router::Review review_marker(routing::MarkerCall call,
 
 }  // namespace
 
-Peers::Peers(stream::Context& context, stream::Service& direct, stream::Coordinator& coordinator,
-             Ports ports)
+Peers::Peers(stream::Context& context, stream::Service& direct,
+             stream::ReplicatedCoordinator& coordinator, Ports ports)
     : server_(std::make_shared<routing::RequestServer>(context, direct, coordinator, ports)),
       router_(std::make_shared<routing::Router>(context, direct, *server_, std::move(ports))) {}
 
@@ -50,7 +50,7 @@ void Peers::receive(stream::Buffer request, std::function<void(stream::Buffer)> 
 }
 
 void Peers::write_marker(const stream::MarkerRequest& marker,
-                         stream::Coordinator::CheckOffice check_office,
+                         stream::ReplicatedCoordinator::CheckOffice check_office,
                          stream::Done<stream::Status> done) {
   auto finish = [this, partition = marker.to,
                  done = std::move(done)](const stream::Status& status) {
@@ -67,13 +67,8 @@ void Peers::write_marker(const stream::MarkerRequest& marker,
       {.retry_time = internal_retry_time, .review = review_marker(call, std::move(check_office))});
 }
 
-void Peers::supersede(const stream::CommitRequest& request) {
-  server_->supersede(routing::subject_of(request));
-}
-
-void Peers::supersede(const stream::InitProducerRequest& request) {
-  if (request.transactional_id)
-    server_->supersede(routing::transaction_subject(*request.transactional_id));
+void Peers::supersede(const std::optional<stream::Subject>& subject) {
+  if (subject) server_->supersede(*subject);
 }
 
 void Peers::rewind_offsets(const stream::RewindRequest& request,
@@ -81,7 +76,7 @@ void Peers::rewind_offsets(const stream::RewindRequest& request,
   const bool needless =
       request.loss == stream::RewindRequest::Loss::none && request.recoveries == 0;
   if (needless || !router_->context().supports(stream::Feature::recovery_counts)) return done({});
-  router_->request(std::nullopt, routing::RewindCall{request},
+  router_->request(std::nullopt, request,
                    [done = std::move(done)](stream::Errc error) { done({confirmation(error)}); },
                    {internal_retry_time, internal_retry_time});
 }
@@ -91,13 +86,13 @@ void Peers::new_producer_id(stream::Done<stream::InitProducerResult> done) {
     if (!result.status.ok()) result.status.code = stream::Errc::coordinator_load_in_progress;
     done(std::move(result));
   };
-  router_->request(std::nullopt, routing::InitProducerCall{}, std::move(finish),
+  router_->request(std::nullopt, stream::InitProducerRequest{}, std::move(finish),
                    {internal_retry_time, internal_retry_time});
 }
 
 void Peers::check_transaction(stream::ProducerId producer, const stream::TopicPartition& partition,
                               stream::Done<stream::Errc> done) {
-  router_->request(std::nullopt, routing::CheckTransactionCall{producer, partition},
+  router_->request(std::nullopt, stream::CheckTransaction{producer, partition},
                    [done = std::move(done)](stream::Errc error) { done(confirmation(error)); },
                    {internal_retry_time, internal_retry_time});
 }
@@ -109,7 +104,7 @@ void Peers::owes_marker(std::int64_t producer_id, const stream::TopicPartition& 
       return done(error == stream::Errc::none);
     done(Error(confirmation(error), "the coordinator was not reached"));
   };
-  router_->request(std::nullopt, routing::OwesMarkerCall{producer_id, partition}, std::move(finish),
+  router_->request(std::nullopt, stream::OwesMarker{producer_id, partition}, std::move(finish),
                    {internal_retry_time, internal_retry_time});
 }
 

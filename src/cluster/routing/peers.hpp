@@ -9,7 +9,7 @@
 
 #include "stream/api/service.hpp"
 #include "stream/base/context.hpp"
-#include "stream/coordinator/coordinator.hpp"
+#include "stream/coordinator/replicated_coordinator.hpp"
 
 namespace varve::inline v0::cluster {
 
@@ -18,9 +18,9 @@ class Router;
 class RequestServer;
 }  // namespace routing
 
-// It finds nodes through `direct.cluster()` and `direct.topic()`, and serves other nodes from
-// `direct` and `coordinator`. The constructor only stores these references, so Peers can be a
-// member of the direct service. Any thread; no member blocks.
+// It finds nodes through `direct.catalog()`, and serves other nodes from `direct`
+// and `coordinator`. The constructor only stores these references, so Peers can be a
+// member of the node. Any thread; no member blocks.
 //
 // `direct` must report Errc::not_leader_or_follower, Errc::leader_not_available and
 // Errc::not_enough_replicas only for batches that were not appended.
@@ -48,8 +48,8 @@ class VARVE_EXPORT Peers {
     stream::Millis retry_time{30'000};
   };
 
-  Peers(stream::Context& context, stream::Service& direct, stream::Coordinator& coordinator,
-        Ports ports);
+  Peers(stream::Context& context, stream::Service& direct,
+        stream::ReplicatedCoordinator& coordinator, Ports ports);
   Peers(const Peers&) = delete;
   Peers& operator=(const Peers&) = delete;
   ~Peers();
@@ -62,15 +62,14 @@ class VARVE_EXPORT Peers {
   // It only posts, so it may be called on the transport's thread.
   void receive(stream::Buffer request, std::function<void(stream::Buffer)> reply);
 
-  // For Coordinator::Ports. Succeeds if the topic has been deleted.
+  // For ReplicatedCoordinator::Ports. Succeeds if the topic has been deleted.
   void write_marker(const stream::MarkerRequest& marker,
-                    stream::Coordinator::CheckOffice check_office,
+                    stream::ReplicatedCoordinator::CheckOffice check_office,
                     stream::Done<stream::Status> done);
 
-  // Call these before a client's request goes straight to this node's coordinator. Calls of other
+  // Call it before a client's request goes straight to this node's coordinator. Calls of other
   // nodes that were sent earlier then cannot undo it.
-  void supersede(const stream::CommitRequest& request);
-  void supersede(const stream::InitProducerRequest& request);
+  void supersede(const std::optional<stream::Subject>& subject);
 
   // The id of a producer without transactions, which Kafka clients ask any node for. Fails with
   // Errc::coordinator_load_in_progress, the one error after which they do not look for the

@@ -19,7 +19,7 @@ CallHandlers(Handlers...) -> CallHandlers<Handlers...>;
 }  // namespace
 
 RequestServer::RequestServer(stream::Context& context, stream::Service& direct,
-                             stream::Coordinator& coordinator, Peers::Ports ports)
+                             stream::ReplicatedCoordinator& coordinator, Peers::Ports ports)
     : context_(context),
       direct_(direct),
       coordinator_(coordinator),
@@ -79,7 +79,7 @@ Office RequestServer::find_office(const Target& target, std::int64_t producer_id
     ticket.status.code = coordinator_.refusal();
     return {{}, coordinator_.period()};
   }
-  const stream::TopicPtr topic = direct_.topic(target->topic);
+  const stream::TopicPtr topic = direct_.catalog().topic(target->topic);
   Peers::Lead lead = ports_.lead(*target, producer_id);
   ticket.status = std::move(lead.status);
   ticket.coordinator_epoch = lead.coordinator_epoch;
@@ -99,7 +99,6 @@ Ticket RequestServer::issue(TicketCall call) {
 
 // A partition checks `leader_epoch` itself, because it may be about to learn of an election.
 void RequestServer::dispatch(Call call, std::int32_t leader_epoch, Done<Reply> done) {
-  stream::Coordinator& to = coordinator_;
   const CallHandlers handlers{
       [&](ProduceCall& c) { produce(std::move(c), leader_epoch, done); },
       [&](FetchCall& c) { fetch(std::move(c), done); },
@@ -107,44 +106,23 @@ void RequestServer::dispatch(Call call, std::int32_t leader_epoch, Done<Reply> d
         cancel_fetch(c.id);
         done(Errc::none);
       },
-      [&](ListOffsetCall& c) { direct_.list_offset(std::move(c.request), done); },
-      [&](EndOfEpochCall& c) { direct_.end_of_epoch(c.of, c.epoch, c.current_epoch, done); },
-      [&](DeleteRecordsCall& c) { direct_.delete_records(c.of, c.offset, done); },
-      [&](DescribePartitionsCall& c) {
-        direct_.describe_partitions(std::move(c.partitions), c.with_producers, done);
-      },
       [&](MarkerCall& c) {
         ports_.write_marker({c.to, c.producer, c.commit, c.coordinator_epoch, leader_epoch}, done);
       },
-      [&](JoinCall& c) { to.join_group(std::move(c.request), done); },
-      [&](SyncCall& c) { to.sync_group(std::move(c.request), done); },
-      [&](HeartbeatCall& c) { done(to.heartbeat(c.member)); },
-      [&](LeaveCall& c) { to.leave_group(c.group, c.members, done); },
-      [&](ListGroupsCall&) { done(to.list_groups()); },
-      [&](DescribeGroupCall& c) { done(to.describe_group(c.group)); },
-      [&](DeleteGroupCall& c) { to.delete_group(c.group, done); },
-      [&](CommitCall& c) { to.commit_offsets(std::move(c.request), done); },
-      [&](FetchOffsetsCall& c) { to.fetch_offsets(std::move(c.request), done); },
-      [&](DeleteOffsetsCall& c) { to.delete_offsets(c.group, c.partitions, done); },
-      [&](InitProducerCall& c) { to.init_producer(std::move(c.request), done); },
-      [&](AddPartitionsCall& c) {
-        to.add_partitions_to_transaction(c.transaction, std::move(c.partitions), done);
-      },
-      [&](AddOffsetsCall& c) { to.add_offsets_to_transaction(c.transaction, c.group, done); },
-      [&](EndTransactionCall& c) { to.end_transaction(c.transaction, c.commit, done); },
-      [&](ListTransactionsCall&) { done(to.list_transactions()); },
-      [&](DescribeTransactionCall& c) { done(to.describe_transaction(c.id)); },
-      [&](CheckTransactionCall& c) { to.check_transaction(c.producer, c.partition, done); },
-      [&](OwesMarkerCall& c) { to.owes_marker(c.producer_id, c.partition, done); },
-      [&](RewindCall& c) { to.rewind_offsets(std::move(c.request), done); },
-      [&](TicketCall& c) { done(issue(std::move(c))); }};
+      [&](TicketCall& c) { done(issue(std::move(c))); },
+      [&]<class R>(R& request) {
+        if constexpr (R::traits.owner == Owner::leader)
+          direct_.send(std::move(request), std::move(done));
+        else
+          coordinator_.send(std::move(request), std::move(done));
+      }};
   std::visit(handlers, call);
 }
 
 void RequestServer::produce(ProduceCall call, std::int32_t leader_epoch, Done<Reply> done) {
   const stream::Gather<stream::ProduceResult> all(call.batches.size(), std::move(done));
   // This node may still have a deleted topic of the same name.
-  const stream::TopicPtr topic = direct_.topic(call.topic_id);
+  const stream::TopicPtr topic = direct_.catalog().topic(call.topic_id);
   for (std::size_t i = 0; i < call.batches.size(); ++i) {
     stream::ProduceRequest& batch = call.batches[i];
     batch.leader_epoch = leader_epoch;

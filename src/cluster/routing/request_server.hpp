@@ -15,8 +15,8 @@ namespace varve::inline v0::cluster::routing {
 // Any thread; no member blocks.
 class RequestServer {
  public:
-  RequestServer(stream::Context& context, stream::Service& direct, stream::Coordinator& coordinator,
-                Peers::Ports ports);
+  RequestServer(stream::Context& context, stream::Service& direct,
+                stream::ReplicatedCoordinator& coordinator, Peers::Ports ports);
 
   // Requests are started in the order of the calls.
   void receive(Buffer request, std::function<void(Buffer)> reply);
@@ -38,7 +38,7 @@ class RequestServer {
 
   const stream::Context& context_;
   stream::Service& direct_;
-  stream::Coordinator& coordinator_;
+  stream::ReplicatedCoordinator& coordinator_;
   const Peers::Ports ports_;
   const stream::Strand strand_;
   std::atomic<bool> closed_{false};

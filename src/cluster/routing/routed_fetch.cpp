@@ -211,7 +211,7 @@ class RoutedDescription : public std::enable_shared_from_this<RoutedDescription>
     }
     std::vector<std::shared_ptr<const Call>> calls;
     for (const auto& [node, indexes] : by_node) {
-      DescribePartitionsCall call{{}, with_producers_};
+      stream::DescribePartitions call{{}, with_producers_};
       for (const std::size_t i : indexes) call.partitions.push_back(results_[i].id);
       calls.push_back(std::make_shared<const Call>(std::move(call)));
     }
@@ -221,7 +221,7 @@ class RoutedDescription : public std::enable_shared_from_this<RoutedDescription>
                                     });
     std::size_t slot = 0;
     for (const auto& [node, indexes] : by_node) {
-      const Target target = std::get<DescribePartitionsCall>(*calls[slot]).partitions.front();
+      const Target target = std::get<stream::DescribePartitions>(*calls[slot]).partitions.front();
       router_.attempt(node, target, calls[slot], describe_retry_time, all.slot(slot));
       ++slot;
     }

@@ -13,7 +13,7 @@ namespace varve::inline v0::cluster::routing {
 stream::Cancel start_routed_fetch(Router& router, stream::FetchRequest request,
                                   Done<stream::FetchResult> done);
 
-// As Service::describe_partitions. It waits a few seconds for a partition without a leader.
+// Serves DescribePartitions. It waits a few seconds for a partition without a leader.
 void describe_routed(Router& router, std::vector<TopicPartition> partitions, bool with_producers,
                      Done<std::vector<stream::PartitionDescription>> done);
 

@@ -65,14 +65,14 @@ Router::Router(stream::Context& context, stream::Service& direct, RequestServer&
 
 Router::Route Router::locate(const Target& target) const {
   if (closed_) return {-1, stream::closed_status(), true};
-  const stream::ClusterViewPtr view = direct_.cluster();
+  const stream::ClusterViewPtr view = direct_.catalog().cluster();
   if (!view || !view->ready)
     return {-1, {unreachable_code(target), "this node has not joined its cluster yet"}};
   if (!target) {
     if (view->coordinator >= 0) return {view->coordinator};
     return {-1, {Errc::coordinator_not_available, "the cluster has no coordinator now"}};
   }
-  const stream::TopicPtr topic = direct_.topic(target->topic);
+  const stream::TopicPtr topic = direct_.catalog().topic(target->topic);
   if (!topic || target->partition < 0 || target->partition >= std::ssize(topic->partitions))
     return {-1, {Errc::unknown_topic_or_partition, name_of(*target) + " does not exist"}, true};
   const std::int32_t leader = topic->partitions[static_cast<std::size_t>(target->partition)].leader;
@@ -82,7 +82,7 @@ Router::Route Router::locate(const Target& target) const {
 
 void Router::attempt(std::int32_t node, const Target& target, std::shared_ptr<const Call> call,
                      Millis timeout, Done<Reply> done, HeldTicket* held, Review review) {
-  const stream::ClusterViewPtr view = direct_.cluster();
+  const stream::ClusterViewPtr view = direct_.catalog().cluster();
   const bool appends_here = held != nullptr && view && node == view->self;
   if (appends_here || !context_.supports(stream::Feature::call_tickets))
     return transmit(node, target, std::move(call), {}, timeout, std::move(done));
@@ -117,7 +117,7 @@ void Router::attempt(std::int32_t node, const Target& target, std::shared_ptr<co
 
 void Router::transmit(std::int32_t node, const Target& target, std::shared_ptr<const Call> call,
                       Stamp stamp, Millis timeout, Done<Reply> done) {
-  const stream::ClusterViewPtr view = direct_.cluster();
+  const stream::ClusterViewPtr view = direct_.catalog().cluster();
   if (view && node == view->self) return server_.run(*call, stamp, std::move(done));
   const stream::NodeInfo* info = view ? view->find(node) : nullptr;
   if (info == nullptr) {

@@ -10,7 +10,7 @@ namespace varve::inline v0::cluster {
 
 // Sends requests for partitions to their leaders, and those for groups and transactions to the
 // coordinator, and retries them across a fail-over. All other members, also close(), are those of
-// `direct`, which owns `peers`.
+// `direct`, which keeps `peers` alive.
 VARVE_EXPORT std::shared_ptr<stream::Service> make_routing_service(
     std::shared_ptr<stream::Service> direct, Peers& peers);
 

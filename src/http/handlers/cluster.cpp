@@ -15,7 +15,7 @@ Json node_or_null(std::int32_t node) { return node < 0 ? Json(nullptr) : Json(no
 
 // A single node is described as a cluster of one.
 stream::ClusterView view_of(const stream::Service& service) {
-  if (const stream::ClusterViewPtr view = service.cluster()) return *view;
+  if (const stream::ClusterViewPtr view = service.catalog().cluster()) return *view;
   stream::ClusterView alone;
   alone.ready = true;
   alone.self = alone.controller = alone.coordinator = stream::single_node_id;
@@ -43,7 +43,7 @@ Json node_json(const stream::NodeInfo& node, const stream::NodeLoad& load) {
 
 void authorize_change(const Exchange& exchange) {
   exchange.authorize(Operation::alter, ResourceType::cluster, auth::cluster_name);
-  if (!exchange.service().cluster())
+  if (!exchange.service().catalog().cluster())
     throw Failure(409, "not_a_cluster", stream::not_a_cluster().message);
 }
 
@@ -86,8 +86,8 @@ void get_cluster(Exchange& exchange) {
   Json nodes = Json::array();
   for (const stream::NodeInfo& node : view.nodes)
     nodes.push_back(node_json(node, health.nodes[node.id]));
-  exchange.respond(200, {{"cluster_id", exchange.service().cluster_id()},
-                         {"clustered", exchange.service().cluster() != nullptr},
+  exchange.respond(200, {{"cluster_id", exchange.service().catalog().cluster_id()},
+                         {"clustered", exchange.service().catalog().cluster() != nullptr},
                          {"ready", view.ready},
                          {"node", node_or_null(view.self)},
                          {"controller", node_or_null(view.controller)},
@@ -121,12 +121,14 @@ void list_unsettled_partitions(Exchange& exchange) {
 
 void decommission_node(Exchange& exchange) {
   authorize_change(exchange);
-  exchange.service().decommission_node(node_in_path(exchange), respond_when_stored(exchange, 202));
+  exchange.service().catalog().decommission_node(node_in_path(exchange),
+                                                 respond_when_stored(exchange, 202));
 }
 
 void remove_node(Exchange& exchange) {
   authorize_change(exchange);
-  exchange.service().remove_node(node_in_path(exchange), respond_when_stored(exchange, 204));
+  exchange.service().catalog().remove_node(node_in_path(exchange),
+                                           respond_when_stored(exchange, 204));
 }
 
 void reassign_partition(Exchange& exchange) {
@@ -135,19 +137,19 @@ void reassign_partition(Exchange& exchange) {
   const Fields fields(body);
   fields.allow_only({"topic", "partition", "replicas"});
   const std::string name = fields.required_text("topic");
-  const stream::TopicPtr topic = exchange.service().topic(name);
+  const stream::TopicPtr topic = exchange.service().catalog().topic(name);
   if (!topic)
     throw Failure(404, "unknown_topic",
                   fmt::format("the topic {} does not exist", in_quotes(name)));
   const std::int32_t partition =
       existing_partition(*topic, fields.required_integer("partition", 0, INT32_MAX));
-  exchange.service().reassign({{name, partition}, replica_list(fields)},
-                              respond_when_stored(exchange, 202));
+  exchange.service().catalog().reassign({{name, partition}, replica_list(fields)},
+                                        respond_when_stored(exchange, 202));
 }
 
 void rebalance_cluster(Exchange& exchange) {
   authorize_change(exchange);
-  exchange.service().rebalance(respond_when_stored(exchange, 202));
+  exchange.service().catalog().rebalance(respond_when_stored(exchange, 202));
 }
 
 }  // namespace varve::inline v0::http

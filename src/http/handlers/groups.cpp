@@ -4,6 +4,7 @@
 
 #include "http/fields.hpp"
 #include "http/handlers/handlers.hpp"
+#include "stream/client/group_lag.hpp"
 
 namespace varve::inline v0::http {
 namespace {
@@ -95,15 +96,18 @@ void require_group_ok(stream::Errc code, const std::string& group) {
 // Runs `next` as a step, with the lags in the topics that the client may see.
 void measure_group(Exchange& exchange, const std::string& name,
                    const std::function<void(const stream::GroupDescription&, const Lags&)>& next) {
-  const auto measured = [&exchange, name, next](Lags lags) {
-    hide_denied_topics(exchange, lags);
-    const auto described = [next, lags](const stream::GroupDescription& group) {
-      next(group, lags);
+  using Measured = stream::Listing<stream::PartitionLag>;
+  const auto measured = [&exchange, name, next](Measured found) {
+    hide_denied_topics(exchange, found.items);
+    const auto described = [next, found](stream::GroupDescription group) {
+      if (group.error == stream::Errc::none && group.state != stream::GroupState::dead)
+        group.error = found.error;
+      next(group, found.items);
     };
-    exchange.service().describe_group_async(name,
-                                            exchange.then<stream::GroupDescription>(described));
+    exchange.service().send(stream::DescribeGroup{name},
+                            exchange.then<stream::GroupDescription>(described));
   };
-  exchange.service().group_lag(name, exchange.then<Lags>(measured));
+  stream::group_lag(exchange.service(), name, exchange.then<Measured>(measured));
 }
 
 void summarize_groups(Exchange& exchange, const std::vector<stream::GroupDescription>& groups) {
@@ -134,7 +138,7 @@ void list_groups(Exchange& exchange) {
     }
     summarize_groups(exchange, groups.items);
   };
-  exchange.service().list_groups_async(exchange.then<Groups>(listed));
+  exchange.service().send(stream::ListGroups{}, exchange.then<Groups>(listed));
 }
 
 void get_group(Exchange& exchange) {
@@ -158,7 +162,7 @@ void delete_group(Exchange& exchange) {
     require_group_ok(code, name);
     exchange.respond(Response{204});
   };
-  exchange.service().delete_group(name, exchange.then<stream::Errc>(deleted));
+  exchange.service().send(stream::DeleteGroup{name}, exchange.then<stream::Errc>(deleted));
 }
 
 void get_offsets(Exchange& exchange) {
@@ -175,7 +179,8 @@ void get_offsets(Exchange& exchange) {
                            {"metadata", one.metadata}});
     exchange.respond(200, {{"offsets", std::move(offsets)}});
   };
-  exchange.service().fetch_offsets({name}, exchange.then<stream::FetchOffsetsResult>(fetched));
+  exchange.service().send(stream::FetchOffsetsRequest{name},
+                          exchange.then<stream::FetchOffsetsResult>(fetched));
 }
 
 void commit_offsets(Exchange& exchange) {
@@ -189,8 +194,7 @@ void commit_offsets(Exchange& exchange) {
     for (const stream::Errc code : result.items) require_group_ok(code, name);
     exchange.respond(Response{204});
   };
-  exchange.service().commit_offsets(std::move(request),
-                                    exchange.then<stream::ItemErrors>(committed));
+  exchange.service().send(std::move(request), exchange.then<stream::ItemErrors>(committed));
 }
 
 }  // namespace varve::inline v0::http

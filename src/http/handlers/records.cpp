@@ -64,8 +64,9 @@ void seek_time(Exchange& exchange, const std::string& topic, std::int64_t time, 
       if (cursor.behind) cursor.next = result.offset;
       if (--*missing == 0) next(*cursors);
     };
-    exchange.service().list_offset({{topic, cursor.partition}, time, isolation_of(exchange)},
-                                   exchange.then<stream::OffsetResult>(found));
+    exchange.service().send(
+        stream::ListOffsetRequest{{topic, cursor.partition}, time, isolation_of(exchange)},
+        exchange.then<stream::OffsetResult>(found));
   }
 }
 
@@ -87,8 +88,8 @@ void locate(Exchange& exchange, std::vector<stream::TopicPartition> partitions, 
     if (from.kind != From::Kind::time) return next(std::move(cursors));
     seek_time(exchange, all.front().id.topic, from.value, std::move(cursors), next);
   };
-  exchange.service().describe_partitions(std::move(partitions), false,
-                                         exchange.then<Described>(described));
+  exchange.service().send(stream::DescribePartitions{std::move(partitions), false},
+                          exchange.then<Described>(described));
 }
 
 // An event's id is "PARTITION:NEXT_OFFSET" for each partition, separated by commas.

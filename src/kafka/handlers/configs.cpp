@@ -50,9 +50,9 @@ void describe_configs(const Call& call, const wire::DescribeConfigsRequest& requ
   if (answer.error != Code::none) return;
   std::vector<stream::ConfigEntry> entries;
   if (resource.type == broker_resource) {
-    if (!resource.name.empty()) entries = call.service().describe_broker_config();
-  } else if (const stream::TopicPtr topic = call.service().topic(resource.name)) {
-    entries = call.service().describe_config(*topic);
+    if (!resource.name.empty()) entries = call.service().catalog().describe_broker_config();
+  } else if (const stream::TopicPtr topic = call.service().catalog().topic(resource.name)) {
+    entries = call.service().catalog().describe_config(*topic);
   } else {
     answer.error =
         first_error(stream::check_topic_name(resource.name).code, Code::unknown_topic_or_partition);
@@ -98,7 +98,7 @@ void alter_configs(Call& call, Resource& resource, stream::AlterConfigRequest al
                  : stream::Status{Code::invalid_request, config.name + " is given more than once"};
   }
   if (!status.ok()) return set_status(answer, std::move(status));
-  call.service().alter_config(std::move(alter), then_set_status(call, answer));
+  call.service().catalog().alter_config(std::move(alter), then_set_status(call, answer));
 }
 
 template <class Request>

@@ -32,8 +32,8 @@ void set_joined(wire::JoinGroupResponse& response, stream::JoinResult result) {
         {std::move(member.member_id), std::move(member.instance_id), {std::move(member.metadata)}});
 }
 
-void describe_group(const Call& call, wire::DescribeGroupsResponse::Group& answer) {
-  stream::GroupDescription group = call.service().describe_group(answer.id);
+void describe_group(const Call& call, stream::GroupDescription& group,
+                    wire::DescribeGroupsResponse::Group& answer) {
   answer.error = coordinator_error(group.error);
   // Before version 6, an unknown group is a dead one without an error.
   if (answer.error == Code::group_id_not_found) answer.error = Code::none;
@@ -69,9 +69,9 @@ void handle(Call& call, wire::JoinGroupRequest& request, wire::JoinGroupResponse
   for (auto& protocol : std::exchange(request.protocols, {}))
     join.protocols.push_back({std::move(protocol.name), std::move(protocol.metadata.data)});
   call.release_buffer();
-  call.service().join_group(
-      std::move(join), call.then<stream::JoinResult>(
-                           [&response](auto result) { set_joined(response, std::move(result)); }));
+  call.service().send(std::move(join), call.then<stream::JoinResult>([&response](auto result) {
+    set_joined(response, std::move(result));
+  }));
 }
 
 void handle(Call& call, wire::SyncGroupRequest& request, wire::SyncGroupResponse& response) {
@@ -84,21 +84,21 @@ void handle(Call& call, wire::SyncGroupRequest& request, wire::SyncGroupResponse
   for (auto& one : std::exchange(request.assignments, {}))
     sync.assignments.push_back({std::move(one.member), std::move(one.assignment.data)});
   call.release_buffer();
-  call.service().sync_group(std::move(sync),
-                            call.then<stream::SyncResult>([&response](auto result) {
-                              response.error = coordinator_error(result.error);
-                              if (response.error != Code::none) return;
-                              response.protocol_type = std::move(result.protocol_type);
-                              response.protocol = std::move(result.protocol);
-                              response.assignment.data = std::move(result.assignment);
-                            }));
+  call.service().send(std::move(sync), call.then<stream::SyncResult>([&response](auto result) {
+    response.error = coordinator_error(result.error);
+    if (response.error != Code::none) return;
+    response.protocol_type = std::move(result.protocol_type);
+    response.protocol = std::move(result.protocol);
+    response.assignment.data = std::move(result.assignment);
+  }));
 }
 
 void handle(Call& call, wire::HeartbeatRequest& request, wire::HeartbeatResponse& response) {
   response.error = authorize_group(call, Operation::read, request.group);
   if (response.error != Code::none) return;
-  response.error = coordinator_error(call.service().heartbeat(
-      {request.group, request.generation, request.member, request.instance}));
+  call.service().send(
+      stream::Heartbeat{{request.group, request.generation, request.member, request.instance}},
+      call.then<Code>([&response](Code code) { response.error = coordinator_error(code); }));
 }
 
 void handle(Call& call, wire::LeaveGroupRequest& request, wire::LeaveGroupResponse& response) {
@@ -110,8 +110,8 @@ void handle(Call& call, wire::LeaveGroupRequest& request, wire::LeaveGroupRespon
     leaving.push_back({member.id, member.instance});
     response.members.push_back({member.id, member.instance});
   }
-  call.service().leave_group(
-      request.group, std::move(leaving),
+  call.service().send(
+      stream::LeaveGroup{request.group, std::move(leaving)},
       call.then<stream::ItemErrors>([&call, &response](const stream::ItemErrors& result) {
         response.error = coordinator_error(result.error);
         if (response.error != Code::none) return response.members.clear();
@@ -124,14 +124,17 @@ void handle(Call& call, wire::LeaveGroupRequest& request, wire::LeaveGroupRespon
 void handle(Call& call, wire::DescribeGroupsRequest& request,
             wire::DescribeGroupsResponse& response) {
   Seen seen;
-  for (const std::string& id : request.groups) {
-    if (!seen.first(id)) continue;
-    auto& answer = response.groups.emplace_back();
-    answer.id = id;
-    answer.error = authorize_group(call, Operation::describe, id);
+  for (const std::string& id : request.groups)
+    if (seen.first(id)) response.groups.emplace_back().id = id;
+  for (auto& answer : response.groups) {
+    answer.error = authorize_group(call, Operation::describe, answer.id);
     if (answer.error != Code::none) continue;
-    describe_group(call, answer);
-    if (request.operations) answer.operations = call.operations(ResourceType::group, id);
+    if (request.operations) answer.operations = call.operations(ResourceType::group, answer.id);
+    call.service().send(
+        stream::DescribeGroup{answer.id},
+        call.then<stream::GroupDescription>([&call, &answer](stream::GroupDescription group) {
+          describe_group(call, group, answer);
+        }));
   }
 }
 
@@ -154,7 +157,7 @@ void handle(Call& call, wire::ListGroupsRequest& request, wire::ListGroupsRespon
                                  std::string(to_text(group.state)), std::string(group_type)});
     }
   };
-  call.service().list_groups_async(call.then<Groups>(reply));
+  call.service().send(stream::ListGroups{}, call.then<Groups>(reply));
 }
 
 void handle(Call& call, wire::DeleteGroupsRequest& request, wire::DeleteGroupsResponse& response) {
@@ -162,7 +165,7 @@ void handle(Call& call, wire::DeleteGroupsRequest& request, wire::DeleteGroupsRe
   for (auto& answer : response.groups) {
     answer.error = authorize_group(call, Operation::remove, answer.id);
     if (answer.error != Code::none) continue;
-    call.service().delete_group(answer.id, call.then<Code>([&answer](Code code) {
+    call.service().send(stream::DeleteGroup{answer.id}, call.then<Code>([&answer](Code code) {
       answer.error = coordinator_error(code);
     }));
   }

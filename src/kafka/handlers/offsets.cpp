@@ -28,7 +28,7 @@ void commit_offsets(Call& call, stream::CommitRequest commit, Code refused,
   const Presence::Write write{.correlation_id = call.header().correlation_id};
   if (!commit.transactional_id.empty())
     commit.sent_after = call.session().presence.sent_after(write);
-  call.service().commit_offsets(
+  call.service().send(
       std::move(commit),
       call.then<stream::ItemErrors>([&call, errors, write](const stream::ItemErrors& result) {
         if (result.error == stream::late_request) call.session().presence.note_refused(write);
@@ -44,7 +44,7 @@ void set_offset(wire::OffsetFetchResponse::Partition& answer, stream::CommittedO
 
 void fetch_all_offsets(Call& call, stream::FetchOffsetsRequest fetch, FetchedOffsets& topics,
                        Code& error) {
-  call.service().fetch_offsets(
+  call.service().send(
       std::move(fetch),
       call.then<stream::FetchOffsetsResult>([&call, &topics, &error](auto result) {
         error = coordinator_error(result.error);
@@ -75,14 +75,14 @@ void fetch_offsets(Call& call, const std::string& group,
                        answers.push_back(&answer);
                      });
   if (answers.empty()) return;
-  call.service().fetch_offsets(
-      std::move(fetch), call.then<stream::FetchOffsetsResult>([answers, &error](auto result) {
-        error = coordinator_error(result.error);
-        for (std::size_t i = 0; i < answers.size(); ++i) {
-          if (error == Code::none) set_offset(*answers[i], result.offsets.at(i));
-          if (error != Code::none) answers[i]->error = error;
-        }
-      }));
+  call.service().send(std::move(fetch),
+                      call.then<stream::FetchOffsetsResult>([answers, &error](auto result) {
+                        error = coordinator_error(result.error);
+                        for (std::size_t i = 0; i < answers.size(); ++i) {
+                          if (error == Code::none) set_offset(*answers[i], result.offsets.at(i));
+                          if (error != Code::none) answers[i]->error = error;
+                        }
+                      }));
 }
 
 }  // namespace
@@ -133,8 +133,8 @@ void handle(Call& call, wire::OffsetDeleteRequest& request, wire::OffsetDeleteRe
                        partitions.push_back({topic, index});
                        errors.push_back(&answer.error);
                      });
-  call.service().delete_offsets(
-      request.group, std::move(partitions),
+  call.service().send(
+      stream::DeleteOffsets{request.group, std::move(partitions)},
       call.then<stream::ItemErrors>([&response, errors](const stream::ItemErrors& result) {
         response.error = coordinator_error(result.error);
         if (response.error != Code::none) return response.topics.clear();

@@ -71,15 +71,15 @@ void handle(Call& call, wire::InitProducerIdRequest& request,
   response.error = request.transactional_id ? authorize_transaction(call, *request.transactional_id)
                                             : authorize_idempotence(call);
   if (response.error != Code::none) return;
-  call.service().init_producer(
-      {request.transactional_id,
-       stream::Millis(request.timeout_ms),
-       {request.producer_id, request.epoch}},
-      call.then<stream::InitProducerResult>([&call, &response](const auto& result) {
-        response.error = transaction_error(result.status.code, fenced_code(call, 4));
-        response.producer_id = result.producer.id;
-        response.epoch = result.producer.epoch;
-      }));
+  call.service().send(stream::InitProducerRequest{request.transactional_id,
+                                                  stream::Millis(request.timeout_ms),
+                                                  {request.producer_id, request.epoch}},
+                      call.then<stream::InitProducerResult>([&call, &response](const auto& result) {
+                        response.error =
+                            transaction_error(result.status.code, fenced_code(call, 4));
+                        response.producer_id = result.producer.id;
+                        response.epoch = result.producer.epoch;
+                      }));
 }
 
 void handle(Call& call, wire::AddPartitionsToTxnRequest& request,
@@ -98,8 +98,8 @@ void handle(Call& call, wire::AddPartitionsToTxnRequest& request,
   std::size_t count = 0;
   for (const auto& topic : request.topics) count += topic.partitions.size();
   if (partitions.empty() || partitions.size() != count) return;
-  call.service().add_partitions_to_transaction(
-      transaction_of(call, request), std::move(partitions),
+  call.service().send(
+      stream::AddPartitionsToTransaction{transaction_of(call, request), std::move(partitions)},
       call.then<stream::ItemErrors>([&call, errors](const stream::ItemErrors& result) {
         for (std::size_t i = 0; i < errors.size(); ++i)
           *errors[i] = conclude(call, result.items.at(i));
@@ -111,37 +111,39 @@ void handle(Call& call, wire::AddOffsetsToTxnRequest& request, wire::ErrorRespon
   if (response.error == Code::none)
     response.error = authorize_group(call, Operation::read, request.group);
   if (response.error != Code::none) return;
-  call.service().add_offsets_to_transaction(transaction_of(call, request), request.group,
-                                            then_conclude(call, response));
+  call.service().send(stream::AddOffsetsToTransaction{transaction_of(call, request), request.group},
+                      then_conclude(call, response));
 }
 
 void handle(Call& call, wire::EndTxnRequest& request, wire::ErrorResponse& response) {
   response.error = authorize_transaction(call, request.transactional_id);
   if (response.error != Code::none) return;
-  call.service().end_transaction(transaction_of(call, request), request.commit,
-                                 then_conclude(call, response));
+  call.service().send(stream::EndTransaction{transaction_of(call, request), request.commit},
+                      then_conclude(call, response));
 }
 
 void handle(Call& call, wire::DescribeTransactionsRequest& request,
             wire::DescribeTransactionsResponse& response) {
   Seen seen;
-  for (const std::string& id : request.ids) {
-    if (!seen.first(id)) continue;
-    auto& answer = response.transactions.emplace_back();
-    answer.id = id;
-    answer.error = call.authorize(Operation::describe, ResourceType::transactional_id, id);
+  for (const std::string& id : request.ids)
+    if (seen.first(id)) response.transactions.emplace_back().id = id;
+  for (auto& answer : response.transactions) {
+    answer.error = call.authorize(Operation::describe, ResourceType::transactional_id, answer.id);
     if (answer.error != Code::none) continue;
-    const stream::TransactionDescription transaction = call.service().describe_transaction(id);
-    answer.error = coordinator_error(transaction.error);
-    if (answer.error != Code::none) continue;
-    answer.state = to_text(transaction.state);
-    answer.timeout_ms = static_cast<std::int32_t>(transaction.timeout.count());
-    answer.start_time_ms = transaction.start_time;
-    answer.producer_id = transaction.producer.id;
-    answer.epoch = transaction.producer.epoch;
-    for (const auto& [topic, partition] : transaction.partitions)
-      if (call.allows(Operation::describe, ResourceType::topic, topic))
-        partitions_of(answer.topics, topic).push_back(partition);
+    const auto reply = [&call, &answer](const stream::TransactionDescription& transaction) {
+      answer.error = coordinator_error(transaction.error);
+      if (answer.error != Code::none) return;
+      answer.state = to_text(transaction.state);
+      answer.timeout_ms = static_cast<std::int32_t>(transaction.timeout.count());
+      answer.start_time_ms = transaction.start_time;
+      answer.producer_id = transaction.producer.id;
+      answer.epoch = transaction.producer.epoch;
+      for (const auto& [topic, partition] : transaction.partitions)
+        if (call.allows(Operation::describe, ResourceType::topic, topic))
+          partitions_of(answer.topics, topic).push_back(partition);
+    };
+    call.service().send(stream::DescribeTransaction{answer.id},
+                        call.then<stream::TransactionDescription>(reply));
   }
 }
 
@@ -164,7 +166,7 @@ void handle(Call& call, wire::ListTransactionsRequest& request,
           {one.transactional_id, one.producer.id, std::string(to_text(one.state))});
     }
   };
-  call.service().list_transactions_async(call.then<Transactions>(reply));
+  call.service().send(stream::ListTransactions{}, call.then<Transactions>(reply));
 }
 
 }  // namespace varve::inline v0::kafka

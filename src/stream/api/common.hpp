@@ -37,6 +37,7 @@ struct Status {
   bool ok() const noexcept { return code == Errc::none; }
   Error error() const { return {make_error_code(code), message}; }
   Result<void> result() const { return ok() ? Result<void>() : Result<void>(error()); }
+  void fields(auto& io) { io(code, message); }
 };
 
 // Keeps a stream::Errc. Any other error becomes Errc::storage_error.
@@ -49,6 +50,17 @@ template <class T>
 struct Listing {
   Errc error = Errc::none;
   std::vector<T> items{};
+
+  void fields(auto& io) { io(error, items); }
+};
+
+// The result of a request about several items.
+struct ItemErrors {
+  Errc error = Errc::none;    // of the request as a whole; then every item has it too
+  std::vector<Errc> items{};  // in the order of the request
+
+  static ItemErrors all(Errc code, std::size_t count) { return {code, std::vector(count, code)}; }
+  void fields(auto& io) { io(error, items); }
 };
 
 struct TopicPartition {
@@ -56,6 +68,7 @@ struct TopicPartition {
   std::int32_t partition = 0;
 
   friend auto operator<=>(const TopicPartition&, const TopicPartition&) = default;
+  void fields(auto& io) { io(topic, partition); }
 };
 
 struct ProducerId {
@@ -63,6 +76,7 @@ struct ProducerId {
   std::int16_t epoch = -1;
 
   friend bool operator==(ProducerId, ProducerId) = default;
+  void fields(auto& io) { io(id, epoch); }
 };
 
 }  // namespace varve::inline v0::stream

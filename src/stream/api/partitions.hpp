@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "stream/api/common.hpp"
+#include "stream/api/request.hpp"
 #include "varve/options.hpp"
 #include "varve/stream/types.hpp"
 
@@ -20,6 +20,8 @@ struct ProduceRequest {
   bool allow_zstd = true;               // false: Errc::unsupported_compression_type
   SentAfter sent_after{};               // too early: Errc::not_enough_replicas
   std::int32_t leader_epoch = -1;       // if set, no other leadership may append the batch
+
+  void fields(auto& io) { io(to, batch, ack, allow_zstd); }
 };
 
 // Ends a producer's transaction in one partition.
@@ -34,6 +36,8 @@ struct MarkerRequest {
 struct RecordError {
   std::int32_t index = 0;  // within the batch
   std::string message{};
+
+  void fields(auto& io) { io(index, message); }
 };
 
 struct ProduceResult {
@@ -42,6 +46,10 @@ struct ProduceResult {
   std::int64_t log_append_time = -1;  // only with message.timestamp.type=LogAppendTime
   std::int64_t log_start_offset = -1;
   std::vector<RecordError> record_errors{};
+
+  void fields(auto& io) {
+    io(status, base_offset, log_append_time, log_start_offset, record_errors);
+  }
 };
 
 struct FetchPartition {
@@ -49,6 +57,8 @@ struct FetchPartition {
   std::int64_t offset = 0;
   std::int32_t bytes_max = 1 << 20;
   std::int32_t leader_epoch = -1;  // the one that the client believes is current
+
+  void fields(auto& io) { io(from, offset, bytes_max, leader_epoch); }
 };
 
 // Completes when `bytes_min` are available, a partition has an error, or `wait` is over. The first
@@ -59,12 +69,16 @@ struct FetchRequest {
   Millis wait{0};
   std::int32_t bytes_min = 1;
   std::int32_t bytes_max = 16 << 20;
+
+  void fields(auto& io) { io(partitions, isolation, wait, bytes_min, bytes_max); }
 };
 
 struct AbortedTransaction {
   std::int64_t producer_id = -1;
   std::int64_t first_offset = -1;
   std::int64_t marker_offset = -1;
+
+  void fields(auto& io) { io(producer_id, first_offset, marker_offset); }
 };
 
 struct FetchedPartition {
@@ -74,13 +88,29 @@ struct FetchedPartition {
   std::int64_t log_start_offset = -1;
   std::vector<AbortedTransaction> aborted{};  // only with Isolation::read_committed
   Buffer batches{};  // whole RecordBatches; the first may begin before the requested offset
+
+  void fields(auto& io) {
+    io(status, high_watermark, last_stable_offset, log_start_offset, aborted, batches);
+  }
 };
 using FetchResult = std::vector<FetchedPartition>;  // in the order of the request
 
 // Completes a waiting fetch now. Callable from any thread, at any time, more than once.
 using Cancel = std::function<void()>;
 
+// Nothing found: success, with -1.
+struct OffsetResult {
+  Status status{};
+  std::int64_t offset = -1;
+  std::int64_t timestamp = -1;
+  std::int32_t leader_epoch = -1;
+
+  void fields(auto& io) { io(status, offset, timestamp, leader_epoch); }
+};
+
 struct ListOffsetRequest {
+  using Reply = OffsetResult;
+  static constexpr RequestTraits traits{.kind = 3, .owner = Owner::leader, .may_repeat = true};
   static constexpr std::int64_t latest = -1;
   static constexpr std::int64_t earliest = -2;
   static constexpr std::int64_t max_timestamp = -3;
@@ -90,14 +120,33 @@ struct ListOffsetRequest {
   std::int64_t timestamp = latest;  // or milliseconds: the first record at or after that time
   Isolation isolation = Isolation::read_uncommitted;
   std::int32_t leader_epoch = -1;
+
+  static Reply failed(const Status& why) { return {why}; }
+  void fields(auto& io) { io(of, timestamp, isolation, leader_epoch); }
 };
 
-// Also the result of delete_records() and end_of_epoch(). Nothing found: success, with -1.
-struct OffsetResult {
-  Status status{};
+// OffsetForLeaderEpoch.
+struct EndOfEpoch {
+  using Reply = OffsetResult;
+  static constexpr RequestTraits traits{.kind = 4, .owner = Owner::leader, .may_repeat = true};
+  TopicPartition of{};
+  std::int32_t epoch = -1;
+  std::int32_t current_epoch = -1;  // checked unless it is -1
+
+  static Reply failed(const Status& why) { return {why}; }
+  void fields(auto& io) { io(of, epoch, current_epoch); }
+};
+
+// Deletes the records below `offset` (-1: the high watermark) and returns the new start.
+struct DeleteRecords {
+  using Reply = OffsetResult;
+  static constexpr RequestTraits traits{.kind = 5, .owner = Owner::leader};
+  TopicPartition of{};
   std::int64_t offset = -1;
-  std::int64_t timestamp = -1;
-  std::int32_t leader_epoch = -1;
+
+  static Reply failed(const Status& why) { return {why}; }
+  std::optional<Subject> subject() const { return partition_subject("delete", 0, of); }
+  void fields(auto& io) { io(of, offset); }
 };
 
 struct ProducerDescription {
@@ -106,6 +155,10 @@ struct ProducerDescription {
   std::int64_t last_timestamp = -1;
   std::int32_t coordinator_epoch = -1;
   std::int64_t transaction_first_offset = -1;
+
+  void fields(auto& io) {
+    io(producer, last_sequence, last_timestamp, coordinator_epoch, transaction_first_offset);
+  }
 };
 
 // Offsets that a reader has found unreadable.
@@ -132,6 +185,26 @@ struct PartitionDescription {
   std::uint64_t bytes_out = 0;
   std::vector<ProducerDescription> producers{};  // only if requested
   std::vector<DamagedRange> damage{};            // of this node's replica; never sent to another
+
+  void fields(auto& io) {
+    io(id, status, log_start_offset, high_watermark, last_stable_offset, size_bytes, folder,
+       records_in, bytes_in, bytes_out, producers);
+  }
+};
+
+// Each partition goes to its own leader.
+struct DescribePartitions {
+  using Reply = std::vector<PartitionDescription>;
+  static constexpr RequestTraits traits{.kind = 6, .owner = Owner::leader, .may_repeat = true};
+  std::vector<TopicPartition> partitions{};
+  bool with_producers = false;
+
+  Reply failed(const Status& why) const {
+    Reply reply;
+    for (const TopicPartition& one : partitions) reply.push_back({one, why});
+    return reply;
+  }
+  void fields(auto& io) { io(partitions, with_producers); }
 };
 
 }  // namespace varve::inline v0::stream

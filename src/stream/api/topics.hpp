@@ -17,6 +17,9 @@ namespace varve::inline v0::stream {
 // The id of a broker that is not part of a cluster.
 inline constexpr std::int32_t single_node_id = 1;
 
+// The copies of a new topic in a cluster that has as many nodes.
+inline constexpr std::int64_t default_replicas = 3;
+
 struct PartitionMetadata {
   std::int32_t leader = single_node_id;  // -1: none is known
   std::int32_t leader_epoch = 0;
@@ -47,7 +50,7 @@ struct CreateTopicRequest {
   std::int32_t partitions = -1;  // -1: BrokerOptions::default_partitions
   TopicConfig config{};
   bool validate_only = false;
-  std::int32_t replicas = -1;                            // -1: three, or one on each node if fewer
+  std::int32_t replicas = -1;                            // -1: default_replicas
   std::vector<std::vector<std::int32_t>> assignments{};  // node ids by partition; empty: placed
 };
 

@@ -111,7 +111,7 @@ Result<void> AsyncAppends::append(std::string_view topic, const Record& record,
 
 Result<void> AsyncAppends::start(std::string_view topic, const Record& record,
                                  const std::shared_ptr<Call>& call) {
-  const TopicPtr metadata = service_.topic(topic);
+  const TopicPtr metadata = service_.catalog().topic(topic);
 
   std::unique_lock lock(mutex_);
   VARVE_TRY(call->admit());
@@ -132,8 +132,8 @@ Result<void> AsyncAppends::start(std::string_view topic, const Record& record,
   held_.emplace(name, std::move(queue));
   lock.unlock();
   const bool asked = detail::guarded([&] {
-    service_.resolve_topic(name, true,
-                           [this, name](const TopicResult& found) { release_held(name, found); });
+    service_.catalog().resolve_topic(
+        name, true, [this, name](const TopicResult& found) { release_held(name, found); });
   });
   if (!asked) release_held(name, {{Errc::unknown_server_error}});
   return {};

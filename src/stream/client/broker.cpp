@@ -6,9 +6,10 @@
 
 #include "stream/base/context.hpp"
 #include "stream/client/consumer_impl.hpp"
+#include "stream/client/group_lag.hpp"
 #include "stream/client/producer_impl.hpp"
 #include "stream/client/topic_replication.hpp"
-#include "stream/node/local_service.hpp"
+#include "stream/node/local_node.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {
@@ -31,7 +32,7 @@ Result<Broker> Broker::open(const std::filesystem::path& directory, BrokerOption
 }
 
 Result<Broker> Broker::open(std::shared_ptr<Volume> volume, BrokerOptions options) {
-  VARVE_TRY_ASSIGN(auto service, open_local_service(std::move(volume), std::move(options)));
+  VARVE_TRY_ASSIGN(auto service, open_local_node(std::move(volume), std::move(options)));
   return Broker(std::move(service));
 }
 
@@ -64,7 +65,7 @@ Result<void> Broker::create_topic(std::string_view name, const TopicOptions& opt
   VARVE_TRY(service_->check_process());
   VARVE_TRY_ASSIGN(CreateTopicRequest request, make_create_request(*service_, name, options));
   const auto created = wait_for<TopicResult>(
-      [&](auto done) { service_->create_topic(std::move(request), std::move(done)); });
+      [&](auto done) { service_->catalog().create_topic(std::move(request), std::move(done)); });
   return created.status.result();
 }
 
@@ -76,17 +77,18 @@ Result<void> Broker::create_topic_if_missing(std::string_view name, const TopicO
 
 Result<void> Broker::alter_topic(std::string_view name, const TopicOptions& options) {
   VARVE_TRY(service_->check_process());
-  const TopicPtr topic = service_->topic(name);
+  const TopicPtr topic = service_->catalog().topic(name);
   const std::int32_t total = partition_count_of(options);
   const auto grow = [&](bool validate_only) -> Result<void> {
     if (!topic || total <= std::ssize(topic->partitions)) return {};
     const auto status = wait_for<Status>([&](auto done) {
-      service_->add_partitions(topic->name, total, validate_only, std::move(done));
+      service_->catalog().add_partitions(topic->name, total, validate_only, std::move(done));
     });
     return status.result();
   };
   const std::uint32_t replicas = topic ? describe_replication(*service_, *topic).replicas : 1;
-  if (topic && service_->cluster() && options.replicas != 0 && options.replicas != replicas) {
+  if (topic && service_->catalog().cluster() && options.replicas != 0 &&
+      options.replicas != replicas) {
     return Error(Errc::invalid_replication_factor,
                  "the topic has " + std::to_string(replicas) +
                      " replicas; reassign its partitions to change that");
@@ -96,7 +98,7 @@ Result<void> Broker::alter_topic(std::string_view name, const TopicOptions& opti
   AlterConfigRequest request{std::string(name), {}, true};
   for (const auto& [key, value] : config) request.changes.push_back({key, ConfigOp::set, value});
   const auto altered = wait_for<Status>(
-      [&](auto done) { service_->alter_config(std::move(request), std::move(done)); });
+      [&](auto done) { service_->catalog().alter_config(std::move(request), std::move(done)); });
   VARVE_TRY(altered.result());
   return grow(false);
 }
@@ -104,7 +106,7 @@ Result<void> Broker::alter_topic(std::string_view name, const TopicOptions& opti
 Result<void> Broker::remove_topic(std::string_view name) {
   VARVE_TRY(service_->check_process());
   const auto status = wait_for<Status>(
-      [&](auto done) { service_->delete_topic(std::string(name), std::move(done)); });
+      [&](auto done) { service_->catalog().delete_topic(std::string(name), std::move(done)); });
   return status.result();
 }
 
@@ -112,13 +114,12 @@ Result<std::vector<TopicInfo>> Broker::topics() const {
   VARVE_TRY(service_->check_process());
   if (service_->is_closed()) return closed_status().error();
   std::vector<TopicInfo> all;
-  for (const TopicPtr& topic : service_->topics()) {
+  for (const TopicPtr& topic : service_->catalog().topics()) {
     std::vector<TopicPartition> ids;
     ids.reserve(topic->partitions.size());
     for (std::int32_t i = 0; i < std::ssize(topic->partitions); ++i)
       ids.push_back({topic->name, i});
-    const auto described = wait_for<std::vector<PartitionDescription>>(
-        [&](auto done) { service_->describe_partitions(std::move(ids), false, std::move(done)); });
+    const auto described = service_->ask(DescribePartitions{std::move(ids), false});
     TopicInfo& info = all.emplace_back(
         TopicInfo{topic->name,
                   {},
@@ -135,19 +136,18 @@ Result<std::vector<GroupInfo>> Broker::groups() const {
   VARVE_TRY(service_->check_process());
   if (service_->is_closed()) return closed_status().error();
   std::vector<GroupInfo> all;
-  const auto names =
-      wait_for<Listing<GroupDescription>>([&](auto done) { service_->list_groups_async(done); });
+  const auto names = service_->ask(ListGroups{});
   if (names.error != Errc::none) return Error(names.error, "listing the groups");
   for (const GroupDescription& listed : names.items) {
-    const auto group = wait_for<GroupDescription>(
-        [&](auto done) { service_->describe_group_async(listed.group, done); });
+    const auto group = service_->ask(DescribeGroup{listed.group});
     if (group.error != Errc::none) return Error(group.error, "group '" + listed.group + "'");
     if (group.state == GroupState::dead) continue;
     GroupInfo& info = all.emplace_back(GroupInfo{group.group, std::string(to_text(group.state))});
     for (const MemberDescription& member : group.members) info.members.push_back(member.member_id);
-    const auto lags = wait_for<std::vector<PartitionLag>>(
-        [&](auto done) { service_->group_lag(group.group, std::move(done)); });
-    for (const PartitionLag& one : lags) {
+    const auto lags = wait_for<Listing<PartitionLag>>(
+        [&](auto done) { group_lag(*service_, group.group, std::move(done)); });
+    if (lags.error != Errc::none) return Error(lags.error, "group '" + listed.group + "'");
+    for (const PartitionLag& one : lags.items) {
       const auto partition = static_cast<std::uint32_t>(one.partition.partition);
       info.positions.push_back({{one.partition.topic, partition, public_offset(one.committed)},
                                 static_cast<std::uint64_t>(one.lag)});
@@ -159,8 +159,7 @@ Result<std::vector<GroupInfo>> Broker::groups() const {
 Result<void> Broker::remove_group(std::string_view name) {
   VARVE_TRY(service_->check_process());
   if (service_->is_closed()) return closed_status().error();
-  const auto error = wait_for<Errc>(
-      [&](auto done) { service_->delete_group(std::string(name), std::move(done)); });
+  const auto error = service_->ask(DeleteGroup{std::string(name)});
   return Status{error, "group '" + std::string(name) + "'"}.result();
 }
 
@@ -177,7 +176,7 @@ Result<Consumer> Broker::consumer(std::vector<std::string> topics, ConsumerOptio
   if (topics.empty()) return Error(Errc::invalid_request, "a consumer needs at least one topic");
   for (const std::string& name : topics) {
     const auto resolved = wait_for<TopicResult>(
-        [&](auto done) { service_->resolve_topic(name, true, std::move(done)); });
+        [&](auto done) { service_->catalog().resolve_topic(name, true, std::move(done)); });
     VARVE_TRY(resolved.status.result());
   }
   auto impl = std::make_unique<Consumer::Impl>(service_, std::move(topics), std::move(options));

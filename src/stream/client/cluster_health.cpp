@@ -35,9 +35,10 @@ void add_to_health(ClusterHealth& health, UnsettledPartition one) {
 
 ClusterHealth summarize_cluster(const Service& service) {
   std::map<TopicPartition, Reassignment> moves;
-  for (const Reassignment& move : service.reassignments()) moves.emplace(move.partition, move);
+  for (const Reassignment& move : service.catalog().reassignments())
+    moves.emplace(move.partition, move);
   ClusterHealth health;
-  for (const TopicPtr& topic : service.topics()) {
+  for (const TopicPtr& topic : service.catalog().topics()) {
     std::int32_t index = 0;
     for (const PartitionMetadata& placement : topic->partitions) {
       UnsettledPartition one{{topic->name, index++}, placement};

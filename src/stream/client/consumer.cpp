@@ -33,7 +33,7 @@ Consumer::Impl::~Impl() {
 Result<void> Consumer::Impl::assign_all() {
   const bool first = cursors_.empty() && fetches_ == 0;
   for (const std::string& name : topics_) {
-    const TopicPtr topic = service_->topic(name);
+    const TopicPtr topic = service_->catalog().topic(name);
     for (std::int32_t i = 0; topic && i < std::ssize(topic->partitions); ++i) {
       // All records of a partition that appears later are new.
       const auto position = first ? std::nullopt : std::optional<std::int64_t>(0);
@@ -65,7 +65,7 @@ Result<bool> Consumer::Impl::follow_assignment(Clock::time_point deadline) {
     if (!joined) return false;
   }
   for (const TopicPartition& partition : membership_->assignment()) {
-    if (const TopicPtr topic = service_->topic(partition.topic))
+    if (const TopicPtr topic = service_->catalog().topic(partition.topic))
       cursors_.try_emplace(partition, Cursor{topic->id});
   }
   VARVE_TRY(look_up_positions());
@@ -90,7 +90,8 @@ Result<void> Consumer::Impl::look_up_positions() {
   if (membership_) {
     if (!lookup_.result.valid()) {
       lookup_.partitions = missing;
-      service_->fetch_offsets({options_.group, missing, true}, wakeup_->complete(lookup_.result));
+      service_->send(FetchOffsetsRequest{options_.group, missing, true},
+                     wakeup_->complete(lookup_.result));
     }
     if (!takes_now(lookup_.result)) return {};
     missing = std::move(lookup_.partitions);
@@ -115,8 +116,8 @@ Result<void> Consumer::Impl::reset(const TopicPartition& partition, Cursor& curs
   const std::int64_t where =
       options_.start == Start::earliest ? ListOffsetRequest::earliest : ListOffsetRequest::latest;
   if (!cursor.resetting.valid())
-    service_->list_offset({partition, where, options_.isolation},
-                          wakeup_->complete(cursor.resetting));
+    service_->send(ListOffsetRequest{partition, where, options_.isolation},
+                   wakeup_->complete(cursor.resetting));
   if (!takes_now(cursor.resetting)) return {};
   const OffsetResult found = cursor.resetting.get();
   if (found.status.ok()) {
@@ -159,7 +160,8 @@ void Consumer::Impl::fetch(Clock::time_point deadline) {
   if (!fetching_.results.valid()) start_fetch(wait);
   if (!fetching_.results.valid()) return std::this_thread::sleep_for(wait);
   const auto until = std::max(fetching_.due, std::min(deadline, Clock::now() + heartbeat_interval));
-  if (service_->cluster() && fetching_.results.wait_until(until) != std::future_status::ready)
+  if (service_->catalog().cluster() &&
+      fetching_.results.wait_until(until) != std::future_status::ready)
     return;
   accept_results();
   if (may_be_stale && fetched_.empty()) fetch(deadline);
@@ -281,8 +283,7 @@ Error Consumer::Impl::commit_error(Errc code, const std::string& group) {
 Result<void> Consumer::Impl::commit(const TransactionRef& transaction) {
   VARVE_TRY_ASSIGN(CommitRequest request, prepare_commit(transaction));
   if (request.offsets.empty()) return {};
-  const auto result = wait_for<ItemErrors>(
-      [&](auto done) { service_->commit_offsets(std::move(request), std::move(done)); });
+  const auto result = service_->ask(std::move(request));
   if (result.error == Errc::none) return {};
   check_at_ = {};
   return commit_error(result.error, options_.group);

@@ -75,7 +75,7 @@ Result<void> Consumer::Impl::commit_async(std::function<void(const Result<void>&
   if (request.offsets.empty())
     finish({});
   else
-    service_->commit_offsets(std::move(request), std::move(finish));
+    service_->send(std::move(request), std::move(finish));
   return {};
 }
 

@@ -77,7 +77,9 @@ struct Consumer::Impl {
   };
 
   // A deleted topic's position means nothing in a new topic with its name.
-  bool is_deleted(const Cursor& cursor) const { return !service_->topic(cursor.topic_id); }
+  bool is_deleted(const Cursor& cursor) const {
+    return !service_->catalog().topic(cursor.topic_id);
+  }
 
   Result<bool> follow_assignment(Clock::time_point deadline);
   Result<void> look_up_positions();

@@ -52,12 +52,12 @@ Membership::~Membership() {
   if (member_.member_id.empty()) return;
   // The broker may be closed next, which would drop a request that has not left the node.
   std::future<ItemErrors> left;
-  service_.leave_group(member_.group, {{member_.member_id}}, complete_future(left));
+  service_.send(LeaveGroup{member_.group, {{member_.member_id}}}, complete_future(left));
   (void)left.wait_for(leave_wait);
 }
 
 std::size_t Membership::partition_count(const std::string& topic) const {
-  const TopicPtr found = service_.topic(topic);
+  const TopicPtr found = service_.catalog().topic(topic);
   return found ? found->partitions.size() : 0;
 }
 
@@ -65,7 +65,7 @@ std::size_t Membership::partition_count(const std::string& topic) const {
 bool Membership::heartbeat(bool waits) {
   Millis wait{0};
   if (!heartbeat_.valid()) {
-    service_.heartbeat_async(member_, complete_future(heartbeat_));
+    service_.send(Heartbeat{member_}, complete_future(heartbeat_));
     if (waits) wait = heartbeat_wait;
   }
   if (heartbeat_.wait_for(wait) != std::future_status::ready) return true;
@@ -119,7 +119,7 @@ Result<void> Membership::handle(Errc error) {
 void Membership::send_join() {
   heartbeat_ = {};
   request_.member = member_;
-  service_.join_group(request_, wakeup_.complete(joining_));
+  service_.send(request_, wakeup_.complete(joining_));
 }
 
 void Membership::send_sync(const JoinResult& joined) {
@@ -139,7 +139,7 @@ void Membership::send_sync(const JoinResult& joined) {
   for (std::size_t i = 0; i < members.size(); ++i)
     request.assignments.push_back(
         {members[i].member_id, encode_assignment(std::move(assignments[i]))});
-  service_.sync_group(std::move(request), wakeup_.complete(syncing_));
+  service_.send(std::move(request), wakeup_.complete(syncing_));
 }
 
 }  // namespace varve::inline v0::stream

@@ -39,11 +39,8 @@ Error Producer::Impl::error_of(Errc code, std::string context) const {
 Result<void> Producer::Impl::init() {
   if (service_->is_closed()) return closed_status().error();
   if (options_.transactional_id.empty()) return {};
-  const auto result = wait_for<InitProducerResult>([&](auto done) {
-    service_->init_producer(
-        {options_.transactional_id, options_.transaction_timeout, transaction_.producer},
-        std::move(done));
-  });
+  const auto result = service_->ask(InitProducerRequest{
+      options_.transactional_id, options_.transaction_timeout, transaction_.producer});
   if (!result.status.ok()) return error_of(result.status.code, result.status.message);
   transaction_.producer = result.producer;
   sequences_.clear();
@@ -56,10 +53,11 @@ Result<std::pair<Producer::Impl::Topic*, std::int32_t>> Producer::Impl::route(
   if (service_->is_closed()) return closed_status().error();
   if (!options_.transactional_id.empty() && !in_transaction_)
     return Error(Errc::invalid_txn_state, "call begin() first: the producer is transactional");
-  TopicPtr metadata = service_->topic(name);
+  TopicPtr metadata = service_->catalog().topic(name);
   if (!metadata) {
-    const auto resolved = wait_for<TopicResult>(
-        [&](auto done) { service_->resolve_topic(std::string(name), true, std::move(done)); });
+    const auto resolved = wait_for<TopicResult>([&](auto done) {
+      service_->catalog().resolve_topic(std::string(name), true, std::move(done));
+    });
     VARVE_TRY(resolved.status.result());
     metadata = resolved.topic;
   }
@@ -86,9 +84,7 @@ Result<void> Producer::Impl::enlist(std::vector<TopicPartition> partitions) {
   if (!in_transaction_) return {};
   std::erase_if(partitions, [&](const TopicPartition& one) { return enlisted_.contains(one); });
   if (partitions.empty()) return {};
-  const auto result = wait_for<ItemErrors>([&](auto done) {
-    service_->add_partitions_to_transaction(transaction_, partitions, std::move(done));
-  });
+  const auto result = service_->ask(AddPartitionsToTransaction{transaction_, partitions});
   for (const Errc error : result.items) {
     if (error != Errc::none && error != Errc::operation_not_attempted)
       return error_of(error, "adding partitions to the transaction");
@@ -289,9 +285,7 @@ Result<void> Producer::Impl::begin() {
 Result<void> Producer::Impl::commit_offsets(Consumer::Impl& consumer) {
   if (consumer.service() != service_ || consumer.group().empty())
     return Error(Errc::invalid_group_id, "the consumer needs a group of the producer's broker");
-  const auto added = wait_for<Errc>([&](auto done) {
-    service_->add_offsets_to_transaction(transaction_, consumer.group(), std::move(done));
-  });
+  const auto added = service_->ask(AddOffsetsToTransaction{transaction_, consumer.group()});
   if (added != Errc::none) return error_of(added, "adding offsets to the transaction");
   begun_ = true;
   const auto committed = consumer.commit(transaction_);
@@ -332,8 +326,7 @@ Result<void> Producer::Impl::roll_back(Consumer::Impl* consumer) {
 Result<void> Producer::Impl::end(bool commit) {
   Errc error = Errc::none;
   if (std::exchange(begun_, false)) {
-    error = wait_for<Errc>(
-        [&](auto done) { service_->end_transaction(transaction_, commit, std::move(done)); });
+    error = service_->ask(EndTransaction{transaction_, commit});
   }
   needs_init_ = failure_ || error != Errc::none;
   failure_.reset();

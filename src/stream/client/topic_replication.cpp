@@ -19,7 +19,7 @@ std::int32_t to_count(std::uint32_t value) {
 // A partition that is moving has more replicas than its topic keeps.
 std::uint32_t replication_factor(const Service& service, const TopicMetadata& topic) {
   std::size_t count = topic.partitions.empty() ? 1 : topic.partitions.front().replicas.size();
-  for (const Reassignment& move : service.reassignments()) {
+  for (const Reassignment& move : service.catalog().reassignments()) {
     if (move.partition.topic == topic.name && move.partition.partition == 0)
       count = move.replicas.size() - move.removing.size();
   }
@@ -55,7 +55,7 @@ Result<CreateTopicRequest> make_create_request(const Service& service, std::stri
                                                const TopicOptions& options) {
   CreateTopicRequest request{std::string(name), to_count(options.partitions)};
   std::uint32_t replicas = 1;
-  if (const ClusterViewPtr cluster = service.cluster()) {
+  if (const ClusterViewPtr cluster = service.catalog().cluster()) {
     const auto active = std::ranges::count(cluster->nodes, NodeState::active, &NodeInfo::state);
     replicas = options.replicas != 0
                    ? options.replicas
@@ -77,7 +77,7 @@ TopicReplication describe_replication(const Service& service, const TopicMetadat
   all.read_quorum = all.replicas - all.write_quorum + 1;
 
   std::map<std::pair<std::int32_t, std::int32_t>, std::uint64_t> lags;
-  for (const ReplicaLag& one : service.replica_lag(topic))
+  for (const ReplicaLag& one : service.catalog().replica_lag(topic))
     if (one.records >= 0) lags[{one.partition, one.node}] = static_cast<std::uint64_t>(one.records);
   std::int32_t index = 0;
   for (const PartitionMetadata& partition : topic.partitions) {

@@ -23,7 +23,7 @@ Result<TopicConfig> config_for(const TopicOptions& options, std::uint32_t replic
 
 // The topic as it is now, or `topic` if it has been deleted. Leaders change while a request waits.
 inline TopicPtr latest_metadata(const Service& service, const TopicPtr& topic) {
-  const TopicPtr now = service.topic(topic->id);
+  const TopicPtr now = service.catalog().topic(topic->id);
   return now ? now : topic;
 }
 

@@ -1,6 +1,6 @@
 #include "stream/partition/tiering.hpp"
 
-#include "stream/node/catalog.hpp"
+#include "stream/topic/metadata_format.hpp"
 
 namespace varve::inline v0::stream {
 

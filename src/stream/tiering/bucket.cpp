@@ -6,8 +6,9 @@
 #include <fmt/format.h>
 
 #include "stream/format/wire.hpp"
-#include "stream/node/catalog.hpp"
+#include "stream/partition/partition.hpp"
 #include "stream/tiering/continuation.hpp"
+#include "stream/topic/metadata_format.hpp"
 #include "stream/transaction/producer_ids.hpp"
 #include "varve/detail/base/checksum.hpp"
 #include "varve/detail/base/system_error.hpp"

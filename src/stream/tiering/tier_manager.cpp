@@ -5,11 +5,11 @@
 #include <mutex>
 #include <set>
 
-#include "stream/node/catalog.hpp"
 #include "stream/partition/producer_snapshots.hpp"
 #include "stream/tiering/bucket.hpp"
 #include "stream/tiering/continuation.hpp"
 #include "stream/tiering/tiered_replica.hpp"
+#include "stream/topic/metadata_format.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
 

@@ -378,7 +378,8 @@ std::vector<ConfigEntry> describe_settings(const TopicConfig& own, const BrokerO
   return entries;
 }
 
-std::vector<ConfigEntry> describe_broker_settings(const BrokerOptions& broker) {
+std::vector<ConfigEntry> describe_broker_settings(const BrokerOptions& broker,
+                                                  const ClusterView* cluster) {
   std::vector<ConfigEntry> entries;
   for (ConfigEntry& entry : describe_settings({}, broker)) {
     entry.name = (*find_setting(entry.name))->broker_name;
@@ -393,8 +394,11 @@ std::vector<ConfigEntry> describe_broker_settings(const BrokerOptions& broker) {
     add(name, ConfigType::int64, value.count());
   };
   add("auto.create.topics.enable", ConfigType::boolean, broker.auto_create_topics);
-  add("broker.id", ConfigType::int32, single_node_id);
-  add("default.replication.factor", ConfigType::int32, 1);
+  const std::int64_t nodes =
+      cluster != nullptr ? std::ranges::count(cluster->nodes, NodeState::active, &NodeInfo::state)
+                         : 1;
+  add("broker.id", ConfigType::int32, cluster != nullptr ? cluster->self : single_node_id);
+  add("default.replication.factor", ConfigType::int32, std::min(nodes, default_replicas));
   add("delete.topic.enable", ConfigType::boolean, true);
   add("fetch.max.bytes", ConfigType::int32, broker.fetch_bytes_max);
   add("group.max.size", ConfigType::int32, broker.groups.members_max);

@@ -5,6 +5,7 @@
 #include <optional>
 #include <vector>
 
+#include "stream/api/cluster.hpp"
 #include "stream/api/topics.hpp"
 #include "stream/format/stored_batch.hpp"
 #include "varve/options.hpp"
@@ -44,8 +45,9 @@ VARVE_EXPORT bool is_tiered(const TopicConfig& config);
 
 TopicConfig to_config(const TopicOptions& options);
 
-VARVE_EXPORT std::vector<ConfigEntry> describe_settings(const TopicConfig& config,
-                                                        const BrokerOptions& broker);
-VARVE_EXPORT std::vector<ConfigEntry> describe_broker_settings(const BrokerOptions& broker);
+std::vector<ConfigEntry> describe_settings(const TopicConfig& config, const BrokerOptions& broker);
+// `cluster` is null on a single node.
+std::vector<ConfigEntry> describe_broker_settings(const BrokerOptions& broker,
+                                                  const ClusterView* cluster);
 
 }  // namespace varve::inline v0::stream

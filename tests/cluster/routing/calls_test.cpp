@@ -30,10 +30,10 @@ std::vector<Exchange> partition_exchanges() {
           exchange("fetch", FetchCall{2, {{{of, 3, 4, 5}}, isolation, Millis(6), 7, 8}},
                    {{why, 2, 3, 4, {{5, 6, 7}}, {std::byte{8}}}}),
           exchange("cancel-fetch", CancelFetchCall{2}, Errc::none),
-          exchange("list-offset", ListOffsetCall{{of, 2, isolation, 3}}, found),
-          exchange("end-of-epoch", EndOfEpochCall{of, 2, 3}, found),
-          exchange("delete-records", DeleteRecordsCall{of, 2}, found),
-          exchange("describe-partitions", DescribePartitionsCall{{of}, true},
+          exchange("list-offset", stream::ListOffsetRequest{of, 2, isolation, 3}, found),
+          exchange("end-of-epoch", stream::EndOfEpoch{of, 2, 3}, found),
+          exchange("delete-records", stream::DeleteRecords{of, 2}, found),
+          exchange("describe-partitions", stream::DescribePartitions{{of}, true},
                    {{of, why, 2, 3, 4, 5, "folder", 6, 7, 8, {{{9, 10}, 11, 12, 13, 14}}}}),
           exchange("marker", MarkerCall{of, {2, 3}, true, 4}, why)};
 }
@@ -52,18 +52,19 @@ std::vector<Exchange> group_exchanges() {
   local_join.in_process = true;
   const stream::JoinResult joined{error, 2, "type", "p", "l", "m", true, {{"m", "i", "data"}}};
   return {
-      exchange("join", JoinCall{join}, joined),
-      exchange("join-in-process", JoinCall{local_join}, {}),
-      exchange("sync", SyncCall{{member, "type", "p", {{"m", "a"}}}}, {error, "type", "p", "a"}),
-      exchange("heartbeat", HeartbeatCall{member}, error),
-      exchange("leave", LeaveCall{"g", {{"m", "i"}}}, errors),
-      exchange("list-groups", ListGroupsCall{}, {error, {group}}),
-      exchange("describe-group", DescribeGroupCall{"g"}, group),
-      exchange("delete-group", DeleteGroupCall{"g"}, error),
-      exchange("commit", CommitCall{{member, {offset}, "id", {4, 5}}}, errors),
-      exchange("fetch-offsets", FetchOffsetsCall{{"g", {{of}}, true}}, {error, {offset}}),
-      exchange("fetch-all-offsets", FetchOffsetsCall{{"g"}}, {}),
-      exchange("delete-offsets", DeleteOffsetsCall{"g", {of}}, errors)};
+      exchange("join", join, joined),
+      exchange("join-in-process", local_join, {}),
+      exchange("sync", stream::SyncRequest{member, "type", "p", {{"m", "a"}}},
+               {error, "type", "p", "a"}),
+      exchange("heartbeat", stream::Heartbeat{member}, error),
+      exchange("leave", stream::LeaveGroup{"g", {{"m", "i"}}}, errors),
+      exchange("list-groups", stream::ListGroups{}, {error, {group}}),
+      exchange("describe-group", stream::DescribeGroup{"g"}, group),
+      exchange("delete-group", stream::DeleteGroup{"g"}, error),
+      exchange("commit", stream::CommitRequest{member, {offset}, "id", {4, 5}}, errors),
+      exchange("fetch-offsets", stream::FetchOffsetsRequest{"g", {{of}}, true}, {error, {offset}}),
+      exchange("fetch-all-offsets", stream::FetchOffsetsRequest{"g"}, {}),
+      exchange("delete-offsets", stream::DeleteOffsets{"g", {of}}, errors)};
 }
 
 std::vector<Exchange> transaction_exchanges() {
@@ -72,16 +73,16 @@ std::vector<Exchange> transaction_exchanges() {
   const Errc error = Errc::not_coordinator;
   const stream::TransactionDescription described{
       "id", error, stream::TransactionState::prepare_abort, {2, 3}, Millis(4), 5, {of}};
-  return {exchange("init-producer", InitProducerCall{{"id", Millis(2), {3, 4}}},
+  return {exchange("init-producer", stream::InitProducerRequest{"id", Millis(2), {3, 4}},
                    {{error, "why"}, {2, 3}}),
-          exchange("add-partitions", AddPartitionsCall{transaction, {of}},
+          exchange("add-partitions", stream::AddPartitionsToTransaction{transaction, {of}},
                    {error, {Errc::producer_fenced}}),
-          exchange("add-offsets", AddOffsetsCall{transaction, "g"}, error),
-          exchange("end-transaction", EndTransactionCall{transaction, true}, error),
-          exchange("list-transactions", ListTransactionsCall{}, {error, {described}}),
-          exchange("describe-transaction", DescribeTransactionCall{"id"}, described),
-          exchange("check-transaction", CheckTransactionCall{{2, 3}, of}, error),
-          exchange("owes-marker", OwesMarkerCall{2, of}, error)};
+          exchange("add-offsets", stream::AddOffsetsToTransaction{transaction, "g"}, error),
+          exchange("end-transaction", stream::EndTransaction{transaction, true}, error),
+          exchange("list-transactions", stream::ListTransactions{}, {error, {described}}),
+          exchange("describe-transaction", stream::DescribeTransaction{"id"}, described),
+          exchange("check-transaction", stream::CheckTransaction{{2, 3}, of}, error),
+          exchange("owes-marker", stream::OwesMarker{2, of}, error)};
 }
 
 TEST_CASE("routing: every call of version 1 and its reply keep their encoding",

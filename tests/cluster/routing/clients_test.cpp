@@ -38,9 +38,7 @@ TEST_CASE("clients: a seek beyond the end is reported, and the position stays",
   producer.append_batch("t", Batch().add("2").add("3")).value();
   CHECK(next_offset() == Offset{3});
 
-  at.call<OffsetResult>(&Service::delete_records, TopicPartition{"t", 0}, 2)
-      .status.result()
-      .value();
+  at.ask(DeleteRecords{TopicPartition{"t", 0}, 2}).status.result().value();
   consumer.seek({"t", 0, {0}}).value();
   CHECK(next_offset() == Offset{2});
 }

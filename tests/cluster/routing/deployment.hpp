@@ -32,18 +32,11 @@ class Deployment final : public ServiceCalls {
   Service& leader() { return is_cluster() ? nodes.service(leader_node()).direct() : service(); }
 
   std::int32_t coordinator_node() {
-    return await_node([](Service& node) {
-      return wait_for<Listing<GroupDescription>>([&](auto done) {
-               node.list_groups_async(done);
-             }).error == Errc::none;
-    });
+    return await_node([](Service& node) { return node.ask(ListGroups{}).error == Errc::none; });
   }
   std::int32_t leader_node() {
     return await_node([](Service& node) {
-      return wait_for<OffsetResult>([&](auto done) {
-               node.list_offset({{"t", 0}}, done);
-             })
-          .status.ok();
+      return node.ask(ListOffsetRequest{{"t", 0}}).status.ok();
     });
   }
 
@@ -53,7 +46,7 @@ class Deployment final : public ServiceCalls {
   void move_leader(std::int32_t to) {
     move(folder(), to, [this] { return leader_node(); });
   }
-  std::string folder() { return "t-0." + to_text(service().topic("t")->id); }
+  std::string folder() { return "t-0." + to_text(service().catalog().topic("t")->id); }
 
   void start() {
     if (is_cluster()) return nodes.start();
@@ -127,11 +120,11 @@ class Deployment final : public ServiceCalls {
 inline MemberRef join_alone(ServiceCalls& at, MemberRef member = {"g"}) {
   const JoinRequest request{
       member, "client", "host", 10min, 10min, "consumer", {{"range", encode_subscription({"t"})}}};
-  const auto joined = at.call<JoinResult>(&Service::join_group, request);
+  const auto joined = at.ask(request);
   REQUIRE(joined.error == Errc::none);
   member.generation = joined.generation;
   member.member_id = joined.member_id;
-  REQUIRE(at.call<SyncResult>(&Service::sync_group, SyncRequest{member}).error == Errc::none);
+  REQUIRE(at.ask(SyncRequest{member}).error == Errc::none);
   return member;
 }
 

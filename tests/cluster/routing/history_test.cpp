@@ -154,10 +154,7 @@ TEST_CASE("history: an epoch that fenced a restored transaction is not issued",
   TransactionalClient client(at, "id");
   client.write("open");
   const auto bump = [&] {
-    return at
-        .call<InitProducerResult>(&Service::init_producer,
-                                  InitProducerRequest{"id", 1min, client.ref.producer})
-        .producer;
+    return at.ask(InitProducerRequest{"id", 1min, client.ref.producer}).producer;
   };
   at.back_up();
   const ProducerId lost = bump();
@@ -198,7 +195,7 @@ TEST_CASE("history: a group reads all that follows the loss of its partition",
   at.back_up();
   at.produce(batch_of({"more"}));
   CHECK(at.committed("g").offset == 8);
-  CHECK(at.call<Errc>(&Service::heartbeat_async, returned) == Errc::none);
+  CHECK(at.ask(Heartbeat{returned}) == Errc::none);
 }
 
 TEST_CASE("history: a forced recovery of the coordinator fences all transactions",
@@ -234,7 +231,7 @@ TEST_CASE("history: restores and recoveries are stored as in the golden file",
   at.produce(batch_of({"after the rewind"}));
   at.move_coordinator(1);
   REQUIRE(at.commit({"g"}, 0) == Errc::none);
-  const std::string topic = to_text(at.nodes.service(1).topic("t")->id);
+  const std::string topic = to_text(at.nodes.service(1).catalog().topic("t")->id);
   at.nodes.stop_all();
 
   const Log log = Log::open(at.nodes.node(1).directory / "_coordinator",
@@ -272,8 +269,7 @@ TEST_CASE("history: a commit's retention time replaces the broker's", "[cluster]
   const auto commit = [&](const char* group, std::optional<Millis> retention) {
     const CommitRequest request{
         .member = {group}, .offsets = {{{"t", 0}, 0}}, .retention = retention};
-    return wait_for<ItemErrors>([&](auto done) { at.coordinator().commit_offsets(request, done); })
-        .error;
+    return at.coordinator().ask(request).error;
   };
   at.produce(batch_of({"a"}));
   REQUIRE(commit("hour", 1h) == Errc::none);
@@ -308,8 +304,7 @@ TEST_CASE("history: requests from before an abort or a new coordinator are refus
 
   const auto end = [&](bool commit, Clock::time_point sent_after) {
     const TransactionRef transaction{"id", client.ref.producer, sent_after};
-    return wait_for<Errc>(
-        [&](auto done) { at.coordinator().end_transaction(transaction, commit, done); });
+    return at.coordinator().ask(EndTransaction{transaction, commit});
   };
   at.is_cluster() ? at.move_coordinator(at.coordinator_node() % 3 + 1) : at.back_up();
   CHECK(end(false, before) == late_request);

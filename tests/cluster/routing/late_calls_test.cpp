@@ -60,10 +60,11 @@ TEST_CASE("late calls: a transaction's calls do not reach the next one", "[clust
   Deployment at(3);
   TappedNode node(at);
   const auto init = [&] { return TransactionalClient(node, "id"); };
-  TransactionalClient client = node.disturb<calls::InitProducerCall>(fault, init);
-  CHECK(node.disturb<calls::AddPartitionsCall>(fault, [&] { return client.add(0); }) == Errc::none);
-  CHECK(node.disturb<calls::AddOffsetsCall>(fault, [&] {
-    return node.call<Errc>(&Service::add_offsets_to_transaction, client.ref, "g");
+  TransactionalClient client = node.disturb<InitProducerRequest>(fault, init);
+  CHECK(node.disturb<AddPartitionsToTransaction>(fault, [&] { return client.add(0); }) ==
+        Errc::none);
+  CHECK(node.disturb<AddOffsetsToTransaction>(fault, [&] {
+    return node.ask(AddOffsetsToTransaction{client.ref, "g"});
   }) == Errc::none);
   CHECK(client.produce("first") == Errc::none);
   CHECK(client.end(true) == Errc::none);
@@ -72,10 +73,8 @@ TEST_CASE("late calls: a transaction's calls do not reach the next one", "[clust
 
   client.commit_offset(1);
   const CommitRequest offsets{{"g"}, {{{"t", 0}, 2}}, "id", client.ref.producer};
-  node.disturb<calls::CommitCall>(
-      fault, [&] { return node.call<ItemErrors>(&Service::commit_offsets, offsets); });
-  CHECK(node.disturb<calls::EndTransactionCall>(fault, [&] { return client.end(false); }) ==
-        Errc::none);
+  node.disturb<CommitRequest>(fault, [&] { return node.ask(offsets); });
+  CHECK(node.disturb<EndTransaction>(fault, [&] { return client.end(false); }) == Errc::none);
   client.write("second");
   client.commit_offset(3);
   node.release();
@@ -93,8 +92,8 @@ TEST_CASE("late calls: an end does not reach a transaction that began under anot
   client.write("aborted");
   const std::int32_t coordinator = at.coordinator_node();
   const std::int32_t leader = at.leader_node();
-  auto ended = node.disturb<calls::EndTransactionCall>(CallFault::lost, [&] {
-    return node.start<Errc>(&Service::end_transaction, client.ref, false);
+  auto ended = node.disturb<EndTransaction>(CallFault::lost, [&] {
+    return node.send(EndTransaction{client.ref, false});
   });
   node.disturb<calls::MarkerCall>(CallFault::lost, [&] {
     node.peers.write_marker(
@@ -120,16 +119,14 @@ TEST_CASE("late calls: a group's calls do not undo later ones", "[cluster][late]
   Deployment at(3);
   TappedNode node(at);
   const std::vector<TopicPartition> partitions{{"t", 0}};
-  CHECK(node.disturb<calls::CommitCall>(fault, [&] { return node.commit({"g"}, 1); }) ==
-        Errc::none);
-  CHECK(node.disturb<calls::DeleteOffsetsCall>(fault, [&] {
-    return node.call<ItemErrors>(&Service::delete_offsets, "g", partitions).error;
+  CHECK(node.disturb<CommitRequest>(fault, [&] { return node.commit({"g"}, 1); }) == Errc::none);
+  CHECK(node.disturb<DeleteOffsets>(fault, [&] {
+    return node.ask(DeleteOffsets{"g", partitions}).error;
   }) != Errc::request_timed_out);
   REQUIRE(at.commit({"g"}, 2) == Errc::none);
-  CHECK(node.disturb<calls::DeleteGroupCall>(
-            fault, [&] { return node.call<Errc>(&Service::delete_group, "g"); }) == Errc::none);
-  const RewindRequest rewind{{"t", 0}, at.service().topic("t")->id, 0};
-  CHECK(node.disturb<calls::RewindCall>(fault, [&] {
+  CHECK(node.disturb<DeleteGroup>(fault, [&] { return node.ask(DeleteGroup{"g"}); }) == Errc::none);
+  const RewindRequest rewind{{"t", 0}, at.service().catalog().topic("t")->id, 0};
+  CHECK(node.disturb<RewindRequest>(fault, [&] {
     return wait_for<Status>([&](auto done) { node.peers.rewind_offsets(rewind, done); }).code;
   }) == Errc::none);
   REQUIRE(at.commit({"g"}, 3) == Errc::none);
@@ -138,34 +135,29 @@ TEST_CASE("late calls: a group's calls do not undo later ones", "[cluster][late]
 
   const JoinRequest join{{"g", -1, "", "static"}, "client", "host", 10min, 10min, "consumer",
                          {{"range", ""}}};
-  const auto joined = node.disturb<calls::JoinCall>(
-      fault, [&] { return node.call<JoinResult>(&Service::join_group, join); });
-  node.disturb<calls::SyncCall>(fault, [&] {
-    return node.call<SyncResult>(&Service::sync_group,
-                                 SyncRequest{{"g", joined.generation, joined.member_id}});
+  const auto joined = node.disturb<JoinRequest>(fault, [&] { return node.ask(join); });
+  node.disturb<SyncRequest>(fault, [&] {
+    return node.ask(SyncRequest{{"g", joined.generation, joined.member_id}});
   });
-  node.disturb<calls::LeaveCall>(fault, [&] {
-    return node.call<ItemErrors>(&Service::leave_group, "g",
-                                 std::vector<LeavingMember>{{"", "static"}});
+  node.disturb<LeaveGroup>(fault, [&] {
+    return node.ask(LeaveGroup{"g", std::vector<LeavingMember>{{"", "static"}}});
   });
   const MemberRef successor = join_alone(at, join.member);
   node.release();
-  CHECK(at.call<Errc>(&Service::heartbeat_async, successor) == Errc::none);
+  CHECK(at.ask(Heartbeat{successor}) == Errc::none);
 }
 
 TEST_CASE("late calls: a commit that its sender has given up does not undo a direct one",
           "[cluster][late]") {
   Deployment at(3);
   TappedNode node(at);
-  auto abandoned = node.disturb<calls::CommitCall>(CallFault::lost, [&] {
-    return node.start<ItemErrors>(&Service::commit_offsets, CommitRequest{{"g"}, {{{"t", 0}, 1}}});
+  auto abandoned = node.disturb<CommitRequest>(CallFault::lost, [&] {
+    return node.send(CommitRequest{{"g"}, {{{"t", 0}, 1}}});
   });
   node.peers.close();
   CHECK(abandoned.get().error == Errc::broker_not_available);
   const CommitRequest newer{{"g"}, {{{"t", 0}, 2}}};
-  REQUIRE(wait_for<ItemErrors>([&](auto done) {
-            at.coordinator().commit_offsets(newer, done);
-          }).error == Errc::none);
+  REQUIRE(at.coordinator().ask(newer).error == Errc::none);
   node.release();
   CHECK(at.committed("g").offset == 2);
 }
@@ -177,19 +169,15 @@ TEST_CASE("late calls: appends and deletions take effect once", "[cluster][late]
   REQUIRE(node.produce(batch_of({"a"})).status.ok());
   CHECK(node.disturb<calls::ProduceCall>(fault, [&] { return node.produce(batch_of({"b"})); })
             .base_offset == 1);
-  CHECK(
-      node.disturb<calls::DeleteRecordsCall>(
-              fault,
-              [&] {
-                return node.call<OffsetResult>(&Service::delete_records, TopicPartition{"t", 0}, 1);
-              })
-          .offset == 1);
+  CHECK(node.disturb<DeleteRecords>(fault,
+                                    [&] {
+                                      return node.ask(DeleteRecords{TopicPartition{"t", 0}, 1});
+                                    })
+            .offset == 1);
   // Without its sequence, only the ticket protects the batch.
   at.clock->advance(30 * 24h);
   REQUIRE(comes_true([&] {
-    return at
-        .call<std::vector<PartitionDescription>>(&Service::describe_partitions,
-                                                 std::vector<TopicPartition>{{"t", 0}}, true)
+    return at.ask(DescribePartitions{std::vector<TopicPartition>{{"t", 0}}, true})
         .at(0)
         .producers.empty();
   }));
@@ -201,7 +189,7 @@ TEST_CASE("late calls: appends and deletions take effect once", "[cluster][late]
     const std::int32_t leader = at.leader_node();
     at.nodes[1].remove_topic("t").value();
     const CreateTopicRequest again{.name = "t", .assignments = {{leader}}};
-    REQUIRE(at.call<TopicResult>(&Service::create_topic, again).status.ok());
+    REQUIRE(at.call<TopicResult>(&Catalog::create_topic, again).status.ok());
     at.produce(batch_of({"c", "d"}));
     node.release();
     CHECK(at.read() == Strings{"c", "d"});
@@ -217,45 +205,30 @@ TEST_CASE("late calls: those without a ticket change nothing", "[cluster][late]"
   client.write("a");
   const TopicPartition partition{"t", 0};
   const std::vector partitions{partition};
-  const auto ask = [&]<class C, class T>(C, T, auto member_function, auto... arguments) {
-    return node.disturb<C>(fault, [&] { return node.call<T>(member_function, arguments...); });
+  const auto ask = [&]<class R>(const R& request) {
+    return node.disturb<R>(fault, [&] { return node.ask(request); });
   };
-  CHECK(ask(calls::FetchCall(), FetchResult(), &Service::fetch, FetchRequest{{{partition, 0}}})
-            .at(0)
+  CHECK(node.disturb<calls::FetchCall>(fault,
+                                       [&] { return node.fetch(0, Isolation::read_uncommitted); })
             .high_watermark == 1);
-  CHECK(ask(calls::ListOffsetCall(), OffsetResult(), &Service::list_offset,
-            ListOffsetRequest{partition})
-            .offset == 1);
-  CHECK(ask(calls::EndOfEpochCall(), OffsetResult(), &Service::end_of_epoch, partition, 0, -1)
-            .status.ok());
-  CHECK(ask(calls::DescribePartitionsCall(), std::vector<PartitionDescription>(),
-            &Service::describe_partitions, partitions, false)
-            .at(0)
-            .last_stable_offset == 0);
-  CHECK(ask(calls::HeartbeatCall(), Errc(), &Service::heartbeat_async, member) == Errc::none);
-  CHECK(ask(calls::ListGroupsCall(), Listing<GroupDescription>(), &Service::list_groups_async)
-            .items.size() == 1);
-  CHECK(ask(calls::DescribeGroupCall(), GroupDescription(), &Service::describe_group_async, "g")
-            .members.size() == 1);
-  CHECK(ask(calls::FetchOffsetsCall(), FetchOffsetsResult(), &Service::fetch_offsets,
-            FetchOffsetsRequest{"g"})
-            .error == Errc::none);
-  CHECK(ask(calls::ListTransactionsCall(), Listing<TransactionDescription>(),
-            &Service::list_transactions_async)
-            .items.size() == 1);
-  CHECK(ask(calls::DescribeTransactionCall(), TransactionDescription(),
-            &Service::describe_transaction_async, "id")
-            .partitions == partitions);
-  CHECK(ask(calls::InitProducerCall(), InitProducerResult(), &Service::init_producer,
-            InitProducerRequest())
-            .status.ok());
-  CHECK(ask(calls::TicketCall(), Errc(), &Service::add_offsets_to_transaction, client.ref, "g") ==
-        Errc::none);
-  CHECK(node.disturb<calls::CheckTransactionCall>(fault, [&] {
+  CHECK(ask(ListOffsetRequest{partition}).offset == 1);
+  CHECK(ask(EndOfEpoch{partition, 0, -1}).status.ok());
+  CHECK(ask(DescribePartitions{partitions}).at(0).last_stable_offset == 0);
+  CHECK(ask(Heartbeat{member}) == Errc::none);
+  CHECK(ask(ListGroups{}).items.size() == 1);
+  CHECK(ask(DescribeGroup{"g"}).members.size() == 1);
+  CHECK(ask(FetchOffsetsRequest{"g"}).error == Errc::none);
+  CHECK(ask(ListTransactions{}).items.size() == 1);
+  CHECK(ask(DescribeTransaction{"id"}).partitions == partitions);
+  CHECK(ask(InitProducerRequest{}).status.ok());
+  CHECK(node.disturb<calls::TicketCall>(fault, [&] {
+    return node.ask(AddOffsetsToTransaction{client.ref, "g"});
+  }) == Errc::none);
+  CHECK(node.disturb<CheckTransaction>(fault, [&] {
     return wait_for<Errc>(
         [&](auto done) { node.peers.check_transaction(client.ref.producer, partition, done); });
   }) == Errc::none);
-  CHECK(node.disturb<calls::OwesMarkerCall>(fault, [&] {
+  CHECK(node.disturb<OwesMarker>(fault, [&] {
     return wait_for<Result<bool>>(
                [&](auto done) { node.peers.owes_marker(client.ref.producer.id, partition, done); })
         .value();

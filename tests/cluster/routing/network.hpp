@@ -7,11 +7,11 @@
 #include "cluster/routing/calls.hpp"
 #include "cluster/routing/routing_service.hpp"
 #include "replicas.hpp"
-#include "stream/node/forwarding_service.hpp"
 
 namespace varve::stream {
 
-class Network {
+// Its own calls go to node 0.
+class Network final : public ServiceCalls {
  public:
   enum class Fate : std::uint8_t { delivered, refused, reply_lost, ignored };
   using Filter = std::function<Fate(std::int32_t node, const cluster::routing::Call&)>;
@@ -33,27 +33,18 @@ class Network {
   }
   Network(const Network&) = delete;
   Network& operator=(const Network&) = delete;
-  ~Network() {
+  ~Network() override {
     for (const auto& node : nodes_) node->peers.close();
     for (const auto& node : nodes_) (void)node->coordinator.close_replica();
     (void)store.broker->close();
     for (const auto& node : nodes_) node->host.context.executor.stop();
   }
 
+  Service& service() override { return at(0); }
   Service& at(std::size_t node) { return *services_.at(node); }
   Context& context(std::int32_t node) { return nodes_.at(index(node))->host.context; }
-  Coordinator& coordinator(std::int32_t node) { return nodes_.at(index(node))->coordinator; }
-
-  template <class T, class Member, class... Args>
-  std::future<T> start(Member member, Args... args) {
-    auto promise = std::make_shared<std::promise<T>>();
-    (at(0).*member)(args..., [promise](T value) { promise->set_value(std::move(value)); });
-    return promise->get_future();
-  }
-  // At node 0.
-  template <class T, class Member, class... Args>
-  T call(Member member, Args... args) {
-    return start<T>(member, args...).get();
+  ReplicatedCoordinator& coordinator(std::int32_t node) {
+    return nodes_.at(index(node))->coordinator;
   }
 
   // Closes the coordinator's replica, and returns its node.
@@ -88,11 +79,11 @@ class Network {
   std::int32_t coordinator_node();
   void deliver(std::int32_t to, Buffer request, const std::function<void(Result<Buffer>)>& done);
 
-  // The direct service of a node.
-  class Node final : public ForwardingService {
+  // The direct service of a node, and its catalog.
+  class Node final : public Service, public Catalog {
    public:
     Node(Network& network, std::int32_t id, Millis retry_time)
-        : ForwardingService(network.store.broker->service()),
+        : Catalog(network.store.service().options()),
           network_(network),
           id_(id),
           coordinator(host.context, coordinator_ports()),
@@ -116,9 +107,8 @@ class Network {
       for (std::int32_t id = 0; id < 3; ++id) view->nodes.push_back({id, std::to_string(id)});
       return view;
     }
-    using ForwardingService::topic;
     TopicPtr topic(std::string_view name) const override {
-      const TopicPtr stored = ForwardingService::topic(name);
+      const TopicPtr stored = real().catalog().topic(name);
       if (!stored) return nullptr;
       auto placed = std::make_shared<TopicMetadata>(*stored);
       for (std::size_t i = 0; i < placed->partitions.size(); ++i)
@@ -128,37 +118,36 @@ class Network {
 
     void produce(ProduceRequest request, Done<ProduceResult> done) override {
       if (!leads(request.to)) return done({{Errc::not_leader_or_follower}});
-      direct().produce(std::move(request), std::move(done));
+      real().produce(std::move(request), std::move(done));
     }
     Cancel fetch(FetchRequest request, Done<FetchResult> done) override {
-      return direct().fetch(std::move(request), std::move(done));
+      return real().fetch(std::move(request), std::move(done));
     }
-    void list_offset(ListOffsetRequest request, Done<OffsetResult> done) override {
-      direct().list_offset(std::move(request), std::move(done));
-    }
-    void describe_partitions(std::vector<TopicPartition> partitions, bool with_producers,
-                             Done<std::vector<PartitionDescription>> done) override {
-      direct().describe_partitions(std::move(partitions), with_producers, std::move(done));
-    }
+    void dispatch(LeaderRequest sent) override { real().dispatch(std::move(sent)); }
+    void dispatch(CoordinatorRequest sent) override { coordinator.dispatch(std::move(sent)); }
+    bool is_closed() const override { return real().is_closed(); }
+    Catalog& catalog() const override { return *catalog_; }
+    Service& direct() override { return *this; }
+    TopicPtr topic(const Uuid& id) const override { return real().catalog().topic(id); }
 
-    // The tests do not use the first two, and Peers sends the others to the Coordinator.
-    void end_of_epoch(TopicPartition, std::int32_t, std::int32_t, Done<OffsetResult>) override {}
-    void delete_records(TopicPartition, std::int64_t, Done<OffsetResult>) override {}
-    void join_group(JoinRequest, Done<JoinResult>) override {}
-    void sync_group(SyncRequest, Done<SyncResult>) override {}
-    void leave_group(std::string, std::vector<LeavingMember>, Done<ItemErrors>) override {}
-    void delete_group(std::string, Done<Errc>) override {}
-    void commit_offsets(CommitRequest, Done<ItemErrors>) override {}
-    void fetch_offsets(FetchOffsetsRequest, Done<FetchOffsetsResult>) override {}
-    void delete_offsets(std::string, std::vector<TopicPartition>, Done<ItemErrors>) override {}
-    void group_lag(std::string, Done<std::vector<PartitionLag>>) override {}
-    void init_producer(InitProducerRequest, Done<InitProducerResult>) override {}
-    void add_partitions_to_transaction(TransactionRef, std::vector<TopicPartition>,
-                                       Done<ItemErrors>) override {}
-    void add_offsets_to_transaction(TransactionRef, std::string, Done<Errc>) override {}
-    void end_transaction(TransactionRef, bool, Done<Errc>) override {}
+    // Routing does not use these.
+    Result<void> close() override { return {}; }
+    std::string location() const override { return {}; }
+    BrokerCounters counters() const override { return {}; }
+    TierMetrics tier_metrics() const override { return {}; }
+    std::string cluster_id() const override { return {}; }
+    std::vector<TopicPtr> topics() const override { return {}; }
+    void create_topic(CreateTopicRequest, Done<TopicResult>) override {}
+    void delete_topic(std::string, Done<Status>) override {}
+    void add_partitions(std::string, std::int32_t, bool, Done<Status>) override {}
+    void alter_config(AlterConfigRequest, Done<Status>) override {}
+    std::uint64_t values_revision() const override { return 0; }
+    void write_values(std::string, std::vector<KeyValue>, Done<Status>) override {}
+    std::optional<std::string> get(std::string_view) const override { return {}; }
+    std::vector<KeyValue> scan(std::string_view) const override { return {}; }
 
    private:
+    Service& real() const { return network_.store.service(); }
     bool leads(const TopicPartition& of) const {
       return network_.leaders.at(index(of.partition)) == id_;
     }
@@ -169,7 +158,7 @@ class Network {
       network_.markers_.push_back(marker);
       return {};
     }
-    Coordinator::Ports coordinator_ports() {
+    ReplicatedCoordinator::Ports coordinator_ports() {
       return {.replicate = host.replicate(network_.founders_),
               .topic_id =
                   [this](const TopicPartition& of) {
@@ -184,12 +173,13 @@ class Network {
               .recoveries = [this] { return network_.recoveries.load(); }};
     }
 
+    Catalog* const catalog_ = this;
     Network& network_;
     const std::int32_t id_;
 
    public:
     TableHost host;
-    Coordinator coordinator;
+    ReplicatedCoordinator coordinator;
     cluster::Peers peers;
   };
 

@@ -71,8 +71,8 @@ TEST_CASE("routing: a topic that is created again gets a new sequence", "[cluste
   Network network;
   for (int round = 0; round < 2; ++round) {
     REQUIRE(send_routed(network, "a").get().base_offset == 0);
-    const auto described = network.call<std::vector<PartitionDescription>>(
-        &Service::describe_partitions, std::vector<TopicPartition>{{"t", 1}}, true);
+    const auto described =
+        network.ask(DescribePartitions{std::vector<TopicPartition>{{"t", 1}}, true});
     CHECK(described.at(0).producers.at(0).last_sequence == 0);
     network.store.broker->remove_topic("t").value();
     network.store.create("t", 3);
@@ -101,8 +101,7 @@ TEST_CASE("routing: requests leave a silent leader once it is replaced", "[clust
   });
   auto appended = send_routed(network, "b");
   auto fetched = network.start<FetchResult>(&Service::fetch, FetchRequest{{{{"t", 1}, 0}}});
-  auto start = network.start<OffsetResult>(
-      &Service::list_offset, ListOffsetRequest{{"t", 1}, ListOffsetRequest::earliest});
+  auto start = network.send(ListOffsetRequest{{"t", 1}, ListOffsetRequest::earliest});
   REQUIRE(comes_true([&] { return ignored == 3; }));
   network.leaders[1] = 2;
   CHECK(appended.get().base_offset == 1);
@@ -176,7 +175,7 @@ TEST_CASE("routing: a fetch waits at all leaders and ends at the first record",
 
 TEST_CASE("routing: truncated, oversized and newer messages are refused", "[cluster][routing]") {
   const routing::Call call =
-      routing::CommitCall{{{"group", 3, "member", "instance"}, {{{"t", 1}, 42, 7, "note"}}}};
+      CommitRequest{{"group", 3, "member", "instance"}, {{{"t", 1}, 42, 7, "note"}}};
   const Buffer request = routing::encode_call(call);
   CHECK(routing::encode_call(routing::decode_call(request).value()) == request);
   const Buffer reply = routing::encode_reply(routing::failed_reply(call, {Errc::not_coordinator}));
@@ -213,7 +212,7 @@ TEST_CASE("routing: the encoding of tickets and rewinds does not change", "[clus
   CHECK(encoded(marker, {3, 4}) == "R\2" + zeros + "\3" + zeros + "\4" + encoded(marker));
   CHECK(encoded(routing::TicketCall{{TopicPartition{"t", 2}, "n", {{"t", 2}}}, 5}) ==
         "R\1\33\1" + partition + "\0\0\0\1n\0\0\0\1"s + partition + zeros + "\5");
-  CHECK(encoded(routing::RewindCall{{{"t", 2}, Uuid{1}, 3, RewindRequest::Loss::certain, 4}}) ==
+  CHECK(encoded(RewindRequest{{"t", 2}, Uuid{1}, 3, RewindRequest::Loss::certain, 4}) ==
         "R\1\32" + partition + "\1" + std::string(15, '\0') + zeros + "\3\2\0\0\0\4"s);
   CHECK(text(routing::encode_reply(routing::Ticket{{}, 3, 4})) ==
         "\1" + std::string(12, '\0') + zeros + "\3\0\0\0\4"s);
@@ -222,12 +221,10 @@ TEST_CASE("routing: the encoding of tickets and rewinds does not change", "[clus
 TEST_CASE("routing: tickets are used only once all nodes have them", "[cluster][routing]") {
   Network network(patience, protocol_level_first);
   const auto transact = [&] {
-    const TransactionRef transaction{
-        "id", network.call<InitProducerResult>(&Service::init_producer, InitProducerRequest{"id"})
-                  .producer};
-    network.call<ItemErrors>(&Service::add_partitions_to_transaction, transaction,
-                             std::vector<TopicPartition>{{"t", 1}, {"t", 2}});
-    return network.call<Errc>(&Service::end_transaction, transaction, true);
+    const TransactionRef transaction{"id", network.ask(InitProducerRequest{"id"}).producer};
+    network.ask(
+        AddPartitionsToTransaction{transaction, std::vector<TopicPartition>{{"t", 1}, {"t", 2}}});
+    return network.ask(EndTransaction{transaction, true});
   };
   CHECK(send_routed(network, "a").get().status.ok());
   CHECK(transact() == Errc::none);

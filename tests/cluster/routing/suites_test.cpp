@@ -29,9 +29,8 @@ struct ClusterRig final : ServiceCalls {
   void restart() {
     nodes.stop_all();
     nodes.start();
-    REQUIRE(call<Listing<GroupDescription>>(&Service::list_groups_async).error == Errc::none);
-    const auto at_first = wait_for<Listing<GroupDescription>>(
-        [&](auto done) { nodes.service(1).direct().list_groups_async(done); });
+    REQUIRE(ask(ListGroups{}).error == Errc::none);
+    const auto at_first = nodes.service(1).direct().ask(ListGroups{});
     asked = at_first.error == Errc::none ? 2 : 1;
   }
 
@@ -48,6 +47,13 @@ TEST_CASE("cluster suite: a topic is created on first use", "[cluster][suite]") 
   const bool allowed = GENERATE(true, false);
   ClusterRig rig([&](BrokerOptions& options) { options.auto_create_topics = allowed; });
   suite::check_first_use(rig, allowed);
+}
+
+TEST_CASE("cluster suite: a node reports its own id and default replicas", "[cluster][suite]") {
+  ClusterRig rig;
+  rig.asked = 2;
+  REQUIRE(comes_true([&] { return rig.service().catalog().cluster()->nodes.size() == 3; }));
+  suite::check_broker_settings(rig, 2, 3);
 }
 
 TEST_CASE("cluster suite: settings change one by one", "[cluster][suite]") {

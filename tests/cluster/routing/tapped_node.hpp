@@ -1,7 +1,7 @@
 // A node of a real cluster whose calls a test delays and repeats.
 #pragma once
 
-#include "cluster/node/direct_service.hpp"
+#include "cluster/node/cluster_node.hpp"
 #include "cluster/routing/calls.hpp"
 #include "cluster/routing/routing_service.hpp"
 #include "deployment.hpp"
@@ -23,13 +23,13 @@ class TappedNode final : public ServiceCalls {
         direct_(at.nodes[at.nodes.join()].service()),
         peers(context_, direct_->direct(), coordinator_,
               {.call = [this](const std::string& to, const Buffer& request, Millis,
-                              const auto& done) { send(to, request, done); }}),
+                              const auto& done) { transmit(to, request, done); }}),
         service_(cluster::make_routing_service({direct_, &direct_->direct()}, peers)) {
     context_.executor.start(3).value();
-    REQUIRE(comes_true([&] { return direct_->topic("t") != nullptr; }));
+    REQUIRE(comes_true([&] { return direct_->catalog().topic("t") != nullptr; }));
     for (std::int32_t id = 1; id <= 3; ++id) {
       receivers_[at.nodes.node(id).options.listen] =
-          &cluster::DirectService::of(at.nodes.service(id))->peers();
+          &cluster::ClusterNode::of(at.nodes.service(id))->peers();
     }
   }
   TappedNode(const TappedNode&) = delete;
@@ -94,8 +94,8 @@ class TappedNode final : public ServiceCalls {
     return kept_.back().request;
   }
 
-  void send(const std::string& to, const Buffer& request,
-            const std::function<void(Result<Buffer>)>& done) {
+  void transmit(const std::string& to, const Buffer& request,
+                const std::function<void(Result<Buffer>)>& done) {
     cluster::Peers* const receiver = receivers_.at(to);
     std::optional<Fault> fault;
     {
@@ -113,7 +113,7 @@ class TappedNode final : public ServiceCalls {
   Deployment& at_;
   const std::shared_ptr<Service> direct_;
   Context context_;
-  Coordinator coordinator_{context_, {}};
+  ReplicatedCoordinator coordinator_{context_, {}};
   std::map<std::string, cluster::Peers*> receivers_;
   std::mutex mutex_;
   std::optional<std::pair<std::size_t, Fault>> armed_;

@@ -5,10 +5,10 @@
 #include <future>
 
 #include "stream/format/batch.hpp"
-#include "stream/node/catalog.hpp"
 #include "stream/partition/fetch.hpp"
 #include "stream/partition/partition.hpp"
 #include "stream/rig.hpp"
+#include "stream/topic/topic_rules.hpp"
 #include "varve/raft/node.hpp"
 
 namespace varve::stream {

@@ -1,4 +1,4 @@
-// Coordinator: a node's part in coordinating the groups and transactions of a cluster.
+// ReplicatedCoordinator: a node's part in coordinating the groups and transactions of a cluster.
 #pragma once
 
 #include <cstdint>
@@ -6,13 +6,9 @@
 #include <memory>
 #include <mutex>
 #include <optional>
-#include <string>
-#include <string_view>
-#include <vector>
+#include <utility>
 
-#include "stream/api/groups.hpp"
-#include "stream/api/partitions.hpp"
-#include "stream/api/transactions.hpp"
+#include "stream/api/requests.hpp"
 #include "stream/table/replicated_table.hpp"
 #include "stream/table/table.hpp"
 
@@ -23,7 +19,7 @@ namespace varve::inline v0::stream {
 // Errc::coordinator_load_in_progress during a take-over.
 //
 // Any thread; only the members that say so block. Destroy it after the executor has stopped.
-class VARVE_EXPORT Coordinator {
+class VARVE_EXPORT ReplicatedCoordinator {
  public:
   static constexpr const char* folder = "_coordinator";
 
@@ -50,10 +46,10 @@ class VARVE_EXPORT Coordinator {
     std::function<std::uint32_t()> recoveries{};
   };
 
-  Coordinator(Context& context, Ports ports);
-  Coordinator(const Coordinator&) = delete;
-  Coordinator& operator=(const Coordinator&) = delete;
-  ~Coordinator();
+  ReplicatedCoordinator(Context& context, Ports ports);
+  ReplicatedCoordinator(const ReplicatedCoordinator&) = delete;
+  ReplicatedCoordinator& operator=(const ReplicatedCoordinator&) = delete;
+  ~ReplicatedCoordinator();
 
   // Open and close this node's replica in `folder`, any number of times, one call at a time. They
   // block, and do nothing if there is nothing to do. Close it before the executor stops.
@@ -67,52 +63,26 @@ class VARVE_EXPORT Coordinator {
 
   // Call it on every node, without a lock, when topic_id() no longer finds the topic.
   void drop_topic(const Uuid& topic_id);
-  // Sets `groups` and `transactions_open`.
+  // Sets `groups` and `transactions_open` if this node serves requests.
   void count(BrokerCounters& counters) const;
   // Errc::none if this node serves requests now.
   Errc refusal() const;
   // Differs for each period in which this node serves requests.
   std::uint64_t period() const;
 
-  // As in Service.
-  void join_group(JoinRequest request, Done<JoinResult> done);
-  void sync_group(SyncRequest request, Done<SyncResult> done);
-  Errc heartbeat(const MemberRef& member);
-  void leave_group(const std::string& group, const std::vector<LeavingMember>& members,
-                   const Done<ItemErrors>& done);
-  Listing<GroupDescription> list_groups() const;
-  GroupDescription describe_group(std::string_view group) const;
-  void delete_group(const std::string& group, Done<Errc> done);
-  void commit_offsets(CommitRequest request, Done<ItemErrors> done);
-  void fetch_offsets(FetchOffsetsRequest request, Done<FetchOffsetsResult> done);
-  void delete_offsets(const std::string& group, const std::vector<TopicPartition>& partitions,
-                      Done<ItemErrors> done);
-  void init_producer(InitProducerRequest request, Done<InitProducerResult> done);
-  void add_partitions_to_transaction(TransactionRef transaction,
-                                     std::vector<TopicPartition> partitions, Done<ItemErrors> done);
-  void add_offsets_to_transaction(TransactionRef transaction, std::string group, Done<Errc> done);
-  void end_transaction(TransactionRef transaction, bool commit, Done<Errc> done);
-  Listing<TransactionDescription> list_transactions() const;
-  TransactionDescription describe_transaction(std::string_view id) const;
-
-  // For partitions. They first confirm that this node is still the coordinator.
-  //
-  // Errc::none if the producer's ongoing transaction includes the partition.
-  void check_transaction(ProducerId producer, TopicPartition partition, Done<Errc> done);
-  // Errc::none if a marker is going to be sent, Errc::invalid_txn_state if not. Any other result
-  // means that it is not known.
-  void owes_marker(std::int64_t producer_id, TopicPartition partition, Done<Errc> done);
-  void rewind_offsets(RewindRequest request, Done<Errc> done);
+  // As Service::send().
+  template <class R>
+  void send(R request, Done<typename R::Reply> done) {
+    send_to(*this, std::move(request), std::move(done));
+  }
+  void dispatch(CoordinatorRequest sent);
 
  private:
   class Session;
   using SessionPtr = std::shared_ptr<Session>;
-  // Gets a session, or null and the reason.
-  using Use = std::function<void(const SessionPtr&, Errc)>;
 
   SessionPtr current() const;
   Errc absence() const;
-  void confirm(Use use);
   void on_leadership(std::optional<Leadership> leadership);
   void load(const SessionPtr& session);
 

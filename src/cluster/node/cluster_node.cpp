@@ -1,4 +1,4 @@
-#include "cluster/node/direct_service.hpp"
+#include "cluster/node/cluster_node.hpp"
 
 #include <utility>
 
@@ -9,17 +9,18 @@
 
 namespace varve::inline v0::cluster {
 
-DirectService::DirectService(std::shared_ptr<stream::Volume> volume, stream::BrokerOptions broker,
-                             Options options)
-    : BasicService(std::move(volume), std::move(broker)),
+ClusterNode::ClusterNode(std::shared_ptr<stream::Volume> volume, stream::BrokerOptions broker,
+                         Options options)
+    : BrokerNode(std::move(volume), std::move(broker)),
       coordinator_(context_, coordinator_ports()),
       agent_(context_, std::move(options), partition_ports_, coordinator_),
-      peers_(context_, *this, coordinator_, peer_ports()) {
+      catalog_(context_.options, agent_),
+      peers_(context_, direct_, coordinator_, peer_ports()) {
   connect_partitions();
 }
 
-stream::Coordinator::Ports DirectService::coordinator_ports() {
-  stream::Coordinator::Ports ports;
+stream::ReplicatedCoordinator::Ports ClusterNode::coordinator_ports() {
+  stream::ReplicatedCoordinator::Ports ports;
   ports.replicate = [this] { return agent_.replicas().replicate(coordinator_group); };
   ports.on_replication = [this](const Replication& state) {
     agent_.on_replication(coordinator_group, state);
@@ -29,16 +30,19 @@ stream::Coordinator::Ports DirectService::coordinator_ports() {
     return group ? std::optional(group->topic) : std::nullopt;
   };
   ports.metadata_position = [this] { return views().metadata()->position(); };
-  ports.sync_metadata = [this](Done<Status> done) { submit(command::Sync{}, std::move(done)); };
+  ports.sync_metadata = [this](Done<Status> done) {
+    catalog_.submit(command::Sync{}, std::move(done));
+  };
   ports.write_marker = [this](const stream::MarkerRequest& marker,
-                              stream::Coordinator::CheckOffice check_office, Done<Status> done) {
+                              stream::ReplicatedCoordinator::CheckOffice check_office,
+                              Done<Status> done) {
     peers_.write_marker(marker, std::move(check_office), std::move(done));
   };
   ports.recoveries = [this] { return recoveries(coordinator_group); };
   return ports;
 }
 
-Peers::Ports DirectService::peer_ports() {
+Peers::Ports ClusterNode::peer_ports() {
   Peers::Ports ports;
   ports.call = [this](std::string address, stream::Buffer request, Millis timeout,
                       Transport::Callback<stream::Buffer> done) {
@@ -58,7 +62,7 @@ Peers::Ports DirectService::peer_ports() {
   return ports;
 }
 
-void DirectService::connect_partitions() {
+void ClusterNode::connect_partitions() {
   stream::PartitionPorts& ports = partition_ports_;
   ports.replicate = [this](const TopicPartition& id, const Uuid& topic) {
     return agent_.replicas().replicate({topic, id.partition});
@@ -77,7 +81,7 @@ void DirectService::connect_partitions() {
   };
   ports.store_start_offset = [this](const TopicPartition& id, const Uuid& topic,
                                     std::int64_t offset, Done<Status> done) {
-    submit(command::SetStartOffset{{topic, id.partition}, offset}, std::move(done));
+    catalog_.submit(command::SetStartOffset{{topic, id.partition}, offset}, std::move(done));
   };
   ports.fetch_producers = [this](const std::string& leader, const TopicPartition& id,
                                  const Uuid& topic, Done<Result<std::string>> done) {
@@ -89,9 +93,9 @@ void DirectService::connect_partitions() {
   };
 }
 
-Result<void> DirectService::open_tiering() {
+Result<void> ClusterNode::open_tiering() {
   stream::ClusterTierPorts ports;
-  ports.scan = [this](std::string_view prefix) { return scan_metadata(prefix); };
+  ports.scan = [this](std::string_view prefix) { return catalog_.scan(prefix); };
   ports.write = [this](std::vector<KeyValue> changes, Done<Status> done) {
     const auto table = agent_.table();
     const auto leadership = table ? table->leadership() : std::nullopt;
@@ -100,18 +104,18 @@ Result<void> DirectService::open_tiering() {
   };
   ports.is_controller = [this] {
     const auto table = agent_.table();
-    return table && table->leadership() && cluster()->ready;
+    return table && table->leadership() && views().cluster()->ready;
   };
   ports.mark_tiered = [this](std::string topic, Done<Status> done) {
     const stream::ConfigChange change{"remote.storage.enable", stream::ConfigOp::set, "true"};
-    submit(command::AlterConfig{{std::move(topic), {change}}}, std::move(done));
+    catalog_.submit(command::AlterConfig{{std::move(topic), {change}}}, std::move(done));
   };
   VARVE_TRY_ASSIGN(partition_ports_.tiering,
                    stream::open_cluster_tiering(context_, std::move(ports)));
   return {};
 }
 
-Result<void> DirectService::open() {
+Result<void> ClusterNode::open() {
   VARVE_TRY(agent_.open());
   VARVE_TRY(open_tiering());
   VARVE_TRY(context_.executor.start(context_.options.threads));
@@ -123,7 +127,7 @@ Result<void> DirectService::open() {
   });
 }
 
-Result<void> DirectService::close() {
+Result<void> ClusterNode::close() {
   const std::lock_guard lock(closing_);
   if (context_.closed) return closed_;
   agent_.hand_over();
@@ -136,103 +140,42 @@ Result<void> DirectService::close() {
   return closed_;
 }
 
-stream::BrokerCounters DirectService::counters() const {
-  stream::BrokerCounters all = basic_counters();
-  const MetadataPtr metadata = views().metadata();
-  all.topics = metadata->topics().size();
-  all.partitions = metadata->partition_count();
-  coordinator_.count(all);
-  return all;
+void ClusterNode::coordinate(stream::CoordinatorRequest sent) {
+  if (const auto* commit = std::get_if<stream::Sent<stream::CommitRequest>>(&sent)) {
+    peers_.supersede(commit->request.subject());
+  } else if (auto* init = std::get_if<stream::Sent<stream::InitProducerRequest>>(&sent)) {
+    if (!init->request.transactional_id) return peers_.new_producer_id(std::move(init->done));
+    peers_.supersede(init->request.subject());
+  }
+  coordinator_.dispatch(std::move(sent));
 }
 
-std::uint32_t DirectService::recoveries(const GroupId& group) const {
+void ClusterNode::count(stream::BrokerCounters& counters) const {
+  const MetadataPtr metadata = views().metadata();
+  counters.topics = metadata->topics().size();
+  counters.partitions = metadata->partition_count();
+  coordinator_.count(counters);
+}
+
+std::uint32_t ClusterNode::recoveries(const GroupId& group) const {
   const MetadataPtr metadata = views().metadata();
   const Assignment* const assignment = metadata->assignment(group);
   return assignment != nullptr ? assignment->generation : 0;
 }
 
-void DirectService::submit(Command command, Done<Status> done) {
-  agent_.submit(std::move(command), [done = std::move(done)](Response<Outcome> response) {
-    done(std::move(response.status));
-  });
-}
-
-// Until the node is ready, it cannot know that a topic does not exist.
-void DirectService::resolve_topic(std::string name, bool create, Done<stream::TopicResult> done) {
-  if (cluster()->ready)
-    return BasicService::resolve_topic(std::move(name), create, std::move(done));
-  submit(command::Sync{},
-         [this, name = std::move(name), create, done = std::move(done)](Status status) {
-           if (!status.ok()) return done({std::move(status)});
-           BasicService::resolve_topic(name, create, done);
-         });
-}
-
-void DirectService::create_topic(stream::CreateTopicRequest request,
-                                 Done<stream::TopicResult> done) {
-  if (Status status = stream::check_topic_name(request.name); !status.ok())
-    return done({std::move(status)});
-  const auto use = [this, request, done = std::move(done)](const Response<Outcome>& response) {
-    if (!response.status.ok()) return done({response.status});
-    if (!request.validate_only) {
-      return agent_.await_leaders(
-          request.name, [done, name = request.name](stream::TopicPtr topic) {
-            done({topic ? Status() : stream::unknown_topic(name), std::move(topic)});
-          });
-    }
-    std::size_t count = request.assignments.size();
-    if (count == 0) {
-      count = request.partitions == -1 ? context_.options.default_partitions
-                                       : static_cast<std::size_t>(request.partitions);
-    }
-    const stream::PartitionMetadata unplaced{-1, 0, NodeIds(response.value.result, -1), {}};
-    done({{},
-          std::make_shared<const stream::TopicMetadata>(stream::TopicMetadata{
-              request.name, {}, std::vector(count, unplaced), request.config})});
-  };
-  agent_.submit(command::CreateTopic{std::move(request)}, use);
-}
-
-void DirectService::add_partitions(std::string name, std::int32_t total, bool validate_only,
-                                   Done<Status> done) {
-  const auto use = [this, name, validate_only, done = std::move(done)](Status status) {
-    if (!status.ok() || validate_only) return done(std::move(status));
-    agent_.await_leaders(name, [done](const stream::TopicPtr&) { done({}); });
-  };
-  submit(command::AddPartitions{std::move(name), total, validate_only}, use);
-}
-
-std::optional<std::string> DirectService::value(std::string_view space,
-                                                std::string_view key) const {
-  const auto table = agent_.table();
-  return table ? table->get(stream::value_key(space, key)) : std::nullopt;
-}
-
-std::vector<KeyValue> DirectService::scan_metadata(std::string_view prefix) const {
-  const auto table = agent_.table();
-  return table ? table->scan(prefix) : std::vector<KeyValue>();
-}
-
-void DirectService::write_values(std::string space, std::vector<KeyValue> changes,
-                                 Done<Status> done) {
-  std::vector<KeyValue> checked = changes;
-  if (Status refused = stream::prepare_values(space, checked); !refused.ok())
-    return done(std::move(refused));
-  submit(command::WriteValues{std::move(space), std::move(changes)}, std::move(done));
-}
-
-std::shared_ptr<stream::Partition> DirectService::find_partition(const TopicPartition& id) const {
+std::shared_ptr<stream::Partition> ClusterNode::find_partition(const TopicPartition& id) const {
   const auto group = views().metadata()->find(id);
   return group ? agent_.replicas().find(*group) : nullptr;
 }
 
-Status DirectService::missing(const TopicPartition& id) const {
+Status ClusterNode::missing(const TopicPartition& id) const {
   if (context_.closed) return stream::closed_status();
-  if (cluster()->ready && !views().metadata()->find(id)) return stream::unknown_partition(id);
+  if (views().cluster()->ready && !views().metadata()->find(id))
+    return stream::unknown_partition(id);
   return {stream::Errc::not_leader_or_follower, "this node does not have the partition open"};
 }
 
-void DirectService::expire() {
+void ClusterNode::expire() {
   context_.reserve.keep(*context_.volume);
   for (const auto& partition : agent_.replicas().partitions()) partition->expire_producers();
 }

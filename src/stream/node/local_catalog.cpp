@@ -1,4 +1,4 @@
-#include "stream/node/catalog.hpp"
+#include "stream/node/local_catalog.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -8,11 +8,13 @@
 #include "stream/api/service.hpp"
 #include "stream/format/wire.hpp"
 #include "stream/partition/producer_snapshots.hpp"
+#include "stream/topic/metadata_format.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {
 namespace {
 
+constexpr const char* cluster_key = "cluster";
 constexpr std::size_t concurrent_opens = 2;
 
 std::string deleted_key(const TopicMetadata& topic) {
@@ -25,7 +27,7 @@ Status first_failure(const std::vector<Status>& statuses) {
   return failed == statuses.end() ? Status() : *failed;
 }
 
-void close_partitions(const Catalog::Partitions& partitions, const Status& reason,
+void close_partitions(const LocalCatalog::Partitions& partitions, const Status& reason,
                       Done<Status> done) {
   const Gather<Status> closed(partitions.size(), [done = std::move(done)](const auto& statuses) {
     done(first_failure(statuses));
@@ -35,37 +37,28 @@ void close_partitions(const Catalog::Partitions& partitions, const Status& reaso
 
 }  // namespace
 
-std::string topic_key(const TopicMetadata& topic) { return std::string(topic_prefix) + topic.name; }
-
-std::string encode_topic(const TopicMetadata& topic) {
-  WireWriter out = WireWriter::versioned();
-  out.string(topic.name).uuid(topic.id).count(topic.partitions.size()).count(topic.config.size());
-  for (const auto& [name, value] : topic.config) out.string(name).string(value);
-  return out.take();
-}
-
-std::optional<TopicMetadata> decode_topic(std::string_view value) {
-  WireReader in = WireReader::versioned(value);
-  TopicMetadata topic{in.string(), in.uuid()};
-  const std::int32_t partitions = in.i32();
-  for (std::size_t left = in.count(); left > 0; --left) {
-    std::string name = in.string();
-    topic.config[std::move(name)] = in.string();
-  }
-  if (!in.done() || partitions < 1 || !check_topic_name(topic.name).ok()) return std::nullopt;
-  topic.partitions.resize(static_cast<std::size_t>(partitions));
-  return topic;
-}
-
-Catalog::Catalog(Context& context, Table& metadata, const PartitionPorts& ports,
-                 std::function<void(const Uuid&)> on_deleted)
-    : context_(context),
+LocalCatalog::LocalCatalog(Context& context, Table& metadata, const PartitionPorts& ports,
+                           std::function<void(const Uuid&)> on_deleted)
+    : Catalog(context.options),
+      context_(context),
       metadata_(metadata),
       ports_(ports),
       on_deleted_(std::move(on_deleted)),
       strand_(context.executor) {}
 
-Result<void> Catalog::load() {
+Result<void> LocalCatalog::load_cluster_id() {
+  if (!metadata_.get(cluster_key)) {
+    std::string value = WireWriter::versioned().uuid(context_.random_uuid()).take();
+    VARVE_TRY(metadata_.write_now({{cluster_key, std::move(value)}}).result());
+  }
+  const std::string stored = *metadata_.get(cluster_key);
+  WireReader in = WireReader::versioned(stored);
+  cluster_id_ = to_text(in.uuid());
+  if (!in.done()) return metadata_.undecodable();
+  return {};
+}
+
+Result<void> LocalCatalog::load() {
   for (const KeyValue& entry : metadata_.scan(topic_prefix)) {
     auto topic = decode_topic(*entry.value);
     if (!topic) return metadata_.undecodable();
@@ -83,7 +76,7 @@ Result<void> Catalog::load() {
   return {};
 }
 
-void Catalog::start() {
+void LocalCatalog::start() {
   const auto all = std::make_shared<const Partitions>(partitions());
   for (std::size_t i = 0; i < concurrent_opens; ++i) open_next(all, i);
   for (const KeyValue& entry : metadata_.scan(deleted_prefix)) {
@@ -93,38 +86,38 @@ void Catalog::start() {
 }
 
 // A few at a time, so that a request for one partition does not queue behind all the others.
-void Catalog::open_next(const std::shared_ptr<const Partitions>& all, std::size_t index) {
+void LocalCatalog::open_next(const std::shared_ptr<const Partitions>& all, std::size_t index) {
   if (index >= all->size() || context_.closed) return;
   (*all)[index]->settle(
       [this, all, index](const Status&) { open_next(all, index + concurrent_opens); });
 }
 
-Status Catalog::close() {
+Status LocalCatalog::close() {
   return wait_for<Status>([&](const Done<Status>& done) {
     strand_.post([this, done] { close_partitions(partitions(), closed_status(), done); });
   });
 }
 
-std::vector<TopicPtr> Catalog::topics() const {
+std::vector<TopicPtr> LocalCatalog::topics() const {
   std::vector<TopicPtr> all;
   const std::lock_guard lock(mutex_);
   for (const auto& [name, topic] : topics_) all.push_back(topic.metadata);
   return all;
 }
 
-TopicPtr Catalog::topic(std::string_view name) const {
+TopicPtr LocalCatalog::topic(std::string_view name) const {
   const std::lock_guard lock(mutex_);
   const auto found = topics_.find(name);
   return found == topics_.end() ? nullptr : found->second.metadata;
 }
 
-TopicPtr Catalog::topic(const Uuid& id) const {
+TopicPtr LocalCatalog::topic(const Uuid& id) const {
   const std::lock_guard lock(mutex_);
   const auto found = by_id_.find(id);
   return found == by_id_.end() ? nullptr : found->second;
 }
 
-std::shared_ptr<Partition> Catalog::partition(const TopicPartition& id) const {
+std::shared_ptr<Partition> LocalCatalog::partition(const TopicPartition& id) const {
   const std::lock_guard lock(mutex_);
   const auto found = topics_.find(id.topic);
   const auto index = static_cast<std::size_t>(id.partition);
@@ -132,7 +125,7 @@ std::shared_ptr<Partition> Catalog::partition(const TopicPartition& id) const {
   return found->second.partitions[index];
 }
 
-Catalog::Partitions Catalog::partitions() const {
+LocalCatalog::Partitions LocalCatalog::partitions() const {
   Partitions all;
   const std::lock_guard lock(mutex_);
   for (const auto& [name, topic] : topics_)
@@ -140,28 +133,28 @@ Catalog::Partitions Catalog::partitions() const {
   return all;
 }
 
-std::optional<Uuid> Catalog::topic_id(const TopicPartition& id) const {
+std::optional<Uuid> LocalCatalog::topic_id(const TopicPartition& id) const {
   const TopicPtr found = topic(id.topic);
   if (!found || static_cast<std::size_t>(id.partition) >= found->partitions.size())
     return std::nullopt;
   return found->id;
 }
 
-void Catalog::count(BrokerCounters& counters) const {
+void LocalCatalog::count(BrokerCounters& counters) const {
   const std::lock_guard lock(mutex_);
   counters.topics = topics_.size();
   counters.partitions = partition_count_;
 }
 
 // Deleting a topic and lowering its retention are the remedies for a full disk.
-Status Catalog::write_urgently(const Table::Changes& changes) {
+Status LocalCatalog::write_urgently(const Table::Changes& changes) {
   Status status = metadata_.write_now(changes);
   if (status.code != Errc::storage_error || !context_.reserve.release(*context_.volume))
     return status;
   return metadata_.write_now(changes);
 }
 
-Result<TopicPtr> Catalog::update(TopicMetadata topic, bool validate_only) {
+Result<TopicPtr> LocalCatalog::update(TopicMetadata topic, bool validate_only) {
   if (context_.closed) return closed_status().error();
   const TopicPtr old = this->topic(topic.name);
   VARVE_TRY_ASSIGN(
@@ -177,7 +170,7 @@ Result<TopicPtr> Catalog::update(TopicMetadata topic, bool validate_only) {
   return next;
 }
 
-void Catalog::install(const TopicPtr& topic, const TopicSettings& settings) {
+void LocalCatalog::install(const TopicPtr& topic, const TopicSettings& settings) {
   const auto shared = std::make_shared<const TopicSettings>(settings);
   const std::lock_guard lock(mutex_);
   Topic& entry = topics_[topic->name];
@@ -188,7 +181,7 @@ void Catalog::install(const TopicPtr& topic, const TopicSettings& settings) {
   }
 }
 
-void Catalog::create(CreateTopicRequest request, Done<TopicResult> done) {
+void LocalCatalog::create_topic(CreateTopicRequest request, Done<TopicResult> done) {
   if (Status status = check_topic_name(request.name); !status.ok())
     return done({std::move(status)});
   if (request.partitions == -1)
@@ -212,8 +205,8 @@ void Catalog::create(CreateTopicRequest request, Done<TopicResult> done) {
   });
 }
 
-void Catalog::add_partitions(std::string name, std::int32_t total, bool validate_only,
-                             Done<Status> done) {
+void LocalCatalog::add_partitions(std::string name, std::int32_t total, bool validate_only,
+                                  Done<Status> done) {
   strand_.post([this, name = std::move(name), total, validate_only, done = std::move(done)] {
     const TopicPtr old = topic(name);
     if (!old) return done(unknown_topic(name));
@@ -228,7 +221,7 @@ void Catalog::add_partitions(std::string name, std::int32_t total, bool validate
   });
 }
 
-void Catalog::alter(AlterConfigRequest request, Done<Status> done) {
+void LocalCatalog::alter_config(AlterConfigRequest request, Done<Status> done) {
   strand_.post([this, request = std::move(request), done = std::move(done)] {
     const TopicPtr old = topic(request.topic);
     if (!old) return done(unknown_topic(request.topic));
@@ -249,7 +242,7 @@ void Catalog::alter(AlterConfigRequest request, Done<Status> done) {
   });
 }
 
-void Catalog::remove(std::string name, Done<Status> done) {
+void LocalCatalog::delete_topic(std::string name, Done<Status> done) {
   strand_.post([this, name = std::move(name), done = std::move(done)] {
     if (context_.closed) return done(closed_status());
     const TopicPtr old = topic(name);
@@ -272,8 +265,18 @@ void Catalog::remove(std::string name, Done<Status> done) {
   });
 }
 
+void LocalCatalog::write_values(std::string space, std::vector<KeyValue> changes,
+                                Done<Status> done) {
+  if (Status refused = prepare_values(space, changes); !refused.ok())
+    return done(std::move(refused));
+  metadata_.write(std::move(changes), [this, done = std::move(done)](Status status) {
+    if (status.ok()) ++values_revision_;
+    done(std::move(status));
+  });
+}
+
 // After a failure, the next start tries again.
-void Catalog::erase_files(const TopicMetadata& topic) {
+void LocalCatalog::erase_files(const TopicMetadata& topic) {
   for (std::int32_t i = 0; i < std::ssize(topic.partitions); ++i) {
     const std::string folder = Partition::folder_name({topic.name, i}, topic.id);
     const auto removed = context_.volume->remove(folder).and_then(

@@ -1,0 +1,144 @@
+// The encoding of records and of requests between nodes: big-endian numbers, and a 32-bit count before strings and
+// lists. A struct is its members in the order that its fields() function gives.
+#pragma once
+
+#include <algorithm>
+#include <concepts>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <type_traits>
+#include <vector>
+
+#include "stream/api/groups.hpp"
+#include "stream/api/partitions.hpp"
+#include "stream/api/transactions.hpp"
+#include "stream/format/wire.hpp"
+
+namespace varve::inline v0::cluster::encoding {
+
+// A struct lists its fields in a member, or in a function of this namespace.
+void visit_fields(auto& io, auto& value) {
+  if constexpr (requires { value.fields(io); })
+    value.fields(io);
+  else
+    fields(io, value);
+}
+
+class Encoder {
+ public:
+  template <class... T>
+  void operator()(const T&... values) {
+    (put(values), ...);
+  }
+
+  stream::Buffer take() { return std::move(out_); }
+
+ private:
+  template <class T>
+  void put(const T& value) {
+    if constexpr (std::same_as<T, bool>) {
+      put(static_cast<std::uint8_t>(value));
+    } else if constexpr (std::is_enum_v<T>) {
+      put(static_cast<std::underlying_type_t<T>>(value));
+    } else if constexpr (std::integral<T>) {
+      out_.resize(out_.size() + sizeof(T));
+      stream::store_be(out_.data() + out_.size() - sizeof(T), value);
+    } else {
+      visit_fields(*this, const_cast<T&>(value));  // one list of fields serves both directions
+    }
+  }
+  void put(const Bytes& value) {
+    put(static_cast<std::uint32_t>(value.size()));
+    out_.insert(out_.end(), value.begin(), value.end());
+  }
+  void put(const std::string& value) { put(bytes(value)); }
+  void put(const stream::Buffer& value) { put(Bytes(value)); }
+  void put(const stream::Millis& value) { put(std::int64_t{value.count()}); }
+  void put(const stream::Uuid& value) {
+    for (const std::uint8_t byte : value) put(byte);
+  }
+  template <class T>
+  void put(const std::optional<T>& value) {
+    put(value.has_value());
+    if (value) put(*value);
+  }
+  template <class T>
+  void put(const std::vector<T>& values) {
+    put(static_cast<std::uint32_t>(values.size()));
+    for (const T& value : values) put(value);
+  }
+
+  stream::Buffer out_;
+};
+
+// Allocates only for elements that are present. Decoded Bytes borrow from the input.
+class Decoder {
+ public:
+  explicit Decoder(Bytes in) : in_(text(in)) {}
+
+  template <class... T>
+  void operator()(T&... values) {
+    (get(values), ...);
+  }
+
+  bool ok() const { return in_.ok(); }
+  bool done() const { return in_.done(); }
+  void fail() { in_.fail(); }
+
+ private:
+  static bool is_valid(stream::Errc) { return true; }
+  static bool is_valid(Ack value) { return value <= Ack::quorum; }
+  static bool is_valid(stream::Isolation value) {
+    return value <= stream::Isolation::read_committed;
+  }
+  static bool is_valid(stream::GroupState value) { return value <= stream::GroupState::dead; }
+  static bool is_valid(stream::RewindRequest::Loss value) {
+    return value <= stream::RewindRequest::Loss::certain;
+  }
+  static bool is_valid(stream::TransactionState value) {
+    return value <= stream::TransactionState::complete_abort;
+  }
+
+  template <class T>
+  void get(T& value) {
+    if constexpr (std::same_as<T, bool>) {
+      value = in_.flag();
+    } else if constexpr (std::is_enum_v<T>) {
+      std::underlying_type_t<T> number{};
+      get(number);
+      value = static_cast<T>(number);
+      if (!is_valid(value)) in_.fail();
+    } else if constexpr (std::integral<T>) {
+      const std::string_view taken = in_.raw(sizeof(T));
+      value = in_.ok() ? stream::load_be<T>(bytes(taken).data()) : T{};
+    } else {
+      visit_fields(*this, value);
+    }
+  }
+  void get(Bytes& value) { value = bytes(in_.raw(in_.count())); }
+  void get(std::string& value) { value = in_.string(); }
+  void get(stream::Buffer& value) {
+    const Bytes taken = bytes(in_.raw(in_.count()));
+    value.assign(taken.begin(), taken.end());
+  }
+  void get(stream::Millis& value) {
+    constexpr stream::Millis longest = std::chrono::hours(100 * 366 * 24);  // no clock overflows
+    value = std::clamp(stream::Millis(in_.i64()), -longest, longest);
+  }
+  void get(stream::Uuid& value) { value = in_.uuid(); }
+  template <class T>
+  void get(std::optional<T>& value) {
+    value.reset();
+    if (in_.flag()) get(value.emplace());
+  }
+  template <class T>
+  void get(std::vector<T>& values) {
+    values.clear();
+    for (std::size_t left = in_.count(); left > 0 && in_.ok(); --left) get(values.emplace_back());
+  }
+
+  stream::WireReader in_;
+};
+
+}  // namespace varve::inline v0::cluster::encoding

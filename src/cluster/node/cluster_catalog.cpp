@@ -1,0 +1,76 @@
+#include "cluster/node/cluster_catalog.hpp"
+
+#include "stream/topic/metadata_format.hpp"
+#include "stream/topic/topic_rules.hpp"
+
+namespace varve::inline v0::cluster {
+
+void ClusterCatalog::submit(Command command, Done<Status> done) {
+  agent_.submit(std::move(command), [done = std::move(done)](Response<Outcome> response) {
+    done(std::move(response.status));
+  });
+}
+
+// Until the node is ready, it cannot know that a topic does not exist.
+void ClusterCatalog::resolve_topic(std::string name, bool create, Done<stream::TopicResult> done) {
+  if (cluster()->ready) return Catalog::resolve_topic(std::move(name), create, std::move(done));
+  submit(command::Sync{},
+         [this, name = std::move(name), create, done = std::move(done)](Status status) {
+           if (!status.ok()) return done({std::move(status)});
+           Catalog::resolve_topic(name, create, done);
+         });
+}
+
+void ClusterCatalog::create_topic(stream::CreateTopicRequest request,
+                                  Done<stream::TopicResult> done) {
+  if (Status status = stream::check_topic_name(request.name); !status.ok())
+    return done({std::move(status)});
+  const auto use = [this, request, done = std::move(done)](const Response<Outcome>& response) {
+    if (!response.status.ok()) return done({response.status});
+    if (!request.validate_only) {
+      return agent_.await_leaders(
+          request.name, [done, name = request.name](stream::TopicPtr topic) {
+            done({topic ? Status() : stream::unknown_topic(name), std::move(topic)});
+          });
+    }
+    std::size_t count = request.assignments.size();
+    if (count == 0) {
+      count = request.partitions == -1 ? options().default_partitions
+                                       : static_cast<std::size_t>(request.partitions);
+    }
+    const stream::PartitionMetadata unplaced{-1, 0, NodeIds(response.value.result, -1), {}};
+    done({{},
+          std::make_shared<const stream::TopicMetadata>(stream::TopicMetadata{
+              request.name, {}, std::vector(count, unplaced), request.config})});
+  };
+  agent_.submit(command::CreateTopic{std::move(request)}, use);
+}
+
+void ClusterCatalog::add_partitions(std::string name, std::int32_t total, bool validate_only,
+                                    Done<Status> done) {
+  const auto use = [this, name, validate_only, done = std::move(done)](Status status) {
+    if (!status.ok() || validate_only) return done(std::move(status));
+    agent_.await_leaders(name, [done](const stream::TopicPtr&) { done({}); });
+  };
+  submit(command::AddPartitions{std::move(name), total, validate_only}, use);
+}
+
+std::optional<std::string> ClusterCatalog::get(std::string_view key) const {
+  const auto table = agent_.table();
+  return table ? table->get(key) : std::nullopt;
+}
+
+std::vector<KeyValue> ClusterCatalog::scan(std::string_view prefix) const {
+  const auto table = agent_.table();
+  return table ? table->scan(prefix) : std::vector<KeyValue>();
+}
+
+void ClusterCatalog::write_values(std::string space, std::vector<KeyValue> changes,
+                                  Done<Status> done) {
+  std::vector<KeyValue> checked = changes;
+  if (Status refused = stream::prepare_values(space, checked); !refused.ok())
+    return done(std::move(refused));
+  submit(command::WriteValues{std::move(space), std::move(changes)}, std::move(done));
+}
+
+}  // namespace varve::inline v0::cluster

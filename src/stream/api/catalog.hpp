@@ -1,0 +1,87 @@
+// Catalog: the topics, nodes and stored values of a broker. Every node serves these by itself.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "stream/api/cluster.hpp"
+#include "stream/api/topics.hpp"
+
+namespace varve::inline v0::stream {
+
+inline Status not_a_cluster() {
+  return {Errc::invalid_request, "this broker is a single node; start it with a cluster address"};
+}
+
+// A LocalCatalog or a ClusterCatalog. The rules of Service for threads and callbacks apply.
+class VARVE_EXPORT Catalog {
+ public:
+  explicit Catalog(const BrokerOptions& options) : options_(options) {}
+  Catalog(const Catalog&) = delete;
+  Catalog& operator=(const Catalog&) = delete;
+  virtual ~Catalog() = default;
+
+  const BrokerOptions& options() const { return options_; }  // `environment` is never null
+  virtual std::string cluster_id() const = 0;
+
+  // The cluster. The defaults are those of a single node, whose view is null.
+  virtual ClusterViewPtr cluster() const { return nullptr; }
+  // Tells the other nodes the HOST:PORT at which clients reach a listener of this node.
+  virtual void advertise(const std::string& /*listener*/, const std::string& /*endpoint*/) {}
+  // These four complete when the controller has stored the request; replicas move afterwards.
+  virtual void reassign(const ReassignRequest& /*request*/, const Done<Status>& done) {
+    done(not_a_cluster());
+  }
+  virtual void rebalance(const Done<Status>& done) { done(not_a_cluster()); }
+  virtual void decommission_node(std::int32_t /*node*/, const Done<Status>& done) {
+    done(not_a_cluster());
+  }
+  // Deletes a decommissioned or dead node from the cluster.
+  virtual void remove_node(std::int32_t /*node*/, const Done<Status>& done) {
+    done(not_a_cluster());
+  }
+  // Has the partition's first replica lead it. Errors: Errc::election_not_needed,
+  // Errc::preferred_leader_not_available.
+  virtual void elect_leader(const TopicPartition& /*partition*/, const Done<Status>& done) {
+    done({Errc::election_not_needed});
+  }
+  virtual std::vector<Reassignment> reassignments() const { return {}; }  // ordered by partition
+  virtual std::vector<ReplicaLag> replica_lag(const TopicMetadata& /*topic*/) const { return {}; }
+
+  // Topics. There are no internal topics.
+  virtual std::vector<TopicPtr> topics() const = 0;         // ordered by name
+  virtual TopicPtr topic(std::string_view name) const = 0;  // null if it does not exist
+  virtual TopicPtr topic(const Uuid& id) const = 0;
+  // Finds a topic, or creates it if `create` and BrokerOptions::auto_create_topics are both set.
+  virtual void resolve_topic(std::string name, bool create, Done<TopicResult> done);
+  virtual void create_topic(CreateTopicRequest request, Done<TopicResult> done) = 0;
+  virtual void delete_topic(std::string name, Done<Status> done) = 0;
+  virtual void add_partitions(std::string name, std::int32_t total, bool validate_only,
+                              Done<Status> done) = 0;
+
+  // Settings by Kafka's names, ordered by name. The broker's are read-only.
+  std::vector<ConfigEntry> describe_config(const TopicMetadata& topic) const;
+  std::vector<ConfigEntry> describe_broker_config() const;
+  virtual void alter_config(AlterConfigRequest request, Done<Status> done) = 0;
+
+  // Small durable values, such as users and ACLs. A `space` is a short name without '/'. One write
+  // is atomic, has at most 256 KiB, and is visible once it is on disk. The revision grows with each
+  // write to any space, before `done` is called: compare it to know when a cache is stale.
+  std::optional<std::string> value(std::string_view space, std::string_view key) const;
+  std::vector<KeyValue> values(std::string_view space) const;  // ordered by key
+  virtual std::uint64_t values_revision() const = 0;
+  virtual void write_values(std::string space, std::vector<KeyValue> changes,
+                            Done<Status> done) = 0;
+
+ private:
+  // These read the metadata table.
+  virtual std::optional<std::string> get(std::string_view key) const = 0;
+  virtual std::vector<KeyValue> scan(std::string_view prefix) const = 0;
+
+  const BrokerOptions& options_;
+};
+
+}  // namespace varve::inline v0::stream

@@ -1,0 +1,39 @@
+// All requests of Service::send(), by owner.
+#pragma once
+
+#include <utility>
+#include <variant>
+
+#include "stream/api/groups.hpp"
+#include "stream/api/partitions.hpp"
+#include "stream/api/transactions.hpp"
+
+namespace varve::inline v0::stream {
+
+// A request with its callback.
+template <class R>
+struct Sent {
+  R request;
+  Done<typename R::Reply> done;
+};
+
+template <class... R>
+using AnySent = std::variant<Sent<R>...>;
+
+using LeaderRequest = AnySent<ListOffsetRequest, EndOfEpoch, DeleteRecords, DescribePartitions>;
+
+using CoordinatorRequest =
+    AnySent<JoinRequest, SyncRequest, Heartbeat, LeaveGroup, ListGroups, DescribeGroup, DeleteGroup,
+            CommitRequest, FetchOffsetsRequest, DeleteOffsets, RewindRequest, InitProducerRequest,
+            AddPartitionsToTransaction, AddOffsetsToTransaction, EndTransaction, ListTransactions,
+            DescribeTransaction, CheckTransaction, OwesMarker>;
+
+// For the classes that have a member dispatch() for LeaderRequest, CoordinatorRequest or both.
+template <class R>
+void send_to(auto& receiver, R request, Done<typename R::Reply> done) {
+  using Any =
+      std::conditional_t<R::traits.owner == Owner::leader, LeaderRequest, CoordinatorRequest>;
+  receiver.dispatch(Any(Sent<R>{std::move(request), std::move(done)}));
+}
+
+}  // namespace varve::inline v0::stream

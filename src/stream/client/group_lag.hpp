@@ -1,0 +1,22 @@
+// How far a consumer group is behind its partitions.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "stream/api/service.hpp"
+
+namespace varve::inline v0::stream {
+
+struct PartitionLag {
+  TopicPartition partition{};
+  std::int64_t committed = -1;
+  std::int64_t high_watermark = -1;  // -1: the partition is offline
+  std::int64_t lag = 0;
+};
+
+// For each partition in which the group has an offset. The listing's error is the coordinator's.
+// `done` is called as by Service, which must live until then.
+VARVE_EXPORT void group_lag(Service& service, std::string group, Done<Listing<PartitionLag>> done);
+
+}  // namespace varve::inline v0::stream

@@ -1,0 +1,51 @@
+// CoordinatorShard: groups, transactions and producer ids, on a single node and in a cluster.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+
+#include "stream/api/requests.hpp"
+#include "stream/group/group_coordinator.hpp"
+#include "stream/transaction/transaction_coordinator.hpp"
+
+namespace varve::inline v0::stream {
+
+// Any thread; no member but load() blocks.
+class CoordinatorShard {
+ public:
+  struct Stores {
+    Store& groups;
+    Store& transactions;
+    Store& producer_ids;
+  };
+
+  // See GroupCoordinator::Ports and TransactionCoordinator::Ports.
+  struct Ports {
+    std::function<std::optional<Uuid>(const TopicPartition&)> topic_id{};
+    std::function<void(const TopicPartition&, ProducerId, bool commit, Done<Status>)>
+        write_marker{};
+    bool is_replicated = false;
+    std::function<std::optional<std::int64_t>(const TopicPartition&)> log_end{};
+  };
+
+  CoordinatorShard(Context& context, Stores stores, const Ports& ports);
+
+  // Once the executor runs. Then call transactions().start().
+  Result<void> load();
+  void dispatch(CoordinatorRequest sent);
+  void expire();
+  // Sets `groups` and `transactions_open`.
+  void count(BrokerCounters& counters) const;
+
+  GroupCoordinator& groups() { return groups_; }
+  TransactionCoordinator& transactions() { return transactions_; }
+
+ private:
+  Context& context_;
+  ProducerIds producer_ids_;
+  GroupCoordinator groups_;
+  TransactionCoordinator transactions_;
+};
+
+}  // namespace varve::inline v0::stream

@@ -1,0 +1,57 @@
+// BrokerNode: owns the parts of one broker. It is a LocalNode or a ClusterNode.
+#pragma once
+
+#include <memory>
+#include <utility>
+
+#include "stream/api/catalog.hpp"
+#include "stream/api/requests.hpp"
+#include "stream/base/context.hpp"
+#include "stream/partition/partition.hpp"
+
+namespace varve::inline v0::stream {
+
+// Only the directory of a cluster's node has this folder.
+inline constexpr const char* node_folder = "_node";
+
+// What NodeService needs from it. Any thread; only close() blocks.
+class VARVE_EXPORT BrokerNode {
+ public:
+  BrokerNode(const BrokerNode&) = delete;
+  BrokerNode& operator=(const BrokerNode&) = delete;
+  virtual ~BrokerNode() = default;
+
+  Context& context() { return context_; }
+  const Tiering* tiering() const { return partition_ports_.tiering.get(); }  // may be null
+
+  virtual Result<void> close() = 0;
+  virtual Catalog& catalog() = 0;
+  // Null if this node does not have the partition; missing() then gives the reason.
+  virtual std::shared_ptr<Partition> find_partition(const TopicPartition& id) const = 0;
+  virtual Status missing(const TopicPartition& id) const = 0;
+  // Gives a client's request to this node's coordinator.
+  virtual void coordinate(CoordinatorRequest sent) = 0;
+  // Sets the numbers of topics, partitions, groups and open transactions.
+  virtual void count(BrokerCounters& counters) const = 0;
+
+ protected:
+  // `options` are those of prepare_options().
+  BrokerNode(std::shared_ptr<Volume> volume, BrokerOptions options)
+      : context_{std::move(options), std::move(volume), {}, {}, {}, {}} {}
+
+  // From now on, expire() runs on a worker once per BrokerOptions::expiration_interval.
+  void schedule_expiration() {
+    context_.executor.at(Clock::now() + context_.options.expiration_interval, [this] {
+      context_.executor.post([this] {
+        schedule_expiration();
+        expire();
+      });
+    });
+  }
+  virtual void expire() = 0;
+
+  Context context_;
+  PartitionPorts partition_ports_;
+};
+
+}  // namespace varve::inline v0::stream

@@ -1,0 +1,167 @@
+#include "stream/node/local_node.hpp"
+
+#include <map>
+#include <utility>
+
+#include "stream/base/missing_folder.hpp"
+#include "stream/coordinator/coordinator_shard.hpp"
+#include "stream/node/local_catalog.hpp"
+#include "stream/node/node_service.hpp"
+#include "stream/topic/broker_options.hpp"
+#include "stream/transaction/restores.hpp"
+#include "varve/detail/base/try.hpp"
+
+namespace varve::inline v0::stream {
+namespace {
+
+class LocalNode final : public BrokerNode {
+ public:
+  LocalNode(std::shared_ptr<Volume> volume, BrokerOptions options)
+      : BrokerNode(std::move(volume), std::move(options)),
+        catalog_(context_, metadata_, partition_ports_,
+                 [this](const Uuid& id) { shard_.groups().drop_topic(id); }),
+        shard_(context_, {group_table_, transaction_table_, metadata_},
+               {.topic_id = [this](const auto& id) { return catalog_.topic_id(id); },
+                .write_marker =
+                    [this](const auto& id, auto producer, bool commit, auto done) {
+                      write_marker(id, producer, commit, std::move(done));
+                    },
+                .log_end = [this](const auto& id) { return log_end(id); }}) {
+    partition_ports_.flusher = std::make_unique<Flusher>(context_);
+    partition_ports_.check_transaction = [this](auto producer, const auto& id) {
+      return shard_.transactions().check_write(producer, id);
+    };
+    partition_ports_.owes_marker = [this](auto producer, const auto& id) {
+      return shard_.transactions().owes_marker(producer, id);
+    };
+    partition_ports_.rewind_offsets = [this](const auto& request, auto done) {
+      shard_.groups().rewind(request, std::move(done));
+    };
+  }
+  ~LocalNode() override { (void)LocalNode::close(); }
+
+  Result<void> open() {
+    if (context_.volume->open(node_folder, false)) {
+      return Error(varve::Errc::invalid_argument,
+                   context_.volume->describe() +
+                       " belongs to a node of a cluster; start it with its cluster "
+                       "address (--cluster, or cluster::open_broker)");
+    }
+    // These are created after the metadata, so the directory is not a new one.
+    for (const char* folder : {"_groups", "_transactions", "_producers", "_reserve"})
+      if (context_.volume->open(folder, false))
+        VARVE_TRY(require_folder(*context_.volume, "_metadata"));
+    VARVE_TRY(metadata_.open(true));  // its lock is the broker's
+    context_.stamp.open(*context_.volume);
+    VARVE_TRY(catalog_.load_cluster_id());
+    VARVE_TRY(group_table_.open(false));
+    VARVE_TRY(transaction_table_.open(false));
+    VARVE_TRY_ASSIGN(partition_ports_.tiering, open_tiering(context_, metadata_));
+    VARVE_TRY(catalog_.load());
+    for (const TopicPtr& one : catalog_.topics())
+      stored_partitions_[one->id] = one->partitions.size();
+    VARVE_TRY(context_.executor.start(context_.options.threads));
+    VARVE_TRY(shard_.load());
+    const auto restore = Restore::find(context_, metadata_);
+    shard_.transactions().start(restore.needs_fencing(), [this, restore] {
+      if (restore.entry) metadata_.write({*restore.entry}, nullptr);
+      Restore::confirm(context_);
+    });
+    catalog_.start();
+    if (partition_ports_.tiering)
+      VARVE_TRY(partition_ports_.tiering->start([this] { return catalog_.topics(); }));
+    schedule_expiration();
+    return {};
+  }
+
+  Result<void> close() override {
+    const std::lock_guard lock(closing_);
+    if (context_.closed.exchange(true)) return closed_;
+    shard_.groups().close();
+    if (partition_ports_.tiering) partition_ports_.tiering->stop();
+    closed_ = catalog_.close().result();
+    context_.executor.stop();
+    for (Table* table : {&transaction_table_, &group_table_, &metadata_})
+      if (auto closed = table->close(); closed_) closed_ = std::move(closed);
+    return closed_;
+  }
+
+  Service& service() { return service_; }
+  Catalog& catalog() override { return catalog_; }
+
+  std::shared_ptr<Partition> find_partition(const TopicPartition& id) const override {
+    return catalog_.partition(id);
+  }
+  Status missing(const TopicPartition& id) const override { return unknown_partition(id); }
+
+  void coordinate(CoordinatorRequest sent) override {
+    // Opening a partition may rewind its offsets.
+    LocalCatalog::Partitions unopened;
+    if (const auto* fetch = std::get_if<Sent<FetchOffsetsRequest>>(&sent);
+        fetch != nullptr && fetch->request.partitions) {
+      for (const TopicPartition& id : *fetch->request.partitions) {
+        if (auto one = catalog_.partition(id); one && one->is_unsettled(0, false))
+          unopened.push_back(std::move(one));
+      }
+    }
+    if (unopened.empty()) return shard_.dispatch(std::move(sent));
+    const Gather<Status> opened(
+        unopened.size(), [this, sent = std::move(sent)](const auto&) { shard_.dispatch(sent); });
+    for (std::size_t i = 0; i < unopened.size(); ++i) unopened[i]->settle(opened.slot(i));
+  }
+
+  void count(BrokerCounters& counters) const override {
+    catalog_.count(counters);
+    shard_.count(counters);
+  }
+
+ private:
+  void write_marker(const TopicPartition& id, ProducerId producer, bool commit, Done<Status> done) {
+    const auto partition = catalog_.partition(id);
+    if (!partition) return done({});  // the topic was deleted
+    partition->write_marker({id, producer, commit}, std::move(done));
+  }
+
+  // A partition that was created since the start is empty until it is opened.
+  std::optional<std::int64_t> log_end(const TopicPartition& id) const {
+    const auto partition = catalog_.partition(id);
+    const auto topic_id = catalog_.topic_id(id);
+    if (!partition || !topic_id) return std::nullopt;
+    const PartitionView view = partition->view();
+    if (view.status.ok()) return view.end;
+    const auto stored = stored_partitions_.find(*topic_id);
+    const bool is_new = stored == stored_partitions_.end() ||
+                        static_cast<std::size_t>(id.partition) >= stored->second;
+    if (is_new && view.status.code == Errc::not_leader_or_follower) return 0;
+    return std::nullopt;
+  }
+
+  void expire() override {
+    if (!catalog_.topics().empty()) context_.reserve.keep(*context_.volume);
+    shard_.expire();
+    for (const auto& partition : catalog_.partitions()) partition->expire_producers();
+  }
+
+  Table metadata_{context_, "_metadata"};
+  Table group_table_{context_, "_groups", &metadata_};
+  Table transaction_table_{context_, "_transactions", &metadata_};
+  LocalCatalog catalog_;
+  CoordinatorShard shard_;
+  NodeService service_{*this};
+  std::map<Uuid, std::size_t> stored_partitions_;  // how many each topic had at the start
+  std::mutex closing_;
+  Result<void> closed_;
+};
+
+}  // namespace
+
+Result<std::shared_ptr<Service>> open_local_node(std::shared_ptr<Volume> volume,
+                                                 BrokerOptions options) {
+  if (!volume) return Error(varve::Errc::invalid_argument, "the broker's volume is null");
+  VARVE_TRY_ASSIGN(options, prepare_options(std::move(options)));
+  const auto node = std::make_shared<LocalNode>(std::move(volume), std::move(options));
+  VARVE_TRY(node->open());
+  return std::shared_ptr<Service>(node, &node->service());
+}
+
+}  // namespace varve::inline v0::stream

@@ -1,0 +1,79 @@
+#include "stream/node/node_service.hpp"
+
+#include <memory>
+#include <vector>
+
+#include "stream/partition/fetch.hpp"
+
+namespace varve::inline v0::stream {
+namespace {
+
+void serve_at(Partition& partition, Sent<ListOffsetRequest>& sent) {
+  partition.list_offset(std::move(sent.request), std::move(sent.done));
+}
+
+void serve_at(Partition& partition, Sent<EndOfEpoch>& sent) {
+  partition.end_of_epoch(sent.request.epoch, sent.request.current_epoch, std::move(sent.done));
+}
+
+void serve_at(Partition& partition, Sent<DeleteRecords>& sent) {
+  partition.delete_records(sent.request.offset, std::move(sent.done));
+}
+
+template <class R>
+void serve_at(const BrokerNode& node, Sent<R>& sent) {
+  if (const auto partition = node.find_partition(sent.request.of))
+    return serve_at(*partition, sent);
+  sent.done(R::failed(node.missing(sent.request.of)));
+}
+
+void serve_at(const BrokerNode& node, Sent<DescribePartitions>& sent) {
+  const std::vector<TopicPartition>& ids = sent.request.partitions;
+  const Gather<PartitionDescription> all(ids.size(), std::move(sent.done));
+  for (std::size_t i = 0; i < ids.size(); ++i) {
+    if (const auto partition = node.find_partition(ids[i])) {
+      partition->settle(
+          [partition, with_producers = sent.request.with_producers,
+           slot = all.slot(i)](const Status&) { slot(partition->describe(with_producers)); });
+    } else {
+      all.slot(i)({ids[i], node.missing(ids[i])});
+    }
+  }
+}
+
+}  // namespace
+
+BrokerCounters NodeService::counters() const {
+  BrokerCounters all = node_.context().counters.read();
+  node_.count(all);
+  return all;
+}
+
+TierMetrics NodeService::tier_metrics() const {
+  return node_.tiering() != nullptr ? node_.tiering()->metrics() : TierMetrics();
+}
+
+void NodeService::produce(ProduceRequest request, Done<ProduceResult> done) {
+  const auto partition = node_.find_partition(request.to);
+  if (partition) return partition->produce(std::move(request), std::move(done));
+  ++node_.context().counters.batches_refused;
+  done({node_.missing(request.to)});
+}
+
+Cancel NodeService::fetch(FetchRequest request, Done<FetchResult> done) {
+  std::vector<std::shared_ptr<Partition>> partitions;
+  std::vector<Status> reasons;
+  for (const FetchPartition& one : request.partitions) {
+    if (partitions.emplace_back(node_.find_partition(one.from))) continue;
+    reasons.resize(request.partitions.size());
+    reasons[partitions.size() - 1] = node_.missing(one.from);
+  }
+  return start_fetch(node_.context(), std::move(request), std::move(partitions), std::move(done),
+                     std::move(reasons));
+}
+
+void NodeService::dispatch(LeaderRequest sent) {
+  std::visit([this](auto& one) { serve_at(node_, one); }, sent);
+}
+
+}  // namespace varve::inline v0::stream

@@ -1,0 +1,36 @@
+// NodeService: gives each request to a partition or the coordinator of its own node.
+#pragma once
+
+#include <string>
+#include <utility>
+
+#include "stream/api/service.hpp"
+#include "stream/node/broker_node.hpp"
+
+namespace varve::inline v0::stream {
+
+// In a cluster it refuses the requests that belong to another node. It is a member of its node.
+class VARVE_EXPORT NodeService final : public Service {
+ public:
+  explicit NodeService(BrokerNode& node) : node_(node) {}
+
+  BrokerNode& node() const { return node_; }
+
+  Result<void> close() override { return node_.close(); }
+  bool is_closed() const override { return node_.context().closed; }
+  std::string location() const override { return node_.context().volume->describe(); }
+  BrokerCounters counters() const override;
+  TierMetrics tier_metrics() const override;
+  Catalog& catalog() const override { return node_.catalog(); }
+  Service& direct() override { return *this; }
+
+  void produce(ProduceRequest request, Done<ProduceResult> done) override;
+  Cancel fetch(FetchRequest request, Done<FetchResult> done) override;
+  void dispatch(LeaderRequest sent) override;
+  void dispatch(CoordinatorRequest sent) override { node_.coordinate(std::move(sent)); }
+
+ private:
+  BrokerNode& node_;
+};
+
+}  // namespace varve::inline v0::stream

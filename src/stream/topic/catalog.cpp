@@ -1,0 +1,39 @@
+#include "stream/api/catalog.hpp"
+
+#include <utility>
+
+#include "stream/topic/metadata_format.hpp"
+#include "stream/topic/topic_rules.hpp"
+
+namespace varve::inline v0::stream {
+
+void Catalog::resolve_topic(std::string name, bool create, Done<TopicResult> done) {
+  if (TopicPtr found = topic(name)) return done({{}, std::move(found)});
+  if (Status status = check_topic_name(name); !status.ok()) return done({std::move(status)});
+  if (!create || !options_.auto_create_topics) return done({unknown_topic(name)});
+  create_topic({name}, [this, name, done = std::move(done)](TopicResult result) {
+    if (result.status.code != Errc::topic_already_exists) return done(std::move(result));
+    resolve_topic(name, false, done);
+  });
+}
+
+std::vector<ConfigEntry> Catalog::describe_config(const TopicMetadata& topic) const {
+  return describe_settings(topic.config, options_);
+}
+
+std::vector<ConfigEntry> Catalog::describe_broker_config() const {
+  return describe_broker_settings(options_, cluster().get());
+}
+
+std::optional<std::string> Catalog::value(std::string_view space, std::string_view key) const {
+  return get(value_key(space, key));
+}
+
+std::vector<KeyValue> Catalog::values(std::string_view space) const {
+  const std::string prefix = value_key(space, "");
+  std::vector<KeyValue> found = scan(prefix);
+  for (KeyValue& one : found) one.key.erase(0, prefix.size());
+  return found;
+}
+
+}  // namespace varve::inline v0::stream
