@@ -9,24 +9,46 @@
 
 #include <fmt/format.h>
 
+#include "varve/detail/base/clock.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {
 namespace {
 
 constexpr const char* stamp_folder = "_stamp";
-constexpr const char* stamp_prefix = "1-";  // the version
+constexpr const char* by_creation = "1-";  // the versions
+constexpr const char* by_change = "2-";
 constexpr const char* stamp_draft = "new";
 
+std::filesystem::path path_in(const StorageBackend& folder, const std::string& file) {
+  return std::filesystem::path(folder.describe()) / file;
+}
+
 // The name that the file would have as a stamp; nullopt if its creation time is not known.
-std::optional<std::string> stamp_name_of(const StorageBackend& folder, const std::string& file) {
-  const std::filesystem::path path = std::filesystem::path(folder.describe()) / file;
+std::optional<std::string> creation_stamp(const StorageBackend& folder, const std::string& file) {
   struct statx status {};
-  if (::statx(AT_FDCWD, path.c_str(), 0, STATX_BTIME, &status) != 0 ||
+  if (::statx(AT_FDCWD, path_in(folder, file).c_str(), 0, STATX_BTIME, &status) != 0 ||
       (status.stx_mask & STATX_BTIME) == 0)
     return std::nullopt;
-  return fmt::format("{}{}{:03}", stamp_prefix, status.stx_btime.tv_sec,
+  return fmt::format("{}{}{:03}", by_creation, status.stx_btime.tv_sec,
                      status.stx_btime.tv_nsec / 1'000'000);
+}
+
+// Renaming a file sets its change time, so this stamp has the time of a second file, the witness.
+std::optional<std::string> change_stamp(const StorageBackend& folder, const std::string& witness) {
+  struct stat status {};
+  if (::stat(path_in(folder, witness).c_str(), &status) != 0) return std::nullopt;
+  return fmt::format("{}{}-{}{:03}", by_change, witness, status.st_ctim.tv_sec,
+                     status.st_ctim.tv_nsec / 1'000'000);
+}
+
+bool is_stamp(const std::string& file) {
+  return file.starts_with(by_creation) || file.starts_with(by_change);
+}
+
+bool is_original(const StorageBackend& folder, const std::string& stamp) {
+  if (stamp.starts_with(by_creation)) return creation_stamp(folder, stamp) == stamp;
+  return change_stamp(folder, stamp.substr(2, stamp.rfind('-') - 2)) == stamp;
 }
 
 }  // namespace
@@ -39,9 +61,9 @@ void DirectoryStamp::open(Volume& volume) {
   folder_ = volume.open(stamp_folder, true).value_or(nullptr);
   if (!folder_) return;
   for (const FileEntry& file : folder_->list().value_or(std::vector<FileEntry>())) {
-    if (file.name.starts_with(stamp_prefix) &&
-        stamp_name_of(*folder_, file.name).value_or(file.name) != file.name)
-      is_copy_ = true;
+    if (!is_stamp(file.name)) continue;
+    was_stamped_ = true;
+    if (!is_original(*folder_, file.name)) is_copy_ = true;
   }
   // Each start has its own stamp, or a restore that overwrites files would reuse this file.
   if (!is_copy_) (void)renew();
@@ -53,16 +75,27 @@ void DirectoryStamp::confirm() {
   is_confirmed_ = true;
 }
 
+// The syncs order the steps: after a crash there is a stamp, and no stamp lacks its witness.
 Result<void> DirectoryStamp::renew() {
   (void)folder_->remove(stamp_draft);
   VARVE_TRY_ASSIGN(const auto older, folder_->list());
   VARVE_TRY(folder_->open(stamp_draft, OpenMode::create));
-  const auto name = stamp_name_of(*folder_, stamp_draft);
-  VARVE_TRY(name ? folder_->rename(stamp_draft, *name) : folder_->remove(stamp_draft));
+  auto name = creation_stamp(*folder_, stamp_draft);
+  if (!name) {
+    const std::string witness = fmt::format("w{:016x}", detail::random_bits(nullptr));
+    VARVE_TRY(folder_->open(witness, OpenMode::create));
+    VARVE_TRY(folder_->sync_names());
+    name = change_stamp(*folder_, witness);
+  }
+  if (!name) return folder_->remove(stamp_draft);
+  VARVE_TRY(folder_->rename(stamp_draft, *name));
+  VARVE_TRY(folder_->sync_names());
   for (const FileEntry& file : older)
-    if (file.name.starts_with(stamp_prefix) && file.name != name)
-      VARVE_TRY(folder_->remove(file.name));
-  return folder_->sync_names();
+    if (is_stamp(file.name) && file.name != name) VARVE_TRY(folder_->remove(file.name));
+  VARVE_TRY(folder_->sync_names());
+  for (const FileEntry& file : older)
+    if (file.name.starts_with('w')) VARVE_TRY(folder_->remove(file.name));
+  return {};
 }
 
 }  // namespace varve::inline v0::stream

@@ -10,8 +10,8 @@
 namespace varve::inline v0::stream {
 
 // The stamp is an empty file whose name is its own creation time, which no copying tool preserves.
-// A snapshot of the file system does, so it is not detected. Neither is anything on a volume without
-// creation times. Any thread.
+// Without creation times it has the change time of a second file. A snapshot of the file system
+// preserves both, so it is not detected. Any thread.
 class VARVE_EXPORT DirectoryStamp {
  public:
   // Call it once, with the broker's lock held. It blocks.
@@ -19,6 +19,9 @@ class VARVE_EXPORT DirectoryStamp {
 
   // Whether the directory is a copy, and confirm() has not been called for it.
   bool is_copy() const { return is_copy_; }
+
+  // False if open() found no stamp, so that nothing is known, and confirm() has not been called.
+  bool is_known() const { return was_stamped_ || is_confirmed_; }
 
   // Call it when no producer can continue a transaction that the directory has lost: they are
   // fenced, or nothing was lost. It blocks if is_copy().
@@ -30,6 +33,7 @@ class VARVE_EXPORT DirectoryStamp {
 
   std::mutex mutex_;
   std::shared_ptr<StorageBackend> folder_;
+  std::atomic<bool> was_stamped_{false};
   std::atomic<bool> is_copy_{false};
   std::atomic<bool> is_confirmed_{false};
 };

@@ -62,7 +62,7 @@ class LocalNode final : public BrokerNode {
       stored_partitions_[one->id] = one->partitions.size();
     VARVE_TRY(context_.executor.start(context_.options.threads));
     VARVE_TRY(shard_.load());
-    const auto restore = Restore::find(context_, metadata_);
+    const auto restore = Restore::find(context_, metadata_, shard_.transactions().size() != 0);
     shard_.transactions().start(restore.needs_fencing(), [this, restore] {
       if (restore.entry) metadata_.write({*restore.entry}, nullptr);
       Restore::confirm(context_);

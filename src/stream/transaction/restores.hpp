@@ -14,13 +14,20 @@ inline constexpr const char* restore_prefix = "restore/";
 
 struct Restore {
   // There is one if the directory is a copy, or `table` lacks BrokerOptions::restore_name.
-  static Restore find(Context& context, const auto& table) {
+  // `has_producers`: there are transactional ids, which a restore could harm.
+  static Restore find(Context& context, const auto& table, bool has_producers) {
     const std::string& name = context.options.restore_name;
     const std::string key = restore_prefix + name;
     Restore found{context.stamp.is_copy()};
     if (!name.empty() && !table.get(key)) found.entry = {key, WireWriter::versioned().take()};
-    if (found.needs_fencing())
+    if (found.needs_fencing()) {
       context.log(LogLevel::warn, "restore_noted", {{"name", found.entry ? name : std::string()}});
+    } else if (has_producers && !context.stamp.is_known()) {
+      context.log(LogLevel::warn, "restore_unknown",
+                  {{"advice",
+                    "the directory had no stamp; if it is from a backup, start again with a new "
+                    "broker.restore_name"}});
+    }
     return found;
   }
 

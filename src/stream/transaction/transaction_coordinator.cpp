@@ -438,6 +438,11 @@ TransactionDescription TransactionCoordinator::describe(std::string_view id) con
   return describe_record(entry->first, entry->second.record);
 }
 
+std::size_t TransactionCoordinator::size() const {
+  const std::lock_guard lock(mutex_);
+  return entries_.size();
+}
+
 std::size_t TransactionCoordinator::open_count() const {
   const std::lock_guard lock(mutex_);
   return static_cast<std::size_t>(

@@ -55,6 +55,7 @@ class TransactionCoordinator {
 
   std::vector<TransactionDescription> list() const;
   TransactionDescription describe(std::string_view id) const;
+  std::size_t size() const;  // the number of transactional ids
   std::size_t open_count() const;
 
  private:
