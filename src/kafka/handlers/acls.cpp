@@ -1,4 +1,6 @@
 // Requests that administer ACLs.
+#include "kafka/wire/acls.hpp"
+
 #include <map>
 #include <tuple>
 
@@ -7,36 +9,6 @@
 namespace varve::inline v0::kafka {
 namespace {
 
-auth::AclFilter to_filter(const wire::AclFilter& filter) {
-  return {static_cast<ResourceType>(filter.resource_type),
-          filter.name,
-          static_cast<auth::PatternType>(filter.pattern),
-          filter.principal,
-          filter.host,
-          static_cast<Operation>(filter.operation),
-          static_cast<auth::Permission>(filter.permission)};
-}
-
-auth::Acl to_acl(const wire::AclBinding& binding) {
-  return {static_cast<ResourceType>(binding.resource_type),
-          binding.name,
-          static_cast<auth::PatternType>(binding.pattern),
-          binding.principal,
-          binding.host,
-          static_cast<Operation>(binding.operation),
-          static_cast<auth::Permission>(binding.permission)};
-}
-
-wire::AclBinding to_binding(const auth::Acl& acl) {
-  return {static_cast<std::int8_t>(acl.resource_type),
-          acl.resource_name,
-          static_cast<std::int8_t>(acl.pattern_type),
-          acl.principal,
-          acl.host,
-          static_cast<std::int8_t>(acl.operation),
-          static_cast<std::int8_t>(acl.permission)};
-}
-
 stream::Status acl_status(const Result<void>& result) {
   return result ? stream::Status{} : security_status(result.error(), Code::invalid_request);
 }
@@ -44,13 +16,13 @@ stream::Status acl_status(const Result<void>& result) {
 }  // namespace
 
 void handle(Call& call, wire::DescribeAclsRequest& request, wire::DescribeAclsResponse& response) {
-  const auth::AclFilter filter = to_filter(request);
+  const auth::AclFilter filter = wire::from_message<auth::AclFilter>(request);
   set_status(response, authorize_security(call, Operation::describe));
   if (response.error == Code::none) set_status(response, acl_status(validate(filter)));
   if (response.error != Code::none) return;
   std::map<std::tuple<std::int8_t, std::string, std::int8_t>, std::size_t> positions;
   for (const auth::Acl& acl : call.context().options.security.access->acls(filter)) {
-    const wire::AclBinding one = to_binding(acl);
+    const wire::AclBinding one = wire::to_message<wire::AclBinding>(acl);
     const auto [found, is_new] =
         positions.try_emplace({one.resource_type, one.name, one.pattern}, positions.size());
     if (is_new) response.resources.push_back({one.resource_type, one.name, one.pattern});
@@ -64,7 +36,7 @@ void handle(Call& call, wire::CreateAclsRequest& request, wire::CreateAclsRespon
   response.outcomes.resize(request.bindings.size());
   std::vector<auth::Acl> valid;
   for (std::size_t i = 0; i < request.bindings.size(); ++i) {
-    auth::Acl acl = to_acl(request.bindings[i]);
+    auth::Acl acl = wire::from_message<auth::Acl>(request.bindings[i]);
     set_status(response.outcomes[i], refused.ok() ? acl_status(validate(acl)) : refused);
     if (response.outcomes[i].error == Code::none) valid.push_back(std::move(acl));
   }
@@ -87,7 +59,7 @@ void handle(Call& call, wire::DeleteAclsRequest& request, wire::DeleteAclsRespon
   call.offload([&access = *call.context().options.security.access, &request, &response] {
     for (std::size_t i = 0; i < request.filters.size(); ++i) {
       auto& outcome = response.outcomes[i];
-      const auth::AclFilter filter = to_filter(request.filters[i]);
+      const auth::AclFilter filter = wire::from_message<auth::AclFilter>(request.filters[i]);
       set_status(outcome, acl_status(validate(filter)));
       if (outcome.error != Code::none) continue;
       const auto removed = access.remove_acls(filter);
@@ -95,7 +67,8 @@ void handle(Call& call, wire::DeleteAclsRequest& request, wire::DeleteAclsRespon
         set_status(outcome, acl_status(removed.error()));
         continue;
       }
-      for (const auth::Acl& acl : *removed) outcome.deleted.push_back({.binding = to_binding(acl)});
+      for (const auth::Acl& acl : *removed)
+        outcome.deleted.push_back({.binding = wire::to_message<wire::AclBinding>(acl)});
     }
   });
 }

@@ -5,6 +5,7 @@
 #include <map>
 #include <string>
 
+#include "stream/topic/quorum_preset.hpp"
 #include "stream/topic/topic_settings.hpp"
 #include "varve/detail/base/try.hpp"
 
@@ -28,25 +29,12 @@ std::uint32_t replication_factor(const Service& service, const TopicMetadata& to
 
 }  // namespace
 
-std::optional<Quorum> parse_quorum(std::string_view name) {
-  std::string plain(name);
-  for (char& c : plain) {
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-    if (c == '_') c = '-';
-  }
-  if (plain == "balanced") return Quorum::balanced;
-  if (plain == "write-optimized") return Quorum::write_optimized;
-  if (plain == "read-optimized") return Quorum::read_optimized;
-  return std::nullopt;
-}
-
 Result<TopicConfig> config_for(const TopicOptions& options, std::uint32_t replicas) {
   TopicConfig config = to_config(options);
   if (options.write_quorum != 0 && options.quorum != Quorum::balanced)
     return Error(Errc::invalid_config, "give either a write quorum or a quorum preset, not both");
-  std::uint32_t quorum = options.write_quorum;
-  if (options.quorum == Quorum::write_optimized) quorum = std::max(replicas / 2, 1u);
-  if (options.quorum == Quorum::read_optimized) quorum = replicas;
+  const std::uint32_t quorum =
+      preset_write_quorum(options.quorum, replicas).value_or(options.write_quorum);
   if (quorum != 0) config.emplace("write.quorum", std::to_string(quorum));
   return config;
 }

@@ -1,16 +1,12 @@
 // Replicas and quorums of a topic, as the native, HTTP and gRPC interfaces present them.
 #pragma once
 
-#include <optional>
 #include <string_view>
 
 #include "stream/api/service.hpp"
 #include "varve/stream/types.hpp"
 
 namespace varve::inline v0::stream {
-
-// "balanced", "write-optimized" or "read-optimized"; also in upper case, and with '_'.
-VARVE_EXPORT std::optional<Quorum> parse_quorum(std::string_view name);
 
 // The request that creates a topic. Errors: Errc::invalid_config if the options contradict each
 // other.
