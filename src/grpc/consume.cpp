@@ -71,13 +71,12 @@ class Reading : public std::enable_shared_from_this<Reading> {
       self->begin_at(committed.offset);
     };
     call_.service().send(
-        stream::FetchOffsetsRequest{request_.group(),
-                                    std::vector<stream::TopicPartition>{partition_}},
+        stream::FetchOffsets{request_.group(), std::vector<stream::TopicPartition>{partition_}},
         call_.then<stream::FetchOffsetsResult>(found));
   }
 
  private:
-  using Lookup = stream::ListOffsetRequest;
+  using Lookup = stream::ListOffset;
 
   void seek() {
     if (request_.has_offset()) return begin_at(request_.offset());
@@ -96,7 +95,7 @@ class Reading : public std::enable_shared_from_this<Reading> {
       require_ok(result.status, "topic");
       next(result.offset);
     };
-    call_.service().send(stream::ListOffsetRequest{partition_, time, isolation_},
+    call_.service().send(stream::ListOffset{partition_, time, isolation_},
                          call_.then<stream::OffsetResult>(found));
   }
 
@@ -195,7 +194,7 @@ void consume_stream(Call& call) { std::make_shared<Reading>(call, true)->start()
 void commit_offsets(Call& call) {
   const auto request = call.request<v1::CommitOffsetsRequest>();
   authorize_group(call, Operation::read, request.group());
-  stream::CommitRequest commit{.member = {.group = request.group()}};
+  stream::CommitOffsets commit{.member = {.group = request.group()}};
   for (int index = 0; index < request.offsets_size(); ++index)
     commit.offsets.push_back(
         checked_offset(call, request.offsets(index), fmt::format("offsets[{}]", index)));
@@ -228,7 +227,7 @@ void fetch_offsets(Call& call) {
     }
     call.reply(response);
   };
-  call.service().send(stream::FetchOffsetsRequest{request.group()},
+  call.service().send(stream::FetchOffsets{request.group()},
                       call.then<stream::FetchOffsetsResult>(found));
 }
 

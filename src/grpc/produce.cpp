@@ -128,7 +128,7 @@ void init_producer(Call& call) {
   if (access && !access->allows_any(call.caller.principal, Operation::write, ResourceType::topic))
     call.authorize(Operation::idempotent_write, ResourceType::cluster, auth::cluster_name, "");
   call.service().send(
-      stream::InitProducerRequest{},
+      stream::InitProducer{},
       call.then<stream::InitProducerResult>([&call](const stream::InitProducerResult& result) {
         require_ok(result.status, "");
         v1::InitProducerResponse response;

@@ -69,9 +69,9 @@ class RangeScan : public std::enable_shared_from_this<RangeScan> {
       self->offset_ = result.offset < 0 ? INT64_MAX : std::max(self->offset_, result.offset);
       self->read_page();
     };
-    call_.service().send(stream::ListOffsetRequest{partitions_[index_].id, start_,
-                                                   stream::Isolation::read_committed},
-                         call_.then<stream::OffsetResult>(found));
+    call_.service().send(
+        stream::ListOffset{partitions_[index_].id, start_, stream::Isolation::read_committed},
+        call_.then<stream::OffsetResult>(found));
   }
 
   void read_page() {

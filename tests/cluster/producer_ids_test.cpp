@@ -8,7 +8,7 @@ namespace {
 
 // As a Kafka client asks for it.
 stream::InitProducerResult ask_producer_id(TestCluster& nodes, std::int32_t node) {
-  return nodes.service(node).direct().ask(stream::InitProducerRequest{});
+  return nodes.service(node).direct().ask(stream::InitProducer{});
 }
 
 std::int64_t producer_id_from(TestCluster& nodes, std::int32_t node) {

@@ -217,7 +217,7 @@ inline Strings all_values(stream::Broker& broker, const std::string& topic) {
     count = 0;
     for (std::int32_t i = 0; i < std::ssize(found->partitions); ++i) {
       for (const std::int64_t at : {-1, -2}) {  // the end, then the start
-        const auto result = broker.service()->ask(stream::ListOffsetRequest{{topic, i}, at});
+        const auto result = broker.service()->ask(stream::ListOffset{{topic, i}, at});
         if (!result.status.ok()) return false;
         *count += static_cast<std::size_t>(at == -1 ? result.offset : -result.offset);
       }

@@ -75,10 +75,7 @@ struct WireProducer {
 using CommittedValues = std::vector<std::string>;
 
 std::int64_t offset_of_g(KafkaRig& rig) {
-  return rig.broker.service()
-      ->ask(stream::FetchOffsetsRequest{"g", {{{"x", 0}}}})
-      .offsets.at(0)
-      .offset;
+  return rig.broker.service()->ask(stream::FetchOffsets{"g", {{{"x", 0}}}}).offsets.at(0).offset;
 }
 
 TEST_CASE("kafka late requests: a replaced connection neither ends nor begins a transaction") {
@@ -185,9 +182,8 @@ TEST_CASE("kafka protocol: OffsetCommit has its own retention time in versions 2
   commit("g", -1);
   commit("longest", std::numeric_limits<std::int64_t>::max());
   commit("brief", 1);
-  REQUIRE(comes_true([&] {
-    return rig.broker.service()->ask(stream::FetchOffsetsRequest{"brief"}).offsets.empty();
-  }));
+  REQUIRE(comes_true(
+      [&] { return rig.broker.service()->ask(stream::FetchOffsets{"brief"}).offsets.empty(); }));
   CHECK(offset_of_g(rig) == 42);
   CHECK(rig.broker.service()->ask(stream::DescribeGroup{"longest"}).state ==
         stream::GroupState::empty);

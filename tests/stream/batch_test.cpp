@@ -161,7 +161,7 @@ TEST_CASE("batch: malformed batches are refused with Kafka's code, and nothing i
   CHECK(rig.produce(twice).status.code == Errc::invalid_record);
   for (auto end = good.begin(); end != good.end(); ++end)
     CHECK(rig.produce(Buffer(good.begin(), end)).status.code == Errc::corrupt_message);
-  CHECK(rig.offset(ListOffsetRequest::latest).offset == 0);
+  CHECK(rig.offset(ListOffset::latest).offset == 0);
 }
 
 TEST_CASE("batch: size limits apply before and after decompression") {

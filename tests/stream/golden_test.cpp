@@ -50,17 +50,17 @@ void write_golden_state(Rig& rig) {
   const Record records[] = {{bytes("k"), bytes("plain"), headers, Timestamp(5ms)}, {bytes("gone")}};
   rig.produce(encode_batch(records, golden_time).value());
 
-  const JoinRequest join{{"g", -1, "", "static"},
-                         "client",
-                         "host",
-                         10min,
-                         10min,
-                         "consumer",
-                         {{"range", encode_subscription({"t"})}}};
+  const JoinGroup join{{"g", -1, "", "static"},
+                       "client",
+                       "host",
+                       10min,
+                       10min,
+                       "consumer",
+                       {{"range", encode_subscription({"t"})}}};
   const auto joined = rig.ask(join);
   const MemberRef member{"g", joined.generation, joined.member_id};
-  rig.ask(SyncRequest{member, {}, {}, {{member.member_id, encode_assignment({{"t", 0}})}}});
-  rig.ask(CommitRequest{member, {{{"t", 0}, 1, 0, "note"}}});
+  rig.ask(SyncGroup{member, {}, {}, {{member.member_id, encode_assignment({{"t", 0}})}}});
+  rig.ask(CommitOffsets{member, {{{"t", 0}, 1, 0, "note"}}});
 
   const TransactionRef transaction{"id", rig.init("id")};
   for (std::int32_t i = 0; i < 2; ++i) {
@@ -69,7 +69,7 @@ void write_golden_state(Rig& rig) {
     if (i == 0) rig.ask(EndTransaction{transaction, false});
   }
   rig.ask(AddOffsetsToTransaction{transaction, "g"});
-  rig.ask(CommitRequest{member, {{{"t", 0}, 2}}, "id", transaction.producer});
+  rig.ask(CommitOffsets{member, {{{"t", 0}, 2}}, "id", transaction.producer});
 }
 
 // The key of a batch is its record count, native size and greatest timestamp.
@@ -167,7 +167,7 @@ TEST_CASE("golden: a broker continues from format version 1") {
 TEST_CASE("golden: an offset with a retention time, or beyond the end, has version 2") {
   Rig rig(fix_environment);
   rig.create();
-  rig.ask(CommitRequest{.member = {"h"}, .offsets = {{{"t", 0}, 9, 0, "note"}}, .retention = 1h});
+  rig.ask(CommitOffsets{.member = {"h"}, .offsets = {{{"t", 0}, 9, 0, "note"}}, .retention = 1h});
   rig.broker.reset();
   const Log log = Log::open(rig.volume->folder("_groups"), {.access = Access::read_only}).value();
   std::string stored;

@@ -5,7 +5,7 @@
 
 namespace varve::stream::suite {
 
-inline JoinRequest joining(const std::string& id = "", std::optional<std::string> instance = {}) {
+inline JoinGroup joining(const std::string& id = "", std::optional<std::string> instance = {}) {
   const std::string topics = encode_subscription({"t"});
   return {{"g", -1, id, std::move(instance)},     "client", "host", 10min, 10min, "consumer",
           {{"range", topics}, {"sticky", topics}}};
@@ -15,11 +15,11 @@ inline MemberRef ref_of(const JoinResult& joined, std::optional<std::string> ins
   return {"g", joined.generation, joined.member_id, std::move(instance)};
 }
 
-inline JoinResult join(ServiceCalls& rig, const JoinRequest& request) { return rig.ask(request); }
+inline JoinResult join(ServiceCalls& rig, const JoinGroup& request) { return rig.ask(request); }
 
 // The leader assigns each member its own id.
 inline SyncResult sync(ServiceCalls& rig, const JoinResult& joined) {
-  SyncRequest request{ref_of(joined)};
+  SyncGroup request{ref_of(joined)};
   for (const JoinedMember& one : joined.members)
     request.assignments.push_back({one.member_id, one.member_id});
   return rig.ask(request);
@@ -32,16 +32,15 @@ inline Errc heartbeat(ServiceCalls& rig, const MemberRef& member) {
 inline GroupState state_of(ServiceCalls& rig) { return rig.ask(DescribeGroup{"g"}).state; }
 
 // In a cluster, a later request could otherwise reach the coordinator first.
-inline std::future<JoinResult> begin_rebalance(ServiceCalls& rig, const JoinRequest& request) {
+inline std::future<JoinResult> begin_rebalance(ServiceCalls& rig, const JoinGroup& request) {
   auto joined = rig.send(request);
   REQUIRE(comes_true([&] { return state_of(rig) == GroupState::preparing_rebalance; }));
   return joined;
 }
 
 // A stable group of a leader and a follower.
-inline std::pair<JoinResult, JoinResult> form_group(ServiceCalls& rig,
-                                                    JoinRequest first = joining(),
-                                                    const JoinRequest& second = joining()) {
+inline std::pair<JoinResult, JoinResult> form_group(ServiceCalls& rig, JoinGroup first = joining(),
+                                                    const JoinGroup& second = joining()) {
   first.member.member_id = join(rig, first).member_id;
   auto waiting = begin_rebalance(rig, second);
   const JoinResult leader = join(rig, first);
@@ -53,7 +52,7 @@ inline std::pair<JoinResult, JoinResult> form_group(ServiceCalls& rig,
 
 inline void check_rebalance(ServiceCalls& rig) {
   rig.create();
-  JoinRequest request = joining();
+  JoinGroup request = joining();
   request.require_member_id = true;
   const JoinResult named = join(rig, request);
   REQUIRE(named.error == Errc::member_id_required);
@@ -74,7 +73,7 @@ inline void check_rebalance(ServiceCalls& rig) {
   CHECK(rig.commit(ref_of(leader), 2) == Errc::rebalance_in_progress);
   CHECK(rig.commit({"g"}, 2) == Errc::unknown_member_id);
 
-  auto assigned = rig.send(SyncRequest{ref_of(follower)});
+  auto assigned = rig.send(SyncGroup{ref_of(follower)});
   CHECK_FALSE(is_ready(assigned));
   sync(rig, leader);
   CHECK(assigned.get().assignment == follower.member_id);
@@ -82,7 +81,7 @@ inline void check_rebalance(ServiceCalls& rig) {
   CHECK(state_of(rig) == GroupState::stable);
 
   // A cooperative member rejoins with other metadata.
-  JoinRequest changed = joining(follower.member_id);
+  JoinGroup changed = joining(follower.member_id);
   changed.protocols.erase(changed.protocols.begin());
   auto again = begin_rebalance(rig, changed);
   CHECK(join(rig, joining(leader.member_id)).protocol == "sticky");
@@ -92,8 +91,8 @@ inline void check_rebalance(ServiceCalls& rig) {
 // The broker allows two members.
 inline void check_bad_joins(ServiceCalls& rig) {
   form_group(rig);
-  const auto with = [&](const std::function<void(JoinRequest&)>& edit) {
-    JoinRequest request = joining();
+  const auto with = [&](const std::function<void(JoinGroup&)>& edit) {
+    JoinGroup request = joining();
     edit(request);
     return join(rig, request).error;
   };
@@ -107,8 +106,8 @@ inline void check_bad_joins(ServiceCalls& rig) {
 }
 
 inline void check_silent_member(ServiceCalls& rig) {
-  JoinRequest silent = joining();
-  JoinRequest other = joining();
+  JoinGroup silent = joining();
+  JoinGroup other = joining();
   SECTION("session") { silent.session_timeout = 20ms; }
   SECTION("rebalance") { silent.rebalance_timeout = other.rebalance_timeout = 20ms; }
   const JoinResult first = join(rig, silent);
@@ -119,7 +118,7 @@ inline void check_silent_member(ServiceCalls& rig) {
 
 inline void check_static_member(ServiceCalls& rig) {
   const auto [leader, follower] = form_group(rig, joining("", "a"), joining("", "b"));
-  JoinRequest restarted = joining("", "a");
+  JoinGroup restarted = joining("", "a");
   restarted.can_skip_assignment = GENERATE(true, false);
   const JoinResult back = join(rig, restarted);
   CHECK(back.generation == leader.generation);
@@ -156,7 +155,7 @@ inline void check_group_deletion(ServiceCalls& rig, Broker& broker) {
   rig.commit(ref_of(leader), 1);
   rig.commit(ref_of(leader), 2, {"u", 0});
   CHECK(rig.commit(ref_of(leader), 2, {"u", 1}) == Errc::unknown_topic_or_partition);
-  const CommitRequest wordy{ref_of(leader), {{{"t", 0}, 5, -1, std::string(4097, 'm')}}};
+  const CommitOffsets wordy{ref_of(leader), {{{"t", 0}, 5, -1, std::string(4097, 'm')}}};
   CHECK(rig.ask(wordy).items.at(0) == Errc::offset_metadata_too_large);
   const std::vector<TopicPartition> both{{"t", 0}, {"u", 0}};
   CHECK(rig.ask(DeleteOffsets{"g", both}).items ==

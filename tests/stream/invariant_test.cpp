@@ -105,7 +105,7 @@ TEST_CASE("invariants: a coordinator stops before it gives a producer id to a se
   rig.broker.reset();
   Log::open(rig.volume->folder("_metadata")).value().append({bytes("producer_ids")}).value();
   rig.restart();
-  CHECK(rig.ask(InitProducerRequest{"second"}).status.code == Errc::coordinator_not_available);
+  CHECK(rig.ask(InitProducer{"second"}).status.code == Errc::coordinator_not_available);
   CHECK(events->count("invariant_violated") == 1);
   CHECK(first.add(0) == Errc::coordinator_not_available);
   CHECK(rig.produce(batch_of({"a"})).status.ok());

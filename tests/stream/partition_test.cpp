@@ -97,15 +97,15 @@ TEST_CASE("offsets: lookups by time find records inside batches, and deletion mo
   CHECK(rig.offset(11).offset == 1);
   CHECK(rig.offset(11).timestamp == 50);
   CHECK(rig.offset(51).offset == -1);
-  CHECK(rig.offset(ListOffsetRequest::max_timestamp).offset == 1);
+  CHECK(rig.offset(ListOffset::max_timestamp).offset == 1);
   CHECK(rig.ask(EndOfEpoch{TopicPartition{"t", 0}, 0, 0}).offset == 4);
 
   CHECK(rig.ask(DeleteRecords{TopicPartition{"t", 0}, 5}).status.code == Errc::offset_out_of_range);
   CHECK(rig.ask(DeleteRecords{TopicPartition{"t", 0}, 2}).offset == 2);
   rig.cut_power();
-  CHECK(rig.offset(ListOffsetRequest::earliest).offset == 2);
+  CHECK(rig.offset(ListOffset::earliest).offset == 2);
   CHECK(rig.offset(0).offset == 2);
-  CHECK(rig.offset(ListOffsetRequest::max_timestamp).timestamp == 30);
+  CHECK(rig.offset(ListOffset::max_timestamp).timestamp == 30);
   CHECK(rig.read().size() == 2);
   CHECK(rig.ask(DeleteRecords{TopicPartition{"t", 0}, -1}).offset == 4);
   CHECK(rig.produce(batch_of({"after"})).base_offset == 4);

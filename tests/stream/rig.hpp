@@ -227,13 +227,13 @@ struct ServiceCalls {
   }
 
   OffsetResult offset(std::int64_t time, const TopicPartition& of = {"t", 0}) {
-    return ask(ListOffsetRequest{of, time});
+    return ask(ListOffset{of, time});
   }
 
   Strings read(Isolation isolation = Isolation::read_committed,
                const TopicPartition& from = {"t", 0}) {
     Strings all;
-    for (std::int64_t next = offset(ListOffsetRequest::earliest, from).offset;;) {
+    for (std::int64_t next = offset(ListOffset::earliest, from).offset;;) {
       FetchedPartition fetched = fetch(next, isolation, from);
       if (fetched.status.code == Errc::offset_out_of_range) return read(isolation, from);
       fetched.status.result().value();
@@ -244,17 +244,17 @@ struct ServiceCalls {
   }
 
   ProducerId init(std::optional<std::string> id = std::nullopt, Millis timeout = 10min) {
-    const auto result = ask(InitProducerRequest{std::move(id), timeout});
+    const auto result = ask(InitProducer{std::move(id), timeout});
     result.status.result().value();
     return result.producer;
   }
 
   Errc commit(const MemberRef& member, std::int64_t value, const TopicPartition& of = {"t", 0}) {
-    return ask(CommitRequest{member, {{of, value}}}).items.at(0);
+    return ask(CommitOffsets{member, {{of, value}}}).items.at(0);
   }
 
   CommittedOffset committed(const std::string& group, const TopicPartition& of = {"t", 0}) {
-    return ask(FetchOffsetsRequest{group, {{of}}, true}).offsets.at(0);
+    return ask(FetchOffsets{group, {{of}}, true}).offsets.at(0);
   }
 };
 

@@ -84,7 +84,7 @@ inline void check_changes_in_use(ServiceCalls& rig) {
   for (int i = 1; i < 30; ++i) REQUIRE(rig.produce(batch_of({large})).base_offset == i);
   CHECK(rig.read().size() == 30);
   REQUIRE(alter(rig, {{"retention.bytes", ConfigOp::set, "20000"}}) == Errc::none);
-  CHECK(comes_true([&] { return rig.offset(ListOffsetRequest::earliest).offset > 20; }));
+  CHECK(comes_true([&] { return rig.offset(ListOffset::earliest).offset > 20; }));
   CHECK(rig.fetch(0).status.code == Errc::offset_out_of_range);
 }
 

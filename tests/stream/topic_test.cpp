@@ -110,7 +110,7 @@ TEST_CASE("broker: closing completes waiting requests, and later ones fail") {
   Rig rig([](BrokerOptions& options) { options.groups.initial_rebalance_delay = 1h; });
   rig.create();
   auto fetch = rig.start<FetchResult>(&Service::fetch, FetchRequest{{{{"t", 0}, 0}}, {}, 1h});
-  auto join = rig.send(JoinRequest{{"g"}, "", "", 1min, 2h, "type", {{"p"}}});
+  auto join = rig.send(JoinGroup{{"g"}, "", "", 1min, 2h, "type", {{"p"}}});
   Producer producer = rig.broker->producer().value();
   Consumer consumer = rig.broker->consumer({"t"}).value();
   rig.broker->close().value();

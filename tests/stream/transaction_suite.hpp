@@ -48,7 +48,7 @@ inline void check_out_of_turn(ServiceCalls& rig) {
   CHECK(client.end(false) == Errc::invalid_txn_state);
   CHECK(client.produce("late") == Errc::invalid_txn_state);
 
-  const auto init = [&](const InitProducerRequest& request) { return rig.ask(request); };
+  const auto init = [&](const InitProducer& request) { return rig.ask(request); };
   CHECK(init({""}).status.code == Errc::invalid_request);
   CHECK(init({"id", 16min}).status.code == Errc::invalid_transaction_timeout);
   const ProducerId next = init({"id", 1min, client.ref.producer}).producer;

@@ -29,7 +29,7 @@ struct TransactionalClient {
   }
   void commit_offset(std::int64_t offset) {
     REQUIRE(rig.ask(AddOffsetsToTransaction{ref, "g"}) == Errc::none);
-    const CommitRequest request{{"g"}, {{{"t", 0}, offset}}, ref.transactional_id, ref.producer};
+    const CommitOffsets request{{"g"}, {{{"t", 0}, offset}}, ref.transactional_id, ref.producer};
     REQUIRE(rig.ask(request).error == Errc::none);
   }
   Errc end(bool commit) { return rig.ask(EndTransaction{ref, commit}); }

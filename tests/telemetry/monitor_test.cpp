@@ -22,7 +22,7 @@ struct Monitored {
             Monitor::start(broker, {.metrics = {series_max, std::chrono::minutes(1)}}).value()) {}
 
   void commit(const std::string& group, const std::string& topic) const {
-    stream::CommitRequest request;
+    stream::CommitOffsets request;
     request.member.group = group;
     request.offsets.push_back({{topic, 0}, 0});
     broker.service()->ask(request);

@@ -95,12 +95,10 @@ struct TieredBroker {
   }
 
   stream::OffsetResult look_up(std::int64_t timestamp) const {
-    return broker->service()->ask(stream::ListOffsetRequest{{"t", 0}, timestamp});
+    return broker->service()->ask(stream::ListOffset{{"t", 0}, timestamp});
   }
-  std::int64_t start() const { return look_up(stream::ListOffsetRequest::earliest).offset; }
-  std::int64_t local_start() const {
-    return look_up(stream::ListOffsetRequest::earliest_local).offset;
-  }
+  std::int64_t start() const { return look_up(stream::ListOffset::earliest).offset; }
+  std::int64_t local_start() const { return look_up(stream::ListOffset::earliest_local).offset; }
   void await_local_start(std::int64_t offset) const {
     REQUIRE(comes_true([&] { return local_start() >= offset; }));
   }
@@ -127,7 +125,7 @@ TEST_CASE("tiered topic: consumers cross the boundary by offset and time, also a
     CHECK(rig.read(37, 83) == numbers(37, 120));
     for (const std::int64_t number : {0, 41, 119})
       CHECK(rig.look_up(1000 + 10 * number - 5).offset == number);
-    CHECK(rig.look_up(stream::ListOffsetRequest::max_timestamp).offset == 119);
+    CHECK(rig.look_up(stream::ListOffset::max_timestamp).offset == 119);
     rig.open().value();
   }
 }
@@ -163,7 +161,7 @@ TEST_CASE("tiered topic: read-committed consumers skip archived aborted records"
   rig.volume = stream::make_memory_volume();
   rig.open(true).value();
   CHECK(rig.read(0, 35) == Numbers(committed.begin(), committed.begin() + 35));
-  const auto id = rig.broker->service()->ask(stream::InitProducerRequest{});
+  const auto id = rig.broker->service()->ask(stream::InitProducer{});
   CHECK(id.producer.id >= std::int64_t{1} << 40);
 }
 

@@ -89,7 +89,7 @@ TEST_CASE("damage: a search by time reports it too", "[tier]") {
   site.create({});
   site.write("some", 40);
   flip_in_segments(site.folder(1), "some-0 ");
-  const auto found = site.broker().service()->ask(stream::ListOffsetRequest{{"t", 0}, 0});
+  const auto found = site.broker().service()->ask(stream::ListOffset{{"t", 0}, 0});
   CHECK_THAT(found.status.message, Catch::Contains("offsets [0, 1) are damaged"));
   CHECK(site.events("records_damaged") == 1);
 }

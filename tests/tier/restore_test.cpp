@@ -115,8 +115,7 @@ TEST_CASE("restore: a transaction that ends the other way is another history", "
   Site site(GENERATE(1, 3));
   site.create();
   const auto service = [&]() -> stream::Service& { return *site.broker().service(); };
-  const stream::ProducerId producer =
-      service().ask(stream::InitProducerRequest{"x", 10min}).producer;
+  const stream::ProducerId producer = service().ask(stream::InitProducer{"x", 10min}).producer;
   const stream::TransactionRef transaction{"x", producer};
   REQUIRE(service().ask(stream::AddPartitionsToTransaction{transaction, {{"t", 0}}}).items.at(0) ==
           stream::Errc::none);
@@ -326,7 +325,7 @@ TEST_CASE("tiered cluster: a replica that leads as soon as it has caught up know
   site.write("more", 40);
   site.await_archived();
   CHECK(site.events("tier_history_forked") == 0);
-  CHECK(site.offset(stream::ListOffsetRequest::earliest) == 60);
+  CHECK(site.offset(stream::ListOffset::earliest) == 60);
 }
 
 TEST_CASE("tiered cluster: a default sticks to the topics that it applied to", "[tier]") {

@@ -117,12 +117,12 @@ class Site {
     stream::OffsetResult result;
     REQUIRE(comes_true([&] {
       result = broker().service()->ask(
-          stream::ListOffsetRequest{{"t", 0}, time, stream::Isolation::read_committed});
+          stream::ListOffset{{"t", 0}, time, stream::Isolation::read_committed});
       return result.status.ok();
     }));
     return result.offset;
   }
-  std::int64_t end() { return offset(stream::ListOffsetRequest::latest); }
+  std::int64_t end() { return offset(stream::ListOffset::latest); }
 
   stream::FetchedPartition fetch(std::int64_t from) {
     const stream::FetchRequest request{{{{"t", 0}, from}}, stream::Isolation::read_committed, 60s};

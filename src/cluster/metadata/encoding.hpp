@@ -93,8 +93,8 @@ class Decoder {
     return value <= stream::Isolation::read_committed;
   }
   static bool is_valid(stream::GroupState value) { return value <= stream::GroupState::dead; }
-  static bool is_valid(stream::RewindRequest::Loss value) {
-    return value <= stream::RewindRequest::Loss::certain;
+  static bool is_valid(stream::RewindOffsets::Loss value) {
+    return value <= stream::RewindOffsets::Loss::certain;
   }
   static bool is_valid(stream::TransactionState value) {
     return value <= stream::TransactionState::complete_abort;

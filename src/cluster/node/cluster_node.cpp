@@ -75,7 +75,7 @@ void ClusterNode::connect_partitions() {
                                      Done<Result<bool>> done) {
     peers_.owes_marker(producer, id, std::move(done));
   };
-  ports.rewind_offsets = [this](stream::RewindRequest request, Done<Status> done) {
+  ports.rewind_offsets = [this](stream::RewindOffsets request, Done<Status> done) {
     request.recoveries = recoveries({request.topic_id, request.partition.partition});
     peers_.rewind_offsets(request, std::move(done));
   };
@@ -141,9 +141,9 @@ Result<void> ClusterNode::close() {
 }
 
 void ClusterNode::coordinate(stream::CoordinatorRequest sent) {
-  if (const auto* commit = std::get_if<stream::Sent<stream::CommitRequest>>(&sent)) {
+  if (const auto* commit = std::get_if<stream::Sent<stream::CommitOffsets>>(&sent)) {
     peers_.supersede(commit->request.subject());
-  } else if (auto* init = std::get_if<stream::Sent<stream::InitProducerRequest>>(&sent)) {
+  } else if (auto* init = std::get_if<stream::Sent<stream::InitProducer>>(&sent)) {
     if (!init->request.transactional_id) return peers_.new_producer_id(std::move(init->done));
     peers_.supersede(init->request.subject());
   }

@@ -145,7 +145,7 @@ bool AppendLanes::find_producer(const LanePtr& lane) {
   if (waits) parked_.push_back(lane);
   if (std::exchange(asking_, true)) return !waits;
   lock.unlock();
-  router_.request(std::nullopt, stream::InitProducerRequest{},
+  router_.request(std::nullopt, stream::InitProducer{},
                   [self = shared_from_this()](const auto& result) { self->on_producer(result); },
                   {producer_id_wait, producer_id_wait});
   return !waits;

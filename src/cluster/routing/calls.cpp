@@ -34,7 +34,7 @@ constexpr auto call_decoders(std::type_identity<std::variant<C...>> /*calls*/) {
 // A reply to a call about several items must have as many as its failure.
 template <class C>
 bool has_all_items(const C& call, const typename C::Reply& reply) {
-  if constexpr (std::same_as<C, stream::FetchOffsetsRequest>)
+  if constexpr (std::same_as<C, stream::FetchOffsets>)
     return !call.partitions || call.partitions->size() == reply.offsets.size();
   else if constexpr (std::same_as<typename C::Reply, stream::ItemErrors>)
     return reply.items.size() == call.failed({}).items.size();

@@ -71,10 +71,10 @@ void Peers::supersede(const std::optional<stream::Subject>& subject) {
   if (subject) server_->supersede(*subject);
 }
 
-void Peers::rewind_offsets(const stream::RewindRequest& request,
+void Peers::rewind_offsets(const stream::RewindOffsets& request,
                            stream::Done<stream::Status> done) {
   const bool needless =
-      request.loss == stream::RewindRequest::Loss::none && request.recoveries == 0;
+      request.loss == stream::RewindOffsets::Loss::none && request.recoveries == 0;
   if (needless || !router_->context().supports(stream::Feature::recovery_counts)) return done({});
   router_->request(std::nullopt, request,
                    [done = std::move(done)](stream::Errc error) { done({confirmation(error)}); },
@@ -86,7 +86,7 @@ void Peers::new_producer_id(stream::Done<stream::InitProducerResult> done) {
     if (!result.status.ok()) result.status.code = stream::Errc::coordinator_load_in_progress;
     done(std::move(result));
   };
-  router_->request(std::nullopt, stream::InitProducerRequest{}, std::move(finish),
+  router_->request(std::nullopt, stream::InitProducer{}, std::move(finish),
                    {internal_retry_time, internal_retry_time});
 }
 

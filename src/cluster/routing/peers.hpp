@@ -82,7 +82,7 @@ class VARVE_EXPORT Peers {
                          stream::Done<stream::Errc> done);
   void owes_marker(std::int64_t producer_id, const stream::TopicPartition& partition,
                    stream::Done<Result<bool>> done);
-  void rewind_offsets(const stream::RewindRequest& request, stream::Done<stream::Status> done);
+  void rewind_offsets(const stream::RewindOffsets& request, stream::Done<stream::Status> done);
 
   routing::Router& router() { return *router_; }
 

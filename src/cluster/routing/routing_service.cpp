@@ -60,7 +60,7 @@ class RoutingService final : public stream::Service {
     if (sent.request.offset != -1) return route(sent, {});
     // A retry must not delete records that were appended after the first attempt.
     const TopicPartition& of = sent.request.of;
-    send(stream::ListOffsetRequest{of},
+    send(stream::ListOffset{of},
          [&router = router_, of, done = std::move(sent.done)](stream::OffsetResult end) {
            if (!end.status.ok()) return done(std::move(end));
            router.request(of, stream::DeleteRecords{of, end.offset}, done);
@@ -70,10 +70,8 @@ class RoutingService final : public stream::Service {
     describe_routed(router_, std::move(sent.request.partitions), sent.request.with_producers,
                     std::move(sent.done));
   }
-  void route(Sent<stream::FetchOffsetsRequest>& sent) {
-    route(sent, policy_for(sent.request.patience));
-  }
-  void route(Sent<stream::CommitRequest>& sent) {
+  void route(Sent<stream::FetchOffsets>& sent) { route(sent, policy_for(sent.request.patience)); }
+  void route(Sent<stream::CommitOffsets>& sent) {
     std::vector<TopicPartition> partitions;
     for (const stream::CommittedOffset& one : sent.request.offsets)
       partitions.push_back(one.partition);

@@ -179,14 +179,14 @@ void get_offsets(Exchange& exchange) {
                            {"metadata", one.metadata}});
     exchange.respond(200, {{"offsets", std::move(offsets)}});
   };
-  exchange.service().send(stream::FetchOffsetsRequest{name},
+  exchange.service().send(stream::FetchOffsets{name},
                           exchange.then<stream::FetchOffsetsResult>(fetched));
 }
 
 void commit_offsets(Exchange& exchange) {
   const std::string name = exchange.variable("group");
   exchange.authorize(Operation::read, ResourceType::group, name);
-  stream::CommitRequest request;
+  stream::CommitOffsets request;
   request.member.group = name;
   request.offsets = offsets_to_commit(exchange);
   const auto committed = [&exchange, name](const stream::ItemErrors& result) {

@@ -65,7 +65,7 @@ void seek_time(Exchange& exchange, const std::string& topic, std::int64_t time, 
       if (--*missing == 0) next(*cursors);
     };
     exchange.service().send(
-        stream::ListOffsetRequest{{topic, cursor.partition}, time, isolation_of(exchange)},
+        stream::ListOffset{{topic, cursor.partition}, time, isolation_of(exchange)},
         exchange.then<stream::OffsetResult>(found));
   }
 }

@@ -56,7 +56,7 @@ void describe_group(const Call& call, stream::GroupDescription& group,
 void handle(Call& call, wire::JoinGroupRequest& request, wire::JoinGroupResponse& response) {
   response.error = authorize_group(call, Operation::read, request.group);
   if (response.error != Code::none) return;
-  stream::JoinRequest join{
+  stream::JoinGroup join{
       .member = {request.group, -1, request.member, request.instance},
       .client_id = call.header().client_id.value_or(""),
       .client_host = "/" + call.session().principal.host,  // as Java prints an address
@@ -77,7 +77,7 @@ void handle(Call& call, wire::JoinGroupRequest& request, wire::JoinGroupResponse
 void handle(Call& call, wire::SyncGroupRequest& request, wire::SyncGroupResponse& response) {
   response.error = authorize_group(call, Operation::read, request.group);
   if (response.error != Code::none) return;
-  stream::SyncRequest sync{
+  stream::SyncGroup sync{
       .member = {request.group, request.generation, request.member, request.instance},
       .protocol_type = request.protocol_type,
       .protocol = request.protocol};

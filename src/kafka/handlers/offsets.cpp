@@ -12,7 +12,7 @@ Code commit_error(Code code) {
 }
 
 template <class Partition>
-void commit_offsets(Call& call, stream::CommitRequest commit, Code refused,
+void commit_offsets(Call& call, stream::CommitOffsets commit, Code refused,
                     std::vector<wire::Topic<Partition>>& topics,
                     std::vector<wire::Topic<wire::PartitionError>>& answers) {
   std::vector<Code*> errors;
@@ -42,7 +42,7 @@ void set_offset(wire::OffsetFetchResponse::Partition& answer, stream::CommittedO
             std::move(offset.metadata), coordinator_error(offset.error)};
 }
 
-void fetch_all_offsets(Call& call, stream::FetchOffsetsRequest fetch, FetchedOffsets& topics,
+void fetch_all_offsets(Call& call, stream::FetchOffsets fetch, FetchedOffsets& topics,
                        Code& error) {
   call.service().send(
       std::move(fetch),
@@ -60,7 +60,7 @@ void fetch_offsets(Call& call, const std::string& group,
   error = authorize_group(call, Operation::describe, group);
   // Version 1 has no error field for the group: the partitions carry it.
   if (error != Code::none && (call.version() >= 2 || !asked)) return;
-  stream::FetchOffsetsRequest fetch{.group = group, .require_stable = require_stable};
+  stream::FetchOffsets fetch{.group = group, .require_stable = require_stable};
   if (!asked) return fetch_all_offsets(call, std::move(fetch), topics, error);
 
   Seen seen;
@@ -88,7 +88,7 @@ void fetch_offsets(Call& call, const std::string& group,
 }  // namespace
 
 void handle(Call& call, wire::OffsetCommitRequest& request, wire::OffsetCommitResponse& response) {
-  stream::CommitRequest commit{
+  stream::CommitOffsets commit{
       {request.group, request.generation, request.member, request.instance}};
   if (request.retention_ms >= 0) commit.retention = stream::Millis(request.retention_ms);
   commit_offsets(call, std::move(commit), authorize_group(call, Operation::read, request.group),

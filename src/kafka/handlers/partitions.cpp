@@ -52,10 +52,10 @@ void handle(Call& call, wire::ListOffsetsRequest& request, wire::ListOffsetsResp
   Seen seen;
   const auto list = [&](const std::string& topic, const auto& partition, auto& answer) {
     if (!accept_once(seen, topic, answer)) return;
-    call.service().send(stream::ListOffsetRequest{.of = {topic, partition.index},
-                                                  .timestamp = partition.timestamp,
-                                                  .isolation = to_isolation(request.isolation),
-                                                  .leader_epoch = partition.leader_epoch},
+    call.service().send(stream::ListOffset{.of = {topic, partition.index},
+                                           .timestamp = partition.timestamp,
+                                           .isolation = to_isolation(request.isolation),
+                                           .leader_epoch = partition.leader_epoch},
                         call.then<stream::OffsetResult>([&answer](const auto& result) {
                           answer.error = partition_error(result.status.code);
                           answer.timestamp = result.timestamp;

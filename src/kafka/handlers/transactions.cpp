@@ -71,9 +71,9 @@ void handle(Call& call, wire::InitProducerIdRequest& request,
   response.error = request.transactional_id ? authorize_transaction(call, *request.transactional_id)
                                             : authorize_idempotence(call);
   if (response.error != Code::none) return;
-  call.service().send(stream::InitProducerRequest{request.transactional_id,
-                                                  stream::Millis(request.timeout_ms),
-                                                  {request.producer_id, request.epoch}},
+  call.service().send(stream::InitProducer{request.transactional_id,
+                                           stream::Millis(request.timeout_ms),
+                                           {request.producer_id, request.epoch}},
                       call.then<stream::InitProducerResult>([&call, &response](const auto& result) {
                         response.error =
                             transaction_error(result.status.code, fenced_code(call, 4));

@@ -71,7 +71,7 @@ struct JoinResult {
   }
 };
 
-struct JoinRequest {
+struct JoinGroup {
   using Reply = JoinResult;
   static constexpr RequestTraits traits{.kind = 8, .patience = Patience::rebalance};
   MemberRef member{};  // the generation is ignored
@@ -111,7 +111,7 @@ struct SyncResult {
   void fields(auto& io) { io(error, protocol_type, protocol, assignment); }
 };
 
-struct SyncRequest {
+struct SyncGroup {
   using Reply = SyncResult;
   static constexpr RequestTraits traits{
       .kind = 9, .patience = Patience::rebalance, .hides_loading = true};
@@ -220,7 +220,7 @@ struct CommittedOffset {
   void fields(auto& io) { io(partition, offset, leader_epoch, metadata, error); }
 };
 
-struct CommitRequest {
+struct CommitOffsets {
   using Reply = ItemErrors;
   static constexpr RequestTraits traits{.kind = 15};
   MemberRef member{};
@@ -255,7 +255,7 @@ struct DeleteOffsets {
 // Moves the offsets that groups have committed beyond the end of a log back to that end. A
 // partition that may have lost records sends it before it appends any. Between nodes it needs
 // Feature::recovery_counts.
-struct RewindRequest {
+struct RewindOffsets {
   using Reply = Errc;
   static constexpr RequestTraits traits{.kind = 26, .needs_barrier = true};
   enum class Loss : std::uint8_t {
@@ -284,7 +284,7 @@ struct FetchOffsetsResult {
   void fields(auto& io) { io(error, offsets); }
 };
 
-struct FetchOffsetsRequest {
+struct FetchOffsets {
   using Reply = FetchOffsetsResult;
   static constexpr RequestTraits traits{.kind = 16, .needs_barrier = true, .may_repeat = true};
   std::string group{};

@@ -108,7 +108,7 @@ struct OffsetResult {
   void fields(auto& io) { io(status, offset, timestamp, leader_epoch); }
 };
 
-struct ListOffsetRequest {
+struct ListOffset {
   using Reply = OffsetResult;
   static constexpr RequestTraits traits{.kind = 3, .owner = Owner::leader, .may_repeat = true};
   static constexpr std::int64_t latest = -1;

@@ -20,11 +20,11 @@ struct Sent {
 template <class... R>
 using AnySent = std::variant<Sent<R>...>;
 
-using LeaderRequest = AnySent<ListOffsetRequest, EndOfEpoch, DeleteRecords, DescribePartitions>;
+using LeaderRequest = AnySent<ListOffset, EndOfEpoch, DeleteRecords, DescribePartitions>;
 
 using CoordinatorRequest =
-    AnySent<JoinRequest, SyncRequest, Heartbeat, LeaveGroup, ListGroups, DescribeGroup, DeleteGroup,
-            CommitRequest, FetchOffsetsRequest, DeleteOffsets, RewindRequest, InitProducerRequest,
+    AnySent<JoinGroup, SyncGroup, Heartbeat, LeaveGroup, ListGroups, DescribeGroup, DeleteGroup,
+            CommitOffsets, FetchOffsets, DeleteOffsets, RewindOffsets, InitProducer,
             AddPartitionsToTransaction, AddOffsetsToTransaction, EndTransaction, ListTransactions,
             DescribeTransaction, CheckTransaction, OwesMarker>;
 

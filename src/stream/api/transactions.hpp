@@ -41,7 +41,7 @@ struct InitProducerResult {
   void fields(auto& io) { io(status, producer); }
 };
 
-struct InitProducerRequest {
+struct InitProducer {
   using Reply = InitProducerResult;
   static constexpr RequestTraits traits{.kind = 18, .needs_barrier = true};
   std::optional<std::string> transactional_id{};  // nullopt: idempotence only

@@ -90,7 +90,7 @@ Result<void> Consumer::Impl::look_up_positions() {
   if (membership_) {
     if (!lookup_.result.valid()) {
       lookup_.partitions = missing;
-      service_->send(FetchOffsetsRequest{options_.group, missing, true},
+      service_->send(FetchOffsets{options_.group, missing, true},
                      wakeup_->complete(lookup_.result));
     }
     if (!takes_now(lookup_.result)) return {};
@@ -114,9 +114,9 @@ Result<void> Consumer::Impl::look_up_positions() {
 
 Result<void> Consumer::Impl::reset(const TopicPartition& partition, Cursor& cursor) {
   const std::int64_t where =
-      options_.start == Start::earliest ? ListOffsetRequest::earliest : ListOffsetRequest::latest;
+      options_.start == Start::earliest ? ListOffset::earliest : ListOffset::latest;
   if (!cursor.resetting.valid())
-    service_->send(ListOffsetRequest{partition, where, options_.isolation},
+    service_->send(ListOffset{partition, where, options_.isolation},
                    wakeup_->complete(cursor.resetting));
   if (!takes_now(cursor.resetting)) return {};
   const OffsetResult found = cursor.resetting.get();
@@ -260,14 +260,14 @@ std::vector<Location> Consumer::Impl::positions() const {
   return all;
 }
 
-Result<CommitRequest> Consumer::Impl::prepare_commit(const TransactionRef& transaction) {
+Result<CommitOffsets> Consumer::Impl::prepare_commit(const TransactionRef& transaction) {
   if (!membership_) return Error(Errc::invalid_group_id, "set ConsumerOptions::group to commit");
   if (service_->is_closed()) return closed_status().error();
   // The transaction may hold the results of records that will be delivered again.
   if (interrupted_ && !transaction.transactional_id.empty())
     return Error(Errc::rebalance_in_progress, "the group has rebalanced during the transaction");
   uncommitted_ = interrupted_ = false;
-  CommitRequest request{
+  CommitOffsets request{
       membership_->member(), {}, transaction.transactional_id, transaction.producer};
   for (const auto& [partition, cursor] : cursors_) {
     if (cursor.position && !is_deleted(cursor))
@@ -281,7 +281,7 @@ Error Consumer::Impl::commit_error(Errc code, const std::string& group) {
 }
 
 Result<void> Consumer::Impl::commit(const TransactionRef& transaction) {
-  VARVE_TRY_ASSIGN(CommitRequest request, prepare_commit(transaction));
+  VARVE_TRY_ASSIGN(CommitOffsets request, prepare_commit(transaction));
   if (request.offsets.empty()) return {};
   const auto result = service_->ask(std::move(request));
   if (result.error == Errc::none) return {};

@@ -65,7 +65,7 @@ Result<Watch> Consumer::Impl::watch(WatchHandler ready) {
 }
 
 Result<void> Consumer::Impl::commit_async(std::function<void(const Result<void>&)> done) {
-  VARVE_TRY_ASSIGN(CommitRequest request, prepare_commit({}));
+  VARVE_TRY_ASSIGN(CommitOffsets request, prepare_commit({}));
   auto finish = [done = std::move(done), group = options_.group](const ItemErrors& result) {
     if (!done) return;
     (void)detail::guarded([&] {

@@ -90,7 +90,7 @@ struct Consumer::Impl {
   void accept_results();
   void accept(const FetchPartition& wanted, FetchedPartition result);
   Result<std::optional<Message>> take();
-  Result<CommitRequest> prepare_commit(const TransactionRef& transaction);
+  Result<CommitOffsets> prepare_commit(const TransactionRef& transaction);
   static Error commit_error(Errc code, const std::string& group);
 
   // Whether to take the result now. If not, look_up_positions() is to be called again.

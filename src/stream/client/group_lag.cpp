@@ -29,7 +29,7 @@ void group_lag(Service& service, std::string group, Done<Listing<PartitionLag>> 
                    done(std::move(lags));
                  });
   };
-  service.send(FetchOffsetsRequest{.group = std::move(group), .patience = Patience::report},
+  service.send(FetchOffsets{.group = std::move(group), .patience = Patience::report},
                std::move(describe));
 }
 

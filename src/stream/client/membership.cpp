@@ -135,7 +135,7 @@ void Membership::send_sync(const JoinResult& joined) {
     for (const std::string& topic : topics.back()) assigned_counts_[topic] = partition_count(topic);
   }
   auto assignments = assign_partitions(joined.protocol, assigned_counts_, topics);
-  SyncRequest request{member_};
+  SyncGroup request{member_};
   for (std::size_t i = 0; i < members.size(); ++i)
     request.assignments.push_back(
         {members[i].member_id, encode_assignment(std::move(assignments[i]))});

@@ -51,7 +51,7 @@ class Membership {
 
   Service& service_;
   Wakeup& wakeup_;
-  JoinRequest request_;
+  JoinGroup request_;
   MemberRef member_;
   bool current_ = false;
   std::future<Errc> heartbeat_;

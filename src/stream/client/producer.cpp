@@ -39,8 +39,8 @@ Error Producer::Impl::error_of(Errc code, std::string context) const {
 Result<void> Producer::Impl::init() {
   if (service_->is_closed()) return closed_status().error();
   if (options_.transactional_id.empty()) return {};
-  const auto result = service_->ask(InitProducerRequest{
-      options_.transactional_id, options_.transaction_timeout, transaction_.producer});
+  const auto result = service_->ask(
+      InitProducer{options_.transactional_id, options_.transaction_timeout, transaction_.producer});
   if (!result.status.ok()) return error_of(result.status.code, result.status.message);
   transaction_.producer = result.producer;
   sequences_.clear();

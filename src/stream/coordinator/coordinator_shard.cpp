@@ -12,10 +12,10 @@ struct ShardHandlers {
   GroupCoordinator& groups;
   TransactionCoordinator& transactions;
 
-  void operator()(Sent<JoinRequest>& s) const {
+  void operator()(Sent<JoinGroup>& s) const {
     groups.join(std::move(s.request), std::move(s.done));
   }
-  void operator()(Sent<SyncRequest>& s) const {
+  void operator()(Sent<SyncGroup>& s) const {
     groups.sync(std::move(s.request), std::move(s.done));
   }
   void operator()(Sent<Heartbeat>& s) const { s.done(groups.heartbeat(s.request.member)); }
@@ -25,24 +25,22 @@ struct ShardHandlers {
   void operator()(Sent<ListGroups>& s) const { s.done({Errc::none, groups.list()}); }
   void operator()(Sent<DescribeGroup>& s) const { s.done(groups.describe(s.request.group)); }
   void operator()(Sent<DeleteGroup>& s) const { groups.remove(s.request.group, std::move(s.done)); }
-  void operator()(Sent<CommitRequest>& s) const {
+  void operator()(Sent<CommitOffsets>& s) const {
     groups.commit(std::move(s.request), std::move(s.done));
   }
-  void operator()(Sent<FetchOffsetsRequest>& s) const {
+  void operator()(Sent<FetchOffsets>& s) const {
     groups.fetch(std::move(s.request), std::move(s.done));
   }
   void operator()(Sent<DeleteOffsets>& s) const {
     groups.remove_offsets(s.request.group, s.request.partitions, std::move(s.done));
   }
-  void operator()(Sent<RewindRequest>& s) const {
+  void operator()(Sent<RewindOffsets>& s) const {
     groups.rewind(s.request, [done = std::move(s.done)](const Status& status) {
       done(status.ok() ? Errc::none : Errc::coordinator_not_available);
     });
   }
 
-  void operator()(Sent<InitProducerRequest>& s) const {
-    transactions.init(s.request, std::move(s.done));
-  }
+  void operator()(Sent<InitProducer>& s) const { transactions.init(s.request, std::move(s.done)); }
   void operator()(Sent<AddPartitionsToTransaction>& s) const {
     transactions.add_partitions(s.request.transaction, std::move(s.request.partitions),
                                 std::move(s.done));

@@ -130,7 +130,7 @@ class ReplicatedCoordinator::Session : public std::enable_shared_from_this<Sessi
   }
 
   void dispatch(CoordinatorRequest sent) {
-    if (auto* rewind = std::get_if<Sent<RewindRequest>>(&sent);
+    if (auto* rewind = std::get_if<Sent<RewindOffsets>>(&sent);
         rewind != nullptr && !count_loss(*rewind))
       return rewind->done(Errc::none);
     shard_.dispatch(std::move(sent));
@@ -161,14 +161,14 @@ class ReplicatedCoordinator::Session : public std::enable_shared_from_this<Sessi
 
   // A forced recovery counts as a loss once, and later leaders of that partition ask again. Returns
   // whether the partition may have lost records.
-  bool count_loss(Sent<RewindRequest>& sent) {
-    RewindRequest& request = sent.request;
+  bool count_loss(Sent<RewindOffsets>& sent) {
+    RewindOffsets& request = sent.request;
     const KeyValue seen{fmt::format("{}/{}/{}", recoveries_key, to_text(request.topic_id),
                                     request.partition.partition),
                         encode_recoveries(request.recoveries)};
     if (request.recoveries == 0 || table_->get(seen.key) == seen.value)
-      return request.loss != RewindRequest::Loss::none;
-    request.loss = RewindRequest::Loss::certain;
+      return request.loss != RewindOffsets::Loss::none;
+    request.loss = RewindOffsets::Loss::certain;
     sent.done = [self = shared_from_this(), seen, done = std::move(sent.done)](Errc error) {
       if (error != Errc::none) return done(error);
       self->table_->write(self->leadership_, {seen}, [done](const Status& status) {

@@ -12,18 +12,18 @@ namespace {
 constexpr std::int32_t skipped_generations_min = 1 << 10;
 constexpr std::uint64_t skipped_generations_range = 1u << 20;
 
-const GroupProtocol* find_protocol(const JoinRequest& request, std::string_view name) {
+const GroupProtocol* find_protocol(const JoinGroup& request, std::string_view name) {
   for (const GroupProtocol& protocol : request.protocols)
     if (protocol.name == name) return &protocol;
   return nullptr;
 }
 
-std::string protocol_metadata(const JoinRequest& request, std::string_view name) {
+std::string protocol_metadata(const JoinGroup& request, std::string_view name) {
   const GroupProtocol* protocol = find_protocol(request, name);
   return protocol != nullptr ? protocol->metadata : std::string();
 }
 
-std::optional<std::set<std::string>> topics_of(const JoinRequest& request) {
+std::optional<std::set<std::string>> topics_of(const JoinGroup& request) {
   if (request.protocol_type != "consumer" || request.protocols.empty()) return std::nullopt;
   const auto topics = decode_subscription(request.protocols.front().metadata);
   if (!topics) return std::nullopt;
@@ -59,7 +59,7 @@ Errc Group::check_generation(const MemberRef& member) const {
 }
 
 // Whether one of the request's protocols is supported by all members other than `except`.
-bool Group::accepts(const JoinRequest& request, const std::string& except) const {
+bool Group::accepts(const JoinGroup& request, const std::string& except) const {
   if (request.protocol_type.empty() ||
       (!members_.empty() && request.protocol_type != protocol_type_))
     return false;
@@ -101,7 +101,7 @@ JoinResult Group::join_result(const std::string& id) const {
   return result;
 }
 
-void Group::join(JoinRequest request, std::string new_id, Done<JoinResult> done, Step step) {
+void Group::join(JoinGroup request, std::string new_id, Done<JoinResult> done, Step step) {
   const std::string id = request.member.member_id;
   const auto refuse = [&](Errc error) { step.after.reply(done, join_error(error, id)); };
   const auto& instance = request.member.instance_id;
@@ -124,8 +124,7 @@ void Group::join(JoinRequest request, std::string new_id, Done<JoinResult> done,
   step.after.reply(done, join_error(Errc::member_id_required, std::move(new_id)));
 }
 
-void Group::add_member(JoinRequest request, const std::string& id, Done<JoinResult> done,
-                       Step step) {
+void Group::add_member(JoinGroup request, const std::string& id, Done<JoinResult> done, Step step) {
   const bool delays = !request.in_process && (state_ == GroupState::empty || delay_until_);
   if (members_.empty()) {
     protocol_type_ = request.protocol_type;
@@ -138,7 +137,7 @@ void Group::add_member(JoinRequest request, const std::string& id, Done<JoinResu
   wait_for_join(member, std::move(done), step);
 }
 
-void Group::rejoin(JoinRequest request, Done<JoinResult> done, Step step) {
+void Group::rejoin(JoinGroup request, Done<JoinResult> done, Step step) {
   const std::string id = request.member.member_id;
   Member& member = members_.at(id);
   // The leader rejoins a stable group when the topics' partitions have changed.
@@ -152,7 +151,7 @@ void Group::rejoin(JoinRequest request, Done<JoinResult> done, Step step) {
   wait_for_join(member, std::move(done), step);
 }
 
-void Group::replace_static(JoinRequest request, const std::string& id, Done<JoinResult> done,
+void Group::replace_static(JoinGroup request, const std::string& id, Done<JoinResult> done,
                            Step step) {
   const std::string old_id = std::exchange(instances_.at(*request.member.instance_id), id);
   auto node = members_.extract(old_id);
@@ -283,7 +282,7 @@ void Group::evict_members(Step step) {
   rebalance(step);
 }
 
-void Group::sync(SyncRequest request, Done<SyncResult> done, Step step) {
+void Group::sync(SyncGroup request, Done<SyncResult> done, Step step) {
   Errc error = check_generation(request.member);
   if (error == Errc::none && (request.protocol_type.value_or(protocol_type_) != protocol_type_ ||
                               request.protocol.value_or(protocol_) != protocol_))
@@ -372,7 +371,7 @@ GroupDescription Group::describe(bool with_members) const {
       {}, Errc::none, state_, protocol_type_, stable ? protocol_ : "", generation_};
   if (!with_members) return description;
   for (const auto& [id, member] : members_) {
-    const JoinRequest& request = member.request;
+    const JoinGroup& request = member.request;
     description.members.push_back(
         {id, request.member.instance_id, request.client_id, request.client_host,
          stable ? protocol_metadata(request, protocol_) : "", stable ? member.assignment : ""});
@@ -395,7 +394,7 @@ std::string Group::encode() const {
   out.i32(generation_).string(protocol_type_).string(protocol_).string(leader_);
   out.count(members_.size());
   for (const auto& [id, member] : members_) {
-    const JoinRequest& request = member.request;
+    const JoinGroup& request = member.request;
     const auto& instance = request.member.instance_id;
     out.string(id).flag(instance.has_value()).string(instance.value_or(""));
     out.string(request.client_id).string(request.client_host).flag(request.in_process);
@@ -418,7 +417,7 @@ bool Group::decode(std::string_view stored, bool keep_in_process, Step step) {
   for (std::size_t i = 0; i < count && in.ok(); ++i) {
     const std::string id = in.string();
     Member member;
-    JoinRequest& request = member.request;
+    JoinGroup& request = member.request;
     const bool is_static = in.flag();
     request.member.instance_id = in.string();
     if (!is_static) request.member.instance_id.reset();

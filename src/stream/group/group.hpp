@@ -26,8 +26,8 @@ class Group {
   explicit Group(const GroupLimits& limits) : limits_(&limits) {}
 
   // `new_id` is used if the member needs an id.
-  void join(JoinRequest request, std::string new_id, Done<JoinResult> done, Step step);
-  void sync(SyncRequest request, Done<SyncResult> done, Step step);
+  void join(JoinGroup request, std::string new_id, Done<JoinResult> done, Step step);
+  void sync(SyncGroup request, Done<SyncResult> done, Step step);
   Errc heartbeat(const MemberRef& member, Clock::time_point now);
   Errc leave(const LeavingMember& member, Step step);
   Errc check_commit(const MemberRef& member, bool transactional, Clock::time_point now);
@@ -60,7 +60,7 @@ class Group {
 
  private:
   struct Member {
-    JoinRequest request{};  // the latest; its member id is not used
+    JoinGroup request{};  // the latest; its member id is not used
     std::string assignment{};
     Clock::time_point deadline{};
     Done<JoinResult> joining{};
@@ -70,13 +70,13 @@ class Group {
 
   Errc check_member(const MemberRef& member) const;
   Errc check_generation(const MemberRef& member) const;
-  bool accepts(const JoinRequest& request, const std::string& except) const;
+  bool accepts(const JoinGroup& request, const std::string& except) const;
   std::string select_protocol() const;
   JoinResult join_result(const std::string& id) const;
 
-  void add_member(JoinRequest request, const std::string& id, Done<JoinResult> done, Step step);
-  void rejoin(JoinRequest request, Done<JoinResult> done, Step step);
-  void replace_static(JoinRequest request, const std::string& id, Done<JoinResult> done, Step step);
+  void add_member(JoinGroup request, const std::string& id, Done<JoinResult> done, Step step);
+  void rejoin(JoinGroup request, Done<JoinResult> done, Step step);
+  void replace_static(JoinGroup request, const std::string& id, Done<JoinResult> done, Step step);
   void wait_for_join(Member& member, Done<JoinResult> done, Step step);
   void erase_member(const std::string& id, Deferred& after);
   static void fail_member(Member& member, const std::string& id, Errc error, Deferred& after);

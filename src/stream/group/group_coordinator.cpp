@@ -140,7 +140,7 @@ bool GroupCoordinator::apply_offset(Entry& entry, const GroupKey& key,
   return exists;
 }
 
-StoredOffset GroupCoordinator::to_stored(const CommitRequest& request,
+StoredOffset GroupCoordinator::to_stored(const CommitOffsets& request,
                                          const CommittedOffset& offset,
                                          const Uuid& topic_id) const {
   StoredOffset stored{topic_id, offset.offset, offset.leader_epoch, context_.now_ms(),
@@ -163,7 +163,7 @@ void GroupCoordinator::after_writes(const std::string& group, Task task) {
   table_.write({}, [task = std::move(task)](const Status&) { task(); });
 }
 
-void GroupCoordinator::join(JoinRequest request, Done<JoinResult> done) {
+void GroupCoordinator::join(JoinGroup request, Done<JoinResult> done) {
   const GroupLimits& limits = context_.options.groups;
   const MemberRef& who = request.member;
   std::string new_id = who.instance_id.value_or(request.client_id).substr(0, 255) + "-" +
@@ -189,7 +189,7 @@ void GroupCoordinator::join(JoinRequest request, Done<JoinResult> done) {
   changed(entry, after);
 }
 
-void GroupCoordinator::sync(SyncRequest request, Done<SyncResult> done) {
+void GroupCoordinator::sync(SyncGroup request, Done<SyncResult> done) {
   Deferred after;
   const std::lock_guard lock(mutex_);
   const auto entry = entries_.find(request.member.group);
@@ -282,7 +282,7 @@ void GroupCoordinator::remove(const std::string& group, Done<Errc> done) {
   });
 }
 
-void GroupCoordinator::commit(CommitRequest request, Done<ItemErrors> done) {
+void GroupCoordinator::commit(CommitOffsets request, Done<ItemErrors> done) {
   const MemberRef& who = request.member;
   const bool transactional = request.producer.id >= 0 || !request.transactional_id.empty();
   Deferred after;
@@ -320,7 +320,7 @@ void GroupCoordinator::commit(CommitRequest request, Done<ItemErrors> done) {
 }
 
 // It waits for commits in progress: a partition's next owner must see those of the previous one.
-void GroupCoordinator::fetch(FetchOffsetsRequest request, Done<FetchOffsetsResult> done) {
+void GroupCoordinator::fetch(FetchOffsets request, Done<FetchOffsetsResult> done) {
   const std::string group = request.group;
   after_writes(group, [this, request = std::move(request), done = std::move(done)]() mutable {
     Deferred after;
@@ -377,7 +377,7 @@ void GroupCoordinator::complete_transaction(const std::string& group, std::int64
 }
 
 // A member would keep its position in memory and commit it again, so it has to join anew.
-void GroupCoordinator::rewind(const RewindRequest& request, Done<Status> done) {
+void GroupCoordinator::rewind(const RewindOffsets& request, Done<Status> done) {
   Deferred after;
   const std::lock_guard lock(mutex_);
   std::vector<std::pair<Iterator, Store::Changes>> affected;
@@ -385,7 +385,7 @@ void GroupCoordinator::rewind(const RewindRequest& request, Done<Status> done) {
     Group& group = entry->second.group;
     Store::Changes changes = entry->second.offsets.rewind(entry->first, request);
     const auto topics =
-        request.loss == RewindRequest::Loss::certain ? group.subscribed_topics() : std::nullopt;
+        request.loss == RewindOffsets::Loss::certain ? group.subscribed_topics() : std::nullopt;
     if (changes.empty() && !(topics && topics->contains(request.partition.topic))) continue;
     group.evict_members({Clock::now(), after});
     changed(entry, after);

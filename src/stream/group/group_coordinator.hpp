@@ -40,8 +40,8 @@ class GroupCoordinator {
   Result<void> load();
   void close();  // the store refuses requests by now
 
-  void join(JoinRequest request, Done<JoinResult> done);
-  void sync(SyncRequest request, Done<SyncResult> done);
+  void join(JoinGroup request, Done<JoinResult> done);
+  void sync(SyncGroup request, Done<SyncResult> done);
   Errc heartbeat(const MemberRef& member);
   ItemErrors leave(const std::string& group, const std::vector<LeavingMember>& members);
   std::vector<GroupDescription> list() const;
@@ -49,15 +49,15 @@ class GroupCoordinator {
   std::size_t size() const;
   void remove(const std::string& group, Done<Errc> done);
 
-  void commit(CommitRequest request, Done<ItemErrors> done);
-  void fetch(FetchOffsetsRequest request, Done<FetchOffsetsResult> done);
+  void commit(CommitOffsets request, Done<ItemErrors> done);
+  void fetch(FetchOffsets request, Done<FetchOffsetsResult> done);
   void remove_offsets(const std::string& group, const std::vector<TopicPartition>& partitions,
                       Done<ItemErrors> done);
   void complete_transaction(const std::string& group, std::int64_t producer_id, bool commit,
                             Done<Status> done);
 
   // The members of the groups concerned are evicted before this returns.
-  void rewind(const RewindRequest& request, Done<Status> done);
+  void rewind(const RewindOffsets& request, Done<Status> done);
 
   void drop_topic(const Uuid& topic_id);
   void expire();
@@ -80,7 +80,7 @@ class GroupCoordinator {
   void erase(Iterator entry, Deferred& after);
   Store::Changes expired_offsets(Iterator entry) const;
   bool apply_offset(Entry& entry, const GroupKey& key, std::optional<StoredOffset> value);
-  StoredOffset to_stored(const CommitRequest& request, const CommittedOffset& offset,
+  StoredOffset to_stored(const CommitOffsets& request, const CommittedOffset& offset,
                          const Uuid& topic_id) const;
 
   // Runs `task` without the lock, when the group's writes so far are applied.

@@ -90,7 +90,7 @@ bool GroupOffsets::has_pending(const TopicPartition& partition) const {
                      [&](const auto& producer) { return producer.second.contains(partition); });
 }
 
-FetchOffsetsResult GroupOffsets::fetch(const FetchOffsetsRequest& request) const {
+FetchOffsetsResult GroupOffsets::fetch(const FetchOffsets& request) const {
   FetchOffsetsResult result;
   const auto add = [&](const TopicPartition& partition) {
     CommittedOffset& one = result.offsets.emplace_back(CommittedOffset{partition});
@@ -154,11 +154,11 @@ Store::Changes GroupOffsets::complete(const std::string& group, std::int64_t pro
 }
 
 // A write in progress may fail, so a key is written again if any of its values is beyond the end.
-Store::Changes GroupOffsets::rewind(const std::string& group, const RewindRequest& request) const {
+Store::Changes GroupOffsets::rewind(const std::string& group, const RewindOffsets& request) const {
   const TopicPartition& partition = request.partition;
   const auto is_lost = [&](const std::optional<StoredOffset>& value) {
     return value && value->topic_id == request.topic_id && value->offset > request.end &&
-           (!value->beyond_end || request.loss == RewindRequest::Loss::certain);
+           (!value->beyond_end || request.loss == RewindOffsets::Loss::certain);
   };
   std::map<std::string, std::optional<StoredOffset>> latest;
   const auto add = [&](const GroupKey& key, const std::optional<StoredOffset>& value) {

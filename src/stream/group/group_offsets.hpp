@@ -60,7 +60,7 @@ class VARVE_EXPORT GroupOffsets {
   bool empty() const { return committed_.empty() && pending_.empty(); }
   bool has_pending() const { return !pending_.empty(); }
   bool has_pending(const TopicPartition& partition) const;
-  FetchOffsetsResult fetch(const FetchOffsetsRequest& request) const;
+  FetchOffsetsResult fetch(const FetchOffsets& request) const;
 
   // Adds the changes for one offset of a commit.
   void commit(const GroupKey& key, StoredOffset value, Store::Changes& changes) const;
@@ -71,7 +71,7 @@ class VARVE_EXPORT GroupOffsets {
   // The changes that delete the committed offsets that `filter` selects.
   Store::Changes erase(const std::string& group, const Filter& filter) const;
   // The changes that leave no offset beyond the request's end, also after the writes in progress.
-  Store::Changes rewind(const std::string& group, const RewindRequest& request) const;
+  Store::Changes rewind(const std::string& group, const RewindOffsets& request) const;
   // Deletes a topic's offsets at once, and returns the changes that make that durable.
   Store::Changes drop_topic(const std::string& group, const Uuid& topic_id);
 

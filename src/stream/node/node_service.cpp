@@ -8,7 +8,7 @@
 namespace varve::inline v0::stream {
 namespace {
 
-void serve_at(Partition& partition, Sent<ListOffsetRequest>& sent) {
+void serve_at(Partition& partition, Sent<ListOffset>& sent) {
   partition.list_offset(std::move(sent.request), std::move(sent.done));
 }
 

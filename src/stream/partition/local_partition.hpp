@@ -42,7 +42,7 @@ class LocalPartition final : public Partition {
   Result<void> open_log(bool create);
   Result<void> reopen();
   Result<void> abort_orphans();
-  void rewind_offsets(RewindRequest::Loss loss);
+  void rewind_offsets(RewindOffsets::Loss loss);
   Result<void> store_snapshot();
   Status note_failure(const Error& error);
   void go_offline(const Error& error) override { (void)note_failure(error); }

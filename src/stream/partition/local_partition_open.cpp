@@ -44,12 +44,12 @@ Status LocalPartition::ensure_online() {
 Result<void> LocalPartition::load() {
   VARVE_TRY(open_log(false));
   RecoveredProducers recovered;
-  auto loss = RewindRequest::Loss::possible;
+  auto loss = RewindOffsets::Loss::possible;
   if (log_) {
     VARVE_TRY(log_->commit());  // after a kill, the last records may be in the page cache only
     VARVE_TRY_ASSIGN(recovered, recover_producers(*context_.volume, folder_, *log_));
     if (recovered.known_end > log_->end_offset()) {
-      loss = RewindRequest::Loss::certain;
+      loss = RewindOffsets::Loss::certain;
       context_.log(LogLevel::error, "partition_truncated",
                    {{"folder", folder_},
                     {"end_offset", log_->end_offset()},
@@ -112,7 +112,7 @@ Result<void> LocalPartition::abort_orphans() {
 
 // The folder may have been emptied, salvaged or restored. Once new records reach a group's offset,
 // nothing shows that it is from the lost ones.
-void LocalPartition::rewind_offsets(RewindRequest::Loss loss) {
+void LocalPartition::rewind_offsets(RewindOffsets::Loss loss) {
   if (!ports_.rewind_offsets) return;
   ++rewinds_;
   ports_.rewind_offsets({id_, topic_id_, end_, loss}, [self = shared()](Status status) {

@@ -211,7 +211,7 @@ void Partition::with_view(std::function<void(const PartitionView&)> use) {
   });
 }
 
-void Partition::list_offset(ListOffsetRequest request, Done<OffsetResult> done) {
+void Partition::list_offset(ListOffset request, Done<OffsetResult> done) {
   with_view([request = std::move(request), done = std::move(done)](const PartitionView& now) {
     if (!searches_archive(now, request)) return done(find_offset(now, request));
     now.archive->post([now, request, done] { done(find_offset(now, request)); });

@@ -74,7 +74,7 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
 
   // Calls `use` on a worker, after settle().
   void with_view(std::function<void(const PartitionView&)> use);
-  void list_offset(ListOffsetRequest request, Done<OffsetResult> done);
+  void list_offset(ListOffset request, Done<OffsetResult> done);
   // Kafka's OffsetForLeaderEpoch. `current_epoch` is the one that the client believes in, or -1.
   void end_of_epoch(std::int32_t epoch, std::int32_t current_epoch, Done<OffsetResult> done);
 

@@ -24,7 +24,7 @@ struct ReplicaStatus {
 // within a bounded time, on any thread, and at the latest before the broker's executor is destroyed.
 struct PartitionPorts {
   // Optional. A partition that has been opened appends no records until this has succeeded.
-  std::function<void(const RewindRequest&, Done<Status>)> rewind_offsets{};
+  std::function<void(const RewindOffsets&, Done<Status>)> rewind_offsets{};
 
   // A single node sets these three.
 

@@ -231,23 +231,20 @@ bool is_readable(PartitionView view, std::int64_t begin, std::int64_t end) {
       .has_value();
 }
 
-bool searches_archive(const PartitionView& view, const ListOffsetRequest& request) {
-  return view.archive &&
-         (request.timestamp >= 0 || request.timestamp == ListOffsetRequest::max_timestamp);
+bool searches_archive(const PartitionView& view, const ListOffset& request) {
+  return view.archive && (request.timestamp >= 0 || request.timestamp == ListOffset::max_timestamp);
 }
 
-OffsetResult find_offset(const PartitionView& view, const ListOffsetRequest& request) {
+OffsetResult find_offset(const PartitionView& view, const ListOffset& request) {
   if (Status status = view.check(request.leader_epoch); !status.ok()) return {std::move(status)};
   const std::int64_t end = view.visible_end(request.isolation);
   const std::int64_t time = request.timestamp;
-  if (time == ListOffsetRequest::latest) return {{}, end, -1, view.leader_epoch};
-  if (time == ListOffsetRequest::earliest) return {{}, view.start, -1, view.leader_epoch};
-  if (time == ListOffsetRequest::earliest_local)
-    return {{}, view.local_start, -1, view.leader_epoch};
-  if (!view.log || time < ListOffsetRequest::max_timestamp) return {};
-  auto found = time == ListOffsetRequest::max_timestamp
-                   ? find_newest(view, end)
-                   : find_by_time(view, Timestamp(Millis(time)), end);
+  if (time == ListOffset::latest) return {{}, end, -1, view.leader_epoch};
+  if (time == ListOffset::earliest) return {{}, view.start, -1, view.leader_epoch};
+  if (time == ListOffset::earliest_local) return {{}, view.local_start, -1, view.leader_epoch};
+  if (!view.log || time < ListOffset::max_timestamp) return {};
+  auto found = time == ListOffset::max_timestamp ? find_newest(view, end)
+                                                 : find_by_time(view, Timestamp(Millis(time)), end);
   return found ? *std::move(found) : OffsetResult{to_status(found.error())};
 }
 

@@ -56,8 +56,8 @@ ReadProgress read_batches(const PartitionView& view, std::int64_t& offset, const
 bool is_readable(PartitionView view, std::int64_t begin, std::int64_t end);
 
 // Whether find_offset() may wait for the tier store.
-bool searches_archive(const PartitionView& view, const ListOffsetRequest& request);
-OffsetResult find_offset(const PartitionView& view, const ListOffsetRequest& request);
+bool searches_archive(const PartitionView& view, const ListOffset& request);
+OffsetResult find_offset(const PartitionView& view, const ListOffset& request);
 
 // The greatest leader epoch up to `epoch`, and the offset at which later epochs begin.
 OffsetResult find_epoch_end(const PartitionView& view, std::int32_t epoch);

@@ -108,7 +108,7 @@ void ReplicatedPartition::submit_next() {
 // sole voter cannot tell whether its log is whole, and the port knows of forced recoveries.
 void ReplicatedPartition::rewind_offsets() {
   if (std::exchange(rewinding_, true)) return;
-  using Loss = RewindRequest::Loss;
+  using Loss = RewindOffsets::Loss;
   const bool alone =
       std::ranges::count(replication_.members, true, &Replication::Member::votes) == 1;
   const auto resume = [opening = opening_](Self& self, const Status& status) {

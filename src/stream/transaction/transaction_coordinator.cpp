@@ -22,7 +22,7 @@ TransactionDescription describe_record(const std::string& id, const TransactionR
           {record.partitions.begin(), record.partitions.end()}};
 }
 
-Status check_init(const InitProducerRequest& request, const TransactionLimits& limits) {
+Status check_init(const InitProducer& request, const TransactionLimits& limits) {
   if (request.transactional_id->empty() ||
       request.transactional_id->size() > transactional_id_bytes_max)
     return {Errc::invalid_request, "a transactional id must have 1 to 4096 bytes"};
@@ -223,8 +223,7 @@ void TransactionCoordinator::write_markers(Iterator entry, Done<Errc> done) {
     ports_.end_offsets(group, todo.producer, commit, written.slot(slot++));
 }
 
-void TransactionCoordinator::init(const InitProducerRequest& request,
-                                  Done<InitProducerResult> done) {
+void TransactionCoordinator::init(const InitProducer& request, Done<InitProducerResult> done) {
   if (const Errc error = table_.refusal(); error != Errc::none)
     return done({{error, coordinator_stopped}});
   if (!request.transactional_id) return init_idempotent(done);
@@ -244,7 +243,7 @@ void TransactionCoordinator::init_idempotent(const Done<InitProducerResult>& don
   });
 }
 
-void TransactionCoordinator::init_entry(Iterator entry, const InitProducerRequest& request,
+void TransactionCoordinator::init_entry(Iterator entry, const InitProducer& request,
                                         Done<InitProducerResult> done, Deferred& after) {
   const auto refuse = [&](Errc error, const char* why) { after.reply(done, {{error, why}}); };
   const auto again = [this, request, done](Errc error) {

@@ -41,7 +41,7 @@ class TransactionCoordinator {
   // all of them are fenced. `on_fenced` runs when that is stored, which can wait for markers.
   void start(bool lost_writes = false, Task on_fenced = {});
 
-  void init(const InitProducerRequest& request, Done<InitProducerResult> done);
+  void init(const InitProducer& request, Done<InitProducerResult> done);
   void add_partitions(const TransactionRef& transaction, std::vector<TopicPartition> partitions,
                       Done<ItemErrors> done);
   void add_group(const TransactionRef& transaction, const std::string& group, Done<Errc> done);
@@ -94,7 +94,7 @@ class TransactionCoordinator {
 
   // These require the lock.
   Errc admit(Iterator entry, const TransactionRef& caller);
-  void init_entry(Iterator entry, const InitProducerRequest& request, Done<InitProducerResult> done,
+  void init_entry(Iterator entry, const InitProducer& request, Done<InitProducerResult> done,
                   Deferred& after);
   void store(Iterator entry, TransactionRecord next, Done<Errc> done, Deferred& after);
   void adopt(Iterator entry, TransactionRecord record);

@@ -30,7 +30,7 @@ std::vector<Exchange> partition_exchanges() {
           exchange("fetch", FetchCall{2, {{{of, 3, 4, 5}}, isolation, Millis(6), 7, 8}},
                    {{why, 2, 3, 4, {{5, 6, 7}}, {std::byte{8}}}}),
           exchange("cancel-fetch", CancelFetchCall{2}, Errc::none),
-          exchange("list-offset", stream::ListOffsetRequest{of, 2, isolation, 3}, found),
+          exchange("list-offset", stream::ListOffset{of, 2, isolation, 3}, found),
           exchange("end-of-epoch", stream::EndOfEpoch{of, 2, 3}, found),
           exchange("delete-records", stream::DeleteRecords{of, 2}, found),
           exchange("describe-partitions", stream::DescribePartitions{{of}, true},
@@ -46,25 +46,24 @@ std::vector<Exchange> group_exchanges() {
   const stream::CommittedOffset offset{of, 2, 3, "note", Errc::unstable_offset_commit};
   const stream::GroupDescription group{"g", error, stream::GroupState::stable,         "type",
                                        "p", 2,     {{"m", "i", "c", "h", "data", "a"}}};
-  stream::JoinRequest join{member, "c", "h", Millis(3), Millis(4), "type", {{"p", "data"}}};
+  stream::JoinGroup join{member, "c", "h", Millis(3), Millis(4), "type", {{"p", "data"}}};
   join.require_member_id = true;
-  stream::JoinRequest local_join = join;
+  stream::JoinGroup local_join = join;
   local_join.in_process = true;
   const stream::JoinResult joined{error, 2, "type", "p", "l", "m", true, {{"m", "i", "data"}}};
-  return {
-      exchange("join", join, joined),
-      exchange("join-in-process", local_join, {}),
-      exchange("sync", stream::SyncRequest{member, "type", "p", {{"m", "a"}}},
-               {error, "type", "p", "a"}),
-      exchange("heartbeat", stream::Heartbeat{member}, error),
-      exchange("leave", stream::LeaveGroup{"g", {{"m", "i"}}}, errors),
-      exchange("list-groups", stream::ListGroups{}, {error, {group}}),
-      exchange("describe-group", stream::DescribeGroup{"g"}, group),
-      exchange("delete-group", stream::DeleteGroup{"g"}, error),
-      exchange("commit", stream::CommitRequest{member, {offset}, "id", {4, 5}}, errors),
-      exchange("fetch-offsets", stream::FetchOffsetsRequest{"g", {{of}}, true}, {error, {offset}}),
-      exchange("fetch-all-offsets", stream::FetchOffsetsRequest{"g"}, {}),
-      exchange("delete-offsets", stream::DeleteOffsets{"g", {of}}, errors)};
+  return {exchange("join", join, joined),
+          exchange("join-in-process", local_join, {}),
+          exchange("sync", stream::SyncGroup{member, "type", "p", {{"m", "a"}}},
+                   {error, "type", "p", "a"}),
+          exchange("heartbeat", stream::Heartbeat{member}, error),
+          exchange("leave", stream::LeaveGroup{"g", {{"m", "i"}}}, errors),
+          exchange("list-groups", stream::ListGroups{}, {error, {group}}),
+          exchange("describe-group", stream::DescribeGroup{"g"}, group),
+          exchange("delete-group", stream::DeleteGroup{"g"}, error),
+          exchange("commit", stream::CommitOffsets{member, {offset}, "id", {4, 5}}, errors),
+          exchange("fetch-offsets", stream::FetchOffsets{"g", {{of}}, true}, {error, {offset}}),
+          exchange("fetch-all-offsets", stream::FetchOffsets{"g"}, {}),
+          exchange("delete-offsets", stream::DeleteOffsets{"g", {of}}, errors)};
 }
 
 std::vector<Exchange> transaction_exchanges() {
@@ -73,7 +72,7 @@ std::vector<Exchange> transaction_exchanges() {
   const Errc error = Errc::not_coordinator;
   const stream::TransactionDescription described{
       "id", error, stream::TransactionState::prepare_abort, {2, 3}, Millis(4), 5, {of}};
-  return {exchange("init-producer", stream::InitProducerRequest{"id", Millis(2), {3, 4}},
+  return {exchange("init-producer", stream::InitProducer{"id", Millis(2), {3, 4}},
                    {{error, "why"}, {2, 3}}),
           exchange("add-partitions", stream::AddPartitionsToTransaction{transaction, {of}},
                    {error, {Errc::producer_fenced}}),

@@ -12,17 +12,17 @@ typename R::Reply ask_at(ReplicatedCoordinator& coordinator, R request) {
 }
 
 ProducerId init_routed(Network& network, std::optional<std::string> id = std::nullopt) {
-  const auto result = network.ask(InitProducerRequest{std::move(id), 10min});
+  const auto result = network.ask(InitProducer{std::move(id), 10min});
   result.status.result().value();
   return result.producer;
 }
 
-Errc commit_routed(Network& network, const CommitRequest& request) {
+Errc commit_routed(Network& network, const CommitOffsets& request) {
   return network.ask(request).items.at(0);
 }
 
 std::int64_t routed_offset(Network& network, const std::string& topic = "t") {
-  const auto result = network.ask(FetchOffsetsRequest{"g", {{{topic, 0}}}});
+  const auto result = network.ask(FetchOffsets{"g", {{{topic, 0}}}});
   REQUIRE(result.error == Errc::none);
   return result.offsets.at(0).offset;
 }
@@ -30,12 +30,12 @@ std::int64_t routed_offset(Network& network, const std::string& topic = "t") {
 TEST_CASE("coordinator: members, offsets and producer ids outlast fail-overs",
           "[cluster][coordinator]") {
   Network network;
-  JoinRequest join{{"g"}, "client", "host", 10min, 10min, "consumer", {{"range", ""}}};
+  JoinGroup join{{"g"}, "client", "host", 10min, 10min, "consumer", {{"range", ""}}};
   join.in_process = true;
   const auto joined = network.ask(join);
   REQUIRE(joined.error == Errc::none);
   const MemberRef member{"g", joined.generation, joined.member_id};
-  const SyncRequest sync{member, {}, {}, {{member.member_id, "work"}}};
+  const SyncGroup sync{member, {}, {}, {{member.member_id, "work"}}};
   REQUIRE(network.ask(sync).assignment == "work");
 
   std::set<std::int64_t> ids;
@@ -117,7 +117,7 @@ TEST_CASE("coordinator: a successor deletes offsets of deleted topics, not of un
   }));
   ReplicatedCoordinator& loading = network.coordinator(node);
   CHECK(ask_at(loading, Heartbeat{{"g"}}) == Errc::not_coordinator);
-  CHECK(ask_at(loading, SyncRequest{{"g"}}).error == Errc::not_coordinator);
+  CHECK(ask_at(loading, SyncGroup{{"g"}}).error == Errc::not_coordinator);
   network.store.broker->remove_topic("doomed").value();
   network.store.create("doomed");
   network.knows_topics = true;

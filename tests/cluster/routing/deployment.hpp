@@ -35,9 +35,7 @@ class Deployment final : public ServiceCalls {
     return await_node([](Service& node) { return node.ask(ListGroups{}).error == Errc::none; });
   }
   std::int32_t leader_node() {
-    return await_node([](Service& node) {
-      return node.ask(ListOffsetRequest{{"t", 0}}).status.ok();
-    });
+    return await_node([](Service& node) { return node.ask(ListOffset{{"t", 0}}).status.ok(); });
   }
 
   void move_coordinator(std::int32_t to) {
@@ -118,13 +116,13 @@ class Deployment final : public ServiceCalls {
 
 // Joins the group "g" as its only member, which reads "t".
 inline MemberRef join_alone(ServiceCalls& at, MemberRef member = {"g"}) {
-  const JoinRequest request{
+  const JoinGroup request{
       member, "client", "host", 10min, 10min, "consumer", {{"range", encode_subscription({"t"})}}};
   const auto joined = at.ask(request);
   REQUIRE(joined.error == Errc::none);
   member.generation = joined.generation;
   member.member_id = joined.member_id;
-  REQUIRE(at.ask(SyncRequest{member}).error == Errc::none);
+  REQUIRE(at.ask(SyncGroup{member}).error == Errc::none);
   return member;
 }
 

@@ -153,9 +153,7 @@ TEST_CASE("history: an epoch that fenced a restored transaction is not issued",
   Deployment at(GENERATE(1, 3));
   TransactionalClient client(at, "id");
   client.write("open");
-  const auto bump = [&] {
-    return at.ask(InitProducerRequest{"id", 1min, client.ref.producer}).producer;
-  };
+  const auto bump = [&] { return at.ask(InitProducer{"id", 1min, client.ref.producer}).producer; };
   at.back_up();
   const ProducerId lost = bump();
   at.restore();
@@ -267,7 +265,7 @@ TEST_CASE("history: the later of a plain and a transactional commit wins", "[clu
 TEST_CASE("history: a commit's retention time replaces the broker's", "[cluster][history]") {
   Deployment at(GENERATE(1, 3));
   const auto commit = [&](const char* group, std::optional<Millis> retention) {
-    const CommitRequest request{
+    const CommitOffsets request{
         .member = {group}, .offsets = {{{"t", 0}, 0}}, .retention = retention};
     return at.coordinator().ask(request).error;
   };

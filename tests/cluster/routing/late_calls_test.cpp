@@ -60,7 +60,7 @@ TEST_CASE("late calls: a transaction's calls do not reach the next one", "[clust
   Deployment at(3);
   TappedNode node(at);
   const auto init = [&] { return TransactionalClient(node, "id"); };
-  TransactionalClient client = node.disturb<InitProducerRequest>(fault, init);
+  TransactionalClient client = node.disturb<InitProducer>(fault, init);
   CHECK(node.disturb<AddPartitionsToTransaction>(fault, [&] { return client.add(0); }) ==
         Errc::none);
   CHECK(node.disturb<AddOffsetsToTransaction>(fault, [&] {
@@ -72,8 +72,8 @@ TEST_CASE("late calls: a transaction's calls do not reach the next one", "[clust
   CHECK(client.state() != TransactionState::ongoing);
 
   client.commit_offset(1);
-  const CommitRequest offsets{{"g"}, {{{"t", 0}, 2}}, "id", client.ref.producer};
-  node.disturb<CommitRequest>(fault, [&] { return node.ask(offsets); });
+  const CommitOffsets offsets{{"g"}, {{{"t", 0}, 2}}, "id", client.ref.producer};
+  node.disturb<CommitOffsets>(fault, [&] { return node.ask(offsets); });
   CHECK(node.disturb<EndTransaction>(fault, [&] { return client.end(false); }) == Errc::none);
   client.write("second");
   client.commit_offset(3);
@@ -119,25 +119,25 @@ TEST_CASE("late calls: a group's calls do not undo later ones", "[cluster][late]
   Deployment at(3);
   TappedNode node(at);
   const std::vector<TopicPartition> partitions{{"t", 0}};
-  CHECK(node.disturb<CommitRequest>(fault, [&] { return node.commit({"g"}, 1); }) == Errc::none);
+  CHECK(node.disturb<CommitOffsets>(fault, [&] { return node.commit({"g"}, 1); }) == Errc::none);
   CHECK(node.disturb<DeleteOffsets>(fault, [&] {
     return node.ask(DeleteOffsets{"g", partitions}).error;
   }) != Errc::request_timed_out);
   REQUIRE(at.commit({"g"}, 2) == Errc::none);
   CHECK(node.disturb<DeleteGroup>(fault, [&] { return node.ask(DeleteGroup{"g"}); }) == Errc::none);
-  const RewindRequest rewind{{"t", 0}, at.service().catalog().topic("t")->id, 0};
-  CHECK(node.disturb<RewindRequest>(fault, [&] {
+  const RewindOffsets rewind{{"t", 0}, at.service().catalog().topic("t")->id, 0};
+  CHECK(node.disturb<RewindOffsets>(fault, [&] {
     return wait_for<Status>([&](auto done) { node.peers.rewind_offsets(rewind, done); }).code;
   }) == Errc::none);
   REQUIRE(at.commit({"g"}, 3) == Errc::none);
   node.release();
   CHECK(at.committed("g").offset == 3);
 
-  const JoinRequest join{{"g", -1, "", "static"}, "client", "host", 10min, 10min, "consumer",
-                         {{"range", ""}}};
-  const auto joined = node.disturb<JoinRequest>(fault, [&] { return node.ask(join); });
-  node.disturb<SyncRequest>(fault, [&] {
-    return node.ask(SyncRequest{{"g", joined.generation, joined.member_id}});
+  const JoinGroup join{{"g", -1, "", "static"}, "client", "host", 10min, 10min, "consumer",
+                       {{"range", ""}}};
+  const auto joined = node.disturb<JoinGroup>(fault, [&] { return node.ask(join); });
+  node.disturb<SyncGroup>(fault, [&] {
+    return node.ask(SyncGroup{{"g", joined.generation, joined.member_id}});
   });
   node.disturb<LeaveGroup>(fault, [&] {
     return node.ask(LeaveGroup{"g", std::vector<LeavingMember>{{"", "static"}}});
@@ -151,12 +151,12 @@ TEST_CASE("late calls: a commit that its sender has given up does not undo a dir
           "[cluster][late]") {
   Deployment at(3);
   TappedNode node(at);
-  auto abandoned = node.disturb<CommitRequest>(CallFault::lost, [&] {
-    return node.send(CommitRequest{{"g"}, {{{"t", 0}, 1}}});
+  auto abandoned = node.disturb<CommitOffsets>(CallFault::lost, [&] {
+    return node.send(CommitOffsets{{"g"}, {{{"t", 0}, 1}}});
   });
   node.peers.close();
   CHECK(abandoned.get().error == Errc::broker_not_available);
-  const CommitRequest newer{{"g"}, {{{"t", 0}, 2}}};
+  const CommitOffsets newer{{"g"}, {{{"t", 0}, 2}}};
   REQUIRE(at.coordinator().ask(newer).error == Errc::none);
   node.release();
   CHECK(at.committed("g").offset == 2);
@@ -211,16 +211,16 @@ TEST_CASE("late calls: those without a ticket change nothing", "[cluster][late]"
   CHECK(node.disturb<calls::FetchCall>(fault,
                                        [&] { return node.fetch(0, Isolation::read_uncommitted); })
             .high_watermark == 1);
-  CHECK(ask(ListOffsetRequest{partition}).offset == 1);
+  CHECK(ask(ListOffset{partition}).offset == 1);
   CHECK(ask(EndOfEpoch{partition, 0, -1}).status.ok());
   CHECK(ask(DescribePartitions{partitions}).at(0).last_stable_offset == 0);
   CHECK(ask(Heartbeat{member}) == Errc::none);
   CHECK(ask(ListGroups{}).items.size() == 1);
   CHECK(ask(DescribeGroup{"g"}).members.size() == 1);
-  CHECK(ask(FetchOffsetsRequest{"g"}).error == Errc::none);
+  CHECK(ask(FetchOffsets{"g"}).error == Errc::none);
   CHECK(ask(ListTransactions{}).items.size() == 1);
   CHECK(ask(DescribeTransaction{"id"}).partitions == partitions);
-  CHECK(ask(InitProducerRequest{}).status.ok());
+  CHECK(ask(InitProducer{}).status.ok());
   CHECK(node.disturb<calls::TicketCall>(fault, [&] {
     return node.ask(AddOffsetsToTransaction{client.ref, "g"});
   }) == Errc::none);

@@ -101,7 +101,7 @@ TEST_CASE("routing: requests leave a silent leader once it is replaced", "[clust
   });
   auto appended = send_routed(network, "b");
   auto fetched = network.start<FetchResult>(&Service::fetch, FetchRequest{{{{"t", 1}, 0}}});
-  auto start = network.send(ListOffsetRequest{{"t", 1}, ListOffsetRequest::earliest});
+  auto start = network.send(ListOffset{{"t", 1}, ListOffset::earliest});
   REQUIRE(comes_true([&] { return ignored == 3; }));
   network.leaders[1] = 2;
   CHECK(appended.get().base_offset == 1);
@@ -175,7 +175,7 @@ TEST_CASE("routing: a fetch waits at all leaders and ends at the first record",
 
 TEST_CASE("routing: truncated, oversized and newer messages are refused", "[cluster][routing]") {
   const routing::Call call =
-      CommitRequest{{"group", 3, "member", "instance"}, {{{"t", 1}, 42, 7, "note"}}};
+      CommitOffsets{{"group", 3, "member", "instance"}, {{{"t", 1}, 42, 7, "note"}}};
   const Buffer request = routing::encode_call(call);
   CHECK(routing::encode_call(routing::decode_call(request).value()) == request);
   const Buffer reply = routing::encode_reply(routing::failed_reply(call, {Errc::not_coordinator}));
@@ -212,7 +212,7 @@ TEST_CASE("routing: the encoding of tickets and rewinds does not change", "[clus
   CHECK(encoded(marker, {3, 4}) == "R\2" + zeros + "\3" + zeros + "\4" + encoded(marker));
   CHECK(encoded(routing::TicketCall{{TopicPartition{"t", 2}, "n", {{"t", 2}}}, 5}) ==
         "R\1\33\1" + partition + "\0\0\0\1n\0\0\0\1"s + partition + zeros + "\5");
-  CHECK(encoded(RewindRequest{{"t", 2}, Uuid{1}, 3, RewindRequest::Loss::certain, 4}) ==
+  CHECK(encoded(RewindOffsets{{"t", 2}, Uuid{1}, 3, RewindOffsets::Loss::certain, 4}) ==
         "R\1\32" + partition + "\1" + std::string(15, '\0') + zeros + "\3\2\0\0\0\4"s);
   CHECK(text(routing::encode_reply(routing::Ticket{{}, 3, 4})) ==
         "\1" + std::string(12, '\0') + zeros + "\3\0\0\0\4"s);
@@ -221,7 +221,7 @@ TEST_CASE("routing: the encoding of tickets and rewinds does not change", "[clus
 TEST_CASE("routing: tickets are used only once all nodes have them", "[cluster][routing]") {
   Network network(patience, protocol_level_first);
   const auto transact = [&] {
-    const TransactionRef transaction{"id", network.ask(InitProducerRequest{"id"}).producer};
+    const TransactionRef transaction{"id", network.ask(InitProducer{"id"}).producer};
     network.ask(
         AddPartitionsToTransaction{transaction, std::vector<TopicPartition>{{"t", 1}, {"t", 2}}});
     return network.ask(EndTransaction{transaction, true});

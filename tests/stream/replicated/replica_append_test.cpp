@@ -37,7 +37,7 @@ TEST_CASE("replica: one submit carries all batches that waited", "[stream]") {
   REQUIRE(comes_true([&] { return group.script->results.holds_any(); }));
   for (const std::int32_t sequence : {2, 3, 3, 1, 7, 4})
     sent.push_back(group.send(leader, idempotent("c", 1, sequence)));
-  CHECK(group.offset(ListOffsetRequest::latest).offset == 1);
+  CHECK(group.offset(ListOffset::latest).offset == 1);
   group.script->results.open();
 
   std::vector<std::int64_t> offsets;
@@ -69,7 +69,7 @@ TEST_CASE("replica: every acknowledgement waits for the write quorum", "[stream]
   const bool duplicate = GENERATE(false, true);
   const Buffer batch = duplicate ? idempotent("b", 1, 1) : idempotent("c", 1, 2);
   auto sent = group.send(group.leader(), batch, Ack::os);
-  group.offset(ListOffsetRequest::latest);
+  group.offset(ListOffset::latest);
   const bool replied = sent.wait_for(200ms) == std::future_status::ready;
   CHECK((!replied || is_retriable(sent.get().status.code)));
   group.start(absent);

@@ -38,7 +38,7 @@ TEST_CASE("replica: DeleteRecords holds on every replica", "[stream]") {
   CHECK(group.fetch(6).status.code == Errc::offset_out_of_range);
   group.start(absent);
   group.make_leader(absent);
-  CHECK(group.offset(ListOffsetRequest::earliest).offset == 7);
+  CHECK(group.offset(ListOffset::earliest).offset == 7);
   CHECK(group.read().size() == 5);
   await_trimmed(group, 7);
 }
@@ -65,7 +65,7 @@ TEST_CASE("replica: one that joins a trimmed log has the right producers and tra
   group.await_applied(joiner, open + 1);
   CHECK(group.at(joiner)->replica_view().local_start >= 20);
   group.make_leader(joiner);
-  CHECK(group.offset(ListOffsetRequest::latest, Isolation::read_committed).offset == open);
+  CHECK(group.offset(ListOffset::latest, Isolation::read_committed).offset == open);
   CHECK(group.produce(idempotent("trimmed", 1, 0)).base_offset == 0);
   group.mark({4, 0}, true);
   Strings values = group.read();
@@ -137,7 +137,7 @@ TEST_CASE("replica: leaders take turns uploading, and a new replica reads the ar
   group.start(0);
   group.await_applied(0, end);
   group.make_leader(0);
-  CHECK(group.offset(ListOffsetRequest::earliest).offset == 0);
+  CHECK(group.offset(ListOffset::earliest).offset == 0);
   CHECK(group.read() == Strings(41, std::string(3000, 'f')));
 
   const auto archive =

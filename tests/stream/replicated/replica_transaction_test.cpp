@@ -11,7 +11,7 @@ TEST_CASE("replica: transactions continue under the next leader", "[stream]") {
   group.produce(in_transaction("first", {1, 0}, 1));
   const int asked = group.times_asked;
   group.stop(group.leader());
-  CHECK(group.offset(ListOffsetRequest::latest, Isolation::read_committed).offset == 2);
+  CHECK(group.offset(ListOffset::latest, Isolation::read_committed).offset == 2);
   CHECK(group.read().empty());
   group.produce(in_transaction("second", {1, 0}, 2));
   CHECK(group.times_asked == asked);
@@ -29,7 +29,7 @@ TEST_CASE("replica: a marker that overtakes the confirmation leaves nothing open
   CHECK(group.mark({1, 0}, false) == Errc::none);
   group.confirmations.open();
   CHECK(late.get().status.code == Errc::invalid_txn_state);
-  CHECK(group.offset(ListOffsetRequest::latest, Isolation::read_committed).offset == 2);
+  CHECK(group.offset(ListOffset::latest, Isolation::read_committed).offset == 2);
 }
 
 TEST_CASE("replica: batches wait in order for the coordinator, or are retried", "[stream]") {
@@ -61,7 +61,7 @@ TEST_CASE("replica: older producers and coordinators change nothing, also after 
   CHECK(group.produce(in_transaction("x", {1, 0}, 1)).status.code == Errc::invalid_producer_epoch);
   CHECK(group.mark({1, 2}, false, 6) == Errc::transaction_coordinator_fenced);
   CHECK(group.mark({1, 1}, false, 7) == Errc::none);
-  CHECK(group.offset(ListOffsetRequest::latest).offset == 3);
+  CHECK(group.offset(ListOffset::latest).offset == 3);
   CHECK(group.mark({1, 2}, true, 8) == Errc::none);
   CHECK(group.read() == Strings{"open"});
 }
@@ -114,7 +114,7 @@ TEST_CASE("replica: a request for one leadership is refused in another", "[strea
   const MarkerRequest marker{{"t", 0}, {1, 0}, false, 1, epoch};
   CHECK(wait_for<Status>([&](auto done) { group.at(leader)->write_marker(marker, done); }).code ==
         Errc::not_leader_or_follower);
-  CHECK(group.offset(ListOffsetRequest::latest).offset == 1);
+  CHECK(group.offset(ListOffset::latest).offset == 1);
 }
 
 TEST_CASE("replica: a new leader appends nothing until the offsets of groups are checked",

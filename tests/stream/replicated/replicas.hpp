@@ -237,8 +237,8 @@ class Replicas {
   // The committed records.
   Strings read() {
     Strings all;
-    std::int64_t next = offset(ListOffsetRequest::earliest).offset;
-    const std::int64_t end = offset(ListOffsetRequest::latest, Isolation::read_committed).offset;
+    std::int64_t next = offset(ListOffset::earliest).offset;
+    const std::int64_t end = offset(ListOffset::latest, Isolation::read_committed).offset;
     REQUIRE(comes_true([&] {
       FetchedPartition fetched = fetch(next);
       fetched.status.result().value();
@@ -303,7 +303,7 @@ class Replicas {
     ports.confirm_marker_owed = [this](auto, auto&&, const auto& done) {
       done(owes_markers.load());
     };
-    ports.rewind_offsets = [this](const RewindRequest&, const Done<Status>& done) {
+    ports.rewind_offsets = [this](const RewindOffsets&, const Done<Status>& done) {
       done({rewinds.load()});
     };
     ports.store_start_offset = [this](auto&&, auto&&, std::int64_t offset, const auto& done) {
