@@ -46,11 +46,11 @@ std::vector<Message> sample_messages() {
                            Recover{true}};
   for (const Command& one : std::vector<Command>{
            command::Register{sample_node(), 1},
-           command::CreateTopic{{"t", 1, {{"k", "v"}}, true, 2, {{3, 4}}}},
-           command::DeleteTopic{"t"}, command::AddPartitions{"t", 2, true},
-           command::AlterConfig{{"t", {{"k", stream::ConfigOp::append, "v"}}, true, false}},
+           command::CreateTopic{"t", 1, {{"k", "v"}}, true, 2, {{3, 4}}}, command::DeleteTopic{"t"},
+           command::AddPartitions{"t", 2, true},
+           command::AlterConfig{"t", {{"k", stream::ConfigOp::append, "v"}}, true, false},
            command::WriteValues{"s", {{"k", "v"}, {"gone"}}},
-           command::SetStartOffset{sample_group, 1}, command::Reassign{{{"t", 1}, {2}}},
+           command::SetStartOffset{sample_group, 1}, command::Reassign{{"t", 1}, {2}},
            command::SetReplicas{"t", 1}, command::Rebalance{}, command::Drain{1, true},
            command::RemoveNode{1, true}, command::RecoverGroup{sample_group, 1, 2}})
     all.emplace_back(Execute{5, one});

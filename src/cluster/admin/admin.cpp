@@ -79,11 +79,11 @@ Result<void> Admin::reassign(std::string_view topic, std::int32_t partition,
   if (nodes.empty())
     return Error(stream::Errc::invalid_replica_assignment,
                  "a partition needs at least one replica");
-  return impl_->submit(command::Reassign{{{std::string(topic), partition}, std::move(nodes)}});
+  return impl_->submit(command::Reassign{{std::string(topic), partition}, std::move(nodes)});
 }
 
 Result<void> Admin::cancel_reassignment(std::string_view topic, std::int32_t partition) const {
-  return impl_->submit(command::Reassign{{{std::string(topic), partition}, {}}});
+  return impl_->submit(command::Reassign{{std::string(topic), partition}, {}});
 }
 
 Result<void> Admin::set_replicas(std::string_view topic, std::uint32_t replicas) const {

@@ -3,11 +3,8 @@
 
 #include <cstdint>
 #include <map>
-#include <optional>
 #include <string>
 #include <string_view>
-#include <utility>
-#include <vector>
 
 #include "cluster/metadata/encoding.hpp"
 #include "cluster/metadata/records.hpp"

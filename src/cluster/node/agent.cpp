@@ -8,6 +8,15 @@
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::cluster {
+namespace {
+
+// Runs `task` on the strand, and blocks until it has called its argument.
+bool await_strand(NodeCore& core, const std::function<void(const Done<bool>&)>& task) {
+  return stream::wait_for<bool>(
+      [&](const Done<bool>& done) { core.post([task, done] { task(done); }); });
+}
+
+}  // namespace
 
 Agent::Agent(stream::Context& context, Options options, const stream::PartitionPorts& ports,
              stream::ReplicatedCoordinator& coordinator)
@@ -83,13 +92,11 @@ Result<void> Agent::start(raft::CallHandler handler) {
   VARVE_TRY(core_.executor.start(threads));
   started_ = true;
   Result<void> opened = identity.is_member() ? metadata_.open(identity) : Result<void>();
-  const bool is_damaged = !opened && stream::wait_for<bool>([&](const Done<bool>& done) {
-    core_.post([this, done, error = opened.error()] {
-      resetting_ = true;  // Admission has not started
-      const bool noted = damage_.note(metadata_group, error);
-      resetting_ = false;
-      done(noted);
-    });
+  const bool is_damaged = !opened && await_strand(core_, [&](const Done<bool>& done) {
+    resetting_ = true;  // Admission has not started
+    const bool noted = damage_.note(metadata_group, opened.error());
+    resetting_ = false;
+    done(noted);
   });
   if (!opened && !is_damaged) return opened;
   core_.broker.reserve.keep(*core_.broker.volume);
@@ -99,13 +106,11 @@ Result<void> Agent::start(raft::CallHandler handler) {
       return core_.relay.receive(from, request, reply, handler);
     handler(from, std::move(request), std::move(reply));
   });
-  stream::wait_for<bool>([this](const Done<bool>& done) {
-    core_.post([this, done] {
-      set_ready(false);
-      if (!failed_) admission_.start();
-      tick();
-      done(true);
-    });
+  await_strand(core_, [this](const Done<bool>& done) {
+    set_ready(false);
+    if (!failed_) admission_.start();
+    tick();
+    done(true);
   });
   const NodeStatus status = views_.status();
   return status.failure ? Result<void>(*status.failure) : Result<void>();
@@ -357,28 +362,24 @@ void Agent::hand_over() {
 }
 
 void Agent::transfer_all() {
-  stream::wait_for<bool>([this](const Done<bool>& done) {
-    core_.post([this, done] {
-      core_.stopping = true;
-      admission_.stop();
-      if (core_.options.handover_timeout <= Millis(0)) return done(true);
-      gossip_.broadcast();
-      steward_.review_all();
-      poll([this] { return !steward_.is_handing_over(); },
-           Clock::now() + core_.options.handover_timeout, [done] { done(true); });
-    });
+  await_strand(core_, [this](const Done<bool>& done) {
+    core_.stopping = true;
+    admission_.stop();
+    if (core_.options.handover_timeout <= Millis(0)) return done(true);
+    gossip_.broadcast();
+    steward_.review_all();
+    poll([this] { return !steward_.is_handing_over(); },
+         Clock::now() + core_.options.handover_timeout, [done] { done(true); });
   });
 }
 
 Result<void> Agent::close_replicas() {
   if (started_) {
-    stream::wait_for<bool>([this](const Done<bool>& done) {
-      core_.post([this, done] {
-        commands_.close(stream::closed_status());
-        replicas_.stop([this, done] {
-          core_.closed = true;
-          done(true);
-        });
+    await_strand(core_, [this](const Done<bool>& done) {
+      commands_.close(stream::closed_status());
+      replicas_.stop([this, done] {
+        core_.closed = true;
+        done(true);
       });
     });
   }

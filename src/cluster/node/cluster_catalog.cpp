@@ -43,7 +43,7 @@ void ClusterCatalog::create_topic(stream::CreateTopicRequest request,
           std::make_shared<const stream::TopicMetadata>(stream::TopicMetadata{
               request.name, {}, std::vector(count, unplaced), request.config})});
   };
-  agent_.submit(command::CreateTopic{std::move(request)}, use);
+  agent_.submit(std::move(request), use);
 }
 
 void ClusterCatalog::add_partitions(std::string name, std::int32_t total, bool validate_only,

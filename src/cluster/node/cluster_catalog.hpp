@@ -24,7 +24,7 @@ class ClusterCatalog final : public stream::Catalog {
     agent_.advertise(listener, endpoint);
   }
   void reassign(const stream::ReassignRequest& request, const Done<Status>& done) override {
-    submit(command::Reassign{request}, done);
+    submit(request, done);
   }
   void rebalance(const Done<Status>& done) override { submit(command::Rebalance{}, done); }
   void decommission_node(std::int32_t node, const Done<Status>& done) override {
@@ -54,7 +54,7 @@ class ClusterCatalog final : public stream::Catalog {
   void add_partitions(std::string name, std::int32_t total, bool validate_only,
                       Done<Status> done) override;
   void alter_config(stream::AlterConfigRequest request, Done<Status> done) override {
-    submit(command::AlterConfig{std::move(request)}, std::move(done));
+    submit(std::move(request), std::move(done));
   }
 
   std::uint64_t values_revision() const override { return agent_.values_revision(); }

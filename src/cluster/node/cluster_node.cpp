@@ -1,8 +1,7 @@
 #include "cluster/node/cluster_node.hpp"
 
+#include <functional>
 #include <utility>
-
-#include <fmt/format.h>
 
 #include "stream/topic/topic_rules.hpp"
 #include "varve/detail/base/try.hpp"
@@ -33,11 +32,7 @@ stream::ReplicatedCoordinator::Ports ClusterNode::coordinator_ports() {
   ports.sync_metadata = [this](Done<Status> done) {
     catalog_.submit(command::Sync{}, std::move(done));
   };
-  ports.write_marker = [this](const stream::MarkerRequest& marker,
-                              stream::ReplicatedCoordinator::CheckOffice check_office,
-                              Done<Status> done) {
-    peers_.write_marker(marker, std::move(check_office), std::move(done));
-  };
+  ports.write_marker = std::bind_front(&Peers::write_marker, &peers_);
   ports.recoveries = [this] { return recoveries(coordinator_group); };
   return ports;
 }
@@ -67,14 +62,8 @@ void ClusterNode::connect_partitions() {
   ports.replicate = [this](const TopicPartition& id, const Uuid& topic) {
     return agent_.replicas().replicate({topic, id.partition});
   };
-  ports.confirm_transaction = [this](stream::ProducerId producer, const TopicPartition& id,
-                                     Done<stream::Errc> done) {
-    peers_.check_transaction(producer, id, std::move(done));
-  };
-  ports.confirm_marker_owed = [this](std::int64_t producer, const TopicPartition& id,
-                                     Done<Result<bool>> done) {
-    peers_.owes_marker(producer, id, std::move(done));
-  };
+  ports.confirm_transaction = std::bind_front(&Peers::check_transaction, &peers_);
+  ports.confirm_marker_owed = std::bind_front(&Peers::owes_marker, &peers_);
   ports.rewind_offsets = [this](stream::RewindOffsets request, Done<Status> done) {
     request.recoveries = recoveries({request.topic_id, request.partition.partition});
     peers_.rewind_offsets(request, std::move(done));
@@ -108,7 +97,7 @@ Result<void> ClusterNode::open_tiering() {
   };
   ports.mark_tiered = [this](std::string topic, Done<Status> done) {
     const stream::ConfigChange change{"remote.storage.enable", stream::ConfigOp::set, "true"};
-    catalog_.submit(command::AlterConfig{{std::move(topic), {change}}}, std::move(done));
+    catalog_.submit(command::AlterConfig{std::move(topic), {change}}, std::move(done));
   };
   VARVE_TRY_ASSIGN(partition_ports_.tiering,
                    stream::open_cluster_tiering(context_, std::move(ports)));

@@ -1,5 +1,4 @@
 // The cluster as operators see it.
-#include <algorithm>
 
 #include "cluster/node/views.hpp"
 #include "stream/topic/topic_rules.hpp"

@@ -388,8 +388,7 @@ Result<void> Replicas::close_all() {
     for (std::size_t i = 0; i < all.size(); ++i)
       all[i]->close(stream::closed_status(), gather.slot(i));
   });
-  for (const Status& status : statuses)
-    if (closed) closed = status.result();
+  if (closed) closed = stream::first_failure(statuses).result();
   const std::lock_guard lock(mutex_);
   opened_.clear();
   return closed;

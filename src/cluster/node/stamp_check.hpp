@@ -1,8 +1,6 @@
 // StampCheck: finds out that a node whose directory is a copy has not caused a loss of transactions.
 #pragma once
 
-#include <utility>
-
 #include "cluster/node/gossip.hpp"
 #include "cluster/node/node_core.hpp"
 

@@ -62,7 +62,7 @@ class VARVE_EXPORT Planner {
   Status add(const command::RemoveNode& command);
 
   // planner_topics.cpp
-  Status add(const command::CreateTopic& command);
+  Status add(const command::CreateTopic& request);
   Status add(const command::DeleteTopic& command);
   Status add(const command::AddPartitions& command);
   Status add(const command::AlterConfig& command);

@@ -124,8 +124,8 @@ void Planner::repair(const GroupId& group, const Assignment& old) {
 }
 
 Status Planner::add(const command::Reassign& command) {
-  const TopicPartition& name = command.request.partition;
-  const NodeIds& target = command.request.replicas;
+  const TopicPartition& name = command.partition;
+  const NodeIds& target = command.replicas;
   const bool is_coordinator = name == metadata_.name_of(coordinator_group);
   const auto group = is_coordinator ? coordinator_group : metadata_.find(name);
   if (name == metadata_.name_of(metadata_group))

@@ -55,8 +55,7 @@ void Planner::add_group(const GroupId& group, NodeIds replicas,
   plan_.changes.push_back(put(group, assignment));
 }
 
-Status Planner::add(const command::CreateTopic& command) {
-  const stream::CreateTopicRequest& request = command.request;
+Status Planner::add(const command::CreateTopic& request) {
   if (Status status = stream::check_topic_name(request.name); !status.ok()) return status;
   if (metadata_.topic(request.name) != nullptr) return stream::topic_exists(request.name);
   TopicRecord topic{request.name, seen_.random_uuid(), request.partitions, request.config};
@@ -130,16 +129,16 @@ Status Planner::add(const command::AddPartitions& command) {
 }
 
 Status Planner::add(const command::AlterConfig& command) {
-  const TopicRecord* const old = metadata_.topic(command.request.topic);
-  if (old == nullptr) return stream::unknown_topic(command.request.topic);
-  auto config = stream::apply_changes(old->config, command.request, broker_);
+  const TopicRecord* const old = metadata_.topic(command.topic);
+  if (old == nullptr) return stream::unknown_topic(command.topic);
+  auto config = stream::apply_changes(old->config, command, broker_);
   if (!config) return stream::to_status(config.error());
   std::uint32_t factor = metadata_.assignment({old->id, 0})->factor;
   for (std::int32_t i = 1; i < old->partitions; ++i)
     factor = std::min(factor, metadata_.assignment({old->id, i})->factor);
   if (auto accepted = stream::accept_config(*config, old->config, broker_, factor); !accepted)
     return stream::to_status(accepted.error());
-  if (command.request.validate_only) return {};
+  if (command.validate_only) return {};
 
   config_ = *config;
   plan_.changes.push_back(put(TopicRecord{old->name, old->id, old->partitions, *config}));

@@ -1,7 +1,5 @@
 #include "cluster/protocol/messages.hpp"
 
-#include <utility>
-
 #include <fmt/format.h>
 
 #include "cluster/metadata/record_format.hpp"
@@ -33,17 +31,16 @@ void fields(auto& io, stream::ConfigChange& v) {
 void fields(auto& /*io*/, command::Sync& /*v*/) {}
 void fields(auto& io, command::Register& v) { io(v.node, v.boot); }
 void fields(auto& io, command::CreateTopic& v) {
-  auto& r = v.request;
-  io(r.name, r.partitions, r.config, r.validate_only, r.replicas, r.assignments);
+  io(v.name, v.partitions, v.config, v.validate_only, v.replicas, v.assignments);
 }
 void fields(auto& io, command::DeleteTopic& v) { io(v.name); }
 void fields(auto& io, command::AddPartitions& v) { io(v.name, v.total, v.validate_only); }
 void fields(auto& io, command::AlterConfig& v) {
-  io(v.request.topic, v.request.changes, v.request.replace, v.request.validate_only);
+  io(v.topic, v.changes, v.replace, v.validate_only);
 }
 void fields(auto& io, command::WriteValues& v) { io(v.space, v.changes); }
 void fields(auto& io, command::SetStartOffset& v) { io(v.group, v.offset); }
-void fields(auto& io, command::Reassign& v) { io(v.request.partition, v.request.replicas); }
+void fields(auto& io, command::Reassign& v) { io(v.partition, v.replicas); }
 void fields(auto& io, command::SetReplicas& v) { io(v.topic, v.factor); }
 void fields(auto& /*io*/, command::Rebalance& /*v*/) {}
 void fields(auto& io, command::Drain& v) { io(v.node, v.undo); }

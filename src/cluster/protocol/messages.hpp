@@ -26,9 +26,7 @@ struct Register {
   NodeRecord node{};  // without an id if the directory is new
   std::uint64_t boot = 0;
 };
-struct CreateTopic {
-  stream::CreateTopicRequest request{};
-};
+using CreateTopic = stream::CreateTopicRequest;
 struct DeleteTopic {
   std::string name{};
 };
@@ -37,9 +35,7 @@ struct AddPartitions {
   std::int32_t total = 0;
   bool validate_only = false;
 };
-struct AlterConfig {
-  stream::AlterConfigRequest request{};
-};
+using AlterConfig = stream::AlterConfigRequest;
 struct WriteValues {
   std::string space{};
   std::vector<KeyValue> changes{};
@@ -48,9 +44,7 @@ struct SetStartOffset {
   GroupId group{};
   std::int64_t offset = 0;
 };
-struct Reassign {
-  stream::ReassignRequest request{};
-};
+using Reassign = stream::ReassignRequest;
 struct SetReplicas {
   std::string topic{};
   std::uint32_t factor = 0;

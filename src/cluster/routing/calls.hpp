@@ -7,7 +7,6 @@
 
 #include <cstdint>
 #include <optional>
-#include <string>
 #include <type_traits>
 #include <variant>
 #include <vector>
@@ -86,21 +85,6 @@ struct CancelFetchCall {
   void fields(auto& io) { io(id); }
 };
 
-struct MarkerCall {
-  using Reply = Status;
-  static constexpr RequestTraits traits{.kind = 7, .owner = Owner::leader};
-  TopicPartition to{};
-  stream::ProducerId producer{};
-  bool commit = false;
-  std::int32_t coordinator_epoch = 0;
-
-  static Reply failed(const Status& why) { return why; }
-  std::optional<Subject> subject() const {
-    return stream::partition_subject("marker", static_cast<std::uint64_t>(producer.id), to);
-  }
-  void fields(auto& io) { io(to, producer, commit, coordinator_epoch); }
-};
-
 // For the subject's target. Needs Feature::call_tickets.
 struct TicketCall {
   using Reply = Ticket;
@@ -114,7 +98,7 @@ struct TicketCall {
 
 // Only declared, for the type of Call.
 template <class... Leader, class... Coordinator>
-std::variant<ProduceCall, FetchCall, CancelFetchCall, MarkerCall, TicketCall, Leader...,
+std::variant<ProduceCall, FetchCall, CancelFetchCall, stream::MarkerRequest, TicketCall, Leader...,
              Coordinator...>
 any_call(const stream::AnySent<Leader...>&, const stream::AnySent<Coordinator...>&);
 

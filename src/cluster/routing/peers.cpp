@@ -17,12 +17,12 @@ stream::Errc confirmation(stream::Errc error) {
 // A successor's marker has a later ticket than one that was issued while this coordinator was in
 // office. Across nodes the coordinator epoch shows who is in office, unless the partition has a
 // greater one. That may be from before a restore, so a barrier decides.
-routing::Router::Review review_marker(routing::MarkerCall call,
+routing::Router::Review review_marker(stream::MarkerRequest call,
                                       stream::ReplicatedCoordinator::CheckOffice check_office) {
   return [call = std::move(call), check_office = std::move(check_office)](
              const routing::Ticket& ticket, const auto& done) {
     const bool behind = ticket.coordinator_epoch > call.coordinator_epoch;
-    routing::MarkerCall sent = call;
+    stream::MarkerRequest sent = call;
     if (behind) sent.coordinator_epoch = ticket.coordinator_epoch;
     check_office(behind, [sent = std::move(sent), done](const stream::Status& status) {
       if (status.ok()) return done(std::make_shared<const routing::Call>(sent));
@@ -60,11 +60,9 @@ void Peers::write_marker(const stream::MarkerRequest& marker,
     const bool obsolete = status.code == stream::Errc::invalid_producer_epoch;
     done(deleted || obsolete ? stream::Status() : status);
   };
-  const routing::MarkerCall call{marker.to, marker.producer, marker.commit,
-                                 marker.coordinator_epoch};
-  router_->request(
-      marker.to, call, std::move(finish),
-      {.retry_time = internal_retry_time, .review = review_marker(call, std::move(check_office))});
+  router_->request(marker.to, marker, std::move(finish),
+                   {.retry_time = internal_retry_time,
+                    .review = review_marker(marker, std::move(check_office))});
 }
 
 void Peers::supersede(const std::optional<stream::Subject>& subject) {

@@ -99,23 +99,23 @@ Ticket RequestServer::issue(TicketCall call) {
 
 // A partition checks `leader_epoch` itself, because it may be about to learn of an election.
 void RequestServer::dispatch(Call call, std::int32_t leader_epoch, Done<Reply> done) {
-  const CallHandlers handlers{
-      [&](ProduceCall& c) { produce(std::move(c), leader_epoch, done); },
-      [&](FetchCall& c) { fetch(std::move(c), done); },
-      [&](CancelFetchCall& c) {
-        cancel_fetch(c.id);
-        done(Errc::none);
-      },
-      [&](MarkerCall& c) {
-        ports_.write_marker({c.to, c.producer, c.commit, c.coordinator_epoch, leader_epoch}, done);
-      },
-      [&](TicketCall& c) { done(issue(std::move(c))); },
-      [&]<class R>(R& request) {
-        if constexpr (R::traits.owner == Owner::leader)
-          direct_.send(std::move(request), std::move(done));
-        else
-          coordinator_.send(std::move(request), std::move(done));
-      }};
+  const CallHandlers handlers{[&](ProduceCall& c) { produce(std::move(c), leader_epoch, done); },
+                              [&](FetchCall& c) { fetch(std::move(c), done); },
+                              [&](CancelFetchCall& c) {
+                                cancel_fetch(c.id);
+                                done(Errc::none);
+                              },
+                              [&](stream::MarkerRequest& c) {
+                                c.leader_epoch = leader_epoch;
+                                ports_.write_marker(c, done);
+                              },
+                              [&](TicketCall& c) { done(issue(std::move(c))); },
+                              [&]<class R>(R& request) {
+                                if constexpr (R::traits.owner == Owner::leader)
+                                  direct_.send(std::move(request), std::move(done));
+                                else
+                                  coordinator_.send(std::move(request), std::move(done));
+                              }};
   std::visit(handlers, call);
 }
 

@@ -96,7 +96,7 @@ void Router::attempt(std::int32_t node, const Target& target, std::shared_ptr<co
   auto subject = subject_of(*call, sender_);
   if (!subject) return transmit(node, target, std::move(call), {}, timeout, std::move(done));
 
-  const auto* marker = std::get_if<MarkerCall>(call.get());
+  const auto* marker = std::get_if<stream::MarkerRequest>(call.get());
   auto ask = std::make_shared<const Call>(
       TicketCall{*std::move(subject), marker != nullptr ? marker->producer.id : -1});
   auto use = [=, this, done = std::move(done), review = std::move(review)](Reply reply) {

@@ -1,7 +1,6 @@
 #include "cluster/routing/ticket_book.hpp"
 
 #include <algorithm>
-#include <vector>
 
 namespace varve::inline v0::cluster::routing {
 namespace {

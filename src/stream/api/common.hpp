@@ -1,6 +1,7 @@
 // Types that all requests of Service share. Numbers have Kafka's types, and -1 means "none".
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <chrono>
 #include <compare>
@@ -39,6 +40,12 @@ struct Status {
   Result<void> result() const { return ok() ? Result<void>() : Result<void>(error()); }
   void fields(auto& io) { io(code, message); }
 };
+
+// Success if there is none.
+inline Status first_failure(const std::vector<Status>& statuses) {
+  const auto failed = std::ranges::find_if_not(statuses, &Status::ok);
+  return failed == statuses.end() ? Status() : *failed;
+}
 
 // Keeps a stream::Errc. Any other error becomes Errc::storage_error.
 VARVE_EXPORT Status to_status(const Error& error);

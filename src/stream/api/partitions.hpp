@@ -24,13 +24,21 @@ struct ProduceRequest {
   void fields(auto& io) { io(to, batch, ack, allow_zstd); }
 };
 
-// Ends a producer's transaction in one partition.
+// Ends a producer's transaction in one partition. Only a coordinator sends it.
 struct MarkerRequest {
+  using Reply = Status;
+  static constexpr RequestTraits traits{.kind = 7, .owner = Owner::leader};
   TopicPartition to{};
   ProducerId producer{};
   bool commit = false;
   std::int32_t coordinator_epoch = 0;
-  std::int32_t leader_epoch = -1;  // as in ProduceRequest
+  std::int32_t leader_epoch = -1;  // as in ProduceRequest; it is not sent between nodes
+
+  static Reply failed(const Status& why) { return why; }
+  std::optional<Subject> subject() const {
+    return partition_subject("marker", static_cast<std::uint64_t>(producer.id), to);
+  }
+  void fields(auto& io) { io(to, producer, commit, coordinator_epoch); }
 };
 
 struct RecordError {

@@ -1,7 +1,6 @@
 // Membership: a native consumer's side of the group protocol.
 #pragma once
 
-#include <chrono>
 #include <future>
 #include <map>
 #include <string>
@@ -13,14 +12,6 @@
 #include "varve/stream/consumer.hpp"
 
 namespace varve::inline v0::stream {
-
-// Returns a callback that makes `future` ready.
-template <class T>
-Done<T> complete_future(std::future<T>& future) {
-  auto promise = std::make_shared<std::promise<T>>();
-  future = promise->get_future();
-  return [promise](T value) { promise->set_value(std::move(value)); };
-}
 
 // It has no thread. A join goes on across calls, so one thread can drive several members.
 class Membership {

@@ -11,6 +11,14 @@
 
 namespace varve::inline v0::stream {
 
+// Returns a callback that makes `future` ready.
+template <class T>
+Done<T> complete_future(std::future<T>& future) {
+  auto promise = std::make_shared<std::promise<T>>();
+  future = promise->get_future();
+  return [promise](T value) { promise->set_value(std::move(value)); };
+}
+
 // A flag that is raised at first. Thread-safe; it must be owned by a shared_ptr.
 class Wakeup : public std::enable_shared_from_this<Wakeup> {
  public:
@@ -24,10 +32,8 @@ class Wakeup : public std::enable_shared_from_this<Wakeup> {
   // Returns a callback that makes `future` ready and then raises the flag.
   template <class T>
   Done<T> complete(std::future<T>& future) {
-    auto promise = std::make_shared<std::promise<T>>();
-    future = promise->get_future();
-    return [promise, self = shared_from_this()](T value) {
-      promise->set_value(std::move(value));
+    return [done = complete_future(future), self = shared_from_this()](T value) {
+      done(std::move(value));
       self->raise();
     };
   }

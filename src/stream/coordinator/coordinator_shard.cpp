@@ -7,62 +7,26 @@
 namespace varve::inline v0::stream {
 namespace {
 
-// One member for each request.
-struct ShardHandlers {
-  GroupCoordinator& groups;
-  TransactionCoordinator& transactions;
-
-  void operator()(Sent<JoinGroup>& s) const {
-    groups.join(std::move(s.request), std::move(s.done));
-  }
-  void operator()(Sent<SyncGroup>& s) const {
-    groups.sync(std::move(s.request), std::move(s.done));
-  }
-  void operator()(Sent<Heartbeat>& s) const { s.done(groups.heartbeat(s.request.member)); }
-  void operator()(Sent<LeaveGroup>& s) const {
-    s.done(groups.leave(s.request.group, s.request.members));
-  }
-  void operator()(Sent<ListGroups>& s) const { s.done({Errc::none, groups.list()}); }
-  void operator()(Sent<DescribeGroup>& s) const { s.done(groups.describe(s.request.group)); }
-  void operator()(Sent<DeleteGroup>& s) const { groups.remove(s.request.group, std::move(s.done)); }
-  void operator()(Sent<CommitOffsets>& s) const {
-    groups.commit(std::move(s.request), std::move(s.done));
-  }
-  void operator()(Sent<FetchOffsets>& s) const {
-    groups.fetch(std::move(s.request), std::move(s.done));
-  }
-  void operator()(Sent<DeleteOffsets>& s) const {
-    groups.remove_offsets(s.request.group, s.request.partitions, std::move(s.done));
-  }
-  void operator()(Sent<RewindOffsets>& s) const {
-    groups.rewind(s.request, [done = std::move(s.done)](const Status& status) {
-      done(status.ok() ? Errc::none : Errc::coordinator_not_available);
-    });
-  }
-
-  void operator()(Sent<InitProducer>& s) const { transactions.init(s.request, std::move(s.done)); }
-  void operator()(Sent<AddPartitionsToTransaction>& s) const {
-    transactions.add_partitions(s.request.transaction, std::move(s.request.partitions),
-                                std::move(s.done));
-  }
-  void operator()(Sent<AddOffsetsToTransaction>& s) const {
-    transactions.add_group(s.request.transaction, s.request.group, std::move(s.done));
-  }
-  void operator()(Sent<EndTransaction>& s) const {
-    transactions.end(s.request.transaction, s.request.commit, std::move(s.done));
-  }
-  void operator()(Sent<ListTransactions>& s) const { s.done({Errc::none, transactions.list()}); }
-  void operator()(Sent<DescribeTransaction>& s) const {
-    s.done(transactions.describe(s.request.id));
-  }
-  void operator()(Sent<CheckTransaction>& s) const {
-    s.done(transactions.check_write(s.request.producer, s.request.partition));
-  }
-  void operator()(Sent<OwesMarker>& s) const {
-    const bool owed = transactions.owes_marker(s.request.producer_id, s.request.partition);
-    s.done(owed ? Errc::none : Errc::invalid_txn_state);
-  }
+template <class Coordinator, class R>
+concept RepliesAtOnce = requires(Coordinator& coordinator, R request) {
+  coordinator.handle(request);
 };
+
+template <class Coordinator, class R>
+concept RepliesLater = requires(Coordinator& coordinator, Sent<R> sent) {
+  coordinator.handle(sent.request, sent.done);
+};
+
+// Gives a request to the first of the coordinators that has a handle() for it.
+template <class R, class Coordinator>
+void serve_by(Sent<R>& sent, Coordinator& coordinator, auto&... others) {
+  if constexpr (RepliesAtOnce<Coordinator, R>)
+    sent.done(coordinator.handle(sent.request));
+  else if constexpr (RepliesLater<Coordinator, R>)
+    coordinator.handle(std::move(sent.request), std::move(sent.done));
+  else
+    serve_by(sent, others...);
+}
 
 }  // namespace
 
@@ -93,7 +57,7 @@ Result<void> CoordinatorShard::load() {
 }
 
 void CoordinatorShard::dispatch(CoordinatorRequest sent) {
-  std::visit(ShardHandlers{groups_, transactions_}, sent);
+  std::visit([this](auto& one) { serve_by(one, groups_, transactions_); }, sent);
 }
 
 void CoordinatorShard::expire() {

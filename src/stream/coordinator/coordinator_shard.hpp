@@ -23,8 +23,7 @@ class CoordinatorShard {
   // See GroupCoordinator::Ports and TransactionCoordinator::Ports.
   struct Ports {
     std::function<std::optional<Uuid>(const TopicPartition&)> topic_id{};
-    std::function<void(const TopicPartition&, ProducerId, bool commit, Done<Status>)>
-        write_marker{};
+    std::function<void(const MarkerRequest&, Done<Status>)> write_marker{};
     bool is_replicated = false;
     std::function<std::optional<std::int64_t>(const TopicPartition&)> log_end{};
   };

@@ -83,10 +83,7 @@ class ReplicatedCoordinator::Session : public std::enable_shared_from_this<Sessi
         leadership_(leadership),
         shard_(context, {group_store_, transaction_store_, producer_store_},
                {.topic_id = ports.topic_id,
-                .write_marker =
-                    [this](const auto& id, auto producer, bool commit, auto done) {
-                      write_marker({id, producer, commit, leadership_.epoch}, std::move(done));
-                    },
+                .write_marker = std::bind_front(&Session::write_marker, this),
                 .is_replicated = true}) {}
 
   CoordinatorShard& shard() { return shard_; }
@@ -185,7 +182,8 @@ class ReplicatedCoordinator::Session : public std::enable_shared_from_this<Sessi
     after(feature_poll, [this, value] { store_recoveries(value, false); });
   }
 
-  void write_marker(const MarkerRequest& marker, Done<Status> done) {
+  void write_marker(MarkerRequest marker, Done<Status> done) {
+    marker.coordinator_epoch = leadership_.epoch;
     auto check_office = [self = shared_from_this()](bool barrier, const Done<Status>& checked) {
       if (!self->is_active()) return checked({Errc::not_coordinator});
       barrier ? self->confirm(checked) : checked({});

@@ -3,7 +3,6 @@
 #include <isa-l/crc.h>
 
 #include <cstring>
-#include <limits>
 
 #include <fmt/format.h>
 

@@ -1,5 +1,4 @@
 // Kafka's "consumer" protocol. Later versions only add fields at the end, which are ignored.
-#include <algorithm>
 #include <map>
 
 #include "stream/api/groups.hpp"

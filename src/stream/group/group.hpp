@@ -7,7 +7,6 @@
 #include <set>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "stream/api/groups.hpp"
 #include "stream/base/executor.hpp"

@@ -12,8 +12,6 @@ constexpr std::size_t group_name_bytes_max = 4096;
 constexpr std::size_t protocols_max = 64;
 constexpr Millis offset_retention_max = std::chrono::hours(100 * 366 * 24);
 
-ItemErrors all_items(Errc error, std::size_t count) { return {error, std::vector(count, error)}; }
-
 // Clients retry a coordinator that is not available.
 Errc coordinator_error(const Status& status) {
   if (status.ok() || status.code == Errc::not_coordinator) return status.code;
@@ -23,7 +21,7 @@ Errc coordinator_error(const Status& status) {
 
 Done<Status> reply_items(ItemErrors result, Done<ItemErrors> done) {
   return [result = std::move(result), done = std::move(done)](const Status& status) {
-    done(status.ok() ? result : all_items(coordinator_error(status), result.items.size()));
+    done(status.ok() ? result : ItemErrors::all(coordinator_error(status), result.items.size()));
   };
 }
 
@@ -163,7 +161,7 @@ void GroupCoordinator::after_writes(const std::string& group, Task task) {
   table_.write({}, [task = std::move(task)](const Status&) { task(); });
 }
 
-void GroupCoordinator::join(JoinGroup request, Done<JoinResult> done) {
+void GroupCoordinator::handle(JoinGroup request, Done<JoinResult> done) {
   const GroupLimits& limits = context_.options.groups;
   const MemberRef& who = request.member;
   std::string new_id = who.instance_id.value_or(request.client_id).substr(0, 255) + "-" +
@@ -171,9 +169,7 @@ void GroupCoordinator::join(JoinGroup request, Done<JoinResult> done) {
   if (request.rebalance_timeout <= Millis(0)) request.rebalance_timeout = request.session_timeout;
   Deferred after;
   const std::lock_guard lock(mutex_);
-  const auto refuse = [&](Errc error) {
-    after.reply(done, JoinResult{.error = error, .member_id = who.member_id});
-  };
+  const auto refuse = [&](Errc error) { after.reply(done, request.failed({error})); };
   if (const Errc error = check_name(who.group); error != Errc::none) return refuse(error);
   if (who.group.empty()) return refuse(Errc::invalid_group_id);
   if (request.session_timeout < limits.session_timeout_min ||
@@ -189,7 +185,7 @@ void GroupCoordinator::join(JoinGroup request, Done<JoinResult> done) {
   changed(entry, after);
 }
 
-void GroupCoordinator::sync(SyncGroup request, Done<SyncResult> done) {
+void GroupCoordinator::handle(SyncGroup request, Done<SyncResult> done) {
   Deferred after;
   const std::lock_guard lock(mutex_);
   const auto entry = entries_.find(request.member.group);
@@ -200,45 +196,44 @@ void GroupCoordinator::sync(SyncGroup request, Done<SyncResult> done) {
   changed(entry, after);
 }
 
-Errc GroupCoordinator::heartbeat(const MemberRef& member) {
+Errc GroupCoordinator::handle(const Heartbeat& request) {
   const std::lock_guard lock(mutex_);
-  if (const Errc error = check_name(member.group); error != Errc::none) return error;
-  const auto entry = entries_.find(member.group);
+  if (const Errc error = check_name(request.member.group); error != Errc::none) return error;
+  const auto entry = entries_.find(request.member.group);
   if (entry == entries_.end()) return Errc::unknown_member_id;
-  return entry->second.group.heartbeat(member, Clock::now());
+  return entry->second.group.heartbeat(request.member, Clock::now());
 }
 
-ItemErrors GroupCoordinator::leave(const std::string& group,
-                                   const std::vector<LeavingMember>& members) {
+ItemErrors GroupCoordinator::handle(const LeaveGroup& request) {
   Deferred after;
   const std::lock_guard lock(mutex_);
-  if (const Errc error = check_name(group); error != Errc::none)
-    return all_items(error, members.size());
-  const auto entry = entries_.find(group);
+  if (const Errc error = check_name(request.group); error != Errc::none)
+    return request.failed({error});
+  const auto entry = entries_.find(request.group);
   if (entry == entries_.end())
-    return {Errc::none, std::vector(members.size(), Errc::unknown_member_id)};
+    return {Errc::none, std::vector(request.members.size(), Errc::unknown_member_id)};
   ItemErrors result;
-  for (const LeavingMember& member : members)
+  for (const LeavingMember& member : request.members)
     result.items.push_back(entry->second.group.leave(member, {Clock::now(), after}));
   changed(entry, after);
   return result;
 }
 
-std::vector<GroupDescription> GroupCoordinator::list() const {
-  std::vector<GroupDescription> all;
+Listing<GroupDescription> GroupCoordinator::handle(const ListGroups& /*request*/) const {
+  Listing<GroupDescription> all;
   const std::lock_guard lock(mutex_);
   for (const auto& [name, entry] : entries_)
-    all.emplace_back(entry.group.describe(false)).group = name;
+    all.items.emplace_back(entry.group.describe(false)).group = name;
   return all;
 }
 
-GroupDescription GroupCoordinator::describe(std::string_view group) const {
+GroupDescription GroupCoordinator::handle(const DescribeGroup& request) const {
   const std::lock_guard lock(mutex_);
-  const auto entry = entries_.find(group);
+  const auto entry = entries_.find(request.group);
   GroupDescription description;
   if (entry != entries_.end()) description = entry->second.group.describe(true);
-  description.group = group;
-  description.error = check_name(group);
+  description.group = request.group;
+  description.error = check_name(request.group);
   return description;
 }
 
@@ -259,7 +254,8 @@ void GroupCoordinator::erase(Iterator entry, Deferred& after) {
   entries_.erase(entry);
 }
 
-void GroupCoordinator::remove(const std::string& group, Done<Errc> done) {
+void GroupCoordinator::handle(const DeleteGroup& request, Done<Errc> done) {
+  const std::string& group = request.group;
   auto finish = [this, group, done](const Status& status) {
     Deferred after;
     const std::lock_guard lock(mutex_);
@@ -282,14 +278,12 @@ void GroupCoordinator::remove(const std::string& group, Done<Errc> done) {
   });
 }
 
-void GroupCoordinator::commit(CommitOffsets request, Done<ItemErrors> done) {
+void GroupCoordinator::handle(CommitOffsets request, Done<ItemErrors> done) {
   const MemberRef& who = request.member;
   const bool transactional = request.producer.id >= 0 || !request.transactional_id.empty();
   Deferred after;
   const std::lock_guard lock(mutex_);
-  const auto refuse = [&](Errc error) {
-    after.reply(done, all_items(error, request.offsets.size()));
-  };
+  const auto refuse = [&](Errc error) { after.reply(done, request.failed({error})); };
   Errc error = check_name(who.group);
   // Under the lock, so that the transaction cannot end between this check and the write.
   if (error == Errc::none && transactional)
@@ -320,44 +314,38 @@ void GroupCoordinator::commit(CommitOffsets request, Done<ItemErrors> done) {
 }
 
 // It waits for commits in progress: a partition's next owner must see those of the previous one.
-void GroupCoordinator::fetch(FetchOffsets request, Done<FetchOffsetsResult> done) {
+void GroupCoordinator::handle(FetchOffsets request, Done<FetchOffsetsResult> done) {
   const std::string group = request.group;
   after_writes(group, [this, request = std::move(request), done = std::move(done)]() mutable {
     Deferred after;
     const std::lock_guard lock(mutex_);
+    if (const Errc error = check_name(request.group); error != Errc::none)
+      return after.reply(done, request.failed({error}));
     const auto entry = entries_.find(request.group);
-    const Errc error = check_name(request.group);
-    FetchOffsetsResult result = entry != entries_.end() && error == Errc::none
-                                    ? entry->second.offsets.fetch(request)
-                                    : GroupOffsets().fetch(request);
-    result.error = error;
-    if (error != Errc::none)
-      for (CommittedOffset& one : result.offsets) one.error = error;
-    after.reply(done, std::move(result));
+    after.reply(done, entry != entries_.end() ? entry->second.offsets.fetch(request)
+                                              : GroupOffsets().fetch(request));
   });
 }
 
-void GroupCoordinator::remove_offsets(const std::string& group,
-                                      const std::vector<TopicPartition>& partitions,
-                                      Done<ItemErrors> done) {
+void GroupCoordinator::handle(const DeleteOffsets& request, Done<ItemErrors> done) {
   Deferred after;
   const std::lock_guard lock(mutex_);
-  const auto refuse = [&](Errc error) { after.reply(done, all_items(error, partitions.size())); };
-  if (const Errc error = check_name(group); error != Errc::none) return refuse(error);
-  const auto entry = entries_.find(group);
+  const auto refuse = [&](Errc error) { after.reply(done, request.failed({error})); };
+  if (const Errc error = check_name(request.group); error != Errc::none) return refuse(error);
+  const auto entry = entries_.find(request.group);
   if (entry == entries_.end()) return refuse(Errc::group_id_not_found);
   const auto subscribed = entry->second.group.subscribed_topics();
   if (!subscribed) return refuse(Errc::non_empty_group);
   ItemErrors result;
   Store::Changes changes;
-  for (const TopicPartition& partition : partitions) {
+  for (const TopicPartition& partition : request.partitions) {
     Errc& item = result.items.emplace_back(Errc::none);
     if (!ports_.topic_id(partition))
       item = Errc::unknown_topic_or_partition;
     else if (subscribed->contains(partition.topic))
       item = Errc::group_subscribed_to_topic;
     else
-      changes.push_back({GroupKey{GroupKey::Kind::offset, group, partition}.encode()});
+      changes.push_back({GroupKey{GroupKey::Kind::offset, request.group, partition}.encode()});
   }
   write(entry, std::move(changes), reply_items(std::move(result), std::move(done)), after);
 }
@@ -373,6 +361,12 @@ void GroupCoordinator::complete_transaction(const std::string& group, std::int64
       return after.add([=, this] { complete_transaction(group, producer_id, commit, done); });
     write(entry, entry->second.offsets.complete(group, producer_id, commit), std::move(done),
           after);
+  });
+}
+
+void GroupCoordinator::handle(const RewindOffsets& request, Done<Errc> done) {
+  rewind(request, [done = std::move(done)](const Status& status) {
+    done(status.ok() ? Errc::none : Errc::coordinator_not_available);
   });
 }
 
@@ -392,10 +386,8 @@ void GroupCoordinator::rewind(const RewindOffsets& request, Done<Status> done) {
     if (!changes.empty()) affected.emplace_back(entry, std::move(changes));
   }
   if (affected.empty()) return after.reply(done, Status());
-  const Gather<Status> written(affected.size(), [done](const std::vector<Status>& results) {
-    const auto failed = std::ranges::find_if_not(results, &Status::ok);
-    done(failed == results.end() ? Status() : *failed);
-  });
+  const Gather<Status> written(affected.size(),
+                               [done](const auto& results) { done(first_failure(results)); });
   std::size_t index = 0;
   for (auto& [entry, changes] : affected) {
     auto report = [this, request, group = entry->first,

@@ -7,7 +7,6 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "stream/api/transactions.hpp"
 #include "stream/base/context.hpp"
@@ -40,19 +39,19 @@ class GroupCoordinator {
   Result<void> load();
   void close();  // the store refuses requests by now
 
-  void join(JoinGroup request, Done<JoinResult> done);
-  void sync(SyncGroup request, Done<SyncResult> done);
-  Errc heartbeat(const MemberRef& member);
-  ItemErrors leave(const std::string& group, const std::vector<LeavingMember>& members);
-  std::vector<GroupDescription> list() const;
-  GroupDescription describe(std::string_view group) const;
-  std::size_t size() const;
-  void remove(const std::string& group, Done<Errc> done);
+  void handle(JoinGroup request, Done<JoinResult> done);
+  void handle(SyncGroup request, Done<SyncResult> done);
+  Errc handle(const Heartbeat& request);
+  ItemErrors handle(const LeaveGroup& request);
+  Listing<GroupDescription> handle(const ListGroups& request) const;
+  GroupDescription handle(const DescribeGroup& request) const;
+  void handle(const DeleteGroup& request, Done<Errc> done);
+  void handle(CommitOffsets request, Done<ItemErrors> done);
+  void handle(FetchOffsets request, Done<FetchOffsetsResult> done);
+  void handle(const DeleteOffsets& request, Done<ItemErrors> done);
+  void handle(const RewindOffsets& request, Done<Errc> done);
 
-  void commit(CommitOffsets request, Done<ItemErrors> done);
-  void fetch(FetchOffsets request, Done<FetchOffsetsResult> done);
-  void remove_offsets(const std::string& group, const std::vector<TopicPartition>& partitions,
-                      Done<ItemErrors> done);
+  std::size_t size() const;
   void complete_transaction(const std::string& group, std::int64_t producer_id, bool commit,
                             Done<Status> done);
 

@@ -1,6 +1,5 @@
 #include "stream/node/local_catalog.hpp"
 
-#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
@@ -19,12 +18,6 @@ constexpr std::size_t concurrent_opens = 2;
 
 std::string deleted_key(const TopicMetadata& topic) {
   return std::string(deleted_prefix) + to_text(topic.id);
-}
-
-Status first_failure(const std::vector<Status>& statuses) {
-  const auto failed =
-      std::find_if(statuses.begin(), statuses.end(), [](const Status& one) { return !one.ok(); });
-  return failed == statuses.end() ? Status() : *failed;
 }
 
 void close_partitions(const LocalCatalog::Partitions& partitions, const Status& reason,

@@ -1,5 +1,6 @@
 #include "stream/node/local_node.hpp"
 
+#include <functional>
 #include <map>
 #include <utility>
 
@@ -22,17 +23,14 @@ class LocalNode final : public BrokerNode {
                  [this](const Uuid& id) { shard_.groups().drop_topic(id); }),
         shard_(context_, {group_table_, transaction_table_, metadata_},
                {.topic_id = [this](const auto& id) { return catalog_.topic_id(id); },
-                .write_marker =
-                    [this](const auto& id, auto producer, bool commit, auto done) {
-                      write_marker(id, producer, commit, std::move(done));
-                    },
+                .write_marker = std::bind_front(&LocalNode::write_marker, this),
                 .log_end = [this](const auto& id) { return log_end(id); }}) {
     partition_ports_.flusher = std::make_unique<Flusher>(context_);
     partition_ports_.check_transaction = [this](auto producer, const auto& id) {
       return shard_.transactions().check_write(producer, id);
     };
     partition_ports_.owes_marker = [this](auto producer, const auto& id) {
-      return shard_.transactions().owes_marker(producer, id);
+      return shard_.transactions().handle(OwesMarker{producer, id}) == Errc::none;
     };
     partition_ports_.rewind_offsets = [this](const auto& request, auto done) {
       shard_.groups().rewind(request, std::move(done));
@@ -116,10 +114,10 @@ class LocalNode final : public BrokerNode {
   }
 
  private:
-  void write_marker(const TopicPartition& id, ProducerId producer, bool commit, Done<Status> done) {
-    const auto partition = catalog_.partition(id);
+  void write_marker(const MarkerRequest& marker, Done<Status> done) {
+    const auto partition = catalog_.partition(marker.to);
     if (!partition) return done({});  // the topic was deleted
-    partition->write_marker({id, producer, commit}, std::move(done));
+    partition->write_marker(marker, std::move(done));
   }
 
   // A partition that was created since the start is empty until it is opened.

@@ -8,22 +8,10 @@
 namespace varve::inline v0::stream {
 namespace {
 
-void serve_at(Partition& partition, Sent<ListOffset>& sent) {
-  partition.list_offset(std::move(sent.request), std::move(sent.done));
-}
-
-void serve_at(Partition& partition, Sent<EndOfEpoch>& sent) {
-  partition.end_of_epoch(sent.request.epoch, sent.request.current_epoch, std::move(sent.done));
-}
-
-void serve_at(Partition& partition, Sent<DeleteRecords>& sent) {
-  partition.delete_records(sent.request.offset, std::move(sent.done));
-}
-
 template <class R>
 void serve_at(const BrokerNode& node, Sent<R>& sent) {
   if (const auto partition = node.find_partition(sent.request.of))
-    return serve_at(*partition, sent);
+    return partition->handle(std::move(sent.request), std::move(sent.done));
   sent.done(R::failed(node.missing(sent.request.of)));
 }
 

@@ -4,8 +4,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "varve/detail/base/try.hpp"
-
 namespace varve::inline v0::stream {
 
 void LocalPartition::produce(ProduceRequest request, Done<ProduceResult> done) {
@@ -117,8 +115,8 @@ void LocalPartition::settle(Done<Status> done) {
   });
 }
 
-void LocalPartition::delete_records(std::int64_t offset, Done<OffsetResult> done) {
-  settle([this, self = shared(), offset, done = std::move(done)](const Status&) {
+void LocalPartition::handle(const DeleteRecords& request, Done<OffsetResult> done) {
+  settle([this, self = shared(), offset = request.offset, done = std::move(done)](const Status&) {
     strand_.post([this, self, offset, done] {
       const PartitionView now = view();
       const OffsetResult wanted = check_deletion(now, offset);

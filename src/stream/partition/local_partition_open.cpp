@@ -1,5 +1,4 @@
 // Opening, reconfiguring and closing a partition. All of it runs on the partition's strand.
-#include <algorithm>
 #include <utility>
 
 #include "stream/base/missing_folder.hpp"

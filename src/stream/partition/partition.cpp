@@ -211,18 +211,17 @@ void Partition::with_view(std::function<void(const PartitionView&)> use) {
   });
 }
 
-void Partition::list_offset(ListOffset request, Done<OffsetResult> done) {
+void Partition::handle(ListOffset request, Done<OffsetResult> done) {
   with_view([request = std::move(request), done = std::move(done)](const PartitionView& now) {
     if (!searches_archive(now, request)) return done(find_offset(now, request));
     now.archive->post([now, request, done] { done(find_offset(now, request)); });
   });
 }
 
-void Partition::end_of_epoch(std::int32_t epoch, std::int32_t current_epoch,
-                             Done<OffsetResult> done) {
-  with_view([epoch, current_epoch, done = std::move(done)](const PartitionView& now) {
-    Status status = now.check(current_epoch);
-    done(status.ok() ? find_epoch_end(now, epoch) : OffsetResult{std::move(status)});
+void Partition::handle(EndOfEpoch request, Done<OffsetResult> done) {
+  with_view([request = std::move(request), done = std::move(done)](const PartitionView& now) {
+    Status status = now.check(request.current_epoch);
+    done(status.ok() ? find_epoch_end(now, request.epoch) : OffsetResult{std::move(status)});
   });
 }
 

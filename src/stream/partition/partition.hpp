@@ -50,7 +50,10 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
   // The greatest coordinator epoch in the producer's markers.
   std::int32_t coordinator_epoch(std::int64_t producer_id) const;
 
-  virtual void delete_records(std::int64_t offset, Done<OffsetResult> done) = 0;
+  void handle(ListOffset request, Done<OffsetResult> done);
+  void handle(EndOfEpoch request, Done<OffsetResult> done);
+  virtual void handle(const DeleteRecords& request, Done<OffsetResult> done) = 0;
+
   virtual void configure(std::shared_ptr<const TopicSettings> settings, Done<Status> done) = 0;
 
   // Call it once per BrokerOptions::expiration_interval, on every replica.
@@ -74,9 +77,6 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
 
   // Calls `use` on a worker, after settle().
   void with_view(std::function<void(const PartitionView&)> use);
-  void list_offset(ListOffset request, Done<OffsetResult> done);
-  // Kafka's OffsetForLeaderEpoch. `current_epoch` is the one that the client believes in, or -1.
-  void end_of_epoch(std::int32_t epoch, std::int32_t current_epoch, Done<OffsetResult> done);
 
   PartitionView view() const;
   // The same, but with the log and the offsets even if this replica does not lead.

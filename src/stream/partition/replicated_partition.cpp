@@ -1,7 +1,6 @@
 // Opening and closing a replica, and taking over as the leader.
 #include "stream/partition/replicated_partition.hpp"
 
-#include <algorithm>
 #include <utility>
 
 #include "stream/partition/producer_snapshots.hpp"

@@ -26,7 +26,7 @@ class ReplicatedPartition final : public Partition {
 
   void produce(ProduceRequest request, Done<ProduceResult> done) override;
   void write_marker(const MarkerRequest& request, Done<Status> done) override;
-  void delete_records(std::int64_t offset, Done<OffsetResult> done) override;
+  void handle(const DeleteRecords& request, Done<OffsetResult> done) override;
   void configure(std::shared_ptr<const TopicSettings> settings, Done<Status> done) override;
   void settle(Done<Status> done) override;
   void close(Status reason, Done<Status> done) override;

@@ -4,7 +4,6 @@
 
 #include "stream/partition/producer_snapshots.hpp"
 #include "stream/partition/replicated_partition.hpp"
-#include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {
 namespace {
@@ -146,8 +145,9 @@ void ReplicatedPartition::use_donation() {
   store_snapshot();
 }
 
-void ReplicatedPartition::delete_records(std::int64_t offset, Done<OffsetResult> done) {
-  settle([owner = shared(), offset, done = std::move(done)](const Status& settled) {
+void ReplicatedPartition::handle(const DeleteRecords& request, Done<OffsetResult> done) {
+  settle([owner = shared(), offset = request.offset,
+          done = std::move(done)](const Status& settled) {
     if (!settled.ok()) return done({settled});
     post(owner, [offset, done](Self& self) {
       const PartitionView now = self.view();

@@ -1,7 +1,6 @@
 // TieredReplica: the archive of a partition that has several replicas.
 #pragma once
 
-#include <atomic>
 #include <cstdint>
 
 #include "stream/tiering/tiered_partition.hpp"

@@ -218,12 +218,12 @@ void TransactionCoordinator::write_markers(Iterator entry, Done<Errc> done) {
   const Gather<Status> written(todo.partitions.size() + todo.groups.size(), std::move(finish));
   std::size_t slot = 0;
   for (const TopicPartition& partition : todo.partitions)
-    ports_.write_marker(partition, todo.producer, commit, written.slot(slot++));
+    ports_.write_marker({partition, todo.producer, commit}, written.slot(slot++));
   for (const std::string& group : todo.groups)
     ports_.end_offsets(group, todo.producer, commit, written.slot(slot++));
 }
 
-void TransactionCoordinator::init(const InitProducer& request, Done<InitProducerResult> done) {
+void TransactionCoordinator::handle(const InitProducer& request, Done<InitProducerResult> done) {
   if (const Errc error = table_.refusal(); error != Errc::none)
     return done({{error, coordinator_stopped}});
   if (!request.transactional_id) return init_idempotent(done);
@@ -247,7 +247,7 @@ void TransactionCoordinator::init_entry(Iterator entry, const InitProducer& requ
                                         Done<InitProducerResult> done, Deferred& after) {
   const auto refuse = [&](Errc error, const char* why) { after.reply(done, {{error, why}}); };
   const auto again = [this, request, done](Errc error) {
-    if (error == Errc::none) return init(request, done);
+    if (error == Errc::none) return handle(request, done);
     done({{Errc::coordinator_not_available, "the transaction's state could not be stored"}});
   };
   if (const Errc error = table_.refusal(); error != Errc::none)
@@ -315,51 +315,48 @@ void TransactionCoordinator::change(const TransactionRef& transaction,
             });
 }
 
-void TransactionCoordinator::add_partitions(const TransactionRef& transaction,
-                                            std::vector<TopicPartition> partitions,
-                                            Done<ItemErrors> done) {
+void TransactionCoordinator::handle(AddPartitionsToTransaction request, Done<ItemErrors> done) {
   ItemErrors refused;
-  for (const TopicPartition& partition : partitions) {
+  for (const TopicPartition& partition : request.partitions) {
     refused.items.push_back(ports_.has_partition(partition) ? Errc::operation_not_attempted
                                                             : Errc::unknown_topic_or_partition);
   }
   if (std::count(refused.items.begin(), refused.items.end(), Errc::unknown_topic_or_partition) != 0)
     return done(std::move(refused));
   change(
-      transaction,
-      [added = std::move(partitions)](TransactionRecord& next) {
+      request.transaction,
+      [added = std::move(request.partitions)](TransactionRecord& next) {
         next.partitions.insert(added.begin(), added.end());
       },
       [count = refused.items.size(), done = std::move(done)](Errc error) {
-        done({error, std::vector(count, error)});
+        done(ItemErrors::all(error, count));
       });
 }
 
-void TransactionCoordinator::add_group(const TransactionRef& transaction, const std::string& group,
-                                       Done<Errc> done) {
-  change(
-      transaction, [group](TransactionRecord& next) { next.groups.insert(group); },
-      std::move(done));
+void TransactionCoordinator::handle(const AddOffsetsToTransaction& request, Done<Errc> done) {
+  auto add = [group = request.group](TransactionRecord& next) { next.groups.insert(group); };
+  change(request.transaction, std::move(add), std::move(done));
 }
 
-void TransactionCoordinator::end(const TransactionRef& transaction, bool commit, Done<Errc> done) {
-  when_idle(transaction.transactional_id, [this, transaction, commit, done = std::move(done)](
-                                              Iterator entry, Deferred& after) mutable {
-    const Errc error = admit(entry, transaction);
-    if (error != Errc::none && error != Errc::concurrent_transactions)
-      return after.reply(done, error);
-    const TransactionRecord& record = entry->second.record;
-    const auto decided =
-        commit ? TransactionState::prepare_commit : TransactionState::prepare_abort;
-    const auto ended =
-        commit ? TransactionState::complete_commit : TransactionState::complete_abort;
-    if (record.state == decided || record.state == ended) return after.reply(done, Errc::none);
-    if (record.state != TransactionState::ongoing)
-      return after.reply(done, Errc::invalid_txn_state);
-    TransactionRecord next = record;
-    next.state = decided;
-    store(entry, std::move(next), std::move(done), after);
-  });
+void TransactionCoordinator::handle(const EndTransaction& request, Done<Errc> done) {
+  when_idle(request.transaction.transactional_id,
+            [this, request, done = std::move(done)](Iterator entry, Deferred& after) mutable {
+              const Errc error = admit(entry, request.transaction);
+              if (error != Errc::none && error != Errc::concurrent_transactions)
+                return after.reply(done, error);
+              const TransactionRecord& record = entry->second.record;
+              const auto decided = request.commit ? TransactionState::prepare_commit
+                                                  : TransactionState::prepare_abort;
+              const auto ended = request.commit ? TransactionState::complete_commit
+                                                : TransactionState::complete_abort;
+              if (record.state == decided || record.state == ended)
+                return after.reply(done, Errc::none);
+              if (record.state != TransactionState::ongoing)
+                return after.reply(done, Errc::invalid_txn_state);
+              TransactionRecord next = record;
+              next.state = decided;
+              store(entry, std::move(next), std::move(done), after);
+            });
 }
 
 void TransactionCoordinator::expire() {
@@ -407,11 +404,12 @@ Errc TransactionCoordinator::check_offsets(const TransactionRef& transaction,
   return is_in_time(transaction.sent_after, entry->second.offsets_from) ? Errc::none : late_request;
 }
 
-bool TransactionCoordinator::owes_marker(std::int64_t producer_id,
-                                         const TopicPartition& partition) const {
+Errc TransactionCoordinator::handle(const OwesMarker& request) const {
   const std::lock_guard lock(mutex_);
-  const auto found = by_producer_.find(producer_id);
-  return found != by_producer_.end() && found->second->partitions.contains(partition);
+  const auto found = by_producer_.find(request.producer_id);
+  const bool owed =
+      found != by_producer_.end() && found->second->partitions.contains(request.partition);
+  return owed ? Errc::none : Errc::invalid_txn_state;
 }
 
 bool TransactionCoordinator::owes_offsets(std::int64_t producer_id,
@@ -421,19 +419,20 @@ bool TransactionCoordinator::owes_offsets(std::int64_t producer_id,
   return found != by_producer_.end() && found->second->groups.contains(group);
 }
 
-std::vector<TransactionDescription> TransactionCoordinator::list() const {
-  std::vector<TransactionDescription> all;
+Listing<TransactionDescription> TransactionCoordinator::handle(
+    const ListTransactions& /*request*/) const {
+  Listing<TransactionDescription> all;
   const std::lock_guard lock(mutex_);
   for (const auto& [id, entry] : entries_)
-    if (entry.record.producer.id >= 0) all.push_back(describe_record(id, entry.record));
+    if (entry.record.producer.id >= 0) all.items.push_back(describe_record(id, entry.record));
   return all;
 }
 
-TransactionDescription TransactionCoordinator::describe(std::string_view id) const {
+TransactionDescription TransactionCoordinator::handle(const DescribeTransaction& request) const {
   const std::lock_guard lock(mutex_);
-  const auto entry = entries_.find(id);
+  const auto entry = entries_.find(request.id);
   if (entry == entries_.end() || entry->second.record.producer.id < 0)
-    return {std::string(id), Errc::transactional_id_not_found};
+    return request.failed({Errc::transactional_id_not_found});
   return describe_record(entry->first, entry->second.record);
 }
 

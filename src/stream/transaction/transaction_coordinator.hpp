@@ -8,11 +8,10 @@
 #include <optional>
 #include <set>
 #include <string>
-#include <string_view>
 #include <unordered_map>
-#include <vector>
 
-#include "stream/api/groups.hpp"
+#include "stream/api/partitions.hpp"
+#include "stream/api/transactions.hpp"
 #include "stream/base/context.hpp"
 #include "stream/table/store.hpp"
 #include "stream/transaction/producer_ids.hpp"
@@ -27,7 +26,7 @@ class TransactionCoordinator {
   // Called without the coordinator's lock. The last two must be idempotent.
   struct Ports {
     std::function<bool(const TopicPartition&)> has_partition;
-    std::function<void(const TopicPartition&, ProducerId, bool commit, Done<Status>)> write_marker;
+    std::function<void(const MarkerRequest&, Done<Status>)> write_marker;
     std::function<void(const std::string& group, ProducerId, bool commit, Done<Status>)>
         end_offsets;
   };
@@ -41,20 +40,22 @@ class TransactionCoordinator {
   // all of them are fenced. `on_fenced` runs when that is stored, which can wait for markers.
   void start(bool lost_writes = false, Task on_fenced = {});
 
-  void init(const InitProducer& request, Done<InitProducerResult> done);
-  void add_partitions(const TransactionRef& transaction, std::vector<TopicPartition> partitions,
-                      Done<ItemErrors> done);
-  void add_group(const TransactionRef& transaction, const std::string& group, Done<Errc> done);
-  void end(const TransactionRef& transaction, bool commit, Done<Errc> done);
+  void handle(const InitProducer& request, Done<InitProducerResult> done);
+  void handle(AddPartitionsToTransaction request, Done<ItemErrors> done);
+  void handle(const AddOffsetsToTransaction& request, Done<Errc> done);
+  void handle(const EndTransaction& request, Done<Errc> done);
+  Listing<TransactionDescription> handle(const ListTransactions& request) const;
+  TransactionDescription handle(const DescribeTransaction& request) const;
+  Errc handle(const CheckTransaction& request) const {
+    return check_write(request.producer, request.partition);
+  }
+  Errc handle(const OwesMarker& request) const;
   void expire();
 
   Errc check_write(ProducerId producer, const TopicPartition& partition) const;
   Errc check_offsets(const TransactionRef& transaction, const std::string& group);
   bool owes_offsets(std::int64_t producer_id, const std::string& group) const;
-  bool owes_marker(std::int64_t producer_id, const TopicPartition& partition) const;
 
-  std::vector<TransactionDescription> list() const;
-  TransactionDescription describe(std::string_view id) const;
   std::size_t size() const;  // the number of transactional ids
   std::size_t open_count() const;
 

@@ -35,7 +35,7 @@ std::vector<Exchange> partition_exchanges() {
           exchange("delete-records", stream::DeleteRecords{of, 2}, found),
           exchange("describe-partitions", stream::DescribePartitions{{of}, true},
                    {{of, why, 2, 3, 4, 5, "folder", 6, 7, 8, {{{9, 10}, 11, 12, 13, 14}}}}),
-          exchange("marker", MarkerCall{of, {2, 3}, true, 4}, why)};
+          exchange("marker", stream::MarkerRequest{of, {2, 3}, true, 4}, why)};
 }
 
 std::vector<Exchange> group_exchanges() {

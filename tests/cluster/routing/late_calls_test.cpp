@@ -30,7 +30,7 @@ TEST_CASE("late calls: a marker does not end the next transaction", "[cluster][l
   TransactionalClient client(at, "id");
   for (const bool commit : {false, true}) {
     client.write(commit ? "committed" : "aborted");
-    CHECK(node.disturb<calls::MarkerCall>(fault, [&] {
+    CHECK(node.disturb<stream::MarkerRequest>(fault, [&] {
       return send_marker(node, client.ref.producer, commit, INT32_MAX);
     }) == Errc::none);
     REQUIRE(client.end(commit) == Errc::none);
@@ -95,7 +95,7 @@ TEST_CASE("late calls: an end does not reach a transaction that began under anot
   auto ended = node.disturb<EndTransaction>(CallFault::lost, [&] {
     return node.send(EndTransaction{client.ref, false});
   });
-  node.disturb<calls::MarkerCall>(CallFault::lost, [&] {
+  node.disturb<stream::MarkerRequest>(CallFault::lost, [&] {
     node.peers.write_marker(
         {{"t", 0}, client.ref.producer, false, INT32_MAX},
         [](bool, const Done<Status>& done) { done({}); }, [](const Status&) {});

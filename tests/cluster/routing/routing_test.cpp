@@ -196,7 +196,7 @@ TEST_CASE("routing: truncated, oversized and newer messages are refused", "[clus
 
 TEST_CASE("routing: the encoding of version 1 does not change", "[cluster][routing]") {
   using namespace std::string_view_literals;
-  const Buffer request = routing::encode_call(routing::MarkerCall{{"t", 2}, {5, 1}, true, 9});
+  const Buffer request = routing::encode_call(stream::MarkerRequest{{"t", 2}, {5, 1}, true, 9});
   CHECK(text(request) == "R\1\7\0\0\0\1t\0\0\0\2\0\0\0\0\0\0\0\5\0\1\1\0\0\0\11"sv);
   CHECK(text(routing::encode_reply(Errc::not_coordinator)) == "\1\0\0\0\0\0\0\0\20"sv);
 }
@@ -208,7 +208,7 @@ TEST_CASE("routing: the encoding of tickets and rewinds does not change", "[clus
   };
   const std::string partition = "\0\0\0\1t\0\0\0\2"s;
   const std::string zeros(7, '\0');
-  const routing::Call marker = routing::MarkerCall{{"t", 2}, {5, 1}, true, 9};
+  const routing::Call marker = stream::MarkerRequest{{"t", 2}, {5, 1}, true, 9};
   CHECK(encoded(marker, {3, 4}) == "R\2" + zeros + "\3" + zeros + "\4" + encoded(marker));
   CHECK(encoded(routing::TicketCall{{TopicPartition{"t", 2}, "n", {{"t", 2}}}, 5}) ==
         "R\1\33\1" + partition + "\0\0\0\1n\0\0\0\1"s + partition + zeros + "\5");

@@ -104,7 +104,8 @@ TEST_CASE("replica: batches and lookups have leader epochs", "[stream]") {
   group.make_leader(group.follower());
   const auto end_of = [&](std::int32_t epoch) {
     return group.on_leader([&](std::size_t i) {
-      return wait_for<OffsetResult>([&](auto done) { group.at(i)->end_of_epoch(epoch, -1, done); });
+      return wait_for<OffsetResult>(
+          [&](auto done) { group.at(i)->handle(EndOfEpoch{.epoch = epoch}, done); });
     });
   };
   for (std::size_t turn = 0; turn < 3; ++turn) {

@@ -29,7 +29,8 @@ TEST_CASE("replica: DeleteRecords holds on every replica", "[stream]") {
   group.fill(12);
   const auto remove = [&](std::int64_t offset) {
     return group.on_leader([&](std::size_t i) {
-      return wait_for<OffsetResult>([&](auto done) { group.at(i)->delete_records(offset, done); });
+      return wait_for<OffsetResult>(
+          [&](auto done) { group.at(i)->handle(DeleteRecords{.offset = offset}, done); });
     });
   };
   CHECK(remove(13).status.code == Errc::offset_out_of_range);

@@ -229,7 +229,7 @@ class Replicas {
   OffsetResult offset(std::int64_t time, Isolation isolation = Isolation::read_uncommitted) {
     return on_leader([&](std::size_t i) {
       return wait_for<OffsetResult>([&](auto done) {
-        at(i)->list_offset({id_, time, isolation}, done);
+        at(i)->handle(ListOffset{id_, time, isolation}, done);
       });
     });
   }
