@@ -101,7 +101,7 @@ void Call::refuse_if(const std::optional<gateway::Denial>& denial, std::string f
 stream::TopicPtr Call::find_topic(Operation operation, std::string_view name,
                                   const std::string& field) const {
   authorize(operation, ResourceType::topic, name, field);
-  if (stream::TopicPtr found = service().catalog().topic(name)) return found;
+  if (stream::TopicPtr found = catalog().topic(name)) return found;
   if (service().is_closed()) throw to_failure({stream::Errc::broker_not_available}, "");
   require_ok(stream::check_topic_name(name), field);
   throw to_failure({stream::Errc::unknown_topic_or_partition,

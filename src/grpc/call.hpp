@@ -54,7 +54,7 @@ class Call : public std::enable_shared_from_this<Call> {
   // Sends a response. Then the call ends, or reads its next request if the client streams them.
   virtual void reply(const Message& response) = 0;
   // Sends a response of a stream, and runs `next` once the client's flow control has accepted it.
-  virtual void send(const Message& response, std::function<void()> next) = 0;
+  virtual void reply_part(const Message& response, std::function<void()> next) = 0;
 
   // A callback for the broker that runs `next` as a step.
   template <class T>
@@ -63,11 +63,17 @@ class Call : public std::enable_shared_from_this<Call> {
       self->step([&] { next(std::move(value)); });
     };
   }
+  // Sends a request to the broker, and passes its reply to `next` as a step.
+  template <class Request>
+  void send(Request asked, std::function<void(typename Request::Reply)> next) {
+    service().send(std::move(asked), then(std::move(next)));
+  }
   // Service::fetch() for one partition, which interrupt() cuts short.
   void fetch(stream::FetchRequest request, std::function<void(stream::FetchedPartition)> next);
 
   stream::Service& service() const { return *context.service; }
   std::shared_ptr<stream::Service> shared_service() const { return context.service; }
+  stream::Catalog& catalog() const { return service().catalog(); }
   void authorize(Operation operation, ResourceType type, std::string_view name,
                  std::string field) const {
     refuse_if(caller.check(operation, type, name), std::move(field));

@@ -70,9 +70,9 @@ class Reading : public std::enable_shared_from_this<Reading> {
       self->at_committed_ = true;
       self->begin_at(committed.offset);
     };
-    call_.service().send(
+    call_.send(
         stream::FetchOffsets{request_.group(), std::vector<stream::TopicPartition>{partition_}},
-        call_.then<stream::FetchOffsetsResult>(found));
+        found);
   }
 
  private:
@@ -95,8 +95,7 @@ class Reading : public std::enable_shared_from_this<Reading> {
       require_ok(result.status, "topic");
       next(result.offset);
     };
-    call_.service().send(stream::ListOffset{partition_, time, isolation_},
-                         call_.then<stream::OffsetResult>(found));
+    call_.send(stream::ListOffset{partition_, time, isolation_}, found);
   }
 
   void begin_at(std::int64_t offset) {
@@ -130,7 +129,7 @@ class Reading : public std::enable_shared_from_this<Reading> {
     if (!follows_ && behind && !std::exchange(has_retried_, true)) return fetch(tail_wait);
     if (!follows_) return call_.reply(page);
     if (std::exchange(has_sent_, true) && page.records().empty()) return fetch(tail_wait);
-    call_.send(page, [self = shared_from_this()] { self->fetch(tail_wait); });
+    call_.reply_part(page, [self = shared_from_this()] { self->fetch(tail_wait); });
   }
 
   v1::ConsumeResponse make_page(stream::FetchedPartition fetched) {
@@ -206,7 +205,7 @@ void commit_offsets(Call& call) {
       require_ok({errors.items[index]}, fmt::format("offsets[{}]", index));
     call.reply(v1::CommitOffsetsResponse());
   };
-  call.service().send(std::move(commit), call.then<stream::ItemErrors>(committed));
+  call.send(std::move(commit), committed);
 }
 
 void fetch_offsets(Call& call) {
@@ -227,8 +226,7 @@ void fetch_offsets(Call& call) {
     }
     call.reply(response);
   };
-  call.service().send(stream::FetchOffsets{request.group()},
-                      call.then<stream::FetchOffsetsResult>(found));
+  call.send(stream::FetchOffsets{request.group()}, found);
 }
 
 }  // namespace varve::inline v0::grpc

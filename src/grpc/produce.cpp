@@ -101,7 +101,7 @@ void create_and_append(Call& call, v1::ProduceRequest request) {
   const stream::TopicPtr planned = gateway::planned_topic(call.service(), request.topic());
   require_accepted(encode(call, request, planned)->check(call.service()));
   const auto kept = std::make_shared<v1::ProduceRequest>(std::move(request));
-  call.service().catalog().resolve_topic(
+  call.catalog().resolve_topic(
       planned->name, true,
       call.then<stream::TopicResult>([&call, kept](const stream::TopicResult& result) {
         require_ok(result.status, "topic");
@@ -116,8 +116,7 @@ void produce(Call& call) {
   if (call.first_topic.empty()) call.first_topic = request.topic().substr(0, 255);
   call.authorize(Operation::write, ResourceType::topic, request.topic(), "topic");
   check_fields(request);
-  if (call.service().options().auto_create_topics &&
-      !call.service().catalog().topic(request.topic()))
+  if (call.service().options().auto_create_topics && !call.catalog().topic(request.topic()))
     return create_and_append(call, std::move(request));
   append(call, request, call.find_topic(Operation::write, request.topic()));
 }
@@ -127,14 +126,12 @@ void init_producer(Call& call) {
   const auto& access = call.context.options.security.access;
   if (access && !access->allows_any(call.caller.principal, Operation::write, ResourceType::topic))
     call.authorize(Operation::idempotent_write, ResourceType::cluster, auth::cluster_name, "");
-  call.service().send(
-      stream::InitProducer{},
-      call.then<stream::InitProducerResult>([&call](const stream::InitProducerResult& result) {
-        require_ok(result.status, "");
-        v1::InitProducerResponse response;
-        response.set_producer_id(result.producer.id);
-        call.reply(response);
-      }));
+  call.send(stream::InitProducer{}, [&call](const stream::InitProducerResult& result) {
+    require_ok(result.status, "");
+    v1::InitProducerResponse response;
+    response.set_producer_id(result.producer.id);
+    call.reply(response);
+  });
 }
 
 }  // namespace varve::inline v0::grpc

@@ -71,13 +71,13 @@ class Reactor final : public Call,
   }
 
   void reply(const Message& response) override {
-    if (method.streams_requests) return send(response, [this] { read(); });
+    if (method.streams_requests) return reply_part(response, [this] { read(); });
     stage(response);
     note_exchange(GRPC_STATUS_OK);
     StartWriteAndFinish(&outgoing_, {}, ::grpc::Status::OK);
   }
 
-  void send(const Message& response, std::function<void()> next) override {
+  void reply_part(const Message& response, std::function<void()> next) override {
     stage(response);
     note_exchange(GRPC_STATUS_OK);
     has_sent_ = true;

@@ -79,20 +79,19 @@ void create_topic(Call& call) {
     response.set_partition_count(static_cast<std::int32_t>(result.topic->partitions.size()));
     call.reply(response);
   };
-  call.service().catalog().create_topic(std::move(create), call.then<stream::TopicResult>(created));
+  call.catalog().create_topic(std::move(create), call.then<stream::TopicResult>(created));
 }
 
 void delete_topic(Call& call) {
   const auto request = call.request<v1::DeleteTopicRequest>();
   call.find_topic(Operation::remove, request.topic());
-  call.service().catalog().delete_topic(request.topic(),
-                                        reply_when_changed<v1::DeleteTopicResponse>(call));
+  call.catalog().delete_topic(request.topic(), reply_when_changed<v1::DeleteTopicResponse>(call));
 }
 
 void list_topics(Call& call) {
   call.request<v1::ListTopicsRequest>();
   v1::ListTopicsResponse response;
-  for (const stream::TopicPtr& topic : call.service().catalog().topics()) {
+  for (const stream::TopicPtr& topic : call.catalog().topics()) {
     if (!call.caller.allows(Operation::describe, ResourceType::topic, topic->name)) continue;
     v1::TopicSummary& added = *response.add_topics();
     added.set_name(topic->name);
@@ -105,10 +104,6 @@ void describe_topic(Call& call) {
   using Descriptions = std::vector<stream::PartitionDescription>;
   const auto request = call.request<v1::DescribeTopicRequest>();
   const stream::TopicPtr topic = call.find_topic(Operation::describe, request.topic());
-  std::vector<stream::TopicPartition> partitions;
-  partitions.reserve(topic->partitions.size());
-  for (std::int32_t index = 0; index < std::ssize(topic->partitions); ++index)
-    partitions.push_back({topic->name, index});
   const auto described = [&call, topic](const Descriptions& all) {
     v1::DescribeTopicResponse response;
     for (const stream::PartitionDescription& one : all) {
@@ -123,12 +118,11 @@ void describe_topic(Call& call) {
                                                  *stream::latest_metadata(call.service(), topic)),
                     response);
     if (call.caller.allows(Operation::describe_configs, ResourceType::topic, topic->name))
-      for (const stream::ConfigEntry& entry : call.service().catalog().describe_config(*topic))
+      for (const stream::ConfigEntry& entry : call.catalog().describe_config(*topic))
         (*response.mutable_config())[entry.name] = to_utf8(entry.value);
     call.reply(response);
   };
-  call.service().send(stream::DescribePartitions{std::move(partitions), false},
-                      call.then<Descriptions>(described));
+  call.send(stream::DescribePartitions{stream::partitions_of(*topic), false}, described);
 }
 
 void alter_topic_config(Call& call) {
@@ -139,27 +133,27 @@ void alter_topic_config(Call& call) {
     alter.changes.push_back({entry.first, stream::ConfigOp::set, entry.second});
   for (const std::string& name : request.remove())
     alter.changes.push_back({name, stream::ConfigOp::remove});
-  call.service().catalog().alter_config(std::move(alter),
-                                        reply_when_changed<v1::AlterTopicConfigResponse>(call));
+  call.catalog().alter_config(std::move(alter),
+                              reply_when_changed<v1::AlterTopicConfigResponse>(call));
 }
 
 void create_partitions(Call& call) {
   const auto request = call.request<v1::CreatePartitionsRequest>();
   call.find_topic(Operation::alter, request.topic());
-  call.service().catalog().add_partitions(request.topic(), request.partition_count(), false,
-                                          reply_when_changed<v1::CreatePartitionsResponse>(call));
+  call.catalog().add_partitions(request.topic(), request.partition_count(), false,
+                                reply_when_changed<v1::CreatePartitionsResponse>(call));
 }
 
 void get_servers(Call& call) {
   call.request<v1::GetServersRequest>();
   v1::GetServersResponse response;
-  response.set_cluster_id(call.service().catalog().cluster_id());
+  response.set_cluster_id(call.catalog().cluster_id());
   const auto add = [&](std::int32_t id, const std::string& address) {
     v1::Server& server = *response.add_servers();
     server.set_id(id);
     server.set_address(to_utf8(address));
   };
-  if (const stream::ClusterViewPtr cluster = call.service().catalog().cluster()) {
+  if (const stream::ClusterViewPtr cluster = call.catalog().cluster()) {
     for (const stream::NodeInfo& node : cluster->nodes) {
       const auto endpoint = node.endpoints.find("grpc");
       if (node.id == cluster->self)

@@ -27,7 +27,7 @@ std::shared_ptr<gateway::RecordAppend> encode_and_check(const Append& append,
 
 void authorize_append(const Call& call, const std::string& topic) {
   call.authorize(Operation::write, ResourceType::topic, topic);
-  if (call.service().catalog().topic(topic)) return;
+  if (call.catalog().topic(topic)) return;
   if (const stream::Status valid = stream::check_topic_name(topic); !valid.ok())
     throw Failure(valid, "topic");
   if (!call.service().options().auto_create_topics)
@@ -38,9 +38,9 @@ void authorize_append(const Call& call, const std::string& topic) {
 
 void open_topic(Call& call, const std::string& topic, std::function<void(stream::TopicPtr)> next) {
   authorize_append(call, topic);
-  if (stream::TopicPtr found = call.service().catalog().topic(topic)) return next(std::move(found));
+  if (stream::TopicPtr found = call.catalog().topic(topic)) return next(std::move(found));
   call.authorize_creation(topic);  // it may have been deleted since the check above
-  call.service().catalog().resolve_topic(
+  call.catalog().resolve_topic(
       topic, true,
       call.then<stream::TopicResult>([next = std::move(next)](stream::TopicResult result) {
         require_ok(result.status);

@@ -80,7 +80,11 @@ void Call::refuse_if(const std::optional<gateway::Denial>& denial) const {
 
 stream::TopicPtr Call::find_topic(Operation operation, std::string_view topic) const {
   authorize(operation, ResourceType::topic, topic);
-  if (stream::TopicPtr found = service().catalog().topic(topic)) return found;
+  return existing_topic(topic);
+}
+
+stream::TopicPtr Call::existing_topic(std::string_view topic) const {
+  if (stream::TopicPtr found = catalog().topic(topic)) return found;
   throw Failure(404, "unknown_topic", fmt::format("the topic {} does not exist", in_quotes(topic)));
 }
 
@@ -117,14 +121,6 @@ std::int32_t existing_partition(const stream::TopicMetadata& topic, std::int64_t
                 fmt::format("the topic {} has partitions 0 to {}", in_quotes(topic.name),
                             topic.partitions.size() - 1),
                 std::move(field));
-}
-
-std::vector<stream::TopicPartition> partitions_of(const stream::TopicMetadata& topic) {
-  std::vector<stream::TopicPartition> all;
-  all.reserve(topic.partitions.size());
-  for (std::int32_t index = 0; index < std::ssize(topic.partitions); ++index)
-    all.push_back({topic.name, index});
-  return all;
 }
 
 }  // namespace varve::inline v0::http

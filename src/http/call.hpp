@@ -31,6 +31,7 @@ class Call : public std::enable_shared_from_this<Call> {
   Context& context() const noexcept { return context_; }
   stream::Service& service() const noexcept { return *context_.service; }
   std::shared_ptr<stream::Service> shared_service() const noexcept { return context_.service; }
+  stream::Catalog& catalog() const { return service().catalog(); }
 
   bool is_finished() const noexcept { return finished_; }
 
@@ -46,6 +47,11 @@ class Call : public std::enable_shared_from_this<Call> {
         self->step([&] { (*next)(std::move(value)); });
       });
     };
+  }
+  // Sends a request to the broker, and passes its reply to `next` as a step.
+  template <class Request>
+  void send(Request request, std::function<void(typename Request::Reply)> next) {
+    service().send(std::move(request), then(std::move(next)));
   }
 
   // Runs `work` on `worker`, and then `next` as a step, unless `work` has thrown.
@@ -69,6 +75,8 @@ class Call : public std::enable_shared_from_this<Call> {
   }
   // Authorizes first, so that a denial does not reveal whether the topic exists.
   stream::TopicPtr find_topic(Operation operation, std::string_view topic) const;
+  // Throws unless the topic exists. Authorizes nothing.
+  stream::TopicPtr existing_topic(std::string_view topic) const;
 
   gateway::Caller caller;
   std::string_view name = "unknown";  // of the route or action; static text
@@ -96,7 +104,5 @@ void lease_or_refuse(net::Lease& lease, const net::MemoryPool& pool, std::size_t
 // Throws unless the topic has that partition.
 std::int32_t existing_partition(const stream::TopicMetadata& topic, std::int64_t partition,
                                 std::string field = "partition");
-
-std::vector<stream::TopicPartition> partitions_of(const stream::TopicMetadata& topic);
 
 }  // namespace varve::inline v0::http

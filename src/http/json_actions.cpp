@@ -8,6 +8,7 @@
 
 #include "http/append.hpp"
 #include "http/message.hpp"
+#include "stream/client/topic_replication.hpp"
 
 namespace varve::inline v0::http {
 namespace {
@@ -55,8 +56,7 @@ class RangeScan : public std::enable_shared_from_this<RangeScan> {
       self->partitions_ = std::move(all);
       self->open_partition();
     };
-    call_.service().send(stream::DescribePartitions{partitions_of(topic), false},
-                         call_.then<Partitions>(described));
+    call_.send(stream::DescribePartitions{stream::partitions_of(topic), false}, described);
   }
 
  private:
@@ -69,9 +69,9 @@ class RangeScan : public std::enable_shared_from_this<RangeScan> {
       self->offset_ = result.offset < 0 ? INT64_MAX : std::max(self->offset_, result.offset);
       self->read_page();
     };
-    call_.service().send(
+    call_.send(
         stream::ListOffset{partitions_[index_].id, start_, stream::Isolation::read_committed},
-        call_.then<stream::OffsetResult>(found));
+        found);
   }
 
   void read_page() {

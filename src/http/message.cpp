@@ -1,6 +1,5 @@
 #include "http/message.hpp"
 
-#include <algorithm>
 #include <charconv>
 
 #include "http/failure.hpp"

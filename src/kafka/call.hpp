@@ -62,6 +62,7 @@ class Call : public std::enable_shared_from_this<Call> {
   const wire::RequestHeader& header() const noexcept { return setup_.header; }
   Context& context() const noexcept { return *setup_.context; }
   stream::Service& service() const noexcept { return *context().service; }
+  stream::Catalog& catalog() const { return service().catalog(); }
   Session& session() const noexcept { return *setup_.session; }
   const std::shared_ptr<RequestBuffer>& buffer() const noexcept { return setup_.buffer; }
   // Frees the received bytes, for a call that may wait long and has given its data to the broker.
@@ -77,6 +78,11 @@ class Call : public std::enable_shared_from_this<Call> {
     return [self = shared_from_this(), next = std::move(next)](T value) {
       self->resume([next, value = std::move(value)]() mutable { next(std::move(value)); });
     };
+  }
+  // Sends a request to the broker, and passes its reply to `next` through then().
+  template <class Request>
+  void send(Request request, std::function<void(typename Request::Reply)> next) {
+    service().send(std::move(request), then(std::move(next)));
   }
   // Runs `work`, which may block, on the server's worker thread. Start nothing else after it.
   void offload(std::function<void()> work);

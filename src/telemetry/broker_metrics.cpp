@@ -1,6 +1,5 @@
 #include "telemetry/broker_metrics.hpp"
 
-#include <algorithm>
 #include <chrono>
 #include <deque>
 #include <future>
@@ -12,6 +11,7 @@
 #include <vector>
 
 #include "stream/client/group_lag.hpp"
+#include "stream/client/topic_replication.hpp"
 #include "telemetry/cluster_metrics.hpp"
 #include "varve/version.hpp"
 
@@ -100,12 +100,8 @@ class Scrape {
         truncated_ = true;
         break;
       }
-      std::vector<stream::TopicPartition> all;
-      all.reserve(topic->partitions.size());
-      for (std::int32_t i = 0; i < std::ssize(topic->partitions); ++i)
-        all.push_back({topic->name, i});
       topics_.push_back({prometheus_label("topic", topic->name)});
-      service.send(stream::DescribePartitions{std::move(all), false},
+      service.send(stream::DescribePartitions{stream::partitions_of(*topic), false},
                    completing(topics_.back().partitions));
     }
   }

@@ -3,7 +3,6 @@
 #include "telemetry/otlp.hpp"
 
 #include <charconv>
-#include <utility>
 
 #include <nlohmann/json.hpp>
 

@@ -1,5 +1,4 @@
 // The nodes of a cluster, and requests that move replicas.
-#include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
 #include "http/fields.hpp"
@@ -43,7 +42,7 @@ Json node_json(const stream::NodeInfo& node, const stream::NodeLoad& load) {
 
 void authorize_change(const Exchange& exchange) {
   exchange.authorize(Operation::alter, ResourceType::cluster, auth::cluster_name);
-  if (!exchange.service().catalog().cluster())
+  if (!exchange.catalog().cluster())
     throw Failure(409, "not_a_cluster", stream::not_a_cluster().message);
 }
 
@@ -86,8 +85,8 @@ void get_cluster(Exchange& exchange) {
   Json nodes = Json::array();
   for (const stream::NodeInfo& node : view.nodes)
     nodes.push_back(node_json(node, health.nodes[node.id]));
-  exchange.respond(200, {{"cluster_id", exchange.service().catalog().cluster_id()},
-                         {"clustered", exchange.service().catalog().cluster() != nullptr},
+  exchange.respond(200, {{"cluster_id", exchange.catalog().cluster_id()},
+                         {"clustered", exchange.catalog().cluster() != nullptr},
                          {"ready", view.ready},
                          {"node", node_or_null(view.self)},
                          {"controller", node_or_null(view.controller)},
@@ -121,14 +120,12 @@ void list_unsettled_partitions(Exchange& exchange) {
 
 void decommission_node(Exchange& exchange) {
   authorize_change(exchange);
-  exchange.service().catalog().decommission_node(node_in_path(exchange),
-                                                 respond_when_stored(exchange, 202));
+  exchange.catalog().decommission_node(node_in_path(exchange), respond_when_stored(exchange, 202));
 }
 
 void remove_node(Exchange& exchange) {
   authorize_change(exchange);
-  exchange.service().catalog().remove_node(node_in_path(exchange),
-                                           respond_when_stored(exchange, 204));
+  exchange.catalog().remove_node(node_in_path(exchange), respond_when_stored(exchange, 204));
 }
 
 void reassign_partition(Exchange& exchange) {
@@ -137,19 +134,16 @@ void reassign_partition(Exchange& exchange) {
   const Fields fields(body);
   fields.allow_only({"topic", "partition", "replicas"});
   const std::string name = fields.required_text("topic");
-  const stream::TopicPtr topic = exchange.service().catalog().topic(name);
-  if (!topic)
-    throw Failure(404, "unknown_topic",
-                  fmt::format("the topic {} does not exist", in_quotes(name)));
+  const stream::TopicPtr topic = exchange.existing_topic(name);
   const std::int32_t partition =
       existing_partition(*topic, fields.required_integer("partition", 0, INT32_MAX));
-  exchange.service().catalog().reassign({{name, partition}, replica_list(fields)},
-                                        respond_when_stored(exchange, 202));
+  exchange.catalog().reassign({{name, partition}, replica_list(fields)},
+                              respond_when_stored(exchange, 202));
 }
 
 void rebalance_cluster(Exchange& exchange) {
   authorize_change(exchange);
-  exchange.service().catalog().rebalance(respond_when_stored(exchange, 202));
+  exchange.catalog().rebalance(respond_when_stored(exchange, 202));
 }
 
 }  // namespace varve::inline v0::http

@@ -104,8 +104,7 @@ void measure_group(Exchange& exchange, const std::string& name,
         group.error = found.error;
       next(group, found.items);
     };
-    exchange.service().send(stream::DescribeGroup{name},
-                            exchange.then<stream::GroupDescription>(described));
+    exchange.send(stream::DescribeGroup{name}, described);
   };
   stream::group_lag(exchange.service(), name, exchange.then<Measured>(measured));
 }
@@ -138,7 +137,7 @@ void list_groups(Exchange& exchange) {
     }
     summarize_groups(exchange, groups.items);
   };
-  exchange.service().send(stream::ListGroups{}, exchange.then<Groups>(listed));
+  exchange.send(stream::ListGroups{}, listed);
 }
 
 void get_group(Exchange& exchange) {
@@ -162,7 +161,7 @@ void delete_group(Exchange& exchange) {
     require_group_ok(code, name);
     exchange.respond(Response{204});
   };
-  exchange.service().send(stream::DeleteGroup{name}, exchange.then<stream::Errc>(deleted));
+  exchange.send(stream::DeleteGroup{name}, deleted);
 }
 
 void get_offsets(Exchange& exchange) {
@@ -179,8 +178,7 @@ void get_offsets(Exchange& exchange) {
                            {"metadata", one.metadata}});
     exchange.respond(200, {{"offsets", std::move(offsets)}});
   };
-  exchange.service().send(stream::FetchOffsets{name},
-                          exchange.then<stream::FetchOffsetsResult>(fetched));
+  exchange.send(stream::FetchOffsets{name}, fetched);
 }
 
 void commit_offsets(Exchange& exchange) {
@@ -194,7 +192,7 @@ void commit_offsets(Exchange& exchange) {
     for (const stream::Errc code : result.items) require_group_ok(code, name);
     exchange.respond(Response{204});
   };
-  exchange.service().send(std::move(request), exchange.then<stream::ItemErrors>(committed));
+  exchange.send(std::move(request), committed);
 }
 
 }  // namespace varve::inline v0::http

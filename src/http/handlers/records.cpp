@@ -9,6 +9,7 @@
 #include "http/fields.hpp"
 #include "http/handlers/handlers.hpp"
 #include "http/record_body.hpp"
+#include "stream/client/topic_replication.hpp"
 
 namespace varve::inline v0::http {
 namespace {
@@ -64,9 +65,8 @@ void seek_time(Exchange& exchange, const std::string& topic, std::int64_t time, 
       if (cursor.behind) cursor.next = result.offset;
       if (--*missing == 0) next(*cursors);
     };
-    exchange.service().send(
-        stream::ListOffset{{topic, cursor.partition}, time, isolation_of(exchange)},
-        exchange.then<stream::OffsetResult>(found));
+    exchange.send(stream::ListOffset{{topic, cursor.partition}, time, isolation_of(exchange)},
+                  found);
   }
 }
 
@@ -88,8 +88,7 @@ void locate(Exchange& exchange, std::vector<stream::TopicPartition> partitions, 
     if (from.kind != From::Kind::time) return next(std::move(cursors));
     seek_time(exchange, all.front().id.topic, from.value, std::move(cursors), next);
   };
-  exchange.service().send(stream::DescribePartitions{std::move(partitions), false},
-                          exchange.then<Described>(described));
+  exchange.send(stream::DescribePartitions{std::move(partitions), false}, described);
 }
 
 // An event's id is "PARTITION:NEXT_OFFSET" for each partition, separated by commas.
@@ -123,7 +122,7 @@ void tail(Exchange& exchange, bool whole_topic) {
   };
   std::vector<stream::TopicPartition> partitions;
   if (whole_topic) {
-    partitions = partitions_of(*topic);
+    partitions = stream::partitions_of(*topic);
   } else {
     partitions.push_back(partition_in_path(exchange, *topic));
   }

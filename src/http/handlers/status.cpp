@@ -30,7 +30,7 @@ void get_health(Exchange& exchange) { exchange.respond(200, {{"status", "ok"}});
 void get_readiness(Exchange& exchange) {
   if (exchange.context().stopping || exchange.service().is_closed())
     throw Failure(503, "broker_not_available", "the broker is stopping");
-  if (const auto cluster = exchange.service().catalog().cluster(); cluster && !cluster->ready)
+  if (const auto cluster = exchange.catalog().cluster(); cluster && !cluster->ready)
     throw Failure(503, "broker_not_available", "this node has not joined its cluster yet");
   get_health(exchange);
 }
@@ -49,7 +49,7 @@ void get_metrics(Exchange& exchange) {
 }
 
 void get_broker(Exchange& exchange) {
-  exchange.respond(200, {{"cluster_id", exchange.service().catalog().cluster_id()},
+  exchange.respond(200, {{"cluster_id", exchange.catalog().cluster_id()},
                          {"version", VARVE_VERSION_STRING},
                          {"principal", exchange.caller.principal.to_text()}});
 }

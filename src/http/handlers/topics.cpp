@@ -75,7 +75,7 @@ Json topic_detail(const Exchange& exchange, const stream::TopicMetadata& topic,
   }
   Json config = Json::array();
   if (exchange.caller.allows(Operation::describe_configs, ResourceType::topic, topic.name)) {
-    for (const stream::ConfigEntry& entry : exchange.service().catalog().describe_config(topic))
+    for (const stream::ConfigEntry& entry : exchange.catalog().describe_config(topic))
       config.push_back({{"name", entry.name},
                         {"value", entry.value},
                         {"is_default", entry.source != stream::ConfigSource::topic},
@@ -132,13 +132,13 @@ std::string creation_field(stream::Errc code) {
 }  // namespace
 
 void list_topics(Exchange& exchange) {
-  std::vector<stream::TopicPtr> topics = exchange.service().catalog().topics();
+  std::vector<stream::TopicPtr> topics = exchange.catalog().topics();
   std::erase_if(topics, [&](const stream::TopicPtr& topic) {
     return !exchange.caller.allows(Operation::describe, ResourceType::topic, topic->name);
   });
   std::vector<stream::TopicPartition> all;
   for (const stream::TopicPtr& topic : topics)
-    for (stream::TopicPartition& one : partitions_of(*topic)) all.push_back(std::move(one));
+    for (stream::TopicPartition& one : stream::partitions_of(*topic)) all.push_back(std::move(one));
   const auto described = [&exchange, topics](const Descriptions& partitions) {
     Json list = Json::array();
     std::span<const stream::PartitionDescription> rest(partitions);
@@ -149,8 +149,7 @@ void list_topics(Exchange& exchange) {
     }
     exchange.respond(200, {{"topics", std::move(list)}});
   };
-  exchange.service().send(stream::DescribePartitions{std::move(all), false},
-                          exchange.then<Descriptions>(described));
+  exchange.send(stream::DescribePartitions{std::move(all), false}, described);
 }
 
 void create_topic(Exchange& exchange) {
@@ -163,8 +162,7 @@ void create_topic(Exchange& exchange) {
     exchange.respond(
         201, {{"name", result.topic->name}, {"partition_count", result.topic->partitions.size()}});
   };
-  exchange.service().catalog().create_topic(std::move(request),
-                                            exchange.then<stream::TopicResult>(created));
+  exchange.catalog().create_topic(std::move(request), exchange.then<stream::TopicResult>(created));
 }
 
 void get_topic(Exchange& exchange) {
@@ -175,8 +173,7 @@ void get_topic(Exchange& exchange) {
         200,
         topic_detail(exchange, *stream::latest_metadata(exchange.service(), topic), partitions));
   };
-  exchange.service().send(stream::DescribePartitions{partitions_of(*topic), false},
-                          exchange.then<Descriptions>(described));
+  exchange.send(stream::DescribePartitions{stream::partitions_of(*topic), false}, described);
 }
 
 void delete_topic(Exchange& exchange) {
@@ -185,7 +182,7 @@ void delete_topic(Exchange& exchange) {
     require_ok(status);
     exchange.respond(Response{204});
   };
-  exchange.service().catalog().delete_topic(topic->name, exchange.then<stream::Status>(deleted));
+  exchange.catalog().delete_topic(topic->name, exchange.then<stream::Status>(deleted));
 }
 
 }  // namespace varve::inline v0::http

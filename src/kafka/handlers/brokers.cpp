@@ -7,7 +7,7 @@
 
 namespace varve::inline v0::kafka {
 
-Brokers::Brokers(const Call& call) : call_(call), view_(call.service().catalog().cluster()) {
+Brokers::Brokers(const Call& call) : call_(call), view_(call.catalog().cluster()) {
   const auto add = [&](std::int32_t id) {
     if (auto broker = find(id)) alive_.push_back(*std::move(broker));
   };

@@ -1,6 +1,4 @@
 // Requests about the nodes of the cluster, and about which of them hold and lead a partition.
-#include <algorithm>
-
 #include "kafka/handlers/brokers.hpp"
 #include "kafka/handlers/support.hpp"
 
@@ -39,7 +37,7 @@ bool has_partition(const stream::TopicPtr& topic, std::int32_t index) {
 
 std::vector<wire::Topic<std::int32_t>> partitions_without_preferred_leader(const Call& call) {
   std::vector<wire::Topic<std::int32_t>> topics;
-  for (const stream::TopicPtr& topic : call.service().catalog().topics()) {
+  for (const stream::TopicPtr& topic : call.catalog().topics()) {
     std::int32_t index = 0;
     for (const stream::PartitionMetadata& partition : topic->partitions) {
       if (!partition.replicas.empty() && partition.leader != partition.replicas.front())
@@ -54,15 +52,15 @@ void reassign_partition(Call& call, const std::string& topic,
                         const wire::AlterPartitionReassignmentsRequest::Partition& partition,
                         wire::PartitionOutcome& answer) {
   const auto& replicas = partition.replicas;
-  if (!has_partition(call.service().catalog().topic(topic), partition.index)) {
+  if (!has_partition(call.catalog().topic(topic), partition.index)) {
     answer.error = Code::unknown_topic_or_partition;
   } else if (replicas && replicas->empty()) {
     set_status(answer,
                {Code::invalid_replica_assignment, "a partition needs at least one replica"});
-  } else if (call.service().catalog().cluster()) {
+  } else if (call.catalog().cluster()) {
     stream::ReassignRequest request{.partition = {topic, partition.index}};
     if (replicas) request.replicas = *replicas;
-    call.service().catalog().reassign(request, then_set_status(call, answer));
+    call.catalog().reassign(request, then_set_status(call, answer));
   } else if (!replicas) {
     answer.error = Code::no_reassignment_in_progress;
   } else if (*replicas != std::vector{stream::single_node_id}) {
@@ -93,7 +91,7 @@ void handle(Call& call, wire::DescribeClusterRequest& request,
     return set_status(response,
                       {wire::code::mismatched_endpoint_type, "this is a broker endpoint"});
   const Brokers brokers(call);
-  response.cluster_id = call.service().catalog().cluster_id();
+  response.cluster_id = call.catalog().cluster_id();
   response.controller = brokers.controller();
   for (const Brokers::Broker& broker : brokers.alive())
     response.brokers.push_back({broker.id, broker.host, broker.port, broker.rack});
@@ -109,11 +107,11 @@ void handle(Call& call, wire::ElectLeadersRequest& request, wire::ElectLeadersRe
     request.topics = partitions_without_preferred_leader(call);
   }
   const auto elect = [&](const std::string& name, std::int32_t index, auto& answer) {
-    const stream::TopicPtr topic = call.service().catalog().topic(name);
+    const stream::TopicPtr topic = call.catalog().topic(name);
     if (!has_partition(topic, index)) {
       answer.error = Code::unknown_topic_or_partition;
     } else if (!unclean) {
-      call.service().catalog().elect_leader({name, index}, then_set_status(call, answer));
+      call.catalog().elect_leader({name, index}, then_set_status(call, answer));
     } else if (topic->partitions[static_cast<std::size_t>(index)].leader >= 0) {
       answer.error = Code::election_not_needed;
     } else {
@@ -144,7 +142,7 @@ void handle(Call& call, wire::ListPartitionReassignmentsRequest& request,
     for (const auto& topic : *request.topics)
       for (const std::int32_t index : topic.partitions) wanted.emplace(topic.name, index);
   }
-  for (const stream::Reassignment& move : call.service().catalog().reassignments()) {
+  for (const stream::Reassignment& move : call.catalog().reassignments()) {
     const stream::TopicPartition& id = move.partition;
     if (request.topics && !wanted.contains({id.topic, id.partition})) continue;
     partitions_of(response.topics, id.topic)

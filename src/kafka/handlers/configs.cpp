@@ -50,9 +50,9 @@ void describe_configs(const Call& call, const wire::DescribeConfigsRequest& requ
   if (answer.error != Code::none) return;
   std::vector<stream::ConfigEntry> entries;
   if (resource.type == broker_resource) {
-    if (!resource.name.empty()) entries = call.service().catalog().describe_broker_config();
-  } else if (const stream::TopicPtr topic = call.service().catalog().topic(resource.name)) {
-    entries = call.service().catalog().describe_config(*topic);
+    if (!resource.name.empty()) entries = call.catalog().describe_broker_config();
+  } else if (const stream::TopicPtr topic = call.catalog().topic(resource.name)) {
+    entries = call.catalog().describe_config(*topic);
   } else {
     answer.error =
         first_error(stream::check_topic_name(resource.name).code, Code::unknown_topic_or_partition);
@@ -69,8 +69,7 @@ stream::Status add_change(stream::AlterConfigRequest& alter, wire::Setting& sett
   return {};
 }
 
-stream::Status add_change(stream::AlterConfigRequest& alter,
-                          wire::IncrementalAlterConfigsRequest::Change& change) {
+stream::Status add_change(stream::AlterConfigRequest& alter, wire::SettingChange& change) {
   const auto operation = static_cast<stream::ConfigOp>(change.operation);
   if (operation < stream::ConfigOp::set || operation > stream::ConfigOp::subtract)
     return {Code::invalid_request, "unknown operation on " + change.name};
@@ -98,7 +97,7 @@ void alter_configs(Call& call, Resource& resource, stream::AlterConfigRequest al
                  : stream::Status{Code::invalid_request, config.name + " is given more than once"};
   }
   if (!status.ok()) return set_status(answer, std::move(status));
-  call.service().catalog().alter_config(std::move(alter), then_set_status(call, answer));
+  call.catalog().alter_config(std::move(alter), then_set_status(call, answer));
 }
 
 template <class Request>

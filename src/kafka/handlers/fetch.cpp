@@ -19,7 +19,7 @@ struct Fetched {
 // Returns the error of all the topic's partitions, and sets the name if the request has an ID.
 Code resolve_fetch_topic(const Call& call, wire::FetchTopic<wire::FetchRequest::Partition>& topic) {
   if (call.version() >= 13) {
-    const stream::TopicPtr found = call.service().catalog().topic(topic.id);
+    const stream::TopicPtr found = call.catalog().topic(topic.id);
     if (!found) return Code::unknown_topic_id;
     topic.name = found->name;
   }

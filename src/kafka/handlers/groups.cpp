@@ -69,9 +69,7 @@ void handle(Call& call, wire::JoinGroupRequest& request, wire::JoinGroupResponse
   for (auto& protocol : std::exchange(request.protocols, {}))
     join.protocols.push_back({std::move(protocol.name), std::move(protocol.metadata.data)});
   call.release_buffer();
-  call.service().send(std::move(join), call.then<stream::JoinResult>([&response](auto result) {
-    set_joined(response, std::move(result));
-  }));
+  call.send(std::move(join), [&response](auto result) { set_joined(response, std::move(result)); });
 }
 
 void handle(Call& call, wire::SyncGroupRequest& request, wire::SyncGroupResponse& response) {
@@ -84,21 +82,21 @@ void handle(Call& call, wire::SyncGroupRequest& request, wire::SyncGroupResponse
   for (auto& one : std::exchange(request.assignments, {}))
     sync.assignments.push_back({std::move(one.member), std::move(one.assignment.data)});
   call.release_buffer();
-  call.service().send(std::move(sync), call.then<stream::SyncResult>([&response](auto result) {
+  call.send(std::move(sync), [&response](auto result) {
     response.error = coordinator_error(result.error);
     if (response.error != Code::none) return;
     response.protocol_type = std::move(result.protocol_type);
     response.protocol = std::move(result.protocol);
     response.assignment.data = std::move(result.assignment);
-  }));
+  });
 }
 
 void handle(Call& call, wire::HeartbeatRequest& request, wire::HeartbeatResponse& response) {
   response.error = authorize_group(call, Operation::read, request.group);
   if (response.error != Code::none) return;
-  call.service().send(
+  call.send(
       stream::Heartbeat{{request.group, request.generation, request.member, request.instance}},
-      call.then<Code>([&response](Code code) { response.error = coordinator_error(code); }));
+      [&response](Code code) { response.error = coordinator_error(code); });
 }
 
 void handle(Call& call, wire::LeaveGroupRequest& request, wire::LeaveGroupResponse& response) {
@@ -110,15 +108,14 @@ void handle(Call& call, wire::LeaveGroupRequest& request, wire::LeaveGroupRespon
     leaving.push_back({member.id, member.instance});
     response.members.push_back({member.id, member.instance});
   }
-  call.service().send(
-      stream::LeaveGroup{request.group, std::move(leaving)},
-      call.then<stream::ItemErrors>([&call, &response](const stream::ItemErrors& result) {
-        response.error = coordinator_error(result.error);
-        if (response.error != Code::none) return response.members.clear();
-        for (std::size_t i = 0; i < response.members.size(); ++i)
-          response.members[i].error = coordinator_error(result.items.at(i));
-        if (call.version() < 3) response.error = response.members.front().error;
-      }));
+  call.send(stream::LeaveGroup{request.group, std::move(leaving)},
+            [&call, &response](const stream::ItemErrors& result) {
+              response.error = coordinator_error(result.error);
+              if (response.error != Code::none) return response.members.clear();
+              for (std::size_t i = 0; i < response.members.size(); ++i)
+                response.members[i].error = coordinator_error(result.items.at(i));
+              if (call.version() < 3) response.error = response.members.front().error;
+            });
 }
 
 void handle(Call& call, wire::DescribeGroupsRequest& request,
@@ -130,11 +127,9 @@ void handle(Call& call, wire::DescribeGroupsRequest& request,
     answer.error = authorize_group(call, Operation::describe, answer.id);
     if (answer.error != Code::none) continue;
     if (request.operations) answer.operations = call.operations(ResourceType::group, answer.id);
-    call.service().send(
-        stream::DescribeGroup{answer.id},
-        call.then<stream::GroupDescription>([&call, &answer](stream::GroupDescription group) {
-          describe_group(call, group, answer);
-        }));
+    call.send(stream::DescribeGroup{answer.id}, [&call, &answer](stream::GroupDescription group) {
+      describe_group(call, group, answer);
+    });
   }
 }
 
@@ -157,7 +152,7 @@ void handle(Call& call, wire::ListGroupsRequest& request, wire::ListGroupsRespon
                                  std::string(to_text(group.state)), std::string(group_type)});
     }
   };
-  call.service().send(stream::ListGroups{}, call.then<Groups>(reply));
+  call.send(stream::ListGroups{}, reply);
 }
 
 void handle(Call& call, wire::DeleteGroupsRequest& request, wire::DeleteGroupsResponse& response) {
@@ -165,9 +160,8 @@ void handle(Call& call, wire::DeleteGroupsRequest& request, wire::DeleteGroupsRe
   for (auto& answer : response.groups) {
     answer.error = authorize_group(call, Operation::remove, answer.id);
     if (answer.error != Code::none) continue;
-    call.service().send(stream::DeleteGroup{answer.id}, call.then<Code>([&answer](Code code) {
-      answer.error = coordinator_error(code);
-    }));
+    call.send(stream::DeleteGroup{answer.id},
+              [&answer](Code code) { answer.error = coordinator_error(code); });
   }
 }
 

@@ -48,7 +48,7 @@ void describe_topic(const Call& call, const Brokers& brokers, const wire::Metada
 void describe_topic_by_id(const Call& call, const Brokers& brokers,
                           const wire::MetadataRequest& request, const wire::Uuid& id,
                           MetadataEntry& entry) {
-  const stream::TopicPtr topic = call.service().catalog().topic(id);
+  const stream::TopicPtr topic = call.catalog().topic(id);
   entry.id = id;
   if (call.version() < 12) entry.name = "";  // not nullable yet
   entry.error = topic ? call.authorize(Operation::describe, ResourceType::topic, topic->name)
@@ -62,7 +62,7 @@ void describe_topic_by_name(Call& call, const Brokers& brokers,
   entry.name = name;
   entry.error = call.authorize(Operation::describe, ResourceType::topic, name);
   if (entry.error != Code::none) return;
-  if (const stream::TopicPtr topic = call.service().catalog().topic(name))
+  if (const stream::TopicPtr topic = call.catalog().topic(name))
     return describe_topic(call, brokers, request, *topic, entry);
 
   const bool create = request.allow_creation && call.service().options().auto_create_topics;
@@ -70,7 +70,7 @@ void describe_topic_by_name(Call& call, const Brokers& brokers,
       first_error(stream::check_topic_name(name).code,
                   create ? authorize_creation(call, name) : Code::unknown_topic_or_partition);
   if (entry.error != Code::none) return;
-  call.service().catalog().resolve_topic(
+  call.catalog().resolve_topic(
       name, true,
       call.then<stream::TopicResult>(
           [&call, brokers, &request, &entry](const stream::TopicResult& result) {
@@ -87,7 +87,7 @@ std::set<std::string> names_to_page(const Call& call,
   std::set<std::string> names;
   for (const wire::Named& topic : request.topics) names.insert(topic.name);
   if (names.empty()) {
-    for (const stream::TopicPtr& topic : call.service().catalog().topics())
+    for (const stream::TopicPtr& topic : call.catalog().topics())
       if (call.allows(Operation::describe, ResourceType::topic, topic->name))
         names.insert(topic->name);
   }
@@ -115,13 +115,13 @@ void handle(Call& call, wire::MetadataRequest& request, wire::MetadataResponse& 
   const Brokers brokers(call);
   for (const Brokers::Broker& broker : brokers.alive())
     response.brokers.push_back({broker.id, broker.host, broker.port, broker.rack});
-  response.cluster_id = call.service().catalog().cluster_id();
+  response.cluster_id = call.catalog().cluster_id();
   response.controller = brokers.controller();
   if (request.cluster_operations)
     response.cluster_operations = call.operations(ResourceType::cluster, auth::cluster_name);
 
   if (!request.topics || (call.version() == 0 && request.topics->empty())) {
-    for (const stream::TopicPtr& topic : call.service().catalog().topics())
+    for (const stream::TopicPtr& topic : call.catalog().topics())
       if (call.allows(Operation::describe, ResourceType::topic, topic->name))
         describe_topic(call, brokers, request, *topic, response.topics.emplace_back());
     return;
@@ -150,7 +150,7 @@ void handle(Call& call, wire::DescribeTopicPartitionsRequest& request,
     }
     auto& entry = response.topics.emplace_back();
     entry.name = name;
-    const stream::TopicPtr topic = call.service().catalog().topic(name);
+    const stream::TopicPtr topic = call.catalog().topic(name);
     entry.error = call.authorize(Operation::describe, ResourceType::topic, name);
     if (entry.error == Code::none && !topic)
       entry.error =

@@ -28,13 +28,10 @@ void commit_offsets(Call& call, stream::CommitOffsets commit, Code refused,
   const Presence::Write write{.correlation_id = call.header().correlation_id};
   if (!commit.transactional_id.empty())
     commit.sent_after = call.session().presence.sent_after(write);
-  call.service().send(
-      std::move(commit),
-      call.then<stream::ItemErrors>([&call, errors, write](const stream::ItemErrors& result) {
-        if (result.error == stream::late_request) call.session().presence.note_refused(write);
-        for (std::size_t i = 0; i < errors.size(); ++i)
-          *errors[i] = commit_error(result.items.at(i));
-      }));
+  call.send(std::move(commit), [&call, errors, write](const stream::ItemErrors& result) {
+    if (result.error == stream::late_request) call.session().presence.note_refused(write);
+    for (std::size_t i = 0; i < errors.size(); ++i) *errors[i] = commit_error(result.items.at(i));
+  });
 }
 
 void set_offset(wire::OffsetFetchResponse::Partition& answer, stream::CommittedOffset& offset) {
@@ -44,14 +41,12 @@ void set_offset(wire::OffsetFetchResponse::Partition& answer, stream::CommittedO
 
 void fetch_all_offsets(Call& call, stream::FetchOffsets fetch, FetchedOffsets& topics,
                        Code& error) {
-  call.service().send(
-      std::move(fetch),
-      call.then<stream::FetchOffsetsResult>([&call, &topics, &error](auto result) {
-        error = coordinator_error(result.error);
-        for (stream::CommittedOffset& offset : result.offsets)
-          if (call.allows(Operation::describe, ResourceType::topic, offset.partition.topic))
-            set_offset(partitions_of(topics, offset.partition.topic).emplace_back(), offset);
-      }));
+  call.send(std::move(fetch), [&call, &topics, &error](auto result) {
+    error = coordinator_error(result.error);
+    for (stream::CommittedOffset& offset : result.offsets)
+      if (call.allows(Operation::describe, ResourceType::topic, offset.partition.topic))
+        set_offset(partitions_of(topics, offset.partition.topic).emplace_back(), offset);
+  });
 }
 
 void fetch_offsets(Call& call, const std::string& group,
@@ -75,14 +70,13 @@ void fetch_offsets(Call& call, const std::string& group,
                        answers.push_back(&answer);
                      });
   if (answers.empty()) return;
-  call.service().send(std::move(fetch),
-                      call.then<stream::FetchOffsetsResult>([answers, &error](auto result) {
-                        error = coordinator_error(result.error);
-                        for (std::size_t i = 0; i < answers.size(); ++i) {
-                          if (error == Code::none) set_offset(*answers[i], result.offsets.at(i));
-                          if (error != Code::none) answers[i]->error = error;
-                        }
-                      }));
+  call.send(std::move(fetch), [answers, &error](auto result) {
+    error = coordinator_error(result.error);
+    for (std::size_t i = 0; i < answers.size(); ++i) {
+      if (error == Code::none) set_offset(*answers[i], result.offsets.at(i));
+      if (error != Code::none) answers[i]->error = error;
+    }
+  });
 }
 
 }  // namespace
@@ -133,14 +127,13 @@ void handle(Call& call, wire::OffsetDeleteRequest& request, wire::OffsetDeleteRe
                        partitions.push_back({topic, index});
                        errors.push_back(&answer.error);
                      });
-  call.service().send(
-      stream::DeleteOffsets{request.group, std::move(partitions)},
-      call.then<stream::ItemErrors>([&response, errors](const stream::ItemErrors& result) {
-        response.error = coordinator_error(result.error);
-        if (response.error != Code::none) return response.topics.clear();
-        for (std::size_t i = 0; i < errors.size(); ++i)
-          *errors[i] = coordinator_error(result.items.at(i));
-      }));
+  call.send(stream::DeleteOffsets{request.group, std::move(partitions)},
+            [&response, errors](const stream::ItemErrors& result) {
+              response.error = coordinator_error(result.error);
+              if (response.error != Code::none) return response.topics.clear();
+              for (std::size_t i = 0; i < errors.size(); ++i)
+                *errors[i] = coordinator_error(result.items.at(i));
+            });
 }
 
 }  // namespace varve::inline v0::kafka

@@ -28,7 +28,7 @@ Lags replicas_in_log_dir(const Call& call, const wire::DescribeLogDirsRequest& r
   }
   const std::int32_t self = Brokers(call).self();
   Lags lags;
-  for (const stream::TopicPtr& topic : call.service().catalog().topics()) {
+  for (const stream::TopicPtr& topic : call.catalog().topics()) {
     const auto indexes = wanted.find(topic->name);
     if (request.topics && indexes == wanted.end()) continue;
     std::int32_t index = 0;
@@ -38,7 +38,7 @@ Lags replicas_in_log_dir(const Call& call, const wire::DescribeLogDirsRequest& r
         lags[{topic->name, index}] = 0;
       ++index;
     }
-    for (const stream::ReplicaLag& lag : call.service().catalog().replica_lag(*topic)) {
+    for (const stream::ReplicaLag& lag : call.catalog().replica_lag(*topic)) {
       const auto found = lags.find({topic->name, lag.partition});
       if (lag.node == self && found != lags.end()) found->second = lag.records;
     }
@@ -52,16 +52,16 @@ void handle(Call& call, wire::ListOffsetsRequest& request, wire::ListOffsetsResp
   Seen seen;
   const auto list = [&](const std::string& topic, const auto& partition, auto& answer) {
     if (!accept_once(seen, topic, answer)) return;
-    call.service().send(stream::ListOffset{.of = {topic, partition.index},
-                                           .timestamp = partition.timestamp,
-                                           .isolation = to_isolation(request.isolation),
-                                           .leader_epoch = partition.leader_epoch},
-                        call.then<stream::OffsetResult>([&answer](const auto& result) {
-                          answer.error = partition_error(result.status.code);
-                          answer.timestamp = result.timestamp;
-                          answer.offset = result.offset;
-                          answer.leader_epoch = result.leader_epoch;
-                        }));
+    call.send(stream::ListOffset{.of = {topic, partition.index},
+                                 .timestamp = partition.timestamp,
+                                 .isolation = to_isolation(request.isolation),
+                                 .leader_epoch = partition.leader_epoch},
+              [&answer](const auto& result) {
+                answer.error = partition_error(result.status.code);
+                answer.timestamp = result.timestamp;
+                answer.offset = result.offset;
+                answer.leader_epoch = result.leader_epoch;
+              });
   };
   for_each_partition(request.topics, response.topics, topic_check(call, Operation::describe), list);
 }
@@ -69,14 +69,14 @@ void handle(Call& call, wire::ListOffsetsRequest& request, wire::ListOffsetsResp
 void handle(Call& call, wire::OffsetForLeaderEpochRequest& request,
             wire::OffsetForLeaderEpochResponse& response) {
   const auto find = [&](const std::string& topic, const auto& partition, auto& answer) {
-    call.service().send(
+    call.send(
         stream::EndOfEpoch{
             {topic, partition.index}, partition.leader_epoch, partition.current_epoch},
-        call.then<stream::OffsetResult>([&answer](const auto& result) {
+        [&answer](const auto& result) {
           answer.error = partition_error(result.status.code);
           answer.leader_epoch = result.leader_epoch;
           answer.end_offset = result.offset;
-        }));
+        });
   };
   for_each_partition(request.topics, response.topics, topic_check(call, Operation::describe), find);
 }
@@ -84,11 +84,11 @@ void handle(Call& call, wire::OffsetForLeaderEpochRequest& request,
 void handle(Call& call, wire::DeleteRecordsRequest& request,
             wire::DeleteRecordsResponse& response) {
   const auto trim = [&](const std::string& topic, const auto& partition, auto& answer) {
-    call.service().send(stream::DeleteRecords{{topic, partition.index}, partition.offset},
-                        call.then<stream::OffsetResult>([&answer](const auto& result) {
-                          answer.error = partition_error(result.status.code);
-                          answer.start_offset = result.offset;
-                        }));
+    call.send(stream::DeleteRecords{{topic, partition.index}, partition.offset},
+              [&answer](const auto& result) {
+                answer.error = partition_error(result.status.code);
+                answer.start_offset = result.offset;
+              });
   };
   for_each_partition(request.topics, response.topics, topic_check(call, Operation::remove), trim);
 }
@@ -103,33 +103,31 @@ void handle(Call& call, wire::DescribeLogDirsRequest& request,
   std::vector<stream::TopicPartition> ids;
   ids.reserve(lags.size());
   for (const auto& entry : lags) ids.push_back(entry.first);
-  call.service().send(
-      stream::DescribePartitions{std::move(ids), false},
-      call.then<Descriptions>([&directory, lags](const Descriptions& partitions) {
-        for (const stream::PartitionDescription& partition : partitions) {
-          const Code code = partition.status.code;
-          if (code != Code::none && code != Code::not_leader_or_follower) continue;
-          partitions_of(directory.topics, partition.id.topic)
-              .push_back({partition.id.partition, static_cast<std::int64_t>(partition.size_bytes),
-                          lags.at(partition.id)});
-        }
-      }));
+  call.send(stream::DescribePartitions{std::move(ids), false}, [&directory, lags](
+                                                                   const Descriptions& partitions) {
+    for (const stream::PartitionDescription& partition : partitions) {
+      const Code code = partition.status.code;
+      if (code != Code::none && code != Code::not_leader_or_follower) continue;
+      partitions_of(directory.topics, partition.id.topic)
+          .push_back({partition.id.partition, static_cast<std::int64_t>(partition.size_bytes),
+                      lags.at(partition.id)});
+    }
+  });
 }
 
 void handle(Call& call, wire::DescribeProducersRequest& request,
             wire::DescribeProducersResponse& response) {
   Seen seen;
   std::vector<stream::TopicPartition> partitions;
-  std::vector<wire::DescribeProducersResponse::Partition*> answers;
+  std::vector<wire::PartitionProducers*> answers;
   for_each_partition(request.topics, response.topics, topic_check(call, Operation::read),
                      [&](const std::string& topic, std::int32_t index, auto& answer) {
                        if (!accept_once(seen, topic, answer)) return;
                        partitions.push_back({topic, index});
                        answers.push_back(&answer);
                      });
-  call.service().send(
-      stream::DescribePartitions{std::move(partitions), true},
-      call.then<Descriptions>([answers](Descriptions described) {
+  call.send(
+      stream::DescribePartitions{std::move(partitions), true}, [answers](Descriptions described) {
         for (std::size_t i = 0; i < answers.size(); ++i) {
           set_status(*answers[i], std::move(described.at(i).status));
           for (const stream::ProducerDescription& one : described[i].producers)
@@ -137,7 +135,7 @@ void handle(Call& call, wire::DescribeProducersRequest& request,
                                              one.last_timestamp, one.coordinator_epoch,
                                              one.transaction_first_offset});
         }
-      }));
+      });
 }
 
 }  // namespace varve::inline v0::kafka

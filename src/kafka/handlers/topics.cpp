@@ -12,7 +12,7 @@ namespace {
 constexpr std::size_t created_topics_max = 10'000;
 
 using NewTopic = wire::CreateTopicsRequest::Entry;
-using CreatedTopic = wire::CreateTopicsResponse::Entry;
+using wire::CreatedTopic;
 
 // As in Kafka, a topic that a request names twice gets one answer, which is an error.
 template <class Entry, class Answer, class Visit>
@@ -37,7 +37,7 @@ void for_each_distinct_topic(std::vector<Entry>& entries, std::vector<Answer>& a
 // A cluster checks the nodes itself.
 template <class Assignment>
 stream::Status check_brokers(const Call& call, const std::vector<Assignment>& assignments) {
-  if (call.service().catalog().cluster()) return {};
+  if (call.catalog().cluster()) return {};
   for (const Assignment& assignment : assignments)
     if (assignment.brokers != std::vector{stream::single_node_id})
       return {Code::invalid_replica_assignment, "the only broker has ID 1"};
@@ -46,7 +46,7 @@ stream::Status check_brokers(const Call& call, const std::vector<Assignment>& as
 
 stream::Status check_replicas(const Call& call, const NewTopic& topic) {
   if (topic.assignments.empty()) {
-    if (call.service().catalog().cluster()) return {};
+    if (call.catalog().cluster()) return {};
     const int most = call.context().options.limits.replication_factor_max;
     if (topic.replicas == -1 || (topic.replicas >= 1 && topic.replicas <= most)) return {};
     return {Code::invalid_replication_factor,
@@ -74,7 +74,7 @@ void set_created(const Call& call, CreatedTopic& answer, stream::TopicResult res
   if (call.version() < 5 ||
       !call.allows(Operation::describe_configs, ResourceType::topic, answer.name))
     return;
-  for (stream::ConfigEntry& entry : call.service().catalog().describe_config(*result.topic))
+  for (stream::ConfigEntry& entry : call.catalog().describe_config(*result.topic))
     answer.configs.push_back({std::move(entry.name), std::move(entry.value), entry.read_only,
                               static_cast<std::int8_t>(entry.source)});
 }
@@ -97,35 +97,35 @@ void create_topic(Call& call, NewTopic& topic, bool validate_only, CreatedTopic&
       return set_status(answer, {Code::invalid_config, setting.name + " has no value"});
     create.config[setting.name] = *std::move(setting.value);
   }
-  call.service().catalog().create_topic(
-      std::move(create), call.then<stream::TopicResult>([&call, &answer](auto result) {
-        set_created(call, answer, std::move(result));
-      }));
+  call.catalog().create_topic(std::move(create),
+                              call.then<stream::TopicResult>([&call, &answer](auto result) {
+                                set_created(call, answer, std::move(result));
+                              }));
 }
 
-void delete_topic(Call& call, wire::DeleteTopicsResponse::Entry& answer) {
+void delete_topic(Call& call, wire::DeletedTopic& answer) {
   const bool by_id = answer.id != wire::Uuid{};
   if (by_id == answer.name.has_value())
     return set_status(answer, {Code::invalid_request, "give either a topic name or a topic ID"});
-  const stream::TopicPtr topic = by_id ? call.service().catalog().topic(answer.id)
-                                       : call.service().catalog().topic(*answer.name);
+  const stream::TopicPtr topic =
+      by_id ? call.catalog().topic(answer.id) : call.catalog().topic(*answer.name);
   if (by_id && !topic) return set_status(answer, {Code::unknown_topic_id});
   const std::string name = by_id ? topic->name : *answer.name;
   answer.error = call.authorize(Operation::remove, ResourceType::topic, name);
   if (answer.error != Code::none) return;
   answer.name = name;
   if (topic) answer.id = topic->id;
-  call.service().catalog().delete_topic(name, then_set_status(call, answer));
+  call.catalog().delete_topic(name, then_set_status(call, answer));
 }
 
 stream::Status check_new_partitions(const Call& call,
                                     const wire::CreatePartitionsRequest::Entry& entry) {
-  const stream::TopicPtr topic = call.service().catalog().topic(entry.name);
+  const stream::TopicPtr topic = call.catalog().topic(entry.name);
   if (!entry.assignments || !topic) return {};
   const std::int64_t added = entry.count - static_cast<std::int64_t>(topic->partitions.size());
   if (added > 0 && added != static_cast<std::int64_t>(entry.assignments->size()))
     return {Code::invalid_replica_assignment, "give one assignment for each new partition"};
-  if (call.service().catalog().cluster())
+  if (call.catalog().cluster())
     return {Code::invalid_replica_assignment,
             "add the partitions without an assignment, then reassign them"};
   return check_brokers(call, *entry.assignments);
@@ -153,8 +153,8 @@ void handle(Call& call, wire::CreatePartitionsRequest& request,
     answer.error = call.authorize(Operation::alter, ResourceType::topic, topic.name);
     if (answer.error == Code::none) set_status(answer, check_new_partitions(call, topic));
     if (answer.error != Code::none) return;
-    call.service().catalog().add_partitions(topic.name, topic.count, request.validate_only,
-                                            then_set_status(call, answer));
+    call.catalog().add_partitions(topic.name, topic.count, request.validate_only,
+                                  then_set_status(call, answer));
   });
 }
 

@@ -37,8 +37,8 @@ Code conclude(Call& call, Code code) {
   return Code::not_coordinator;
 }
 
-stream::Done<Code> then_conclude(Call& call, wire::ErrorResponse& response) {
-  return call.then<Code>([&call, &response](Code code) { response.error = conclude(call, code); });
+auto conclude_into(Call& call, wire::ErrorResponse& response) {
+  return [&call, &response](Code code) { response.error = conclude(call, code); };
 }
 
 Code authorize_idempotence(const Call& call) {
@@ -71,15 +71,14 @@ void handle(Call& call, wire::InitProducerIdRequest& request,
   response.error = request.transactional_id ? authorize_transaction(call, *request.transactional_id)
                                             : authorize_idempotence(call);
   if (response.error != Code::none) return;
-  call.service().send(stream::InitProducer{request.transactional_id,
-                                           stream::Millis(request.timeout_ms),
-                                           {request.producer_id, request.epoch}},
-                      call.then<stream::InitProducerResult>([&call, &response](const auto& result) {
-                        response.error =
-                            transaction_error(result.status.code, fenced_code(call, 4));
-                        response.producer_id = result.producer.id;
-                        response.epoch = result.producer.epoch;
-                      }));
+  call.send(stream::InitProducer{request.transactional_id,
+                                 stream::Millis(request.timeout_ms),
+                                 {request.producer_id, request.epoch}},
+            [&call, &response](const auto& result) {
+              response.error = transaction_error(result.status.code, fenced_code(call, 4));
+              response.producer_id = result.producer.id;
+              response.epoch = result.producer.epoch;
+            });
 }
 
 void handle(Call& call, wire::AddPartitionsToTxnRequest& request,
@@ -98,12 +97,12 @@ void handle(Call& call, wire::AddPartitionsToTxnRequest& request,
   std::size_t count = 0;
   for (const auto& topic : request.topics) count += topic.partitions.size();
   if (partitions.empty() || partitions.size() != count) return;
-  call.service().send(
+  call.send(
       stream::AddPartitionsToTransaction{transaction_of(call, request), std::move(partitions)},
-      call.then<stream::ItemErrors>([&call, errors](const stream::ItemErrors& result) {
+      [&call, errors](const stream::ItemErrors& result) {
         for (std::size_t i = 0; i < errors.size(); ++i)
           *errors[i] = conclude(call, result.items.at(i));
-      }));
+      });
 }
 
 void handle(Call& call, wire::AddOffsetsToTxnRequest& request, wire::ErrorResponse& response) {
@@ -111,15 +110,15 @@ void handle(Call& call, wire::AddOffsetsToTxnRequest& request, wire::ErrorRespon
   if (response.error == Code::none)
     response.error = authorize_group(call, Operation::read, request.group);
   if (response.error != Code::none) return;
-  call.service().send(stream::AddOffsetsToTransaction{transaction_of(call, request), request.group},
-                      then_conclude(call, response));
+  call.send(stream::AddOffsetsToTransaction{transaction_of(call, request), request.group},
+            conclude_into(call, response));
 }
 
 void handle(Call& call, wire::EndTxnRequest& request, wire::ErrorResponse& response) {
   response.error = authorize_transaction(call, request.transactional_id);
   if (response.error != Code::none) return;
-  call.service().send(stream::EndTransaction{transaction_of(call, request), request.commit},
-                      then_conclude(call, response));
+  call.send(stream::EndTransaction{transaction_of(call, request), request.commit},
+            conclude_into(call, response));
 }
 
 void handle(Call& call, wire::DescribeTransactionsRequest& request,
@@ -142,8 +141,7 @@ void handle(Call& call, wire::DescribeTransactionsRequest& request,
         if (call.allows(Operation::describe, ResourceType::topic, topic))
           partitions_of(answer.topics, topic).push_back(partition);
     };
-    call.service().send(stream::DescribeTransaction{answer.id},
-                        call.then<stream::TransactionDescription>(reply));
+    call.send(stream::DescribeTransaction{answer.id}, reply);
   }
 }
 
@@ -166,7 +164,7 @@ void handle(Call& call, wire::ListTransactionsRequest& request,
           {one.transactional_id, one.producer.id, std::string(to_text(one.state))});
     }
   };
-  call.service().send(stream::ListTransactions{}, call.then<Transactions>(reply));
+  call.send(stream::ListTransactions{}, reply);
 }
 
 }  // namespace varve::inline v0::kafka

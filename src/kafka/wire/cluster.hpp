@@ -35,17 +35,20 @@ struct ApiVersionsRequest {
   }
 };
 
+// A broker, which has a rack from version `RackSince`.
+template <int RackSince>
+struct BrokerEntry {
+  Int32 id = 0;
+  String host{};
+  Int32 port = 0;
+  NullableString rack{};
+  template <class A>
+  void io(A& a) {
+    a(id), a(host), a(port), a(rack, RackSince);
+  }
+};
+
 struct MetadataResponse {
-  struct Broker {
-    Int32 id = 0;
-    String host{};
-    Int32 port = 0;
-    NullableString rack{};
-    template <class A>
-    void io(A& a) {
-      a(id), a(host), a(port), a(rack, 1);
-    }
-  };
   struct Partition {
     Code error = Code::none;
     Int32 index = 0;
@@ -72,7 +75,7 @@ struct MetadataResponse {
     }
   };
   Int32 throttle_ms = 0;
-  Array<Broker> brokers{};
+  Array<BrokerEntry<1>> brokers{};
   NullableString cluster_id{};
   Int32 controller = -1;
   Array<Entry> topics{};
@@ -146,23 +149,13 @@ struct FindCoordinatorRequest {
 };
 
 struct DescribeClusterResponse {
-  struct Broker {
-    Int32 id = 0;
-    String host{};
-    Int32 port = 0;
-    NullableString rack{};
-    template <class A>
-    void io(A& a) {
-      a(id), a(host), a(port), a(rack);
-    }
-  };
   Int32 throttle_ms = 0;
   Code error = Code::none;
   NullableString message{};
   Int8 endpoint_type = 1;
   String cluster_id{};
   Int32 controller = -1;
-  Array<Broker> brokers{};
+  Array<BrokerEntry<0>> brokers{};
   Int32 operations = operations_omitted;
   template <class A>
   void io(A& a) {
@@ -273,16 +266,19 @@ struct ElectLeadersRequest {
   }
 };
 
-struct AlterPartitionReassignmentsResponse {
+template <class Partition>
+struct ReassignmentsResponse {
   Int32 throttle_ms = 0;
   Code error = Code::none;
   NullableString message{};
-  Array<Topic<PartitionOutcome>> topics{};
+  Array<Topic<Partition>> topics{};
   template <class A>
   void io(A& a) {
     a(throttle_ms), a(error), a(message), a(topics);
   }
 };
+
+using AlterPartitionReassignmentsResponse = ReassignmentsResponse<PartitionOutcome>;
 
 struct AlterPartitionReassignmentsRequest {
   static constexpr Api api{45, "AlterPartitionReassignments", 0, 0, 0};
@@ -303,26 +299,18 @@ struct AlterPartitionReassignmentsRequest {
   }
 };
 
-struct ListPartitionReassignmentsResponse {
-  struct Partition {
-    Int32 index = 0;
-    Array<Int32> replicas{};
-    Array<Int32> adding{};
-    Array<Int32> removing{};
-    template <class A>
-    void io(A& a) {
-      a(index), a(replicas), a(adding), a(removing);
-    }
-  };
-  Int32 throttle_ms = 0;
-  Code error = Code::none;
-  NullableString message{};
-  Array<Topic<Partition>> topics{};
+struct MovingPartition {
+  Int32 index = 0;
+  Array<Int32> replicas{};
+  Array<Int32> adding{};
+  Array<Int32> removing{};
   template <class A>
   void io(A& a) {
-    a(throttle_ms), a(error), a(message), a(topics);
+    a(index), a(replicas), a(adding), a(removing);
   }
 };
+
+using ListPartitionReassignmentsResponse = ReassignmentsResponse<MovingPartition>;
 
 struct ListPartitionReassignmentsRequest {
   static constexpr Api api{46, "ListPartitionReassignments", 0, 0, 0};

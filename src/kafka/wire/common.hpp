@@ -41,6 +41,27 @@ struct Topic {
   }
 };
 
+// Two layouts that many responses have. `ThrottleSince` is the first version with a throttle time.
+template <int ThrottleSince>
+struct CodeResponse {
+  Int32 throttle_ms = 0;
+  Code error = Code::none;
+  template <class A>
+  void io(A& a) {
+    a(throttle_ms, ThrottleSince), a(error);
+  }
+};
+
+template <class Entry, int ThrottleSince = 0>
+struct TopicsResponse {
+  Int32 throttle_ms = 0;
+  Array<Entry> topics{};
+  template <class A>
+  void io(A& a) {
+    a(throttle_ms, ThrottleSince), a(topics);
+  }
+};
+
 struct PartitionError {
   Int32 index = 0;
   Code error = Code::none;

@@ -5,14 +5,7 @@
 
 namespace varve::inline v0::kafka::wire {
 
-struct OffsetCommitResponse {
-  Int32 throttle_ms = 0;
-  Array<Topic<PartitionError>> topics{};
-  template <class A>
-  void io(A& a) {
-    a(throttle_ms, 3), a(topics);
-  }
-};
+using OffsetCommitResponse = TopicsResponse<Topic<PartitionError>, 3>;
 
 struct OffsetCommitRequest {
   static constexpr Api api{8, "OffsetCommit", 1, 9, 8};
@@ -146,14 +139,7 @@ struct JoinGroupRequest {
   }
 };
 
-struct HeartbeatResponse {
-  Int32 throttle_ms = 0;
-  Code error = Code::none;
-  template <class A>
-  void io(A& a) {
-    a(throttle_ms, 1), a(error);
-  }
-};
+using HeartbeatResponse = CodeResponse<1>;
 
 struct HeartbeatRequest {
   static constexpr Api api{12, "Heartbeat", 0, 4, 4};

@@ -138,25 +138,19 @@ struct FetchRequest {
   }
 };
 
-struct ListOffsetsResponse {
-  struct Partition {
-    Int32 index = 0;
-    Code error = Code::none;
-    Int64 timestamp = -1;
-    Int64 offset = -1;
-    Int32 leader_epoch = -1;
-    template <class A>
-    void io(A& a) {
-      a(index), a(error), a(timestamp), a(offset), a(leader_epoch, 4);
-    }
-  };
-  Int32 throttle_ms = 0;
-  Array<Topic<Partition>> topics{};
+struct ListedOffset {
+  Int32 index = 0;
+  Code error = Code::none;
+  Int64 timestamp = -1;
+  Int64 offset = -1;
+  Int32 leader_epoch = -1;
   template <class A>
   void io(A& a) {
-    a(throttle_ms, 2), a(topics);
+    a(index), a(error), a(timestamp), a(offset), a(leader_epoch, 4);
   }
 };
+
+using ListOffsetsResponse = TopicsResponse<Topic<ListedOffset>, 2>;
 
 struct ListOffsetsRequest {
   static constexpr Api api{2, "ListOffsets", 1, 10, 6};
@@ -180,23 +174,17 @@ struct ListOffsetsRequest {
   }
 };
 
-struct DeleteRecordsResponse {
-  struct Partition {
-    Int32 index = 0;
-    Int64 start_offset = -1;
-    Code error = Code::none;
-    template <class A>
-    void io(A& a) {
-      a(index), a(start_offset), a(error);
-    }
-  };
-  Int32 throttle_ms = 0;
-  Array<Topic<Partition>> topics{};
+struct TrimmedPartition {
+  Int32 index = 0;
+  Int64 start_offset = -1;
+  Code error = Code::none;
   template <class A>
   void io(A& a) {
-    a(throttle_ms), a(topics);
+    a(index), a(start_offset), a(error);
   }
 };
+
+using DeleteRecordsResponse = TopicsResponse<Topic<TrimmedPartition>>;
 
 struct DeleteRecordsRequest {
   static constexpr Api api{21, "DeleteRecords", 0, 2, 2};
@@ -217,24 +205,18 @@ struct DeleteRecordsRequest {
   }
 };
 
-struct OffsetForLeaderEpochResponse {
-  struct Partition {
-    Code error = Code::none;
-    Int32 index = 0;
-    Int32 leader_epoch = -1;
-    Int64 end_offset = -1;
-    template <class A>
-    void io(A& a) {
-      a(error), a(index), a(leader_epoch), a(end_offset);
-    }
-  };
-  Int32 throttle_ms = 0;
-  Array<Topic<Partition>> topics{};
+struct EpochEnd {
+  Code error = Code::none;
+  Int32 index = 0;
+  Int32 leader_epoch = -1;
+  Int64 end_offset = -1;
   template <class A>
   void io(A& a) {
-    a(throttle_ms), a(topics);
+    a(error), a(index), a(leader_epoch), a(end_offset);
   }
 };
+
+using OffsetForLeaderEpochResponse = TopicsResponse<Topic<EpochEnd>>;
 
 struct OffsetForLeaderEpochRequest {
   static constexpr Api api{23, "OffsetForLeaderEpoch", 2, 4, 4};

@@ -45,12 +45,13 @@ struct SaslAuthenticateRequest {
   }
 };
 
-struct AclFilter {
+template <class Text>
+struct AclFields {
   Int8 resource_type = 0;
-  NullableString name{};
+  Text name{};
   Int8 pattern = 0;
-  NullableString principal{};
-  NullableString host{};
+  Text principal{};
+  Text host{};
   Int8 operation = 0;
   Int8 permission = 0;
   template <class A>
@@ -58,6 +59,9 @@ struct AclFilter {
     a(resource_type), a(name), a(pattern), a(principal), a(host), a(operation), a(permission);
   }
 };
+
+using AclBinding = AclFields<String>;
+using AclFilter = AclFields<NullableString>;
 
 struct DescribeAclsResponse {
   struct Entry {
@@ -93,20 +97,6 @@ struct DescribeAclsResponse {
 struct DescribeAclsRequest : AclFilter {
   static constexpr Api api{29, "DescribeAcls", 1, 3, 2};
   using Response = DescribeAclsResponse;
-};
-
-struct AclBinding {
-  Int8 resource_type = 0;
-  String name{};
-  Int8 pattern = 0;
-  String principal{};
-  String host{};
-  Int8 operation = 0;
-  Int8 permission = 0;
-  template <class A>
-  void io(A& a) {
-    a(resource_type), a(name), a(pattern), a(principal), a(host), a(operation), a(permission);
-  }
 };
 
 struct CreateAclsResponse {

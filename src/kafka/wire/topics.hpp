@@ -15,38 +15,33 @@ struct Setting {
 };
 
 // The Java client fails on null configs and on a source of -1, although the protocol allows both.
-struct CreateTopicsResponse {
-  struct Config {
-    String name{};
-    NullableString value{};
-    bool read_only = false;
-    Int8 source = 0;
-    bool sensitive = false;
-    template <class A>
-    void io(A& a) {
-      a(name), a(value), a(read_only), a(source), a(sensitive);
-    }
-  };
-  struct Entry {
-    String name{};
-    Uuid id{};
-    Code error = Code::none;
-    NullableString message{};
-    Int32 partitions = -1;
-    Int16 replicas = -1;
-    Array<Config> configs{};
-    template <class A>
-    void io(A& a) {
-      a(name), a(id, 7), a(error), a(message, 1), a(partitions, 5), a(replicas, 5), a(configs, 5);
-    }
-  };
-  Int32 throttle_ms = 0;
-  Array<Entry> topics{};
+struct CreatedConfig {
+  String name{};
+  NullableString value{};
+  bool read_only = false;
+  Int8 source = 0;
+  bool sensitive = false;
   template <class A>
   void io(A& a) {
-    a(throttle_ms, 2), a(topics);
+    a(name), a(value), a(read_only), a(source), a(sensitive);
   }
 };
+
+struct CreatedTopic {
+  String name{};
+  Uuid id{};
+  Code error = Code::none;
+  NullableString message{};
+  Int32 partitions = -1;
+  Int16 replicas = -1;
+  Array<CreatedConfig> configs{};
+  template <class A>
+  void io(A& a) {
+    a(name), a(id, 7), a(error), a(message, 1), a(partitions, 5), a(replicas, 5), a(configs, 5);
+  }
+};
+
+using CreateTopicsResponse = TopicsResponse<CreatedTopic, 2>;
 
 struct CreateTopicsRequest {
   static constexpr Api api{19, "CreateTopics", 0, 7, 5};
@@ -79,24 +74,18 @@ struct CreateTopicsRequest {
   }
 };
 
-struct DeleteTopicsResponse {
-  struct Entry {
-    NullableString name{};
-    Uuid id{};
-    Code error = Code::none;
-    NullableString message{};
-    template <class A>
-    void io(A& a) {
-      a(name), a(id, 6), a(error), a(message, 5);
-    }
-  };
-  Int32 throttle_ms = 0;
-  Array<Entry> topics{};
+struct DeletedTopic {
+  NullableString name{};
+  Uuid id{};
+  Code error = Code::none;
+  NullableString message{};
   template <class A>
   void io(A& a) {
-    a(throttle_ms, 1), a(topics);
+    a(name), a(id, 6), a(error), a(message, 5);
   }
 };
+
+using DeleteTopicsResponse = TopicsResponse<DeletedTopic, 1>;
 
 struct DeleteTopicsRequest {
   static constexpr Api api{20, "DeleteTopics", 0, 6, 4};
@@ -118,14 +107,7 @@ struct DeleteTopicsRequest {
   }
 };
 
-struct CreatePartitionsResponse {
-  Int32 throttle_ms = 0;
-  Array<NamedOutcome> topics{};
-  template <class A>
-  void io(A& a) {
-    a(throttle_ms), a(topics);
-  }
-};
+using CreatePartitionsResponse = TopicsResponse<NamedOutcome>;
 
 struct CreatePartitionsRequest {
   static constexpr Api api{37, "CreatePartitions", 0, 3, 2};
@@ -240,38 +222,9 @@ struct AlterConfigsResponse {
   }
 };
 
-struct AlterConfigsRequest {
-  static constexpr Api api{33, "AlterConfigs", 0, 2, 2};
+template <class Change>
+struct ConfigChanges {
   using Response = AlterConfigsResponse;
-  struct Resource {
-    Int8 type = 0;
-    String name{};
-    Array<Setting> configs{};
-    template <class A>
-    void io(A& a) {
-      a(type), a(name), a(configs);
-    }
-  };
-  Array<Resource> resources{};
-  bool validate_only = false;
-  template <class A>
-  void io(A& a) {
-    a(resources), a(validate_only);
-  }
-};
-
-struct IncrementalAlterConfigsRequest {
-  static constexpr Api api{44, "IncrementalAlterConfigs", 0, 1, 1};
-  using Response = AlterConfigsResponse;
-  struct Change {
-    String name{};
-    Int8 operation = 0;
-    NullableString value{};
-    template <class A>
-    void io(A& a) {
-      a(name), a(operation), a(value);
-    }
-  };
   struct Resource {
     Int8 type = 0;
     String name{};
@@ -287,6 +240,24 @@ struct IncrementalAlterConfigsRequest {
   void io(A& a) {
     a(resources), a(validate_only);
   }
+};
+
+struct AlterConfigsRequest : ConfigChanges<Setting> {
+  static constexpr Api api{33, "AlterConfigs", 0, 2, 2};
+};
+
+struct SettingChange {
+  String name{};
+  Int8 operation = 0;
+  NullableString value{};
+  template <class A>
+  void io(A& a) {
+    a(name), a(operation), a(value);
+  }
+};
+
+struct IncrementalAlterConfigsRequest : ConfigChanges<SettingChange> {
+  static constexpr Api api{44, "IncrementalAlterConfigs", 0, 1, 1};
 };
 
 }  // namespace varve::inline v0::kafka::wire

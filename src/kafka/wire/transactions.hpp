@@ -29,23 +29,8 @@ struct InitProducerIdRequest {
   }
 };
 
-struct PartitionErrorsResponse {
-  Int32 throttle_ms = 0;
-  Array<Topic<PartitionError>> topics{};
-  template <class A>
-  void io(A& a) {
-    a(throttle_ms), a(topics);
-  }
-};
-
-struct ErrorResponse {
-  Int32 throttle_ms = 0;
-  Code error = Code::none;
-  template <class A>
-  void io(A& a) {
-    a(throttle_ms), a(error);
-  }
-};
+using PartitionErrorsResponse = TopicsResponse<Topic<PartitionError>>;
+using ErrorResponse = CodeResponse<0>;
 
 struct AddPartitionsToTxnRequest {
   static constexpr Api api{24, "AddPartitionsToTxn", 0, 3, 3};
@@ -114,37 +99,32 @@ struct TxnOffsetCommitRequest {
   }
 };
 
-struct DescribeProducersResponse {
-  struct Producer {
-    Int64 id = 0;
-    Int32 epoch = 0;
-    Int32 last_sequence = -1;
-    Int64 last_timestamp = -1;
-    Int32 coordinator_epoch = -1;
-    Int64 transaction_offset = -1;
-    template <class A>
-    void io(A& a) {
-      a(id), a(epoch), a(last_sequence), a(last_timestamp), a(coordinator_epoch),
-          a(transaction_offset);
-    }
-  };
-  struct Partition {
-    Int32 index = 0;
-    Code error = Code::none;
-    NullableString message{};
-    Array<Producer> producers{};
-    template <class A>
-    void io(A& a) {
-      a(index), a(error), a(message), a(producers);
-    }
-  };
-  Int32 throttle_ms = 0;
-  Array<Topic<Partition>> topics{};
+struct ActiveProducer {
+  Int64 id = 0;
+  Int32 epoch = 0;
+  Int32 last_sequence = -1;
+  Int64 last_timestamp = -1;
+  Int32 coordinator_epoch = -1;
+  Int64 transaction_offset = -1;
   template <class A>
   void io(A& a) {
-    a(throttle_ms), a(topics);
+    a(id), a(epoch), a(last_sequence), a(last_timestamp), a(coordinator_epoch),
+        a(transaction_offset);
   }
 };
+
+struct PartitionProducers {
+  Int32 index = 0;
+  Code error = Code::none;
+  NullableString message{};
+  Array<ActiveProducer> producers{};
+  template <class A>
+  void io(A& a) {
+    a(index), a(error), a(message), a(producers);
+  }
+};
+
+using DescribeProducersResponse = TopicsResponse<Topic<PartitionProducers>>;
 
 struct DescribeProducersRequest {
   static constexpr Api api{61, "DescribeProducers", 0, 0, 0};

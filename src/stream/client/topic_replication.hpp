@@ -2,6 +2,7 @@
 #pragma once
 
 #include <string_view>
+#include <vector>
 
 #include "stream/api/service.hpp"
 #include "varve/stream/types.hpp"
@@ -16,6 +17,14 @@ VARVE_EXPORT Result<CreateTopicRequest> make_create_request(const Service& servi
 
 // The settings of a topic with `options` and that many replicas. Errors: the same.
 Result<TopicConfig> config_for(const TopicOptions& options, std::uint32_t replicas);
+
+inline std::vector<TopicPartition> partitions_of(const TopicMetadata& topic) {
+  std::vector<TopicPartition> all;
+  all.reserve(topic.partitions.size());
+  for (std::int32_t index = 0; index < std::ssize(topic.partitions); ++index)
+    all.push_back({topic.name, index});
+  return all;
+}
 
 // The topic as it is now, or `topic` if it has been deleted. Leaders change while a request waits.
 inline TopicPtr latest_metadata(const Service& service, const TopicPtr& topic) {
