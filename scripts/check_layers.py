@@ -55,8 +55,9 @@ FOLDERS = {
     "cluster": "metadata protocol routing planning node admin".split(),
 }
 
-# The only private header of the broker that the command includes.
-CLI_MAY_INCLUDE = {"src/stream/topic/quorum_preset.hpp"}
+# The only private headers of the broker that the command includes: stateless functions on which a
+# client and the server must agree.
+CLI_MAY_INCLUDE = {"src/auth/crypto.hpp", "src/stream/topic/quorum_preset.hpp"}
 
 # The only detail headers that public headers include.
 PUBLIC_MAY_INCLUDE = {f"{DETAIL}/base/varint.hpp", f"{DETAIL}/store/record_cursor.hpp"}

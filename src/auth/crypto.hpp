@@ -9,6 +9,7 @@
 #include <string_view>
 
 #include "varve/auth/credential.hpp"
+#include "varve/export.hpp"
 
 namespace varve::inline v0::auth {
 
@@ -17,19 +18,19 @@ inline constexpr std::size_t salt_bytes_max = 1024;
 
 // The mechanism selects the hash function.
 std::size_t digest_size(Mechanism mechanism) noexcept;
-std::string digest(Mechanism mechanism, std::string_view data);
-std::string hmac(Mechanism mechanism, std::string_view key, std::string_view data);
-std::string salt_password(Mechanism mechanism, std::string_view password, std::string_view salt,
-                          std::uint32_t iterations);
+VARVE_EXPORT std::string digest(Mechanism mechanism, std::string_view data);
+VARVE_EXPORT std::string hmac(Mechanism mechanism, std::string_view key, std::string_view data);
+VARVE_EXPORT std::string salt_password(Mechanism mechanism, std::string_view password,
+                                       std::string_view salt, std::uint32_t iterations);
 
-std::string random_bytes(std::size_t size);  // at most 256
+VARVE_EXPORT std::string random_bytes(std::size_t size);  // at most 256
 
 // Takes the same time wherever the strings differ.
-bool equal_secrets(std::string_view a, std::string_view b) noexcept;
+VARVE_EXPORT bool equal_secrets(std::string_view a, std::string_view b) noexcept;
 // Overwrites the string in a way that the compiler does not remove.
 void wipe(std::string& secret) noexcept;
 
-std::string to_base64(std::string_view bytes);
+VARVE_EXPORT std::string to_base64(std::string_view bytes);
 // Accepts the canonical, padded form only.
 std::optional<std::string> from_base64(std::string_view text);
 

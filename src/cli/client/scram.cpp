@@ -1,57 +1,31 @@
 #include "scram.hpp"
 
-#include <openssl/crypto.h>
 #include <openssl/evp.h>
-#include <openssl/hmac.h>
-#include <openssl/rand.h>
 
 #include <charconv>
 #include <stdexcept>
 #include <utility>
 
+#include "auth/crypto.hpp"
 #include "report.hpp"
 
 namespace varve::cli {
 namespace {
 
-const unsigned char* octets(std::string_view text) {
-  return reinterpret_cast<const unsigned char*>(text.data());
-}
-unsigned char* writable(std::string& text) { return reinterpret_cast<unsigned char*>(text.data()); }
-int length_of(std::string_view text) { return static_cast<int>(text.size()); }
-
-void require_openssl(bool succeeded) {
-  if (!succeeded) throw std::runtime_error("OpenSSL cannot compute a SCRAM credential");
+// The functions of auth/crypto.hpp return an empty string if they fail.
+std::string computed(std::string result) {
+  if (result.empty()) throw std::runtime_error("OpenSSL cannot compute a SCRAM credential");
+  return result;
 }
 
-const EVP_MD* digest_of(ScramHash hash) {
-  return hash == ScramHash::sha256 ? EVP_sha256() : EVP_sha512();
-}
-
-std::string digest_buffer(ScramHash hash) {
-  std::string buffer(static_cast<std::size_t>(EVP_MD_get_size(digest_of(hash))), '\0');
-  return buffer;
-}
-
-std::string hmac(ScramHash hash, std::string_view key, std::string_view text) {
-  std::string out = digest_buffer(hash);
-  require_openssl(HMAC(digest_of(hash), key.data(), length_of(key), octets(text), text.size(),
-                       writable(out), nullptr) != nullptr);
-  return out;
-}
-
-std::string encode_base64(std::string_view text) {
-  std::string out(text.size() / 3 * 4 + 5, '\0');
-  out.resize(
-      static_cast<std::size_t>(EVP_EncodeBlock(writable(out), octets(text), length_of(text))));
-  return out;
-}
-
-// Empty if the text is not base64.
+// Empty if the text is not base64. Unlike auth::from_base64(), it accepts non-canonical forms.
 std::string decode_base64(std::string_view text) {
   std::string out(text.size(), '\0');
   const int padding = text.ends_with("==") ? 2 : text.ends_with('=') ? 1 : 0;
-  const int length = EVP_DecodeBlock(writable(out), octets(text), length_of(text)) - padding;
+  const int length = EVP_DecodeBlock(reinterpret_cast<unsigned char*>(out.data()),
+                                     reinterpret_cast<const unsigned char*>(text.data()),
+                                     static_cast<int>(text.size())) -
+                     padding;
   out.resize(length > 0 ? static_cast<std::size_t>(length) : 0);
   return out;
 }
@@ -65,25 +39,18 @@ std::string scram_attribute(std::string_view message, char name) {
 
 }  // namespace
 
-std::string random_salt() {
-  std::string salt(24, '\0');
-  require_openssl(RAND_bytes(writable(salt), length_of(salt)) == 1);
-  return salt;
-}
+std::string random_salt() { return computed(auth::random_bytes(24)); }
 
-std::string salted_password(ScramHash hash, std::string_view password, std::string_view salt,
+std::string salted_password(auth::Mechanism hash, std::string_view password, std::string_view salt,
                             int iterations) {
-  std::string out = digest_buffer(hash);
-  require_openssl(PKCS5_PBKDF2_HMAC(password.data(), length_of(password), octets(salt),
-                                    length_of(salt), iterations, digest_of(hash), length_of(out),
-                                    writable(out)) == 1);
-  return out;
+  return computed(
+      auth::salt_password(hash, password, salt, static_cast<std::uint32_t>(iterations)));
 }
 
-ScramLogin::ScramLogin(ScramHash hash, std::string_view user, std::string password)
+ScramLogin::ScramLogin(auth::Mechanism hash, std::string_view user, std::string password)
     : hash_(hash),
       password_(std::move(password)),
-      nonce_(encode_base64(random_salt())),
+      nonce_(auth::to_base64(random_salt())),
       first_("n=") {
   for (const char c : user) first_ += c == '=' ? "=3D" : c == ',' ? "=2C" : std::string(1, c);
   first_ += ",r=" + nonce_;
@@ -101,21 +68,20 @@ Result<std::string> ScramLogin::final_message(const std::string& challenge) {
   const std::string salted = salted_password(hash_, password_, salt, iterations);
   const std::string without_proof = "c=biws,r=" + nonce;
   const std::string transcript = first_ + ',' + challenge + ',' + without_proof;
-  std::string proof = hmac(hash_, salted, "Client Key");
-  std::string stored_key = digest_buffer(hash_);
-  require_openssl(EVP_Digest(proof.data(), proof.size(), writable(stored_key), nullptr,
-                             digest_of(hash_), nullptr) == 1);
-  const std::string signature = hmac(hash_, stored_key, transcript);
+  const auto hmac = [this](std::string_view key, std::string_view data) {
+    return computed(auth::hmac(hash_, key, data));
+  };
+  std::string proof = hmac(salted, "Client Key");
+  const std::string stored_key = computed(auth::digest(hash_, proof));
+  const std::string signature = hmac(stored_key, transcript);
   for (std::size_t i = 0; i < proof.size(); ++i)
     proof[i] = static_cast<char>(proof[i] ^ signature[i]);
-  expected_ = hmac(hash_, hmac(hash_, salted, "Server Key"), transcript);
-  return without_proof + ",p=" + encode_base64(proof);
+  expected_ = hmac(hmac(salted, "Server Key"), transcript);
+  return without_proof + ",p=" + auth::to_base64(proof);
 }
 
 bool ScramLogin::verify(std::string_view last) const {
-  const std::string signature = decode_base64(scram_attribute(last, 'v'));
-  return !expected_.empty() && signature.size() == expected_.size() &&
-         CRYPTO_memcmp(signature.data(), expected_.data(), signature.size()) == 0;
+  return auth::equal_secrets(expected_, decode_base64(scram_attribute(last, 'v')));
 }
 
 }  // namespace varve::cli

@@ -1,5 +1,4 @@
 // varve user create, alter, list and delete: the SCRAM credentials of a broker.
-#include <algorithm>
 #include <map>
 
 #include <fmt/format.h>
@@ -20,7 +19,7 @@ struct UserRequest {
 };
 
 // The hashes that each user has a credential for, with their iterations.
-using UserCredentials = std::map<std::string, std::map<ScramHash, std::int32_t>>;
+using UserCredentials = std::map<std::string, std::map<auth::Mechanism, std::int32_t>>;
 
 Result<UserCredentials> credentials_of_all(WireClient& client) {
   constexpr std::string_view what = "cannot list the users";
@@ -32,7 +31,7 @@ Result<UserCredentials> credentials_of_all(WireClient& client) {
     VARVE_CLI_TRY(check_outcome(user, what));
     auto& credentials = users[user.name];
     for (const auto& credential : user.credentials)
-      credentials[static_cast<ScramHash>(credential.mechanism)] = credential.iterations;
+      credentials[static_cast<auth::Mechanism>(credential.mechanism)] = credential.iterations;
   }
   return users;
 }
@@ -55,7 +54,8 @@ Result<void> set_password(WireClient& client, const UserRequest& request, std::s
                      fmt::format("New password of {}: ", request.name), true});
   if (!password) return password.error();
   const auto iterations = static_cast<std::int32_t>(request.iterations);
-  for (const ScramHash hash : {ScramHash::sha256, ScramHash::sha512}) {
+  for (const auth::Mechanism hash :
+       {auth::Mechanism::scram_sha_256, auth::Mechanism::scram_sha_512}) {
     const std::string salt = random_salt();
     const wire::Blob salted{salted_password(hash, *password, salt, iterations)};
     wire::AlterUserScramCredentialsRequest upsertion;
@@ -96,7 +96,8 @@ Result<void> list_users(WireClient& client, const UserRequest&, Report& report) 
     Json& row = rows.emplace_back(Json{
         {"user", json_of(name)}, {"mechanisms", Json::array()}, {"iterations", Json::array()}});
     for (const auto& [hash, iterations] : credentials) {
-      row["mechanisms"].push_back(hash == ScramHash::sha256 ? "SCRAM-SHA-256" : "SCRAM-SHA-512");
+      row["mechanisms"].push_back(hash == auth::Mechanism::scram_sha_256 ? "SCRAM-SHA-256"
+                                                                         : "SCRAM-SHA-512");
       row["iterations"].push_back(iterations);
     }
   }

@@ -151,7 +151,8 @@ Result<void> WireClient::log_in() {
     VARVE_CLI_TRY(authenticate('\0' + connection_.user + '\0' + connection_.password));
     return {};
   }
-  ScramLogin scram(mechanism == "SCRAM-SHA-256" ? ScramHash::sha256 : ScramHash::sha512,
+  ScramLogin scram(mechanism == "SCRAM-SHA-256" ? auth::Mechanism::scram_sha_256
+                                                : auth::Mechanism::scram_sha_512,
                    connection_.user, connection_.password);
   const Result<std::string> challenge = authenticate(scram.first_message());
   if (!challenge) return challenge.error();

@@ -2,6 +2,7 @@
 // kafka_listener.cpp, and name it in CMakeLists.txt and in make_components().
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <functional>
 #include <memory>
@@ -10,6 +11,7 @@
 #include <vector>
 
 #include "options/checks.hpp"
+#include "server_log.hpp"
 #include "settings.hpp"
 #include "varve/auth/listener_security.hpp"
 #include "varve/logger.hpp"
@@ -63,6 +65,30 @@ inline Error with_remedy(const Error& error, const std::string& flag) {
   if (error.code() != std::errc::address_in_use && error.code() != std::errc::address_not_available)
     return error;
   return {error.code(), error.context() + "; choose another address with " + flag + " HOST:PORT"};
+}
+
+// Starts a server with at most `share` connections of the budget, unless it has no address. Gives
+// it to `keep` as a shared_ptr, and then logs `listening`. `name` is also the name of its flag.
+template <class Server, class Options, class Keep>
+Result<void> start_listener(Runtime& runtime, const std::string& name, Options options,
+                            std::size_t share, const Keep& keep) {
+  if (options.listen.empty()) return {};
+  options.security = runtime.security;
+  options.logger = runtime.logger;
+  options.observer = runtime.observer;
+  const auto connections = std::clamp<std::size_t>(share, 1, options.limits.connections_max);
+  options.limits.connections_max = connections;
+  runtime.connection_budget -= std::min(runtime.connection_budget, connections);
+
+  auto server = Server::start(runtime.broker, std::move(options));
+  if (!server) return with_remedy(server.error(), "--" + name);
+  const auto running = std::make_shared<Server>(*std::move(server));
+  keep(running);
+  report(*runtime.logger, LogLevel::info, "listening",
+         {{"listener", name},
+          {"address", running->address()},
+          {"connections_max", static_cast<std::int64_t>(connections)}});
+  return {};
 }
 
 std::unique_ptr<Component> make_telemetry_component();

@@ -1,9 +1,7 @@
 // The gRPC listener of `serve`.
-#include <algorithm>
-#include <optional>
+#include <memory>
 
 #include "component.hpp"
-#include "server_log.hpp"
 #include "varve/grpc/server.hpp"
 
 namespace varve::cli::serve {
@@ -41,44 +39,21 @@ class GrpcListener final : public Component {
 #endif
   }
 
-  Result<void> start(Runtime& runtime) override {
-    if (options_.listen.empty()) return {};
+  Result<void> start([[maybe_unused]] Runtime& runtime) override {
 #ifdef VARVE_CLI_GRPC
-    grpc::ServerOptions options = options_;
-    options.security = runtime.security;
-    options.logger = runtime.logger;
-    options.observer = runtime.observer;
     // Half of the budget stays for the listeners that start later.
-    const std::size_t connections =
-        std::clamp<std::size_t>(runtime.connection_budget / 2, 1, options.limits.connections_max);
-    options.limits.connections_max = connections;
-    runtime.connection_budget -= std::min(runtime.connection_budget, connections);
-
-    auto server = grpc::Server::start(runtime.broker, std::move(options));
-    if (!server) return with_remedy(server.error(), "--grpc");
-    server_.emplace(*std::move(server));
-    report(*runtime.logger, LogLevel::info, "listening",
-           {{"listener", "grpc"},
-            {"address", server_->address()},
-            { "connections_max",
-              static_cast<std::int64_t>(connections) }});
+    return start_listener<grpc::Server>(runtime, "grpc", options_, runtime.connection_budget / 2,
+                                        [this](const auto& server) { server_ = server; });
 #else
-    static_cast<void>(runtime);
-#endif
     return {};
+#endif
   }
 
-  void stop() noexcept override {
-#ifdef VARVE_CLI_GRPC
-    server_.reset();
-#endif
-  }
+  void stop() noexcept override { server_.reset(); }
 
  private:
   grpc::ServerOptions options_{.listen = ""};
-#ifdef VARVE_CLI_GRPC
-  std::optional<grpc::Server> server_;
-#endif
+  std::shared_ptr<void> server_;
 };
 
 }  // namespace

@@ -1,8 +1,5 @@
 // The HTTP and JSON listeners of `serve`. Their settings exist in every build.
-#include <algorithm>
-
 #include "component.hpp"
-#include "server_log.hpp"
 #include "varve/http/json_server.hpp"
 #include "varve/http/server.hpp"
 
@@ -70,25 +67,9 @@ class HttpListeners final : public Component {
 
   template <class Server, class Options>
   Result<void> listen(Runtime& runtime, const std::string& name, Options options) {
-    if (options.listen.empty()) return {};
-    options.security = runtime.security;
-    options.logger = runtime.logger;
-    options.observer = runtime.observer;
     // Half of the budget stays for the listeners that start later.
-    const std::size_t connections =
-        std::clamp<std::size_t>(runtime.connection_budget / 2, 1, options.limits.connections_max);
-    options.limits.connections_max = connections;
-    runtime.connection_budget -= std::min(runtime.connection_budget, connections);
-
-    auto server = Server::start(runtime.broker, std::move(options));
-    if (!server) return with_remedy(server.error(), "--" + name);
-    const auto running = std::make_shared<Server>(*std::move(server));
-    servers_.push_back(running);
-    report(*runtime.logger, LogLevel::info, "listening",
-           {{"listener", name},
-            {"address", running->address()},
-            {"connections_max", static_cast<std::int64_t>(connections)}});
-    return {};
+    return start_listener<Server>(runtime, name, std::move(options), runtime.connection_budget / 2,
+                                  [this](const auto& server) { servers_.push_back(server); });
   }
 
   http::ServerOptions http_options_{.listen = ""};

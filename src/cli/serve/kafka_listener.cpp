@@ -1,9 +1,7 @@
 // The Kafka listener of `serve`.
-#include <algorithm>
 #include <memory>
 
 #include "component.hpp"
-#include "server_log.hpp"
 #include "varve/kafka/server.hpp"
 
 namespace varve::cli::serve {
@@ -39,29 +37,16 @@ class KafkaListener final : public Component {
   }
 
   Result<void> start(Runtime& runtime) override {
-    if (options_.listen.empty()) return {};
-    options_.security = runtime.security;
-    options_.logger = runtime.logger;
-    options_.observer = runtime.observer;
-    std::size_t& connections = options_.limits.connections_max;
-    connections = std::clamp<std::size_t>(runtime.connection_budget, 1, connections);
-    runtime.connection_budget -= std::min(runtime.connection_budget, connections);
-
-    auto server = kafka::Server::start(runtime.broker, options_);
-    options_.security = {};
-    if (!server) return with_remedy(server.error(), "--kafka");
-    server_ = std::make_shared<kafka::Server>(*std::move(server));
-    if (runtime.add_metrics) {
-      runtime.add_metrics([weak = std::weak_ptr(server_)] {
+    const auto keep = [&](const std::shared_ptr<kafka::Server>& server) {
+      server_ = server;
+      if (!runtime.add_metrics) return;
+      runtime.add_metrics([weak = std::weak_ptr(server)] {
         const auto running = weak.lock();
         return running ? kafka::prometheus_text(running->statistics()) : std::string();
       });
-    }
-    report(*runtime.logger, LogLevel::info, "listening",
-           {{"listener", "kafka"},
-            {"address", server_->address()},
-            {"connections_max", static_cast<std::int64_t>(connections)}});
-    return {};
+    };
+    return start_listener<kafka::Server>(runtime, "kafka", options_, runtime.connection_budget,
+                                         keep);
   }
 
   void stop() noexcept override {
