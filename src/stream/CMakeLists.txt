@@ -39,11 +39,13 @@ set(sources
     partition/append_queue.cpp
     partition/damage_watch.cpp
     partition/fetch.cpp
+    partition/flusher.cpp
     partition/local_partition.cpp
     partition/local_partition_open.cpp
     partition/partition.cpp
     partition/partition_log.cpp
     partition/partition_reader.cpp
+    partition/partition_state.cpp
     partition/producer_snapshots.cpp
     partition/producer_state.cpp
     partition/replicated_partition.cpp

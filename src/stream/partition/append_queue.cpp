@@ -13,15 +13,6 @@ constexpr std::chrono::seconds retries_expected_for{3};
 
 }  // namespace
 
-void apply_append(ProducerState& state, const QueuedAppend& request) {
-  const StoredBatch& batch = request.batch;
-  if (request.marker)
-    state.add_marker(batch.header, *request.marker, batch.base_time_ms);
-  else
-    state.add_batch(batch.header, batch.base_time_ms, ProducerState::replica_window);
-  state.note_sender(batch.header.producer.id, request.sent_after);
-}
-
 AppendRound AppendQueue::take(const ProducerState& committed, std::int64_t end,
                               std::int32_t leader_epoch, std::vector<Confirmation>& ask) {
   AppendRound round{end};
@@ -46,7 +37,8 @@ AppendRound AppendQueue::take(const ProducerState& committed, std::int64_t end,
     if (request.is_appended()) {
       header.base_offset = end;
       place_batch(request.batch.batch().data(), end, leader_epoch);
-      apply_append(staged, request);
+      staged.add(header, request.marker, request.batch.base_time_ms, ProducerState::replica_window);
+      staged.note_sender(producer, request.sent_after);
       end = header.end_offset();
       size += header.size;
     }

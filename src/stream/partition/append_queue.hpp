@@ -76,7 +76,4 @@ class AppendQueue {
   Clock::time_point retries_until_{};
 };
 
-// Records a request that is in the log at its base offset.
-void apply_append(ProducerState& state, const QueuedAppend& request);
-
 }  // namespace varve::inline v0::stream

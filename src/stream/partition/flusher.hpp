@@ -1,20 +1,66 @@
-// Flusher: syncs the logs of a single node's partitions.
+// Flusher: decides when the logs of a single node are synced, and wakes those who wait for that.
 #pragma once
 
+#include <functional>
+#include <map>
+#include <memory>
+#include <mutex>
 #include <utility>
 
 #include "stream/base/context.hpp"
+#include "stream/partition/partition_log.hpp"
 
 namespace varve::inline v0::stream {
 
-// One for each broker.
+class Partition;
+class PartitionState;
+
+// One for each broker. A log is synced at once if a request or a watcher waits for it, and otherwise
+// after BrokerOptions::flush_delay. It has one sync at a time, beside its partition's strand.
 class Flusher {
  public:
+  // A partition's entry. It has its own lock, so partitions do not contend.
+  class Member {
+   public:
+    // Called on any thread. That log is not synced again.
+    using OnFailure = std::function<void(const std::shared_ptr<PartitionLog>&, const Error&)>;
+
+    // `owner` owns `state` and this object, and is kept alive while a sync is due.
+    Member(Partition& owner, PartitionState& state, OnFailure on_failure)
+        : owner_(owner), state_(state), on_failure_(std::move(on_failure)) {}
+
+   private:
+    friend class Flusher;
+
+    Partition& owner_;
+    PartitionState& state_;
+    const OnFailure on_failure_;
+
+    std::mutex mutex_;
+    std::shared_ptr<PartitionLog> log_;
+    std::multimap<std::int64_t, Done<Status>> waiters_;  // by the end offset that they wait for
+    bool syncing_ = false;
+    bool scheduled_ = false;
+  };
+
   explicit Flusher(Context& context) : context_(context) {}
 
-  void start(Task sync) { context_.executor.post_flush(std::move(sync)); }
+  // On the partition's strand. Without a log, waiters fail with the partition's status.
+  void log_replaced(Member& member);
+  void appended(Member& member);
+  // Calls `done` once the high watermark has reached `end`.
+  void when_visible(Member& member, std::int64_t end, Done<Status> done);
+
+  // On any thread. Syncs what is waiting for the delay.
+  void hurry(Member& member);
 
  private:
+  using Lock = std::unique_lock<std::mutex>;
+
+  bool start(Member& member, Lock& lock);
+  void sync(Member& member, const std::shared_ptr<PartitionLog>& log);
+  static void wake_waiters(Member& member);
+
   Context& context_;
 };
 

@@ -1,9 +1,8 @@
-// LocalPartition: a partition of a single node, with its flushes and the requests that wait for them.
+// LocalPartition: a partition of a single node. See docs/internals/partitions.md.
 #pragma once
 
 #include <atomic>
 #include <cstdint>
-#include <map>
 #include <memory>
 #include <vector>
 
@@ -11,30 +10,25 @@
 
 namespace varve::inline v0::stream {
 
-// One flush at a time runs beside the strand. The log is created by the first batch. A request
-// reopens a partition that is offline.
+// The log is created by the first batch. A request reopens a partition that is offline.
 class LocalPartition final : public Partition {
  public:
-  LocalPartition(Context& context, const PartitionPorts& ports, TopicPartition id,
-                 const Uuid& topic_id, std::shared_ptr<const TopicSettings> settings)
-      : Partition(context, ports, std::move(id), topic_id, std::move(settings)) {}
+  using Partition::Partition;
 
   void produce(ProduceRequest request, Done<ProduceResult> done) override;
   void write_marker(const MarkerRequest& request, Done<Status> done) override;
-  void handle(const DeleteRecords& request, Done<OffsetResult> done) override;
-  void configure(std::shared_ptr<const TopicSettings> settings, Done<Status> done) override;
   void settle(Done<Status> done) override;
-  void close(Status reason, Done<Status> done) override;
   bool is_unsettled(std::int64_t offset, bool impatient) const override;
   void watch(std::shared_ptr<Watcher> watcher) override;
 
  private:
-  enum class State : std::uint8_t { unloaded, online, offline, closed };
-  class Rolls;
+  static constexpr Clock::time_point never = Clock::time_point::max();
 
   std::shared_ptr<LocalPartition> shared() {
     return std::static_pointer_cast<LocalPartition>(shared_from_this());
   }
+  Flusher& flusher() const { return *ports().flusher; }
+  void on_sync_failure(const std::shared_ptr<PartitionLog>& log, const Error& error);
 
   // On the strand (local_partition_open.cpp).
   Status ensure_online();
@@ -43,35 +37,26 @@ class LocalPartition final : public Partition {
   Result<void> reopen();
   Result<void> abort_orphans();
   void rewind_offsets(RewindOffsets::Loss loss);
-  Result<void> store_snapshot();
   Status note_failure(const Error& error);
   void go_offline(const Error& error) override { (void)note_failure(error); }
-  Result<void> shut_down(State state, Status reason);
+  Result<void> shut_down(const Status& reason) override;
+  Status reconfigure(bool reopens) override;
 
   // On the strand (local_partition.cpp).
   void run_produce(ProduceRequest request, Done<ProduceResult> done);
   ProduceResult append_request(const ProduceRequest& request, std::int64_t& end);
-  Result<void> append(StoredBatch& batch, std::optional<bool> marker_commit);
+  Result<void> append(StoredBatch& batch, const std::optional<Marker>& marker,
+                      const SentAfter& sent_after = {});
+  void delete_below(std::int64_t offset, std::int64_t start,
+                    const Done<OffsetResult>& done) override;
 
-  // On any thread.
-  void when_visible(std::int64_t end, Done<Status> done);
-  bool claim_flush();
-  void start_flush();
-  void flush();
-  void publish(const PartitionLog& log);
-
-  std::atomic<bool> snapshot_due_{false};
+  Flusher::Member flushes_{*this, state(), std::bind_front(&LocalPartition::on_sync_failure, this)};
+  // From then on a request opens the partition. `never` while it is online, and once it is closed.
+  std::atomic<Clock::time_point> load_at_{Clock::time_point::min()};
 
   // For the strand. Batches are held back until the offsets of the groups are within the log.
   std::uint32_t rewinds_ = 0;
   std::vector<Task> held_back_;
-
-  // Under the lock. Only the strand changes the first two.
-  State state_ = State::unloaded;
-  Clock::time_point retry_at_{};
-  std::multimap<std::int64_t, Done<Status>> waiters_;  // by the end offset that they wait for
-  bool flushing_ = false;
-  bool flush_scheduled_ = false;
 };
 
 }  // namespace varve::inline v0::stream

@@ -1,4 +1,4 @@
-// What local and replicated partitions share: settings, replies and what readers see.
+// What local and replicated partitions share: settings, snapshots and replies.
 #include "stream/partition/partition.hpp"
 
 #include <algorithm>
@@ -15,6 +15,18 @@
 #include "varve/stream/codec.hpp"
 
 namespace varve::inline v0::stream {
+namespace {
+
+class Rolls final : public Observer {
+ public:
+  explicit Rolls(std::function<void(const Offset&)> tell) : tell_(std::move(tell)) {}
+  void on_rolled(const SegmentInfo& sealed) override { tell_(sealed.offsets.end); }
+
+ private:
+  const std::function<void(const Offset&)> tell_;
+};
+
+}  // namespace
 
 std::shared_ptr<Partition> make_partition(Context& context, const PartitionPorts& ports,
                                           TopicPartition id, const Uuid& topic_id,
@@ -44,8 +56,8 @@ Partition::Partition(Context& context, const PartitionPorts& ports, TopicPartiti
       ports_(ports),
       id_(std::move(id)),
       topic_id_(topic_id),
-      folder_(folder_name(id_, topic_id)),
       strand_(context.executor),
+      state_(context, id_, folder_name(id_, topic_id), ports.replicate != nullptr),
       settings_(std::move(settings)) {}
 
 std::string Partition::folder_name(const TopicPartition& id, const Uuid& topic_id) {
@@ -53,9 +65,30 @@ std::string Partition::folder_name(const TopicPartition& id, const Uuid& topic_i
   return fmt::format("{:.200}-{}.{}", id.topic, id.partition, to_text(topic_id));
 }
 
-PartitionLogSpec Partition::log_spec() const {
-  PartitionLogSpec spec{id_, topic_id_, folder_};
-  Options& options = spec.options;
+void Partition::configure(std::shared_ptr<const TopicSettings> settings, Done<Status> done) {
+  post([this, next = std::move(settings), done = std::move(done)] {
+    const auto old = std::exchange(settings_, next);
+    if (!state_.log()) return done({});
+    done(reconfigure(old->segment_bytes != next->segment_bytes ||
+                     old->segment_age != next->segment_age));
+  });
+}
+
+void Partition::close(Status reason, Done<Status> done) {
+  post([this, reason = std::move(reason), done = std::move(done)] {
+    if (std::exchange(closed_, true)) return done({});
+    if (reason.code == Errc::broker_not_available) store_snapshot(ports_.replicate != nullptr);
+    if (std::exchange(offline_, false)) --context_.counters.partitions_offline;
+    if (state_.archive()) state_.archive()->detach();
+    const auto closed = shut_down(reason);
+    // After the results that closing has posted.
+    strand_.post([done, closed] { done(closed ? Status() : to_status(closed.error())); });
+  });
+}
+
+Options Partition::log_options(std::function<void(const Offset&)> on_rolled) const {
+  Options options;
+  options.observer = std::make_shared<Rolls>(std::move(on_rolled));
   options.segment_bytes = settings_->segment_bytes;
   options.batch_bytes_max = settings_->segment_bytes - TopicSettings::segment_overhead_bytes;
   options.segment_age = settings_->segment_age;
@@ -65,46 +98,41 @@ PartitionLogSpec Partition::log_spec() const {
   options.cipher = context_.options.cipher;
   options.logger = context_.options.logger;
   options.environment = context_.options.environment;
-  return spec;
+  return options;
 }
 
 Result<void> Partition::apply_policies() {
-  if (!log_) return {};
+  if (!state_.log()) return {};
+  Log& log = state_.log()->core();
   // A cluster of release 0.1 did not store a tiering default with its topics.
   const bool was_tiered = ports_.replicate && ports_.tiering && !settings_->compaction &&
-                          ports_.tiering->was_tiered(*log_);
-  if (settings_->tiered || was_tiered) return apply_tiering();
-  std::optional<Compaction> compaction = settings_->compaction;
+                          ports_.tiering->was_tiered(log);
+  const bool tiered = settings_->tiered || was_tiered;
+  if (tiered) VARVE_TRY(configure_archive());
+  std::optional<Compaction> compaction = tiered ? std::nullopt : settings_->compaction;
   if (compaction) {
     // The hooks may use `this`, because the log is closed before the partition is destroyed.
-    // Rewritten batches lose their producer, so compaction also stays below the snapshot.
-    compaction->limit = [this] {
-      const std::lock_guard lock(mutex_);
-      const std::int64_t limit =
-          producers_.stable_offset(std::min(snapshot_offset_, high_watermark_));
-      return Offset{static_cast<std::uint64_t>(limit)};
-    };
+    compaction->limit = [this] { return as_offset(state_.compaction_limit()); };
     compaction->discard = [this](const BatchView& view) {
       const auto stored = view_stored(view);
       if (!stored || !stored->header.transactional() || stored->header.control()) return false;
-      const std::lock_guard lock(mutex_);
-      return producers_.is_aborted(stored->header.producer.id, stored->header.base_offset);
+      return state_.read_producers([&](const ProducerState& producers) {
+        return producers.is_aborted(stored->header.producer.id, stored->header.base_offset);
+      });
     };
   }
-  return log_->set_policies(settings_->retention, compaction);
+  VARVE_TRY(log.set_retention(tiered ? settings_->local_retention : settings_->retention));
+  return log.set_compaction(compaction);
 }
 
 // Readers must know the archive before local retention deletes anything.
-Result<void> Partition::apply_tiering() {
-  if (!archive_) {
-    VARVE_TRY_ASSIGN(auto archive, ports_.tiering->attach(weak_from_this(), folder_));
-    VARVE_TRY(archive->configure(*log_, settings_->retention));
-    const std::lock_guard lock(mutex_);
-    archive_ = std::move(archive);
-  } else {
-    VARVE_TRY(archive_->configure(*log_, settings_->retention));
-  }
-  return log_->set_policies(settings_->local_retention, std::nullopt);
+Result<void> Partition::configure_archive() {
+  Log& log = state_.log()->core();
+  if (state_.archive()) return state_.archive()->configure(log, settings_->retention);
+  VARVE_TRY_ASSIGN(auto archive, ports_.tiering->attach(weak_from_this(), state_.folder()));
+  VARVE_TRY(archive->configure(log, settings_->retention));
+  state_.set_archive(std::move(archive));
+  return {};
 }
 
 std::optional<StoredBatch> Partition::accept(const ProduceRequest& request,
@@ -117,52 +145,61 @@ std::optional<StoredBatch> Partition::accept(const ProduceRequest& request,
   return std::nullopt;
 }
 
-ProduceResult Partition::produced(const BatchHeader& header, std::int64_t base_offset) const {
-  ProduceResult result{{}, base_offset};
-  result.log_start_offset = log_ ? log_->start_offset() : 0;
-  if (archive_)
-    result.log_start_offset = std::min(result.log_start_offset, archive_->start_offset());
-  result.log_start_offset = std::max(result.log_start_offset, deleted_below_.load());
+ProduceResult Partition::produced(const BatchHeader& header,
+                                  std::optional<std::int64_t> duplicate_of) {
+  if (duplicate_of) {
+    ++context_.counters.batches_duplicate;
+  } else if (!header.control()) {
+    const auto count = static_cast<std::uint64_t>(header.count);
+    records_in_ += count;
+    bytes_in_ += header.size;
+    context_.counters.records_in += count;
+    context_.counters.bytes_in += header.size;
+    ++context_.counters.batches_in;
+  }
+  ProduceResult result{{}, duplicate_of.value_or(header.base_offset)};
+  std::int64_t start = state_.log() ? state_.log()->start_offset() : 0;
+  if (state_.archive()) start = std::min(start, state_.archive()->start_offset());
+  result.log_start_offset = std::max(start, state_.deleted_below());
   if (header.log_append_time()) result.log_append_time = header.max_timestamp;
   return result;
 }
 
-OffsetResult Partition::check_deletion(const PartitionView& now, std::int64_t offset) const {
-  if (!now.status.ok()) return {now.status};
-  if (!settings_->deletes)
-    return {{Errc::policy_violation, "the topic's cleanup.policy lacks 'delete'"}};
-  const std::int64_t start = offset == -1 ? now.high_watermark : offset;
-  if (start >= 0 && start <= now.high_watermark) return {{}, start};
-  return {{Errc::offset_out_of_range,
-           fmt::format("offset {} is outside [0, {}]", offset, now.high_watermark)}};
+void Partition::handle(const DeleteRecords& request, Done<OffsetResult> done) {
+  settle([this, self = shared_from_this(), offset = request.offset,
+          done = std::move(done)](const Status& settled) {
+    if (!settled.ok()) return done({settled});
+    post([this, offset, done] {
+      const PartitionView now = view();
+      if (!now.status.ok()) return done({now.status});
+      if (!settings_->deletes)
+        return done({{Errc::policy_violation, "the topic's cleanup.policy lacks 'delete'"}});
+      const std::int64_t wanted = offset == -1 ? now.high_watermark : offset;
+      if (wanted >= 0 && wanted <= now.high_watermark) return delete_below(wanted, now.start, done);
+      done({{Errc::offset_out_of_range,
+             fmt::format("offset {} is outside [0, {}]", offset, now.high_watermark)}});
+    });
+  });
 }
 
-Result<void> Partition::check_state(std::optional<std::int64_t> producer_id) const {
-  std::unique_lock lock(mutex_);
-  auto rule = producer_id ? producers_.violation(end_, *producer_id) : producers_.violation(end_);
-  if (high_watermark_ > end_) rule = "the high watermark is not beyond the applied batches";
-  // A follower's log may be in the middle of a reset.
-  if (status_.ok() && log_ && end_ > log_->end_offset()) rule = "the log holds all applied batches";
-  lock.unlock();
-  return check_invariant(context_, folder_, !rule, rule.value_or(""));
+void Partition::store_snapshot(bool warn) {
+  if (!state_.log() || state_.snapshot_offset() == state_.end()) return;
+  if (auto checked = state_.check(); !checked)
+    return post([this, error = checked.error()] { go_offline(error); });
+  if (auto stored = state_.store_snapshot(); !stored && warn) {
+    context_.log(LogLevel::warn, "producer_snapshot_failed",
+                 {{"folder", state_.folder()}, {"error", stored.error().message()}});
+  }
 }
 
 std::int32_t Partition::coordinator_epoch(std::int64_t producer_id) const {
-  const std::lock_guard lock(mutex_);
-  const auto producer = producers_.describe(producer_id);
+  const auto producer =
+      state_.read_producers([&](const ProducerState& all) { return all.describe(producer_id); });
   return producer ? producer->coordinator_epoch : 0;
 }
 
-void Partition::count_append(const BatchHeader& header) {
-  const auto count = static_cast<std::uint64_t>(header.count);
-  records_in_ += count;
-  bytes_in_ += header.size;
-  context_.counters.records_in += count;
-  context_.counters.bytes_in += header.size;
-  ++context_.counters.batches_in;
-}
-
-void Partition::log_offline(const Status& status) {
+void Partition::mark_offline(const Status& status) {
+  if (std::exchange(offline_, true)) return;
   ++context_.counters.partitions_offline;
   context_.log(LogLevel::error, "partition_offline",
                {{"topic", id_.topic},
@@ -170,7 +207,8 @@ void Partition::log_offline(const Status& status) {
                 {"error", status.message}});
 }
 
-void Partition::log_online() {
+void Partition::mark_online() {
+  if (!std::exchange(offline_, false)) return;
   --context_.counters.partitions_offline;
   context_.log(LogLevel::info, "partition_online",
                {{"topic", id_.topic}, {"partition", std::int64_t{id_.partition}}});
@@ -183,24 +221,19 @@ void Partition::log_orphan(std::int64_t first_offset) const {
                 {"first_offset", first_offset}});
 }
 
-void Partition::log_snapshot_failure(const Error& error) const {
-  context_.log(LogLevel::warn, "producer_snapshot_failed",
-               {{"folder", folder_}, {"error", error.message()}});
-}
-
 void Partition::expire_producers() {
-  strand_.post([this, self = shared_from_this()] {
-    if (!log_) return;
+  post([this] {
+    if (!state_.log()) return;
     const std::int64_t idle_since =
         context_.now_ms() - context_.options.transactions.producer_expiration.count();
-    const std::lock_guard lock(mutex_);
-    producers_.expire(idle_since, log_->start_offset());
+    const std::int64_t start = state_.log()->start_offset();
+    state_.change_producers([&](ProducerState& all) { all.expire(idle_since, start); });
   });
 }
 
 bool Partition::ensure(bool holds, std::string_view rule) {
-  if (const auto checked = check_invariant(context_, folder_, holds, rule); !checked)
-    strand_.post([self = shared_from_this(), error = checked.error()] { self->go_offline(error); });
+  if (const auto checked = check_invariant(context_, state_.folder(), holds, rule); !checked)
+    post([this, error = checked.error()] { go_offline(error); });
   return holds;
 }
 
@@ -225,76 +258,27 @@ void Partition::handle(EndOfEpoch request, Done<OffsetResult> done) {
   });
 }
 
-PartitionView Partition::view() const {
-  const std::lock_guard lock(mutex_);
-  return status_.ok() ? locked_view() : PartitionView{status_};
-}
-
-PartitionView Partition::replica_view() const {
-  const std::lock_guard lock(mutex_);
-  return locked_view();
-}
-
-PartitionView Partition::locked_view() const {
-  if (!log_) return {status_};
-  const std::int64_t deleted = std::min(deleted_below_.load(), high_watermark_);
-  // Retention may have deleted records that are durable but not published yet.
-  const std::int64_t start = std::max(log_->start_offset(), deleted);
-  const std::int64_t high = std::max(start, high_watermark_);
-  PartitionView now{status_,      log_,
-                    start,        std::max(start, producers_.stable_offset(high)),
-                    high,         std::max(high, end_),
-                    leader_epoch_};
-  now.archive = archive_;
-  now.local_start = start;
-  now.damage = damage_;
-  now.replicated = ports_.replicate != nullptr;
-  if (archive_) now.start = std::min(start, std::max(archive_->start_offset(), deleted));
-  return now;
-}
-
 std::vector<AbortedTransaction> Partition::aborted(std::int64_t begin, std::int64_t end) const {
-  const std::lock_guard lock(mutex_);
-  return producers_.aborted(begin, end);
+  return state_.read_producers([&](const ProducerState& all) { return all.aborted(begin, end); });
 }
 
 PartitionDescription Partition::describe(bool with_producers) const {
   const PartitionView now = replica_view();
   PartitionDescription description{id_, now.status};
-  description.folder = folder_;
+  description.folder = state_.folder();
   description.records_in = records_in_;
   description.bytes_in = bytes_in_;
   description.bytes_out = bytes_out_;
-  description.size_bytes = now.log ? now.log->size_bytes() : 0;
-  description.damage = damage_->ranges();
+  description.size_bytes = now.log ? now.log->core().metrics().bytes : 0;
+  description.damage = damage().ranges();
   if (!now.status.ok()) return description;
   description.status.message = describe_damage(description.damage);
   description.log_start_offset = now.start;
   description.high_watermark = now.high_watermark;
   description.last_stable_offset = now.stable;
-  const std::lock_guard lock(mutex_);
-  if (with_producers) description.producers = producers_.describe();
+  if (!with_producers) return description;
+  description.producers = state_.read_producers([](const auto& all) { return all.describe(); });
   return description;
-}
-
-Result<std::string> Partition::export_producers() const {
-  const std::lock_guard lock(mutex_);
-  if (!status_.ok()) return status_.error();
-  return producers_.encode(end_);
-}
-
-void Partition::watch(std::shared_ptr<Watcher> watcher) {
-  const std::lock_guard lock(mutex_);
-  watchers_.insert(std::move(watcher));
-}
-
-void Partition::unwatch(const std::shared_ptr<Watcher>& watcher) {
-  const std::lock_guard lock(mutex_);
-  watchers_.erase(watcher);
-}
-
-void Partition::wake_watchers(Deferred& after) const {
-  for (const auto& watcher : watchers_) after.add([watcher] { watcher->wake(); });
 }
 
 }  // namespace varve::inline v0::stream

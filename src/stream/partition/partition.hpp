@@ -5,26 +5,14 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
-#include <mutex>
-#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include "stream/base/context.hpp"
-#include "stream/partition/partition_ports.hpp"
-#include "stream/partition/partition_reader.hpp"
-#include "stream/partition/producer_state.hpp"
+#include "stream/partition/partition_state.hpp"
 #include "stream/topic/topic_settings.hpp"
 
 namespace varve::inline v0::stream {
-
-// Is woken, without a lock, when a partition's high watermark or status changes.
-class Watcher {
- public:
-  virtual ~Watcher() = default;
-  virtual void wake() = 0;
-};
 
 // A LocalPartition on a single node, or a ReplicatedPartition in a cluster. No member blocks. Work
 // that changes the log runs on the partition's strand. After a storage failure the partition is
@@ -33,6 +21,8 @@ class Watcher {
 // A replica that does not lead refuses requests with Errc::not_leader_or_follower.
 class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
  public:
+  Partition(Context& context, const PartitionPorts& ports, TopicPartition id, const Uuid& topic_id,
+            std::shared_ptr<const TopicSettings> settings);
   Partition(const Partition&) = delete;
   Partition& operator=(const Partition&) = delete;
   virtual ~Partition() = default;
@@ -52,9 +42,9 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
 
   void handle(ListOffset request, Done<OffsetResult> done);
   void handle(EndOfEpoch request, Done<OffsetResult> done);
-  virtual void handle(const DeleteRecords& request, Done<OffsetResult> done) = 0;
+  void handle(const DeleteRecords& request, Done<OffsetResult> done);
 
-  virtual void configure(std::shared_ptr<const TopicSettings> settings, Done<Status> done) = 0;
+  void configure(std::shared_ptr<const TopicSettings> settings, Done<Status> done);
 
   // Call it once per BrokerOptions::expiration_interval, on every replica.
   void expire_producers();
@@ -65,30 +55,30 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
 
   // Later requests fail with `reason`. If that is Errc::broker_not_available, a snapshot is stored.
   // It must have completed before the executor stops.
-  virtual void close(Status reason, Done<Status> done) = 0;
+  void close(Status reason, Done<Status> done);
 
   // Whether settle() is due before a read from `offset`. An `impatient` reader does not wait for
   // records to be flushed otherwise.
   virtual bool is_unsettled(std::int64_t offset, bool impatient) const = 0;
 
   // Checks an invariant, and returns `holds`. After a violation, which is logged, the partition goes
-  // offline and rebuilds its state from its files. Any thread, without the partition's lock.
+  // offline and rebuilds its state from its files. Any thread.
   bool ensure(bool holds, std::string_view rule);
 
   // Calls `use` on a worker, after settle().
   void with_view(std::function<void(const PartitionView&)> use);
 
-  PartitionView view() const;
+  PartitionView view() const { return state_.view(false); }
   // The same, but with the log and the offsets even if this replica does not lead.
-  PartitionView replica_view() const;
+  PartitionView replica_view() const { return state_.view(true); }
   std::vector<AbortedTransaction> aborted(std::int64_t begin, std::int64_t end) const;
   // A follower fills in only the status, the folder, the size, the counters and the damage.
   PartitionDescription describe(bool with_producers) const;
-  DamageWatch& damage() const { return *damage_; }
+  DamageWatch& damage() const { return state_.damage(); }
   void count_read(std::size_t size) { bytes_out_ += size; }
 
-  virtual void watch(std::shared_ptr<Watcher> watcher);
-  void unwatch(const std::shared_ptr<Watcher>& watcher);
+  virtual void watch(std::shared_ptr<Watcher> watcher) { state_.watch(std::move(watcher)); }
+  void unwatch(const std::shared_ptr<Watcher>& watcher) { state_.unwatch(watcher); }
 
   // For replicas.
 
@@ -96,62 +86,71 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
   // offset is not stored here: call this after make_partition() and after each change.
   virtual void set_start_offset(std::int64_t /*offset*/) {}
   // As last reported, so lags and the high watermark may be out of date.
-  virtual ReplicaStatus replica_status() const { return {{}, view().status}; }
+  ReplicaStatus replica_status() const { return state_.replica_status(); }
   // The producer state, for PartitionPorts::fetch_producers.
-  Result<std::string> export_producers() const;
+  Result<std::string> export_producers() const { return state_.export_producers(); }
 
  protected:
-  Partition(Context& context, const PartitionPorts& ports, TopicPartition id, const Uuid& topic_id,
-            std::shared_ptr<const TopicSettings> settings);
+  Context& context() const { return context_; }
+  const PartitionPorts& ports() const { return ports_; }
+  const TopicPartition& id() const { return id_; }
+  const Uuid& topic_id() const { return topic_id_; }
+  PartitionState& state() { return state_; }
+  const PartitionState& state() const { return state_; }
 
-  // On the strand.
+  // Runs `work` on the strand, and keeps the partition alive for it.
+  void post(auto work) {
+    strand_.post([self = shared_from_this(), task = std::move(work)]() mutable {
+      if (!detail::guarded(task))
+        self->go_offline(Error(std::make_error_code(std::errc::not_enough_memory)));
+    });
+  }
+
+  // All that follows runs on the strand.
+
   virtual void go_offline(const Error& error) = 0;
-  PartitionLogSpec log_spec() const;
+  // Closes the log. Later requests fail with `reason`.
+  virtual Result<void> shut_down(const Status& reason) = 0;
+  // Applies new settings to the open log. `reopens`: they change its segments.
+  virtual Status reconfigure(bool reopens) = 0;
+  // For DeleteRecords, with an `offset` up to the high watermark. `start` is the start offset.
+  virtual void delete_below(std::int64_t offset, std::int64_t start,
+                            const Done<OffsetResult>& done) = 0;
+
+  const TopicSettings& settings() const { return *settings_; }
+  // `on_rolled` gets the end of each sealed segment, on any thread. It has a snapshot stored, which
+  // bounds the replay after a crash to one segment.
+  Options log_options(std::function<void(const Offset&)> on_rolled) const;
   Result<void> apply_policies();
   // Validates and converts the request's batch. After an error `result` is the reply.
   std::optional<StoredBatch> accept(const ProduceRequest& request, ProduceResult& result) const;
-  ProduceResult produced(const BatchHeader& header, std::int64_t base_offset) const;
-  // The offset that DeleteRecords asks for, or the reason to refuse it.
-  OffsetResult check_deletion(const PartitionView& now, std::int64_t offset) const;
-  // The invariants of the watermarks, and of one producer or all. Without the lock.
-  Result<void> check_state(std::optional<std::int64_t> producer_id = std::nullopt) const;
-  void count_append(const BatchHeader& header);
-  void log_offline(const Status& status);
-  void log_online();
+  // Counts a batch that is a duplicate or in the log, and returns its reply.
+  ProduceResult produced(const BatchHeader& header, std::optional<std::int64_t> duplicate_of);
+  // Does nothing if the stored snapshot is current. `warn`: a failure is logged.
+  void store_snapshot(bool warn = true);
   void log_orphan(std::int64_t first_offset) const;
-  void log_snapshot_failure(const Error& error) const;
 
-  // Requires the lock.
-  void wake_watchers(Deferred& after) const;
+  // These keep the counters and log the changes.
+  void mark_offline(const Status& status);
+  void mark_online();
+  bool is_offline() const { return offline_; }
+  bool is_closed() const { return closed_; }
+
+ private:
+  Result<void> configure_archive();
 
   Context& context_;
   const PartitionPorts& ports_;
   const TopicPartition id_;
   const Uuid topic_id_;
-  const std::string folder_;
   const Strand strand_;
-  std::shared_ptr<const TopicSettings> settings_;  // for the strand only
+  PartitionState state_;
 
-  // Only the strand changes this group, so it reads it without the lock.
-  mutable std::mutex mutex_;
-  Status status_{Errc::not_leader_or_follower, "the partition is being opened"};
-  std::shared_ptr<PartitionLog> log_;
-  std::shared_ptr<PartitionArchive> archive_;  // once a tiered partition has a log
-  ProducerState producers_;
-  std::int64_t end_ = 0;  // of what `producers_` knows
-  std::int64_t snapshot_offset_ = 0;
-  std::int32_t leader_epoch_ = 0;
+  // For the strand.
+  std::shared_ptr<const TopicSettings> settings_;
+  bool offline_ = false;
+  bool closed_ = false;
 
-  std::int64_t high_watermark_ = 0;
-  std::set<std::shared_ptr<Watcher>> watchers_;
-
-  std::atomic<std::int64_t> deleted_below_{0};  // the log may still hold such records
-
- private:
-  Result<void> apply_tiering();
-  PartitionView locked_view() const;
-
-  const std::shared_ptr<DamageWatch> damage_ = std::make_shared<DamageWatch>(context_, id_);
   std::atomic<std::uint64_t> records_in_{0};
   std::atomic<std::uint64_t> bytes_in_{0};
   std::atomic<std::uint64_t> bytes_out_{0};

@@ -44,7 +44,7 @@ Result<void> read_part(const PartitionView& view, const ArchivedPart* part, std:
   std::int64_t resume = begin;
   const auto track = [&](const BatchView& batch) {
     auto more = visit(batch);
-    if (more.has_value()) begin = static_cast<std::int64_t>(batch.offsets.end.value);
+    if (more.has_value()) begin = as_number(batch.offsets.end);
     return more;
   };
   auto read = (part != nullptr ? part->log : view.log)->read(begin, end, std::ref(track), &resume);
@@ -95,7 +95,7 @@ Result<ReadProgress> copy_batches(const PartitionView& view, const ArchivedPart*
     if (full && !must)
       out.resize(before);
     else
-      offset = static_cast<std::int64_t>(batch.offsets.end.value);
+      offset = as_number(batch.offsets.end);
     return !full;
   };
   const auto read = read_part(view, part, offset, limits.end, std::ref(copy));
@@ -151,19 +151,17 @@ Result<void> visit_records(const PartitionView& view, std::int64_t begin, std::i
 }
 
 OffsetResult offset_of(const PartitionView& view, const RecordView& record) {
-  return {{},
-          static_cast<std::int64_t>(record.offset.value),
-          record.timestamp.time_since_epoch().count(),
-          view.leader_epoch};
+  return {
+      {}, as_number(record.offset), record.timestamp.time_since_epoch().count(), view.leader_epoch};
 }
 
 // At or before the first record with that time. If damage is in the way, it is before that.
 Result<std::int64_t> search_start(const PartitionView& view, Timestamp time) {
-  auto found = view.archive ? view.archive->find(time, *view.log) : view.log->find(time);
+  Log& log = view.log->core();
+  auto found = view.archive ? view.archive->find(time, log) : log.find(time).transform(as_number);
   if (found || found.error() != varve::Errc::corrupt) return found;
-  for (const SegmentInfo& segment : view.log->local()->segments()) {
-    if (segment.newest >= time)
-      return std::max(static_cast<std::int64_t>(segment.offsets.begin.value), view.local_start);
+  for (const SegmentInfo& segment : log.segments()) {
+    if (segment.newest >= time) return std::max(as_number(segment.offsets.begin), view.local_start);
   }
   return found;
 }
@@ -179,7 +177,8 @@ Result<OffsetResult> find_by_time(const PartitionView& view, Timestamp time, std
 }
 
 Result<OffsetResult> find_newest(const PartitionView& view, std::int64_t end) {
-  auto newest = view.log->max_timestamp();
+  std::optional<Timestamp> newest;
+  for (const SegmentInfo& one : view.log->core().segments()) newest = std::max(newest, one.newest);
   if (view.archive) {
     VARVE_TRY_ASSIGN(const auto archived, view.archive->max_timestamp());
     newest = std::max(newest, archived);
@@ -259,7 +258,7 @@ OffsetResult find_epoch_end(const PartitionView& view, std::int32_t epoch) {
     const auto read =
         read_part(view, nullptr, middle, limit, [&](const BatchView& batch) -> Result<bool> {
           if (epoch_of(view, batch) > epoch) return false;
-          found.offset = static_cast<std::int64_t>(batch.offsets.end.value);
+          found.offset = as_number(batch.offsets.end);
           found.leader_epoch = epoch_of(view, batch);
           next_limit = limit;
           return false;
@@ -271,7 +270,7 @@ OffsetResult find_epoch_end(const PartitionView& view, std::int32_t epoch) {
   std::int64_t next = view.high_watermark;
   const auto read =
       read_part(view, nullptr, found.offset, next, [&](const BatchView& batch) -> Result<bool> {
-        next = static_cast<std::int64_t>(batch.offsets.begin.value);
+        next = as_number(batch.offsets.begin);
         return false;
       });
   if (!read) return {to_status(read.error())};

@@ -36,7 +36,10 @@ class VARVE_EXPORT ProducerState {
 
   // Records a batch or a transaction marker that is in the log at its base offset.
   void add_batch(const BatchHeader& batch, std::int64_t now_ms, std::size_t window = local_window);
-  void add_marker(const BatchHeader& header, Marker marker, std::int64_t now_ms);
+  void add(const BatchHeader& header, const std::optional<Marker>& marker, std::int64_t now_ms,
+           std::size_t window) {
+    marker ? add_marker(header, *marker, now_ms) : add_batch(header, now_ms, window);
+  }
 
   // After add_batch(): the producer has left any connection that it used before `sent_after`.
   void note_sender(std::int64_t producer_id, const SentAfter& sent_after);
@@ -103,6 +106,7 @@ class VARVE_EXPORT ProducerState {
     std::int64_t stable_offset = 0;  // no transaction with a later marker begins below it
   };
 
+  void add_marker(const BatchHeader& header, Marker marker, std::int64_t now_ms);
   Entry& entry_at_epoch(ProducerId producer, std::int64_t now_ms);
 
   std::map<std::int64_t, Entry> producers_;

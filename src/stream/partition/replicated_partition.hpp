@@ -17,26 +17,19 @@ namespace varve::inline v0::stream {
 // one compare-and-append in flight, which fails unless the log ends where that state does.
 class ReplicatedPartition final : public Partition {
  public:
-  ReplicatedPartition(Context& context, const PartitionPorts& ports, TopicPartition id,
-                      const Uuid& topic_id, std::shared_ptr<const TopicSettings> settings)
-      : Partition(context, ports, std::move(id), topic_id, std::move(settings)) {}
+  using Partition::Partition;
 
   // Begins to open the log.
   void start();
 
   void produce(ProduceRequest request, Done<ProduceResult> done) override;
   void write_marker(const MarkerRequest& request, Done<Status> done) override;
-  void handle(const DeleteRecords& request, Done<OffsetResult> done) override;
-  void configure(std::shared_ptr<const TopicSettings> settings, Done<Status> done) override;
   void settle(Done<Status> done) override;
-  void close(Status reason, Done<Status> done) override;
   bool is_unsettled(std::int64_t offset, bool impatient) const override;
   void set_start_offset(std::int64_t offset) override;
-  ReplicaStatus replica_status() const override;
 
  private:
   using Self = ReplicatedPartition;
-  class Rolls;
 
   // Whether a leader may submit.
   enum class Writes : std::uint8_t {
@@ -54,8 +47,9 @@ class ReplicatedPartition final : public Partition {
   std::shared_ptr<Self> shared() { return std::static_pointer_cast<Self>(shared_from_this()); }
 
   // Runs `work` on the strand. If it runs out of memory, the replica is reopened.
-  static void post(std::shared_ptr<Self> self, std::function<void(Self&)> work);
+  static void post(const std::shared_ptr<Self>& self, std::function<void(Self&)> work);
   void post_after(Millis delay, std::function<void(Self&)> work);
+  void catch_up_after(Millis delay);
   // A callback for any thread that passes its argument to `work` on the strand, unless the replica
   // has been closed or reopened.
   template <class T>
@@ -74,8 +68,9 @@ class ReplicatedPartition final : public Partition {
   Result<void> load();
   Result<void> apply_settings();
   void go_offline(const Error& error) override;
-  Result<void> shut_down(const Status& reason);
-  void on_changed(const Replication& state);
+  Result<void> shut_down(const Status& reason) override;
+  Status reconfigure(bool reopens) override;
+  void on_changed(const Replication& now);
   void stop_serving(const Status& reason);
   void request_barrier();
   void on_barrier(const Result<Offset>& result);
@@ -84,11 +79,10 @@ class ReplicatedPartition final : public Partition {
 
   // Committed batches (replicated_partition_replay.cpp).
   void catch_up();
-  Result<void> replay(std::int64_t until);
-  void skip_to(std::int64_t offset);
   void on_replay_error(const Error& error);
   void after_apply();
-  void store_snapshot();
+  void delete_below(std::int64_t offset, std::int64_t start,
+                    const Done<OffsetResult>& done) override;
   void share_deletion();
   void trim(Millis retry_after);
   void request_donation();
@@ -98,6 +92,7 @@ class ReplicatedPartition final : public Partition {
   Status check_leadership(std::int32_t leader_epoch) const;
   void enqueue(QueuedAppend request);
   void refuse(QueuedAppend& request, Status status);
+  void refuse_all(const Status& status);
   void submit_next();
   void rewind_offsets();
   void start_round(const std::shared_ptr<AppendRound>& round);
@@ -111,8 +106,6 @@ class ReplicatedPartition final : public Partition {
   std::shared_ptr<Replicator> replicator_;
   std::optional<Pin> pin_;  // keeps retention below the last stable offset
   std::uint64_t opening_ = 0;
-  bool offline_ = false;
-  bool closed_ = false;
 
   std::uint64_t leadership_ = 0;          // changes whenever this replica stops serving
   std::optional<std::int64_t> serve_at_;  // the first barrier's offset, until it is applied
@@ -121,7 +114,6 @@ class ReplicatedPartition final : public Partition {
 
   std::atomic<bool> catch_up_due_{false};
   std::int64_t sealed_end_ = 0;  // a snapshot is due once it is applied
-  std::int64_t skipped_to_ = 0;  // the last offset before which batches were missing
   std::optional<Donation> donation_;
   bool donation_requested_ = false;
   bool replay_failing_ = false;
@@ -136,11 +128,6 @@ class ReplicatedPartition final : public Partition {
   bool rewinding_ = false;
   bool watching_transactions_ = false;
   std::int64_t orphans_below_ = 0;  // transactions that began below it are old enough to check
-
-  // Under the lock. Only the strand changes them.
-  Replication replication_;
-  bool leads_ = false;  // it serves once `status_` is success
-  bool damaged_ = false;
 };
 
 }  // namespace varve::inline v0::stream

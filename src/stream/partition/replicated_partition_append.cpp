@@ -4,7 +4,6 @@
 
 #include <fmt/format.h>
 
-#include "stream/base/invariant.hpp"
 #include "stream/partition/replicated_partition.hpp"
 #include "varve/detail/base/try.hpp"
 
@@ -34,9 +33,9 @@ Status quorum_missing(std::uint32_t quorum) {
 
 // A leader that is still taking over queues requests.
 Status ReplicatedPartition::check_leadership(std::int32_t leader_epoch) const {
-  if (!leads_) return status_;
-  if (leader_epoch < 0 || leader_epoch == static_cast<std::int32_t>(replication_.epoch.value))
-    return {};
+  if (!state().leads()) return state().status();
+  const auto epoch = static_cast<std::int32_t>(state().replication().epoch.value);
+  if (leader_epoch < 0 || leader_epoch == epoch) return {};
   return {Errc::not_leader_or_follower, "the leader has changed since the request was sent"};
 }
 
@@ -50,7 +49,7 @@ void ReplicatedPartition::produce(ProduceRequest request, Done<ProduceResult> do
     if (batch)
       return self.enqueue(
           {.batch = *std::move(batch), .done = std::move(done), .sent_after = request.sent_after});
-    ++self.context_.counters.batches_refused;
+    ++self.context().counters.batches_refused;
     done(std::move(refused));
   });
 }
@@ -65,14 +64,14 @@ void ReplicatedPartition::write_marker(const MarkerRequest& request, Done<Status
       done(result.status.code == Errc::invalid_producer_epoch ? Status()
                                                               : std::move(result.status));
     };
-    self.enqueue({make_stored_marker(request.producer, marker.commit, self.context_.now_ms(),
+    self.enqueue({make_stored_marker(request.producer, marker.commit, self.context().now_ms(),
                                      marker.coordinator_epoch),
                   reply, marker});
   });
 }
 
 void ReplicatedPartition::enqueue(QueuedAppend request) {
-  if (writes_ == Writes::refused) return refuse(request, quorum_missing(settings_->write_quorum));
+  if (writes_ == Writes::refused) return refuse(request, quorum_missing(settings().write_quorum));
   queue_.add(std::move(request));
   // Behind the requests that are already on the strand, so that they go along.
   if (round_running_ || std::exchange(submit_posted_, true)) return;
@@ -83,23 +82,28 @@ void ReplicatedPartition::enqueue(QueuedAppend request) {
 }
 
 void ReplicatedPartition::refuse(QueuedAppend& request, Status status) {
-  if (!request.marker) ++context_.counters.batches_refused;
+  if (!request.marker) ++context().counters.batches_refused;
   request.done({std::move(status)});
 }
 
+void ReplicatedPartition::refuse_all(const Status& status) {
+  for (QueuedAppend& request : queue_.take_all()) refuse(request, status);
+}
+
 void ReplicatedPartition::submit_next() {
-  if (!status_.ok() || round_running_) return;
+  if (!state().status().ok() || round_running_) return;
   if (writes_ != Writes::open) return await_whole_log();
-  if (ports_.rewind_offsets && rewound_in_ != opening_) return rewind_offsets();
+  if (ports().rewind_offsets && rewound_in_ != opening_) return rewind_offsets();
   if (queue_.empty()) return;
   std::vector<Confirmation> ask;
-  auto round = std::make_shared<AppendRound>(queue_.take(producers_, end_, leader_epoch_, ask));
+  auto round = std::make_shared<AppendRound>(
+      queue_.take(state().producers(), state().end(), state().leader_epoch(), ask));
   for (const Confirmation& one : ask) {
-    ports_.confirm_transaction(one.producer, id_,
-                               while_open<Errc>([one](Self& self, const Errc& result) {
-                                 self.queue_.confirm(one, result);
-                                 self.submit_next();
-                               }));
+    ports().confirm_transaction(one.producer, id(),
+                                while_open<Errc>([one](Self& self, const Errc& result) {
+                                  self.queue_.confirm(one, result);
+                                  self.submit_next();
+                                }));
   }
   if (!round->requests.empty()) start_round(round);
 }
@@ -110,25 +114,24 @@ void ReplicatedPartition::rewind_offsets() {
   if (std::exchange(rewinding_, true)) return;
   using Loss = RewindOffsets::Loss;
   const bool alone =
-      std::ranges::count(replication_.members, true, &Replication::Member::votes) == 1;
+      std::ranges::count(state().replication().members, true, &Replication::Member::votes) == 1;
   const auto resume = [opening = opening_](Self& self, const Status& status) {
     if (status.ok()) {
       self.rewound_in_ = opening;
     } else {
-      for (QueuedAppend& request : self.queue_.take_all()) {
-        self.refuse(request, {Errc::not_enough_replicas,
-                              fmt::format("the offsets of groups could not be checked: {}",
-                                          to_text(status.code))});
-      }
+      self.refuse_all(
+          {Errc::not_enough_replicas,
+           fmt::format("the offsets of groups could not be checked: {}", to_text(status.code))});
       self.queue_.expect_retries();
     }
     self.rewinding_ = false;
     status.ok() ? self.submit_next() : self.post_after(rewind_retry, &Self::submit_next);
   };
-  ports_.rewind_offsets({id_, topic_id_, end_, alone ? Loss::possible : Loss::none},
-                        [weak = std::weak_ptr(shared()), resume](const Status& status) {
-                          post(weak.lock(), [resume, status](Self& self) { resume(self, status); });
-                        });
+  ports().rewind_offsets({id(), topic_id(), state().end(), alone ? Loss::possible : Loss::none},
+                         [weak = std::weak_ptr(shared()), resume](const Status& status) {
+                           post(weak.lock(),
+                                [resume, status](Self& self) { resume(self, status); });
+                         });
 }
 
 // Duplicates wait for the write quorum like their originals. Refusals wait too, because those of a
@@ -147,12 +150,12 @@ void ReplicatedPartition::start_round(const std::shared_ptr<AppendRound>& round)
       self.submit_next();
     });
   };
-  const Offset end{static_cast<std::uint64_t>(end_)};
+  const Offset end = as_offset(state().end());
   round_running_ = true;
   Result<void> started = Error(std::make_error_code(std::errc::not_enough_memory));
   (void)detail::guarded([&] {
     if (!batches.empty()) {
-      started = log_->local()->submit(batches, end, Ack::quorum, finish);
+      started = state().log()->core().submit(batches, end, Ack::quorum, finish);
       return;
     }
     has_duplicates ? replicator_->await_write_quorum(end, finish)
@@ -163,40 +166,23 @@ void ReplicatedPartition::start_round(const std::shared_ptr<AppendRound>& round)
 }
 
 Result<void> ReplicatedPartition::apply_round(const AppendRound& round) {
-  std::unique_lock lock(mutex_);
-  bool contiguous = true;
-  for (const QueuedAppend& request : round.requests) {
-    if (!request.is_appended()) continue;
-    contiguous = contiguous && request.batch.header.base_offset == end_;
-    apply_append(producers_, request);
-    end_ = high_watermark_ = request.batch.header.end_offset();
-  }
-  lock.unlock();
-  VARVE_TRY(
-      check_invariant(context_, folder_, contiguous, "each batch begins where the last ends"));
-  for (const QueuedAppend& request : round.requests)
-    VARVE_TRY(check_state(request.batch.header.producer.id));
+  for (const QueuedAppend& one : round.requests)
+    if (one.is_appended()) VARVE_TRY(state().apply(one.batch, one.marker, one.sent_after));
   return {};
 }
 
 void ReplicatedPartition::complete_round(AppendRound& round) {
-  if (!status_.ok() || end_ != round.base_offset) {
+  if (!state().status().ok() || state().end() != round.base_offset) {
     catch_up();  // this replica was deposed meanwhile, and replays the batches from the log
   } else if (auto applied = apply_round(round); !applied) {
     go_offline(applied.error());  // the batches are committed all the same
   }
-  ++context_.counters.flushes;
+  ++context().counters.flushes;
   for (QueuedAppend& request : round.requests) {
-    const BatchHeader& header = request.batch.header;
-    if (!request.verdict.status.ok()) {
+    if (request.verdict.status.ok())
+      request.done(produced(request.batch.header, request.verdict.duplicate_of));
+    else
       refuse(request, request.verdict.status);
-      continue;
-    }
-    if (request.verdict.duplicate_of)
-      ++context_.counters.batches_duplicate;
-    else if (!request.marker)
-      count_append(header);
-    request.done(produced(header, request.verdict.duplicate_of.value_or(header.base_offset)));
   }
   after_apply();
 }
@@ -204,20 +190,17 @@ void ReplicatedPartition::complete_round(AppendRound& round) {
 void ReplicatedPartition::fail_round(AppendRound& round, const Error& error) {
   const bool unknown = error == varve::Errc::indeterminate;
   const bool conflict = error.code() == std::errc::resource_unavailable_try_again;
-  if (status_.ok()) writes_ = unknown ? Writes::refused : Writes::held;
+  if (state().status().ok()) writes_ = unknown ? Writes::refused : Writes::held;
   queue_.expect_retries();
-  if (conflict && leads_) return queue_.put_back(std::move(round));
-  if (error == varve::Errc::no_space) ++context_.counters.storage_errors;
+  if (conflict && state().leads()) return queue_.put_back(std::move(round));
+  if (error == varve::Errc::no_space) ++context().counters.storage_errors;
   const Status refusal = unknown || conflict ? Status{Errc::not_leader_or_follower, error.message()}
                                              : submit_refusal(error);
   for (QueuedAppend& request : round.requests) {
     const bool may_be_stored = unknown && request.verdict.status.ok();
     refuse(request, may_be_stored ? Status{Errc::request_timed_out, error.message()} : refusal);
   }
-  if (writes_ == Writes::refused) {
-    for (QueuedAppend& request : queue_.take_all())
-      refuse(request, quorum_missing(settings_->write_quorum));
-  }
+  if (writes_ == Writes::refused) refuse_all(quorum_missing(settings().write_quorum));
   catch_up();
 }
 
@@ -231,29 +214,28 @@ void ReplicatedPartition::await_whole_log() {
     self.catch_up();
     if (self.leadership_ != leadership) return;
     if (result) {
-      if (self.end_ >= static_cast<std::int64_t>(result->value)) self.writes_ = Writes::open;
+      if (self.state().end() >= as_number(*result)) self.writes_ = Writes::open;
     } else {
       self.writes_ = Writes::refused;
-      for (QueuedAppend& request : self.queue_.take_all())
-        self.refuse(request, quorum_missing(self.settings_->write_quorum));
+      self.refuse_all(quorum_missing(self.settings().write_quorum));
     }
     self.queue_.expect_retries();
     self.submit_next();
   };
   replicator_->await_write_quorum(
-      log_->local()->end_offset(), [owner = shared(), resume](const Result<Offset>& result) {
+      state().log()->core().end_offset(), [owner = shared(), resume](const Result<Offset>& result) {
         owner->post_after(submit_retry, [resume, result](Self& self) { resume(self, result); });
       });
 }
 
 void ReplicatedPartition::watch_transactions() {
-  if (!status_.ok() || producers_.stable_offset(end_) == end_ ||
+  if (!state().status().ok() || state().producers().stable_offset(state().end()) == state().end() ||
       std::exchange(watching_transactions_, true))
     return;
-  orphans_below_ = end_;
-  post_after(std::min(context_.options.expiration_interval, orphan_interval_max), [](Self& self) {
+  orphans_below_ = state().end();
+  post_after(std::min(context().options.expiration_interval, orphan_interval_max), [](Self& self) {
     self.watching_transactions_ = false;
-    if (self.status_.ok()) self.check_orphans();
+    if (self.state().status().ok()) self.check_orphans();
     self.watch_transactions();
   });
 }
@@ -261,18 +243,18 @@ void ReplicatedPartition::watch_transactions() {
 // A transaction that no coordinator knows would block read-committed consumers forever. That takes
 // a confirmation by a deposed coordinator, or a forced recovery of the coordinator's log.
 void ReplicatedPartition::check_orphans() {
-  for (const ProducerDescription& open : producers_.open_transactions()) {
+  for (const ProducerDescription& open : state().producers().open_transactions()) {
     if (open.transaction_first_offset >= orphans_below_) break;
     const auto abort = [open](Self& self, const Result<bool>& owed) {
-      if (!owed.has_value() || *owed || !self.status_.ok()) return;
+      if (!owed.has_value() || *owed || !self.state().status().ok()) return;
       const auto log = [&self, open](const ProduceResult& result) {
         if (result.status.ok()) self.log_orphan(open.transaction_first_offset);
       };
-      self.enqueue(
-          {make_stored_marker(open.producer, false, self.context_.now_ms(), open.coordinator_epoch),
-           log, Marker{false, open.coordinator_epoch}, open});
+      self.enqueue({make_stored_marker(open.producer, false, self.context().now_ms(),
+                                       open.coordinator_epoch),
+                    log, Marker{false, open.coordinator_epoch}, open});
     };
-    ports_.confirm_marker_owed(open.producer.id, id_, while_open<Result<bool>>(abort));
+    ports().confirm_marker_owed(open.producer.id, id(), while_open<Result<bool>>(abort));
   }
 }
 

@@ -36,7 +36,7 @@ class PartitionArchive {
 
   // These two wait for the disk only. After configure(), the log's retention deletes only what is
   // archived. Objects are deleted in the background.
-  virtual Result<void> configure(PartitionLog& log, const Retention& total) = 0;
+  virtual Result<void> configure(Log& log, const Retention& total) = 0;
   virtual Result<void> truncate_prefix(std::int64_t offset) = 0;
 
   // The segment with `offset`. Unless it is cached, the result has no log, and `ready` is called
@@ -46,7 +46,7 @@ class PartitionArchive {
   // Runs `lookup` on a thread that may wait for the store, as the next three members do.
   virtual void post(Task lookup) = 0;
   virtual Result<ArchivedPart> open(std::int64_t offset) = 0;
-  virtual Result<std::int64_t> find(Timestamp time, PartitionLog& local) = 0;
+  virtual Result<std::int64_t> find(Timestamp time, Log& local) = 0;
   virtual Result<std::optional<Timestamp>> max_timestamp() = 0;
 
   // A replica is about to serve as the leader. Never blocks.
@@ -77,7 +77,7 @@ class Tiering {
   virtual Result<std::shared_ptr<PartitionArchive>> attach(std::weak_ptr<Partition> partition,
                                                            const std::string& folder) = 0;
   // Whether that log has been tiered, whatever its topic's settings say now.
-  virtual bool was_tiered(PartitionLog& log) const = 0;
+  virtual bool was_tiered(Log& log) const = 0;
 
   // These three block, also for the store.
 

@@ -51,9 +51,6 @@ inline std::vector<std::uint64_t> parse_hex_fields(std::string_view name, char s
   return {};
 }
 
-inline Offset as_offset(std::int64_t offset) { return {static_cast<std::uint64_t>(offset)}; }
-inline std::int64_t as_number(Offset offset) { return static_cast<std::int64_t>(offset.value); }
-
 // A piece of background work that runs again and again, never twice at once. It logs when it begins
 // to fail and when it recovers.
 class TierTask {

@@ -85,8 +85,8 @@ class TierManager final : public Tiering {
     return attached;
   }
 
-  bool was_tiered(PartitionLog& log) const override {
-    const auto link = read_link(*log.local());
+  bool was_tiered(Log& log) const override {
+    const auto link = read_link(log);
     return link.has_value() && link->has_value();
   }
 

@@ -35,15 +35,14 @@ TieredPartition::TieredPartition(TierContext& context, std::shared_ptr<tier::Cac
       uploader_(context, folder_, stop_.get_token(), deleted_),
       cache_(std::move(cache)) {}
 
-Result<void> TieredPartition::configure(PartitionLog& log, const Retention& total) {
-  Log& local = *log.local();
-  VARVE_TRY_ASSIGN(auto link, read_link(local));
+Result<void> TieredPartition::configure(Log& log, const Retention& total) {
+  VARVE_TRY_ASSIGN(auto link, read_link(log));
   if (!link) {
     link.emplace();
-    if (local.start_offset() != Offset{}) link->history.reset();
-    VARVE_TRY(store_link(local, *link));
+    if (log.start_offset() != Offset{}) link->history.reset();
+    VARVE_TRY(store_link(log, *link));
   }
-  VARVE_TRY(load_start(local, *link));
+  VARVE_TRY(load_start(log, *link));
   drop_listing();  // a log that was reopened may have been replaced
   const std::lock_guard lock(mutex_);
   total_ = total;
@@ -212,17 +211,17 @@ Result<ArchivedPart> TieredPartition::to_part(
   }
   // The log is read-only, so the members that change it only return an error.
   const auto segment = std::const_pointer_cast<tier::LoadedSegment>(*loaded);
-  return ArchivedPart{wrap_log({segment, &segment->log}), *std::move(aborted),
-                      segment->files->describe(),
+  return ArchivedPart{std::make_shared<PartitionLog>(std::shared_ptr<Log>(segment, &segment->log)),
+                      *std::move(aborted), segment->files->describe(),
                       [archive, info = segment->info] { archive.evict(info); }};
 }
 
 // If an object cannot be searched, the result is its first offset. The caller's read then reports
 // the damage.
-Result<std::int64_t> TieredPartition::find(Timestamp time, PartitionLog& local) {
-  const Offset local_start = as_offset(local.start_offset());
+Result<std::int64_t> TieredPartition::find(Timestamp time, Log& local) {
+  const Offset local_start = local.start_offset();
   VARVE_TRY_ASSIGN(const Listing listing, listing_for(std::max(local_start, Offset{1}) - 1));
-  const auto found = listing.archive.find(time, local.local());
+  const auto found = listing.archive.find(time, &local);
   if (found) return as_number(*found);
   if (found.error() != varve::Errc::corrupt) return found.error();
   for (const tier::ArchivedSegment& segment : listing.archive.segments())
@@ -263,7 +262,7 @@ Result<void> TieredPartition::take_turn(bool& more) {
   more = outcome && *outcome == Uploader::Outcome::more;
   if (!outcome && outcome.error() == varve::Errc::closed) return outcome.error();
   // Also after a failed upload, because a full store gets free space only by expiry.
-  auto expired = expire(archive, *view.log->local());
+  auto expired = expire(archive, view.log->core());
   return outcome ? expired : outcome.error();
 }
 
@@ -299,9 +298,9 @@ void TieredPartition::add_metrics(TierMetrics& metrics) const {
   const auto partition = partition_.lock();
   const auto log = partition ? partition->replica_view().log : nullptr;
   if (!log) return;
-  const auto link = read_link(*log->local());
+  const auto link = read_link(log->core());
   if (!link.has_value() || !*link) return;
-  for (const SegmentInfo& segment : log->local()->segments())
+  for (const SegmentInfo& segment : log->core().segments())
     if (segment.sealed && segment.offsets.end > (*link)->verified)
       metrics.pending_bytes += segment.bytes;
 }

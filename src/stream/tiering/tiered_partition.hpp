@@ -21,12 +21,12 @@ class TieredPartition : public PartitionArchive,
                   std::weak_ptr<Partition> partition, std::string folder);
 
   std::int64_t start_offset() const override { return std::max(deleted_.load(), expired_.load()); }
-  Result<void> configure(PartitionLog& log, const Retention& total) override;
+  Result<void> configure(Log& log, const Retention& total) override;
   Result<void> truncate_prefix(std::int64_t offset) override;
   Result<ArchivedPart> try_open(std::int64_t offset, Task ready) override;
   void post(Task lookup) override { context_.executor.post(std::move(lookup)); }
   Result<ArchivedPart> open(std::int64_t offset) override;
-  Result<std::int64_t> find(Timestamp time, PartitionLog& local) override;
+  Result<std::int64_t> find(Timestamp time, Log& local) override;
   Result<std::optional<Timestamp>> max_timestamp() override;
   void detach() override;
 

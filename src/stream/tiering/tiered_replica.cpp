@@ -15,7 +15,7 @@ constexpr std::uint32_t refusals_max = 6;  // the leader forks within the first 
 // The end of the last sealed segment that has no open transaction.
 Offset stable_sealed_end(const PartitionView& view) {
   Offset end{};
-  for (const SegmentInfo& segment : view.log->local()->segments())
+  for (const SegmentInfo& segment : view.log->core().segments())
     if (segment.sealed && segment.offsets.end <= as_offset(view.stable)) end = segment.offsets.end;
   return end;
 }
@@ -23,6 +23,7 @@ Offset stable_sealed_end(const PartitionView& view) {
 }  // namespace
 
 Result<void> TieredReplica::truncate_prefix(std::int64_t offset) {
+  if (offset <= deleted_) return {};  // a replica calls this whenever it has applied batches
   const std::lock_guard lock(start_mutex_);
   deleted_ = std::max(deleted_.load(), offset);
   return {};
@@ -44,7 +45,7 @@ bool TieredReplica::is_due(Offset wanted) {
 }
 
 Result<void> TieredReplica::follow(Partition& partition, const PartitionView& view) {
-  Log& log = *view.log->local();
+  Log& log = view.log->core();
   VARVE_TRY_ASSIGN(const auto link, read_link(log));
   if (!link || as_offset(view.stable) < link->verified) return {};  // it is still replaying
   // A log that was copied from the leader's has to learn which history precedes it.

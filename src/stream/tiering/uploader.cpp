@@ -20,7 +20,7 @@ bool has_histories(const TierContext& context) {
 
 Result<LocalHistory> local_history(const Partition& partition, const PartitionView& view,
                                    const std::atomic<std::int64_t>& deleted) {
-  const Log& log = *view.log->local();
+  const Log& log = view.log->core();
   const Offset start = log.start_offset();
   VARVE_TRY_ASSIGN(const auto link, read_link(log));
   return LocalHistory{log,
@@ -140,7 +140,7 @@ Result<Uploader::Outcome> Uploader::upload(Partition& partition, tier::Archive& 
   // Below the last stable offset, the outcome of every transaction is known.
   Offset until = link_.verified;
   std::size_t due = 0;
-  for (const SegmentInfo& segment : view.log->local()->segments()) {
+  for (const SegmentInfo& segment : view.log->core().segments()) {
     if (segment.sealed && segment.offsets.end > until &&
         segment.offsets.end <= as_offset(view.stable) && ++due <= segments_per_turn)
       until = segment.offsets.end;
@@ -155,7 +155,7 @@ Result<Uploader::Outcome> Uploader::upload(Partition& partition, tier::Archive& 
 
 Result<Uploader::Outcome> Uploader::push(Partition& partition, const PartitionView& view,
                                          tier::Archive& archive, Offset until) {
-  Log& log = *view.log->local();
+  Log& log = view.log->core();
   const Offset end = link_.verified;
   // Taken now, because a replica that stops leading during the upload may rebuild its state.
   const AbortedList aborted = partition.aborted(as_number(end), as_number(until));
@@ -209,7 +209,7 @@ Result<Uploader::Outcome> Uploader::push(Partition& partition, const PartitionVi
 // Lets local retention delete the records below `end`.
 Result<void> Uploader::release(Partition& partition, const PartitionView& view,
                                const tier::Archive& archive, Offset end) {
-  Log& log = *view.log->local();
+  Log& log = view.log->core();
   VARVE_TRY(check_tiering(partition, end <= archive.offsets().end,
                           "local retention deletes only archived records"));
   VARVE_TRY(check_tiering(

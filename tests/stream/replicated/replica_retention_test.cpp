@@ -130,7 +130,7 @@ TEST_CASE("replica: leaders take turns uploading, and a new replica reads the ar
   for (std::size_t turn = 0; turn < Replicas::count; ++turn) {
     group.make_leader(turn);
     // So that the replicas seal at different offsets.
-    group.at((turn + 1) % 3)->replica_view().log->local()->roll().value();
+    group.at((turn + 1) % 3)->replica_view().log->core().roll().value();
     end = group.fill(13);
     await_trimmed(group, end - 10);
   }

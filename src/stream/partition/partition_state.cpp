@@ -1,0 +1,235 @@
+#include "stream/partition/partition_state.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "stream/base/invariant.hpp"
+#include "stream/partition/producer_snapshots.hpp"
+#include "varve/detail/base/system_error.hpp"
+#include "varve/detail/base/try.hpp"
+
+namespace varve::inline v0::stream {
+
+PartitionState::PartitionState(Context& context, const TopicPartition& id, std::string folder,
+                               bool replicated)
+    : context_(context),
+      folder_(std::move(folder)),
+      replicated_(replicated),
+      damage_(std::make_shared<DamageWatch>(context, id)) {}
+
+PartitionView PartitionState::view(bool whole) const {
+  const std::lock_guard lock(mutex_);
+  if (!log_ || (!whole && !status().ok())) return {status()};
+  const std::int64_t deleted = std::min(deleted_below(), high_watermark());
+  // Retention may have deleted records that are durable but not published yet.
+  const std::int64_t start = std::max(log_->start_offset(), deleted);
+  const std::int64_t high = std::max(start, high_watermark());
+  const std::int64_t stable = std::max(start, producers_.stable_offset(high));
+  PartitionView now{status(), log_, start, stable, high, std::max(high, end()), leader_epoch_};
+  now.archive = archive_;
+  now.local_start = start;
+  now.damage = damage_;
+  now.replicated = replicated_;
+  if (archive_) now.start = std::min(start, std::max(archive_->start_offset(), deleted));
+  return now;
+}
+
+ReplicaStatus PartitionState::replica_status() const {
+  const std::lock_guard lock(mutex_);
+  return replica_;
+}
+
+bool PartitionState::leads_short_of(std::int64_t offset) const {
+  const std::lock_guard lock(mutex_);
+  return leads() && (!status().ok() || offset > end_);
+}
+
+Result<std::string> PartitionState::export_producers() const {
+  const std::lock_guard lock(mutex_);
+  if (!status().ok()) return status().error();
+  return producers_.encode(end_);
+}
+
+// Rewritten batches lose their producer, so compaction also stays below the snapshot.
+std::int64_t PartitionState::compaction_limit() const {
+  const std::lock_guard lock(mutex_);
+  return producers_.stable_offset(std::min(snapshot_offset_, high_watermark()));
+}
+
+void PartitionState::publish(const PartitionLog& log) {
+  Deferred after;
+  const std::lock_guard lock(mutex_);
+  const std::int64_t synced = std::min(end(), as_number(log.core().durable_offset()));
+  if (&log != log_.get() || synced <= high_watermark_) return;
+  high_watermark_ = synced;
+  wake_watchers(after);
+}
+
+bool PartitionState::hide_below(std::int64_t offset) {
+  const std::lock_guard lock(mutex_);
+  return deleted_below_.exchange(std::max(deleted_below(), offset)) < offset;
+}
+
+void PartitionState::watch(std::shared_ptr<Watcher> watcher) {
+  const std::lock_guard lock(mutex_);
+  watchers_.insert(std::move(watcher));
+  watched_ = true;
+}
+
+void PartitionState::unwatch(const std::shared_ptr<Watcher>& watcher) {
+  const std::lock_guard lock(mutex_);
+  watchers_.erase(watcher);
+  watched_ = !watchers_.empty();
+}
+
+void PartitionState::wake_watchers() const {
+  Deferred after;
+  const std::lock_guard lock(mutex_);
+  wake_watchers(after);
+}
+
+void PartitionState::wake_watchers(Deferred& after) const {
+  for (const auto& watcher : watchers_) after.add([watcher] { watcher->wake(); });
+}
+
+void PartitionState::set_status(Status status) {
+  Deferred after;
+  const std::lock_guard lock(mutex_);
+  if (status.ok()) leader_epoch_ = static_cast<std::int32_t>(replication().epoch.value);
+  replica_.status = std::move(status);
+  wake_watchers(after);
+}
+
+void PartitionState::set_replication(Replication replication, bool damaged) {
+  const std::lock_guard lock(mutex_);
+  replica_.replication = std::move(replication);
+  replica_.damaged = damaged;
+}
+
+std::shared_ptr<PartitionLog> PartitionState::replace_log(std::shared_ptr<PartitionLog> log) {
+  const std::lock_guard lock(mutex_);
+  return std::exchange(log_, std::move(log));
+}
+
+void PartitionState::set_archive(std::shared_ptr<PartitionArchive> archive) {
+  const std::lock_guard lock(mutex_);
+  archive_ = std::move(archive);
+}
+
+Result<std::int64_t> PartitionState::restore(const PartitionLog* log) {
+  const std::int64_t start = log ? log->start_offset() : 0;
+  std::int64_t offset = 0;
+  std::optional<ProducerState> stored;
+  if (log) {
+    const auto snapshot = read_producer_snapshot(*context_.volume, folder_);
+    if (snapshot) stored = ProducerState::decode(*snapshot, offset);
+    if (!stored) offset = 0;
+    if (offset < start || offset > log->end_offset()) stored.reset();
+    // It would look valid once the log has grown to its offset.
+    if (!stored && (snapshot || !detail::is_missing(snapshot.error())))
+      VARVE_TRY(remove_producer_snapshot(*context_.volume, folder_));
+  }
+  const std::lock_guard lock(mutex_);
+  end_ = high_watermark_ = snapshot_offset_ = stored ? offset : start;
+  producers_ = {};
+  if (start > 0) producers_.reset_sequences();
+  if (stored) producers_ = *std::move(stored);
+  return offset;
+}
+
+Result<void> PartitionState::apply(const StoredBatch& batch, const std::optional<Marker>& marker,
+                                   const SentAfter& sent_after) {
+  const BatchHeader& header = batch.header;
+  Lock lock(mutex_);
+  if (header.base_offset != end_)
+    return finish_check("each batch begins where the last ends", lock);
+  producers_.add(header, marker, batch.base_time_ms, window_);
+  producers_.note_sender(header.producer.id, sent_after);
+  end_ = header.end_offset();
+  if (replicated_) high_watermark_ = header.end_offset();
+  return finish_check(producers_.violation(end_, header.producer.id), lock);
+}
+
+Result<void> PartitionState::replay(std::int64_t until) {
+  constexpr std::size_t turn_bytes = 16u << 20;  // then other work gets the thread
+  if (const std::int64_t start = log_->start_offset(); end_ < start) {
+    // The log was reset. Transactions that were open may have ended in the part that is gone, and
+    // those with records in the rest are found again.
+    const std::lock_guard lock(mutex_);
+    producers_ = {};
+    skip_to(start);
+  }
+  if (end_ >= until) return {};
+  std::size_t size = 0;
+  std::int64_t resume = end_;
+  const auto visit = [&](const BatchView& batch) -> Result<bool> {
+    const std::lock_guard lock(mutex_);
+    apply_stored(batch);
+    size += batch.encoded ? batch.encoded->bytes.size() : 4096;
+    return size < turn_bytes;
+  };
+  auto read = log_->read(end_, until, visit, &resume);
+  const std::lock_guard lock(mutex_);
+  if (read && size < turn_bytes && end_ < until) {  // removed by compaction
+    if (replicated_) skip_to(until);
+    end_ = high_watermark_ = until;
+  }
+  if (read || end_ < log_->start_offset()) return {};
+  // No other replica can repair it. Fetches report the damage, and the rest stays usable.
+  const bool alone = !replicated_ || replication().members.size() == 1;
+  if (read.error() != varve::Errc::corrupt || !alone || resume <= end_) return read;
+  skip_to(std::min(resume, until));
+  return {};
+}
+
+// If compaction has removed or rewritten batches, their producers are unknown.
+void PartitionState::apply_stored(const BatchView& batch) {
+  const auto stored = view_stored(batch);
+  if (!stored || stored->header.base_offset > end_) skip_to(as_number(batch.offsets.end));
+  end_ = high_watermark_ = as_number(batch.offsets.end);
+  if (!stored) return;
+  producers_.add(stored->header, parse_marker(stored->batch, stored->header),
+                 batch.append_time.time_since_epoch().count(), window_);
+}
+
+void PartitionState::skip_to(std::int64_t offset) {
+  producers_.reset_sequences();
+  end_ = high_watermark_ = skipped_to_ = offset;
+}
+
+bool PartitionState::complete_from(const ProducerState& other, std::int64_t offset) {
+  if (offset < skipped_to_) return false;  // batches after it are missing too
+  const std::lock_guard lock(mutex_);
+  producers_.complete_from(other, offset);
+  snapshot_offset_ = std::min(snapshot_offset_, end() - 1);  // the stored one is out of date
+  return true;
+}
+
+Result<void> PartitionState::check() const {
+  Lock lock(mutex_);
+  return finish_check(producers_.violation(end_), lock);
+}
+
+// `rule` is one that is known to be violated. Releases the lock.
+Result<void> PartitionState::finish_check(std::optional<std::string_view> rule, Lock& lock) const {
+  if (high_watermark_ > end_) rule = "the high watermark is not beyond the applied batches";
+  // A follower's log may be in the middle of a reset.
+  if (status().ok() && log_ && end_ > log_->end_offset())
+    rule = "the log holds all applied batches";
+  lock.unlock();
+  return check_invariant(context_, folder_, !rule, rule.value_or(""));
+}
+
+// A replica need not sync: a snapshot beyond the end of its log is discarded when it is loaded.
+Result<void> PartitionState::store_snapshot() {
+  if (high_watermark_ < end_) {
+    VARVE_TRY(log_->core().sync());
+    publish(*log_);
+  }
+  VARVE_TRY(store_producer_snapshot(*context_.volume, folder_, producers_.encode(end_)));
+  const std::lock_guard lock(mutex_);
+  snapshot_offset_ = end_;
+  return {};
+}
+
+}  // namespace varve::inline v0::stream

@@ -1,0 +1,132 @@
+// PartitionState: what a partition shares with other threads, behind one lock.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <mutex>
+#include <set>
+#include <string>
+
+#include "stream/format/stored_batch.hpp"
+#include "stream/partition/partition_ports.hpp"
+#include "stream/partition/partition_reader.hpp"
+#include "stream/partition/producer_state.hpp"
+
+namespace varve::inline v0::stream {
+
+// Is woken, without a lock, when a partition's high watermark or status changes.
+class Watcher {
+ public:
+  virtual ~Watcher() = default;
+  virtual void wake() = 0;
+};
+
+// A local partition applies a batch when it appends it, and publishes it after a sync. A replica
+// applies committed batches only, so its high watermark is always its end.
+class VARVE_EXPORT PartitionState {
+ public:
+  PartitionState(Context& context, const TopicPartition& id, std::string folder, bool replicated);
+
+  // On any thread.
+
+  const std::string& folder() const { return folder_; }
+  DamageWatch& damage() const { return *damage_; }
+  std::int64_t end() const { return end_; }  // of the applied batches
+  std::int64_t high_watermark() const { return high_watermark_; }
+  std::int64_t deleted_below() const { return deleted_below_; }  // the log may hold such records
+  bool is_watched() const { return watched_; }
+
+  // Unless the status is success, the view has nothing else. `whole` overrides that.
+  PartitionView view(bool whole) const;
+  ReplicaStatus replica_status() const;
+  // Whether this replica leads, but does not serve yet or has not reached `offset`.
+  bool leads_short_of(std::int64_t offset) const;
+  Result<std::string> export_producers() const;
+  // The offset below which batches may be rewritten.
+  std::int64_t compaction_limit() const;
+  auto read_producers(const auto& read) const {
+    const std::lock_guard lock(mutex_);
+    return read(producers_);
+  }
+
+  // Raises the high watermark to what `log` has synced, unless that log has been replaced.
+  void publish(const PartitionLog& log);
+  // Returns whether deleted_below() has risen.
+  bool hide_below(std::int64_t offset);
+  void watch(std::shared_ptr<Watcher> watcher);
+  void unwatch(const std::shared_ptr<Watcher>& watcher);
+  void wake_watchers() const;
+
+  // On the partition's strand. Only it changes these, so it reads them without the lock.
+
+  const Status& status() const { return replica_.status; }
+  const Replication& replication() const { return replica_.replication; }
+  bool leads() const { return replication().role == Replication::Role::leader; }
+  std::int32_t leader_epoch() const { return leader_epoch_; }
+  const std::shared_ptr<PartitionLog>& log() const { return log_; }
+  PartitionArchive* archive() const { return archive_.get(); }  // once a tiered partition has a log
+  const ProducerState& producers() const { return producers_; }
+  std::int64_t snapshot_offset() const { return snapshot_offset_; }
+
+  // Wakes the watchers. With success, a replica serves in the epoch of replication().
+  void set_status(Status status);
+  void set_replication(Replication replication, bool damaged);
+  // Returns the previous log.
+  std::shared_ptr<PartitionLog> replace_log(std::shared_ptr<PartitionLog> log);
+  void set_archive(std::shared_ptr<PartitionArchive> archive);
+  void change_producers(const auto& change) {
+    const std::lock_guard lock(mutex_);
+    change(producers_);
+  }
+
+  // Starts over from the snapshot of `log`, which may be null. A snapshot is only a cache: if it is
+  // missing, damaged or outside the log, the state is empty at the log's start. Returns the offset
+  // that the log is known to have reached; if that is above its end, records are lost.
+  Result<std::int64_t> restore(const PartitionLog* log);
+  // Applies a batch that is in the log. The error is a violated invariant.
+  Result<void> apply(const StoredBatch& batch, const std::optional<Marker>& marker,
+                     const SentAfter& sent_after);
+  // Applies the committed batches below `until`, or the first 16 MiB of them.
+  Result<void> replay(std::int64_t until);
+  // Takes missing sequences from another replica's state at `offset`, if that has them all.
+  bool complete_from(const ProducerState& other, std::int64_t offset);
+
+  // The invariants of the watermarks and of all producers.
+  Result<void> check() const;
+  // A snapshot describes committed batches only, so it syncs and publishes the others first.
+  Result<void> store_snapshot();
+
+ private:
+  using Lock = std::unique_lock<std::mutex>;
+
+  // These require the lock.
+  Result<void> finish_check(std::optional<std::string_view> rule, Lock& lock) const;
+  void wake_watchers(Deferred& after) const;
+  void apply_stored(const BatchView& batch);
+  void skip_to(std::int64_t offset);
+
+  Context& context_;
+  const std::string folder_;
+  const bool replicated_;
+  const std::size_t window_ =
+      replicated_ ? ProducerState::replica_window : ProducerState::local_window;
+  const std::shared_ptr<DamageWatch> damage_;
+  std::int64_t skipped_to_ =
+      0;  // for the strand: the last offset before which batches were missing
+
+  mutable std::mutex mutex_;  // also to change the atomics
+  ReplicaStatus replica_{{}, {Errc::not_leader_or_follower, "the partition is being opened"}};
+  std::int32_t leader_epoch_ = 0;
+  std::shared_ptr<PartitionLog> log_;
+  std::shared_ptr<PartitionArchive> archive_;
+  ProducerState producers_;
+  std::int64_t snapshot_offset_ = 0;
+  std::set<std::shared_ptr<Watcher>> watchers_;
+  std::atomic<bool> watched_{false};
+  std::atomic<std::int64_t> end_{0};
+  std::atomic<std::int64_t> high_watermark_{0};
+  std::atomic<std::int64_t> deleted_below_{0};
+};
+
+}  // namespace varve::inline v0::stream
