@@ -249,7 +249,7 @@ void Agent::open_metadata(const Identity& identity, bool discard) {
       VARVE_TRY(core_.broker.volume->remove(metadata_folder));
     }
     VARVE_TRY(core_.local.store(identity));
-    if (!old.is_member()) core_.broker.stamp.open(*core_.broker.volume);
+    if (!old.is_member()) core_.broker.stamp.open(*core_.broker.volume, !identity.importing);
     return {};
   };
   core_.on_disk(prepare, [this, identity](const Result<void>& stored) {

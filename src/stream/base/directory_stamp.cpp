@@ -28,7 +28,7 @@ std::filesystem::path path_in(const StorageBackend& folder, const std::string& f
 std::optional<std::string> creation_stamp(const StorageBackend& folder, const std::string& file) {
   struct statx status {};
   if (::statx(AT_FDCWD, path_in(folder, file).c_str(), 0, STATX_BTIME, &status) != 0 ||
-      (status.stx_mask & STATX_BTIME) == 0)
+      (status.stx_mask & STATX_BTIME) == 0 || status.stx_btime.tv_sec == 0)
     return std::nullopt;
   return fmt::format("{}{}{:03}", by_creation, status.stx_btime.tv_sec,
                      status.stx_btime.tv_nsec / 1'000'000);
@@ -54,15 +54,16 @@ bool is_original(const StorageBackend& folder, const std::string& stamp) {
 }  // namespace
 
 // Errors are ignored: a broker must start on a full disk, and the previous stamp is still valid.
-void DirectoryStamp::open(Volume& volume) {
+void DirectoryStamp::open(Volume& volume, bool is_new) {
   const std::lock_guard lock(mutex_);
+  has_known_origin_ = is_new;
   std::error_code unknown;
   if (!std::filesystem::is_directory(volume.describe(), unknown)) return;
   folder_ = volume.open(stamp_folder, true).value_or(nullptr);
   if (!folder_) return;
   for (const FileEntry& file : folder_->list().value_or(std::vector<FileEntry>())) {
     if (!is_stamp(file.name)) continue;
-    was_stamped_ = true;
+    has_known_origin_ = true;
     if (!is_original(*folder_, file.name)) is_copy_ = true;
   }
   // Each start has its own stamp, or a restore that overwrites files would reuse this file.
@@ -86,8 +87,8 @@ Result<void> DirectoryStamp::renew() {
     VARVE_TRY(folder_->open(witness, OpenMode::create));
     VARVE_TRY(folder_->sync_names());
     name = change_stamp(*folder_, witness);
+    if (!name) return folder_->remove(witness);
   }
-  if (!name) return folder_->remove(stamp_draft);
   VARVE_TRY(folder_->rename(stamp_draft, *name));
   VARVE_TRY(folder_->sync_names());
   for (const FileEntry& file : older)

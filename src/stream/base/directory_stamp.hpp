@@ -14,14 +14,14 @@ namespace varve::inline v0::stream {
 // preserves both, so it is not detected. Any thread.
 class VARVE_EXPORT DirectoryStamp {
  public:
-  // Call it once, with the broker's lock held. It blocks.
-  void open(Volume& volume);
+  // Call it once, with the broker's lock held. It blocks. A directory that `is_new` has no history.
+  void open(Volume& volume, bool is_new = false);
 
   // Whether the directory is a copy, and confirm() has not been called for it.
   bool is_copy() const { return is_copy_; }
 
   // False if open() found no stamp, so that nothing is known, and confirm() has not been called.
-  bool is_known() const { return was_stamped_ || is_confirmed_; }
+  bool is_known() const { return has_known_origin_ || is_confirmed_; }
 
   // Call it when no producer can continue a transaction that the directory has lost: they are
   // fenced, or nothing was lost. It blocks if is_copy().
@@ -33,7 +33,7 @@ class VARVE_EXPORT DirectoryStamp {
 
   std::mutex mutex_;
   std::shared_ptr<StorageBackend> folder_;
-  std::atomic<bool> was_stamped_{false};
+  std::atomic<bool> has_known_origin_{false};
   std::atomic<bool> is_copy_{false};
   std::atomic<bool> is_confirmed_{false};
 };

@@ -85,6 +85,15 @@ TEST_CASE("stamp: one of version 2 marks a copy", "[cluster][history]") {
   CHECK(client.add(0) == Errc::producer_fenced);
 }
 
+TEST_CASE("stamp: a new cluster does not warn when its coordinator moves", "[cluster][history]") {
+  Deployment at(3);
+  at.init("id");
+  for (std::int32_t id = 1; id <= 3; ++id) {
+    at.move_coordinator(id);
+    CHECK(at.nodes.node(id).events->count("restore_unknown") == 0);
+  }
+}
+
 TEST_CASE("stamp: a start without one warns if there are transactional ids", "[cluster][history]") {
   Deployment at(GENERATE(1, 3));
   const auto events = std::make_shared<EventNames>();
