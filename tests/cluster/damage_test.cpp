@@ -58,11 +58,15 @@ void check_no_leader_without_node_2(TestCluster& nodes) {
   nodes.settle();
 }
 
+// The dry run waits until all replicas are open. Before that, a real run can recover the partition
+// and still fail, because it cannot probe the coordinator's log.
 void recover_one(TestCluster& nodes, std::int32_t survivor) {
-  REQUIRE(comes_true([&] {
-    const auto found = nodes.admin().recover_partitions();
-    return found && found->size() == 1 && found->front().survivor == survivor;
-  }));
+  for (const bool dry_run : {true, false}) {
+    REQUIRE(comes_true([&] {
+      const auto found = nodes.admin().recover_partitions(dry_run);
+      return found && found->size() == 1 && found->front().survivor == survivor;
+    }));
+  }
   nodes.settle();
 }
 

@@ -10,6 +10,7 @@
 
 #include "support/catch.hpp"
 #include "support/paths.hpp"
+#include "varve/cluster/options.hpp"
 
 namespace varve::cluster {
 
