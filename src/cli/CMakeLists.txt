@@ -21,6 +21,8 @@ target_include_directories(varve_cli_parts PUBLIC "${PROJECT_SOURCE_DIR}/src")
 # These have heavy headers of their own and rarely change.
 set_source_files_properties(command_line.cpp parse_time.cpp
                             PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+# Its private exit_for() would hide that of exit.hpp from the files after it.
+set_source_files_properties(cluster.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
 # Links each of these modules that is built, and defines its macro, such as VARVE_CLI_COMPRESS.
 function(varve_cli_use_modules)
