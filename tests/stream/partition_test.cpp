@@ -245,5 +245,27 @@ TEST_CASE("faults: damage in one partition stops neither the start nor the other
   CHECK(rig.service().counters().partitions_offline == 0);
 }
 
+TEST_CASE("partitions: one that runs out of memory while it opens keeps its snapshot") {
+  Rig rig;
+  rig.create();
+  const ProducerId producer = rig.init();
+  const Buffer first = batch_of({"a"}, {{}, producer, 0});
+  REQUIRE(rig.produce(first).base_offset == 0);
+  REQUIRE(rig.ask(DeleteRecords{{"t", 0}, 1}).offset == 1);  // only the snapshot has the producer
+  rig.broker.reset();
+  const auto snapshots = rig.volume->folder("_producers");
+  snapshots->on_call([](StorageOp op, std::string_view) {
+    if (op == StorageOp::open) throw std::bad_alloc();
+  });
+  rig.restart();
+  CHECK(rig.offset(ListOffset::latest).status.code == Errc::storage_error);
+  CHECK(rig.service().counters().partitions_offline == 1);
+  snapshots->on_call(nullptr);
+  const AlterConfigRequest resize{"t", {{"segment.bytes", ConfigOp::set, "131072"}}};
+  REQUIRE(rig.call<Status>(&Catalog::alter_config, resize).ok());
+  rig.restart();
+  CHECK(rig.produce(first).base_offset == 0);
+}
+
 }  // namespace
 }  // namespace varve::stream

@@ -119,11 +119,12 @@ class Fetch final : public Watcher, public std::enable_shared_from_this<Fetch> {
     const std::int64_t begin = request_.partitions[i].offset;
     const PartitionView before = partitions_[i]->view();
     result.aborted = partitions_[i]->aborted(begin, offsets_[i]);
-    // The partition drops transactions that have left its disk, and a replica that does not lead
-    // may be rebuilding its state. The client fetches again.
+    // The partition drops transactions that have left its disk, and one that does not lead or was
+    // reopened may be rebuilding its state. The client fetches again.
     const PartitionView now = partitions_[i]->view();
     result.status = before.status.ok() ? now.status : before.status;
-    if (result.status.ok() && now.leader_epoch == before.leader_epoch && now.local_start <= begin)
+    if (result.status.ok() && now.leader_epoch == before.leader_epoch && now.log == before.log &&
+        now.local_start <= begin)
       return;
     result.batches.clear();
     result.aborted.clear();

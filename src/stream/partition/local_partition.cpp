@@ -105,6 +105,7 @@ void LocalPartition::delete_below(std::int64_t offset, std::int64_t start,
                                   const Done<OffsetResult>& done) {
   if (offset <= start) return done({{}, start});
   store_snapshot(/*warn=*/false);  // a snapshot below the log's start is useless
+  if (!state().log()) return done({state().status()});
   PartitionArchive* archive = state().archive();
   if (auto truncated = archive ? archive->truncate_prefix(offset) : Result<void>(); !truncated)
     return done({to_status(truncated.error())});

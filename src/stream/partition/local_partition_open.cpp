@@ -12,7 +12,10 @@ namespace varve::inline v0::stream {
 Status LocalPartition::ensure_online() {
   if (!state().status().ok() && Clock::now() >= load_at_.load()) {
     if (context().closed) return closed_status();
-    if (auto loaded = load(); !loaded) {
+    // After an exception the log must be closed too, or a snapshot of half its state could be stored.
+    Result<void> loaded = Error(std::make_error_code(std::errc::not_enough_memory));
+    (void)detail::guarded([&] { loaded = load(); });
+    if (!loaded) {
       // A full disk does not take an open partition offline, but this one is not open.
       const bool damaged = loaded.error() == varve::Errc::corrupt;
       (void)note_failure({damaged ? varve::Errc::corrupt : varve::Errc::failed,

@@ -184,8 +184,11 @@ void Partition::handle(const DeleteRecords& request, Done<OffsetResult> done) {
 
 void Partition::store_snapshot(bool warn) {
   if (!state_.log() || state_.snapshot_offset() == state_.end()) return;
-  if (auto checked = state_.check(); !checked)
+  if (auto checked = state_.check(); !checked) {
+    if (!ports_.replicate) return go_offline(checked.error());
+    // A replica is in the middle of a turn, which still uses the log.
     return post([this, error = checked.error()] { go_offline(error); });
+  }
   if (auto stored = state_.store_snapshot(); !stored && warn) {
     context_.log(LogLevel::warn, "producer_snapshot_failed",
                  {{"folder", state_.folder()}, {"error", stored.error().message()}});
