@@ -48,8 +48,8 @@ class RecordAppend : public std::enable_shared_from_this<RecordAppend> {
     std::int64_t timestamp = 0;
   };
 
-  RecordAppend(stream::TopicPtr topic, const AppendOptions& options)
-      : topic_(std::move(topic)), options_(options) {}
+  RecordAppend(stream::TopicPtr topic, AppendOptions options)
+      : topic_(std::move(topic)), options_(std::move(options)) {}
 
   // Partitions `count` records and copies them into batches.
   stream::Status encode(const stream::Service& service, std::size_t count, const RecordAt& at);

@@ -12,13 +12,13 @@ void ClusterCatalog::submit(Command command, Done<Status> done) {
 }
 
 // Until the node is ready, it cannot know that a topic does not exist.
-void ClusterCatalog::resolve_topic(std::string name, bool create, Done<stream::TopicResult> done) {
-  if (cluster()->ready) return Catalog::resolve_topic(std::move(name), create, std::move(done));
-  submit(command::Sync{},
-         [this, name = std::move(name), create, done = std::move(done)](Status status) {
-           if (!status.ok()) return done({std::move(status)});
-           Catalog::resolve_topic(name, create, done);
-         });
+void ClusterCatalog::resolve_topic(const std::string& name, bool create,
+                                   Done<stream::TopicResult> done) {
+  if (cluster()->ready) return Catalog::resolve_topic(name, create, std::move(done));
+  submit(command::Sync{}, [this, name, create, done = std::move(done)](Status status) {
+    if (!status.ok()) return done({std::move(status)});
+    Catalog::resolve_topic(name, create, done);
+  });
 }
 
 void ClusterCatalog::create_topic(stream::CreateTopicRequest request,

@@ -46,7 +46,7 @@ class ClusterCatalog final : public stream::Catalog {
   std::vector<stream::TopicPtr> topics() const override { return views().topics(); }
   stream::TopicPtr topic(std::string_view name) const override { return views().topic(name); }
   stream::TopicPtr topic(const Uuid& id) const override { return views().topic(id); }
-  void resolve_topic(std::string name, bool create, Done<stream::TopicResult> done) override;
+  void resolve_topic(const std::string& name, bool create, Done<stream::TopicResult> done) override;
   void create_topic(stream::CreateTopicRequest request, Done<stream::TopicResult> done) override;
   void delete_topic(std::string name, Done<Status> done) override {
     submit(command::DeleteTopic{std::move(name)}, std::move(done));

@@ -16,13 +16,13 @@ stream::Status acl_status(const Result<void>& result) {
 }  // namespace
 
 void handle(Call& call, wire::DescribeAclsRequest& request, wire::DescribeAclsResponse& response) {
-  const auth::AclFilter filter = wire::from_message<auth::AclFilter>(request);
+  const auto filter = wire::from_message<auth::AclFilter>(request);
   set_status(response, authorize_security(call, Operation::describe));
   if (response.error == Code::none) set_status(response, acl_status(validate(filter)));
   if (response.error != Code::none) return;
   std::map<std::tuple<std::int8_t, std::string, std::int8_t>, std::size_t> positions;
   for (const auth::Acl& acl : call.context().options.security.access->acls(filter)) {
-    const wire::AclBinding one = wire::to_message<wire::AclBinding>(acl);
+    const auto one = wire::to_message<wire::AclBinding>(acl);
     const auto [found, is_new] =
         positions.try_emplace({one.resource_type, one.name, one.pattern}, positions.size());
     if (is_new) response.resources.push_back({one.resource_type, one.name, one.pattern});
@@ -36,7 +36,7 @@ void handle(Call& call, wire::CreateAclsRequest& request, wire::CreateAclsRespon
   response.outcomes.resize(request.bindings.size());
   std::vector<auth::Acl> valid;
   for (std::size_t i = 0; i < request.bindings.size(); ++i) {
-    auth::Acl acl = wire::from_message<auth::Acl>(request.bindings[i]);
+    auto acl = wire::from_message<auth::Acl>(request.bindings[i]);
     set_status(response.outcomes[i], refused.ok() ? acl_status(validate(acl)) : refused);
     if (response.outcomes[i].error == Code::none) valid.push_back(std::move(acl));
   }
@@ -59,7 +59,7 @@ void handle(Call& call, wire::DeleteAclsRequest& request, wire::DeleteAclsRespon
   call.offload([&access = *call.context().options.security.access, &request, &response] {
     for (std::size_t i = 0; i < request.filters.size(); ++i) {
       auto& outcome = response.outcomes[i];
-      const auth::AclFilter filter = wire::from_message<auth::AclFilter>(request.filters[i]);
+      const auto filter = wire::from_message<auth::AclFilter>(request.filters[i]);
       set_status(outcome, acl_status(validate(filter)));
       if (outcome.error != Code::none) continue;
       const auto removed = access.remove_acls(filter);

@@ -235,7 +235,7 @@ void GroupMembers::take_in(const Join& who) {
   Member member = who.member;
   // While one is waited for that is to vote, there can be no other change of members.
   if (core_.replica->has_nothing(member.id)) member.role = MemberRole::standby;
-  core_.replica->add(std::move(member), [this, asks = who.member](const Result<void>& joined) {
+  core_.replica->add(member, [this, asks = who.member](const Result<void>& joined) {
     // Who comes back at once, with an empty directory, is refused while who it was still seems to
     // answer.
     const std::uint64_t patience_ms = 3 * std::uint64_t(core_.shared->options.election.count());

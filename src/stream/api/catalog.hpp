@@ -56,7 +56,7 @@ class VARVE_EXPORT Catalog {
   virtual TopicPtr topic(std::string_view name) const = 0;  // null if it does not exist
   virtual TopicPtr topic(const Uuid& id) const = 0;
   // Finds a topic, or creates it if `create` and BrokerOptions::auto_create_topics are both set.
-  virtual void resolve_topic(std::string name, bool create, Done<TopicResult> done);
+  virtual void resolve_topic(const std::string& name, bool create, Done<TopicResult> done);
   virtual void create_topic(CreateTopicRequest request, Done<TopicResult> done) = 0;
   virtual void delete_topic(std::string name, Done<Status> done) = 0;
   virtual void add_partitions(std::string name, std::int32_t total, bool validate_only,

@@ -47,7 +47,8 @@ struct BrokerCounters {
 // What the parts of a broker increment. The numbers of topics, partitions, groups and open
 // transactions stay zero here: Service::counters() asks their owners.
 struct Counters {
-#define VARVE_FIELD(name, suffix, help) std::atomic<std::uint64_t> name{0};
+  using Counter = std::atomic<std::uint64_t>;
+#define VARVE_FIELD(name, suffix, help) Counter name{0};
   VARVE_BROKER_COUNTERS(VARVE_FIELD)
 #undef VARVE_FIELD
 

@@ -7,7 +7,7 @@
 
 namespace varve::inline v0::stream {
 
-void Catalog::resolve_topic(std::string name, bool create, Done<TopicResult> done) {
+void Catalog::resolve_topic(const std::string& name, bool create, Done<TopicResult> done) {
   if (TopicPtr found = topic(name)) return done({{}, std::move(found)});
   if (Status status = check_topic_name(name); !status.ok()) return done({std::move(status)});
   if (!create || !options_.auto_create_topics) return done({unknown_topic(name)});
