@@ -58,8 +58,7 @@ void check_no_leader_without_node_2(TestCluster& nodes) {
   nodes.settle();
 }
 
-// The dry run waits until all replicas are open. Before that, a real run can recover the partition
-// and still fail, because it cannot probe the coordinator's log.
+// As an operator does it. The run that recovers the partition must also report it.
 void recover_one(TestCluster& nodes, std::int32_t survivor) {
   for (const bool dry_run : {true, false}) {
     REQUIRE(comes_true([&] {

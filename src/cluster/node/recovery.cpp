@@ -10,6 +10,8 @@
 namespace varve::inline v0::cluster {
 namespace {
 
+constexpr Millis open_wait{5000};
+
 // Works on a few groups at a time. Its callbacks keep it alive.
 class GroupRecovery : public std::enable_shared_from_this<GroupRecovery> {
  public:
@@ -52,10 +54,21 @@ class GroupRecovery : public std::enable_shared_from_this<GroupRecovery> {
           }
           self->decide(group, replicas);
         });
-    for (std::size_t i = 0; i < replicas.size(); ++i) {
-      core_.send(replicas[i].address, message::Probe{group, generation},
-                 core_.options.request_timeout, all.slot(i));
-    }
+    for (std::size_t i = 0; i < replicas.size(); ++i)
+      ask(replicas[i].address, {group, generation}, Clock::now() + open_wait, all.slot(i));
+  }
+
+  // A probe reopens its replica, so right after a start or a dry run it may not be open yet.
+  void ask(const std::string& address, const message::Probe& request, Clock::time_point until,
+           const Done<Response<ProbeResult>>& done) {
+    core_.send(
+        address, request, core_.options.request_timeout,
+        [=, self = shared_from_this()](const Response<ProbeResult>& reply) {
+          if (reply.status.code != stream::Errc::leader_not_available || Clock::now() >= until)
+            return done(reply);
+          self->core_.post_after(self->core_.tick(),
+                                 [=] { self->ask(address, request, until, done); });
+        });
   }
 
   void decide(const GroupId& group, const std::vector<ProbedReplica>& replicas) {

@@ -101,6 +101,7 @@ TEST_CASE("stamp: a start without one warns if there are transactional ids", "[c
     at.nodes.node(id).broker_options.logger = events;
   at.back_up();
   at.restore();
+  at.back_up();  // now all have a stamp again
   TransactionalClient client(at, "id");
   at.back_up();
   client.write("a");
