@@ -19,7 +19,7 @@ BUILD = COPY / "build/dev"
 
 CONFIGURE = """cmake --preset dev -DVARVE_WERROR=OFF -DVARVE_BUILD_EXAMPLES=OFF -DVARVE_TEST_PACKAGING=OFF
     -DCMAKE_VERIFY_INTERFACE_HEADER_SETS=OFF -DCMAKE_UNITY_BUILD_BATCH_SIZE=12""".split()
-CRASH = "--seed 1 --states 60000".split()
+CRASH = "--seed 1 --states 100000".split()
 SIM = "--seed 1 --seeds 100".split()
 SECONDS_MAX = 300  # of one test: what takes longer hangs, and that is red
 

@@ -83,6 +83,7 @@ class ForwardingStorage : public StorageBackend {
   Result<void> sync_names() override { return inner_->sync_names(); }
   Result<std::unique_ptr<StorageLock>> lock() override { return inner_->lock(); }
   bool was_replaced() const override { return inner_->was_replaced(); }
+  void close_descriptors() noexcept override { inner_->close_descriptors(); }
 
  private:
   std::shared_ptr<StorageBackend> inner_;

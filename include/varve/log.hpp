@@ -360,6 +360,12 @@ class VARVE_EXPORT Log {
   // Does the chores that are due (Background::manual) and returns. Harmless otherwise.
   Result<void> tick();
 
+  // Closes the log's file descriptors if its files are synced and nothing was appended since the
+  // previous call. With thousands of logs, call it every few seconds. The log stays open and locked.
+  // It reopens its directory by path when needed, so it fails if that was moved, and an append can
+  // return EMFILE. Thread-safe, and never waits for a sync. Does nothing in a read-only log.
+  void close_idle_files() noexcept;
+
  private:
   struct Impl;
   explicit Log(std::unique_ptr<Impl> impl) noexcept;

@@ -28,6 +28,7 @@ enum class Ack : std::uint8_t {
   quorum,
 };
 
+class Journal;     // see journal.hpp
 class Replicator;  // see replicator.hpp
 
 // Background flushes for appends with Ack::os: they bound how many of the last records a loss of
@@ -245,6 +246,11 @@ struct Options {
   // appends and checkpoints without a cipher, once the log was opened for writing with one that
   // encrypts. Give every replica the same keys.
   std::shared_ptr<const Cipher> cipher{};
+
+  // Shares its syncs with the journal's other logs; see journal.hpp. Null: the log syncs its own
+  // files. A log that needs a journal after a crash looks here first, and then at the journal's
+  // earlier path. If both fail, opening for writing returns Errc::corrupt.
+  std::shared_ptr<Journal> journal{};
 };
 
 struct AppendOptions {

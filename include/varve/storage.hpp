@@ -222,6 +222,10 @@ class StorageBackend {
   // Returns whether the place that this storage was opened at now holds another log, for example
   // because its directory was moved away and a backup restored in its place.
   virtual bool was_replaced() const { return false; }
+
+  // A hint that the storage is idle and may close its descriptors until the next use. Its files,
+  // mappings and lock stay valid. StorageFile::check_space must then reopen them or fail.
+  virtual void close_descriptors() noexcept {}
 };
 
 }  // namespace varve::inline v0

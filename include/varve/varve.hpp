@@ -13,6 +13,7 @@
 #include "varve/forwarding_storage.hpp"
 #include "varve/inspect.hpp"
 #include "varve/join.hpp"
+#include "varve/journal.hpp"
 #include "varve/log.hpp"
 #include "varve/logger.hpp"
 #include "varve/memory_storage.hpp"

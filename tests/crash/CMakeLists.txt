@@ -13,3 +13,8 @@ endfunction()
 
 varve_crash_test(${VARVE_TEST_CRASH_STATES} crash)
 varve_crash_test(100000 "crash;long")
+
+# The few lives of the quick test may all be without a journal.
+set(test "crash: a log and its journal recover to what was acknowledged")
+add_test(NAME "${test}" COMMAND varve_crash --seed 20 --lives 1)
+set_tests_properties("${test}" PROPERTIES LABELS crash)

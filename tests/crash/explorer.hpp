@@ -14,9 +14,11 @@
 #include <string_view>
 #include <system_error>
 #include <utility>
+#include <vector>
 
 #include "checkpoint_journal.hpp"
 #include "pin_journal.hpp"
+#include "small_journal.hpp"
 #include "support/journal.hpp"
 #include "support/run_codec.hpp"
 #include "support/small_log.hpp"
@@ -39,16 +41,19 @@ class Explorer {
                   .plain_one_in = 2},
                  compacts(seed) ? 5 : 0),
         compacts_(compacts(seed)),
-        stores_checkpoints_(seed % 3 == 0) {}
+        stores_checkpoints_(seed % 3 == 0) {
+    if (seed % 5 == 0) shared_storage_ = std::make_shared<FaultyStorage>(make_memory_storage());
+  }
 
   // Lives one life. Returns what was wrong; empty if nothing was.
   std::string run() {
-    storage_->on_call([this](StorageOp op, std::string_view name) { at_call(op, name); });
+    for (FaultyStorage* disk : disks())
+      disk->on_call([this](StorageOp op, std::string_view name) { at_call(op, name); });
     // Every third life meets a fault besides.
     if (random_.one_in(3)) inject_fault();
     for (std::uint64_t opening = random_.between(2, 4); opening > 0 && wrong_.empty(); --opening)
       live();
-    storage_->on_call({});
+    for (FaultyStorage* disk : disks()) disk->on_call({});
     return wrong_;
   }
 
@@ -71,11 +76,23 @@ class Explorer {
     }
   };
 
+  // The storage of a log, and that of its varve::Journal or null.
+  struct Machine {
+    std::shared_ptr<FaultyStorage> log;
+    std::shared_ptr<FaultyStorage> shared;
+  };
+
+  std::vector<FaultyStorage*> disks() const {
+    if (!shared_storage_) return {storage_.get()};
+    return {storage_.get(), shared_storage_.get()};
+  }
+
   // Every second log is compacted.
   static bool compacts(std::uint64_t seed) noexcept { return split_mix(seed) % 2 == 0; }
 
-  Options options_of(std::uint64_t seed) {
+  Options options_of(std::uint64_t seed, std::shared_ptr<varve::Journal> shared = {}) {
     Options options = small_log();
+    options.journal = std::move(shared);
     options.retention.bytes = retention_bytes_;
     if (compacts_) {
       Compaction& compaction = options.compaction.emplace();
@@ -109,19 +126,24 @@ class Explorer {
       default:
         break;
     }
-    storage_->inject(std::move(fault));
+    (shared_storage_ && random_.one_in(3) ? shared_storage_ : storage_)->inject(std::move(fault));
     faults_ = true;
   }
 
   // From opening to closing, or to a loss of power in between.
   void live() {
-    auto log = Log::open(storage_, options_of(random_.bits()));
+    const std::uint64_t seed = random_.bits();
+    const auto shared = open_small_journal(shared_storage_, seed);
+    // It must keep the records of a log that is not open yet.
+    if (shared.value_or(nullptr) && random_.one_in(2)) write_back(**shared);
+    auto log = shared.has_value() ? Log::open(storage_, options_of(seed, *shared)) : shared.error();
     if (!log) {
       note(1);
       if (!faults_) wrong_ = "opening failed: " + log.error().message();
       return;
     }
-    storage_->clear_faults();  // of those that come later, reading is spared
+    // Of the faults that come later, reading is spared.
+    for (FaultyStorage* disk : disks()) disk->clear_faults();
     // A failed sync may have lost what was only acknowledged as `os`.
     const Survived survived = faults_ ? Survived::power_loss : Survived::process_death;
     if (std::string what = journal_.check(*log, survived); !what.empty()) {
@@ -132,20 +154,49 @@ class Explorer {
     if (wrong_ = checkpoints_.check(*log); !wrong_.empty()) return;
     if (faults_) inject_fault();
     for (std::uint64_t left = random_.between(6, 38); left > 0 && wrong_.empty(); --left) {
-      step(*log);
+      if (*shared) step_shared(*log, **shared);
+      if (wrong_.empty()) step(*log);
       at_rest();
     }
     if (random_.one_in(3)) {
       power_cut_ = true;
-      if (auto cut = storage_->cut_power({random_.bits(), random_.fraction()}); !cut) {
-        wrong_ = "cutting the power failed: " + cut.error().message();
-        return;
+      for (FaultyStorage* disk : disks()) {
+        if (auto cut = disk->cut_power({random_.bits(), random_.fraction()}); !cut)
+          wrong_ = "cutting the power failed: " + cut.error().message();
       }
       journal_.lost_power();
       power_cut_ = false;
       return;
     }
     if (const Offset end = log->end_offset(); log->close()) journal_.durable_below(end);
+  }
+
+  // Most steps sync the log's own files, so these keep records in the journal.
+  void step_shared(Log& log, varve::Journal& shared) {
+    if (random_.one_in(10)) return write_back(shared);
+    const bool by_flush = random_.one_in(4);
+    note(journal_.append(log, 1, by_flush ? Ack::os : Ack::disk) ? 5 : 6);
+    if (by_flush) shared.flush();
+    journal_.durable_below(log.durable_offset());
+    at_rest();
+    if (wrong_.empty() && !faults_ && choices_.one_in(3)) explore_damage();
+  }
+
+  void write_back(varve::Journal& shared) { expect_success(shared.write_back(), "write_back"); }
+
+  // With a damaged or missing journal, the log is either complete or refused. The journal keeps its
+  // unsynced pages, because they hold the only proof that its last sync was not torn.
+  void explore_damage() {
+    ++states_;
+    const auto damaged = damaged_copy(*medium_after(*shared_storage_, {.keep = 1.0}), choices_);
+    const auto shared = open_small_journal(damaged, choices_.bits()).value_or(nullptr);
+    const auto medium = medium_after(*storage_, next_cut());
+    const auto log = Log::open(medium, options_of(choices_.bits(), shared));
+    if (!log && log.error() == Errc::corrupt) return;
+    Expected expected{journal_, pins_, checkpoints_};
+    const std::string what =
+        log ? expected.check(*log, Survived::power_loss) : log.error().message();
+    if (!what.empty()) wrong_ = "with a damaged journal: " + what;
   }
 
   void step(Log& log) {
@@ -362,13 +413,16 @@ class Explorer {
   void explore(const std::string& where) {
     const bool death = choices_.one_in(4);
     const PowerCut cut = death ? PowerCut{.seed = 0, .keep = 1.0} : next_cut();
-    auto storage = death ? after_death(*storage_)
-                         : std::make_shared<FaultyStorage>(medium_after(*storage_, cut));
+    const auto crashed = [&](const FaultyStorage& disk, PowerCut how) {
+      return death ? after_death(disk) : std::make_shared<FaultyStorage>(medium_after(disk, how));
+    };
+    const Machine machine{crashed(*storage_, cut),
+                          shared_storage_ ? crashed(*shared_storage_, next_cut()) : nullptr};
     // Where all of it survives that is what the death of the process leaves, unless a sync has
     // failed.
     const Survived survived =
         cut.keep == 1.0 && !faults_ ? Survived::process_death : Survived::power_loss;
-    if (std::string what = check(std::move(storage), survived); !what.empty())
+    if (std::string what = check(machine, survived); !what.empty())
       wrong_ =
           where +
           (death ? ", process killed"
@@ -376,32 +430,45 @@ class Explorer {
           ": " + what;
   }
 
+  using Media = std::pair<std::shared_ptr<StorageBackend>, std::shared_ptr<StorageBackend>>;
+
+  Media media_after_cut(const Machine& machine) {
+    return {medium_after(*machine.log, next_cut()),
+            machine.shared ? medium_after(*machine.shared, next_cut()) : nullptr};
+  }
+
   // Recovers a state, holds it to the journal, appends, and loses the power again.
-  std::string check(std::shared_ptr<FaultyStorage> storage, Survived survived) {
+  std::string check(const Machine& machine, Survived survived) {
     Expected journal{journal_, pins_, checkpoints_};
     // While the first recovery is at work, one of the states that it leaves.
-    std::shared_ptr<StorageBackend> interrupted;
-    std::uint64_t until = choices_.below(24);
-    storage->on_call([&](StorageOp op, std::string_view) {
+    Media interrupted;
+    std::optional<Expected> before;
+    std::uint64_t until = choices_.below(machine.shared ? 64 : 24);
+    const auto interrupt = [&](StorageOp op, std::string_view) {
       if (changes_nothing(op) || until-- != 0) return;
-      interrupted = medium_after(*storage, next_cut());
-    });
-    std::string what = recover(storage, journal, survived, true);
-    storage->on_call({});
+      interrupted = media_after_cut(machine);
+      before = journal;
+    };
+    machine.log->on_call(interrupt);
+    if (machine.shared) machine.shared->on_call(interrupt);
+    std::string what = recover({machine.log, machine.shared}, journal, survived, true);
+    machine.log->on_call({});
+    if (machine.shared) machine.shared->on_call({});
     if (!what.empty()) return what;
 
-    what = recover(medium_after(*storage, next_cut()), journal, Survived::power_loss, false);
+    what = recover(media_after_cut(machine), journal, Survived::power_loss, false);
     if (!what.empty()) return "after the power went again: " + what;
-    if (!interrupted) return {};
-    Expected before{journal_, pins_, checkpoints_};
-    what = recover(std::move(interrupted), before, Survived::power_loss, false);
+    if (!before) return {};
+    what = recover(interrupted, *before, Survived::power_loss, false);
     return what.empty() ? what : "after the power went while recovering: " + what;
   }
 
-  std::string recover(std::shared_ptr<StorageBackend> storage, Expected& journal, Survived survived,
-                      bool append) {
+  std::string recover(const Media& media, Expected& journal, Survived survived, bool append) {
     ++states_;
-    auto log = Log::open(std::move(storage), options_of(choices_.bits()));
+    const std::uint64_t seed = choices_.bits();
+    const auto shared = open_small_journal(media.second, seed);
+    auto log =
+        shared.has_value() ? Log::open(media.first, options_of(seed, *shared)) : shared.error();
     if (!log) return "opening failed: " + log.error().message();
     note(log->end_offset().value);
     if (!log->recovery().lost.empty()) return "records are reported as lost";
@@ -426,6 +493,7 @@ class Explorer {
   const bool stores_checkpoints_;
   const std::uint64_t retention_bytes_ = random_.one_in(2) ? 3 * small_segment : 0;
   std::shared_ptr<FaultyStorage> storage_ = std::make_shared<FaultyStorage>(make_memory_storage());
+  std::shared_ptr<FaultyStorage> shared_storage_;  // of the varve::Journal; null: there is none
   bool faults_ = false;
   bool power_cut_ = false;  // there is nothing to look at
   std::uint64_t call_ = 0;

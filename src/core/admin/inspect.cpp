@@ -9,6 +9,7 @@
 #include "varve/detail/base/log_error.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/index/index.hpp"
+#include "varve/detail/journal/replayed_view.hpp"
 #include "varve/detail/recovery/checkpoint_check.hpp"
 #include "varve/detail/recovery/examiner.hpp"
 #include "varve/detail/segment/control_frame.hpp"
@@ -45,9 +46,11 @@ Result<void> verify_listed_checkpoint(StorageBackend& storage, ManifestFacts man
 Result<VerifyReport> verify(StorageBackend& storage, const Progress& progress) {
   ExamineOptions options;
   options.progress = progress;
-  VARVE_TRY_ASSIGN(Examination found, examine(storage, options));
+  VARVE_TRY_ASSIGN(const ReplayedView view, ReplayedView::of(storage));
+  VARVE_TRY_ASSIGN(Examination found, examine(*view.storage, options));
   VerifyReport report;
   report.damage = std::move(found.damage);
+  if (view.damage) report.damage.push_back(*view.damage);
   VARVE_TRY_ASSIGN(const auto pins_damage, check_pins(storage, found.manifest.log));
   if (pins_damage) report.damage.push_back(*pins_damage);
   VARVE_TRY(verify_listed_checkpoint(storage, found.manifest, progress, report));
@@ -163,9 +166,10 @@ Result<void> dump(StorageBackend& storage, const std::function<bool(const FrameI
     info.base_offset = {segment.meta.base_offset};
     return show(info);
   };
-  const auto found = examine(storage, options);
+  VARVE_TRY_ASSIGN(const ReplayedView view, ReplayedView::of(storage));
+  const auto found = examine(*view.storage, options);
   if (!found) return found.error();
-  if (!more || found->intact()) return {};
+  if (!more || (found->intact() && !view.damage)) return {};
   // What a writer replaced meanwhile looks like damage, too: verify() looks again.
   VARVE_TRY_ASSIGN(const VerifyReport report, verify(storage));
   for (const Damage& one : report.damage)

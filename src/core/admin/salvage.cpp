@@ -10,6 +10,7 @@
 #include "varve/detail/base/log_error.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
+#include "varve/detail/journal/replay.hpp"
 #include "varve/detail/manifest/dropped.hpp"
 #include "varve/detail/manifest/truncate_suffix.hpp"
 #include "varve/detail/recovery/checkpoint_check.hpp"
@@ -36,6 +37,12 @@ class Salvager {
 
   Result<SalvageReport> run() {
     VARVE_TRY(check_place(storage_, {.create = false}));  // a lock is a file, too
+    // Its logs could no longer tell that it has lost records.
+    if (storage_.stat(journal_name))
+      return Error(
+          Errc::invalid_argument,
+          storage_.describe() +
+              " is a journal; salvage the logs that do not open without it, and then delete it");
     VARVE_TRY_ASSIGN(const auto lock, storage_.lock());
     auto done = salvage_locked();
     if (!done) {  // there may have been no room for more: at least it takes none itself
@@ -53,6 +60,8 @@ class Salvager {
     VARVE_TRY(remove_unfinished());
     VARVE_TRY(choose_copy_suffix());
     VARVE_TRY(restore_headers());
+    VARVE_TRY_ASSIGN(const auto journaled, JournaledFrames::load(storage_, nullptr));
+    VARVE_TRY(journaled.write_to(storage_));
     if (auto manifest = load_manifest(storage_).value_or(std::nullopt)) {
       VARVE_TRY(keep_replaced(*manifest));
       VARVE_TRY_ASSIGN(const Inventory inventory, take_inventory(storage_));
@@ -63,6 +72,7 @@ class Salvager {
           return cut.error();
     }
     VARVE_TRY_ASSIGN(found_, examine(storage_, options_));
+    if (journaled.damage()) found_.damage.push_back(*journaled.damage());
     VARVE_TRY(set_aside_damaged_pins());
     VARVE_TRY(choose_checkpoint());
     if (found_.intact()) {
@@ -377,6 +387,7 @@ class Salvager {
     manifest.dropped.insert(manifest.dropped.end(), dropped_.begin(), dropped_.end());
     manifest.clean = true;
     manifest.salvaging = true;
+    manifest.journal = {};
     manifest.cleaned_offset = 0;  // what superseded a record may be lost
     ++manifest.generation;
     manifest.next_segment_id = next_id_;

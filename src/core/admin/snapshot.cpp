@@ -20,6 +20,7 @@
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/checkpoint/checkpoint_file.hpp"
 #include "varve/detail/index/index.hpp"
+#include "varve/detail/journal/replayed_view.hpp"
 #include "varve/detail/manifest/replica_state.hpp"
 #include "varve/detail/recovery/damage.hpp"
 #include "varve/detail/recovery/recovery.hpp"
@@ -411,6 +412,7 @@ class Snapshotter {
   // The manifest comes last, and only when all that it speaks of is durable.
   Result<void> commit(const LogEnd& end) {
     manifest_.clean = true;
+    manifest_.journal = {};
     manifest_.next_offset = end.next_offset;
     manifest_.next_sequence = end.next_sequence;
     manifest_.next_position = end.next_position;
@@ -461,7 +463,10 @@ Result<SnapshotReport> restore_quietly(StorageBackend& backup, StorageBackend& t
   VARVE_TRY(check_empty(to));
   VARVE_TRY(check_intact(backup, progress));
   const SnapshotOptions options{.share = false, .time_percent = 100, .progress = progress};
-  return Snapshotter(backup, to, options, nullptr).run([&] { return check_intact(to, progress); });
+  VARVE_TRY_ASSIGN(const ReplayedView view, ReplayedView::of(backup));
+  return Snapshotter(*view.storage, to, options, nullptr).run([&] {
+    return check_intact(to, progress);
+  });
 }
 
 }  // namespace
@@ -507,7 +512,13 @@ Result<SnapshotReport> detail::snapshot(StorageBackend& from, StorageBackend& to
 Result<SnapshotReport> snapshot(StorageBackend& from, StorageBackend& to,
                                 const SnapshotOptions& options) {
   std::mutex nobody_gives;
-  return detail::snapshot(from, to, options, nobody_gives, nullptr);
+  const auto view = ReplayedView::of(from);
+  if (view && !view->damage)
+    return detail::snapshot(*view->storage, to, options, nobody_gives, nullptr);
+  const Error error = view ? in_log(from, journal_refusal(*view->damage)) : view.error();
+  EventLog(options.logger, from.describe())
+      .write_error(events::snapshot_failed, error, to.describe());
+  return error;
 }
 
 Result<SnapshotReport> snapshot(const std::filesystem::path& from, const std::filesystem::path& to,

@@ -14,7 +14,7 @@ namespace varve::inline v0::detail {
 
 Appender::Appender(std::shared_ptr<LogCore> core, std::shared_ptr<ManifestKeeper> manifest,
                    const BatchEncoder& encoder, const LogEnd& end,
-                   std::shared_ptr<SegmentWriter> active)
+                   std::shared_ptr<SegmentWriter> active, std::shared_ptr<SharedFlush> journal)
     : core_(std::move(core)),
       manifest_(std::move(manifest)),
       encoder_(encoder),
@@ -24,10 +24,9 @@ Appender::Appender(std::shared_ptr<LogCore> core, std::shared_ptr<ManifestKeeper
       active_(std::move(active)),
       as_closed_(manifest_->look([](const ManifestFacts& now) { return now.clean; })),
       now_ms_(std::max<std::int64_t>(end.append_time_ms, 0)),
-      durable_position_(end.next_position),
       allocator_(*core_,
                  manifest_->look([](const ManifestFacts& now) { return now.next_segment_id; })),
-      commit_(*core_, /*delays=*/core_->options.replicator == nullptr) {}  // replicators batch
+      flusher_(*core_, *manifest_, *this, mutex_, end.next_position, std::move(journal)) {}
 
 void Appender::on_work(std::function<void()> ahead, std::function<void()> chores) {
   const std::lock_guard lock(mutex_);
@@ -105,7 +104,7 @@ Result<OffsetRange> Appender::append(const MeasuredBatch& batch, const AppendOpt
 
 // For an append with Ack::disk that was called then.
 Result<void> Appender::wait_disk(std::uint64_t end, std::chrono::steady_clock::time_point called) {
-  VARVE_TRY(wait_durable(end, std::nullopt, /*appended=*/true));
+  VARVE_TRY(flusher_.wait_durable(end, std::nullopt, /*appended=*/true));
   core_->counters.durable_append_time.add(std::chrono::steady_clock::now() - called);
   return {};
 }
@@ -340,12 +339,8 @@ std::uint64_t Appender::end_position() const noexcept {
   return active_ ? active_->base_position() + active_->position().value : end_.next_position;
 }
 
-std::uint32_t Appender::sync_lag() const noexcept { return lag_to(end_position()); }
-
-// How far before a frame at that position of the log the durable end is.
-std::uint32_t Appender::lag_to(std::uint64_t position) const noexcept {
-  const std::uint64_t lag = (position - durable_position_) / sync_lag_unit;
-  return lag < sync_lag_unknown ? static_cast<std::uint32_t>(lag) : sync_lag_unknown;
+std::uint32_t Appender::sync_lag() const noexcept {
+  return flusher_.files().lag_to(end_position());
 }
 
 }  // namespace varve::inline v0::detail

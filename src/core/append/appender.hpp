@@ -1,6 +1,6 @@
 // Appender: places records at the end of a log and rolls its segments. Any number of threads
 // append, ordered by a short lock. BatchEncoder prepares their records, SegmentAllocator the files,
-// and GroupCommit lets them share a flush.
+// and LogFlusher makes them durable.
 #pragma once
 
 #include <algorithm>
@@ -18,7 +18,7 @@
 #include "append/file_watch.hpp"
 #include "runtime/doorbell.hpp"
 #include "varve/detail/append/batch_encoder.hpp"
-#include "varve/detail/append/group_commit.hpp"
+#include "varve/detail/append/log_flusher.hpp"
 #include "varve/detail/append/segment_allocator.hpp"
 #include "varve/detail/manifest/log_end.hpp"
 #include "varve/detail/manifest/manifest.hpp"
@@ -46,11 +46,12 @@ struct Filling {
   std::optional<std::int64_t> first_append_ms{};  // unless that was before the log was opened
 };
 
-class Appender {
+class Appender final : FlushSource {
  public:
   // `active`: the segment to go on with, after a clean close; null otherwise. `encoder` outlives it.
   Appender(std::shared_ptr<LogCore> core, std::shared_ptr<ManifestKeeper> manifest,
-           const BatchEncoder& encoder, const LogEnd& end, std::shared_ptr<SegmentWriter> active);
+           const BatchEncoder& encoder, const LogEnd& end, std::shared_ptr<SegmentWriter> active,
+           std::shared_ptr<SharedFlush> journal);
 
   // Not for a replicated log: see append_entries().
   Result<OffsetRange> append(const MeasuredBatch& batch, const AppendOptions& options);
@@ -66,28 +67,13 @@ class Appender {
   // Errc::failed or Errc::closed if the log accepts no more appends.
   Result<void> check_open() const;
 
-  // Makes everything durable, the names of all files included.
-  Result<void> sync();
-
-  // What a flush made durable; null: there was nothing to do. Observers are to hear of it when no
-  // lock is held.
-  struct Synced {
-    std::uint64_t end_offset = 0;
-    std::chrono::nanoseconds took{};
-  };
-  void tell(const std::optional<Synced>& synced) const noexcept;
-
-  // The same of the segments that were rolled only: their successor is still growing, and dear to
-  // flush. Does not tell.
-  Result<std::optional<Synced>> sync_rolled();
+  LogFlusher& flusher() noexcept { return flusher_; }
 
   // Seals that segment, which has records, if it still is the active one.
   Result<void> roll_if_active(const SegmentWriter& segment);
 
-  // Waits until all below `end` is durable, leading flushes if need be. False when the time is
-  // over. `appended`: the log has reached `end`, so if it ends earlier now the records were synced
-  // and then truncated, and there is nothing to wait for.
-  Result<bool> wait_durable(std::uint64_t end, const Deadline& deadline, bool appended = false);
+  // See Log::close_idle_files.
+  void close_idle_files() noexcept;
 
   // The end of the log while replace_tail() blocks appends. All of it is durable.
   struct Tail {
@@ -151,8 +137,8 @@ class Appender {
   bool has_unsynced() const;
   std::shared_ptr<SegmentWriter> active() const;
   Filling filling() const;
-  SegmentMeta active_meta() const;                         // id 0: there is none
-  SegmentMeta unrecorded_after(std::size_t rolled) const;  // the segment after that many, as begun
+  SegmentMeta active_meta() const;  // id 0: there is none
+  SegmentMeta unrecorded_after(std::size_t rolled) const override;
   LogEnd end() const;
 
  private:
@@ -166,7 +152,6 @@ class Appender {
   void count_rolled() noexcept;
   Result<void> check_stored();
   Result<void> check_files();
-  Result<void> sync_while_locked();
   void continue_at(NewEnd next) noexcept;
   LogEnd end_locked() const noexcept;
   void note_clock_behind(std::int64_t clock_ms) noexcept;
@@ -193,20 +178,17 @@ class Appender {
   std::uint64_t unsynced_bytes() const noexcept;
   bool wants_large_pages() const noexcept;
   std::uint32_t sync_lag() const noexcept;
-  std::uint32_t lag_to(std::uint64_t position) const noexcept;
   void tick_clock(Ack ack) noexcept;
   void note_first_append() noexcept;
   void notice_work() noexcept;
-  void notice_flush(std::uint64_t bytes) noexcept;
-  enum class Reach : std::uint8_t { all, rolled };  // of a flush
-  Result<void> flush_all(GroupCommit::Lead lead);
-  Result<std::optional<Synced>> lead_flush(GroupCommit::Lead lead, Reach reach);
-  void prove_durable(bool leading) noexcept;
-  struct Unsynced;
-  Result<bool> take_unsynced(Reach reach, Unsynced& taken);
-  Result<std::optional<Synced>> flush(Reach reach);
-  bool list_first_segment();
-  Result<void> sync_files(const std::vector<std::shared_ptr<SegmentFile>>& files, bool names);
+
+  // FlushSource
+  SegmentWriter* written_segment() const noexcept override {
+    return writing_ ? active_.get() : nullptr;
+  }
+  Result<void> check_flush() override;
+  LogPoint seal_for_flush() noexcept override;
+  void notice_flush(std::uint64_t bytes) noexcept override;
 
   const std::shared_ptr<LogCore> core_;
   const std::shared_ptr<ManifestKeeper> manifest_;
@@ -225,10 +207,7 @@ class Appender {
   std::int64_t timestamp_ms_ = 0;                // for records without one; see default_timestamp()
   std::int64_t skew_noticed_ms_ = no_time;       // now_ms_ when maintenance was last woken for skew
   Doorbell followers_{};                         // in other processes
-  std::uint64_t durable_position_;               // of the durable end, counted through all segments
-  std::vector<std::shared_ptr<SegmentFile>> unsynced_;  // rolled since the last flush
-  bool names_unsynced_ = false;
-  bool list_active_ = false;  // the manifest does not list the active segment yet
+  std::uint64_t idle_position_ = 0;              // the end at the last close_idle_files()
   std::vector<RolledSegment> rolled_;
   std::atomic<std::size_t> rolled_count_{0};
   std::atomic<std::uint64_t> rolled_bytes_{0};
@@ -247,7 +226,7 @@ class Appender {
   FileWatch files_{*core_, *manifest_};
 
   SegmentAllocator allocator_;  // its lock is taken after mutex_
-  GroupCommit commit_;
+  LogFlusher flusher_;
 };
 
 // A store that the medium could not take went nowhere, and nothing after it will be found. The

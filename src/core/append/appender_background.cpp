@@ -21,6 +21,7 @@ std::uint64_t ahead_bytes(SegmentWriter& segment, std::uint64_t unsynced) {
 
 // Tells the background, once, when the active segment will soon want something.
 [[gnu::noinline]] void Appender::notice_work() noexcept {
+  if (JournalMember* const member = flusher_.member()) member->note_append();
   if (!call_chores_) return;
   streaming_.store(wants_large_pages() && core_->options.background == Background::thread,
                    std::memory_order_relaxed);
@@ -96,12 +97,13 @@ bool Appender::wants_sync() const {
 std::uint64_t Appender::unsynced_bytes() const noexcept {
   const std::uint64_t end =
       active_ ? active_->base_position() + active_->end_if_sealed().value : end_.next_position;
-  return end - durable_position_;
+  return end - flusher_.files().durable_position();
 }
 
 bool Appender::has_unsynced() const {
   const std::lock_guard lock(mutex_);
-  return end_position() != durable_position_ || (active_ && !active_->open_frame_empty());
+  return end_position() != flusher_.files().durable_position() ||
+         (active_ && !active_->open_frame_empty());
 }
 
 std::shared_ptr<SegmentWriter> Appender::active() const {
@@ -128,7 +130,7 @@ SegmentMeta Appender::unrecorded_after(std::size_t rolled) const {
   meta.end_sequence = meta.base_sequence;
   // As far as it is known to be durable: its begin, or nothing yet.
   constexpr auto begun = static_cast<std::uint32_t>(after_begin.value);
-  meta.end_position = durable_position_ >= meta.base_position + begun ? begun : 0;
+  meta.end_position = flusher_.files().synced_position() >= meta.base_position + begun ? begun : 0;
   meta.newest_ms = no_time;
   return meta;
 }

@@ -52,7 +52,11 @@ Result<void> Appender::append_entry(const ReplicaEntry& entry) {
 }
 
 Result<void> Appender::change_end(const std::function<Result<NewEnd>(bool& begun)>& change) {
-  const GroupCommit::Lead lead = commit_.become_leader();
+  const GroupCommit::Lead lead = flusher_.files().commit().become_leader();
+  {
+    const std::lock_guard lock(mutex_);
+    VARVE_TRY(flusher_.hold_end());
+  }
   bool begun = false;
   Result<NewEnd> changed = NewEnd{};
   // A change that was begun must not be forgotten, not even for want of memory to go on.
@@ -68,6 +72,7 @@ Result<void> Appender::change_end(const std::function<Result<NewEnd>(bool& begun
     if (changed->epoch) epoch_.store(changed->epoch->value, std::memory_order_relaxed);
     continue_at(*std::move(changed));
   }
+  if (JournalMember* const member = flusher_.member()) member->release_if_unlisted();
   mark_end();
   return {};
 }

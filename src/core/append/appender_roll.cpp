@@ -17,7 +17,7 @@ Result<void> Appender::roll(std::uint64_t body_bytes) {
 
   // All memory first: after the rename nothing may fail.
   rolled_.reserve(rolled_.size() + 1);
-  unsynced_.reserve(unsynced_.size() + 1);
+  flusher_.files().reserve_roll();
   auto view = std::make_shared<ActiveView>();
   auto draft = core_->segments.draft();
   VARVE_TRY_ASSIGN(auto next, allocator_.take({next_offset()}, body_bytes));
@@ -36,8 +36,8 @@ Result<void> Appender::enlarge(std::uint64_t body_bytes) {
   spare_noticed_ = false;
   VARVE_TRY_ASSIGN(active_, allocator_.enlarge(*active_, body_bytes));
   open_frame();
-  names_unsynced_ = true;
-  list_active_ = true;  // readers in other processes look at the file anew when the manifest is
+  // Readers in other processes open the file again when the manifest changes.
+  flusher_.files().note_new_file(nullptr);
   publish_active(std::move(view), std::move(draft));
   return {};
 }
@@ -61,6 +61,7 @@ Result<void> Appender::roll_if_active(const SegmentWriter& segment) {
 void Appender::install(std::shared_ptr<SegmentWriter> next, SegmentList& list) noexcept {
   BeginBody begin{end_.next_position, end_.segment_id, end_.segment_end};
   FrameFields first{end_.next_offset, end_.next_sequence, now_ms_, epoch().value, 0};
+  flusher_.files().note_new_file(active_ ? active_->shared_file() : nullptr);
   if (active_) {
     active_->seal_frame(sync_lag());
     active_->end(fields(), sync_lag());
@@ -68,17 +69,13 @@ void Appender::install(std::shared_ptr<SegmentWriter> next, SegmentList& list) n
     first = fields();
     const SegmentMeta sealed = active_->meta(true);
     list.sealed.push_back(sealed);
-    unsynced_.push_back(active_->shared_file());
     rolled_.push_back({sealed, std::move(active_)});
     count_rolled();
     core_->counters.rolled.add(1);
-  } else {
-    list_active_ = true;
   }
-  next->begin(first, begin, lag_to(begin.base_position + segment_header_bytes));
+  next->begin(first, begin, flusher_.files().lag_to(begin.base_position + segment_header_bytes));
   active_ = std::move(next);
   open_frame();
-  names_unsynced_ = true;
   spare_noticed_ = false;
   noticed_at_ = 0;
   flushes_in_large_page_ = 0;

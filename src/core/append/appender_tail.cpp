@@ -9,34 +9,16 @@
 
 namespace varve::inline v0::detail {
 
-// Syncs everything without releasing mutex_. The caller also leads the flush.
-Result<void> Appender::sync_while_locked() {
-  if (!writing_ || !active_) return {};
-  seal_and_open_frame();
-  std::vector<std::shared_ptr<SegmentFile>> files = unsynced_;
-  files.push_back(active_->shared_file());
-  if (auto synced = keep_failure([&] { return sync_files(files, names_unsynced_); }); !synced) {
-    core_->fail(synced.error());
-    return core_->failure.answer();
-  }
-  unsynced_.clear();
-  names_unsynced_ = sync_noticed_ = false;
-  durable_position_ = end_position();
-  active_->certify(sync_lag());
-  core_->marks.durable.store(active_->next_offset(), std::memory_order_release);
-  return {};
-}
-
 Result<void> Appender::replace_tail(const std::function<Result<void>(Tail&)>& change) {
   Tail tail;
   Result<void> changed = Error(std::make_error_code(std::errc::not_enough_memory));
   {
-    const auto lead = commit_.become_leader();
+    const auto lead = flusher_.files().commit().become_leader();
     const std::lock_guard lock(mutex_);
     (void)guarded([&] {
       changed = [&]() -> Result<void> {
         VARVE_TRY(check_open());
-        VARVE_TRY(sync_while_locked());
+        VARVE_TRY(flusher_.hold_end());
         tail = {end_locked(), epoch().value, rolled_};
         if (active_) tail.unrecorded.push_back({active_->meta(true), active_});
         return change(tail);
@@ -61,19 +43,15 @@ void Appender::continue_at(NewEnd next) noexcept {
   active_ = std::move(next.active);
   rolled_.clear();
   count_rolled();
-  unsynced_.clear();
   first_append_ms_.reset();
   now_ms_ = std::max<std::int64_t>(end_.append_time_ms, 0);
-  durable_position_ = end_.next_position;
-  names_unsynced_ = list_active_ = spare_noticed_ = sync_noticed_ = false;
+  spare_noticed_ = sync_noticed_ = false;
   noticed_at_ = 0;
   flushes_in_large_page_ = 0;
   as_closed_ = false;
   writing_ = false;
-  commit_.cover(end_.next_offset);
-  Watermarks& marks = core_->marks;
-  marks.durable.store(end_.next_offset, std::memory_order_release);
-  marks.end.store(end_.next_offset, std::memory_order_release);
+  flusher_.files().restart_at({end_.next_offset, end_.next_position});
+  core_->marks.end.store(end_.next_offset, std::memory_order_release);
 }
 
 void Appender::wake_maintenance() {

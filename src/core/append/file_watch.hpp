@@ -31,7 +31,10 @@ class FileWatch {
   bool time_moved() const noexcept { return time_ms_ != checked_ms_; }
 
   // Makes the next check() run regardless of the time.
-  void expire() noexcept { next_check_ = {}; }
+  void expire() noexcept {
+    next_check_ = {};
+    checked_ms_ = no_time;
+  }
 
   // Checks the lock, the manifest and the `active` segment (null: none), unless that was done
   // recently. After a pause or expire(), also checks the sealed segments. Returns Errc::failed after

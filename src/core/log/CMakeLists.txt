@@ -4,6 +4,7 @@ target_sources(
   image_checkpoint.cpp
   image_format.cpp
   image_receiver.cpp
+  journal.cpp
   log.cpp
   log_append.cpp
   log_async.cpp

@@ -14,6 +14,7 @@
 #include "read/subscription_impl.hpp"
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/log_error.hpp"
+#include "varve/detail/journal/replay.hpp"
 #include "varve/detail/segment/segment_meta.hpp"
 #include "varve/file_storage.hpp"
 
@@ -40,7 +41,7 @@ Result<void> in_time(const Result<bool>& came) {
 
 Result<void> Log::sync() {
   VARVE_TRY(impl_->check_writable());
-  return impl_->report_failure(impl_->appender->sync());
+  return impl_->report_failure(impl_->appender->flusher().sync());
 }
 
 Result<void> Log::wait(Offset offset, Ack ack, std::chrono::milliseconds timeout) const {
@@ -54,7 +55,7 @@ Result<void> Log::wait(Offset offset, Ack ack, std::chrono::milliseconds timeout
   if (!impl_->appender || only_looks) return in_time(wait_durable(core, offset.value, deadline));
   const std::uint64_t end =
       std::max(offset.value + 1, offset.value);  // of the greatest number: itself
-  return in_time(impl_->report_failure(impl_->appender->wait_durable(end, deadline)));
+  return in_time(impl_->report_failure(impl_->appender->flusher().wait_durable(end, deadline)));
 }
 
 Result<void> Log::wait(Offset offset, std::chrono::milliseconds timeout) const {
@@ -135,13 +136,14 @@ Result<SnapshotReport> Log::snapshot(StorageBackend& to, const SnapshotOptions& 
       return ready.error();
     }
   }
+  if (impl_->journal_damage) return in_log(*core->storage, journal_refusal(*impl_->journal_damage));
   return detail::snapshot(*core->storage, to, how, core->replacing_files,
                           core->options.environment.get());
 }
 
 // Makes durable what there is, and records what is sealed.
 Result<void> Log::Impl::prepare_snapshot() const {
-  VARVE_TRY(report_failure(appender->sync()));
+  VARVE_TRY(report_failure(appender->flusher().sync()));
   // What is not recorded as sealed is copied: where that is for want of room here, there may be
   // some in `to`.
   auto recorded = report_failure(chores->record_rolled());
@@ -159,6 +161,10 @@ Result<void> Log::tick() {
   if (auto compacted = impl_->chores->compact_when_due(ignored, Pace::free); done)
     done = std::move(compacted);
   return impl_->report_failure(prepared ? std::move(done) : std::move(prepared));
+}
+
+void Log::close_idle_files() noexcept {
+  if (impl_->appender && impl_->here()) impl_->appender->close_idle_files();
 }
 
 // ---- reading -----------------------------------------------------------------------------------

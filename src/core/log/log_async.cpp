@@ -80,7 +80,8 @@ bool Log::Impl::append_round(AsyncQueue::Requests& round,
     synced = true;
     auto durable = keep_failure([&]() -> Result<void> {
       const std::uint64_t end = (*one.result)->end.value;
-      VARVE_TRY(report_failure(appender->wait_durable(end, std::nullopt, /*appended=*/true)));
+      VARVE_TRY(
+          report_failure(appender->flusher().wait_durable(end, std::nullopt, /*appended=*/true)));
       return {};
     });
     if (durable)

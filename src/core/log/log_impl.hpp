@@ -57,6 +57,7 @@ struct Log::Impl {
 
   // Open for reading only.
   std::shared_ptr<detail::Follower> follower{};
+  std::optional<Damage> journal_damage{};
 
   // The log's end when an append was refused for want of room last: the host hears of it once.
   std::atomic<std::uint64_t> full_at{~std::uint64_t{0}};
@@ -160,8 +161,10 @@ struct Log::Impl {
 
   static Result<std::unique_ptr<Impl>> open(std::shared_ptr<StorageBackend> storage,
                                             Options options);
-  Result<void> open_writer(std::shared_ptr<StorageBackend> storage, Options options);
-  Result<void> open_reader(std::shared_ptr<StorageBackend> storage, Options options);
+  Result<void> open_writer(std::shared_ptr<StorageBackend> storage, Options options,
+                           std::shared_ptr<detail::SharedFlush> journal);
+  Result<void> open_reader(std::shared_ptr<StorageBackend> storage, Options options,
+                           const detail::JournalStore* journal);
   Result<void> start_background();
   Result<void> start_compactor();
   bool watch_removals();

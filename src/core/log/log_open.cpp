@@ -10,6 +10,7 @@
 #include "read/reader_impl.hpp"
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/log_error.hpp"
+#include "varve/detail/journal/replayed_view.hpp"
 #include "varve/detail/policy/compaction.hpp"
 #include "varve/detail/policy/retention.hpp"
 #include "varve/detail/recovery/recovery.hpp"
@@ -138,19 +139,30 @@ Result<std::unique_ptr<Log::Impl>> Log::Impl::open(std::shared_ptr<StorageBacken
   VARVE_TRY(check(options));
   auto impl = std::make_unique<Impl>();
   const auto begin = std::chrono::steady_clock::now();
+  // Taken out of the options, which a Reader may keep long after the log is closed.
+  std::shared_ptr<SharedFlush> journal;
+  if (const auto owner = std::exchange(options.journal, nullptr)) {
+    VARVE_TRY_ASSIGN(SharedFlush* const shared, owner->shared_flush());
+    journal = {owner, shared};
+  }
   if (options.access == Access::read_only)
-    VARVE_TRY(impl->open_reader(std::move(storage), std::move(options)));
+    VARVE_TRY(impl->open_reader(std::move(storage), std::move(options),
+                                journal ? &journal->store() : nullptr));
   else
-    VARVE_TRY(impl->open_writer(std::move(storage), std::move(options)));
+    VARVE_TRY(impl->open_writer(std::move(storage), std::move(options), std::move(journal)));
   impl->report.took = std::chrono::duration_cast<std::chrono::microseconds>(
       std::chrono::steady_clock::now() - begin);
   return impl;
 }
 
-Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Options options) {
+Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Options options,
+                                    std::shared_ptr<SharedFlush> journal) {
   VARVE_TRY(check_place(*storage, options));  // a lock is a file, too
   VARVE_TRY_ASSIGN(lock, storage->lock());
+  VARVE_TRY_ASSIGN(const std::uint64_t lease,
+                   replay_journal(*storage, journal ? &journal->store() : nullptr));
   VARVE_TRY_ASSIGN(Recovered recovered, recover_for_writing(*storage, options));
+  if (journal) journal->store().release_recovered(lease, *storage);
   report = std::move(recovered.report);
   core = std::make_shared<LogCore>(std::move(storage), recovered.manifest.log, std::move(options));
 
@@ -183,7 +195,8 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
   const bool has_own_codec = find_codec(core->options.codecs, encrypted_codec) != nullptr;
   encoder.emplace(core->options,
                   /*lacks_cipher=*/was_encrypted && !core->options.cipher && !has_own_codec);
-  appender = std::make_unique<Appender>(core, manifest, *encoder, recovered.end, std::move(active));
+  appender = std::make_unique<Appender>(core, manifest, *encoder, recovered.end, std::move(active),
+                                        std::move(journal));
   chores = std::make_unique<Chores>(core, manifest, *appender);
   VARVE_TRY(chores->named_pins().recover());
   chores->warn_of_clock_skew();
@@ -274,9 +287,14 @@ Result<void> Log::set_compaction(std::optional<Compaction> compaction) {
   return {};
 }
 
-Result<void> Log::Impl::open_reader(std::shared_ptr<StorageBackend> storage, Options options) {
+Result<void> Log::Impl::open_reader(std::shared_ptr<StorageBackend> storage, Options options,
+                                    const JournalStore* journal) {
+  VARVE_TRY_ASSIGN(const ReplayedView view, ReplayedView::of(storage, journal));
+  storage = view.storage;
+  journal_damage = view.damage;
   VARVE_TRY_ASSIGN(Recovered recovered, recover_for_reading(*storage, options));
   report = recovered.report;
+  if (journal_damage) report.lost.push_back(*journal_damage);
   core = std::make_shared<LogCore>(std::move(storage), recovered.manifest.log, std::move(options));
   follower = std::make_shared<Follower>(*core);
   VARVE_TRY(follower->adopt(std::move(recovered)));
@@ -343,6 +361,7 @@ Result<void> Log::Impl::close_writer() {
   auto retired = chores->retire(closed.has_value());
   if (closed) closed = std::move(retired);
   appender->discard_spare();
+  if (JournalMember* const member = appender->flusher().member()) member->close();
   if (!closed_within) lock.reset();
   return report_failure(std::move(closed));
 }

@@ -92,7 +92,7 @@ Result<void> Log::Impl::start_completer() {
 void Log::Impl::complete_submissions() noexcept {
   submissions.complete([this](const SubmitQueue::Submission& one) -> Result<void> {
     VARVE_TRY(report_failure(
-        appender->wait_durable(one.offsets.end.value, std::nullopt, /*appended=*/true)));
+        appender->flusher().wait_durable(one.offsets.end.value, std::nullopt, /*appended=*/true)));
     core->counters.durable_append_time.add(std::chrono::steady_clock::now() - one.called);
     return {};
   });

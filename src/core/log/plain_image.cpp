@@ -10,6 +10,7 @@
 #include "log/image_format.hpp"
 #include "varve/detail/base/log_error.hpp"
 #include "varve/detail/base/try.hpp"
+#include "varve/detail/journal/replay.hpp"
 #include "varve/detail/recovery/recovery.hpp"
 #include "varve/detail/state/checkpoint_cursor.hpp"
 #include "varve/detail/store/native_body.hpp"
@@ -137,6 +138,7 @@ Result<std::unique_ptr<ReplicaImage>> open_plain_image(std::shared_ptr<StorageBa
   options.create = false;
   VARVE_TRY(check_place(*storage, options));
   VARVE_TRY_ASSIGN(auto lock, storage->lock());
+  VARVE_TRY(replay_journal(*storage, nullptr));
   VARVE_TRY_ASSIGN(const Recovered log, recover_for_reading(*storage, options));
   if (log.manifest.replicated) return Error(Errc::invalid_argument, "the log is already a replica");
   if (!log.report.lost.empty())

@@ -69,7 +69,7 @@ Result<void> ReplicaWriter::truncate_prefix(Offset new_start) {
   const std::uint64_t start = std::min(new_start.value, core_->marks.end.load());
   if (start <= core_->requested_start.load()) return {};
   // After a power loss, other records could get the offsets of those that were not durable.
-  VARVE_TRY(appender_.wait_durable(start, std::nullopt));
+  VARVE_TRY(appender_.flusher().wait_durable(start, std::nullopt));
   VARVE_TRY(chores_.while_open([&] { return set_requested_start(start); }));
   appender_.wake_maintenance();
   return {};
@@ -148,7 +148,7 @@ Result<void> ReplicaWriter::append(std::span<const ReplicaEntry> entries) {
 
 Result<void> ReplicaWriter::sync() {
   const std::uint64_t index = end().index;
-  VARVE_TRY(answer(appender_.sync()));
+  VARVE_TRY(answer(appender_.flusher().sync()));
   state_->raise_synced_index(index);
   return {};
 }
@@ -198,6 +198,7 @@ Result<void> ReplicaWriter::cut(const std::function<void(Manifest&)>& change, bo
   const auto mark = [&](Manifest& manifest) {
     manifest.clean = false;
     manifest.truncating = true;
+    manifest.journal = {};  // its frames would bring back truncated entries
     change(manifest);
     // It may not know of the last ones yet, if there was no room to tell it.
     for (const SegmentMeta& one : manifest.segments)

@@ -84,7 +84,7 @@ Result<void> Chores::sync_when_due(Deadline& next) {
     if (unsynced) be_called_at(next, due);
     return {};
   }
-  auto synced = appender_.sync();
+  auto synced = appender_.flusher().sync();
   const std::lock_guard lock(last_sync_mutex_);
   last_sync_ = std::chrono::steady_clock::now();
   return synced;
@@ -166,7 +166,7 @@ Result<void> Chores::record_rolled(std::unique_lock<std::mutex> lock) {
     if (auto file = core_.storage->open(one.meta.name(), OpenMode::read)) (*file)->write_out();
   }
   // Nothing may be called sealed that is not durable, the name of its successor included.
-  const auto synced = appender_.sync_rolled();
+  const auto synced = appender_.flusher().sync_rolled();
   Result<void> recorded = synced.has_value() ? Result<void>() : synced.error();
   if (recorded) {
     const SegmentMeta next = appender_.unrecorded_after(rolled.size());
@@ -194,7 +194,7 @@ Result<void> Chores::record_rolled(std::unique_lock<std::mutex> lock) {
     for (RolledSegment& one : rolled) one.writer.reset();  // an observer may take its time
   }
   lock.unlock();
-  if (synced.has_value()) appender_.tell(*synced);
+  if (synced.has_value()) appender_.flusher().tell(*synced);
   if (!recorded) return recorded;
   for (const RolledSegment& one : rolled) tell_sealed(one.meta);
   return {};
@@ -258,6 +258,7 @@ Result<void> Chores::record_clean() {
   }
   VARVE_TRY(structure_.change_manifest([&](Manifest& manifest) {
     manifest.clean = true;
+    manifest.journal = {};
     manifest.next_offset = end.next_offset;
     manifest.next_sequence = end.next_sequence;
     manifest.next_position = empty ? active->base_position() : end.next_position;
@@ -296,7 +297,7 @@ Result<void> Chores::retire(bool all_recorded) {
 
 Result<void> Chores::exclusively(const std::function<Result<void>()>& change) {
   for (;;) {
-    VARVE_TRY(appender_.sync());
+    VARVE_TRY(appender_.flusher().sync_files());
     VARVE_TRY(record_rolled());
     const std::lock_guard lock(structure_.mutex);
     if (appender_.rolled_count() != 0) continue;  // sealed for its age, just now

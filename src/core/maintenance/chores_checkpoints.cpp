@@ -19,7 +19,7 @@ Result<void> Chores::store_checkpoint(const CheckpointMeta& checkpoint, const Ch
     VARVE_TRY(check());
     if (checkpoint.offset > core_.marks.end.load()) continue;  // its suffix was just truncated
     VARVE_TRY(prepare_trim({trimmer_.allowed_start(checkpoint.trim_offset)}));
-    VARVE_TRY(appender_.wait_durable(checkpoint.offset, std::nullopt));
+    VARVE_TRY(appender_.flusher().wait_durable(checkpoint.offset, std::nullopt));
     break;
   }
   // A pass that is running may reach beyond the checkpoint.

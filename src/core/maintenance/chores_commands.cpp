@@ -81,7 +81,7 @@ Result<void> Chores::truncate_prefix(Offset new_start, Offset allowed) {
 Result<void> Chores::prepare_trim(Offset new_start) {
   if (is_worth_sealing(new_start)) VARVE_TRY(seal_active());
   // A start above a torn-off end would make no sense after a crash.
-  VARVE_TRY(appender_.wait_durable(new_start.value, std::nullopt));
+  VARVE_TRY(appender_.flusher().wait_durable(new_start.value, std::nullopt));
   return store_in_any_room(*core_.storage, structure_.manifest->snapshot(),
                            [&] { return record_rolled(); });
 }

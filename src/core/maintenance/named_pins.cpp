@@ -73,8 +73,8 @@ Result<NamedPin> NamedPins::set(std::string_view name, Offset offset, const PinO
   VARVE_TRY(check_pin_arguments(name, options));
   VARVE_TRY(check_offset(name, offset));
   // After a power loss, a pin above the durable end would skip the records that reuse its offsets.
-  VARVE_TRY(structure_.appender.wait_durable(std::min(offset.value, core_.marks.end.load()),
-                                             std::nullopt, /*appended=*/true));
+  VARVE_TRY(structure_.appender.flusher().wait_durable(
+      std::min(offset.value, core_.marks.end.load()), std::nullopt, /*appended=*/true));
   const auto retention_waits = core_.pins.lock();
   const std::lock_guard lock(structure_.mutex);
   VARVE_TRY(check_offset(name, offset));

@@ -1,6 +1,9 @@
 #include "storage/file_lock.hpp"
 
+#include <sys/mman.h>
+
 #include <chrono>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -29,6 +32,12 @@ struct flock directory_mark(short type) noexcept {
 
 Error locked(const Directory& directory) { return {Errc::locked, directory.path_of(lock_name)}; }
 
+Error replaced_lock(const Directory& directory) {
+  return {Errc::locked, directory.path_of(lock_name) +
+                            " was replaced while the log was open; stop any other writer, run "
+                            "`varve verify`, and reopen the log"};
+}
+
 Result<void> lock_file(const Directory& directory, const Descriptor& file) {
   struct flock whole = whole_file(F_WRLCK);
   if (retry([&] { return ::fcntl(file.get(), F_OFD_SETLK, &whole); }) == 0) return {};
@@ -36,7 +45,7 @@ Result<void> lock_file(const Directory& directory, const Descriptor& file) {
   return failure(directory.path_of(lock_name), "lock");
 }
 
-class FileLock final : public StorageLock {
+class FileLock final : public StorageLock, IdleDescriptors::Holder {
  public:
   explicit FileLock(std::shared_ptr<const Directory> directory) noexcept
       : directory_(std::move(directory)) {}
@@ -44,12 +53,10 @@ class FileLock final : public StorageLock {
   // A child that was made without fork()'s handlers shares both locks. Closing the descriptors would
   // not release them, and the child's copy of this object must not release them either.
   ~FileLock() override {
-    if (::getpid() != process_) return;
-    struct flock mark = directory_mark(F_UNLCK);
-    if (marked_) ::fcntl(mark_fd(), F_OFD_SETLK, &mark);
-    struct flock nothing = whole_file(F_UNLCK);
-    if (file_) ::fcntl(file_.get(), F_OFD_SETLK, &nothing);
-    if (uses_storage_fd_) directory_->locked.store(false);
+    directory_->idle.remove(*this, [this] {
+      if (::getpid() == process_) unlock();
+      held_.reset();
+    });
   }
 
   Result<void> acquire() {
@@ -58,16 +65,18 @@ class FileLock final : public StorageLock {
     // trace of another writer.
     if (marked_by_another()) return locked(*directory_);
     VARVE_TRY_ASSIGN(file_, open_or_create(*directory_, std::string(lock_name)));
-    held_.watch(mark_fd(), file_.get());
+    held_->watch(mark_fd(), file_.get());
     VARVE_TRY(lock_file(*directory_, file_));
     // Where directories cannot be locked, LOCK and renew() remain.
-    struct flock mark = directory_mark(F_RDLCK);
-    marked_ = ::fcntl(mark_fd(), F_OFD_SETLK, &mark) == 0;
+    mark_directory();
     if (marked_by_another()) return locked(*directory_);
+    directory_->idle.add(*this);
     return {};
   }
 
   bool names_changed() noexcept override {
+    const auto use = directory_->try_use();
+    if (!use) return true;
     using std::chrono::nanoseconds, std::chrono::seconds;
     struct stat status {};
     if (::fstat(directory_->fd.get(), &status) != 0) return true;
@@ -80,21 +89,73 @@ class FileLock final : public StorageLock {
   }
 
   Result<void> renew() override {
+    VARVE_TRY_ASSIGN(const auto use, directory_->idle.use());
     const std::string name(lock_name);
     if (is_named(*directory_, file_, name)) return {};
     // Every writer leaves a LOCK behind. If there is none, no other writer has been here.
     auto file = create_file(*directory_, name);
     if (!file && file.error().code() != std::errc::file_exists) return file.error();
-    if (!file || !lock_file(*directory_, *file))
-      return Error(Errc::locked, directory_->path_of(name) +
-                                     " was replaced while the log was open; stop any other "
-                                     "writer, run `varve verify`, and reopen the log");
-    held_.watch(mark_fd(), file->get());
+    if (!file || !lock_file(*directory_, *file)) return replaced_lock(*directory_);
+    held_->watch(mark_fd(), file->get());
     file_ = *std::move(file);
+    unmap();
     return {};
   }
 
  private:
+  void mark_directory() noexcept {
+    struct flock mark = directory_mark(F_RDLCK);
+    marked_ = ::fcntl(mark_fd(), F_OFD_SETLK, &mark) == 0;
+  }
+
+  void unlock() noexcept {
+    struct flock mark = directory_mark(F_UNLCK);
+    if (marked_) ::fcntl(mark_fd(), F_OFD_SETLK, &mark);
+    struct flock nothing = whole_file(F_UNLCK);
+    if (file_) ::fcntl(file_.get(), F_OFD_SETLK, &nothing);
+    unmap();
+    if (uses_storage_fd_) directory_->locked.store(false);
+  }
+
+  // A lock lasts as long as its open file description, and a mapping keeps that alive. Overlay file
+  // systems map another file, so there the lock is taken again; the directory's mark covers the gap.
+  bool move_lock_to_mapping() {
+    const std::string name(lock_name);
+    Descriptor other = open_at(*directory_, name, O_RDWR);
+    if (!other || !is_named(*directory_, file_, name)) return false;
+    void* const page = ::mmap(nullptr, 1, PROT_NONE, MAP_SHARED, file_.get(), 0);
+    if (page == MAP_FAILED) return false;
+    mapping_ = page;
+    (void)::madvise(page, 1, MADV_DONTFORK);
+    held_->watch(mark_fd(), other.get());
+    file_ = Descriptor(other.release());
+    const auto taken = lock_file(*directory_, file_);
+    needs_descriptor_ = taken || taken.error() != Errc::locked;
+    return !needs_descriptor_;
+  }
+
+  void unmap() noexcept {
+    if (mapping_ != nullptr) ::munmap(std::exchange(mapping_, nullptr), 1);
+  }
+
+  bool close_idle() override {
+    if (::getpid() != process_ || !marked_ || needs_descriptor_) return false;
+    if (mapping_ == nullptr && !move_lock_to_mapping()) return false;
+    held_.reset();
+    idle_.close(*directory_, std::string(lock_name), file_);
+    return true;
+  }
+
+  // The directory had no mark meanwhile, so a replaced LOCK may belong to another writer.
+  Result<void> reopen() override {
+    if (held_ || ::getpid() != process_) return {};
+    VARVE_TRY(idle_.reopen(*directory_, std::string(lock_name), file_));
+    if (!file_ && status_at(*directory_, std::string(lock_name))) return replaced_lock(*directory_);
+    held_.emplace().watch(mark_fd(), file_.get());
+    mark_directory();
+    return {};
+  }
+
   // The storage's own descriptor saves one per log. Locks on one descriptor do not conflict, so a
   // flag keeps out its second user, and a forked child opens its own.
   Result<void> choose_mark_fd() {
@@ -117,7 +178,10 @@ class FileLock final : public StorageLock {
   pid_t process_ = ::getpid();
   Descriptor file_;
   Descriptor own_fd_;
-  HeldLock held_;  // after the descriptors, so that it ends first
+  std::optional<HeldLock> held_{std::in_place};  // nullopt while the descriptors are closed
+  IdleFile idle_;
+  void* mapping_ = nullptr;  // of LOCK
+  bool needs_descriptor_ = false;
   bool uses_storage_fd_ = false;
   bool marked_ = false;
   std::chrono::nanoseconds stamp_{};  // the directory's change time at the last call

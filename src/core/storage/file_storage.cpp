@@ -77,6 +77,7 @@ class FileStorage final : public StorageBackend {
   Result<std::vector<FileEntry>> list() const override;
 
   Result<FileStatus> stat(std::string_view name) const override {
+    VARVE_TRY_ASSIGN(const auto use, directory_->idle.use());
     if (auto valid = check_name(name); !valid) return valid.error();
     struct stat status {};
     if (::fstatat(fd(), std::string(name).c_str(), &status, AT_SYMLINK_NOFOLLOW) != 0) {
@@ -86,6 +87,7 @@ class FileStorage final : public StorageBackend {
   }
 
   Result<std::unique_ptr<StorageFile>> open(std::string_view name, OpenMode mode) override {
+    VARVE_TRY_ASSIGN(const auto use, directory_->idle.use());
     if (auto valid = check_name(name); !valid) return valid.error();
     // Now rather than when names are synced: then it would be too late to fail for want of a
     // descriptor.
@@ -104,20 +106,24 @@ class FileStorage final : public StorageBackend {
   }
 
   Result<void> rename(std::string_view from, std::string_view to) override {
+    VARVE_TRY_ASSIGN(const auto use, directory_->idle.use());
     if (auto valid = check_name(from); !valid) return valid;
     if (auto valid = check_name(to); !valid) return valid;
     if (::renameat(fd(), std::string(from).c_str(), fd(), std::string(to).c_str()) != 0) {
       return failure(directory_->path_of(from), "rename to " + std::string(to));
     }
+    (void)guarded([&] { directory_->idle.on_renamed(from, to); });  // else the file stays open
     return {};
   }
 
   const void* kind() const noexcept override { return &storage_kind<FileStorage>; }
 
   Result<void> share(std::string_view name, StorageBackend& to) override {
+    VARVE_TRY_ASSIGN(const auto use, directory_->idle.use());
     if (auto valid = check_name(name); !valid) return valid;
     if (to.kind() != kind()) return StorageBackend::share(name, to);
     const auto& other = static_cast<const FileStorage&>(to);
+    VARVE_TRY_ASSIGN(const auto other_use, other.directory_->idle.use());
     const std::string owned(name);
     if (::linkat(fd(), owned.c_str(), other.fd(), owned.c_str(), 0) != 0)
       return failure(directory_->path_of(name), "link into " + other.directory_->path);
@@ -125,6 +131,7 @@ class FileStorage final : public StorageBackend {
   }
 
   Result<void> remove(std::string_view name) override {
+    VARVE_TRY_ASSIGN(const auto use, directory_->idle.use());
     if (auto valid = check_name(name); !valid) return valid;
     if (::unlinkat(fd(), std::string(name).c_str(), 0) != 0) {
       return failure(directory_->path_of(name), "remove");
@@ -133,6 +140,8 @@ class FileStorage final : public StorageBackend {
   }
 
   std::optional<std::uint64_t> available_bytes() const noexcept override {
+    const auto use = directory_->try_use();
+    if (!use) return std::nullopt;
     struct statvfs status {};
     // A tmpfs without a limit reports no blocks at all.
     if (::fstatvfs(fd(), &status) != 0 || status.f_blocks == 0) return std::nullopt;
@@ -140,24 +149,32 @@ class FileStorage final : public StorageBackend {
   }
 
   Result<void> sync_names() override {
+    VARVE_TRY_ASSIGN(const auto use, directory_->idle.use());
     if (auto synced = sync_own_name_once(); !synced) return synced;
     if (retry([&] { return ::fsync(fd()); }) != 0) return failure(directory_->path, "sync names");
     return {};
   }
 
   Result<std::unique_ptr<StorageLock>> lock() override {
+    VARVE_TRY_ASSIGN(const auto use, directory_->idle.use());
     VARVE_TRY_ASSIGN(auto lock, lock_directory(directory_));
     if (directory_->file_mode) VARVE_TRY(apply_mode());
     return lock;
   }
 
   bool was_replaced() const override {
+    const auto use = directory_->try_use();
+    if (!use) return false;
     struct stat open {};
     struct stat named {};
     // A path without a log is no replacement: the log was only moved, or the process changed root.
     return ::fstat(fd(), &open) == 0 && ::stat(directory_->path.c_str(), &named) == 0 &&
            !same_file(open, named) &&
            ::stat(directory_->path_of(manifest_name).c_str(), &named) == 0;
+  }
+
+  void close_descriptors() noexcept override {
+    (void)guarded([&] { directory_->idle.close(); });
   }
 
  private:
@@ -193,6 +210,7 @@ class FileStorage final : public StorageBackend {
 };
 
 Result<std::vector<FileEntry>> FileStorage::list() const {
+  VARVE_TRY_ASSIGN(const auto use, directory_->idle.use());
   // A descriptor of its own, for the place in the listing belongs to it.
   Descriptor own(retry([&] { return ::openat(fd(), ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC); }));
   if (!own) return failure(directory_->path, "list");

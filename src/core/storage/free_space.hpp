@@ -36,7 +36,9 @@ inline bool is_copy_on_write(const Descriptor& fd) noexcept {
 inline Result<void> require_free(const Directory& directory, std::uint64_t bytes,
                                  const std::string& path) {
   struct statfs status {};
-  if (!directory.copy_on_write || ::fstatfs(directory.fd.get(), &status) != 0) return {};
+  if (!directory.copy_on_write) return {};
+  VARVE_TRY_ASSIGN(const auto use, directory.idle.use());
+  if (::fstatfs(directory.fd.get(), &status) != 0) return {};
   const std::uint64_t available = status.f_bavail * static_cast<std::uint64_t>(status.f_bsize);
   if (available >= bytes) return {};
   return Error(Errc::no_space, path + ": the copy-on-write file system has " +

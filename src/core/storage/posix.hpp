@@ -13,6 +13,7 @@
 #include <string_view>
 #include <utility>
 
+#include "storage/idle_descriptors.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/result.hpp"
 
@@ -54,15 +55,31 @@ class Descriptor {
   int fd_;
 };
 
-struct Directory {
+struct Directory final : IdleDescriptors::Holder {
+  Directory() { idle.add(*this); }
+
   Descriptor fd;
   std::string path;
   std::optional<std::uint32_t> file_mode{};  // nullopt: that of the log's existing files
   bool copy_on_write = false;
   pid_t process = ::getpid();               // that opened it
   mutable std::atomic<bool> locked{false};  // the writer's lock uses `fd`
+  mutable IdleDescriptors idle;
+  struct stat closed_as {};
 
   std::string path_of(std::string_view name) const { return path + "/" + std::string(name); }
+
+  // Null if the descriptors cannot be opened.
+  IdleDescriptors::Use try_use() const noexcept {
+    IdleDescriptors::Use use;
+    (void)guarded([&] {
+      if (auto opened = idle.use(); opened.has_value()) use = *std::move(opened);
+    });
+    return use;
+  }
+
+  bool close_idle() override;
+  Result<void> reopen() override;
 };
 
 inline constexpr mode_t default_file_mode = 0600;
@@ -111,10 +128,63 @@ inline bool same_file(const struct stat& one, const struct stat& other) noexcept
 
 // False only if `name` is known to be missing or to be another file than `fd`.
 inline bool is_named(const Directory& directory, const Descriptor& fd, const std::string& name) {
+  if (!fd) return false;
   const auto named = status_at(directory, name);
   if (!named) return errno != ENOENT;
   struct stat open {};
   return ::fstat(fd.get(), &open) != 0 || same_file(open, *named);
 }
+
+// A directory that was moved stays open.
+inline bool Directory::close_idle() {
+  struct stat named {};
+  if (::fstat(fd.get(), &closed_as) == 0 && ::stat(path.c_str(), &named) == 0 &&
+      same_file(closed_as, named))
+    fd = Descriptor();
+  return true;
+}
+
+inline Result<void> Directory::reopen() {
+  if (fd) return {};
+  Descriptor opened = above_standard(
+      retry([&] { return ::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC); }));
+  if (!opened && errno != ENOENT && errno != ENOTDIR) return failure(path, "open");
+  struct stat status {};
+  if (!opened || ::fstat(opened.get(), &status) != 0 || !same_file(status, closed_as))
+    return Error(Errc::corrupt, path +
+                                    " was moved, deleted or replaced while the log was open; "
+                                    "restore it and open the log again");
+  fd = std::move(opened);
+  return {};
+}
+
+// Closes a file and opens it again by name. Something else, such as a mapping, must keep the file
+// in use meanwhile, so that no other file gets its number.
+class IdleFile {
+ public:
+  // Leaves it open if it does not have that name.
+  void close(const Directory& directory, const std::string& name, Descriptor& fd) {
+    const auto named = status_at(directory, name);
+    if (!named || ::fstat(fd.get(), &closed_as_) != 0 || !same_file(closed_as_, *named)) return;
+    fd = Descriptor();
+    closed_ = true;
+  }
+
+  // Leaves `fd` invalid if the file was deleted or replaced.
+  Result<void> reopen(const Directory& directory, const std::string& name, Descriptor& fd) {
+    if (!closed_) return {};
+    Descriptor opened = open_at(directory, name, O_RDWR);
+    if (!opened && errno != ENOENT) return failure(directory.path_of(name), "open");
+    struct stat status {};
+    if (opened && ::fstat(opened.get(), &status) == 0 && same_file(status, closed_as_))
+      fd = std::move(opened);
+    closed_ = false;
+    return {};
+  }
+
+ private:
+  struct stat closed_as_ {};
+  bool closed_ = false;
+};
 
 }  // namespace varve::inline v0::detail

@@ -145,6 +145,7 @@ Descriptor PosixFile::open_direct() const {
 }
 
 Result<std::size_t> PosixFile::read_medium(Position position, std::span<std::byte> out) const {
+  VARVE_TRY_ASSIGN(const auto use, directory_->idle.use());
   const Descriptor direct = open_direct();
   std::size_t done = 0;
   while (direct && done < out.size()) {
@@ -171,6 +172,7 @@ Result<std::size_t> PosixFile::read_medium(Position position, std::span<std::byt
 
 // File systems that cannot say what is cached refuse, which is as if nothing were.
 Result<std::size_t> PosixFile::read_cached(Position position, std::span<std::byte> out) const {
+  VARVE_TRY_ASSIGN(const auto use, directory_->idle.use());
   std::size_t done = 0;
   while (done < out.size()) {
     const iovec piece{out.data() + done, out.size() - done};
@@ -189,6 +191,7 @@ Result<void> PosixFile::check_writable(std::string_view action) const {
 }
 
 Result<void> PosixFile::write_at(Position position, Bytes data) {
+  VARVE_TRY_ASSIGN(const auto use, directory_->idle.use());
   if (auto writable = check_writable("write"); !writable) return writable;
   if (data.empty()) return {};
   const std::uint64_t end = position.value + data.size();
@@ -206,6 +209,7 @@ Result<void> PosixFile::write_at(Position position, Bytes data) {
 }
 
 Result<void> PosixFile::allocate(std::uint64_t size) {
+  VARVE_TRY_ASSIGN(const auto use, directory_->idle.use());
   if (auto writable = check_writable("allocate"); !writable) return writable;
   if (size == 0) return {};
   const auto before = this->size();
@@ -232,10 +236,12 @@ Result<void> PosixFile::allocate(std::uint64_t size) {
 }
 
 Result<void> PosixFile::check_space() const {
+  VARVE_TRY_ASSIGN(const auto use, directory_->idle.use());
   return require_free(*directory_, rewrite_reserve_bytes, path_);
 }
 
 Result<void> PosixFile::write_zeros(Position begin, Position end) {
+  VARVE_TRY_ASSIGN(const auto use, directory_->idle.use());
   if (auto writable = check_writable("write"); !writable) return writable;
   if (auto allowed = check_limit(end.value, path_, "write"); !allowed) return allowed;
   return fill(begin, end, "write");
@@ -263,6 +269,7 @@ Result<void> PosixFile::fill(Position begin, Position end, std::string_view acti
 }
 
 Result<void> PosixFile::resize(std::uint64_t size) {
+  VARVE_TRY_ASSIGN(const auto use, directory_->idle.use());
   if (auto writable = check_writable("resize"); !writable) return writable;
   const auto before = this->size();
   if (!before) return before.error();
@@ -276,6 +283,7 @@ Result<void> PosixFile::resize(std::uint64_t size) {
 }
 
 Result<std::unique_ptr<StorageMapping>> PosixFile::map(std::size_t size, MapMode mode) {
+  VARVE_TRY_ASSIGN(const auto use, directory_->idle.use());
   if (size == 0) return Error(Errc::invalid_argument, path_ + ": cannot map zero bytes");
   const int protection = mode == MapMode::read ? PROT_READ : PROT_READ | PROT_WRITE;
   void* const address = ::mmap(nullptr, size, protection, MAP_SHARED, fd_.get(), 0);
@@ -288,6 +296,11 @@ Result<std::unique_ptr<StorageMapping>> PosixFile::map(std::size_t size, MapMode
     const auto page_bytes = static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
     const auto after = static_cast<std::size_t>((there + page_bytes - 1) / page_bytes * page_bytes);
     if (after < size) (void)::madvise(window.data() + after, size - after, MADV_RANDOM);
+    if (!closes_) {
+      present_name_ = name_;
+      directory_->idle.add(*this);
+      closes_ = true;
+    }
   }
   return std::make_unique<FileMapping>(std::move(window), mode, path_,
                                        mode == MapMode::read ? nullptr : directory_);

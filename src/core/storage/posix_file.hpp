@@ -14,7 +14,7 @@
 
 namespace varve::inline v0::detail {
 
-class PosixFile final : public StorageFile {
+class PosixFile final : public StorageFile, IdleDescriptors::Holder {
  public:
   PosixFile(std::shared_ptr<const Directory> directory, std::string name, Descriptor fd,
             bool writable)
@@ -23,14 +23,19 @@ class PosixFile final : public StorageFile {
         path_(directory_->path_of(name_)),
         fd_(std::move(fd)),
         writable_(writable) {}
+  ~PosixFile() override {
+    if (closes_) directory_->idle.remove(*this, [] {});
+  }
 
   Result<std::uint64_t> size() const override {
+    VARVE_TRY_ASSIGN(const auto use, directory_->idle.use());
     const auto status = status_of(fd_, path_);
     if (!status) return status.error();
     return static_cast<std::uint64_t>(status->st_size);
   }
 
   Result<std::size_t> read_at(Position position, std::span<std::byte> out) const override {
+    VARVE_TRY_ASSIGN(const auto use, directory_->idle.use());
     std::size_t done = 0;
     while (done < out.size()) {
       const auto got = read_some(fd_, position + done, out.subspan(done));
@@ -52,20 +57,27 @@ class PosixFile final : public StorageFile {
   Result<void> check_space() const override;
 
   bool is_named(std::string_view name) const override {
+    const auto use = directory_->try_use();
+    if (!use) return true;
     return detail::is_named(*directory_, fd_, std::string(name));
   }
 
   Result<void> sync() override {
+    VARVE_TRY_ASSIGN(const auto use, directory_->idle.use());
     if (retry([&] { return ::fdatasync(fd_.get()); }) != 0) return failure(path_, "sync");
     return {};
   }
 
   void release(Position begin, Position end) noexcept override {
+    const auto use = directory_->try_use();
+    if (!use) return;
     (void)::fallocate(fd_.get(), FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
                       static_cast<off_t>(begin.value), static_cast<off_t>(end - begin));
   }
 
   void write_out() const noexcept override {
+    const auto use = directory_->try_use();
+    if (!use) return;
     constexpr off_t step = 1 << 20;
     constexpr unsigned wait_for_it =
         SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
@@ -76,6 +88,8 @@ class PosixFile final : public StorageFile {
   }
 
   void drop_cache() const noexcept override {
+    const auto use = directory_->try_use();
+    if (!use) return;
     (void)::posix_fadvise(fd_.get(), 0, 0, POSIX_FADV_DONTNEED);
   }
 
@@ -90,6 +104,15 @@ class PosixFile final : public StorageFile {
     return static_cast<std::size_t>(got);
   }
 
+  bool close_idle() override {
+    idle_.close(*directory_, present_name_, fd_);
+    return true;
+  }
+  Result<void> reopen() override { return idle_.reopen(*directory_, present_name_, fd_); }
+  void on_renamed(std::string_view from, std::string_view to) override {
+    if (fd_ && from == present_name_) present_name_ = to;
+  }
+
   Descriptor open_direct() const;
   Result<void> check_writable(std::string_view action) const;
   Result<void> fill(Position begin, Position end, std::string_view action);
@@ -99,6 +122,9 @@ class PosixFile final : public StorageFile {
   std::string path_;
   Descriptor fd_;
   bool writable_;
+  bool closes_ = false;  // when idle, because it is mapped for writing
+  std::string present_name_;
+  IdleFile idle_;
 };
 
 }  // namespace varve::inline v0::detail

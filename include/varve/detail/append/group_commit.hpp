@@ -54,7 +54,7 @@ class GroupCommit {
 
   // Waits until everything below `end` is durable; returns false at the deadline. Whenever this
   // thread is to lead, calls flush(Lead), which returns Result<void>. See
-  // Appender::wait_durable for `appended`.
+  // LogFlusher::wait_durable for `appended`.
   template <class Flush>
   Result<bool> wait_durable(std::uint64_t end, const Deadline& deadline, const Flush& flush,
                             bool appended = false) {

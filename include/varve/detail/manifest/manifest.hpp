@@ -42,6 +42,12 @@ struct DroppedSegment {
   std::uint64_t base_offset = 0;
 };
 
+// The journal that may hold durable frames which the segments lack.
+struct JournalMark {
+  std::uint64_t lease = 0;  // 0: there is none
+  std::string path{};
+};
+
 // All of it but the list of segments.
 struct ManifestFacts {
   LogId log{};
@@ -79,6 +85,7 @@ struct ManifestFacts {
   std::vector<EpochStart> epochs{};
   std::vector<DroppedSegment> dropped{};
   std::optional<CheckpointMeta> checkpoint{};
+  JournalMark journal{};
 
   // The log was durable at least up to this offset, wherever its segments end.
   std::uint64_t least_end_offset() const noexcept {
@@ -244,6 +251,10 @@ inline constexpr std::size_t manifest_prefix_bytes = 16;
 inline constexpr std::uint32_t manifest_checkpoint_version = 3;
 inline constexpr std::size_t manifest_checkpoint_at = manifest_fixed_bytes + manifest_prefix_bytes;
 inline constexpr std::size_t manifest_checkpoint_bytes = 40;
+// Only a log with a journal's lease has this version. The lease and the path follow the checkpoint.
+inline constexpr std::uint32_t manifest_journal_version = 4;
+inline constexpr std::size_t manifest_lease_at = manifest_checkpoint_at + manifest_checkpoint_bytes;
+inline constexpr std::size_t manifest_path_at = manifest_lease_at + 8;
 inline constexpr std::size_t manifest_epoch_bytes = 16;
 inline constexpr std::size_t manifest_segment_bytes = 64;
 inline constexpr std::size_t manifest_dropped_bytes = 16;
@@ -254,6 +265,7 @@ inline constexpr std::uint32_t flag_salvaging = 2;
 inline constexpr std::uint32_t flag_replicated = 4;
 inline constexpr std::uint32_t flag_truncating = 8;
 inline constexpr std::uint32_t flag_encrypted = 16;
+inline constexpr std::uint32_t flag_checkpoint = 32;  // only in version 4
 inline constexpr std::uint32_t flag_sealed = 1;
 inline constexpr std::uint64_t manifest_bytes_max = 1u << 30;
 
@@ -297,14 +309,25 @@ inline CheckpointMeta get_checkpoint(const std::byte* at) {
           load_le<std::uint64_t>(at + 32)};
 }
 
+// `at` is the start of the file, whose flags are stored already.
+inline void put_journal_mark(std::byte* at, const ManifestFacts& manifest) {
+  const Bytes path = bytes(manifest.journal.path);
+  if (manifest.checkpoint) store_le(at + 56, load_le<std::uint32_t>(at + 56) | flag_checkpoint);
+  store_le(at + 116, static_cast<std::uint32_t>(path.size()));
+  store_le(at + manifest_lease_at, manifest.journal.lease);
+  std::copy(path.begin(), path.end(), at + manifest_path_at);
+}
+
 // The lowest version that can express the manifest, so that earlier releases open what they can.
 inline std::uint32_t manifest_version(const ManifestFacts& manifest) noexcept {
+  if (manifest.journal.lease != 0) return manifest_journal_version;
   if (manifest.checkpoint) return manifest_checkpoint_version;
   return manifest.has_prefix() ? manifest_prefix_version : format_version;
 }
 
 // The size of the fields before the epochs.
-constexpr std::size_t manifest_head_bytes(std::uint32_t version) noexcept {
+constexpr std::size_t manifest_head_bytes(std::uint32_t version, std::size_t path_bytes) noexcept {
+  if (version == manifest_journal_version) return manifest_path_at + path_bytes;
   if (version == manifest_checkpoint_version)
     return manifest_checkpoint_at + manifest_checkpoint_bytes;
   return manifest_fixed_bytes + (version == manifest_prefix_version ? manifest_prefix_bytes : 0);
@@ -373,7 +396,8 @@ inline std::vector<std::byte> encode_manifest(const Manifest& manifest) {
   const auto compacted = static_cast<std::size_t>(
       std::count_if(manifest.segments.begin(), manifest.segments.end(),
                     [](const SegmentMeta& one) { return one.replaced.has_value(); }));
-  const std::size_t head = manifest_head_bytes(manifest_version(manifest));
+  const std::size_t head =
+      manifest_head_bytes(manifest_version(manifest), manifest.journal.path.size());
   const std::size_t size = head + manifest.epochs.size() * manifest_epoch_bytes +
                            manifest.segments.size() * manifest_segment_bytes +
                            manifest.dropped.size() * manifest_dropped_bytes +
@@ -401,12 +425,13 @@ inline std::vector<std::byte> encode_manifest(const Manifest& manifest) {
   store_le(at + 88, manifest.next_position);
   store_le(at + 96, manifest.append_time_ms);
   store_le(at + 104, manifest.cleaned_offset);
-  store_le(at + 112, static_cast<std::uint32_t>(compacted));  // 116: 4 bytes for later, zero
+  store_le(at + 112, static_cast<std::uint32_t>(compacted));
   if (manifest.has_prefix()) {
     store_le(at + manifest_fixed_bytes, manifest.prefix_sequence);
     store_le(at + manifest_fixed_bytes + 8, manifest.prefix_offset);
   }
   if (manifest.checkpoint) put_checkpoint(at + manifest_checkpoint_at, *manifest.checkpoint);
+  if (manifest.journal.lease != 0) put_journal_mark(at, manifest);
   at += head;
   for (const EpochStart& epoch : manifest.epochs) {
     store_le(at, epoch.epoch);
@@ -444,11 +469,14 @@ inline Result<Manifest> decode_manifest(Bytes file) {
     return bad_manifest("checksum mismatch");
   const auto flags = load_le<std::uint32_t>(at + 56);
   const auto version = load_le<std::uint32_t>(at + 8);
-  const bool has_checkpoint = version == manifest_checkpoint_version;
-  const bool has_prefix =
-      has_checkpoint || (version == manifest_prefix_version && (flags & flag_replicated) != 0);
+  const bool has_journal = version == manifest_journal_version;
+  const bool has_checkpoint =
+      version == manifest_checkpoint_version || (has_journal && (flags & flag_checkpoint) != 0);
+  const bool has_prefix = has_journal || has_checkpoint ||
+                          (version == manifest_prefix_version && (flags & flag_replicated) != 0);
   if (!has_prefix) VARVE_TRY(check_version(file, "MANIFEST", "format"));
-  const std::size_t head = manifest_head_bytes(version);
+  const std::size_t head = manifest_head_bytes(
+      version, std::min<std::size_t>(load_le<std::uint32_t>(at + 116), file.size()));
   if (load_le<std::uint32_t>(at + 12) != file.size())
     return bad_manifest("the recorded size does not match the file size");
 
@@ -482,6 +510,9 @@ inline Result<Manifest> decode_manifest(Bytes file) {
     manifest.prefix_offset = load_le<std::uint64_t>(at + manifest_fixed_bytes + 8);
   }
   if (has_checkpoint) manifest.checkpoint = get_checkpoint(at + manifest_checkpoint_at);
+  if (has_journal)
+    manifest.journal = {load_le<std::uint64_t>(at + manifest_lease_at),
+                        std::string(text(file.first(head).subspan(manifest_path_at)))};
   at += head;
   for (std::uint32_t i = 0; i < epochs; ++i, at += manifest_epoch_bytes)
     manifest.epochs.push_back({load_le<std::uint32_t>(at), load_le<std::uint64_t>(at + 8)});

@@ -214,6 +214,7 @@ inline Manifest settle(Survey& found, std::vector<const TailSegment*>& sealed, s
   }
   if (!manifest.replicated) manifest.begin_epoch(manifest.epoch() + 1, found.end.next_offset);
   manifest.clean = true;
+  manifest.journal = {};  // it was replayed, and the tail is synced
   ++manifest.generation;
   manifest.next_offset = found.end.next_offset;
   manifest.next_sequence = found.end.next_sequence;

@@ -1,0 +1,215 @@
+// JournalMember: one log's side of a journal. It holds the lease, and supplies the log's new frames.
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <utility>
+
+#include "varve/detail/append/file_flusher.hpp"
+#include "varve/detail/append/shared_flush.hpp"
+
+namespace varve::inline v0::detail {
+
+// Thread-safe. The lease changes only under the log's GroupCommit::Lead.
+class JournalMember final : SharedFlush::Member {
+ public:
+  // Keeps the journal alive until close(). All references outlive it.
+  JournalMember(std::shared_ptr<SharedFlush> journal, LogCore& core, ManifestKeeper& manifest,
+                FlushSource& source, std::mutex& mutex, FileFlusher& files)
+      : journal_(std::move(journal)),
+        core_(core),
+        manifest_(manifest),
+        source_(source),
+        mutex_(mutex),
+        files_(files) {
+    journal_->attach(*this);
+  }
+  JournalMember(const JournalMember&) = delete;
+  JournalMember& operator=(const JournalMember&) = delete;
+  ~JournalMember() override { close(); }
+
+  // Under the append mutex.
+  void note_append() noexcept {
+    if (lease_ != 0) journal_->note_append(*this);
+  }
+
+  // Returns true if all earlier appends are durable. Otherwise the log must sync its own files.
+  bool flush(const Deadline& deadline, bool gathers) {
+    if (!is_usable()) return false;
+    std::unique_lock lock(mutex_);
+    const SegmentWriter* const active = journaled_segment();
+    if (active == nullptr) return false;
+    const std::uint64_t end = end_of(*active);
+    const auto is_done = [&] { return files_.durable_position() >= end; };
+    if (is_done()) return true;
+    const std::shared_ptr<SharedFlush> journal = journal_;
+    journal->note_append(*this);
+    lock.unlock();
+    journal->flush(is_done, deadline, gathers);
+    return is_done();
+  }
+
+  // The last shared sync that observers have not been told of. They are called by the log's own
+  // callers, never by those of another log.
+  std::optional<Synced> take_untold() noexcept {
+    const std::chrono::nanoseconds took(untold_ns_.exchange(-1));
+    if (took.count() < 0) return std::nullopt;
+    return Synced{core_.marks.durable.load(), took};
+  }
+
+  // For the leader, after a waiter had to sync that much in the log's own files. A lease costs three
+  // syncs, so it is taken once the journal would have saved as many.
+  void note_file_sync(std::uint64_t bytes) noexcept {
+    constexpr int syncs_before_lease = 3;
+    if (lease_ != 0 || core_.closed.load() || bytes > store().options().flush_bytes_max) return;
+    if (++file_syncs_ < syncs_before_lease) return;
+    file_syncs_ = 0;
+    (void)guarded([&] { acquire(); });
+  }
+
+  // Under the append mutex, for the leader: the files are synced, and the log's end may move.
+  void forget_collected() noexcept { collected_ = {}; }
+
+  // For the leader, after a change that may have removed the lease from the manifest.
+  void release_if_unlisted() noexcept {
+    const auto listed = manifest_.look([](const ManifestFacts& now) { return now.journal.lease; });
+    if (lease_ != 0 && listed != lease_) store().release(lease_.exchange(0));
+  }
+
+  // After the last change of the manifest.
+  void close() noexcept {
+    if (!journal_) return;
+    journal_->detach(*this);
+    std::shared_ptr<SharedFlush> journal;  // may close the journal, so it outlives the locks
+    const GroupCommit::Lead lead = files_.commit().become_leader();
+    release_if_unlisted();
+    store().abandon(lease_.exchange(0));
+    const std::lock_guard lock(mutex_);
+    journal.swap(journal_);
+  }
+
+ private:
+  using Steady = std::chrono::steady_clock;
+
+  JournalStore& store() const noexcept { return journal_->store(); }
+  bool is_usable() const noexcept { return lease_ != 0 && files_.is_settled() && !core_.closed; }
+
+  static std::uint64_t end_of(const SegmentWriter& active) noexcept {
+    return active.base_position() + active.end_if_sealed().value;
+  }
+
+  // The active segment, if the journal may take all that is not durable. Under the append mutex.
+  const SegmentWriter* journaled_segment() {
+    if (!is_usable() || !store().accepts() || !source_.check_flush()) return nullptr;
+    const SegmentWriter* const active = source_.written_segment();
+    const bool small = active != nullptr && end_of(*active) - files_.durable_position() <=
+                                                store().options().flush_bytes_max;
+    return small ? active : nullptr;
+  }
+
+  bool collect(FramesBatch& batch) override {
+    if (!is_usable()) return false;  // the mutex may then be held for long
+    const std::lock_guard lock(mutex_);
+    const SegmentWriter* const active = journaled_segment();
+    const std::uint64_t begin = files_.durable_position();
+    if (active == nullptr || end_of(*active) == begin) return false;
+    collected_ = source_.seal_for_flush();
+    StorageMapping& mapping = *active->shared_file()->mapping;
+    const auto position = static_cast<std::uint32_t>(begin - active->base_position());
+    const auto size = static_cast<std::size_t>(collected_.position - begin);
+    batch.add({.lease = lease_,
+               .segment_id = active->id(),
+               .base_offset = active->base_offset(),
+               .position = position,
+               .data = {mapping.data() + position, size}});
+    used_ = true;
+    if (!mapping.faulted()) return true;
+    batch.remove_last();  // it may be zeros; the sync of the file reports the fault
+    return false;
+  }
+
+  void publish(std::chrono::nanoseconds took) noexcept override {
+    {
+      const std::lock_guard lock(mutex_);
+      if (collected_.position <= files_.durable_position() || core_.failure.happened()) return;
+      core_.counters.sync_time.add(took);
+      untold_ns_ = took.count();
+      files_.advance(collected_);
+      files_.prove_durable();
+    }
+    for (EventCount& turn : core_.marks.covered) turn.notify_all();
+    core_.marks.synced.notify_all();
+  }
+
+  std::uint64_t write_back() override {
+    if (lease_ == 0) return 0;
+    const GroupCommit::Lead lead = files_.commit().become_leader();
+    const std::uint64_t lease = lease_;
+    if (lease == 0 || core_.closed.load() || core_.failure.happened()) return 0;
+    std::unique_lock lock(mutex_);
+    if (std::exchange(used_, false)) used_at_ = Steady::now();
+    // An idle log should not depend on the journal.
+    const bool leaves =
+        store().is_stopped() || Steady::now() - used_at_ > 10 * store().options().write_back_age;
+    if (collected_.position > files_.synced_position()) {
+      lock.unlock();
+      if (!files_.flush(FileFlusher::Reach::all).has_value()) return 0;
+      lock.lock();
+      files_.prove_durable();
+    }
+    // A round may have collected more during the sync.
+    if (!leaves || collected_.position > files_.synced_position()) return lease;
+    files_.unsettle();
+    lock.unlock();
+    (void)store_mark({});
+    release_if_unlisted();
+    return lease;
+  }
+
+  // The journal knows the lease before the manifest does, and that before any frame relies on it.
+  void acquire() {
+    const auto& enabled = store().options().enabled;
+    if (!store().accepts() || (enabled && !enabled())) return;
+    JournalMark mark{0, path_between(*core_.storage, store().storage())};
+    mark.lease = store().acquire(*core_.storage).value_or(0);
+    if (mark.lease == 0) return;
+    used_at_ = Steady::now();
+    if (store_mark(mark))
+      lease_ = mark.lease;
+    else if (core_.failure.happened())
+      store().abandon(mark.lease);
+    else
+      store().release(mark.lease);
+  }
+
+  // If it is unknown which manifest is durable, the log fails.
+  bool store_mark(const JournalMark& mark) noexcept {
+    const auto stored = keep_failure(
+        [&] { return manifest_.update([&](Manifest& manifest) { manifest.journal = mark; }); });
+    if (!stored && !is_transient(stored.error())) core_.fail(stored.error());
+    return stored.has_value();
+  }
+
+  std::shared_ptr<SharedFlush> journal_;
+  LogCore& core_;
+  ManifestKeeper& manifest_;
+  FlushSource& source_;
+  std::mutex& mutex_;
+  FileFlusher& files_;
+  std::atomic<std::uint64_t> lease_{0};
+  std::atomic<std::int64_t> untold_ns_{-1};
+
+  // Under the append mutex.
+  LogPoint collected_{};  // the end of the last frames given to the journal
+  bool used_ = false;     // since the last write-back
+
+  // For the leader.
+  int file_syncs_ = 0;
+  Steady::time_point used_at_{};
+};
+
+}  // namespace varve::inline v0::detail

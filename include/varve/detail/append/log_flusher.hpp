@@ -1,0 +1,118 @@
+// LogFlusher: makes appended records durable, through the log's journal or in its own files.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <utility>
+
+#include "varve/detail/append/file_flusher.hpp"
+#include "varve/detail/append/journal_member.hpp"
+
+namespace varve::inline v0::detail {
+
+// Thread-safe. The caller must not hold the append mutex unless noted.
+class LogFlusher {
+ public:
+  // See FileFlusher. `journal` may be null.
+  LogFlusher(LogCore& core, ManifestKeeper& manifest, FlushSource& source, std::mutex& mutex,
+             std::uint64_t position, std::shared_ptr<SharedFlush> journal)
+      : core_(core), mutex_(mutex), files_(core, manifest, source, mutex, position) {
+    if (journal) {
+      member_ = std::make_unique<JournalMember>(std::move(journal), core, manifest, source, mutex,
+                                                files_);
+    }
+  }
+
+  FileFlusher& files() noexcept { return files_; }
+  const FileFlusher& files() const noexcept { return files_; }
+  JournalMember* member() const noexcept { return member_.get(); }  // null without a journal
+
+  // Makes all earlier appends durable.
+  Result<void> sync() {
+    if (flush_shared(std::nullopt, /*gathers=*/false)) return {};
+    return flush_all(files_.commit().become_leader(), /*may_lease=*/true);
+  }
+
+  // The same in the log's own files, with their names.
+  Result<void> sync_files() {
+    return flush_all(files_.commit().become_leader(), /*may_lease=*/false);
+  }
+
+  // Syncs only the segments that were rolled. The caller passes the result to tell().
+  Result<std::optional<Synced>> sync_rolled() {
+    return lead_flush(files_.commit().become_leader(), Reach::rolled, /*may_lease=*/false);
+  }
+
+  // Waits until all below `end` is durable, and flushes if necessary. Returns false at the deadline.
+  // `appended`: the log has reached `end`, so if it ends earlier now the records were synced and
+  // then truncated, and there is nothing to wait for.
+  Result<bool> wait_durable(std::uint64_t end, const Deadline& deadline, bool appended = false) {
+    if (member_ && core_.marks.durable.load() < end && end <= core_.marks.end.load() &&
+        !flush_shared(deadline, /*gathers=*/true) && deadline &&
+        std::chrono::steady_clock::now() >= *deadline)
+      return false;
+    const auto flush = [this](GroupCommit::Lead lead) {
+      return flush_all(std::move(lead), /*may_lease=*/true);
+    };
+    return files_.commit().wait_durable(end, deadline, flush, appended);
+  }
+
+  // Calls the observers, so no lock may be held.
+  void tell(const std::optional<Synced>& synced) const noexcept {
+    if (!synced) return;
+    core_.tell([&](Observer& watching) { watching.on_synced({synced->end_offset}, synced->took); });
+  }
+
+  // For the leader, under the append mutex, before the log's end moves: syncs the files, and keeps
+  // shared syncs away from them.
+  Result<void> hold_end() {
+    files_.unsettle();
+    VARVE_TRY(files_.sync_while_locked());
+    if (member_) member_->forget_collected();
+    return {};
+  }
+
+ private:
+  using Reach = FileFlusher::Reach;
+
+  bool flush_shared(const Deadline& deadline, bool gathers) {
+    if (!member_ || !member_->flush(deadline, gathers)) return false;
+    tell(member_->take_untold());
+    return true;
+  }
+
+  Result<void> flush_all(GroupCommit::Lead lead, bool may_lease) {
+    VARVE_TRY_ASSIGN(const auto synced, lead_flush(std::move(lead), Reach::all, may_lease));
+    tell(synced);
+    return {};
+  }
+
+  // A sync write-protects the open frame's page, so storing the proof causes a page fault. A few
+  // waiters are woken before it. Many are woken after it, or each would meet that fault.
+  Result<std::optional<Synced>> lead_flush(GroupCommit::Lead lead, Reach reach, bool may_lease) {
+    constexpr std::uint32_t many = 6;
+    GroupCommit::Lead leading = std::move(lead);
+    const std::uint64_t before = files_.durable_position();
+    VARVE_TRY_ASSIGN(const auto synced, files_.flush(reach));
+    if (!synced) return synced;
+    if (member_ && may_lease) member_->note_file_sync(files_.durable_position() - before);
+    // A replica may be truncated as soon as no thread leads, and nothing may then follow its end.
+    const bool first = files_.commit().covered_waiters() >= many || core_.closed.load() ||
+                       core_.options.replicator != nullptr;
+    if (!first) leading.reset();
+    const std::lock_guard lock(mutex_);
+    // Closing waits only for the leader, and the file may then belong to another process.
+    if (first || !core_.closed.load()) files_.prove_durable();
+    return synced;
+  }
+
+  LogCore& core_;
+  std::mutex& mutex_;
+  FileFlusher files_;
+  std::unique_ptr<JournalMember> member_;
+};
+
+}  // namespace varve::inline v0::detail

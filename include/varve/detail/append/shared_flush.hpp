@@ -1,0 +1,220 @@
+// SharedFlush: the group commit of a journal. One of the waiting threads copies the new frames of
+// all logs into the journal, syncs it, and tells each log.
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <condition_variable>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <mutex>
+#include <utility>
+#include <vector>
+
+#include "varve/detail/append/gathering.hpp"
+#include "varve/detail/base/event_count.hpp"
+#include "varve/detail/journal/journal_store.hpp"
+
+namespace varve::inline v0::detail {
+
+// The frames records of one append to the journal. Its memory is reused.
+class FramesBatch {
+ public:
+  void add(const JournalRecord& record) {
+    const JournalKey key = journal_key(record);
+    bytes_.insert(bytes_.end(), key.begin(), key.end());
+    bytes_.insert(bytes_.end(), record.data.begin(), record.data.end());
+    sizes_.push_back(record.data.size());
+    leases_.push_back(record.lease);
+  }
+
+  void remove_last() {
+    bytes_.resize(bytes_.size() - sizeof(JournalKey) - sizes_.back());
+    sizes_.pop_back();
+    leases_.pop_back();
+  }
+
+  bool is_full() const noexcept { return bytes_.size() >= 1u << 20; }
+
+  Result<void> move_to(JournalStore& store) {
+    if (sizes_.empty()) return {};
+    Bytes rest(bytes_);
+    for (const std::size_t size : sizes_) {
+      records_.push_back({rest.first(sizeof(JournalKey)), rest.subspan(sizeof(JournalKey), size)});
+      rest = rest.subspan(sizeof(JournalKey) + size);
+    }
+    auto appended = store.append(records_, leases_, bytes_.size());
+    clear();
+    return appended;
+  }
+
+  void clear() noexcept {
+    bytes_.clear();
+    sizes_.clear();
+    leases_.clear();
+    records_.clear();
+  }
+
+ private:
+  std::vector<std::byte> bytes_;
+  std::vector<std::size_t> sizes_;
+  std::vector<std::uint64_t> leases_;
+  std::vector<Record> records_;
+};
+
+// Thread-safe. Only note_append() may be called under a lock of a member.
+class SharedFlush {
+ public:
+  class Member {
+   public:
+    // Adds its unsynced frames, if it has any that belong in the journal.
+    virtual bool collect(FramesBatch& batch) = 0;
+    // What it has just added is durable.
+    virtual void publish(std::chrono::nanoseconds took) noexcept = 0;
+    // Syncs its own files. Returns the lease whose earlier records are no longer needed, or 0.
+    virtual std::uint64_t write_back() = 0;
+
+   protected:
+    virtual ~Member() = default;
+
+   private:
+    friend class SharedFlush;
+    std::uint64_t number_ = 0;  // 0: detached
+    std::atomic<bool> listed_{false};
+    Member* next_listed_ = nullptr;
+    Member* next_collected_ = nullptr;
+  };
+
+  // `wake` asks for a write-back, and must not block.
+  SharedFlush(JournalStore& store, std::function<void()> wake)
+      : store_(store), wake_(std::move(wake)) {}
+
+  JournalStore& store() const noexcept { return store_; }
+
+  void attach(Member& member) {
+    const std::lock_guard lock(mutex_);
+    members_.emplace(++attached_, &member);
+    member.number_ = attached_;
+  }
+
+  // Returns when no thread uses the member any more.
+  void detach(Member& member) noexcept {
+    std::unique_lock lock(mutex_);
+    members_.erase(std::exchange(member.number_, 0));
+    Member** link = &listed_;
+    while (*link != nullptr && *link != &member) link = &(*link)->next_listed_;
+    if (*link != nullptr) *link = member.next_listed_;
+    const std::uint64_t round = started_;
+    unused_.wait(lock, [&] { return finished_ >= round && writing_back_ != &member; });
+  }
+
+  // Includes the member in the next round.
+  void note_append(Member& member) noexcept {
+    if (member.listed_.load()) return;
+    const std::lock_guard lock(mutex_);
+    if (member.number_ == 0 || member.listed_.exchange(true)) return;
+    member.next_listed_ = std::exchange(listed_, &member);
+  }
+
+  // Returns when is_done(), at the deadline, or after a round that began during this call.
+  // `gathers`: other threads probably wait too; see Gathering.
+  template <class IsDone>
+  void flush(const IsDone& is_done, const Deadline& deadline, bool gathers) noexcept {
+    const std::uint64_t round = started_ + 1;
+    if (gathers) gathering_.arrive();
+    for (;;) {
+      const std::uint32_t key = ended_.prepare();
+      if (finished_ >= round || is_done()) return ended_.cancel();
+      if (!running_.exchange(true)) break;
+      if (!ended_.wait(key, deadline)) return;
+    }
+    ended_.cancel();
+    if (gathers) gathering_.wait();
+    run_round();
+    {
+      const std::lock_guard lock(mutex_);
+      ++finished_;
+    }
+    running_ = false;
+    ended_.notify_all();
+    unused_.notify_all();
+  }
+
+  // One thread at a time. It syncs one log after the other, which leaves the disk to the rounds.
+  Result<void> write_back() {
+    const auto begun = store_.begin_write_back();
+    const auto cut = begun.value_or(std::nullopt);
+    for (std::uint64_t number = 0; Member* const member = hold_next(number);) {
+      std::uint64_t lease = 0;
+      (void)guarded([&] { lease = member->write_back(); });
+      if (cut) store_.written_back(lease, *cut);
+    }
+    VARVE_TRY(begun);
+    return cut ? store_.end_write_back(*cut) : Result<void>();
+  }
+
+ private:
+  Member* take_listed() noexcept {
+    const std::lock_guard lock(mutex_);
+    ++started_;
+    return std::exchange(listed_, nullptr);
+  }
+
+  // After a failure no member is told, so their waiters sync their own files.
+  void run_round() noexcept {
+    const auto begin = std::chrono::steady_clock::now();
+    gathering_.begin();
+    Member* collected = nullptr;
+    bool good = store_.accepts();
+    const auto attempt = [&good](const auto& step) {
+      if (good && !guarded([&] { good = step().has_value(); })) good = false;
+    };
+    batch_.clear();
+    for (Member* next = take_listed(); next != nullptr;) {
+      Member& member = *std::exchange(next, next->next_listed_);
+      member.listed_ = false;
+      attempt([&] {
+        if (member.collect(batch_)) member.next_collected_ = std::exchange(collected, &member);
+        return batch_.is_full() ? batch_.move_to(store_) : Result<void>();
+      });
+    }
+    if (collected == nullptr) return;
+    attempt([&] { return batch_.move_to(store_); });
+    attempt([&] { return store_.sync(); });
+    const auto took = std::chrono::steady_clock::now() - begin;
+    gathering_.end(took);
+    for (; good && collected != nullptr; collected = collected->next_collected_)
+      collected->publish(took);
+    if (store_.needs_write_back()) wake_();
+  }
+
+  // Returns the member after `number`, which cannot detach until the next call.
+  Member* hold_next(std::uint64_t& number) noexcept {
+    const std::lock_guard lock(mutex_);
+    const auto next = members_.upper_bound(number);
+    writing_back_ = next != members_.end() ? next->second : nullptr;
+    if (writing_back_ != nullptr) number = next->first;
+    unused_.notify_all();
+    return writing_back_;
+  }
+
+  JournalStore& store_;
+  const std::function<void()> wake_;
+
+  std::mutex mutex_;  // never held during I/O or a call of a member
+  std::condition_variable unused_;
+  std::map<std::uint64_t, Member*> members_;
+  std::uint64_t attached_ = 0;
+  Member* listed_ = nullptr;
+  Member* writing_back_ = nullptr;
+  std::atomic<std::uint64_t> started_{0};  // rounds
+  std::atomic<std::uint64_t> finished_{0};
+
+  std::atomic<bool> running_{false};  // the thread that sets it runs the round
+  EventCount ended_;
+  Gathering gathering_;
+  FramesBatch batch_;
+};
+
+}  // namespace varve::inline v0::detail

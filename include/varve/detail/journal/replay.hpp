@@ -1,0 +1,183 @@
+// Replay: restores the frames of a log that were durable only in its journal. It can be repeated,
+// and ordinary recovery follows it.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "varve/detail/base/file_copy.hpp"
+#include "varve/detail/base/log_error.hpp"
+#include "varve/detail/journal/journal_store.hpp"
+#include "varve/detail/recovery/damage.hpp"
+#include "varve/memory_storage.hpp"
+
+namespace varve::inline v0::detail {
+
+// What a journal holds for one log.
+class JournaledFrames {
+ public:
+  // Reads `open` (may be null) if it has the log's lease, and otherwise the journal at the path in
+  // the manifest. The result is empty if the log has no lease or no readable manifest.
+  static Result<JournaledFrames> load(StorageBackend& storage, const JournalStore* open) {
+    for (int attempt = 1;; ++attempt) {
+      JournaledFrames frames;
+      auto manifest = load_manifest(storage);
+      if (!manifest.has_value() && manifest.error() != Errc::corrupt) return manifest.error();
+      if (!manifest.has_value() || !*manifest || (*manifest)->journal.lease == 0) return frames;
+      frames.manifest_ = **std::move(manifest);
+      bool trimmed = false;
+      const auto read = frames.read(storage, open, trimmed);
+      if (read) return frames;
+      if ((trimmed || !frames.is_current(storage)) && attempt < attempts_beside_writer) continue;
+      VARVE_TRY(frames.note_damage(read.error()));
+      return frames;
+    }
+  }
+
+  std::uint64_t lease() const noexcept { return manifest_.journal.lease; }
+
+  // Set if some frames may be missing.
+  const std::optional<Damage>& damage() const noexcept { return damage_; }
+
+  // Whether the log still has this lease. In doubt it has.
+  bool is_current(StorageBackend& storage) const {
+    const auto now = load_manifest(storage).value_or(std::nullopt);
+    return !now || now->journal.lease == lease();
+  }
+
+  // Also writes what the files show already: after a failed sync, the disk may not have it.
+  Result<void> write_to(StorageBackend& storage) const {
+    for (const auto& [segment, runs] : segments_) {
+      VARVE_TRY_ASSIGN(const auto file, open_segment(storage, segment, OpenMode::write));
+      if (!file) continue;
+      VARVE_TRY(write_runs(runs, *file, *file->file));
+      VARVE_TRY(file->file->sync());
+    }
+    return {};
+  }
+
+  // Returns complete copies in memory of the segments that lack frames, or null if none does.
+  Result<std::shared_ptr<StorageBackend>> complete_in_memory(StorageBackend& storage) const {
+    std::shared_ptr<StorageBackend> copies;
+    for (const auto& [segment, runs] : segments_) {
+      VARVE_TRY_ASSIGN(const auto file, open_segment(storage, segment, OpenMode::read));
+      if (!file || has_runs(runs, *file->file)) continue;
+      if (!copies) copies = make_memory_storage();
+      VARVE_TRY_ASSIGN(const auto copy, copies->open(file->name, OpenMode::create));
+      VARVE_TRY(copy_bytes(*file->file, *copy, file->header.capacity));
+      VARVE_TRY(write_runs(runs, *file, *copy));
+    }
+    return copies;
+  }
+
+ private:
+  using SegmentKey = std::pair<std::uint64_t, std::uint64_t>;  // base offset and id
+  struct Run {
+    std::uint64_t position = 0;
+    std::vector<std::byte> data{};
+    std::uint64_t end() const noexcept { return position + data.size(); }
+  };
+
+  // Sets `trimmed` if another process has deleted records meanwhile.
+  Result<void> read(const StorageBackend& storage, const JournalStore* open, bool& trimmed) {
+    const auto visit = [this](const JournalRecord& record) { return add(record); };
+    if (open != nullptr && open->holds(lease())) return open->read(lease(), visit);
+    if (open != nullptr && path_between(storage, open->storage()) == manifest_.journal.path)
+      return unknown_lease();
+    VARVE_TRY_ASSIGN(const auto directory, open_path(storage, manifest_.journal.path));
+    VARVE_TRY_ASSIGN(const Log journal, Log::open(directory, {.access = Access::read_only,
+                                                              .background = Background::manual}));
+    const Offset start = journal.start_offset();
+    LeaseTable leases;
+    auto intact = scan_leases(journal, leases);
+    if (!journal.recovery().lost.empty())
+      intact = Error(Errc::corrupt, describe(journal.recovery().lost.front()));
+    const auto found = leases.find(lease());
+    auto all = found != leases.end() ? read_frames(journal, found->second.offsets, visit)
+                                     : unknown_lease();
+    const auto now = load_manifest(*directory).value_or(std::nullopt);
+    trimmed = now && now->start_offset != start.value;
+    return intact ? all : intact;
+  }
+
+  Result<void> add(const JournalRecord& record) {
+    const SegmentMeta* const listed = manifest_.segment_up_to(record.base_offset);
+    if (listed != nullptr && listed->id == record.segment_id && listed->sealed) return {};
+    std::vector<Run>& runs = segments_[{record.base_offset, record.segment_id}];
+    if (runs.empty() || runs.back().end() != record.position) runs.push_back({record.position});
+    runs.back().data.insert(runs.back().data.end(), record.data.begin(), record.data.end());
+    return {};
+  }
+
+  // Returns errors that say nothing about the journal's contents, such as a missing permission.
+  Result<void> note_damage(const Error& error) {
+    const std::string what =
+        "the log was not closed, and needs its journal " + manifest_.journal.path + ": ";
+    const bool missing = is_missing(error) || error == Errc::not_a_log;
+    if (!missing && error != Errc::corrupt && error.code() != std::errc::not_supported)
+      return Error(error.code(), what + error.context());
+    damage_ = file_damage(manifest_name,
+                          what + (missing ? "it is missing" : without_advice(error.context())));
+    const Offset known{manifest_.segments.empty() ? manifest_.next_offset
+                                                  : manifest_.segments.back().end_offset};
+    damage_->offsets = {known, known};
+    return {};
+  }
+
+  // Null if the segment was deleted or replaced. Recovery reports it if the log still needs it.
+  Result<std::shared_ptr<SegmentFile>> open_segment(StorageBackend& storage,
+                                                    const SegmentKey& segment,
+                                                    OpenMode mode) const {
+    auto file = SegmentFile::open(storage, segment_name({segment.first}), mode, manifest_.log,
+                                  segment.second);
+    if (file || (!is_missing(file.error()) && file.error() != Errc::corrupt)) return file;
+    return std::shared_ptr<SegmentFile>();
+  }
+
+  static bool has_runs(const std::vector<Run>& runs, const StorageFile& file) {
+    std::vector<std::byte> stored;
+    return std::all_of(runs.begin(), runs.end(), [&](const Run& run) {
+      stored.resize(run.data.size());
+      const auto read = file.read_at({run.position}, stored);
+      return read.has_value() && *read == stored.size() && stored == run.data;
+    });
+  }
+
+  static Result<void> write_runs(const std::vector<Run>& runs, const SegmentFile& segment,
+                                 StorageFile& to) {
+    for (const Run& run : runs) {
+      if (run.position < segment_header_bytes || !can_go_on(segment.header, {run.end()}))
+        return damage_error(segment.name, "the journal has frames outside the segment");
+      // The file's size may not have been durable either, and readers look at the next header.
+      VARVE_TRY(to.allocate(whole_pages(run.end() + frame_header_bytes + end_frame_bytes)));
+      VARVE_TRY(to.write_at({run.position}, run.data));
+    }
+    return {};
+  }
+
+  Manifest manifest_{};
+  std::map<SegmentKey, std::vector<Run>> segments_{};
+  std::optional<Damage> damage_{};
+};
+
+inline Error journal_refusal(const Damage& damage) {
+  return damage_error(damage.file, damage.what +
+                                       "; restore the journal or pass it in Options::journal, or "
+                                       "run `varve salvage` to continue without it");
+}
+
+// For the holder of the log's lock. Returns the log's lease, or 0.
+inline Result<std::uint64_t> replay_journal(StorageBackend& storage, const JournalStore* open) {
+  VARVE_TRY_ASSIGN(const auto frames, JournaledFrames::load(storage, open));
+  if (frames.damage()) return journal_refusal(*frames.damage());
+  VARVE_TRY(frames.write_to(storage));
+  return frames.lease();
+}
+
+}  // namespace varve::inline v0::detail

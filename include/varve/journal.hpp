@@ -1,0 +1,91 @@
+// Journal: makes the appends to many logs durable with one sync. See docs/guide/journal.md.
+//
+//   auto journal = varve::Journal::open("data/_journal").value();
+//   auto orders = varve::Log::open("data/orders", {.journal = journal}).value();
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <filesystem>
+#include <functional>
+#include <memory>
+
+#include "varve/export.hpp"
+#include "varve/metrics.hpp"
+#include "varve/options.hpp"
+#include "varve/result.hpp"
+#include "varve/storage.hpp"
+
+namespace varve::inline v0 {
+
+struct JournalOptions {
+  // A write-back starts when the journal has grown by this much, at least 64 KiB, or by a sixteenth
+  // of the free disk space. At twice that, logs sync their own files until it has finished.
+  std::uint64_t write_back_bytes = 64u << 20;
+
+  // It also starts this long after the last one: from 1 ms to 1 hour.
+  std::chrono::milliseconds write_back_age = std::chrono::seconds(30);
+
+  // A log with more unsynced bytes than this syncs its own file, so that bulk data is written once.
+  // At most 1 MiB.
+  std::uint32_t flush_bytes_max = 128u << 10;
+
+  // With Background::manual the journal has no thread, and the application calls write_back().
+  Background background = Background::thread;
+
+  // While this returns false, no log begins to depend on the journal, for example until a rolling
+  // upgrade is complete. Called on any thread that syncs a log; it must not block. Empty: true.
+  std::function<bool()> enabled{};
+
+  std::shared_ptr<Logger> logger{};            // receives the journal's warnings and errors
+  std::shared_ptr<Environment> environment{};  // null: the system's clock and random numbers
+};
+
+namespace detail {
+class SharedFlush;
+}
+
+// When a log with Options::journal needs a sync, the new bytes of all such logs are copied into the
+// journal, and only that is synced. Ack::disk and Ack::quorum keep their meaning. If the journal is
+// full, has failed or is closed, the logs sync their own files.
+//
+// A log that was not closed cleanly needs its journal to be opened again, so keep, move and back up
+// the two together. All members are thread-safe. A forked child must open the journal again.
+class VARVE_EXPORT Journal {
+ public:
+  // Opens the journal in a directory of its own, which is created if it is missing. Errors: those of
+  // Log::open, and Errc::invalid_argument (a bad option, or the directory holds an ordinary log).
+  static Result<std::shared_ptr<Journal>> open(const std::filesystem::path& directory,
+                                               JournalOptions options = {});
+  static Result<std::shared_ptr<Journal>> open(const std::shared_ptr<StorageBackend>& storage,
+                                               JournalOptions options = {});
+
+  Journal(const Journal&) = delete;
+  Journal& operator=(const Journal&) = delete;
+  ~Journal();  // closes it; each Log keeps its journal alive until it is closed
+
+  // Performs one shared sync, and syncs no log's own file. Log::durable_offset then shows which
+  // logs still need Log::sync, so that the application can run those in parallel.
+  void flush() noexcept;
+
+  // Syncs the files of the open logs, and deletes their entries from the journal. Those of failed and
+  // unopened logs are kept. Errors: Errc::closed, Errc::failed, Errc::no_space or the system's.
+  Result<void> write_back();
+
+  // Makes the open logs independent of the journal, and releases its lock. They stay usable.
+  // Errors: those of Log::close.
+  Result<void> close();
+
+  // Of the journal's own log, which has a record for each log in each shared sync.
+  Metrics metrics() const noexcept;
+
+ private:
+  friend class Log;
+  struct Impl;
+  explicit Journal(std::unique_ptr<Impl> impl) noexcept;
+  Result<detail::SharedFlush*> shared_flush() const;
+
+  std::unique_ptr<Impl> impl_;
+};
+
+}  // namespace varve::inline v0

@@ -1,0 +1,179 @@
+// Opens and closes a Journal, and schedules its write-backs.
+#include "varve/journal.hpp"
+
+#include <mutex>
+#include <optional>
+#include <utility>
+
+#include "runtime/background_thread.hpp"
+#include "varve/detail/append/shared_flush.hpp"
+#include "varve/detail/base/log_error.hpp"
+#include "varve/detail/base/process.hpp"
+#include "varve/detail/state/event_log.hpp"
+
+namespace varve::inline v0 {
+
+using namespace detail;
+
+namespace {
+
+// Each write-back rolls and trims the journal's log, which is not worth an event.
+class WarningsOnly final : public Logger {
+ public:
+  explicit WarningsOnly(std::shared_ptr<Logger> inner) : inner_(std::move(inner)) {}
+  LogLevel level() const noexcept override { return std::max(inner_->level(), LogLevel::warn); }
+  void log(const LogEvent& event) override {
+    if (event.name != events::open_failed.name) inner_->log(event);  // its advice is for logs
+  }
+
+ private:
+  const std::shared_ptr<Logger> inner_;
+};
+
+Result<void> check_journal_options(const JournalOptions& options) {
+  const auto refuse = [](const char* why) { return Error(Errc::invalid_argument, why); };
+  if (options.write_back_bytes < 64u << 10)
+    return refuse("JournalOptions::write_back_bytes must be at least 65536");
+  if (options.write_back_age.count() < 1 || options.write_back_age > std::chrono::hours(1))
+    return refuse("JournalOptions::write_back_age must be between 1 ms and 1 hour");
+  if (options.flush_bytes_max > 1u << 20)
+    return refuse("JournalOptions::flush_bytes_max must be at most 1048576");
+  return {};
+}
+
+Options journal_log_options(const JournalOptions& options) {
+  Options log;
+  const std::uint64_t wanted = std::min<std::uint64_t>(options.write_back_bytes, 64u << 20);
+  log.segment_bytes = static_cast<std::uint32_t>(whole_pages(wanted)) + (4u << 20);
+  log.batch_bytes_max = 3u << 20;  // a full FramesBatch and one more record
+  if (options.write_back_bytes < 1u << 20) log.reserve_bytes = 16u << 10;
+  log.background = options.background;
+  log.environment = options.environment;
+  if (options.logger) log.logger = std::make_shared<WarningsOnly>(options.logger);
+  return log;
+}
+
+Result<Log> open_journal_log(const std::shared_ptr<StorageBackend>& storage,
+                             const JournalOptions& options, LeaseTable& leases) {
+  VARVE_TRY_ASSIGN(Log log, Log::open(storage, journal_log_options(options)));
+  const auto scanned = scan_leases(log, leases);
+  const bool is_known = storage->stat(journal_name).has_value();
+  if (!scanned && !is_known && scanned.error() == Errc::unsupported_format)
+    return Error(Errc::invalid_argument,
+                 storage->describe() + " holds a log; give the journal a directory of its own");
+  if (!scanned) return in_log(*storage, scanned.error());
+  if (!is_known) VARVE_TRY(storage->open(journal_name, OpenMode::create));
+  return log;
+}
+
+}  // namespace
+
+struct Journal::Impl {
+  Impl(std::shared_ptr<StorageBackend> storage, Log log, LeaseTable leases, JournalOptions options)
+      : store(std::move(storage), std::move(log), std::move(leases), std::move(options)) {}
+
+  bool here() const noexcept { return process == process_generation(); }
+
+  Result<void> write_back() {
+    const std::lock_guard lock(writing_back);
+    return closed ? Errc::closed : shared.write_back();
+  }
+
+  Result<void> start() {
+    if (store.options().background == Background::manual) return {};
+    VARVE_TRY_ASSIGN(thread, BackgroundThread::shared(BackgroundThread::Kind::recorder));
+    due = std::chrono::steady_clock::now() + store.options().write_back_age;
+    task = thread->add([this]() -> Deadline {
+      if (std::chrono::steady_clock::now() < due && !store.needs_write_back()) return due;
+      (void)guarded([&] { report(write_back()); });
+      return due = std::chrono::steady_clock::now() + store.options().write_back_age;
+    });
+    task->notify();
+    return {};
+  }
+
+  // The log reports its own failure.
+  void report(const Result<void>& written) const {
+    if (written || written.error() == Errc::closed || written.error() == Errc::failed) return;
+    EventLog(store.options().logger.get(), store.storage().describe())
+        .write_error(events::background_failed, written.error());
+  }
+
+  void wake() const noexcept {
+    if (task) task->notify();
+  }
+
+  JournalStore store;
+  SharedFlush shared{store, [this] { wake(); }};
+  const std::uint32_t process = process_generation();
+  std::mutex writing_back;
+  bool closed = false;
+  std::chrono::steady_clock::time_point due{};
+  std::shared_ptr<BackgroundThread> thread;
+  std::unique_ptr<BackgroundThread::Registration> task;  // last, so that it ends first
+};
+
+Result<std::shared_ptr<Journal>> Journal::open(const std::filesystem::path& directory,
+                                               JournalOptions options) {
+  VARVE_TRY(check_journal_options(options));
+  VARVE_TRY_ASSIGN(const auto storage, open_file_storage(directory, true));
+  return open(storage, std::move(options));
+}
+
+Result<std::shared_ptr<Journal>> Journal::open(const std::shared_ptr<StorageBackend>& storage,
+                                               JournalOptions options) {
+  if (!storage) return Error(Errc::invalid_argument, "Journal::open: the storage is null");
+  VARVE_TRY(check_journal_options(options));
+  LeaseTable leases;
+  auto log = open_journal_log(storage, options, leases);
+  if (!log && log.error() == Errc::corrupt)
+    return Error(Errc::corrupt, without_advice(log.error().context()) +
+                                    "; run `varve salvage` on each log that does not open without "
+                                    "this journal, and then delete the journal");
+  if (!log) return log.error();
+  auto impl =
+      std::make_unique<Impl>(storage, *std::move(log), std::move(leases), std::move(options));
+  VARVE_TRY(impl->start());
+  return std::shared_ptr<Journal>(new Journal(std::move(impl)));
+}
+
+Journal::Journal(std::unique_ptr<Impl> impl) noexcept : impl_(std::move(impl)) {}
+
+Journal::~Journal() {
+  // As with a Log: the parent's threads own it after fork(), and the task if its logger called exit().
+  if (!impl_->here() || (impl_->task && impl_->task->runs_here())) {
+    [[maybe_unused]] const Impl* const kept = impl_.release();
+    return;
+  }
+  (void)guarded([&] { (void)close(); });
+}
+
+Result<SharedFlush*> Journal::shared_flush() const {
+  if (impl_->here()) return &impl_->shared;
+  return Error(Errc::closed,
+               "the Journal belongs to the parent process; open it again after fork()");
+}
+
+void Journal::flush() noexcept {
+  if (impl_->here()) impl_->shared.flush([] { return false; }, std::nullopt, /*gathers=*/false);
+}
+
+Result<void> Journal::write_back() {
+  VARVE_TRY(shared_flush());
+  return impl_->write_back();
+}
+
+Result<void> Journal::close() {
+  if (!impl_->here()) return {};
+  const std::lock_guard lock(impl_->writing_back);
+  if (!std::exchange(impl_->closed, true)) {
+    impl_->store.stop();
+    flush();                           // waits for a round that is running
+    (void)impl_->shared.write_back();  // what it cannot delete stays valid
+  }
+  return impl_->store.log().close();
+}
+
+Metrics Journal::metrics() const noexcept { return impl_->store.log().metrics(); }
+
+}  // namespace varve::inline v0

@@ -1,0 +1,68 @@
+#include <atomic>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include "support/log_tools.hpp"
+#include "support/temp_dir.hpp"
+#include "varve/varve.hpp"
+
+namespace varve::test {
+namespace {
+
+// Returns false if a call fails, or returns before its record is durable.
+bool append_durably(Log& log, int count) {
+  for (int i = 0; i < count; ++i) {
+    const bool by_sync = i % 3 == 0;
+    const auto offset = append_text(log, std::string(i % 17 == 0 ? 3000 : 200, 'x'),
+                                    by_sync ? os_ack : AppendOptions());
+    if (!offset || (by_sync && !log.sync()) || log.durable_offset() <= *offset) return false;
+  }
+  return true;
+}
+
+TEST_CASE("shared flush: logs append, roll and close during write-backs", "[journal]") {
+  const auto journal =
+      varve::Journal::open(make_memory_storage(), {.write_back_bytes = 64u << 10,
+                                                   .write_back_age = std::chrono::milliseconds(2),
+                                                   .flush_bytes_max = 2000})
+          .value();
+  const Options options{.segment_bytes = small_segment, .journal = journal};
+  const std::vector storages{make_memory_storage(), make_memory_storage(), make_memory_storage()};
+  std::atomic<int> failures{0};
+  {
+    std::vector<std::jthread> threads;
+    threads.reserve(storages.size());
+    for (const auto& storage : storages) {
+      threads.emplace_back([&] {
+        for (int life = 0; life < 5; ++life) {
+          Log log = Log::open(storage, options).value();
+          const auto work = [&] { failures += append_durably(log, 100) ? 0 : 1; };
+          const std::jthread second(work);
+          const std::jthread third(work);
+          work();
+        }
+      });
+    }
+  }
+  CHECK(failures == 0);
+  CHECK(journal->metrics().records_appended > 15);
+  for (const auto& storage : storages)
+    CHECK(read_values(Log::open(storage).value(), {0}).size() == 1500);
+}
+
+TEST_CASE("idle files: they may be closed while another thread uses the log", "[idle]") {
+  const TempDir directory;
+  Log log = Log::open(directory.path(), {.segment_bytes = small_segment}).value();
+  const std::jthread closer([&](const std::stop_token& stop) {
+    for (; !stop.stop_requested(); std::this_thread::yield()) log.close_idle_files();
+  });
+  for (std::size_t round = 1; round <= 50; ++round) {
+    REQUIRE(append_durably(log, 3));
+    REQUIRE(read_values(log, {0}).size() == 3 * round);
+  }
+  CHECK(log.close());
+}
+
+}  // namespace
+}  // namespace varve::test

@@ -1,0 +1,299 @@
+#include <filesystem>
+#include <string>
+#include <vector>
+
+#include "support/comes_true.hpp"
+#include "support/log_tools.hpp"
+#include "support/lone_replica.hpp"
+#include "support/temp_dir.hpp"
+#include "varve/detail/manifest/manifest.hpp"
+#include "varve/varve.hpp"
+
+namespace varve::test::shared_journal {
+namespace {
+
+namespace fs = std::filesystem;
+using Values = std::vector<std::string>;
+using Disk = std::shared_ptr<FaultyStorage>;
+
+bool has_lease(StorageBackend& storage) {
+  return detail::load_manifest(storage).value()->journal.lease != 0;
+}
+
+// The records after those that took the lease.
+Values journaled(const Log& log) { return read_values(log, {3}); }
+
+// A journal and logs in sibling directories, which lose power together.
+struct Machine {
+  Disk disk(const std::string& name) {
+    Disk& one = disks[name];
+    if (!one) one = std::make_shared<FaultyStorage>(open_file_storage(path(name), true).value());
+    return one;
+  }
+  fs::path path(const std::string& name) const { return root.path() / name; }
+
+  void start() { journal = varve::Journal::open(disk("journal"), settings).value(); }
+
+  Result<Log> open(const std::string& name, Options options = small_log()) {
+    if (!journal) start();
+    options.journal = journal;
+    return Log::open(disk(name), std::move(options));
+  }
+
+  Log& join(const std::string& name, Options options = small_log()) {
+    Log& log = logs.insert_or_assign(name, open(name, std::move(options)).value()).first->second;
+    for (int i = 0; i < 3; ++i) REQUIRE(append_text(log, "direct", {}));
+    REQUIRE(has_lease(*disk(name)));
+    return log;
+  }
+
+  void cut_power() {
+    for (const auto& one : disks) REQUIRE(one.second->cut_power({.keep = 0}));
+    logs.clear();
+    journal.reset();
+    disks.clear();
+  }
+
+  // Leaves "one" and "two" of the log "a" only in the journal.
+  void crash_with_records() {
+    Log& log = join("a");
+    REQUIRE(append_text(log, "one", {}));
+    REQUIRE(append_text(log, "two", {}));
+    cut_power();
+    REQUIRE(read_file(path("a") / detail::segment_name({0})).find("two") == std::string::npos);
+  }
+
+  TempDir root;
+  std::shared_ptr<SettableEnvironment> clock = std::make_shared<SettableEnvironment>();
+  JournalOptions settings{.write_back_bytes = 64u << 10,
+                          .flush_bytes_max = 5000,
+                          .background = Background::manual,
+                          .environment = clock};
+  std::map<std::string, Disk> disks;
+  std::shared_ptr<varve::Journal> journal;
+  std::map<std::string, Log> logs;
+};
+
+TEST_CASE("journal: one sync makes all logs durable", "[journal]") {
+  Machine machine;
+  const Values names{"a", "b", "c"};
+  const auto syncs = [&] {
+    std::uint64_t all = 0;
+    for (const auto& one : machine.disks) all += one.second->calls(StorageOp::sync);
+    return all;
+  };
+  for (const auto& name : names) machine.join(name);
+  const std::uint64_t before = syncs();
+  for (auto& one : machine.logs) REQUIRE(append_text(one.second, one.first));
+  for (auto& one : machine.logs) REQUIRE(one.second.sync());
+  CHECK(syncs() == before + 1);
+  machine.cut_power();
+  for (const auto& name : names) {
+    CHECK(journaled(machine.open(name).value()) == Values{name});
+    CHECK_FALSE(has_lease(*machine.disk(name)));
+  }
+}
+
+TEST_CASE("journal: a log syncs its own file if the journal cannot help", "[journal]") {
+  Machine machine;
+  Log& log = machine.join("a");
+  std::string value = "small";
+  SECTION("a large write") { value.assign(6000, 'x'); }
+  SECTION("a new segment") { REQUIRE(log.roll()); }
+  SECTION("a failed journal") { machine.disk("journal")->inject({.ops = {StorageOp::sync}}); }
+  SECTION("a closed journal") {
+    REQUIRE(machine.journal->close());
+    CHECK_FALSE(has_lease(*machine.disk("a")));
+  }
+  const std::uint64_t before = machine.disk("a")->calls(StorageOp::sync);
+  REQUIRE(append_text(log, value, {}));
+  CHECK(machine.disk("a")->calls(StorageOp::sync) == before + 1);
+  machine.cut_power();
+  CHECK(journaled(machine.open("a").value()) == Values{value});
+}
+
+TEST_CASE("journal: its size is bounded, and a full disk loses nothing", "[journal]") {
+  Machine machine;
+  Log& log = machine.join("a");
+  if (GENERATE(false, true)) {
+    machine.disk("journal")->inject(
+        {.ops = {StorageOp::allocate}, .times = 1000, .error = make_error_code(Errc::no_space)});
+  }
+  const Values values(200, std::string(1500, 'x'));
+  for (const auto& value : values) REQUIRE(append_text(log, value, {}));
+  CHECK(machine.journal->metrics().bytes < 160u << 10);
+  machine.cut_power();
+  CHECK(journaled(machine.open("a").value()) == values);
+  REQUIRE(machine.journal->write_back());
+  CHECK(machine.journal->metrics().bytes < 8u << 10);
+}
+
+TEST_CASE("journal: closed and idle logs do not need it", "[journal]") {
+  Machine machine;
+  machine.settings.write_back_age = std::chrono::milliseconds(1);
+  Log& log = machine.join("a");
+  REQUIRE(append_text(log, "one", {}));
+  SECTION("closed") { REQUIRE(log.close()); }
+  SECTION("idle") {
+    REQUIRE(comes_true(
+        [&] { return machine.journal->write_back() && !has_lease(*machine.disk("a")); }));
+  }
+  machine.cut_power();
+  fs::remove_all(machine.path("journal"));
+  CHECK(read_file(machine.path("a") / "MANIFEST")[8] == 1);  // the version
+  CHECK(journaled(Log::open(machine.path("a")).value()) == Values{"one"});
+}
+
+TEST_CASE("journal: no log depends on it before it is enabled", "[journal]") {
+  bool enabled = false;
+  Machine machine;
+  machine.settings.enabled = [&] { return enabled; };
+  Log log = machine.open("a").value();
+  for (const bool now : {false, true}) {
+    enabled = now;
+    for (int i = 0; i < 6; ++i) REQUIRE(append_text(log, "x", {}));
+    CHECK(has_lease(*machine.disk("a")) == now);
+  }
+}
+
+TEST_CASE("journal: a write-back keeps the records of a log whose sync fails", "[journal]") {
+  Machine machine;
+  Log& log = machine.join("a");
+  REQUIRE(append_text(log, "one", {}));
+  REQUIRE(append_text(machine.join("b"), "other", {}));
+  machine.disk("a")->inject({.ops = {StorageOp::sync}});
+  REQUIRE(machine.journal->write_back());
+  CHECK(append_text(log, "refused", {}).error() == Errc::failed);
+  if (GENERATE(false, true)) {
+    machine.logs.erase("a");
+    REQUIRE(machine.open("a"));
+  }
+  machine.cut_power();
+  CHECK(journaled(machine.open("a").value()) == Values{"one"});
+  CHECK(journaled(machine.open("b").value()) == Values{"other"});
+}
+
+TEST_CASE("journal: it waits for an unopened log, and a week for a missing one", "[journal]") {
+  const bool moved = GENERATE(false, true);
+  const int days = GENERATE(6, 8);
+  Machine machine;
+  machine.crash_with_records();
+  if (moved) fs::rename(machine.path("a"), machine.path("moved"));
+  for (const int day : {0, days}) {
+    machine.clock->set(1 + day * std::int64_t{86'400'000});
+    machine.start();
+    REQUIRE(machine.journal->write_back());
+    machine.cut_power();
+  }
+  const auto log = machine.open(moved ? "moved" : "a");
+  if (moved && days > 7)
+    CHECK(log.error() == Errc::corrupt);
+  else
+    CHECK(journaled(log.value()) == Values{"one", "two"});
+}
+
+TEST_CASE("journal: readers and tools find it after a power loss", "[journal]") {
+  Machine machine;
+  machine.crash_with_records();
+  const TempDir copy;
+  fs::copy(machine.root.path(), copy.path(), fs::copy_options::recursive);
+  fs::remove_all(machine.path("journal"));
+  const fs::path log = copy.path() / "a";
+  const auto before = state_of(log);
+  const Values all{"one", "two"};
+
+  const Log reader = Log::open(log, read_only()).value();
+  CHECK(journaled(reader) == all);
+  CHECK(verify(log).value().intact());
+  CHECK(verify(log).value().records == 5);
+  REQUIRE(snapshot(log, machine.path("backup")));
+  CHECK(journaled(Log::open(machine.path("backup")).value()) == all);
+  REQUIRE(restore(log, machine.path("restored")));
+  CHECK(journaled(Log::open(machine.path("restored")).value()) == all);
+  CHECK(state_of(log) == before);
+
+  if (GENERATE(false, true)) CHECK(salvage(log).value().lost.empty());
+  Log writer = Log::open(log).value();
+  REQUIRE(append_text(writer, "three", {}));
+  REQUIRE(reader.wait({5}, std::chrono::minutes(1)));
+  CHECK(journaled(reader) == Values{"one", "two", "three"});
+}
+
+TEST_CASE("journal: opening a copy of a log leaves the original its records", "[journal]") {
+  Machine machine;
+  machine.crash_with_records();
+  fs::copy(machine.path("a"), machine.path("copy"));
+  CHECK(journaled(machine.open("copy").value()) == Values{"one", "two"});
+  REQUIRE(machine.journal->write_back());
+  CHECK(journaled(machine.open("a").value()) == Values{"one", "two"});
+}
+
+TEST_CASE("journal: a log reports a journal that it cannot trust", "[journal]") {
+  Machine machine;
+  machine.join("earlier");
+  fs::copy(machine.path("journal"), machine.path("old"));
+  machine.crash_with_records();
+  const fs::path journal = machine.path("journal");
+  const fs::path log = machine.path("a");
+  std::uint64_t salvaged_end = 3;
+  SECTION("missing") { fs::remove_all(journal); }
+  SECTION("an old copy") {
+    fs::remove_all(journal);
+    fs::rename(machine.path("old"), journal);
+    CHECK(machine.open("a").error() == Errc::corrupt);
+  }
+  SECTION("trimmed by hand") { REQUIRE(Log::open(journal).value().truncate_prefix({3})); }
+  SECTION("damaged") {
+    std::string segment = read_file(journal / detail::segment_name({0}));
+    segment[segment.find("one")] = 'x';
+    write_file(journal / detail::segment_name({0}), segment);
+    CHECK(varve::Journal::open(journal).error() == Errc::corrupt);
+    CHECK(salvage(journal).error() == Errc::invalid_argument);
+    salvaged_end = 5;
+  }
+  const Error error = Log::open(log).error();
+  CHECK(error == Errc::corrupt);
+  CHECK(error.context().find("../journal") != std::string::npos);
+  CHECK_FALSE(verify(log).value().intact());
+  CHECK_FALSE(Log::open(log, read_only()).value().recovery().lost.empty());
+  CHECK(snapshot(log, machine.path("backup")).error() == Errc::corrupt);
+  CHECK_FALSE(salvage(log).value().lost.empty());
+  CHECK(Log::open(log).value().end_offset().value == salvaged_end);
+}
+
+TEST_CASE("journal: replay does not bring back a replica's truncated entries", "[journal]") {
+  const LoneReplica before;
+  Machine machine;
+  machine.logs.emplace("a", machine.open("a", before.options()).value());
+  const auto store = [&](std::string_view body, std::uint32_t epoch) {
+    const ReplicaEntry entry = control(body, epoch);
+    REQUIRE(before.log().append({&entry, 1}));
+    REQUIRE(before.log().sync());
+  };
+  for (int i = 0; i < 12; ++i) store("old", 1);
+  REQUIRE(has_lease(*machine.disk("a")));
+  REQUIRE(before.log().truncate(4));
+  Values expected(4, "1:old");
+  for (int more = GENERATE(0, 1, 5); more > 0; --more) {
+    store("new", 2);
+    expected.emplace_back("2:new");
+  }
+  machine.cut_power();
+  const LoneReplica after;
+  const Log log = machine.open("a", after.options()).value();
+  CHECK(entries_of(after.log()) == expected);
+}
+
+TEST_CASE("journal: bad options and the directory of a log are refused", "[journal]") {
+  const auto storage = make_memory_storage();
+  for (const JournalOptions& bad :
+       {JournalOptions{.write_back_bytes = 1}, JournalOptions{.write_back_age = {}},
+        JournalOptions{.flush_bytes_max = 2u << 20}})
+    CHECK(varve::Journal::open(storage, bad).error() == Errc::invalid_argument);
+  REQUIRE(Log::open(storage).value().append(Record{.value = bytes("kept")}));
+  CHECK(varve::Journal::open(storage).error() == Errc::invalid_argument);
+  CHECK(read_values(Log::open(storage).value(), {0}) == Values{"kept"});
+}
+
+}  // namespace
+}  // namespace varve::test::shared_journal
