@@ -9,7 +9,8 @@ if(NOT TARGET fmt::fmt)
 endif()
 
 set(sources
-    base/directory_stamp.cpp
+    base/broker_journal.cpp
+  base/directory_stamp.cpp
     base/error.cpp
     base/executor.cpp
     base/volume.cpp

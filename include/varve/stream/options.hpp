@@ -79,7 +79,7 @@ struct BrokerOptions {
   // Settings of topics that do not set them. Without any, records are kept forever.
   TopicConfig topic_defaults{};
 
-  // Of all topics together. A partition takes three file descriptors once it has records.
+  // Of all topics together. A partition takes three file descriptors while it is in use.
   std::uint32_t partitions_max = 100'000;
 
   // The largest size of a batch after decompression, and of the batches that one fetch returns.
@@ -114,6 +114,10 @@ struct BrokerOptions {
   // Encrypts the records, the broker's own state and the archive, as Options::cipher does. All
   // nodes of a cluster need every key that any of them encrypts with.
   std::shared_ptr<const Cipher> cipher{};
+
+  // Partitions share their syncs through a Journal, and this is its write_back_bytes: at least
+  // 64 KiB. With 0, each partition syncs its own files.
+  std::uint64_t journal_bytes = 64u << 20;
 };
 
 }  // namespace varve::inline v0::stream

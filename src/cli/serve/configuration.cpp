@@ -61,6 +61,7 @@ void declare_coordinators(Settings& settings, stream::BrokerOptions& broker) {
 void declare_broker(Settings& settings, stream::BrokerOptions& broker) {
   settings.add_count("broker.threads", broker.threads);
   settings.add_duration("broker.flush_delay", broker.flush_delay, {});
+  settings.add_size("broker.journal_bytes", broker.journal_bytes);
   settings.add_size("broker.uncompressed_batch_bytes_max", broker.uncompressed_batch_bytes_max,
                     1024);
   settings.add_size("broker.fetch_bytes_max", broker.fetch_bytes_max, 1024, 1U << 30);

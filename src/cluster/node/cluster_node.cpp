@@ -108,7 +108,7 @@ Result<void> ClusterNode::open() {
   VARVE_TRY(agent_.open());
   VARVE_TRY(open_tiering());
   VARVE_TRY(context_.executor.start(context_.options.threads));
-  schedule_expiration();
+  schedule_maintenance();
   return agent_.start([this](const std::string& from, stream::Buffer request, raft::Reply reply) {
     if (!from.empty() && !request.empty() && request.front() == Peers::tag)
       return peers_.receive(std::move(request), std::move(reply));
@@ -126,6 +126,7 @@ Result<void> ClusterNode::close() {
   closed_ = agent_.close_replicas();
   context_.executor.stop();
   if (auto closed = agent_.close(); closed_) closed_ = std::move(closed);
+  context_.journal.close();
   return closed_;
 }
 
@@ -167,6 +168,10 @@ Status ClusterNode::missing(const TopicPartition& id) const {
 void ClusterNode::expire() {
   context_.reserve.keep(*context_.volume);
   for (const auto& partition : agent_.replicas().partitions()) partition->expire_producers();
+}
+
+void ClusterNode::close_idle_files() {
+  for (const auto& partition : agent_.replicas().partitions()) partition->close_idle_files();
 }
 
 }  // namespace varve::inline v0::cluster

@@ -38,6 +38,7 @@ class ClusterNode final : public stream::BrokerNode {
 
  private:
   void expire() override;
+  void close_idle_files() override;
 
   const Views& views() const { return agent_.views(); }
   std::uint32_t recoveries(const GroupId& group) const;

@@ -10,6 +10,7 @@
 
 #include "stream/api/common.hpp"
 #include "stream/api/counters.hpp"
+#include "stream/base/broker_journal.hpp"
 #include "stream/base/directory_stamp.hpp"
 #include "stream/base/disk_reserve.hpp"
 #include "stream/base/executor.hpp"
@@ -32,6 +33,7 @@ struct Context {
   // What all nodes of the cluster support. It never falls once the broker is open.
   std::atomic<std::uint32_t> protocol_level{protocol_level_latest};
   DirectoryStamp stamp{};
+  BrokerJournal journal{};
 
   bool supports(Feature feature) const {
     return protocol_level >= static_cast<std::uint32_t>(feature);

@@ -5,6 +5,13 @@
 
 namespace varve::inline v0::stream {
 
+namespace {
+
+thread_local const Executor* worker_of = nullptr;
+thread_local bool posted_next = false;  // and no worker was woken for it
+
+}  // namespace
+
 Deferred::~Deferred() {
   for (const Task& task : tasks_) (void)detail::guarded(task);
 }
@@ -49,7 +56,20 @@ void Executor::enqueue(std::deque<Task>& queue, Task task) {
   has_work_.notify_one();
 }
 
+void Executor::post_next(Task task) {
+  if (worker_of != this || posted_next) return post(std::move(task));
+  const std::lock_guard lock(mutex_);
+  tasks_.push_back(std::move(task));
+  posted_next = true;
+}
+
+// This worker does something else first.
+void Executor::wake_for_next() {
+  if (worker_of == this && std::exchange(posted_next, false)) has_work_.notify_one();
+}
+
 void Executor::work() {
+  worker_of = this;
   std::unique_lock lock(mutex_);
   while (!stopped_) {
     const bool flush = !flushes_.empty() && flushing_ < flushing_max_;
@@ -65,6 +85,7 @@ void Executor::work() {
     std::deque<Task>& queue = flush ? flushes_ : tasks_;
     Task task = std::move(queue.front());
     queue.pop_front();
+    posted_next = false;  // if this is another task, a worker was woken for that one
     ++running_;
     flushing_ += flush ? 1 : 0;
     lock.unlock();
@@ -137,6 +158,7 @@ void Strand::drain(const std::shared_ptr<Queue>& queue) {
     tasks.swap(queue->tasks);
   }
   for (Task& task : tasks) {
+    queue->executor->wake_for_next();
     (void)detail::guarded(task);
     task = nullptr;
   }

@@ -61,6 +61,9 @@ class VARVE_EXPORT Executor {
 
   void post(Task task) { enqueue(tasks_, std::move(task)); }
 
+  // For a task that is about to end: its worker then runs `task`, so no other is woken for it.
+  void post_next(Task task);
+
   // For tasks that wait for the disk. They never occupy the last two threads.
   void post_flush(Task task) { enqueue(flushes_, std::move(task)); }
 
@@ -71,6 +74,8 @@ class VARVE_EXPORT Executor {
 
  private:
   void enqueue(std::deque<Task>& queue, Task task);
+  friend class Strand;
+  void wake_for_next();
   void work();
   void run_timers();
 

@@ -39,19 +39,26 @@ class VARVE_EXPORT BrokerNode {
   BrokerNode(std::shared_ptr<Volume> volume, BrokerOptions options)
       : context_{std::move(options), std::move(volume), {}, {}, {}, {}} {}
 
-  // From now on, expire() runs on a worker once per BrokerOptions::expiration_interval.
-  void schedule_expiration() {
-    context_.executor.at(Clock::now() + context_.options.expiration_interval, [this] {
-      context_.executor.post([this] {
-        schedule_expiration();
-        expire();
-      });
-    });
+  // From now on, the next two functions run periodically on a worker.
+  void schedule_maintenance() {
+    repeat(context_.options.expiration_interval, &BrokerNode::expire);
+    repeat(std::chrono::seconds(5), &BrokerNode::close_idle_files);
   }
   virtual void expire() = 0;
+  virtual void close_idle_files() = 0;
 
   Context context_;
   PartitionPorts partition_ports_;
+
+ private:
+  void repeat(Clock::duration interval, void (BrokerNode::*work)()) {
+    context_.executor.at(Clock::now() + interval, [this, interval, work] {
+      context_.executor.post([this, interval, work] {
+        repeat(interval, work);
+        (this->*work)();
+      });
+    });
+  }
 };
 
 }  // namespace varve::inline v0::stream

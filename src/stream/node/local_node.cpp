@@ -68,7 +68,7 @@ class LocalNode final : public BrokerNode {
     catalog_.start();
     if (partition_ports_.tiering)
       VARVE_TRY(partition_ports_.tiering->start([this] { return catalog_.topics(); }));
-    schedule_expiration();
+    schedule_maintenance();
     return {};
   }
 
@@ -81,6 +81,7 @@ class LocalNode final : public BrokerNode {
     context_.executor.stop();
     for (Table* table : {&transaction_table_, &group_table_, &metadata_})
       if (auto closed = table->close(); closed_) closed_ = std::move(closed);
+    context_.journal.close();
     return closed_;
   }
 
@@ -138,6 +139,10 @@ class LocalNode final : public BrokerNode {
     if (!catalog_.topics().empty()) context_.reserve.keep(*context_.volume);
     shard_.expire();
     for (const auto& partition : catalog_.partitions()) partition->expire_producers();
+  }
+
+  void close_idle_files() override {
+    for (const auto& partition : catalog_.partitions()) partition->close_idle_files();
   }
 
   Table metadata_{context_, "_metadata"};

@@ -20,14 +20,25 @@ void Flusher::log_replaced(Member& member) {
 
 void Flusher::appended(Member& member) {
   Lock lock(member.mutex_);
-  if (member.state_.is_watched() && start(member, lock)) return;
+  if (member.state_.is_watched() && start(member, lock, /*task_ends=*/true)) return;
   if (std::exchange(member.scheduled_, true)) return;
-  context_.executor.at(Clock::now() + context_.options.flush_delay,
-                       [this, &member, owner = member.owner_.shared_from_this()] {
-                         Lock timer_lock(member.mutex_);
-                         member.scheduled_ = false;
-                         start(member, timer_lock);
-                       });
+  const std::lock_guard list_lock(mutex_);
+  delayed_.emplace_back(&member, member.owner_.weak_from_this());
+  if (delayed_.size() == 1)
+    context_.executor.at(Clock::now() + context_.options.flush_delay, [this] { start_delayed(); });
+}
+
+void Flusher::start_delayed() {
+  Lock list_lock(mutex_);
+  const auto delayed = std::exchange(delayed_, {});
+  list_lock.unlock();
+  for (const auto& [member, weak] : delayed) {
+    const auto owner = weak.lock();
+    if (!owner) continue;
+    Lock lock(member->mutex_);
+    member->scheduled_ = false;
+    start(*member, lock);
+  }
 }
 
 void Flusher::when_visible(Member& member, std::int64_t end, Done<Status> done) {
@@ -37,7 +48,7 @@ void Flusher::when_visible(Member& member, std::int64_t end, Done<Status> done) 
     return done(member.state_.status());
   }
   member.waiters_.emplace(end, std::move(done));
-  start(member, lock);
+  start(member, lock, /*task_ends=*/true);
 }
 
 void Flusher::hurry(Member& member) {
@@ -47,25 +58,57 @@ void Flusher::hurry(Member& member) {
 
 // If it starts a sync, it releases the lock and returns true. Waiters need one even if a snapshot
 // has made their records visible, because only a sync wakes them.
-bool Flusher::start(Member& member, Lock& lock) {
+bool Flusher::start(Member& member, Lock& lock, bool task_ends) {
   const bool due = member.state_.end() > member.state_.high_watermark() || !member.waiters_.empty();
-  if (!member.log_ || !due || std::exchange(member.syncing_, true)) return false;
-  Task task = [this, &member, owner = member.owner_.shared_from_this(), log = member.log_] {
-    sync(member, log);
-  };
+  if (!member.log_ || !due || member.syncing_) return false;
+  Lock list_lock(mutex_);
+  due_.push_back({&member, member.owner_.shared_from_this(), member.log_});
+  member.syncing_ = true;
+  const bool is_posted = std::exchange(sharing_, true);
+  list_lock.unlock();
   lock.unlock();
-  context_.executor.post_flush(std::move(task));
+  if (is_posted) return true;
+  // Behind the appends that are queued, so that it covers them.
+  if (task_ends)
+    context_.executor.post_next([this] { sync_shared(); });
+  else
+    context_.executor.post([this] { sync_shared(); });
   return true;
 }
 
-void Flusher::sync(Member& member, const std::shared_ptr<PartitionLog>& log) {
-  const auto synced = log->core().sync();
+void Flusher::sync_shared() {
+  Lock lock(mutex_);
+  std::vector<Due> round = std::exchange(due_, {});
+  lock.unlock();
+  for (Due& one : round) one.end = one.log->end_offset();
+  context_.journal.flush();
+  lock.lock();
+  const bool more = sharing_ = !due_.empty();
+  lock.unlock();
+  if (more) context_.executor.post([this] { sync_shared(); });
+  for (const Due& one : round) {
+    // A log that has failed ends at its durable offset, and only its own sync reports why.
+    const std::int64_t durable = as_number(one.log->core().durable_offset());
+    if (durable >= one.end && durable > one.member->state_.high_watermark())
+      finish(one);
+    else
+      context_.executor.post_flush([this, one] { sync_alone(one); });
+  }
+}
+
+void Flusher::sync_alone(const Due& due) {
+  if (const auto synced = due.log->core().sync(); !synced)
+    return due.member->on_failure_(due.log, synced.error());
+  finish(due);
+}
+
+void Flusher::finish(const Due& due) {
+  Member& member = *due.member;
   ++context_.counters.flushes;
-  if (!synced) return member.on_failure_(log, synced.error());
-  member.state_.publish(*log);
+  member.state_.publish(*due.log);
   wake_waiters(member);
   Lock lock(member.mutex_);
-  if (log != member.log_) return;
+  if (due.log != member.log_) return;
   member.syncing_ = false;
   if (!member.waiters_.empty() || member.state_.is_watched() || !member.scheduled_)
     start(member, lock);

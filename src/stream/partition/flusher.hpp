@@ -6,6 +6,7 @@
 #include <memory>
 #include <mutex>
 #include <utility>
+#include <vector>
 
 #include "stream/base/context.hpp"
 #include "stream/partition/partition_log.hpp"
@@ -16,7 +17,8 @@ class Partition;
 class PartitionState;
 
 // One for each broker. A log is synced at once if a request or a watcher waits for it, and otherwise
-// after BrokerOptions::flush_delay. It has one sync at a time, beside its partition's strand.
+// after BrokerOptions::flush_delay. All logs that are due share one sync of the journal. Those
+// that it does not cover sync their own files, in parallel.
 class Flusher {
  public:
   // A partition's entry. It has its own lock, so partitions do not contend.
@@ -57,11 +59,26 @@ class Flusher {
  private:
   using Lock = std::unique_lock<std::mutex>;
 
-  bool start(Member& member, Lock& lock);
-  void sync(Member& member, const std::shared_ptr<PartitionLog>& log);
+  struct Due {
+    Member* member = nullptr;
+    std::shared_ptr<Partition> owner{};
+    std::shared_ptr<PartitionLog> log{};
+    std::int64_t end = 0;  // of what the shared sync is to cover
+  };
+
+  // `task_ends`: see Executor::post_next.
+  bool start(Member& member, Lock& lock, bool task_ends = false);
+  void start_delayed();
+  void sync_shared();
+  void sync_alone(const Due& due);
+  void finish(const Due& due);
   static void wake_waiters(Member& member);
 
   Context& context_;
+  std::mutex mutex_;  // taken after a member's
+  std::vector<Due> due_;
+  bool sharing_ = false;  // sync_shared() is posted, or waits for the journal
+  std::vector<std::pair<Member*, std::weak_ptr<Partition>>> delayed_;
 };
 
 }  // namespace varve::inline v0::stream

@@ -48,6 +48,7 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
 
   // Call it once per BrokerOptions::expiration_interval, on every replica.
   void expire_producers();
+  void close_idle_files() const { state_.close_idle_files(); }
 
   // Completes when all that was acknowledged before is visible. Opens a local log if necessary. On
   // a leader it takes a round trip to a majority.

@@ -1,19 +1,22 @@
 #include "stream/partition/partition_log.hpp"
 
+#include "stream/base/context.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/stream/codec.hpp"
 
 namespace varve::inline v0::stream {
 
-Result<std::shared_ptr<PartitionLog>> PartitionLog::open(Volume& volume, const std::string& folder,
+Result<std::shared_ptr<PartitionLog>> PartitionLog::open(Context& context,
+                                                         const std::string& folder,
                                                          Options options) {
-  auto storage = volume.open(folder, options.create);
+  auto storage = context.volume->open(folder, options.create);
   if (!storage) {
     if (options.create || !detail::is_missing(storage.error())) return storage.error();
     return std::shared_ptr<PartitionLog>();
   }
   options.create = true;  // a crash may have left the folder empty
+  VARVE_TRY_ASSIGN(options.journal, context.journal.get(context));
   VARVE_TRY_ASSIGN(Log log, Log::open(*std::move(storage), std::move(options)));
   return std::make_shared<PartitionLog>(std::make_shared<Log>(std::move(log)));
 }

@@ -9,9 +9,10 @@
 
 #include "varve/batch_view.hpp"
 #include "varve/log.hpp"
-#include "varve/stream/volume.hpp"
 
 namespace varve::inline v0::stream {
+
+struct Context;
 
 inline Offset as_offset(std::int64_t offset) { return {static_cast<std::uint64_t>(offset)}; }
 inline std::int64_t as_number(Offset offset) { return static_cast<std::int64_t>(offset.value); }
@@ -24,7 +25,7 @@ class VARVE_EXPORT PartitionLog {
 
   explicit PartitionLog(std::shared_ptr<Log> log) : log_(std::move(log)) {}
   // Returns null if the folder is missing and `options.create` is false.
-  static Result<std::shared_ptr<PartitionLog>> open(Volume& volume, const std::string& folder,
+  static Result<std::shared_ptr<PartitionLog>> open(Context& context, const std::string& folder,
                                                     Options options);
 
   Log& core() const { return *log_; }

@@ -65,6 +65,13 @@ void PartitionState::publish(const PartitionLog& log) {
   wake_watchers(after);
 }
 
+void PartitionState::close_idle_files() const {
+  Lock lock(mutex_);
+  const std::shared_ptr<PartitionLog> log = log_;
+  lock.unlock();
+  if (log) log->core().close_idle_files();
+}
+
 bool PartitionState::hide_below(std::int64_t offset) {
   const std::lock_guard lock(mutex_);
   return deleted_below_.exchange(std::max(deleted_below(), offset)) < offset;

@@ -52,6 +52,7 @@ class VARVE_EXPORT PartitionState {
 
   // Raises the high watermark to what `log` has synced, unless that log has been replaced.
   void publish(const PartitionLog& log);
+  void close_idle_files() const;  // see Log::close_idle_files
   // Returns whether deleted_below() has risen.
   bool hide_below(std::int64_t offset);
   void watch(std::shared_ptr<Watcher> watcher);

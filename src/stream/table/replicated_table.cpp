@@ -48,6 +48,7 @@ Result<void> ReplicatedTable::open_log() {
   VARVE_TRY(replicator_->watch({std::move(on_committed), std::move(on_state)}));
   Options options = table_log_options(context_);
   options.replicator = replicator_;
+  VARVE_TRY_ASSIGN(options.journal, context_.journal.get(context_));
   VARVE_TRY_ASSIGN(log_, Log::open(std::move(storage), std::move(options)));
   return {};
 }

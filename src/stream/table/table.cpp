@@ -35,7 +35,12 @@ Result<void> Table::open_log(bool create) {
     if (!create && detail::is_missing(storage.error())) return {};
     return storage.error();
   }
-  VARVE_TRY_ASSIGN(log_, Log::open(*std::move(storage), table_log_options(context_)));
+  Options options = table_log_options(context_);
+  // A table without a registry identifies the directory, and must open whatever else is damaged.
+  if (registry_ != nullptr) {
+    VARVE_TRY_ASSIGN(options.journal, context_.journal.get(context_));
+  }
+  VARVE_TRY_ASSIGN(log_, Log::open(*std::move(storage), std::move(options)));
   // After a kill, the last records may be in the page cache only.
   return log_->sync();
 }

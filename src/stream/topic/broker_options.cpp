@@ -37,6 +37,8 @@ Result<void> check_options(const BrokerOptions& options, bool in_cluster) {
        {options.uncompressed_batch_bytes_max <= records_bytes_limit,
         "uncompressed_batch_bytes_max must be at most 256 MiB"},
        {options.expiration_interval > Millis(0), "expiration_interval must be positive"},
+       {options.journal_bytes == 0 || options.journal_bytes >= 64u << 10,
+        "journal_bytes must be 0 or at least 64 KiB"},
        {options.restore_name.size() <= 200, "restore_name must have at most 200 bytes"},
        {within(tier.upload_threads, 1, 64), "tier.upload_threads must be 1 to 64"},
        {within(tier.download_threads, 1, 64), "tier.download_threads must be 1 to 64"},

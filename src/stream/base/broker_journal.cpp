@@ -1,0 +1,34 @@
+#include "stream/base/broker_journal.hpp"
+
+#include <utility>
+
+#include "stream/base/context.hpp"
+#include "varve/detail/base/log_error.hpp"
+
+namespace varve::inline v0::stream {
+
+Result<std::shared_ptr<Journal>> BrokerJournal::get(const Context& context) {
+  const std::lock_guard lock(mutex_);
+  if (journal_ || damaged_ || context.options.journal_bytes == 0) return journal_;
+  JournalOptions options;
+  options.write_back_bytes = context.options.journal_bytes;
+  options.enabled = [&context] { return context.supports(Feature::journal); };
+  options.logger = context.options.logger;
+  const auto storage = context.volume->open("_journal", true);
+  auto opened = storage ? Journal::open(*storage, std::move(options)) : storage.error();
+  if (opened.has_value()) {
+    journal_ = *opened;
+    is_open_ = true;
+  } else if (opened.error() == varve::Errc::corrupt) {
+    damaged_ = true;
+    context.log(LogLevel::error, "journal_damaged",
+                {{"error", detail::without_advice(opened.error().context()) +
+                               "; once all partitions are online, stop the broker and delete "
+                               "the folder _journal"}});
+  } else if (opened.error() != varve::Errc::no_space) {
+    return opened;
+  }
+  return journal_;
+}
+
+}  // namespace varve::inline v0::stream

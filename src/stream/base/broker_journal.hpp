@@ -1,0 +1,39 @@
+// BrokerJournal: the journal that a broker's partitions and coordinator tables share.
+#pragma once
+
+#include <atomic>
+#include <memory>
+#include <mutex>
+
+#include "varve/export.hpp"
+#include "varve/journal.hpp"
+
+namespace varve::inline v0::stream {
+
+struct Context;
+
+// Any thread. All members block.
+class VARVE_EXPORT BrokerJournal {
+ public:
+  // For Options::journal; the first call opens it. Null if it is disabled or damaged, or the disk is
+  // full. A log that needs it then reads it, or reports the damage, by itself.
+  Result<std::shared_ptr<Journal>> get(const Context& context);
+
+  // See Journal::flush.
+  void flush() const noexcept {
+    if (is_open_) journal_->flush();
+  }
+
+  // After the logs. Each of them reports whether its records are durable.
+  void close() const {
+    if (is_open_) (void)journal_->close();
+  }
+
+ private:
+  std::mutex mutex_;
+  std::shared_ptr<Journal> journal_;
+  std::atomic<bool> is_open_{false};
+  bool damaged_ = false;
+};
+
+}  // namespace varve::inline v0::stream

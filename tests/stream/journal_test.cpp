@@ -1,0 +1,54 @@
+#include "stream/rig.hpp"
+
+namespace varve::stream {
+namespace {
+
+// Enough for partition 0 of "t" to take a lease.
+Strings produce_until_journaled(Rig& rig) {
+  rig.create("t", 2);
+  Strings values{"a", "b", "c", "d", "e"};
+  for (const std::string& value : values) REQUIRE(rig.produce(batch_of({value})).status.ok());
+  return values;
+}
+
+TEST_CASE("journal: a partition is durable without a sync of its own, unless it is turned off") {
+  const bool enabled = GENERATE(true, false);
+  Rig rig([&](BrokerOptions& options) { options.journal_bytes = enabled ? 1u << 20 : 0; });
+  Strings values = produce_until_journaled(rig);
+  const std::uint64_t syncs = rig.volume->folder("t-0")->calls(StorageOp::sync);
+  REQUIRE(rig.produce(batch_of({values.emplace_back("f")})).status.ok());
+  CHECK(rig.volume->folder("t-0")->calls(StorageOp::sync) == syncs + (enabled ? 0 : 1));
+  CHECK((rig.volume->folder("_journal") != nullptr) == enabled);
+  rig.cut_power();
+  CHECK(rig.read() == values);
+}
+
+TEST_CASE("journal: a broker continues after its sync has failed") {
+  Rig rig;
+  Strings values = produce_until_journaled(rig);
+  rig.volume->folder("_journal")->inject({.ops = {StorageOp::sync}});
+  for (const char* value : {"f", "g"})
+    REQUIRE(rig.produce(batch_of({values.emplace_back(value)})).status.ok());
+  rig.cut_power();
+  CHECK(rig.read() == values);
+}
+
+TEST_CASE("journal: damage takes only the partitions offline that need it") {
+  const auto events = std::make_shared<EventNames>();
+  Rig rig([&](BrokerOptions& options) { options.logger = events; });
+  produce_until_journaled(rig);
+  rig.volume->lose_power();
+  rig.broker.reset();
+  rig.volume->restore_power({0, 0.0});
+  const bool deleted = GENERATE(true, false);
+  REQUIRE((deleted ? rig.volume->remove("_journal")
+                   : rig.volume->folder("_journal")->flip_bit("MANIFEST", 300)));
+  rig.restart();
+  CHECK(rig.produce(batch_of({"refused"})).status.message.find("journal") != std::string::npos);
+  CHECK(rig.produce(batch_of({"other"}), {"t", 1}).status.ok());
+  CHECK(events->count("partition_offline") == 1);
+  CHECK(events->count("journal_damaged") == (deleted ? 0 : 1));
+}
+
+}  // namespace
+}  // namespace varve::stream
