@@ -80,7 +80,8 @@ class Scrape {
     }
     text.single("metrics_truncated", "1 if series were left out because of a limit.",
                 truncated_ ? 1 : 0);
-    text.single("metrics_timed_out", "Topics and groups that did not respond in time.", late_);
+    text.single("metrics_timed_out", "Topics and groups that failed or did not respond in time.",
+                late_);
   }
 
  private:

@@ -45,9 +45,10 @@ Result<CreateTopicRequest> make_create_request(const Service& service, std::stri
   std::uint32_t replicas = 1;
   if (const ClusterViewPtr cluster = service.catalog().cluster()) {
     const auto active = std::ranges::count(cluster->nodes, NodeState::active, &NodeInfo::state);
-    replicas = options.replicas != 0
-                   ? options.replicas
-                   : static_cast<std::uint32_t>(std::clamp<std::ptrdiff_t>(active, 1, 3));
+    replicas =
+        options.replicas != 0
+            ? options.replicas
+            : static_cast<std::uint32_t>(std::clamp<std::ptrdiff_t>(active, 1, default_replicas));
     const bool needs_count = options.quorum != Quorum::balanced;
     if (needs_count && options.replicas == 0 && !cluster->ready)
       return Error(Errc::leader_not_available, "this node has not joined its cluster yet");

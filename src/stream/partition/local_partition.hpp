@@ -38,7 +38,7 @@ class LocalPartition final : public Partition {
   Result<void> abort_orphans();
   void rewind_offsets(RewindOffsets::Loss loss);
   Status note_failure(const Error& error);
-  void go_offline(const Error& error) override { (void)note_failure(error); }
+  void go_offline(const Error& error) override;
   Result<void> shut_down(const Status& reason) override;
   Status reconfigure(bool reopens) override;
 

@@ -122,6 +122,12 @@ Result<void> LocalPartition::reopen() {
   return {};
 }
 
+// Also for a lack of memory, which may have interrupted a change of the state.
+void LocalPartition::go_offline(const Error& error) {
+  (void)note_failure(detail::is_transient(error) ? Error(varve::Errc::failed, error.message())
+                                                 : error);
+}
+
 // Returns the status for the request that met `error`. Takes the partition offline unless the error
 // has changed nothing.
 Status LocalPartition::note_failure(const Error& error) {
