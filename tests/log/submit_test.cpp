@@ -285,3 +285,17 @@ TEST_CASE("a codec that only decodes is refused for compression", "[submit]") {
   CHECK(fails_with(Log::open(make_memory_storage(), options), Errc::invalid_argument,
                    {"Options::codecs"}));
 }
+
+TEST_CASE("large submitted batches are stored whole, without a copy before the write", "[submit]") {
+  Options options = with_app_codec();
+  options.segment_bytes = 128u << 10;
+  const auto storage = make_memory_storage();
+  Log log = open_log(storage, options);
+  Texts values;
+  for (std::string value; value.size() < 16'420; value += "ab") {
+    if (value.size() < 16'350) continue;  // the codec doubles it
+    REQUIRE(Encoded(Encoded::Pairs{{"k", values.emplace_back(value)}}).submit(log));
+  }
+  CHECK((read_values(log, {0}) == values));
+  CHECK(verify(*storage).value().intact());
+}

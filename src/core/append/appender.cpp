@@ -167,7 +167,7 @@ Result<void> Appender::append_at(std::span<const FrameBody>& frames, Offset& end
                        std::to_string(actual) + "; read the new records and submit again");
     tick_clock(Ack::disk);
     for (; !frames.empty(); frames = frames.subspan(1)) {
-      const auto placed = place_frame(frames.front(), frames.front().bytes.size());
+      const auto placed = place_frame(frames.front(), frames.front().size());
       if (!placed) {
         appended = placed.error();
         break;
@@ -181,13 +181,13 @@ Result<void> Appender::append_at(std::span<const FrameBody>& frames, Offset& end
 
 // Stores a body as a sealed frame at the end. The caller holds mutex_.
 Result<OffsetRange> Appender::place_frame(const FrameBody& body, std::uint64_t counted_bytes) {
-  VARVE_TRY(make_room_for_frame(body.bytes.size(), body.records));
+  VARVE_TRY(make_room_for_frame(body.size(), body.records));
   if (!active_->has_records()) note_first_append();
   FrameFields frame = fields();
   frame.flags = body.flags;
   const OffsetRange range{{frame.base_offset}, {frame.base_offset + body.records}};
   auto added = active_->append_frame(frame, body.bytes, body.check, body.records, body.newest_ms,
-                                     sync_lag());
+                                     sync_lag(), body.head);
   open_frame();
   if (!added) {
     if (!is_transient(added.error())) core_->fail(added.error());
@@ -197,7 +197,7 @@ Result<OffsetRange> Appender::place_frame(const FrameBody& body, std::uint64_t c
   show(range, counted_bytes);
   if (body.native_bytes > 0) {
     core_->counters.bytes_before_compression.add(body.native_bytes);
-    core_->counters.bytes_after_compression.add(body.bytes.size());
+    core_->counters.bytes_after_compression.add(body.size());
   }
   notice_work();
   return range;

@@ -4,6 +4,7 @@
 #include <xxhash.h>
 
 #include "runtime/checksum_wide.hpp"
+#include "runtime/joined_hash.hpp"
 
 namespace varve::inline v0::detail {
 namespace {
@@ -30,6 +31,14 @@ std::uint64_t checksum(Bytes bytes) noexcept {
   if (bytes.size() <= short_bytes) return narrow(bytes.data(), bytes.size());
   static const Hash wide = choose();
   return wide(bytes.data(), bytes.size());
+}
+
+std::uint64_t joined_checksum(Bytes head, Bytes rest) noexcept {
+#if defined(__x86_64__)
+  static const bool wide = choose() != &narrow;
+  if (wide) return varve_joined_avx2(head.data(), head.size(), rest.data(), rest.size());
+#endif
+  return joined_hash(head.data(), head.size(), rest.data(), rest.size());
 }
 
 std::uint64_t checksum(Bytes bytes, std::uint64_t seed) noexcept {

@@ -3,11 +3,15 @@
 
 #if defined(__x86_64__)
 
-#define XXH_INLINE_ALL
-#include <xxhash.h>
+#include "runtime/joined_hash.hpp"
 
 extern "C" uint64_t varve_checksum_avx2(const void* bytes, size_t size) {
   return XXH3_64bits(bytes, size);
+}
+
+extern "C" uint64_t varve_joined_avx2(const void* head, size_t head_size, const void* rest,
+                                      size_t rest_size) {
+  return joined_hash(head, head_size, rest, rest_size);
 }
 
 #endif

@@ -10,4 +10,6 @@
 #if defined(__x86_64__)
 extern "C" uint64_t varve_checksum_avx2(const void* bytes, size_t size);
 extern "C" uint64_t varve_checksum_avx512(const void* bytes, size_t size);
+extern "C" uint64_t varve_joined_avx2(const void* head, size_t head_size, const void* rest,
+                                      size_t rest_size);
 #endif

@@ -134,7 +134,8 @@ class BatchEncoder {
   Result<std::span<const FrameBody>> wrap(EncodedFrames& buffer,
                                           std::span<const EncodedBatch> batches) const {
     VARVE_TRY(check_cipher());
-    return buffer.build(batches, options_.codecs, body_bytes_max_, cipher_);
+    return buffer.build(batches, options_.codecs, body_bytes_max_, cipher_,
+                        /*may_borrow=*/!options_.replicator);
   }
 
  private:

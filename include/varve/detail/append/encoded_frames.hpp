@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "varve/batch_view.hpp"
@@ -24,21 +25,31 @@ struct FrameBody {
   std::uint8_t flags = 0;
   std::int64_t newest_ms = no_time;
   std::uint64_t native_bytes = 0;  // before compression; 0 if no codec was used
+  Bytes head{};                    // if not empty, the body is this followed by `bytes`
 
+  std::size_t size() const noexcept { return head.size() + bytes.size(); }
   bool is_plain() const noexcept { return flags == 0; }
 };
 
 class EncodedFrames {
  public:
-  // Validates and copies the batches, or encrypts them if there is a `cipher`. The result is valid until the next call.
+  // Validates and copies the batches, or encrypts them if there is a `cipher`. With `may_borrow`,
+  // large ones stay where they are, behind a FrameBody::head. The result is valid until the next call.
   Result<std::span<const FrameBody>> build(std::span<const EncodedBatch> batches, Codecs codecs,
                                            std::uint32_t body_bytes_max,
-                                           const Cipher* cipher = nullptr) {
+                                           const Cipher* cipher = nullptr,
+                                           bool may_borrow = false) {
+    const auto copied = [&](const EncodedBatch& batch) {
+      constexpr std::size_t borrowed_bytes_min = 32u << 10;
+      return may_borrow && cipher == nullptr && batch.bytes.size() >= borrowed_bytes_min
+                 ? Bytes()
+                 : batch.bytes;
+    };
     if (batches.empty()) return Error(Errc::invalid_argument, "submit needs at least one batch");
     std::size_t total = 0;
     for (std::size_t i = 0; i < batches.size(); ++i) {
       VARVE_TRY(check(batches[i], i, codecs, body_bytes_max));
-      const std::size_t size = batches[i].bytes.size();
+      const std::size_t size = copied(batches[i]).size();
       total +=
           cipher != nullptr ? encrypted_body_bytes(*cipher, size) : compressed_prefix_bytes + size;
     }
@@ -52,17 +63,21 @@ class EncodedFrames {
           prefix.data(),
           {batch.codec, batch.native_bytes, batch.base_time.time_since_epoch().count(), newest_ms});
       const std::span<std::byte> rest(at, buffer_.data() + total);
-      VARVE_TRY_ASSIGN(const Bytes body,
-                       cipher != nullptr ? encrypt_body(*cipher, prefix, batch.bytes, rest)
-                                         : Result<Bytes>(Bytes(
-                                               at, put_bytes(put_bytes(at, prefix), batch.bytes))));
+      VARVE_TRY_ASSIGN(
+          const Bytes body,
+          cipher != nullptr
+              ? encrypt_body(*cipher, prefix, batch.bytes, rest)
+              : Result<Bytes>(Bytes(at, put_bytes(put_bytes(at, prefix), copied(batch)))));
       if (!parse_compressed_prefix(body, batch.records))
         return refuse(Errc::invalid_argument, frames_.size(),
                       std::to_string(batch.records) + " records cannot have " +
                           std::to_string(batch.native_bytes) +
                           " native_bytes; pass at least one record, and use native_body_size()");
-      frames_.push_back(
-          {body, checksum(body), batch.records, flag_compressed, newest_ms, batch.native_bytes});
+      FrameBody frame{body, 0, batch.records, flag_compressed, newest_ms, batch.native_bytes};
+      if (copied(batch).size() != batch.bytes.size())
+        frame.head = std::exchange(frame.bytes, batch.bytes);
+      frame.check = frame.head.empty() ? checksum(body) : joined_checksum(frame.head, frame.bytes);
+      frames_.push_back(frame);
       at += body.size();
     }
     return std::span<const FrameBody>(frames_);

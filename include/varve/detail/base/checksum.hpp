@@ -10,6 +10,9 @@ namespace varve::inline v0::detail {
 
 VARVE_EXPORT std::uint64_t checksum(Bytes bytes) noexcept;
 
+// The checksum of `head` followed by `rest`.
+VARVE_EXPORT std::uint64_t joined_checksum(Bytes head, Bytes rest) noexcept;
+
 // Differs for every seed; meant for up to 240 bytes, where a seed costs nothing.
 VARVE_EXPORT std::uint64_t checksum(Bytes bytes, std::uint64_t seed) noexcept;
 

@@ -219,19 +219,19 @@ class SegmentWriter {
 
   // Adds a frame of `count` records whose body was made elsewhere, with its checksum. It fits,
   // there is room ready or claimed, and the open frame is empty; the caller opens the next. On an
-  // error there is no such frame.
+  // error there is no such frame. If there is a `head`, it precedes `body`.
   Result<void> append_frame(const FrameFields& fields, Bytes body, std::uint64_t body_check,
                             std::uint32_t count, std::int64_t batch_newest_ms,
-                            std::uint32_t sync_lag) {
+                            std::uint32_t sync_lag, Bytes head = {}) {
     const IndexEntry entry{next_offset_, store_.position().value, newest_before_frame_};
     // With its flags first, so that whoever finds it half written does not take the body for
     // records.
     const bool control = (fields.flags & flag_control) != 0;
     store_.open(fields, sync_lag);
-    if (!writes_body(body.size())) {
+    if (head.empty() && !writes_body(body.size())) {
       store_.write(fields, body, count, sync_lag, body_check);
     } else {
-      const Position at = store_.position() + frame_header_bytes;
+      const Position at = store_.position() + frame_header_bytes + head.size();
       Result<void> written = Error(std::make_error_code(std::errc::not_enough_memory));
       (void)guarded([&] { written = file_->file->write_at(at, body); });
       if (!written) {
@@ -239,8 +239,10 @@ class SegmentWriter {
         std::fill_n(file_->mapping->data() + at.value, body.size(), std::byte{0});
         return file_->named(written.error());
       }
-      store_.finish_placed(fields, {static_cast<std::uint32_t>(body.size()), body_check}, count,
-                           sync_lag);
+      put_bytes(store_.tail(), head);
+      store_.finish_placed(fields,
+                           {static_cast<std::uint32_t>(head.size() + body.size()), body_check},
+                           count, sync_lag);
     }
     if (!control) index_->add(entry);
     next_offset_ += count;
