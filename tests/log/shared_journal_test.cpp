@@ -174,19 +174,20 @@ TEST_CASE("journal: a write-back keeps the records of a log whose sync fails", "
 }
 
 TEST_CASE("journal: it waits for an unopened log, and a week for a missing one", "[journal]") {
-  const bool moved = GENERATE(false, true);
+  const std::string name = GENERATE("a", "renamed", "far/away");
   const int days = GENERATE(6, 8);
   Machine machine;
   machine.crash_with_records();
-  if (moved) fs::rename(machine.path("a"), machine.path("moved"));
+  fs::create_directory(machine.path("far"));
+  fs::rename(machine.path("a"), machine.path(name));
   for (const int day : {0, days}) {
     machine.clock->set(1 + day * std::int64_t{86'400'000});
     machine.start();
     REQUIRE(machine.journal->write_back());
     machine.cut_power();
   }
-  const auto log = machine.open(moved ? "moved" : "a");
-  if (moved && days > 7)
+  const auto log = machine.open(name);
+  if (name == "far/away" && days > 7)
     CHECK(log.error() == Errc::corrupt);
   else
     CHECK(journaled(log.value()) == Values{"one", "two"});
@@ -259,6 +260,38 @@ TEST_CASE("journal: a log reports a journal that it cannot trust", "[journal]") 
   CHECK(snapshot(log, machine.path("backup")).error() == Errc::corrupt);
   CHECK_FALSE(salvage(log).value().lost.empty());
   CHECK(Log::open(log).value().end_offset().value == salvaged_end);
+}
+
+TEST_CASE("journal: a copy from before a write-back is refused, although it has the lease",
+          "[journal]") {
+  Machine machine;
+  Log& log = machine.join("a");
+  REQUIRE(append_text(log, "one", {}));
+  fs::copy(machine.path("journal"), machine.path("old"));
+  REQUIRE(machine.journal->write_back());
+  REQUIRE(append_text(log, "two", {}));
+  machine.cut_power();
+  fs::remove_all(machine.path("journal"));
+  fs::rename(machine.path("old"), machine.path("journal"));
+  CHECK(Log::open(machine.path("a")).error() == Errc::corrupt);
+  machine.start();
+  REQUIRE(machine.journal->write_back());
+  CHECK(machine.open("a").error() == Errc::corrupt);
+}
+
+TEST_CASE("journal: salvage finds it without a manifest, but not for another log", "[journal]") {
+  Machine machine;
+  machine.crash_with_records();
+  Values expected{"one", "two"};
+  if (GENERATE(false, true)) {
+    fs::remove_all(machine.path("a"));
+    Log other = Log::open(machine.path("a")).value();
+    for (int i = 0; i < 4; ++i) REQUIRE(append_text(other, "another log", {}));
+    expected = {"another log"};
+  }
+  fs::remove(machine.path("a") / "MANIFEST");
+  REQUIRE(salvage(machine.path("a")));
+  CHECK(journaled(Log::open(machine.path("a")).value()) == expected);
 }
 
 TEST_CASE("journal: replay does not bring back a replica's truncated entries", "[journal]") {

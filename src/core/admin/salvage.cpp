@@ -10,7 +10,7 @@
 #include "varve/detail/base/log_error.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
-#include "varve/detail/journal/replay.hpp"
+#include "varve/detail/journal/lease_search.hpp"
 #include "varve/detail/manifest/dropped.hpp"
 #include "varve/detail/manifest/truncate_suffix.hpp"
 #include "varve/detail/recovery/checkpoint_check.hpp"
@@ -70,6 +70,8 @@ class Salvager {
       if (manifest->truncating)
         if (auto cut = finish_truncation(storage_, *manifest); !cut && cut.error() != Errc::corrupt)
           return cut.error();
+    } else {
+      VARVE_TRY(replay_without_manifest(storage_));
     }
     VARVE_TRY_ASSIGN(found_, examine(storage_, options_));
     if (journaled.damage()) found_.damage.push_back(*journaled.damage());

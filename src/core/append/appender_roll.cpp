@@ -12,6 +12,7 @@ namespace varve::inline v0::detail {
 // Makes the spare the active segment, with room for a frame of `body_bytes`. On a transient error
 // everything stays as it was.
 Result<void> Appender::roll(std::uint64_t body_bytes) {
+  flusher_.files().unsettle();  // a shared sync must not wait for the new file
   if (active_ && !active_->has_records()) return enlarge(body_bytes);
   VARVE_TRY(allocator_.prepare(body_bytes));
 

@@ -9,12 +9,15 @@ namespace varve::inline v0::stream {
 
 Result<std::shared_ptr<Journal>> BrokerJournal::get(const Context& context) {
   const std::lock_guard lock(mutex_);
-  if (journal_ || damaged_ || context.options.journal_bytes == 0) return journal_;
+  if (journal_ || damaged_) return journal_;
+  // When it is turned off, the logs may still need it after a crash.
+  const bool is_on = context.options.journal_bytes != 0;
+  const auto storage = context.volume->open("_journal", is_on);
+  if (!storage && !is_on) return journal_;
   JournalOptions options;
-  options.write_back_bytes = context.options.journal_bytes;
-  options.enabled = [&context] { return context.supports(Feature::journal); };
+  if (is_on) options.write_back_bytes = context.options.journal_bytes;
+  options.enabled = [&context, is_on] { return is_on && context.supports(Feature::journal); };
   options.logger = context.options.logger;
-  const auto storage = context.volume->open("_journal", true);
   auto opened = storage ? Journal::open(*storage, std::move(options)) : storage.error();
   if (opened.has_value()) {
     journal_ = *opened;

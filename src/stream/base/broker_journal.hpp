@@ -15,7 +15,7 @@ struct Context;
 // Any thread. All members block.
 class VARVE_EXPORT BrokerJournal {
  public:
-  // For Options::journal; the first call opens it. Null if it is disabled or damaged, or the disk is
+  // For Options::journal; the first call opens it. Null if there is none, it is damaged, or the disk is
   // full. A log that needs it then reads it, or reports the damage, by itself.
   Result<std::shared_ptr<Journal>> get(const Context& context);
 

@@ -121,6 +121,9 @@ class FileFlusher {
       active->certify(lag_to(active->base_position() + active->position().value));
   }
 
+  // Keeps the journal away from the log's end until the next flush.
+  void unsettle() noexcept { settled_ = false; }
+
   void reserve_roll() { unsynced_.reserve(unsynced_.size() + 1); }
 
   // The active segment has a new file. `rolled` is its predecessor and needs reserve_roll(). Without
@@ -135,9 +138,6 @@ class FileFlusher {
   }
 
   // ---- under the append mutex, for the leader ----
-
-  // Keeps the journal away from the log's end until the next flush.
-  void unsettle() noexcept { settled_ = false; }
 
   Result<void> sync_while_locked() {
     const SegmentWriter* const active = source_.written_segment();

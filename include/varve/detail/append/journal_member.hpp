@@ -170,6 +170,15 @@ class JournalMember final : SharedFlush::Member {
     return lease;
   }
 
+  void note_renewals() override {
+    if (lease_ == 0) return;
+    const GroupCommit::Lead lead = files_.commit().become_leader();
+    if (core_.closed.load() || core_.failure.happened()) return;
+    JournalMark mark = manifest_.look([](const ManifestFacts& now) { return now.journal; });
+    const std::uint32_t renewals = store().renewals(mark.lease).value_or(0);
+    if (std::exchange(mark.renewals, renewals) < renewals) (void)store_mark(mark);
+  }
+
   // The journal knows the lease before the manifest does, and that before any frame relies on it.
   void acquire() {
     const auto& enabled = store().options().enabled;

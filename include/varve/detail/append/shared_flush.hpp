@@ -74,6 +74,8 @@ class SharedFlush {
     virtual void publish(std::chrono::nanoseconds took) noexcept = 0;
     // Syncs its own files. Returns the lease whose earlier records are no longer needed, or 0.
     virtual std::uint64_t write_back() = 0;
+    // The journal has stored the renewals of all leases durably.
+    virtual void note_renewals() = 0;
 
    protected:
     virtual ~Member() = default;
@@ -151,7 +153,11 @@ class SharedFlush {
       if (cut) store_.written_back(lease, *cut);
     }
     VARVE_TRY(begun);
-    return cut ? store_.end_write_back(*cut) : Result<void>();
+    if (!cut) return {};
+    VARVE_TRY(store_.end_write_back(*cut));
+    for (std::uint64_t number = 0; Member* const member = hold_next(number);)
+      if (cut->renews) (void)guarded([&] { member->note_renewals(); });
+    return {};
   }
 
  private:

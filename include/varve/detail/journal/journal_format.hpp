@@ -7,6 +7,7 @@
 #include <filesystem>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "varve/detail/base/endian.hpp"
 #include "varve/file_storage.hpp"
@@ -33,6 +34,7 @@ struct JournalRecord {
   // lease: `data` is the log's path.
   std::uint64_t needed_from = 0;  // the lease needs no record below this offset of the journal
   std::int64_t missing_ms = 0;    // when its log was first not found; 0: it was found
+  std::uint32_t renewals = 0;
 
   Bytes data{};
 };
@@ -42,7 +44,7 @@ using JournalKey = std::array<std::byte, 32>;
 inline JournalKey journal_key(const JournalRecord& record) noexcept {
   const bool frames = record.kind == JournalKind::frames;
   JournalKey key{std::byte{journal_version}, static_cast<std::byte>(record.kind)};
-  store_le(key.data() + 4, record.position);
+  store_le(key.data() + 4, frames ? record.position : record.renewals);
   store_le(key.data() + 8, record.lease);
   store_le(key.data() + 16, frames ? record.segment_id : record.needed_from);
   store_le(key.data() + 24,
@@ -64,6 +66,7 @@ inline Result<JournalRecord> parse_journal_record(const RecordView& stored) {
     record.segment_id = load_le<std::uint64_t>(key.data() + 16);
     record.base_offset = load_le<std::uint64_t>(key.data() + 24);
   } else {
+    record.renewals = load_le<std::uint32_t>(key.data() + 4);
     record.needed_from = load_le<std::uint64_t>(key.data() + 16);
     record.missing_ms = load_le<std::int64_t>(key.data() + 24);
   }
@@ -90,6 +93,16 @@ inline Result<std::shared_ptr<StorageBackend>> open_path(const StorageBackend& f
     return Error(std::make_error_code(std::errc::not_supported),
                  "only the journal of a directory can be found by its path");
   return open_file_storage(std::filesystem::path(from.describe()) / path, false);
+}
+
+// The paths of the folders in `parent`. Like it, they are relative to `from`.
+inline std::vector<std::string> folders_in(const StorageBackend& from, const std::string& parent) {
+  std::vector<std::string> paths;
+  const auto directory = open_path(from, parent);
+  if (!directory) return paths;
+  for (const FileEntry& entry : (*directory)->list().value_or(std::vector<FileEntry>()))
+    if (entry.kind != FileKind::file) paths.push_back(parent + "/" + entry.name);
+  return paths;
 }
 
 }  // namespace varve::inline v0::detail

@@ -79,7 +79,11 @@ class JournalStore {
     if (lease && !lease->in_use && lease->path == path_between(*storage_, member)) release(id);
   }
 
-  bool holds(std::uint64_t id) const { return find(id).has_value(); }
+  // Nullopt if there is no such lease.
+  std::optional<std::uint32_t> renewals(std::uint64_t id) const {
+    const auto lease = find(id);
+    return lease ? std::optional(lease->renewals) : std::nullopt;
+  }
 
   Result<void> read(std::uint64_t id, const FramesVisitor& visit) const {
     const std::shared_lock start_stays(trimming_);
@@ -108,6 +112,7 @@ class JournalStore {
   struct Cut {
     std::uint64_t offset = 0;
     std::uint64_t grown_bytes = 0;
+    bool renews = false;  // not every write-back does, because each log stores its manifest for it
   };
 
   // Returns nullopt if the last write-back left nothing to do.
@@ -117,20 +122,26 @@ class JournalStore {
     if (!changed_.exchange(false)) return std::optional<Cut>();
     const std::uint64_t grown = grown_bytes_;
     VARVE_TRY_ASSIGN(const Offset sealed_end, noted(log_.roll()));
-    return std::optional<Cut>({sealed_end.value, grown});
+    const std::int64_t now = now_ms(options_.environment.get(), Precision::exact);
+    const bool renews = now < renewed_ms_ || now - renewed_ms_ >= options_.write_back_age.count();
+    if (renews) renewed_ms_ = now;
+    return std::optional<Cut>({sealed_end.value, grown, renews});
   }
 
   // The log's own files have been synced since the write-back began.
   void written_back(std::uint64_t id, const Cut& cut) noexcept {
     const std::lock_guard lock(mutex_);
-    if (const auto found = leases_.find(id); found != leases_.end())
-      std::erase_if(found->second.offsets, [&](std::uint64_t one) { return one < cut.offset; });
+    const auto found = leases_.find(id);
+    if (found == leases_.end()) return;
+    const auto is_synced = [&](std::uint64_t offset) { return offset < cut.offset; };
+    if (std::erase_if(found->second.offsets, is_synced) != 0 && cut.renews)
+      ++found->second.renewals;
   }
 
   Result<void> end_write_back(const Cut& cut) {
     const std::lock_guard no_reader(trimming_);
     for (const std::uint64_t id : lease_ids(/*with_used=*/true))
-      VARVE_TRY(noted(renew(id, cut.offset)));
+      VARVE_TRY(noted(carry_over(id, cut.offset)));
     VARVE_TRY(sync());
     VARVE_TRY(noted(log_.truncate_prefix({cut.offset})));
     grown_bytes_ -= cut.grown_bytes;
@@ -182,11 +193,12 @@ class JournalStore {
                        .lease = id,
                        .needed_from = lease.needed_from,
                        .missing_ms = lease.missing_ms,
+                       .renewals = lease.renewals,
                        .data = bytes(*lease.path)});
   }
 
   // Appends again all that the lease needs from below `cut`.
-  Result<void> renew(std::uint64_t id, std::uint64_t cut) {
+  Result<void> carry_over(std::uint64_t id, std::uint64_t cut) {
     const std::lock_guard lock(mutex_);
     const auto found = leases_.find(id);
     if (found == leases_.end()) return {};
@@ -217,13 +229,27 @@ class JournalStore {
       const auto lease = find(id);
       if (!lease) continue;
       const bool missing = is_log_missing(id, *lease->path);
-      if (missing && lease->missing_ms != 0 && lease->missing_ms < now - grace.count()) release(id);
-      if (missing == (lease->missing_ms != 0)) continue;
+      const bool expired =
+          missing && lease->missing_ms != 0 && lease->missing_ms < now - grace.count();
+      if (!expired && missing == (lease->missing_ms != 0)) continue;
+      const auto path = expired ? find_renamed(id, *lease->path) : lease->path;
+      if (!path) release(id);
       const std::lock_guard lock(mutex_);
-      if (const auto found = leases_.find(id); found != leases_.end())
-        found->second.missing_ms = missing ? now : 0;
+      if (const auto found = leases_.find(id); found != leases_.end()) {
+        found->second.path = path;
+        found->second.missing_ms = missing && !expired ? now : 0;
+      }
       changed_ = true;
     }
+  }
+
+  std::optional<std::string> find_renamed(std::uint64_t id, const std::string& old_path) const {
+    for (const std::string& path : folders_in(*storage_, old_path.substr(0, old_path.rfind('/')))) {
+      const auto folder = open_path(*storage_, path);
+      const auto manifest = folder ? load_manifest(**folder).value_or(std::nullopt) : std::nullopt;
+      if (manifest && manifest->journal.lease == id) return path;
+    }
+    return std::nullopt;
   }
 
   bool is_log_missing(std::uint64_t id, const std::string& path) const {
@@ -244,6 +270,7 @@ class JournalStore {
   std::atomic<bool> stopped_{false};
   std::atomic<std::uint64_t> grown_bytes_{0};
   std::atomic<std::uint64_t> limit_bytes_{0};
+  std::int64_t renewed_ms_ = 0;
 };
 
 }  // namespace varve::inline v0::detail

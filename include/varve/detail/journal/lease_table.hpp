@@ -18,12 +18,18 @@ struct Lease {
   std::optional<std::string> path{};  // of its log; nullopt: no lease record was found
   std::uint64_t needed_from = 0;
   std::int64_t missing_ms = 0;
+  std::uint32_t renewals = 0;            // see JournalMark
   std::vector<std::uint64_t> offsets{};  // of its frames records, ascending
   bool in_use = false;                   // its log is open
 };
 
 using LeaseTable = std::unordered_map<std::uint64_t, Lease>;
 using FramesVisitor = std::function<Result<void>(const JournalRecord&)>;
+
+inline Result<Log> read_journal(std::shared_ptr<StorageBackend> storage) {
+  return Log::open(std::move(storage),
+                   {.access = Access::read_only, .background = Background::manual});
+}
 
 inline void note_journal_record(LeaseTable& leases, const JournalRecord& record, Offset offset) {
   if (record.kind == JournalKind::release) {
@@ -35,6 +41,7 @@ inline void note_journal_record(LeaseTable& leases, const JournalRecord& record,
     lease.path = text(record.data);
     lease.needed_from = record.needed_from;
     lease.missing_ms = record.missing_ms;
+    lease.renewals = record.renewals;
     std::erase_if(lease.offsets, [&](std::uint64_t one) { return one < record.needed_from; });
   }
 }

@@ -40,6 +40,15 @@ class JournaledFrames {
     }
   }
 
+  // For a log without a manifest.
+  static Result<JournaledFrames> of_lease(LogId log, const Log& journal, const Lease& found) {
+    JournaledFrames frames;
+    frames.manifest_.log = log;
+    VARVE_TRY(
+        read_frames(journal, found.offsets, [&](const auto& one) { return frames.add(one); }));
+    return frames;
+  }
+
   std::uint64_t lease() const noexcept { return manifest_.journal.lease; }
 
   // Set if some frames may be missing.
@@ -87,20 +96,21 @@ class JournaledFrames {
   // Sets `trimmed` if another process has deleted records meanwhile.
   Result<void> read(const StorageBackend& storage, const JournalStore* open, bool& trimmed) {
     const auto visit = [this](const JournalRecord& record) { return add(record); };
-    if (open != nullptr && open->holds(lease())) return open->read(lease(), visit);
+    const std::uint32_t renewals = manifest_.journal.renewals;
+    if (open != nullptr && open->renewals(lease()) >= renewals) return open->read(lease(), visit);
     if (open != nullptr && path_between(storage, open->storage()) == manifest_.journal.path)
       return unknown_lease();
     VARVE_TRY_ASSIGN(const auto directory, open_path(storage, manifest_.journal.path));
-    VARVE_TRY_ASSIGN(const Log journal, Log::open(directory, {.access = Access::read_only,
-                                                              .background = Background::manual}));
+    VARVE_TRY_ASSIGN(const Log journal, read_journal(directory));
     const Offset start = journal.start_offset();
     LeaseTable leases;
     auto intact = scan_leases(journal, leases);
     if (!journal.recovery().lost.empty())
       intact = Error(Errc::corrupt, describe(journal.recovery().lost.front()));
     const auto found = leases.find(lease());
-    auto all = found != leases.end() ? read_frames(journal, found->second.offsets, visit)
-                                     : unknown_lease();
+    auto all = found != leases.end() && found->second.renewals >= renewals
+                   ? read_frames(journal, found->second.offsets, visit)
+                   : unknown_lease();
     const auto now = load_manifest(*directory).value_or(std::nullopt);
     trimmed = now && now->start_offset != start.value;
     return intact ? all : intact;
@@ -168,7 +178,7 @@ class JournaledFrames {
 
 inline Error journal_refusal(const Damage& damage) {
   return damage_error(damage.file, damage.what +
-                                       "; restore the journal or pass it in Options::journal, or "
+                                       "; restore that journal, but not from an older backup, or "
                                        "run `varve salvage` to continue without it");
 }
 

@@ -46,6 +46,7 @@ struct DroppedSegment {
 struct JournalMark {
   std::uint64_t lease = 0;  // 0: there is none
   std::string path{};
+  std::uint32_t renewals = 0;  // a journal that knows of fewer is an old copy
 };
 
 // All of it but the list of segments.
@@ -254,7 +255,7 @@ inline constexpr std::size_t manifest_checkpoint_bytes = 40;
 // Only a log with a journal's lease has this version. The lease and the path follow the checkpoint.
 inline constexpr std::uint32_t manifest_journal_version = 4;
 inline constexpr std::size_t manifest_lease_at = manifest_checkpoint_at + manifest_checkpoint_bytes;
-inline constexpr std::size_t manifest_path_at = manifest_lease_at + 8;
+inline constexpr std::size_t manifest_path_at = manifest_lease_at + 12;
 inline constexpr std::size_t manifest_epoch_bytes = 16;
 inline constexpr std::size_t manifest_segment_bytes = 64;
 inline constexpr std::size_t manifest_dropped_bytes = 16;
@@ -315,6 +316,7 @@ inline void put_journal_mark(std::byte* at, const ManifestFacts& manifest) {
   if (manifest.checkpoint) store_le(at + 56, load_le<std::uint32_t>(at + 56) | flag_checkpoint);
   store_le(at + 116, static_cast<std::uint32_t>(path.size()));
   store_le(at + manifest_lease_at, manifest.journal.lease);
+  store_le(at + manifest_lease_at + 8, manifest.journal.renewals);
   std::copy(path.begin(), path.end(), at + manifest_path_at);
 }
 
@@ -512,7 +514,8 @@ inline Result<Manifest> decode_manifest(Bytes file) {
   if (has_checkpoint) manifest.checkpoint = get_checkpoint(at + manifest_checkpoint_at);
   if (has_journal)
     manifest.journal = {load_le<std::uint64_t>(at + manifest_lease_at),
-                        std::string(text(file.first(head).subspan(manifest_path_at)))};
+                        std::string(text(file.first(head).subspan(manifest_path_at))),
+                        load_le<std::uint32_t>(at + manifest_lease_at + 8)};
   at += head;
   for (std::uint32_t i = 0; i < epochs; ++i, at += manifest_epoch_bytes)
     manifest.epochs.push_back({load_le<std::uint32_t>(at), load_le<std::uint64_t>(at + 8)});

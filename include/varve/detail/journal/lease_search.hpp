@@ -1,0 +1,66 @@
+// Finds the journaled frames of a log that has lost its manifest, and with it the name of its lease.
+#pragma once
+
+#include <array>
+#include <string>
+#include <utility>
+
+#include "varve/detail/journal/replay.hpp"
+
+namespace varve::inline v0::detail {
+
+// Whether the frames were written for this file, and it has no others in their place. A lease whose
+// release was lost may be that of an earlier log, or have entries that were truncated since.
+inline bool frames_fit(const JournalRecord& record, const StorageFile& file, std::uint64_t salt) {
+  for (std::uint64_t at = 0; at + frame_header_bytes <= record.data.size();) {
+    const Position position{record.position + at};
+    alignas(frame_alignment) std::array<std::byte, frame_header_bytes> raw{};
+    if (!file.read_at(position, raw).has_value()) return false;
+    const FrameHeader stored = load_frame_header(raw.data());
+    std::copy_n(record.data.data() + at, raw.size(), raw.data());
+    const FrameHeader header = load_frame_header(raw.data());
+    if (header.check != low32(header_hash(header, salt, position)) ||
+        (stored.magic == frame_magic_sealed && stored.check != header.check))
+      return false;
+    at += header.frame_bytes();
+  }
+  return true;
+}
+
+// Returns the id of the log, or nullopt if the lease has no frames for its segments, or wrong ones.
+inline std::optional<LogId> log_of_lease(StorageBackend& storage, const Log& journal,
+                                         const Lease& lease) {
+  std::optional<LogId> log;
+  const auto check = [&](const JournalRecord& record) -> Result<void> {
+    const auto file = storage.open(segment_name({record.base_offset}), OpenMode::read);
+    std::array<std::byte, segment_header_bytes> block{};
+    if (!file || !(*file)->read_at({0}, block).has_value()) return {};
+    const auto header = parse_segment_header(block, {});
+    if (!header || header->id != record.segment_id) return {};
+    log = header->log;
+    return frames_fit(record, **file, header->salt) ? Result<void>() : Errc::corrupt;
+  };
+  return read_frames(journal, lease.offsets, check) ? log : std::nullopt;
+}
+
+// Replays what the journals beside the log's directory hold for it. The caller holds its lock.
+inline Result<void> replay_without_manifest(StorageBackend& storage) {
+  for (const std::string& path : folders_in(storage, "..")) {
+    const auto directory = open_path(storage, path);
+    if (!directory || !(*directory)->stat(journal_name)) continue;
+    const auto journal = read_journal(*directory);
+    LeaseTable leases;
+    if (journal) (void)scan_leases(*journal, leases);
+    const std::string own_path = path_between(**directory, storage);
+    for (const auto& [id, lease] : leases) {
+      const auto log =
+          lease.path == own_path ? log_of_lease(storage, *journal, lease) : std::nullopt;
+      if (!log) continue;
+      VARVE_TRY_ASSIGN(const auto frames, JournaledFrames::of_lease(*log, *journal, lease));
+      VARVE_TRY(frames.write_to(storage));
+    }
+  }
+  return {};
+}
+
+}  // namespace varve::inline v0::detail
