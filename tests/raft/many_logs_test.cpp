@@ -62,6 +62,45 @@ TEST_CASE("job pool: urgent jobs run while every ordinary thread is stalled", "[
   CHECK(comes_true([&] { return ordinary == 1; }));
 }
 
+TEST_CASE("job pool: the appends of a burst run before its syncs", "[raft][pool]") {
+  std::string order;
+  std::atomic<int> synced{0};
+  JobPool pool("varve-test", 1, 0);
+  std::deque<JobPool::Queue> queues;
+  std::promise<void> queued;
+  queues.emplace_back(pool).run([until = queued.get_future().share()] { until.wait(); });
+  for (int i = 0; i < 3; ++i)
+    queues.emplace_back(pool).store([&] { order += 'a'; },
+                                    [&] {
+                                      order += 's';
+                                      ++synced;
+                                    });
+  queued.set_value();
+  REQUIRE(comes_true([&] { return synced == 3; }));
+  CHECK(order == "aaasss");
+}
+
+TEST_CASE("job pool: appends and syncs that block run in parallel", "[raft][pool]") {
+  constexpr int count = 4;
+  const int brief_before = GENERATE(0, 50);
+  std::atomic<int> appending{0};
+  std::atomic<int> syncing{0};
+  std::atomic<int> met{0};
+  const auto meet = [&](std::atomic<int>& running) {
+    ++running;
+    if (comes_true([&] { return running == count; })) ++met;
+  };
+  JobPool pool("varve-test", count, 0);
+  std::deque<JobPool::Queue> queues;
+  for (int i = 0; i < count; ++i) {
+    JobPool::Queue& queue = queues.emplace_back(pool);
+    for (int job = 0; job < brief_before; ++job) queue.store([] {}, [] {});
+    queue.store([&] { meet(appending); }, [&] { meet(syncing); });
+  }
+  pool.dispatch();
+  CHECK(comes_true([&] { return met == 2 * count; }));
+}
+
 TEST_CASE("budgets: busy logs share the window memory that quiet logs leave", "[raft][budgets]") {
   raft::Budgets budgets({.window_bytes = 1600});
   const auto itself = [](std::uint64_t bytes) { return bytes; };

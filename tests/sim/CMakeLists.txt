@@ -1,7 +1,7 @@
 # Groups of replicas in one thread, over a simulated disk, network and clocks. A program of its own, so that it can run for
 # hours, with any seed.
 add_executable(varve_sim main.cpp appends.cpp checkpoints.cpp compaction.cpp invariants.cpp losses.cpp
-                         node.cpp troubles.cpp world.cpp)
+                         node.cpp sleep.cpp troubles.cpp world.cpp)
 target_link_libraries(varve_sim PRIVATE varve::raft)
 target_include_directories(varve_sim PRIVATE "${PROJECT_SOURCE_DIR}/tests" "${PROJECT_SOURCE_DIR}/src")
 set_target_properties(varve_sim PROPERTIES CXX_EXTENSIONS OFF)
@@ -17,6 +17,9 @@ varve_sim_test("a reader that is stuck at damage does not delay its repair" sim 
 varve_sim_test("a replica whose last frame is cut fetches it again" sim --seed 6001314)
 varve_sim_test("a cut in a last frame before the restart point is repaired" sim --seed 8003506)
 varve_sim_test("a damaged former leader loses its last entries before it asks for an image" sim --seed 8007825)
+varve_sim_test("an idle group sleeps, wakes and fails over" sim --seed 2 --seeds 8)
+set_tests_properties("sim: an idle group sleeps, wakes and fails over" PROPERTIES
+                     FAIL_REGULAR_EXPRESSION " 0 (sleeps|wakes|idle fail-overs)")
 foreach(first IN ITEMS 1 501 1001 1501)
   varve_sim_test("replicas lose nothing that they acknowledged, from seed ${first}" "sim;long"
                  --seed ${first} --seeds 500)

@@ -19,6 +19,7 @@ void World::append() {
   constexpr std::uint64_t calm_us = 20000;
   const std::uint64_t every = std::max(weather_.append_every_us, calm_ ? calm_us : 0);
   at(now + random_.between(1, 2 * every), [this] { append(); });
+  if (clients_pause_) return;
   Node* const leader = any_leader();
   if (leader == nullptr || leader->shunned) return;
   fit_write_quorum(*leader);

@@ -127,6 +127,9 @@ int main(int count, char** arguments) {
     all.checkpoints_sent += one.checkpoints_sent;
     all.losses += one.losses;
     all.restores += one.restores;
+    all.sleeps += one.sleeps;
+    all.wakes += one.wakes;
+    all.idle_failovers += one.idle_failovers;
     all.events += one.events;
     all.hash = (all.hash ^ one.hash) * 0x100000001B3;
     if (one.violation.empty()) continue;
@@ -153,6 +156,9 @@ int main(int count, char** arguments) {
   print(all.checkpoints_sent, "checkpoints sent, ");
   print(all.losses, "reported losses, ");
   print(all.restores, "restores, ");
+  print(all.sleeps, "sleeps, ");
+  print(all.wakes, "wakes, ");
+  print(all.idle_failovers, "idle fail-overs, ");
   print(all.acknowledged, "acknowledged appends, ");
   print(all.quorum_checks, "write quorums, ");
   print(all.conflicts, "refused conditional appends, ");

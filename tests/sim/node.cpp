@@ -56,6 +56,8 @@ Result<void> Node::open() {
   settings.write_quorum_timeout_ms = 700;
   settings.holdings_every_ms = 100;
   settings.without = world.plan().without;
+  if (world.sleeps() && !node_links) node_links = world.make_links(*this);
+  sleep_justified_us = world.now;
   replica = std::make_unique<Replica>(*this, handle->log(), settings);
   if (auto ready = replica->open(); !ready) return ready;
   id = replica->id();
@@ -79,7 +81,7 @@ void Node::halt() {
   ++life;
   replica.reset();
   log.reset();
-  led = shunned = false;
+  led = shunned = slept = false;
   applied = 0;
   unanswered = 0;
 }
@@ -89,6 +91,8 @@ void Node::crash(double kept) {
   world.say(address() + " dies, keeping " + std::to_string(kept));
   (void)storage->cut_power({.seed = random(), .keep = kept});
   halt();
+  // Otherwise only the replica is lost, and its node still sends pulses.
+  if (node_links && !world.random().one_in(3)) node_links.reset();
   world.trace(2, number);
 }
 

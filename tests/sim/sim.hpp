@@ -36,6 +36,9 @@ struct Outcome {
   std::uint64_t restores = 0;     // of all nodes
   std::uint64_t checkpoints = 0;  // stored
   std::uint64_t checkpoints_sent = 0;
+  std::uint64_t sleeps = 0;  // of single replicas
+  std::uint64_t wakes = 0;
+  std::uint64_t idle_failovers = 0;
 };
 
 Outcome run(const Plan& plan);

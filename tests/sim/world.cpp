@@ -24,21 +24,31 @@ void World::deliver(Node& from, const Member& to, std::vector<std::byte> message
   auto& reminder = reminders_[{from.number, (**node).number}];
   if (std::holds_alternative<raft::Holdings>(*said) && (**node).tampered)
     reminder = std::make_shared<std::vector<std::byte>>(message);
-  if (cut_.contains({from.number, (**node).number})) return;
+  if (std::holds_alternative<raft::AppendEntries>(*said)) ++heartbeats_;
+  const auto arrive = [this, target = node->get(), id = from.replica->id(), to_id = to.id,
+                       address = from.address(), group = from.replica->group(), message, reminder] {
+    // Who has another identity by now is not the one that was meant.
+    if (!target->runs() || target->replica->id() != to_id) return;
+    if (reminder) target->replica->receive(id, address, group, std::exchange(*reminder, {}));
+    trace(3, detail::checksum(message));
+    target->replica->receive(id, address, group, message);
+    check(*target);
+  };
+  transmit(from, **node, arrive);
+  if (std::holds_alternative<raft::Sleep>(*said) || std::holds_alternative<raft::Asleep>(*said))
+    repeat_late(arrive);
+}
+
+void World::transmit(const Node& from, const Node& to, const std::function<void()>& arrive) {
+  const std::pair link(from.number, to.number);
+  if (cut_.contains(link)) return;
   if (!calm_ && random_.fraction() < weather_.lossy) return;
   const int copies = !calm_ && random_.fraction() < weather_.duplicating ? 2 : 1;
   for (int i = 0; i < copies; ++i) {
     const std::uint64_t takes =
         weather_.reorders ? random_.between(50, weather_.latency_us) : weather_.latency_us / 2;
-    at(now + takes, [this, &from, target = node->get(), id = from.replica->id(), to_id = to.id,
-                     address = from.address(), group = from.replica->group(), message, reminder] {
-      // Who has another identity by now is not the one that was meant.
-      if (!target->runs() || target->replica->id() != to_id) return;
-      if (cut_.contains({from.number, target->number})) return;
-      if (reminder) target->replica->receive(id, address, group, std::exchange(*reminder, {}));
-      trace(3, detail::checksum(message));
-      target->replica->receive(id, address, group, message);
-      check(*target);
+    at(now + takes, [this, link, arrive] {
+      if (!cut_.contains(link)) arrive();
     });
   }
 }
@@ -48,7 +58,10 @@ void World::deliver(Node& from, const Member& to, std::vector<std::byte> message
 void World::tick(Node& node) {
   const auto every = static_cast<std::uint64_t>(10 * millisecond / node.drift);
   at(now + every, [this, &node] { tick(node); });
+  if (node.node_links) node.node_links->tick();
   if (!node.runs()) return;
+  check_sleep(node);
+  if (node.replica->asleep() && !random_.one_in(3)) return;  // as on a node with many logs
   node.replica->tick();
   check(node);
 }
@@ -93,6 +106,7 @@ Outcome World::run() {
     if (weather_.changes_members) at(500 * millisecond, [this] { change_members(); });
     if (weather_.confiding) at(400 * millisecond, [this] { stall(*nodes_.front()); });
     if (weather_.rots) at(600 * millisecond, [this] { rot(); });
+    if (sleeps()) at(350 * millisecond, [this] { pause_clients(); });
     if (compacts()) at(500 * millisecond, [this] { compact(); });
     if (stores_checkpoints()) at(500 * millisecond, [this] { store_checkpoint(); });
     if (weather_.forgets) at(500 * millisecond, [this] { forget(); });
@@ -105,6 +119,7 @@ Outcome World::run() {
     while (events_.top().when < healed + 3000 * millisecond) step();
     if (acknowledged_end_ == before) violate("nothing is acknowledged any more");
     check_end();
+    if (sleeps()) check_idle_failover();
     check_refused();
   } catch (const Violation& violation) {
     outcome.violation = violation.what;

@@ -117,6 +117,7 @@ class Node final : public raft::ReplicaHost {
   std::uint64_t now_ms() override;
   std::uint64_t random() override;
   std::uint64_t term_floor() override;
+  raft::NodeLinks* links() noexcept override { return node_links.get(); }
   bool send(const Member& to, std::vector<std::byte> message) override;
   void run(std::function<void()> work, std::function<void()> done, bool aside) override;
   void keep(std::function<void()> work, std::function<void()> done) override;
@@ -126,6 +127,7 @@ class Node final : public raft::ReplicaHost {
   std::shared_ptr<FaultyStorage> storage;
   std::shared_ptr<raft::Idle> handle;
   std::optional<Log> log;
+  std::unique_ptr<raft::NodeLinks> node_links;  // until the process ends
   std::unique_ptr<Replica> replica;
   bool founder = false;
   std::uint64_t life = 0;  // goes up whenever it dies
@@ -140,6 +142,8 @@ class Node final : public raft::ReplicaHost {
   std::uint64_t applied = 0;
   Offset checked_start{};
   std::optional<Offset> checked_checkpoint{};
+  bool slept = false;
+  std::uint64_t sleep_justified_us = 0;
   bool led = false;
   bool shunned = false;  // nobody appends while it leads
   bool gone = false;     // for good
@@ -177,6 +181,8 @@ class World {
   const Members& founders() const { return founders_; }
   unsigned write_quorum() const { return write_quorum_; }
   bool stores_checkpoints() const { return plan_.seed % 5 < 2 && !weather_.forgets; }
+  bool sleeps() const { return plan_.seed % 7 == 2 || plan_.seed % 7 == 5; }
+  std::unique_ptr<raft::NodeLinks> make_links(Node& node);
 
   std::uint64_t now = 0;
   Outcome outcome{};
@@ -239,6 +245,18 @@ class World {
   void damage_checkpoint(Node& node);
   void check_checkpoint(Node& node, bool at_end = false);
 
+  // sleep.cpp
+  void deliver_pulse(Node& from, Node& to, const std::vector<std::byte>& pulse);
+  void repeat_late(std::function<void()> arrive);
+  void pause_clients();
+  void check_sleep(Node& node);
+  void run_until(const std::function<bool()>& reached, const std::string& otherwise);
+  void await_sleep(const Node& leader);
+  void await_append(Node& leader);
+  void lose_leader(Node& leader);
+  void check_idle_failover();
+
+  void transmit(const Node& from, const Node& to, const std::function<void()>& arrive);
   void step();
   std::vector<std::size_t> everybody() const;
   void cut_off(const Node& node, const std::vector<std::size_t>& others, bool both_ways = true);
@@ -282,6 +300,8 @@ class World {
   std::string lie_;
   std::set<std::pair<std::size_t, std::size_t>> cut_;  // links that deliver nothing
   bool calm_ = false;
+  bool clients_pause_ = false;
+  std::uint64_t heartbeats_ = 0;  // AppendEntries sent
   std::uint64_t quiet_ = 0;        // from then on nobody appends
   bool one_lost_ = weather_.rots;  // with its disk: nobody can lose more than a minority
   std::uint64_t next_value_ = 1;

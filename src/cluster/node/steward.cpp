@@ -99,7 +99,31 @@ void Steward::report(const GroupId& group, Tracked& tracked) {
 void Steward::tick() {
   if (Clock::now() - polled_ < lag_poll) return;
   polled_ = Clock::now();
-  review_all();
+  using Logs = std::set<std::string>;
+  core_.transport.run<Logs>(
+      [](const raft::NodeControl& control, auto done) { control.awake_logs(done); },
+      core_.on_strand<Result<Logs>>([this](const Result<Logs>& awake) {
+        for (auto& [group, tracked] : groups_)
+          if (tracked.leads() && (!tracked.at_rest || !awake || awake->contains(tracked.log)))
+            review(group);
+      }));
+}
+
+void Steward::note_report(const GroupReport& report) {
+  const auto found = groups_.find(report.group);
+  if (found != groups_.end() && report.epoch > found->second.state.epoch.value)
+    review(report.group);
+}
+
+// Whether only an event, and not the passing of time, can make a step or another report necessary.
+bool Steward::may_rest(const GroupId& group, const Tracked& tracked,
+                       const Assignment& wanted) const {
+  const bool is_preferred = !wanted.replicas.empty() && wanted.replicas.front() == core_.self();
+  return !group.is_internal() && tracked.settled == wanted.version &&
+         (is_preferred || !core_.options.balance_leaders) &&
+         std::ranges::all_of(tracked.state.members, [](const Replication::Member& one) {
+           return one.in_sync && one.lag_records == 0u;
+         });
 }
 
 void Steward::review_all() {
@@ -112,6 +136,7 @@ void Steward::review(const GroupId& group) {
   const auto found = groups_.find(group);
   if (found == groups_.end() || !found->second.leads()) return;
   Tracked& tracked = found->second;
+  tracked.at_rest = false;
   const bool decides = !std::exchange(tracked.busy, true);
   tracked.again = !decides;
   if (!decides && tracked.step == Step::Kind::none) return;
@@ -191,6 +216,7 @@ Step Steward::decide(const GroupId& group, Tracked& tracked) {
   if (core_.stopping || !serves_(group) || (hint != nullptr && hint->version_max > wanted->version))
     return {};
   if (is_settled(target, tracked.state.members)) tracked.settled = wanted->version;
+  tracked.at_rest = step.kind == Step::Kind::none && may_rest(group, tracked, *wanted);
   if (step.kind == Step::Kind::none || step.kind == Step::Kind::transfer || group.is_internal() ||
       changes_ < member_changes_max)
     return step;

@@ -35,6 +35,8 @@ class Steward {
   void tick();
   void review(const GroupId& group);
   void review_all();
+  // Call it for each report that changes a group's leader or epoch.
+  void note_report(const GroupReport& report);
 
   // Transfers leadership to the first replica.
   void elect(const GroupId& group, const Done<Status>& done);
@@ -56,6 +58,7 @@ class Steward {
     bool again = false;                      // review it when that ends
     Step::Kind step = Step::Kind::none;      // that is under way
     bool handed_over = false;
+    bool at_rest = false;  // it needs no periodic review while its replica sleeps
     Millis backoff{0};
     Clock::time_point retry_at{};
     Clock::time_point balance_at{};
@@ -69,6 +72,7 @@ class Steward {
   GroupGoal goal(const GroupId& group, const Tracked& tracked, const Assignment& wanted) const;
   void adopt(Tracked& tracked, Replication state) const;
   bool has_broken_link() const;
+  bool may_rest(const GroupId& group, const Tracked& tracked, const Assignment& wanted) const;
   void report(const GroupId& group, Tracked& tracked);
   Step decide(const GroupId& group, Tracked& tracked);
   void take_step(const GroupId& group, Tracked& tracked, const Step& step);

@@ -101,6 +101,14 @@ void LossWatch::tick() {
   announce();
 }
 
+bool LossWatch::is_settled() const {
+  if (!engine_.leads()) return true;
+  return !unannounced_ && std::ranges::all_of(engine_.peers(), [this](const auto& peer) {
+    const Holding* const holding = find(peer.id);
+    return (holding != nullptr ? holding->index : 0) >= peer.stored;
+  });
+}
+
 void LossWatch::announce() {
   unannounced_ = false;
   for (const Member& member : engine_.members())

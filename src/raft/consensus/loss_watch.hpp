@@ -44,6 +44,8 @@ class LossWatch {
   // Both require a running engine.
   void note_progress();
   void tick();
+  // Whether tick() has nothing left to do, given that all members have every entry.
+  bool is_settled() const;
 
   // Sends that member what is remembered of it, if anything.
   void remind(const Member& member);

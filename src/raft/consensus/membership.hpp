@@ -6,8 +6,10 @@
 #include <deque>
 #include <map>
 #include <optional>
+#include <string>
 #include <utility>
 
+#include "raft/consensus/node_links.hpp"
 #include "raft/consensus/replica_host.hpp"
 
 namespace varve::inline v0::raft {
@@ -64,14 +66,24 @@ class Contacts {
   Contacts(ReplicaHost& host, unsigned election_ms) noexcept
       : host_(host), election_ms_(election_ms) {}
 
-  void note(std::uint64_t id) { heard_ms_[id] = host_.now_ms(); }
-  void note_leader() { leader_ms_ = host_.now_ms(); }
+  void note(std::uint64_t id) { contacts_[id].heard_ms = host_.now_ms(); }
+  void note_leader() { leader_.heard_ms = host_.now_ms(); }
+
+  // Until leave_links(), the pulses of that member's node count as its messages.
+  void follow_link(const Member& member, bool leads) {
+    contacts_[member.id].link = member.address;
+    if (leads) leader_.link = member.address;
+  }
+  void leave_links() noexcept {
+    for (auto& [id, contact] : contacts_) leave_link(contact);
+    leave_link(leader_);
+  }
 
   // Returns the time since that member's last message; nullopt if it has sent none.
   std::optional<std::uint64_t> silence_ms(std::uint64_t id) const {
-    const auto heard = heard_ms_.find(id);
-    if (heard == heard_ms_.end()) return std::nullopt;
-    return host_.now_ms() - heard->second;
+    const auto heard = contacts_.find(id);
+    if (heard == contacts_.end()) return std::nullopt;
+    return silence_of(heard->second);
   }
   // Whether that member has sent a message within so many election timeouts.
   bool hears(std::uint64_t id, unsigned elections = 1) const {
@@ -79,13 +91,29 @@ class Contacts {
     return silence && *silence < std::uint64_t{elections} * election_ms_;
   }
   bool responds(std::uint64_t id) const { return hears(id, 2); }
-  std::uint64_t leader_silence_ms() const { return host_.now_ms() - leader_ms_; }
+  std::uint64_t leader_silence_ms() const { return silence_of(leader_); }
 
  private:
+  struct Contact {
+    std::uint64_t heard_ms = 0;
+    std::string link{};  // empty: only messages count
+  };
+
+  std::uint64_t silence_of(const Contact& contact) const noexcept {
+    const std::uint64_t own_ms = host_.now_ms() - contact.heard_ms;
+    if (contact.link.empty()) return own_ms;
+    return std::min(own_ms, host_.links()->silence_ms(contact.link));
+  }
+  void leave_link(Contact& contact) noexcept {
+    if (contact.link.empty()) return;
+    const std::uint64_t silence = silence_of(contact);
+    contact = {host_.now_ms() - silence};
+  }
+
   ReplicaHost& host_;
   unsigned election_ms_;
-  std::map<std::uint64_t, std::uint64_t> heard_ms_;
-  std::uint64_t leader_ms_ = 0;
+  std::map<std::uint64_t, Contact> contacts_;
+  Contact leader_;
 };
 
 }  // namespace varve::inline v0::raft

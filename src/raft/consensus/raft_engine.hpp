@@ -63,6 +63,13 @@ class RaftEngine {
   // Does the work that an event leaves pending. Called by settle().
   virtual void advance() = 0;
 
+  // ---- sleep; these need neither running() nor settle() ----
+
+  // While the clock stands still, tick() does nothing. Other events work as usual.
+  virtual void pause_clock() noexcept = 0;
+  // Continues as if only `elapsed_ms` had passed.
+  virtual void resume_clock(std::uint64_t elapsed_ms) noexcept = 0;
+
   // ---- requests to a leader ----
 
   // Called once after each election. Makes sure that the term has an entry.

@@ -49,7 +49,8 @@ Replica::Replica(ReplicaHost& host, ReplicaLog& log, ReplicaSettings settings)
       fetch_server_(context_, *engine_),
       image_server_(context_, *engine_),
       scrubber_(context_, *engine_, leaders_, changes_, *this),
-      catch_up_(context_, *engine_, scrubber_, *this) {}
+      catch_up_(context_, *engine_, scrubber_, *this),
+      quiescence_(context_, *engine_) {}
 
 Replica::~Replica() {
   try {
@@ -191,6 +192,7 @@ Result<void> Replica::start() {
 // Completes every pending request. The result of a running write is ignored.
 void Replica::stop_engine() {
   if (!engine_->running()) return;
+  wake();
   writes_.clear();
   engine_->stop([this] {
     was_deposed("the replica stopped");
@@ -217,15 +219,18 @@ void Replica::restart_engine(std::function<void(const Member& source)> then) {
 void Replica::fail(Error error) {
   if (failure_) return;
   failure_ = std::move(error);
+  wake();
   was_deposed("the replica failed");
 }
 
 // Completing the pending requests needs memory, so the next tick does it.
 void Replica::lack_memory() noexcept {
   if (!failure_) failure_.emplace(std::make_error_code(std::errc::not_enough_memory));
+  wake();
 }
 
 void Replica::tick() {
+  if (only_scrubs_ && asleep() && !damage()) return scrubber_.tick();
   if (failure_) {
     was_deposed("the replica failed");
     return settle();
@@ -253,15 +258,20 @@ void Replica::tick() {
     losses_.tick();
   }
   scrubber_.tick();
+  if (leads()) quiescence_.tick(quiet());
   settle();
+  only_scrubs_ =
+      asleep() && idle() && tail_.bytes() <= settings_.idle_bytes && losses_.is_settled();
 }
 
 // ---- after each event --------------------------------------------------------------------------
 
 void Replica::settle() {
   if (std::exchange(settling_, true)) return;
+  only_scrubs_ = false;
   try {
     settle_all();
+    if (quiescence_.engaged()) quiescence_.check(quiet());
   } catch (...) {
     lack_memory();
   }
@@ -440,15 +450,20 @@ bool Replica::responds(std::uint64_t member) const {
 }
 
 bool Replica::idle() const {
+  return quiet() && restart_point().index >= tail_.last_index() && state_.is_durable() &&
+         !scrubber_.busy() && !fetch_server_.busy() && !image_server_.busy() &&
+         (!leads() || tail_.bytes() <= settings_.idle_bytes);
+}
+
+// Whether nothing is pending that needs heartbeats or frequent ticks.
+bool Replica::quiet() const {
   const std::uint64_t last = tail_.last_index();
-  if (!active() || applied() < last || restart_point().index < last || !state_.is_durable() ||
-      writes_.storing() || installing() || damage() || scrubber_.busy() || fetch_server_.busy() ||
-      image_server_.busy() || engine_->transferring())
+  if (!active() || applied() < last || !state_.keeps_promises() || writes_.storing() ||
+      installing() || damage() || engine_->transferring())
     return false;
   if (!leads()) return !leader().empty();
   if (proposals_.has_queued() || !quorum_.empty() || !barriers_.empty() ||
-      changes_.has_postponed() || engine_->changing_members() ||
-      tail_.bytes() > settings_.idle_bytes)
+      changes_.has_postponed() || engine_->changing_members())
     return false;
   const std::vector<RaftEngine::Peer> peers = engine_->peers();
   return std::all_of(peers.begin(), peers.end(), [&](const RaftEngine::Peer& peer) {

@@ -20,6 +20,7 @@
 #include "raft/consensus/image_server.hpp"
 #include "raft/consensus/loss_watch.hpp"
 #include "raft/consensus/proposal_queue.hpp"
+#include "raft/consensus/quiescence.hpp"
 #include "raft/consensus/raft_engine.hpp"
 #include "raft/consensus/read_barriers.hpp"
 #include "raft/protocol/messages.hpp"
@@ -60,7 +61,9 @@ class Replica final : private ReplicaControl,
 
   Result<void> start();
 
-  void tick();  // every heartbeat_ms
+  void tick();  // every heartbeat_ms; about once a second is enough while asleep()
+  // Also wakes the other members. Call it before the replica stops getting ticks and messages.
+  void wake() noexcept { quiescence_.wake(); }
   // `group`: the sender's.
   void receive(std::uint64_t from, const std::string& address, std::uint64_t group, Bytes message);
 
@@ -95,6 +98,8 @@ class Replica final : private ReplicaControl,
   // entry is committed and below the restart point, and no request or job is pending. A leader also
   // requires that all members have every entry. A follower learns of a commit from a heartbeat.
   bool idle() const;
+  // Whether it neither sends nor expects heartbeats. ReplicaHost::on_wake reports the end.
+  bool asleep() const noexcept { return quiescence_.asleep(); }
   // Whether that member is a non-voter that still lacks even the first entries.
   bool has_nothing(std::uint64_t id) const noexcept;
 
@@ -156,6 +161,7 @@ class Replica final : private ReplicaControl,
   Result<void> check_voters() const;
   Result<void> check_address();
   bool active() const noexcept { return engine_->running() && !failure_; }
+  bool quiet() const;
   void settle_all();
   void was_elected();
   void was_deposed(const char* why);
@@ -191,6 +197,8 @@ class Replica final : private ReplicaControl,
   void handle(const Member& from, const Compare& message);
   void handle(const Member& from, const Differs& message);
   void handle(const Member& from, const Holdings& message);
+  void handle(const Member& from, const Sleep& message);
+  void handle(const Member& from, const Asleep& message);
 
   ReplicaHost& host_;
   ReplicaLog& log_;
@@ -217,12 +225,14 @@ class Replica final : private ReplicaControl,
   ImageServer image_server_;
   Scrubber scrubber_;
   CatchUp catch_up_;
+  Quiescence quiescence_;
 
   std::optional<LogSuffix> suffix_{};  // read ahead for start()
   bool had_entries_ = false;           // after open() or bootstrap()
   std::string stranger_{};
   bool led_ = false;  // as of the last settle()
   bool settling_ = false;
+  bool only_scrubs_ = false;  // no other part needs ticks until the next event
   std::array<End, 2> ends_{};      // where the log ended at two earlier times
   std::uint64_t progress_ms_ = 0;  // when an entry was last committed, or none was waiting
   std::uint64_t applied_ms_ = 0;   // when an entry was last committed

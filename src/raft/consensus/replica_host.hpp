@@ -27,6 +27,8 @@ enum class Rule : std::size_t {
 };
 using Rules = std::bitset<static_cast<std::size_t>(Rule::count)>;
 
+class NodeLinks;
+
 class ReplicaHost {
  public:
   virtual ~ReplicaHost() = default;
@@ -45,6 +47,21 @@ class ReplicaHost {
   virtual void keep(std::function<void()> work, std::function<void()> done) {
     run(std::move(work), std::move(done), false);
   }
+
+  // Like run(), in order, for entries. Other logs may append between the two steps.
+  virtual void store(std::function<void()> append, std::function<void()> sync,
+                     std::function<void()> done) {
+    auto both = [append = std::move(append), sync = std::move(sync)] {
+      append();
+      sync();
+    };
+    run(std::move(both), std::move(done), false);
+  }
+
+  // The links of this node, which must outlive the replica. Null: the replica never sleeps.
+  virtual NodeLinks* links() noexcept { return nullptr; }
+  // The replica needs every tick again. Must not call it.
+  virtual void on_wake() noexcept {}
 
   // The least term for the first election after a replica was opened, at most clock_term_max. A
   // floor that rises with time keeps terms from repeating after all replicas were restored.
@@ -87,6 +104,7 @@ struct ReplicaSettings {
   // The group is known to have several voters. A replica that is its only voter is then an old
   // copy, and fails to open with ESTALE.
   bool has_other_voters = false;
+  std::string log{};  // its name in NodeLinks, the same on all nodes
 };
 
 template <class T>

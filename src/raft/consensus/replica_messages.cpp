@@ -168,4 +168,12 @@ void Replica::handle(const Member& from, const Holdings& message) {
   losses_.receive(from, message);
 }
 
+void Replica::handle(const Member& from, const Sleep& message) {
+  if (quiet()) quiescence_.receive(from, message);
+}
+
+void Replica::handle(const Member& from, const Asleep& message) {
+  if (quiet()) quiescence_.receive(from, message);
+}
+
 }  // namespace varve::inline v0::raft

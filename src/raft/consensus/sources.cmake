@@ -9,7 +9,9 @@ set(consensus_sources
   consensus/log_scan.cpp
   consensus/loss_watch.cpp
   consensus/member_changes.cpp
+  consensus/node_links.cpp
   consensus/proposal_queue.cpp
+  consensus/quiescence.cpp
   consensus/replica.cpp
   consensus/replica_messages.cpp
   consensus/scrubber.cpp

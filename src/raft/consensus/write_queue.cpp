@@ -59,13 +59,12 @@ void WriteQueue::clear() noexcept {
 }
 
 void WriteQueue::run() {
-  host_.run([this, job = job_] { write(*job); },
+  host_.store([this, job = job_] { write(*job); }, [this, job = job_] { sync(*job); },
             [this, job = job_] {
               if (job != job_ || control_.failed()) return;
               finish(*job);
               control_.settle();
-            },
-            false);
+            });
 }
 
 // Runs on the host's disk thread. A retry continues where the disk was full.
@@ -85,8 +84,11 @@ void WriteQueue::write(Job& job) {
       if (!job.result) return;
     }
     job.written = true;
-    if (job.reports_written) return;
   }
+}
+
+void WriteQueue::sync(Job& job) {
+  if (!job.result || job.reports_written) return;
   job.result = log_.sync();
 }
 

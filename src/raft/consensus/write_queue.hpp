@@ -73,6 +73,7 @@ class WriteQueue {
 
   void run();
   void write(Job& job);
+  void sync(Job& job);
   void finish(Job& job);
 
   ReplicaHost& host_;

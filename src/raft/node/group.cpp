@@ -1,9 +1,6 @@
 #include "raft/node/group.hpp"
 
-#include <sys/random.h>
-
 #include <algorithm>
-#include <asio/post.hpp>
 #include <chrono>
 #include <system_error>
 #include <utility>
@@ -14,6 +11,7 @@ namespace varve::inline v0::raft {
 namespace {
 
 constexpr std::uint64_t connect_every_ms = 100;
+constexpr std::uint64_t connect_asleep_every_ms = 20'000;  // Mesh closes what is unused for a minute
 
 std::uint64_t in_ms(std::chrono::milliseconds duration) noexcept {
   return static_cast<std::uint64_t>(duration.count());
@@ -51,6 +49,7 @@ Result<void> Group::start(ReplicaLog& log) {
   settings.address = core_.address();
   settings.election_ms = static_cast<unsigned>(core_.shared->options.election.count());
   settings.heartbeat_ms = static_cast<unsigned>(core_.shared->options.heartbeat.count());
+  settings.log = core_.log;
   settings.has_other_voters = has_other_voters_;
   // Here, for the node's other logs must not wait until this one is read.
   auto replica = origin_.open_replica(log, std::move(settings));
@@ -69,6 +68,7 @@ Result<void> Group::attach(std::unique_ptr<Replica>& replica) {
   if (!core_.shared->groups.emplace(core_.log, this).second)
     return Error(Errc::invalid_argument,
                  "the log '" + core_.log + "' is already open on this node");
+  core_.shared->ticks.add(this, tick_place_);
   core_.replica = std::move(replica);
   if (auto attached = origin_.attach(); !attached) return attached;
   if (origin_.leads_first()) election_timer_.lead_first(1, steady_ms());
@@ -84,6 +84,8 @@ void Group::stop() noexcept {
   if (core_.replica_log == nullptr) return;
   core_.shared->call([this] {
     submissions_.set_open(false);
+    if (core_.replica) core_.replica->wake();
+    core_.shared->ticks.remove(this, tick_place_);
     const auto known = core_.shared->groups.find(core_.log);
     if (known != core_.shared->groups.end() && known->second == this)
       core_.shared->groups.erase(known);
@@ -127,13 +129,6 @@ Replication Group::status() const {
 
 // ---- the node's thread -------------------------------------------------------------------------
 
-std::uint64_t Group::random() {
-  std::uint64_t bits = 0;
-  while (::getrandom(&bits, sizeof bits, 0) != sizeof bits) {
-  }
-  return bits;
-}
-
 bool Group::send(const Member& to, std::vector<std::byte> message) {
   return core_.shared->mesh.send(
       to.address, {Kind::replica, core_.log, core_.replica->id(), to.id, core_.replica->group()},
@@ -142,15 +137,27 @@ bool Group::send(const Member& to, std::vector<std::byte> message) {
 
 std::function<void()> Group::job_of(std::function<void()> work, std::function<void()> done) {
   return [this, work = std::move(work), done = std::move(done)] {
-    const bool worked = detail::guarded(work);
-    // Posted before stop() goes on, so the replica is still there, and waits for this.
-    net::insist([&] {
-      asio::post(core_.shared->io, [this, worked, done] {
-        if (core_.replica) worked ? core_.drive(done) : core_.replica->lack_memory();
-        tell_changes();
-      });
-    });
+    finish_job(detail::guarded(work), done);
   };
+}
+
+// On the job's thread. stop() waits for the job and then for this, so the replica is still there.
+void Group::finish_job(bool worked, const std::function<void()>& done) {
+  net::insist([&] {
+    core_.shared->complete([this, worked, done] {
+      if (core_.replica) worked ? core_.drive(done) : core_.replica->lack_memory();
+      tell_changes();
+    });
+  });
+}
+
+void Group::store(std::function<void()> append, std::function<void()> sync,
+                  std::function<void()> done) {
+  core_.shared->dispatch_writes_soon();
+  writes_->store([this, append = std::move(append)] { appended_ = detail::guarded(append); },
+                 [this, sync = std::move(sync), done = std::move(done)] {
+                   finish_job(appended_ && detail::guarded(sync), done);
+                 });
 }
 
 void Group::run(std::function<void()> work, std::function<void()> done, bool aside) {
@@ -203,22 +210,33 @@ void Group::resume_catch_up() {
     handle(offer->address, offer->envelope, offer->payload);
 }
 
-void Group::tick() {
-  if (!core_.replica || origin_.founding()) return;
+bool Group::tick() {
+  if (!core_.replica || origin_.founding()) return false;
   const std::uint64_t now = steady_ms();
   if (origin_.begun() && election_timer_.before_tick(core_.replica->term(), now))
     core_.drive([this] { core_.replica->tick(); });
-  if (origin_.begun() &&
-      now - connected_ms_ >=
-          std::max(connect_every_ms, in_ms(core_.shared->options.election) / 2)) {
-    // Followers have nothing to say to each other until the leader is gone, and then there is no
-    // time to lose.
-    connected_ms_ = now;
-    for (const Member& member : core_.replica->members())
-      if (member.id != core_.replica->id()) core_.shared->mesh.connect_to(member.address);
-  }
+  if (origin_.begun())
+    connect_members(now, std::max(connect_every_ms, in_ms(core_.shared->options.election) / 2));
   origin_.tick(now);
   tell_changes(true);
+  if (origin_.founding() || origin_.joining() || !core_.replica->asleep()) return false;
+  election_timer_.cancel();
+  return true;
+}
+
+bool Group::tick_asleep() {
+  core_.drive([this] { core_.replica->tick(); });
+  connect_members(steady_ms(), connect_asleep_every_ms);
+  return core_.replica->asleep();
+}
+
+// Followers have nothing to say to each other until the leader is gone, and then there is no time
+// to lose.
+void Group::connect_members(std::uint64_t now, std::uint64_t every_ms) {
+  if (now - connected_ms_ < every_ms) return;
+  connected_ms_ = now;
+  for (const Member& member : core_.replica->members())
+    if (member.id != core_.replica->id()) core_.shared->mesh.connect_to(member.address);
 }
 
 bool Group::peer_gone(const std::string& address) {

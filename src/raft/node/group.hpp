@@ -51,7 +51,10 @@ class Group final : public Replicator, public ReplicaHost {
   bool expects_skipped_records() const noexcept override { return core_.shared->skips_records; }
 
   // ---- by the node's thread ----
-  void tick();
+  // Both return whether the group sleeps. The second is enough from then until it wakes.
+  bool tick();
+  bool tick_asleep();
+  const std::string& log() const noexcept { return core_.log; }
   void handle(const std::string& address, const Envelope& envelope, Bytes payload);
   // Hastens an election if that node was the leader, and returns whether it was.
   bool peer_gone(const std::string& address);
@@ -65,10 +68,14 @@ class Group final : public Replicator, public ReplicaHost {
 
   // The replica's host.
   std::uint64_t now_ms() override { return steady_ms() + election_timer_.ahead_ms(); }
-  std::uint64_t random() override;
+  std::uint64_t random() override { return random_bits(); }
   bool send(const Member& to, std::vector<std::byte> message) override;
   void run(std::function<void()> work, std::function<void()> done, bool aside) override;
   void keep(std::function<void()> work, std::function<void()> done) override;
+  void store(std::function<void()> append, std::function<void()> sync,
+             std::function<void()> done) override;
+  NodeLinks* links() noexcept override { return &core_.shared->links; }
+  void on_wake() noexcept override { core_.shared->ticks.wake(this, tick_place_); }
   std::uint64_t term_floor() override;
   bool may_scrub() override;
   std::uint64_t window_bytes(std::uint64_t configured) override;
@@ -94,6 +101,8 @@ class Group final : public Replicator, public ReplicaHost {
   Result<void> attach(std::unique_ptr<Replica>& replica);
   void receive(const std::string& address, const Envelope& envelope, Bytes payload);
   std::function<void()> job_of(std::function<void()> work, std::function<void()> done);
+  void finish_job(bool worked, const std::function<void()>& done);
+  void connect_members(std::uint64_t now, std::uint64_t every_ms);
   void adopt_listeners();
   Replication tell_state();
   void tell_changes(bool thorough = false);
@@ -109,6 +118,8 @@ class Group final : public Replicator, public ReplicaHost {
 
   std::optional<JobPool::Queue> writes_;
   std::optional<JobPool::Queue> reads_;
+  bool appended_ = false;  // between the two jobs of store(), which alone use it
+  std::size_t tick_place_ = 0;
   ElectionTimer election_timer_;
   std::optional<std::uint64_t> scrub_turn_;
   bool catch_up_refused_ = false;  // during the current message

@@ -1,20 +1,32 @@
 #include "raft/node/job_pool.hpp"
 
+#include <chrono>
 #include <utility>
 
 namespace varve::inline v0::raft {
+namespace {
+
+constexpr std::chrono::microseconds brief_job{50};
+constexpr std::chrono::milliseconds standby_delay{1};
+
+}  // namespace
 
 void JobPool::Queue::run(std::function<void()> work, bool urgent) {
-  {
-    const std::lock_guard lock(pool_.mutex_);
-    if (closed_) return;
-    jobs_.push_back({std::move(work), urgent});
-    urgent_jobs_ += urgent ? 1 : 0;
-    if (running_) return;
-    line_up();
-    if (!pool_.has_work()) return;
-  }
-  pool_.more_.notify_one();
+  std::unique_lock lock(pool_.mutex_);
+  if (closed_) return;
+  jobs_.push_back({std::move(work), urgent});
+  urgent_jobs_ += urgent ? 1 : 0;
+  if (running_) return;
+  line_up();
+  pool_.unlock_and_notify(lock);
+}
+
+void JobPool::Queue::store(std::function<void()> append, std::function<void()> sync) {
+  const std::lock_guard lock(pool_.mutex_);
+  if (closed_) return;
+  jobs_.push_back({std::move(append), false, &pool_.appends_});
+  jobs_.push_back({std::move(sync), false, &pool_.syncs_});
+  if (!running_) line_up();
 }
 
 void JobPool::Queue::close() noexcept {
@@ -57,29 +69,69 @@ bool JobPool::has_work() const noexcept {
   return !urgent_.empty() || (!ordinary_.empty() && ordinary_running_ < ordinary_max_);
 }
 
+bool JobPool::needs_thread() const noexcept {
+  return !urgent_.empty() || (brief_running_ == 0 && has_work());
+}
+
+void JobPool::dispatch() noexcept {
+  std::unique_lock lock(mutex_);
+  unlock_and_notify(lock);
+}
+
+// Threads wake one at a time: each calls this again when it takes a job.
+void JobPool::unlock_and_notify(std::unique_lock<std::mutex>& lock) noexcept {
+  const bool wanted = needs_thread() || (has_work() && !standby_);
+  const bool notifies = wanted && waiting_ > 0 && !std::exchange(notified_, true);
+  lock.unlock();
+  if (notifies) more_.notify_one();
+}
+
+void JobPool::await_work(std::unique_lock<std::mutex>& lock) {
+  for (bool overdue = false; !stopped_ && !needs_thread() && !overdue;) {
+    ++waiting_;
+    if (has_work() && !standby_) {
+      standby_ = true;
+      overdue = more_.wait_for(lock, standby_delay) == std::cv_status::timeout && has_work();
+      standby_ = false;
+    } else {
+      more_.wait(lock);
+    }
+    --waiting_;
+    notified_ = false;
+  }
+}
+
+void JobPool::run_next(std::unique_lock<std::mutex>& lock) {
+  const std::size_t ordinary = urgent_.empty() ? 1 : 0;
+  Queue& queue = *(urgent_.empty() ? ordinary_ : urgent_).front();
+  queue.move_to(queue.parked_);
+  Queue::Job job = std::move(queue.jobs_.front());
+  queue.jobs_.pop_front();
+  queue.urgent_jobs_ -= job.urgent ? 1 : 0;
+  queue.running_ = true;
+  History* const history = job.history;
+  const std::size_t brief = history != nullptr && 2 * history->count() < history->size() ? 1 : 0;
+  ordinary_running_ += ordinary;
+  brief_running_ += brief;
+  unlock_and_notify(lock);
+  const auto begun = std::chrono::steady_clock::now();
+  job.work();
+  const bool slow = std::chrono::steady_clock::now() - begun > brief_job;
+  job.work = nullptr;
+  lock.lock();
+  if (history != nullptr) (*history <<= 1)[0] = slow;
+  ordinary_running_ -= ordinary;
+  brief_running_ -= brief;
+  queue.running_ = false;
+  queue.line_up();
+  if (queue.closed_) job_ended_.notify_all();
+}
+
 void JobPool::work() {
   std::unique_lock lock(mutex_);
-  for (;;) {
-    more_.wait(lock, [this] { return stopped_ || has_work(); });
-    if (stopped_) return;
-    const std::size_t ordinary = urgent_.empty() ? 1 : 0;
-    Queue& queue = *(urgent_.empty() ? ordinary_ : urgent_).front();
-    queue.move_to(queue.parked_);
-    Queue::Job job = std::move(queue.jobs_.front());
-    queue.jobs_.pop_front();
-    queue.urgent_jobs_ -= job.urgent ? 1 : 0;
-    queue.running_ = true;
-    ordinary_running_ += ordinary;
-    const bool more = has_work();
-    lock.unlock();
-    if (more) more_.notify_one();
-    job.work();
-    job.work = nullptr;
-    lock.lock();
-    ordinary_running_ -= ordinary;
-    queue.running_ = false;
-    queue.line_up();
-    if (queue.closed_) job_ended_.notify_all();
+  while (!stopped_) {
+    await_work(lock);
+    while (!stopped_ && has_work()) run_next(lock);
   }
 }
 

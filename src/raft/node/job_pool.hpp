@@ -1,6 +1,11 @@
 // JobPool: a fixed number of threads that do the disk work of all logs of a node.
+//
+// Waking a thread costs more than a small append, or than a sync that a journal has already done.
+// So one thread works through such jobs, and another one joins for each millisecond that jobs are
+// left waiting. All other jobs get a thread each at once.
 #pragma once
 
+#include <bitset>
 #include <condition_variable>
 #include <cstddef>
 #include <deque>
@@ -16,6 +21,9 @@ namespace varve::inline v0::raft {
 
 // Any thread may call the members. Jobs must not throw.
 class JobPool {
+  // Which of the last jobs of one kind were slow.
+  using History = std::bitset<16>;
+
  public:
   // The jobs of one log. They run one at a time, in order. Queues take turns job by job, and those
   // with an urgent job go first.
@@ -28,6 +36,10 @@ class JobPool {
 
     void run(std::function<void()> work, bool urgent = false);
 
+    // Adds two jobs. As queues take turns, the appends of all waiting queues start before any of
+    // their syncs. Wakes no thread: call JobPool::dispatch() after the last of a burst.
+    void store(std::function<void()> append, std::function<void()> sync);
+
     // Waits for the running job, but not for other queues. No other job runs afterwards.
     void close() noexcept;
 
@@ -37,6 +49,7 @@ class JobPool {
     struct Job {
       std::function<void()> work;
       bool urgent;
+      History* history = nullptr;  // null: it counts as slow
     };
 
     void move_to(Line& line) noexcept;
@@ -60,8 +73,14 @@ class JobPool {
   JobPool& operator=(const JobPool&) = delete;
   ~JobPool() { stop(); }  // after all queues
 
+  void dispatch() noexcept;
+
  private:
   bool has_work() const noexcept;
+  bool needs_thread() const noexcept;
+  void unlock_and_notify(std::unique_lock<std::mutex>& lock) noexcept;
+  void await_work(std::unique_lock<std::mutex>& lock);
+  void run_next(std::unique_lock<std::mutex>& lock);
   void work();
   void stop() noexcept;
 
@@ -72,6 +91,12 @@ class JobPool {
   Queue::Line urgent_;
   Queue::Line ordinary_;
   std::size_t ordinary_running_ = 0;
+  std::size_t brief_running_ = 0;
+  History appends_;
+  History syncs_ = History().set();
+  std::size_t waiting_ = 0;  // threads
+  bool notified_ = false;    // one of them is about to look for work
+  bool standby_ = false;     // one of them waits with a timeout
   bool stopped_ = false;
   std::vector<std::unique_ptr<detail::ServiceThread>> threads_;
 };

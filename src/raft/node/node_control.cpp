@@ -58,6 +58,16 @@ void NodeControl::watch(Listener listener) const {
   });
 }
 
+void NodeControl::awake_logs(Done<std::set<std::string>> done) const {
+  asio::post(shared_->io, [shared = shared_.get(),
+                           finish = once<std::set<std::string>>(std::move(done), Errc::closed)] {
+    std::set<std::string> logs;
+    for (const TickSchedule::Entry& one : shared->ticks.entries())
+      if (!one.asleep) logs.insert(one.group->log());
+    finish(std::move(logs));
+  });
+}
+
 void NodeControl::status(std::string log, Done<Replication> done) const {
   post_to_group(*shared_, std::move(log), std::move(done),
                 [](GroupMembers& group, const auto& finish) { group.measure(finish); });

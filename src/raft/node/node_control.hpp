@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -103,6 +104,10 @@ class VARVE_EXPORT NodeControl {
 
   // From now on, the logs of this node do not warn when they skip records that a peer has deleted.
   void expect_skipped_records() const;
+
+  // The open logs that do not sleep. The status of any other changes only after it has woken, and
+  // if it leads, all its members are in sync and have no lag.
+  void awake_logs(Done<std::set<std::string>> done) const;
 
   // ---- the logs that are open on this node; Errc::closed for any other ----
 

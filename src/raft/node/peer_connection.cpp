@@ -16,7 +16,7 @@ namespace {
 
 constexpr std::size_t head_bytes = 12;
 constexpr std::size_t read_bytes = 64u << 10;
-constexpr std::size_t coalesced_bytes_max = 1u << 10;
+constexpr std::size_t coalesced_bytes_max = 4u << 10;
 constexpr std::size_t greeting_bytes_max = 4u << 10;
 constexpr std::size_t question_bytes_max = 64u << 10;  // from a client that is not a node
 

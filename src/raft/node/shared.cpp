@@ -1,5 +1,7 @@
 #include "raft/node/shared.hpp"
 
+#include <sys/random.h>
+
 #include <algorithm>
 #include <system_error>
 
@@ -25,6 +27,13 @@ void write_reply(PeerConnection& connection, std::uint64_t id, Result<Payload> r
 
 }  // namespace
 
+std::uint64_t random_bits() noexcept {
+  std::uint64_t bits = 0;
+  while (::getrandom(&bits, sizeof bits, 0) != sizeof bits) {
+  }
+  return bits;
+}
+
 Shared::Shared(NodeOptions with)
     : options(std::move(with)),
       writers("varve-write", options.write_threads, vote_threads),
@@ -36,6 +45,11 @@ Shared::Shared(NodeOptions with)
             handle(address, envelope, payload, connection);
           },
           [this](const std::string& address) { peer_gone(address); }),
+      links({steady_ms,
+             [this](const std::string& address, std::vector<std::byte> pulse) {
+               mesh.send(address, {Kind::pulse}, std::move(pulse));
+             }},
+            static_cast<std::uint64_t>(options.election.count()), random_bits()),
       replies_(std::make_shared<net::Mailbox>([this] {
         asio::post(io, [this] {
           for (const auto& job : replies_->take()) detail::guarded(job);
@@ -57,6 +71,15 @@ void Shared::close() {
   lookups_.clear();
 }
 
+void Shared::dispatch_writes_soon() {
+  if (dispatch_posted_) return;
+  asio::post(io, [this] {
+    dispatch_posted_ = false;
+    writers.dispatch();
+  });
+  dispatch_posted_ = true;
+}
+
 // ---- time --------------------------------------------------------------------------------------
 
 void Shared::schedule_tick(std::chrono::steady_clock::time_point at) {
@@ -73,8 +96,12 @@ void Shared::tick() {
   mesh.tick();
   caller.tick();
   for (auto& [address, done] : std::exchange(lookups_, {})) resolve(address, std::move(done));
-  budgets.divide_window(groups, [](const auto& one) { return one.second->window_used(); });
-  for (const auto& [log, group] : groups) group->tick();
+  links.tick();
+  budgets.divide_window(ticks.entries(), [](const auto& one) { return one.window_bytes; });
+  ticks.tick([](TickSchedule::Entry& one) {
+    one.asleep = one.asleep ? one.group->tick_asleep() : one.group->tick();
+    one.window_bytes = one.group->window_used();
+  });
   resume_catch_ups();
 }
 
@@ -96,6 +123,7 @@ void Shared::resume_catch_ups() {
 void Shared::peer_gone(const std::string& address) {
   // The other followers need a moment to notice it too, or they would refuse their votes.
   constexpr std::chrono::milliseconds grace{5};
+  links.disconnect(address);
   bool led = false;
   for (const auto& [log, group] : groups) led = group->peer_gone(address) || led;
   if (led) schedule_tick(std::chrono::steady_clock::now() + std::min(grace, options.heartbeat));
@@ -127,6 +155,7 @@ void Shared::handle(const std::string& address, const Envelope& envelope, Bytes 
                  [weak = std::weak_ptr(connection), id = envelope.from](Result<Payload> reply) {
                    if (const auto open = weak.lock()) write_reply(*open, id, std::move(reply));
                  });
+  if (envelope.kind == Kind::pulse && !address.empty()) return links.receive(address, payload);
   if (const auto group = groups.find(envelope.log); group != groups.end() && !address.empty())
     group->second->handle(address, envelope, payload);
 }

@@ -21,11 +21,13 @@
 #include "net/insist.hpp"
 #include "net/mailbox.hpp"
 #include "net/pending.hpp"
+#include "raft/consensus/node_links.hpp"
 #include "raft/node/budgets.hpp"
 #include "raft/node/caller.hpp"
 #include "raft/node/job_pool.hpp"
 #include "raft/node/mesh.hpp"
 #include "raft/node/node_control.hpp"
+#include "raft/node/tick_schedule.hpp"
 #include "varve/raft/node.hpp"
 
 namespace varve::inline v0::raft {
@@ -38,7 +40,9 @@ inline std::uint64_t steady_ms() noexcept {
                                         .count());
 }
 
-// The node's thread only, except for the constants, the pools and call().
+std::uint64_t random_bits() noexcept;
+
+// The node's thread only, except for the constants, the pools, call() and complete().
 struct Shared {
   explicit Shared(NodeOptions with);
 
@@ -59,6 +63,12 @@ struct Shared {
     });
   }
 
+  // Runs `done` on the node's thread, in one turn with all others that arrive until then, and
+  // before any later call().
+  void complete(std::function<void()> done) { replies_->post(std::move(done)); }
+  // Wakes a writer after the messages and proposals that are already waiting have been handled.
+  void dispatch_writes_soon();
+
   void resolve(std::string address, NodeControl::Done<std::vector<std::string>> done);
 
   // Passes the group's place on to the next one in `awaiting_catch_up`.
@@ -72,7 +82,9 @@ struct Shared {
   Budgets budgets{options};
   std::unordered_map<std::string, Group*> groups;  // that are open, by their logs' names
   std::deque<std::string> awaiting_catch_up;       // logs, oldest first
+  TickSchedule ticks{static_cast<std::uint64_t>(options.heartbeat.count())};
   Mesh mesh;
+  NodeLinks links;
   Caller caller{io, mesh.dialer(), mesh.troubles()};
   CallHandler handler;
   NodeControl::Listener listener;
@@ -92,6 +104,7 @@ struct Shared {
   void serve(const std::string& from, CallTarget target, Payload request, Respond respond);
 
   asio::steady_timer ticker_{io};
+  bool dispatch_posted_ = false;
   std::shared_ptr<net::Mailbox> replies_;  // outlives the node if a handler keeps a Reply
   std::vector<std::pair<std::string, NodeControl::Done<std::vector<std::string>>>> lookups_;
 };

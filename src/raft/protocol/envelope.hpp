@@ -24,7 +24,8 @@ enum class Kind : std::uint8_t {
   ask,
   answer,
   call,
-  reply
+  reply,
+  pulse
 };
 
 // In front of every message.

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "raft/protocol/archive.hpp"
+#include "raft/protocol/pulse.hpp"
 #include "varve/types.hpp"
 
 namespace varve::inline v0::raft {
@@ -213,10 +214,25 @@ struct Holdings {
 };
 void io(auto& archive, Holdings& message) { archive(message.all); }
 
+// A leader asks a follower to stop its election timer, if its log is committed and ends at `index`.
+// Sent only to nodes that reply to pulses.
+struct Sleep {
+  std::uint64_t term = 0, index = 0;
+  LinkStamp stamp{};
+};
+void io(auto& archive, Sleep& message) { archive(message.term, message.index, message.stamp); }
+
+// The reply of a follower that has done so.
+struct Asleep {
+  std::uint64_t term = 0, index = 0;
+  LinkStamp stamp{};
+};
+void io(auto& archive, Asleep& message) { archive(message.term, message.index, message.stamp); }
+
 // The order is that of the bytes that stand for them: only ever add at the end.
 using Message = std::variant<AppendEntries, AppendResult, RequestVote, VoteResult, InstallSnapshot,
                              TimeoutNow, Fetch, Fetched, Confirm, Confirmed, Compare, Differs,
-                             Removed, Forgotten, Ended, Compacted, FetchImage, ImagePart, Holdings>;
+                             Removed, Forgotten, Ended, Compacted, FetchImage, ImagePart, Holdings, Sleep, Asleep>;
 
 inline std::vector<std::byte> encode_message(Message message) {
   std::vector<std::byte> out;

@@ -75,7 +75,7 @@ void CallbackEngine::stop(const std::function<void()>& drain) {
 
 // Other replicas hear of the candidacy only now.
 void CallbackEngine::on_state_durable() {
-  if (role() == EngineRole::candidate) raft_.election_timer_start = context_.host.now_ms();
+  if (role() == EngineRole::candidate) raft_.election_timer_start = clock_ms();
 }
 
 void CallbackEngine::advance() {

@@ -74,7 +74,7 @@ void CallbackEngine::connect_io() noexcept {
       return 0;
     });
   };
-  io_.time = [](struct raft_io* io) -> raft_time { return of(io).context_.host.now_ms(); };
+  io_.time = [](struct raft_io* io) -> raft_time { return of(io).clock_ms(); };
   io_.random = [](struct raft_io* io, int least, int greatest) {
     const auto span = static_cast<std::uint64_t>(greatest - least) + 1;
     return least + static_cast<int>(of(io).context_.host.random() % span);

@@ -46,11 +46,17 @@ void GuardedEngine::fail_stopped(const char* reason) {
                          "the replication engine stopped: " + std::string(reason)});
 }
 
+void GuardedEngine::resume_clock(std::uint64_t elapsed_ms) noexcept {
+  behind_ms_ = context_.host.now_ms() - (clock_ms() + elapsed_ms);
+  paused_at_ms_.reset();
+}
+
 // ---- input -------------------------------------------------------------------------------------
 
 // A candidate states the length of its log, so all of it must be stored. Time also stands still
 // while its messages are held: otherwise nobody would win where a flush takes an election timeout.
 void GuardedEngine::tick() {
+  if (paused_at_ms_) return;
   const bool unstored = context_.writes.storing() && has(Rule::store_before_vote);
   const bool waits = unstored || !context_.state.keeps_promises();
   if (role() == EngineRole::leader || !waits) run_timers();

@@ -30,6 +30,9 @@ class GuardedEngine : public RaftEngine {
   void receive(const Member& from, const TimeoutNow& message) final;
   void on_synced(std::size_t appends) final;
 
+  void pause_clock() noexcept final { paused_at_ms_ = clock_ms(); }
+  void resume_clock(std::uint64_t elapsed_ms) noexcept final;
+
   bool may_change_members() const noexcept final;
   void resize_window() override;
   void release_window() final { set_window(1, 0); }
@@ -65,6 +68,10 @@ class GuardedEngine : public RaftEngine {
 
   bool has(Rule rule) const noexcept { return rules_[static_cast<std::size_t>(rule)]; }
   std::uint64_t self() const noexcept { return context_.state->id; }
+  // The time for libraft: the host's, without the pauses.
+  std::uint64_t clock_ms() const noexcept {
+    return paused_at_ms_ ? *paused_at_ms_ : context_.host.now_ms() - behind_ms_;
+  }
   // Applies the settings to a newly initialized `raft_`.
   void configure();
   // Call it before libraft is given the term.
@@ -99,6 +106,8 @@ class GuardedEngine : public RaftEngine {
   struct raft_server* find_server(std::uint64_t id) const noexcept;
 
   const Rules rules_;
+  std::optional<std::uint64_t> paused_at_ms_{};
+  std::uint64_t behind_ms_ = 0;  // modulo 2^64
   bool knew_leader_ = false;                          // since the replica was opened
   std::map<std::uint64_t, std::uint64_t> pre_votes_;  // when each member last granted one
   std::optional<std::pair<Member, TimeoutNow>> asked_to_lead_{};  // once all entries are stored

@@ -115,14 +115,14 @@ void StepEngine::stop(const std::function<void()>& drain) {
 
 // Time stands still for a candidate whose requests are held until its vote is durable.
 std::uint64_t StepEngine::now() {
-  const std::uint64_t host_ms = context_.host.now_ms();
+  const std::uint64_t host_ms = clock_ms();
   if (role() == EngineRole::candidate && !context_.state.keeps_promises())
     skew_ms_ = now_ms_ - host_ms;
   return now_ms_ = host_ms + skew_ms_;
 }
 
 void StepEngine::on_state_durable() {
-  if (role() == EngineRole::candidate) skew_ms_ = now_ms_ - context_.host.now_ms();
+  if (role() == EngineRole::candidate) skew_ms_ = now_ms_ - clock_ms();
 }
 
 // Returns libraft's status. `entries`: those that the event adds to the log.
@@ -357,7 +357,7 @@ Result<void> StepEngine::transfer(std::uint64_t id, std::function<void()> done) 
   const auto target = find(id);
   if (!target || id == self() || target->role != MemberRole::voter)
     return engine_error("transfer leadership", RAFT_BADID);
-  transfer_ = {id, term(), context_.host.now_ms() + context_.settings.election_ms, false,
+  transfer_ = {id, term(), clock_ms() + context_.settings.election_ms, false,
                std::move(done)};
   return {};
 }
@@ -365,7 +365,7 @@ Result<void> StepEngine::transfer(std::uint64_t id, std::function<void()> done) 
 // libraft would send its only TimeoutNow at the target's next acknowledgement, even if the target
 // still lags and ignores it. So libraft learns of the transfer once the target has every entry.
 void StepEngine::advance_transfer() {
-  const std::uint64_t now_ms = context_.host.now_ms();
+  const std::uint64_t now_ms = clock_ms();
   const bool still_leads = leads() && term() == transfer_->term;
   if (still_leads && !transfer_->begun && match_of(transfer_->target) == tail_.last_index()) {
     transfer_->begun = true;

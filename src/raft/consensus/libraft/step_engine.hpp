@@ -121,7 +121,7 @@ class StepEngine final : public GuardedEngine {
   unsigned threshold_ = 0;
   unsigned trailing_ = 0;
   std::uint64_t now_ms_ = 0;   // libraft's time at the last event
-  std::uint64_t skew_ms_ = 0;  // libraft's time minus the host's, modulo 2^64
+  std::uint64_t skew_ms_ = 0;  // libraft's time minus clock_ms(), modulo 2^64
   std::map<std::uint64_t, Follower> followers_;
   std::optional<PendingChange> change_;
   std::optional<PendingTransfer> transfer_;

@@ -100,7 +100,7 @@ void StepEngine::deliver(const Member& from, const AppendResult& message) {
   if (!leads() || message.term != term() || !find(from.id)) return pass_result(from, message);
   if (from.id == self()) return;
   Follower& follower = followers_[from.id];
-  follower.replied_ms = context_.host.now_ms();
+  follower.replied_ms = clock_ms();
   const std::uint64_t match = match_of(from.id);
   AppendResult result = message;
   if (result.rejected == 0 && std::min(result.last_index, tail_.last_index()) > match) {
@@ -117,7 +117,7 @@ void StepEngine::deliver(const Member& from, const AppendResult& message) {
 // At each timeout libraft falls back to probing every member that has not replied since the last
 // one, which is only a heartbeat ago. So recent replies are repeated, as empty acknowledgements.
 void StepEngine::repeat_contacts() {
-  const std::uint64_t now_ms = context_.host.now_ms();
+  const std::uint64_t now_ms = clock_ms();
   for (const auto& [id, follower] : followers_)
     if (follower.replied_ms && now_ms - *follower.replied_ms < context_.settings.election_ms / 2)
       pass_result({id}, {term(), 0, 0});
