@@ -18,10 +18,18 @@ class Mailbox {
 
   // Drops the job after close().
   void post(Job job) {
-    const std::lock_guard lock(mutex_);
+    const std::lock_guard posting(post_mutex_);
     if (!wake_) return;
-    if (jobs_.empty()) wake_();
+    std::unique_lock lock(mutex_);
     jobs_.push_back(std::move(job));
+    if (jobs_.size() > 1) return;
+    lock.unlock();  // the woken thread may preempt this one, and would then block in take()
+    try {
+      wake_();
+    } catch (...) {  // with this job in the list, no later one would wake the thread
+      for (Job& posted : take()) job = std::move(posted);
+      throw;
+    }
   }
 
   std::vector<Job> take() {
@@ -31,14 +39,15 @@ class Mailbox {
 
   void close() {
     std::vector<Job> dropped;  // destroyed without the lock: what a job owns may post
-    const std::lock_guard lock(mutex_);
+    const std::lock_guard posting(post_mutex_);
     wake_ = nullptr;
-    dropped.swap(jobs_);
+    dropped = take();
   }
 
  private:
-  std::mutex mutex_;
+  std::mutex post_mutex_;  // taken first
   std::function<void()> wake_;
+  std::mutex mutex_;
   std::vector<Job> jobs_;
 };
 

@@ -192,10 +192,13 @@ void Stream::wait_until(Clock::time_point at) {
 
 void Stream::check_deadlines() {
   timer_at_ = Clock::time_point::max();
-  const Deadline first = std::min({login_deadline_, write_deadline_, caller_deadline_},
-                                  [](const Deadline& a, const Deadline& b) { return a.at < b.at; });
+  const auto now = Clock::now();
+  if (loan_deadline_.at <= now) end_loans();
+  const Deadline first =
+      std::min({login_deadline_, write_deadline_, caller_deadline_, loan_deadline_},
+               [](const Deadline& a, const Deadline& b) { return a.at < b.at; });
   if (!open_ || first.at == Clock::time_point::max()) return;
-  if (first.at <= Clock::now()) return close(std::string(first.why));
+  if (first.at <= now) return close(std::string(first.why));
   wait_until(first.at);
 }
 
@@ -221,14 +224,18 @@ void Stream::read(std::span<std::byte> into, std::function<void(std::size_t size
 
 // ---- writing -----------------------------------------------------------------------------------
 
-bool Stream::write(std::vector<Bytes> parts, std::shared_ptr<const void> owner) {
+bool Stream::write(std::vector<Bytes> parts, std::shared_ptr<const void> owner, Loan loan) {
   if (!open_ || closing_ || queued_bytes_ > options_.queued_bytes_max) return false;
   std::erase_if(parts, [](Bytes part) { return part.empty(); });
   if (parts.empty()) return true;
   if (!writing_) write_soon();
-  const Message& queued = queue_.emplace_back(Message{std::move(parts), std::move(owner)});
+  const Message& queued =
+      queue_.emplace_back(Message{std::move(parts), std::move(owner), std::move(loan)});
   for (const Bytes part : queued.parts) queued_bytes_ += part.size();
-  return true;
+  if (!queued.loan) return true;
+  if (loans_++ == 0) arm(loan_deadline_, options_.loan_timeout, {});
+  if (tls_) end_loans();
+  return open_;
 }
 
 bool Stream::write(std::string message) {
@@ -244,6 +251,34 @@ void Stream::write_soon() {
   asio::post(socket_.get_executor(),
              [self = shared_from_this()] { self->close_if_throws([&] { self->start_write(); }); });
   writing_ = true;
+}
+
+// No pending operation may refer to the buffers, because end_loans() replaces them.
+void Stream::write_borrowed(const std::vector<asio::const_buffer>& buffers, auto completed) {
+  asio::error_code error;
+  if (!socket_.non_blocking()) socket_.non_blocking(true, error);
+  const std::size_t size = error ? 0 : socket_.write_some(buffers, error);
+  if (error == asio::error::fault) return close(std::string(loan_damaged));
+  if (error != asio::error::would_block)
+    return asio::post(socket_.get_executor(), [completed, error, size] { completed(error, size); });
+  socket_.async_wait(asio::socket_base::wait_write,
+                     [completed](const asio::error_code& waited) { completed(waited, 0); });
+}
+
+void Stream::end_loans() {
+  loan_deadline_ = {};
+  for (Message& message : queue_) {
+    if (!message.loan) continue;
+    std::size_t size = 0;
+    for (const Bytes part : message.parts) size += part.size();
+    message.copy.reserve(size);
+    for (Bytes& part : message.parts) {
+      message.copy.insert(message.copy.end(), part.begin(), part.end());
+      part = Bytes(message.copy).last(part.size());
+    }
+    --loans_;
+    if (!std::exchange(message.loan, nullptr)()) return close(std::string(loan_damaged));
+  }
 }
 
 void Stream::start_write() {
@@ -263,6 +298,7 @@ void Stream::start_write() {
   auto completed = [self = shared_from_this()](const asio::error_code& error, std::size_t size) {
     self->close_if_throws([&] { self->finish_write(error, size); });
   };
+  if (!tls_ && loans_ > 0) return write_borrowed(buffers, std::move(completed));
   if (!tls_) return socket_.async_write_some(buffers, std::move(completed));
   tls_->joined.resize(std::min(asio::buffer_size(buffers), tls_write_bytes));
   asio::buffer_copy(asio::buffer(tls_->joined), buffers);
@@ -295,6 +331,7 @@ void Stream::dequeue(std::size_t size) {
     const Message done = std::move(queue_.front());
     queue_.pop_front();
     next_part_ = 0;
+    if (done.loan && --loans_ == 0) loan_deadline_ = {};
   }
 }
 

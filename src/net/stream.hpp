@@ -34,6 +34,8 @@ struct StreamOptions {
   std::chrono::seconds keepalive{60};
   // TCP_USER_TIMEOUT: how long sent data may stay unacknowledged.
   std::chrono::milliseconds unacknowledged_timeout{0};
+  // How long a queued message may refer to a mapped file before its unsent part is copied.
+  std::chrono::milliseconds loan_timeout{250};
 };
 
 // A full Listener closes its least trusted connection to admit a new one, but never a `full` one.
@@ -47,9 +49,12 @@ class Stream : public std::enable_shared_from_this<Stream> {
   static constexpr std::string_view peer_closed = "the peer closed the connection";
   static constexpr std::string_view login_expired = "the peer did not identify itself in time";
   static constexpr std::string_view write_expired = "the peer stopped reading";
+  static constexpr std::string_view loan_damaged = "a file became unreadable while it was sent";
 
   enum class Side : std::uint8_t { client, server };
   using Closed = std::function<void(const std::string& why)>;
+  // Keeps parts of a mapped file alive. Calling it checks that they still have the right content.
+  using Loan = std::function<bool()>;
 
   // `tls` is null for plain text, and must otherwise live until handshake() returns.
   Stream(asio::ip::tcp::socket socket, ssl_ctx_st* tls, const StreamOptions& options = {});
@@ -80,7 +85,11 @@ class Stream : public std::enable_shared_from_this<Stream> {
   // Queues one message made of `parts`, which `owner` keeps alive. Messages queued during one turn
   // of the event loop are sent together. Returns false, and queues nothing, if the Stream is closed
   // or the queue is full.
-  bool write(std::vector<Bytes> parts, std::shared_ptr<const void> owner);
+  //
+  // With a `loan`, that keeps the parts alive instead. A slow peer must not pin a file, or make this
+  // thread read evicted pages. So after `loan_timeout` the unsent bytes are copied and checked, and
+  // the loan is released. With TLS that happens at once.
+  bool write(std::vector<Bytes> parts, std::shared_ptr<const void> owner, Loan loan = {});
   bool write(std::string message);
   std::size_t queued_bytes() const noexcept { return queued_bytes_; }
   // Called whenever queued_bytes() has decreased: the place to resume reading.
@@ -115,6 +124,8 @@ class Stream : public std::enable_shared_from_this<Stream> {
   struct Message {
     std::vector<Bytes> parts{};
     std::shared_ptr<const void> owner{};
+    Loan loan{};
+    std::vector<std::byte> copy{};  // replaces the loan
   };
   struct Deadline {
     Clock::time_point at = Clock::time_point::max();
@@ -126,6 +137,8 @@ class Stream : public std::enable_shared_from_this<Stream> {
   void check_deadlines();
   void write_soon();
   void start_write();
+  void write_borrowed(const std::vector<asio::const_buffer>& buffers, auto completed);
+  void end_loans();
   void finish_write(const asio::error_code& error, std::size_t size);
   void dequeue(std::size_t size);
   void close_if_throws(const auto& action);
@@ -149,11 +162,13 @@ class Stream : public std::enable_shared_from_this<Stream> {
   Deadline login_deadline_;
   Deadline write_deadline_;
   Deadline caller_deadline_;
+  Deadline loan_deadline_;
 
   std::deque<Message> queue_;
   std::size_t next_part_ = 0;  // of the first message; sent bytes are removed from its parts
   std::size_t queued_bytes_ = 0;
-  bool writing_ = false;  // a write is posted or in progress
+  std::size_t loans_ = 0;  // queued messages that have one
+  bool writing_ = false;   // a write is posted or in progress
 };
 
 }  // namespace varve::inline v0::net

@@ -1,5 +1,9 @@
 #include "net/stream.hpp"
 
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include <algorithm>
 #include <chrono>
 #include <string>
 
@@ -41,6 +45,47 @@ TEST_CASE("net: messages of many parts arrive whole and in order", "[net]") {
       [&] { return client.received.size() == text->size() && text.use_count() == 1; }));
   CHECK((client.received == *text));
   CHECK(server.stream->queued_bytes() == 0);
+}
+
+TEST_CASE("net: a peer that does not read ends a loan, and gets a checked copy", "[net]") {
+  const bool intact = GENERATE(true, false);
+  Site site({.stream = {.loan_timeout = brief}});
+  Peer& client = site.connect();
+  Peer& server = *site.served.at(0);
+  server.stream->trust();
+  const auto lent = std::make_shared<std::string>(16'000'000, ' ');  // more than the kernel buffers
+  for (std::size_t i = 0; i < lent->size(); i += 97) (*lent)[i] = static_cast<char>(i % 251);
+  const std::string expected = "<" + *lent + ">";
+  server.stream->write("<");
+  server.stream->write({bytes(*lent).first(10), bytes(*lent).subspan(10)}, nullptr,
+                       [lent, intact] { return intact; });
+  server.stream->write(">");
+  REQUIRE(site.run_until([&] { return lent.use_count() == 1; }));
+  if (!intact) {
+    CHECK(server.closed == net::Stream::loan_damaged);
+    return;
+  }
+  std::fill(lent->begin(), lent->end(), 'x');
+  client.read_all();
+  REQUIRE(site.run_until([&] { return client.received.size() == expected.size(); }));
+  CHECK((client.received == expected));
+}
+
+TEST_CASE("net: a lent file that was truncated closes the connection", "[net]") {
+  constexpr std::size_t size = 100'000;
+  Site site({.stream = {.loan_timeout = {}}});
+  Peer& client = site.connect();
+  const int empty_file = ::memfd_create("lent", MFD_CLOEXEC);
+  void* const mapped = ::mmap(nullptr, size, PROT_READ, MAP_SHARED, empty_file, 0);
+  ::close(empty_file);
+  REQUIRE(mapped != MAP_FAILED);
+  site.served.at(0)->stream->write({Bytes(static_cast<std::byte*>(mapped), size)}, nullptr,
+                                   [] { return true; });
+  client.read_all();
+  CHECK(site.run_until([&] { return client.closed.has_value(); }));
+  CHECK(site.served[0]->closed == net::Stream::loan_damaged);
+  CHECK(client.received.empty());
+  ::munmap(mapped, size);
 }
 
 TEST_CASE("net: the write queue is bounded and reports when it shrinks", "[net]") {
