@@ -36,6 +36,7 @@ class Call : public std::enable_shared_from_this<Call> {
     bool respond = true;
     std::optional<std::string> disconnect{};  // after the response; a reason is logged
     std::chrono::milliseconds pause{0};       // before the connection's next request
+    std::function<bool()> loan{};  // if the response refers to mapped files: see net::Stream::Loan
   };
 
   explicit Call(Setup setup);

@@ -89,6 +89,7 @@ Connection::Connection(asio::io_context& io, Context& context, const Hooks& hook
 
 void Connection::start() {
   context_.reporter.connected();
+  session_->encrypted = stream_->is_encrypted();
   // Some clients connect long before their first request, so the login timeout must not apply.
   if (!needs_login()) stream_->trust(net::Trust::limited);
   const auto self = shared_from_this();
@@ -206,7 +207,14 @@ void Connection::send(const InFlight& request) {
       (pool.used() - report.response_bytes) / 2 > pool.limit())
     return drop("response memory is used up");
   if (stream_->queued_bytes() <= connection_allowance_bytes) sending_since_ = now;
-  if (!stream_->write(outgoing->frame.pieces(), outgoing)) drop("too many responses are unsent");
+  std::vector<Bytes> pieces = outgoing->frame.pieces();
+  net::Stream::Loan loan;
+  if (call.outcome.loan) {  // the frame ends with the loan, and the lease then counts the copy
+    loan = [frame = std::make_shared<wire::Frame>(std::move(outgoing->frame)),
+            is_intact = std::move(call.outcome.loan)] { return is_intact(); };
+  }
+  if (!stream_->write(std::move(pieces), outgoing, std::move(loan)))
+    drop("too many responses are unsent");
 }
 
 bool Connection::accept_size() {
@@ -324,7 +332,7 @@ void Connection::drop(const std::string& why) {
 
 void Connection::on_closed(const std::string& why) {
   if (why == slow_request_reason || why == net::Stream::login_expired ||
-      why == net::Stream::write_expired)
+      why == net::Stream::write_expired || why == net::Stream::loan_damaged)
     context_.reporter.dropped(stream_->remote(), why);
   context_.reporter.disconnected();
   pause_timer_.cancel();

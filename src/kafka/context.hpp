@@ -49,6 +49,7 @@ struct Session {
   std::int32_t advertised_port = 0;
 
   Presence presence{};
+  bool encrypted = false;
 };
 
 }  // namespace varve::inline v0::kafka

@@ -37,7 +37,10 @@ std::optional<Bytes> FrameReader::peek() const noexcept {
 }
 
 std::shared_ptr<RequestBuffer> FrameReader::take() {
-  if (large_) return std::exchange(large_, nullptr);
+  if (large_) {
+    last_large_size_ = large_size_;
+    return std::exchange(large_, nullptr);
+  }
   const Bytes frame = peek().value_or(Bytes{});
   auto buffer = std::make_shared<RequestBuffer>(pool_);
   buffer->data = copy_into_buffer(frame, frame.size());
@@ -61,7 +64,9 @@ std::span<std::byte> FrameReader::space() {
 
 bool FrameReader::grow(std::size_t received) {
   const std::uint32_t size = announced().value_or(0);
-  const std::size_t capacity = std::min<std::size_t>(size, growth_factor * received);
+  // A client that has sent a frame of about this size gets the whole buffer at once.
+  const std::size_t capacity =
+      std::min<std::size_t>(size, std::max(growth_factor * received, 2 * last_large_size_));
   auto buffer = large_ ? large_ : std::make_shared<RequestBuffer>(pool_);
   if (capacity <= connection_allowance_bytes) {
     buffer->lease.add(capacity);

@@ -62,6 +62,7 @@ class VARVE_EXPORT FrameReader {
   std::size_t end_ = 0;
   std::shared_ptr<RequestBuffer> large_;
   std::uint32_t large_size_ = 0;
+  std::size_t last_large_size_ = 0;
 };
 
 }  // namespace varve::inline v0::kafka

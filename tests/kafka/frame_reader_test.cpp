@@ -60,6 +60,18 @@ TEST_CASE("kafka frames: an announced size alone takes no memory") {
   CHECK(pool->used() == 128 << 10);
 }
 
+TEST_CASE("kafka frames: after a large frame, one of up to twice its size is not moved") {
+  const auto pool = std::make_shared<kafka::MemoryPool>(1 << 20);
+  kafka::FrameReader reader(pool);
+  const std::string all = size_prefix(200'000) + std::string(200'000, 'a') + size_prefix(1 << 30) +
+                          std::string(10'000, 'b');
+  std::string_view input = all;
+  feed(reader, input);
+  reader.take();
+  feed(reader, input);
+  CHECK(pool->used() == 400'000);
+}
+
 TEST_CASE("kafka frames: with an exhausted pool one large frame at a time is completed") {
   int wakes = 0;
   const auto pool = std::make_shared<kafka::MemoryPool>(1000, [&] { ++wakes; });

@@ -3,6 +3,7 @@
 #include <chrono>
 
 #include "kafka/handlers/support.hpp"
+#include "stream/format/batch.hpp"
 
 namespace varve::inline v0::kafka {
 namespace {
@@ -31,19 +32,36 @@ Code resolve_fetch_topic(const Call& call, wire::FetchTopic<wire::FetchRequest::
 Fetched admit_fetched(stream::FetchResult partitions, const MemoryPool& pool, Lease& lease) {
   lease.reset();
   std::size_t size = 0;
-  for (const auto& partition : partitions) size += partition.batches.size();
+  for (const auto& partition : partitions) size += partition.size_bytes();
   const bool withheld = size > connection_allowance_bytes && pool.exhausted();
   if (!withheld) lease.add(size);
-  if (withheld) {
-    for (auto& partition : partitions) {
-      partition.batches = stream::Buffer();
-      partition.aborted.clear();
-    }
-  }
+  if (withheld)
+    for (auto& partition : partitions) partition.drop_batches();
   return {std::move(partitions), withheld};
 }
 
-void set_fetched(const Call& call, FetchAnswer& answer, stream::FetchedPartition& fetched,
+bool are_borrowed_batches_intact(const stream::FetchResult& partitions) {
+  return std::ranges::all_of(partitions, [](const stream::FetchedPartition& one) {
+    return std::ranges::all_of(one.borrowed, stream::has_valid_crc, &stream::BorrowedBatch::stored);
+  });
+}
+
+wire::Records to_wire_records(const stream::FetchedPartition& fetched,
+                              std::shared_ptr<const void> owner) {
+  const Bytes copied = fetched.batches;
+  if (fetched.borrowed.empty()) return {copied, std::move(owner)};
+  wire::Records records{{}, std::move(owner)};
+  std::size_t position = 0;
+  for (const stream::BorrowedBatch& one : fetched.borrowed) {
+    records.more.push_back(copied.subspan(position, one.position - position));
+    records.more.push_back(one.records);
+    position = one.position;
+  }
+  records.more.push_back(copied.subspan(position));
+  return records;
+}
+
+void set_fetched(const Call& call, FetchAnswer& answer, const stream::FetchedPartition& fetched,
                  bool read_committed) {
   answer.error = partition_error(fetched.status.code, call.version() >= 6);
   answer.high_watermark = fetched.high_watermark;
@@ -54,9 +72,6 @@ void set_fetched(const Call& call, FetchAnswer& answer, stream::FetchedPartition
     for (const auto& aborted : fetched.aborted)
       answer.aborted->push_back({aborted.producer_id, aborted.first_offset});
   }
-  if (fetched.batches.empty()) return;
-  const auto owner = std::make_shared<const stream::Buffer>(std::move(fetched.batches));
-  answer.records = {*owner, owner};
 }
 
 // A waiting fetch holds up to `bytes_min`. Such fetches get half of the pool, and then wait for less.
@@ -88,8 +103,20 @@ void start_fetch(Call& call, stream::FetchRequest fetch, std::vector<FetchAnswer
     for (std::size_t i = 0; i < topics.size(); ++i)
       if (const auto& batches = fetched.partitions.at(i).batches; !batches.empty())
         call.trace.note(topics[i], batches);
-    for (std::size_t i = 0; i < answers.size(); ++i)
-      set_fetched(call, *answers[i], fetched.partitions.at(i), read_committed);
+    const auto all = std::make_shared<stream::FetchResult>(std::move(fetched.partitions));
+    // The encoded response may wait long for its client, so it keeps only what it has not copied.
+    const auto kept = std::make_shared<stream::FetchResult>();
+    for (std::size_t i = 0; i < answers.size(); ++i) {
+      stream::FetchedPartition& one = all->at(i);
+      set_fetched(call, *answers[i], one, read_committed);
+      if (one.batches.empty()) continue;
+      if (!one.borrowed.empty() && !call.outcome.loan)
+        call.outcome.loan = [kept] { return are_borrowed_batches_intact(*kept); };
+      if (one.size_bytes() < wire::Records::splice_bytes_min)
+        answers[i]->records = {one.batches, all};
+      else
+        answers[i]->records = to_wire_records(kept->emplace_back(std::move(one)), kept);
+    }
     if (fetched.withheld) call.outcome.pause = fetch_retry_pause;
   });
   call.on_interrupt(call.service().fetch(
@@ -111,7 +138,13 @@ void handle(Call& call, wire::FetchRequest& request, wire::FetchResponse& respon
                                                 call.context().options.limits.idle_timeout),
                              .bytes_min = std::max(request.bytes_min, 0),
                              .bytes_max = std::max(request.bytes_max, 0)};
+  // TLS and tracing read the records on the socket thread.
+  fetch.may_borrow = !call.session().encrypted && !call.is_traced();
+  std::size_t count = 0;
+  for (const auto& topic : request.topics) count += topic.partitions.size();
+  fetch.partitions.reserve(count);
   std::vector<FetchAnswer*> answers;
+  answers.reserve(count);
   response.topics.reserve(request.topics.size());
   for (auto& topic : request.topics) {
     const Code refused = resolve_fetch_topic(call, topic);

@@ -1,8 +1,12 @@
 // Produce.
+#include <atomic>
+#include <variant>
+
 #include <fmt/format.h>
 
 #include "kafka/handlers/support.hpp"
 #include "stream/format/batch.hpp"
+#include "varve/detail/base/guard.hpp"
 
 namespace varve::inline v0::kafka {
 namespace {
@@ -38,7 +42,7 @@ void report_unacknowledged(Call& call, Code error) {
       fmt::format("a Produce request with acks=0 failed with error {}", static_cast<int>(error));
 }
 
-void set_produced(Call& call, ProduceAnswer& answer, stream::ProduceResult result) {
+void set_produced(const Call& call, ProduceAnswer& answer, stream::ProduceResult result) {
   set_status(answer, std::move(result.status));
   answer.error = answer.error == Code::producer_fenced
                      ? Code::invalid_producer_epoch
@@ -48,8 +52,65 @@ void set_produced(Call& call, ProduceAnswer& answer, stream::ProduceResult resul
   answer.start_offset = result.log_start_offset;
   for (stream::RecordError& error : result.record_errors)
     answer.record_errors.push_back({error.index, std::move(error.message)});
-  report_unacknowledged(call, answer.error);
 }
+
+// The appends of one request. The broker's threads fill in the answers, and only the last one wakes
+// the socket thread.
+class Appends : public std::enable_shared_from_this<Appends> {
+ public:
+  Appends(Call& call, const wire::ProduceResponse& response)
+      : call_(call),
+        mailbox_(call.context().mailbox),
+        unused_from_(call.buffer()->data.get()),
+        finished_(call.then<std::monostate>([&call, &response](std::monostate) {
+          for (const auto& topic : response.topics)
+            for (const auto& answer : topic.partitions) report_unacknowledged(call, answer.error);
+        })) {}
+
+  // Call it in the order of the batches in the request.
+  void start(stream::ProduceRequest request, ProduceAnswer& answer) {
+    const auto write = transactional_write(call_, request);
+    if (write) request.sent_after = call_.session().presence.sent_after(*write);
+    make_writable(request.batch);
+    ++unfinished_;
+    call_.service().produce(std::move(request), [self = shared_from_this(), &answer,
+                                                 write](stream::ProduceResult result) {
+      if (write && result.status.code == Code::not_enough_replicas) self->note_refused(*write);
+      set_produced(self->call_, answer, std::move(result));
+      self->finish_one();
+    });
+  }
+
+  // The handler counts as one, and calls this when it has started all appends.
+  void finish_one() {
+    if (--unfinished_ == 0) std::exchange(finished_, nullptr)({});
+  }
+
+ private:
+  // The decoded fields before a batch become its headroom. In flexible versions they are too short
+  // for that if the batch has less than 16 KiB.
+  void make_writable(stream::SentBatch& batch) {
+    constexpr std::ptrdiff_t headroom = stream::SentBatch::headroom_bytes;
+    if (batch.empty()) return;
+    const std::ptrdiff_t gap = batch.data() - unused_from_;
+    if (gap >= headroom) batch.writable = {call_.buffer(), unused_from_ + (gap - headroom)};
+    unused_from_ += gap + std::ssize(batch);
+  }
+
+  // At once, so that the refusals of a partition keep their order across requests.
+  void note_refused(const Presence::Write& write) {
+    mailbox_->post([call = call_.shared_from_this(), write] {
+      if (!detail::guarded([&] { call->session().presence.note_refused(write); }))
+        call->outcome = {.respond = false, .disconnect = "out of memory"};
+    });
+  }
+
+  Call& call_;  // `finished_` keeps it alive
+  const std::shared_ptr<Mailbox> mailbox_;
+  std::byte* unused_from_;  // the end of the previous batch
+  stream::Done<std::monostate> finished_;
+  std::atomic<std::size_t> unfinished_{1};
+};
 
 }  // namespace
 
@@ -59,6 +120,7 @@ void handle(Call& call, wire::ProduceRequest& request, wire::ProduceResponse& re
     for (const auto& topic : request.topics)
       for (const auto& partition : topic.partitions)
         call.trace.note(topic.name, partition.records.data);
+  const auto appends = std::make_shared<Appends>(call, response);
   const auto append = [&](const std::string& topic, const auto& partition, ProduceAnswer& answer) {
     // The ACL of a transaction is checked by its ID, so such a batch must come with one.
     if (!request.transactional_id && is_transactional_batch(partition.records.data)) {
@@ -70,19 +132,11 @@ void handle(Call& call, wire::ProduceRequest& request, wire::ProduceResponse& re
                                    .owner = call.buffer(),
                                    .ack = request.acks < 0 ? Ack::disk : Ack::os,
                                    .allow_zstd = call.version() >= 7};
-    const auto write = transactional_write(call, produce);
-    if (write) produce.sent_after = call.session().presence.sent_after(*write);
-    call.service().produce(std::move(produce),
-                           call.then<stream::ProduceResult>([&call, &answer, write](auto result) {
-                             if (write && result.status.code == Code::not_enough_replicas)
-                               call.session().presence.note_refused(*write);
-                             set_produced(call, answer, std::move(result));
-                           }));
+    appends->start(std::move(produce), answer);
   };
   for_each_partition(request.topics, response.topics,
                      topic_check(call, Operation::write, check_produce(call, request)), append);
-  for (const auto& topic : response.topics)
-    for (const ProduceAnswer& answer : topic.partitions) report_unacknowledged(call, answer.error);
+  appends->finish_one();
 }
 
 }  // namespace varve::inline v0::kafka

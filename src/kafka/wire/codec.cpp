@@ -5,12 +5,6 @@
 #include <utility>
 
 namespace varve::inline v0::kafka::wire {
-namespace {
-
-// Below this size a copy costs less than another entry in a gathered write.
-constexpr std::size_t splice_bytes_min = 2048;
-
-}  // namespace
 
 void Decoder::fail() noexcept {
   ok_ = false;
@@ -159,9 +153,15 @@ void Encoder::write(Blob& field) {
 }
 
 void Encoder::write(Records& field) {
-  length(field.data.size(), 4);
-  if (!field.owner || field.data.size() < splice_bytes_min) return raw(field.data);
-  frame_.splices.push_back({frame_.bytes.size(), field});
+  std::size_t size = field.data.size();
+  for (const Bytes piece : field.more) size += piece.size();
+  length(size, 4);
+  const auto add = [&](Bytes piece) {
+    if (!field.owner || piece.size() < Records::splice_bytes_min) return raw(piece);
+    frame_.splices.push_back({frame_.bytes.size(), {piece, field.owner}});
+  };
+  add(field.data);
+  for (const Bytes piece : field.more) add(piece);
 }
 
 void Encoder::write(Uuid& field) { raw(std::as_bytes(std::span(field))); }

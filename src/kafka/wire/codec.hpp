@@ -41,8 +41,12 @@ struct Blob {
 // Record batches, which are not copied. In a decoded message they point into the input. The encoder
 // refers to large ones if `owner` keeps them alive. Null is read as empty.
 struct Records {
+  // Below this size a copy costs less than another entry in a gathered write.
+  static constexpr std::size_t splice_bytes_min = 2048;
+
   Bytes data{};
   std::shared_ptr<const void> owner{};
+  std::vector<Bytes> more{};  // pieces that follow `data`; only for the encoder
 };
 
 inline constexpr int any_version = std::numeric_limits<Int16>::max();

@@ -1,6 +1,7 @@
 // Requests that read and write partitions.
 #pragma once
 
+#include <concepts>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -12,16 +13,29 @@
 
 namespace varve::inline v0::stream {
 
+// The bytes of a client's batch. The broker copies them, unless the sender sets `writable`.
+struct SentBatch : Bytes {
+  static constexpr std::size_t headroom_bytes = 8;
+
+  SentBatch() = default;
+  template <std::convertible_to<Bytes> Source>
+  SentBatch(const Source& source) : Bytes(source) {}
+
+  // Points `headroom_bytes` before the batch. The broker may overwrite the memory from there to the
+  // end of the batch, on any thread, so the sender must not read it again.
+  std::shared_ptr<std::byte[]> writable{};
+};
+
 struct ProduceRequest {
   TopicPartition to{};
-  Bytes batch{};                        // exactly one RecordBatch of magic 2; never modified
+  SentBatch batch{};                    // exactly one RecordBatch of magic 2
   std::shared_ptr<const void> owner{};  // keeps `batch` alive; released before or with `done`
   Ack ack = Ack::disk;                  // acks=0 and acks=1 are Ack::os
   bool allow_zstd = true;               // false: Errc::unsupported_compression_type
   SentAfter sent_after{};               // too early: Errc::not_enough_replicas
   std::int32_t leader_epoch = -1;       // if set, no other leadership may append the batch
 
-  void fields(auto& io) { io(to, batch, ack, allow_zstd); }
+  void fields(auto& io) { io(to, static_cast<Bytes&>(batch), ack, allow_zstd); }
 };
 
 // Ends a producer's transaction in one partition. Only a coordinator sends it.
@@ -77,6 +91,7 @@ struct FetchRequest {
   Millis wait{0};
   std::int32_t bytes_min = 1;
   std::int32_t bytes_max = 16 << 20;
+  bool may_borrow = false;  // allows FetchedPartition::borrowed; it is not sent between nodes
 
   void fields(auto& io) { io(partitions, isolation, wait, bytes_min, bytes_max); }
 };
@@ -89,6 +104,16 @@ struct AbortedTransaction {
   void fields(auto& io) { io(producer_id, first_offset, marker_offset); }
 };
 
+// A verified batch that is still in a mapped file. Use it soon, because the kernel may evict its
+// pages. If the file fails, they give EFAULT or zeros.
+struct BorrowedBatch {
+  std::size_t position = 0;  // in FetchedPartition::batches, which has only the batch's header
+  Bytes records{};           // what belongs at that position
+  Bytes stored{};            // the records with their stored header, for checking the CRC
+  // Keeps the bytes mapped. Release it before the Service is destroyed; that never blocks.
+  std::shared_ptr<const void> owner{};
+};
+
 struct FetchedPartition {
   Status status{};
   std::int64_t high_watermark = -1;
@@ -96,6 +121,20 @@ struct FetchedPartition {
   std::int64_t log_start_offset = -1;
   std::vector<AbortedTransaction> aborted{};  // only with Isolation::read_committed
   Buffer batches{};  // whole RecordBatches; the first may begin before the requested offset
+  std::vector<BorrowedBatch> borrowed{};  // in order; only with FetchRequest::may_borrow
+
+  // The size of all batches, with the borrowed parts.
+  std::size_t size_bytes() const noexcept {
+    std::size_t size = batches.size();
+    for (const BorrowedBatch& one : borrowed) size += one.records.size();
+    return size;
+  }
+  // Frees the batches and their aborted transactions. The status and the offsets stay.
+  void drop_batches() noexcept {
+    batches = Buffer();
+    borrowed.clear();
+    aborted.clear();
+  }
 
   void fields(auto& io) {
     io(status, high_watermark, last_stable_offset, log_start_offset, aborted, batches);

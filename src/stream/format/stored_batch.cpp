@@ -145,12 +145,15 @@ Result<BatchHeader> check_batch_header(Bytes batch, const BatchRules& rules) {
   return *header;
 }
 
-StoredBatch store_batch(Bytes batch, std::uint32_t native_bytes, std::int64_t now_ms) {
-  StoredBatch stored{{}, *parse_batch_header(batch), native_bytes, now_ms};
-  stored.bytes.reserve(stored_prefix_bytes + batch.size());
-  stored.bytes.resize(stored_prefix_bytes);
+StoredBatch store_batch(const SentBatch& batch, std::uint32_t native_bytes, std::int64_t now_ms) {
+  const std::size_t size = stored_prefix_bytes + batch.size();
+  StoredBatch stored{{}, *parse_batch_header(batch), native_bytes, now_ms, batch.writable};
+  if (!stored.owner) {
+    stored.owner = std::make_shared_for_overwrite<std::byte[]>(size);
+    std::copy(batch.begin(), batch.end(), stored.owner.get() + stored_prefix_bytes);
+  }
+  stored.bytes = {stored.owner.get(), size};
   detail::store_le(stored.bytes.data(), now_ms);
-  stored.bytes.insert(stored.bytes.end(), batch.begin(), batch.end());
   return stored;
 }
 
@@ -233,8 +236,8 @@ EncodedBatch StoredBatch::encoded() const {
           bytes};
 }
 
-Result<StoredBatch> accept_batch(Bytes batch, const BatchRules& rules, std::int64_t now_ms,
-                                 std::vector<RecordError>& record_errors) {
+Result<StoredBatch> accept_batch(const SentBatch& batch, const BatchRules& rules,
+                                 std::int64_t now_ms, std::vector<RecordError>& record_errors) {
   VARVE_TRY_ASSIGN(const BatchHeader sent, check_batch_header(batch, rules));
   Buffer scratch;
   VARVE_TRY_ASSIGN(const Bytes records,
@@ -318,6 +321,18 @@ Result<void> append_as_kafka(const BatchView& view, std::int32_t leader_epoch, B
     append(batch, base);
   }
   return {};
+}
+
+bool borrow_as_kafka(const BatchView& view, std::int32_t leader_epoch,
+                     std::shared_ptr<const void> owner, FetchedPartition& out) {
+  const auto stored = view_stored(view);
+  if (!stored || has_linked_blocks(stored->batch, stored->header)) return false;
+  const Bytes header = stored->batch.first(BatchHeader::bytes);
+  const auto copy = out.batches.insert(out.batches.end(), header.begin(), header.end());
+  place_batch(&*copy, stored->header.base_offset, leader_epoch);
+  out.borrowed.push_back(
+      {out.batches.size(), stored->batch.subspan(header.size()), stored->batch, std::move(owner)});
+  return true;
 }
 
 void append_gap(std::int64_t begin, std::int64_t end, std::int32_t leader_epoch, Buffer& out) {

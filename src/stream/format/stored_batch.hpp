@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <limits>
+#include <memory>
 #include <optional>
 #include <span>
 #include <vector>
@@ -15,6 +16,7 @@
 namespace varve::inline v0::stream {
 
 inline constexpr std::size_t stored_prefix_bytes = 8;
+static_assert(stored_prefix_bytes == SentBatch::headroom_bytes);
 
 // A plain Reader sees a transaction marker as a record with only this header: "commit" or "abort".
 inline constexpr std::string_view marker_header = "varve.marker";
@@ -30,20 +32,22 @@ struct BatchRules {
   std::int64_t after_ms_max = std::numeric_limits<std::int64_t>::max();
 };
 
+// Copies share the bytes.
 struct StoredBatch {
-  Buffer bytes{};
+  std::span<std::byte> bytes{};
   BatchHeader header{};
   std::uint32_t native_bytes = 0;
   std::int64_t base_time_ms = 0;
+  std::shared_ptr<std::byte[]> owner{};
 
-  std::span<std::byte> batch() { return std::span(bytes).subspan(stored_prefix_bytes); }
+  std::span<std::byte> batch() const { return bytes.subspan(stored_prefix_bytes); }
   EncodedBatch encoded() const;
 };
 
 // Validates every record of a batch that a client sent, and converts the batch for storage. Errors
 // have a stream::Errc; the records at fault, at most 100, are added to `record_errors`.
-Result<StoredBatch> accept_batch(Bytes batch, const BatchRules& rules, std::int64_t now_ms,
-                                 std::vector<RecordError>& record_errors);
+Result<StoredBatch> accept_batch(const SentBatch& batch, const BatchRules& rules,
+                                 std::int64_t now_ms, std::vector<RecordError>& record_errors);
 
 StoredBatch make_stored_marker(ProducerId producer, bool commit, std::int64_t now_ms,
                                std::int32_t coordinator_epoch = 0);
@@ -58,6 +62,11 @@ std::optional<StoredView> view_stored(const BatchView& view) noexcept;
 // Appends `view` to `out` as RecordBatches. Records that compaction has rewritten are encoded anew,
 // and so are LZ4 frames with linked blocks.
 Result<void> append_as_kafka(const BatchView& view, std::int32_t leader_epoch, Buffer& out);
+
+// Appends only the header of `view` to `out.batches`, and its records to `out.borrowed`. Returns
+// false, and appends nothing, if the batch cannot be sent as it is stored.
+bool borrow_as_kafka(const BatchView& view, std::int32_t leader_epoch,
+                     std::shared_ptr<const void> owner, FetchedPartition& out);
 
 // Appends a batch without records, which moves a consumer from `begin` towards `end`.
 void append_gap(std::int64_t begin, std::int64_t end, std::int32_t leader_epoch, Buffer& out);

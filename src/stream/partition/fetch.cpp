@@ -10,8 +10,9 @@ namespace {
 // A fetch that waits no longer than this still gets the records that were appended before it.
 constexpr Millis short_fetch_wait{100};
 
-// Reads in passes, one at a time. Each pass continues where the previous one stopped.
-class Fetch final : public Watcher, public std::enable_shared_from_this<Fetch> {
+// Reads in passes, one at a time. Each pass continues where the previous one stopped, and skips the
+// partitions that have not changed.
+class Fetch final : public std::enable_shared_from_this<Fetch> {
  public:
   Fetch(Context& context, FetchRequest request, std::vector<std::shared_ptr<Partition>> partitions,
         std::vector<Status> missing, Done<FetchResult> done)
@@ -21,29 +22,28 @@ class Fetch final : public Watcher, public std::enable_shared_from_this<Fetch> {
         missing_(std::move(missing)),
         done_(std::move(done)),
         deadline_(Clock::now() + std::min<Millis>(request_.wait, std::chrono::hours(24))),
-        results_(partitions_.size()) {
-    for (const FetchPartition& one : request_.partitions) offsets_.push_back(one.offset);
+        results_(partitions_.size()),
+        cursors_(partitions_.size()) {
+    for (std::size_t i = 0; i < cursors_.size(); ++i) {
+      cursors_[i].fetch = this;
+      cursors_[i].offset = request_.partitions[i].offset;
+    }
+    // A borrowed batch must complete the fetch, or it would be held while the fetch waits.
+    if (request_.may_borrow && size_from(request_.bytes_min) <= BatchLender::batch_bytes_min)
+      limits_.lender = std::make_shared<BatchLender>(context.executor);
   }
 
   void start() {
     std::vector<Partition*> unsettled;
     for (std::size_t i = 0; i < partitions_.size(); ++i) {
       if (partitions_[i] &&
-          partitions_[i]->is_unsettled(offsets_[i], request_.wait <= short_fetch_wait))
+          partitions_[i]->is_unsettled(cursors_[i].offset, request_.wait <= short_fetch_wait))
         unsettled.push_back(partitions_[i].get());
     }
+    if (unsettled.empty()) return wake();
     const Gather<Status> settled(unsettled.size(),
                                  [self = shared_from_this()](const auto&) { self->wake(); });
     for (std::size_t i = 0; i < unsettled.size(); ++i) unsettled[i]->settle(settled.slot(i));
-  }
-
-  void wake() override {
-    {
-      const std::lock_guard lock(mutex_);
-      woken_ = true;
-      if (std::exchange(running_, true)) return;
-    }
-    context_.executor.post([self = shared_from_this()] { self->run(); });
   }
 
   void cancel() {
@@ -52,6 +52,31 @@ class Fetch final : public Watcher, public std::enable_shared_from_this<Fetch> {
   }
 
  private:
+  struct Cursor final : Watcher {
+    void wake() override {
+      if (!changed.exchange(true)) fetch->schedule();
+    }
+
+    Fetch* fetch = nullptr;
+    std::int64_t offset = 0;  // where the partition continues
+    std::atomic<bool> changed{false};
+  };
+
+  // Has all partitions read again.
+  void wake() {
+    all_changed_ = true;
+    schedule();
+  }
+
+  void schedule() {
+    {
+      const std::lock_guard lock(mutex_);
+      woken_ = true;
+      if (std::exchange(running_, true)) return;
+    }
+    context_.executor.post([self = shared_from_this()] { self->run(); });
+  }
+
   // `running_` stays set when the fetch has finished.
   void run() {
     for (;;) {
@@ -73,21 +98,24 @@ class Fetch final : public Watcher, public std::enable_shared_from_this<Fetch> {
     const std::size_t total_max =
         std::min<std::size_t>(size_from(request_.bytes_max), context_.options.fetch_bytes_max);
     bool complete = partitions_.empty();
+    const bool all = all_changed_.exchange(false);
     for (std::size_t i = 0; i < partitions_.size(); ++i) {
+      const bool changed = cursors_[i].changed && cursors_[i].changed.exchange(false);
+      if (!changed && !all) continue;
       FetchedPartition& result = results_[i];
       const FetchPartition& wanted = request_.partitions[i];
       const PartitionView view = view_of(i);
       ReadProgress progress{view.check(wanted.leader_epoch)};
       if (progress.status.ok()) {
-        const std::size_t before = result.batches.size();
-        ReadLimits limits{
-            view.visible_end(request_.isolation),
-            std::min(size_from(wanted.bytes_max), before + total_max - std::min(total_max, total_)),
-            total_ == 0};
-        if (view.archive) limits.retry = waker();
-        progress = read_batches(view, offsets_[i], limits, result.batches);
+        const std::size_t before = result.size_bytes();
+        limits_.end = view.visible_end(request_.isolation);
+        limits_.bytes_max =
+            std::min(size_from(wanted.bytes_max), before + total_max - std::min(total_max, total_));
+        limits_.at_least_one = total_ == 0;
+        if (view.archive && !limits_.retry) limits_.retry = waker();
+        progress = read_batches(view, cursors_[i].offset, limits_, result);
         if (progress.aborted) archived_[i] = *std::move(progress.aborted);
-        total_ += result.batches.size() - before;
+        total_ += result.size_bytes() - before;
         result.high_watermark = view.high_watermark;
         result.last_stable_offset = view.stable;
         result.log_start_offset = view.start;
@@ -118,7 +146,7 @@ class Fetch final : public Watcher, public std::enable_shared_from_this<Fetch> {
     }
     const std::int64_t begin = request_.partitions[i].offset;
     const PartitionView before = partitions_[i]->view();
-    result.aborted = partitions_[i]->aborted(begin, offsets_[i]);
+    result.aborted = partitions_[i]->aborted(begin, cursors_[i].offset);
     // The partition drops transactions that have left its disk, and one that does not lead or was
     // reopened may be rebuilding its state. The client fetches again.
     const PartitionView now = partitions_[i]->view();
@@ -126,29 +154,31 @@ class Fetch final : public Watcher, public std::enable_shared_from_this<Fetch> {
     if (result.status.ok() && now.leader_epoch == before.leader_epoch && now.log == before.log &&
         now.local_start <= begin)
       return;
-    result.batches.clear();
-    result.aborted.clear();
+    result.drop_batches();
   }
 
   void begin_waiting() {
     const auto self = shared_from_this();
     ++context_.counters.fetches_waiting;
     timer_ = context_.executor.at(deadline_, [self] { self->wake(); });
-    for (const auto& partition : partitions_) partition->watch(self);
+    for (std::size_t i = 0; i < partitions_.size(); ++i)
+      partitions_[i]->watch({self, &cursors_[i]});
     wake();  // for what arrived since the pass
   }
 
   void finish() {
-    const std::shared_ptr<Watcher> self = shared_from_this();
+    const auto self = shared_from_this();
+    limits_.lender = nullptr;
     if (timer_) {
       context_.executor.cancel(*timer_);
-      for (const auto& partition : partitions_) partition->unwatch(self);
+      for (std::size_t i = 0; i < partitions_.size(); ++i)
+        partitions_[i]->unwatch({self, &cursors_[i]});
       --context_.counters.fetches_waiting;
     }
     for (std::size_t i = 0; i < partitions_.size(); ++i) {
       FetchedPartition& result = results_[i];
       if (result.batches.empty()) continue;
-      partitions_[i]->count_read(result.batches.size());
+      partitions_[i]->count_read(result.size_bytes());
       if (request_.isolation == Isolation::read_committed) add_aborted(i);
     }
     ++context_.counters.fetches;
@@ -167,11 +197,13 @@ class Fetch final : public Watcher, public std::enable_shared_from_this<Fetch> {
   Done<FetchResult> done_;
   const Clock::time_point deadline_;
   FetchResult results_;
-  std::vector<std::int64_t> offsets_;  // where each partition continues
+  std::vector<Cursor> cursors_;
+  ReadLimits limits_;
   std::map<std::size_t, std::vector<AbortedTransaction>> archived_;  // by index, if read from there
   std::size_t total_ = 0;
   std::optional<Executor::Timer> timer_;
   std::atomic<bool> cancelled_{false};
+  std::atomic<bool> all_changed_{false};
 
   std::mutex mutex_;
   bool running_ = false;

@@ -7,7 +7,9 @@
 
 #include "stream/format/records.hpp"
 #include "stream/format/stored_batch.hpp"
+#include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/try.hpp"
+#include "varve/stream/codec.hpp"
 
 namespace varve::inline v0::stream {
 namespace {
@@ -38,6 +40,17 @@ Error report_damage(const PartitionView& view, DamagedRange range) {
                      : Error(varve::Errc::corrupt, range.cause);
 }
 
+// Reports the offsets in [begin, resume) if `error` is damage. Returns the error for the client.
+Error read_failure(const PartitionView& view, const ArchivedPart* part, std::int64_t begin,
+                   std::int64_t resume, const Error& error) {
+  if (error != varve::Errc::corrupt) return error;
+  // The log's own advice is wrong for an object, and unsafe for a replica.
+  const std::string& context = error.context();
+  std::string cause = context.substr(0, context.find("; offsets ["));
+  if (part != nullptr) cause.insert(0, part->name + ": ");
+  return report_damage(view, {begin, resume, part != nullptr, std::move(cause)});
+}
+
 // As PartitionLog::read(), from `part` or else from the log. Reports damage.
 Result<void> read_part(const PartitionView& view, const ArchivedPart* part, std::int64_t begin,
                        std::int64_t end, const PartitionLog::Visitor& visit) {
@@ -48,12 +61,8 @@ Result<void> read_part(const PartitionView& view, const ArchivedPart* part, std:
     return more;
   };
   auto read = (part != nullptr ? part->log : view.log)->read(begin, end, std::ref(track), &resume);
-  if (read || read.error() != varve::Errc::corrupt) return read;
-  // The log's own advice is wrong for an object, and unsafe for a replica.
-  const std::string& context = read.error().context();
-  std::string cause = context.substr(0, context.find("; offsets ["));
-  if (part != nullptr) cause.insert(0, part->name + ": ");
-  return report_damage(view, {begin, resume, part != nullptr, std::move(cause)});
+  if (read) return read;
+  return read_failure(view, part, begin, resume, read.error());
 }
 
 // An object may go on beyond the log's start. After a restore, that part may be of another history.
@@ -79,43 +88,68 @@ Result<void> read_whole(const PartitionView& view, std::int64_t begin, std::int6
   return read_part(view, nullptr, begin, end, visit);
 }
 
-// read_batches() for one source. Errors are those of the source, and only if `out` is empty.
-Result<ReadProgress> copy_batches(const PartitionView& view, const ArchivedPart* part,
-                                  std::int64_t& offset, const ReadLimits& limits, Buffer& out) {
-  bool full = false;
-  const auto copy = [&](const BatchView& batch) -> Result<bool> {
-    const std::size_t before = out.size();
-    const bool must = limits.at_least_one && before == 0;
-    full = !must && batch.encoded &&
-           before + batch.encoded->bytes.size() > limits.bytes_max + stored_prefix_bytes;
-    if (full) return false;
-    reserve_fetch(batch, limits, out);
-    VARVE_TRY(append_as_kafka(batch, epoch_of(view, batch), out));
-    full = out.size() > limits.bytes_max;
-    if (full && !must)
-      out.resize(before);
-    else
+// Appends the batches of one source to `out`. Returns whether it stopped at the size limit.
+Result<bool> append_batches(const PartitionView& view, const ArchivedPart* part,
+                            std::int64_t& offset, const ReadLimits& limits, FetchedPartition& out) {
+  const Log& log = (part != nullptr ? part->log : view.log)->core();
+  const ReadOptions options{.until = as_offset(limits.end)};
+  Reader reader = log.reader(as_offset(offset), options);
+  for (std::size_t size = out.size_bytes(); offset < limits.end && size <= limits.bytes_max;) {
+    const auto next = reader.next_batch(batch_codec_id);
+    if (!next.has_value())
+      return read_failure(view, part, offset, as_number(reader.next_offset()), next.error());
+    if (!*next) break;
+    const BatchView& batch = **next;
+    const std::size_t stored = batch.encoded ? batch.encoded->bytes.size() : 0;
+    const bool must = limits.at_least_one && size == 0;
+    const auto fits = [&] { return size + stored <= limits.bytes_max + stored_prefix_bytes; };
+    if (!must && !fits()) return true;
+    if (limits.lender && stored >= BatchLender::batch_bytes_min + stored_prefix_bytes &&
+        borrow_as_kafka(batch, epoch_of(view, batch), limits.lender, out)) {
+      size += stored - stored_prefix_bytes;
       offset = as_number(batch.offsets.end);
-    return !full;
-  };
-  const auto read = read_part(view, part, offset, limits.end, std::ref(copy));
-  if (read) {
-    if (!full && out.empty()) {  // compaction has removed all records up to the end
-      append_gap(offset = std::min(offset, limits.end - 1), limits.end, view.leader_epoch, out);
-      offset = parse_batch_header(out)->end_offset();
+      limits.lender->keep(std::exchange(reader, log.reader(batch.offsets.end, options)));
+      if (!fits()) return true;  // the next is probably as large, and would be verified in vain
+      continue;
+    }
+    const std::size_t before = out.batches.size();
+    reserve_fetch(batch, limits, out.batches);
+    if (auto added = append_as_kafka(batch, epoch_of(view, batch), out.batches); !added)
+      return read_failure(view, part, offset, offset, added.error());
+    size += out.batches.size() - before;
+    if (!must && size > limits.bytes_max) {
+      out.batches.resize(before);
+      return true;
+    }
+    offset = as_number(batch.offsets.end);
+  }
+  return out.size_bytes() > limits.bytes_max;
+}
+
+// read_batches() for one source. Errors are those of the source, and only if `out` is empty.
+Result<ReadProgress> read_source(const PartitionView& view, const ArchivedPart* part,
+                                 std::int64_t& offset, const ReadLimits& limits,
+                                 FetchedPartition& out) {
+  const auto read = append_batches(view, part, offset, limits, out);
+  if (read.has_value()) {
+    const bool full = *read;
+    if (!full && out.batches.empty()) {  // compaction has removed all records up to the end
+      append_gap(offset = std::min(offset, limits.end - 1), limits.end, view.leader_epoch,
+                 out.batches);
+      offset = parse_batch_header(out.batches)->end_offset();
     }
     return ReadProgress{{}, full};
   }
   // A closed log is being reopened, or its partition is about to report why not.
   if (read.error() == varve::Errc::closed) return ReadProgress();
-  if (!out.empty()) return ReadProgress{{}, true};
+  if (!out.batches.empty()) return ReadProgress{{}, true};
   return read.error();
 }
 
 // A response takes its batches from one object or from the log, never from two of them.
 ReadProgress read_archived(const PartitionView& view, std::int64_t& offset, ReadLimits limits,
-                           Buffer& out) {
-  if (!out.empty()) return {{}, true};
+                           FetchedPartition& out) {
+  if (!out.batches.empty()) return {{}, true};
   if (offset >= view.log->start_offset()) return {out_of_range(view, offset)};
   auto part = view.archive->try_open(offset, limits.retry);
   if (!part && part.error() == varve::Errc::offset_out_of_range)
@@ -124,9 +158,10 @@ ReadProgress read_archived(const PartitionView& view, std::int64_t& offset, Read
   if (part->damage) return {to_status(report_damage(view, *part->damage))};
   if (!part->log) return {};
   limits.end = end_of_part(view, *part, limits.end);
+  limits.lender = nullptr;  // the cache counts an object only while `part` lives
   const std::int64_t begin = offset;
-  const auto progress = copy_batches(view, &*part, offset, limits, out);
-  if (out.empty()) return progress ? *progress : ReadProgress{to_status(progress.error())};
+  const auto progress = read_source(view, &*part, offset, limits, out);
+  if (out.batches.empty()) return progress ? *progress : ReadProgress{to_status(progress.error())};
   std::erase_if(part->aborted, [&](const AbortedTransaction& one) {
     return one.marker_offset < begin || one.first_offset >= offset;
   });
@@ -197,6 +232,14 @@ Result<OffsetResult> find_newest(const PartitionView& view, std::int64_t end) {
 
 }  // namespace
 
+BatchLender::~BatchLender() {
+  if (readers_.empty()) return;
+  (void)detail::guarded([&] {
+    executor_.post(
+        [all = std::make_shared<std::vector<Reader>>(std::move(readers_))] { all->clear(); });
+  });
+}
+
 Status PartitionView::check(std::int32_t client_epoch) const {
   if (!status.ok() || client_epoch < 0 || client_epoch == leader_epoch) return status;
   return {client_epoch < leader_epoch ? Errc::fenced_leader_epoch : Errc::unknown_leader_epoch,
@@ -204,14 +247,14 @@ Status PartitionView::check(std::int32_t client_epoch) const {
 }
 
 ReadProgress read_batches(const PartitionView& view, std::int64_t& offset, const ReadLimits& limits,
-                          Buffer& out) {
+                          FetchedPartition& out) {
   if (offset < view.start || offset > view.end)
-    return {out.empty() ? out_of_range(view, offset) : Status()};
+    return {out.batches.empty() ? out_of_range(view, offset) : Status()};
   if (offset >= limits.end) return {};
-  const bool unlimited = limits.at_least_one && out.empty();
-  if (!unlimited && out.size() + BatchHeader::bytes > limits.bytes_max) return {{}, true};
+  const bool unlimited = limits.at_least_one && out.batches.empty();
+  if (!unlimited && out.size_bytes() + BatchHeader::bytes > limits.bytes_max) return {{}, true};
   if (view.archive && offset < view.local_start) return read_archived(view, offset, limits, out);
-  const auto progress = copy_batches(view, nullptr, offset, limits, out);
+  const auto progress = read_source(view, nullptr, offset, limits, out);
   if (progress) return *progress;
   if (progress.error() != varve::Errc::offset_out_of_range) return {to_status(progress.error())};
   // Local retention may have just passed.

@@ -4,8 +4,10 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <vector>
 
 #include "stream/api/partitions.hpp"
+#include "stream/base/executor.hpp"
 #include "stream/partition/damage_watch.hpp"
 #include "stream/partition/partition_log.hpp"
 #include "stream/partition/tiering.hpp"
@@ -33,11 +35,31 @@ struct VARVE_EXPORT PartitionView {
   Status check(std::int32_t client_epoch) const;
 };
 
+// Owns the borrowed batches of one fetch: a Reader keeps the batch that it returned last.
+class BatchLender {
+ public:
+  // Copying a smaller batch costs less than another Reader.
+  static constexpr std::size_t batch_bytes_min = 64u << 10;
+
+  explicit BatchLender(Executor& executor) : executor_(executor) {}
+  BatchLender(const BatchLender&) = delete;
+  BatchLender& operator=(const BatchLender&) = delete;
+  // Leaves the Readers to a worker, because closing a deleted segment waits for the disk.
+  ~BatchLender();
+
+  void keep(Reader reader) { readers_.push_back(std::move(reader)); }
+
+ private:
+  Executor& executor_;
+  std::vector<Reader> readers_;
+};
+
 struct ReadLimits {
   std::int64_t end = 0;       // an offset
   std::size_t bytes_max = 0;  // of `out`, including what it already holds
   bool at_least_one = false;  // an empty `out` takes one batch of any size
   Task retry{};               // called when archived records that were not at hand can be read
+  std::shared_ptr<BatchLender> lender{};  // null: all batches are copied
 };
 
 struct ReadProgress {
@@ -50,7 +72,7 @@ struct ReadProgress {
 // Appends whole RecordBatches to `out`, and moves `offset` past them. Damage is reported only if
 // `out` is empty, so that the batches before it are delivered first.
 ReadProgress read_batches(const PartitionView& view, std::int64_t& offset, const ReadLimits& limits,
-                          Buffer& out);
+                          FetchedPartition& out);
 
 // Whether the offsets can be read now. It waits for the tier store, and reports no damage.
 bool is_readable(PartitionView view, std::int64_t begin, std::int64_t end);

@@ -1,0 +1,135 @@
+// Batches that are appended from the request's buffer, and sent from the log's mapping.
+#include <filesystem>
+#include <fstream>
+
+#include "kafka/rig.hpp"
+#include "stream/api/service.hpp"
+#include "stream/format/batch.hpp"
+#include "support/temp_dir.hpp"
+
+namespace varve::test {
+namespace {
+
+// The topic "x" in real files.
+struct MappedRig {
+  explicit MappedRig(std::uint32_t partitions = 1, stream::TopicConfig config = {}) {
+    broker.create_topic("x", {.partitions = partitions, .config = std::move(config)}).value();
+  }
+
+  // Returns the batch as a fetch should.
+  std::string append(std::size_t size) {
+    const auto batch = batch_of(std::string(size, static_cast<char>('a' + end % 26)));
+    REQUIRE(errors_of(client.call(produce_of(batch))).empty());
+    return as_fetched(batch, end++);
+  }
+
+  static std::string as_fetched(stream::Buffer batch, std::int64_t offset) {
+    stream::BatchHeader header = stream::parse_batch_header(batch).value();
+    header.base_offset = offset;
+    header.leader_epoch = 0;
+    stream::seal_batch(batch, header);
+    return std::string(text(batch));
+  }
+
+  std::size_t count_borrowed(std::int32_t bytes_min) const {
+    const stream::FetchRequest request{
+        .partitions = {{{"x", 0}}}, .bytes_min = bytes_min, .may_borrow = true};
+    const auto fetched = stream::wait_for<stream::FetchResult>(
+        [&](auto done) { broker.service()->fetch(request, std::move(done)); });
+    return fetched.at(0).borrowed.size();
+  }
+
+  std::filesystem::path segment() const {
+    for (const auto& entry : std::filesystem::recursive_directory_iterator(directory.path())) {
+      const std::filesystem::path& path = entry.path();
+      if (path.parent_path().filename().string().starts_with("x-0.") &&
+          path.filename().string().ends_with("0.log"))
+        return path;
+    }
+    throw std::runtime_error("the partition has no segment");
+  }
+
+  TempDir directory;
+  stream::Broker broker = stream::Broker::open(directory.path()).value();
+  kafka::Server server = kafka::Server::start(broker, {.listen = "127.0.0.1:0"}).value();
+  KafkaClient client{server};
+  std::int64_t end = 0;
+};
+
+}  // namespace
+
+TEST_CASE("kafka copies: the batches of one request do not overwrite each other") {
+  const int version = GENERATE(3, 9);
+  const std::vector<std::size_t> sizes{1, 1, 200, 20'000, 20'000, 16'000, 100'000, 1};
+  MappedRig rig(static_cast<std::uint32_t>(sizes.size()));
+  std::vector<stream::Buffer> batches;
+  wire::ProduceRequest request = produce_of({});
+  request.topics[0].partitions.clear();
+  for (const std::size_t size : sizes) {
+    const auto index = static_cast<std::int32_t>(batches.size());
+    batches.push_back(batch_of(std::string(size, static_cast<char>('a' + index))));
+    request.topics[0].partitions.push_back({index, {batches.back()}});
+  }
+  request.topics[0].partitions.push_back({99, {batches[0]}});
+  CHECK(errors_of(rig.client.call(request, version)) == std::vector{3});
+
+  wire::FetchRequest fetch = fetch_of(0);
+  for (std::int32_t index = 1; index < std::ssize(sizes); ++index)
+    fetch.topics[0].partitions.push_back({.index = index, .bytes_max = 1 << 20});
+  const auto fetched = rig.client.call(fetch, 12).topics.at(0).partitions;
+  for (std::size_t i = 0; i < batches.size(); ++i)
+    CHECK((text(fetched.at(i).records.data) == MappedRig::as_fetched(batches[i], 0)));
+}
+
+TEST_CASE("kafka copies: borrowed and copied batches arrive in order, within the limit") {
+  MappedRig rig(1, {{"segment.bytes", "262144"}});
+  std::string all = rig.append(100'000);
+  const std::size_t first = all.size();
+  for (const std::size_t size : {10U, 5000U, 200'000U, 70'000U, 10U}) all += rig.append(size);
+  CHECK(rig.count_borrowed(1) == 3);
+  CHECK(rig.count_borrowed(1 << 20) == 0);
+  CHECK((records_of(rig.client.call(fetch_of(0), 12)) == all));
+  CHECK((records_of(rig.client.call(fetch_of(1), 12)) == all.substr(first)));
+
+  for (const std::int32_t limit : {1, 150'000, 250'000, 370'000}) {
+    wire::FetchRequest fetch = fetch_of(0);
+    fetch.bytes_max = limit;
+    const std::string_view some = records_of(rig.client.call(fetch, 12));
+    CHECK((some.size() >= first && all.starts_with(some)));
+    CHECK(some.size() <= std::max(first, static_cast<std::size_t>(limit)));
+  }
+}
+
+TEST_CASE("kafka copies: a damaged batch is not sent from the mapping") {
+  MappedRig rig;
+  const std::string good = rig.append(100'000);
+  rig.append(100'000);
+  std::fstream(rig.segment()).seekp(150'000).put('!');
+  CHECK((records_of(rig.client.call(fetch_of(0), 12)) == good));
+  const auto refused = rig.client.call(fetch_of(1), 12);
+  CHECK(errors_of(refused).size() == 1);
+  CHECK(records_of(refused).empty());
+}
+
+TEST_CASE("kafka copies: a slow client gets the right bytes although their file goes") {
+  MappedRig rig;
+  std::string all;
+  for (int i = 0; i < 12; ++i) all += rig.append(900'000);  // more than the kernel buffers
+  KafkaClient slow(rig.server, 64 << 10);
+  slow.send(fetch_of(0), 12);
+  REQUIRE(comes_true([&] { return rig.server.statistics().apis.at(1).requests == 1; }));
+
+  SECTION("the topic is deleted, and the broker closed") {
+    rig.broker.remove_topic("x").value();
+    rig.broker.close().value();
+    CHECK((records_of(slow.receive<wire::FetchRequest>(12)) == all));
+  }
+  SECTION("the file is truncated") {
+    std::filesystem::resize_file(rig.segment(), 4096);
+    const auto frame = slow.receive_frame();  // whole if the server had already copied it
+    CHECK((!frame || frame->find(all) != std::string::npos));
+    CHECK(rig.client.is_served());
+  }
+}
+
+}  // namespace varve::test
