@@ -122,7 +122,8 @@ TEST_CASE("tick schedule: sleeping groups get one tick a second, the others all"
   const auto count_ticks = [&] {
     std::vector<int> ticks(places.size());
     for (int i = 0; i < 10; ++i)
-      schedule.tick([&](auto& one) { ++ticks[static_cast<std::size_t>(one.place - places.data())]; });
+      schedule.tick(
+          [&](auto& one) { ++ticks[static_cast<std::size_t>(one.place - places.data())]; });
     return ticks;
   };
   count_ticks();  // ends the round in which the number of groups changed

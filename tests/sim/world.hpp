@@ -301,7 +301,7 @@ class World {
   std::set<std::pair<std::size_t, std::size_t>> cut_;  // links that deliver nothing
   bool calm_ = false;
   bool clients_pause_ = false;
-  std::uint64_t heartbeats_ = 0;  // AppendEntries sent
+  std::uint64_t heartbeats_ = 0;   // AppendEntries sent
   std::uint64_t quiet_ = 0;        // from then on nobody appends
   bool one_lost_ = weather_.rots;  // with its disk: nobody can lose more than a minority
   std::uint64_t next_value_ = 1;

@@ -47,7 +47,7 @@ Agent::Agent(stream::Context& context, Options options, const stream::PartitionP
 
 Gossip::Ports Agent::gossip_ports() {
   const auto on_report = [this](const GroupReport& report, bool routing) {
-    if (routing) views_.touch(report.group.topic);
+    if (routing) views_.touch_partition(report.group);
     if (routing) steward_.note_report(report);
     views_.set_lags(report);
     const Assignment* const assignment = core_.metadata->assignment(report.group);

@@ -32,6 +32,7 @@ void Gossip::prune() {
     return metadata.assignment(one.first) == nullptr && now - one.second.received > 10 * patience;
   });
   std::erase_if(own_, [&](const auto& one) { return metadata.assignment(one.first) == nullptr; });
+  std::erase_if(by_sequence_, [&](const auto& one) { return !own_.contains(one.second); });
   std::erase_if(peers_, [&](const auto& one) {
     return metadata.node(one.first) == nullptr && one.second.down;
   });
@@ -40,6 +41,7 @@ void Gossip::prune() {
 void Gossip::clear() {
   peers_.clear();
   own_.clear();
+  by_sequence_.clear();
   hints_.clear();
 }
 
@@ -52,6 +54,8 @@ void Gossip::advertise(const std::string& listener, const std::string& endpoint)
 void Gossip::publish(const GroupReport& report) {
   Own& own = own_[report.group];
   if (own.report == report) return;
+  by_sequence_[sequence_ + 1] = report.group;
+  by_sequence_.erase(own.sequence);
   own = {report, ++sequence_};
   learn(core_.self(), report);
   broadcast();
@@ -80,8 +84,8 @@ void Gossip::send(NodeId id) {
                          core_.ready,  core_.stopping,    core_.disk_full,
                          endpoints_,   peer.acknowledged, upto};
   if (peer.acknowledged < upto) {
-    for (const auto& [group, own] : own_)
-      if (own.sequence > peer.acknowledged) report.groups.push_back(own.report);
+    for (auto one = by_sequence_.upper_bound(peer.acknowledged); one != by_sequence_.end(); ++one)
+      report.groups.push_back(own_.at(one->second).report);
   }
   const auto use = [this, id](const Response<ReportAck>& ack) { on_ack(id, ack); };
   if (core_.kept_copies.empty() || !core_.broker.supports(stream::Feature::replica_rebuilds))

@@ -94,6 +94,7 @@ class Gossip {
   Endpoints endpoints_;
   std::map<NodeId, Peer> peers_;
   std::map<GroupId, Own> own_;
+  std::map<std::uint64_t, GroupId> by_sequence_;  // of `own_`
   std::uint64_t sequence_ = 0;
   std::map<GroupId, Hint> hints_;
   bool broadcast_posted_ = false;

@@ -6,14 +6,23 @@ namespace varve::inline v0::cluster {
 
 void Views::touch(const Uuid& topic) {
   touched_.insert(topic);
+  schedule_flush();
+}
+
+void Views::touch_partition(const GroupId& group) {
+  touched_partitions_[group.topic].insert(group.partition);
+  schedule_flush();
+}
+
+void Views::schedule_flush() {
   if (std::exchange(flush_posted_, true)) return;
-  // A topic is rebuilt as a whole. The pause keeps a stream of reports about a large one from taking
-  // more than a fifth of the strand's time.
+  // A topic is copied as a whole. The pause keeps a stream of reports about a large one from taking
+  // more than a tenth of the strand's time.
   const auto flush_and_rest = [this] {
     const Clock::time_point begun = Clock::now();
     flush_posted_ = false;
     flush();
-    rested_at_ = begun + std::min<Clock::duration>(5 * (Clock::now() - begun), core_.tick());
+    rested_at_ = begun + std::min<Clock::duration>(10 * (Clock::now() - begun), core_.tick());
   };
   const auto pause = std::chrono::duration_cast<Millis>(rested_at_ - Clock::now());
   pause > Millis(0) ? core_.post_after(pause, flush_and_rest) : core_.post(flush_and_rest);
@@ -41,22 +50,35 @@ stream::ClusterViewPtr Views::make_view() const {
 stream::TopicPtr Views::make_topic(const TopicRecord& record) const {
   stream::TopicMetadata topic{record.name, record.id, {}, record.config};
   topic.partitions.reserve(static_cast<std::size_t>(record.partitions));
-  for (GroupId group{record.id, 0}; group.partition < record.partitions; ++group.partition) {
-    const Assignment& assignment = *core_.metadata->assignment(group);
-    const Gossip::Hint* const hint = gossip_.hint(group);
-    topic.partitions.push_back({gossip_.leader(group) != nullptr ? hint->node : -1,
-                                hint != nullptr ? static_cast<std::int32_t>(hint->report.epoch) : 0,
-                                assignment.hosts(), in_sync_nodes(gossip_, group, assignment)});
-  }
+  for (GroupId group{record.id, 0}; group.partition < record.partitions; ++group.partition)
+    topic.partitions.push_back(make_partition(group));
   return std::make_shared<const stream::TopicMetadata>(std::move(topic));
 }
 
+stream::PartitionMetadata Views::make_partition(const GroupId& group) const {
+  const Assignment& assignment = *core_.metadata->assignment(group);
+  const Gossip::Hint* const hint = gossip_.hint(group);
+  return {gossip_.leader(group) != nullptr ? hint->node : -1,
+          hint != nullptr ? static_cast<std::int32_t>(hint->report.epoch) : 0, assignment.hosts(),
+          in_sync_nodes(gossip_, group, assignment)};
+}
+
 void Views::flush() {
-  if (touched_.empty() && metadata_ == core_.metadata) return;
+  if (touched_.empty() && touched_partitions_.empty() && metadata_ == core_.metadata) return;
   std::map<Uuid, stream::TopicPtr> changed;
   for (const Uuid& id : std::exchange(touched_, {})) {
     const TopicRecord* const record = core_.metadata->topic(id);
     changed[id] = record != nullptr ? make_topic(*record) : nullptr;
+  }
+  for (const auto& [id, partitions] : std::exchange(touched_partitions_, {})) {
+    const auto old = by_id_.find(id);
+    if (old == by_id_.end() || changed.contains(id)) continue;
+    auto topic = std::make_shared<stream::TopicMetadata>(*old->second);
+    // A report can arrive before its partition.
+    for (const std::int32_t partition : partitions)
+      if (const auto index = static_cast<std::size_t>(partition); index < topic->partitions.size())
+        topic->partitions[index] = make_partition({id, partition});
+    changed[id] = std::move(topic);
   }
   stream::ClusterViewPtr view = make_view();
   log_changes(*view_, *view);

@@ -18,8 +18,9 @@ class Views {
  public:
   Views(NodeCore& core, const Gossip& gossip) : core_(core), gossip_(gossip) {}
 
-  // For the strand. A change becomes visible at flush(), which the first two also schedule.
+  // For the strand. A change becomes visible at flush(), which the first three also schedule.
   void touch(const Uuid& topic);
+  void touch_partition(const GroupId& group);  // only its leader, epoch or in-sync set
   void touch_all();
   void flush();
   void set_lags(const GroupReport& report);
@@ -38,13 +39,16 @@ class Views {
   NodeStatus await_status(Millis timeout) const;
 
  private:
+  void schedule_flush();
   stream::ClusterViewPtr make_view() const;
   stream::TopicPtr make_topic(const TopicRecord& record) const;
+  stream::PartitionMetadata make_partition(const GroupId& group) const;
   void log_changes(const stream::ClusterView& old, const stream::ClusterView& now) const;
 
   NodeCore& core_;
   const Gossip& gossip_;
   std::set<Uuid> touched_;
+  std::map<Uuid, std::set<std::int32_t>> touched_partitions_;
   bool flush_posted_ = false;
   Clock::time_point rested_at_{};
 

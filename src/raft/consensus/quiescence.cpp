@@ -48,7 +48,8 @@ void Quiescence::ask() {
   }
   for (const auto& [member, agreed] : partners_)
     if (!agreed)
-      context_.outbox.send(member, Sleep{position_.term, position_.index, *links.stamp(member.address)});
+      context_.outbox.send(member,
+                           Sleep{position_.term, position_.index, *links.stamp(member.address)});
   sleep_if_agreed();
 }
 

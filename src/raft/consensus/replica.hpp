@@ -232,7 +232,7 @@ class Replica final : private ReplicaControl,
   std::string stranger_{};
   bool led_ = false;  // as of the last settle()
   bool settling_ = false;
-  bool only_scrubs_ = false;  // no other part needs ticks until the next event
+  bool only_scrubs_ = false;       // no other part needs ticks until the next event
   std::array<End, 2> ends_{};      // where the log ended at two earlier times
   std::uint64_t progress_ms_ = 0;  // when an entry was last committed, or none was waiting
   std::uint64_t applied_ms_ = 0;   // when an entry was last committed

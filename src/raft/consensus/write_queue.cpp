@@ -60,11 +60,11 @@ void WriteQueue::clear() noexcept {
 
 void WriteQueue::run() {
   host_.store([this, job = job_] { write(*job); }, [this, job = job_] { sync(*job); },
-            [this, job = job_] {
-              if (job != job_ || control_.failed()) return;
-              finish(*job);
-              control_.settle();
-            });
+              [this, job = job_] {
+                if (job != job_ || control_.failed()) return;
+                finish(*job);
+                control_.settle();
+              });
 }
 
 // Runs on the host's disk thread. A retry continues where the disk was full.

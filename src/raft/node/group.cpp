@@ -11,7 +11,8 @@ namespace varve::inline v0::raft {
 namespace {
 
 constexpr std::uint64_t connect_every_ms = 100;
-constexpr std::uint64_t connect_asleep_every_ms = 20'000;  // Mesh closes what is unused for a minute
+constexpr std::uint64_t connect_asleep_every_ms =
+    20'000;  // Mesh closes what is unused for a minute
 
 std::uint64_t in_ms(std::chrono::milliseconds duration) noexcept {
   return static_cast<std::uint64_t>(duration.count());

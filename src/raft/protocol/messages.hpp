@@ -230,9 +230,10 @@ struct Asleep {
 void io(auto& archive, Asleep& message) { archive(message.term, message.index, message.stamp); }
 
 // The order is that of the bytes that stand for them: only ever add at the end.
-using Message = std::variant<AppendEntries, AppendResult, RequestVote, VoteResult, InstallSnapshot,
-                             TimeoutNow, Fetch, Fetched, Confirm, Confirmed, Compare, Differs,
-                             Removed, Forgotten, Ended, Compacted, FetchImage, ImagePart, Holdings, Sleep, Asleep>;
+using Message =
+    std::variant<AppendEntries, AppendResult, RequestVote, VoteResult, InstallSnapshot, TimeoutNow,
+                 Fetch, Fetched, Confirm, Confirmed, Compare, Differs, Removed, Forgotten, Ended,
+                 Compacted, FetchImage, ImagePart, Holdings, Sleep, Asleep>;
 
 inline std::vector<std::byte> encode_message(Message message) {
   std::vector<std::byte> out;

@@ -107,7 +107,7 @@ class GuardedEngine : public RaftEngine {
 
   const Rules rules_;
   std::optional<std::uint64_t> paused_at_ms_{};
-  std::uint64_t behind_ms_ = 0;  // modulo 2^64
+  std::uint64_t behind_ms_ = 0;                       // modulo 2^64
   bool knew_leader_ = false;                          // since the replica was opened
   std::map<std::uint64_t, std::uint64_t> pre_votes_;  // when each member last granted one
   std::optional<std::pair<Member, TimeoutNow>> asked_to_lead_{};  // once all entries are stored

@@ -357,8 +357,7 @@ Result<void> StepEngine::transfer(std::uint64_t id, std::function<void()> done) 
   const auto target = find(id);
   if (!target || id == self() || target->role != MemberRole::voter)
     return engine_error("transfer leadership", RAFT_BADID);
-  transfer_ = {id, term(), clock_ms() + context_.settings.election_ms, false,
-               std::move(done)};
+  transfer_ = {id, term(), clock_ms() + context_.settings.election_ms, false, std::move(done)};
   return {};
 }
 
