@@ -4,6 +4,7 @@
 #include <array>
 #include <condition_variable>
 #include <list>
+#include <map>
 #include <mutex>
 #include <system_error>
 #include <thread>
@@ -22,12 +23,17 @@ using Steady = std::chrono::steady_clock;
 
 thread_local bool is_background_thread = false;
 
+struct Job;
+using Timers = std::multimap<Steady::time_point, std::list<Job>::iterator>;
+
+// Its list and map nodes are made once, so scheduling never allocates.
 struct Job {
   BackgroundThread::Task task;
   bool wanted = false;
   bool gone = false;
-  std::thread::id runner{};  // none unless it runs
-  Deadline due{};
+  std::thread::id runner{};         // none unless it runs
+  Timers::node_type unset_timer{};  // empty while `timer` is set
+  Timers::iterator timer{};
 
   bool running() const noexcept { return runner != std::thread::id(); }
 };
@@ -67,11 +73,12 @@ class Worker final : public BackgroundThread {
 
   std::unique_ptr<Registration> add(Task task) override;
 
-  void notify(Job& job) noexcept {
+  void notify(std::list<Job>::iterator job) noexcept {
     {
       const std::lock_guard lock(mutex_);
-      job.wanted = true;
-      if (job.running()) return;  // whoever runs it looks again
+      if (job->gone || std::exchange(job->wanted, true)) return;
+      if (job->running()) return;  // whoever runs it looks again
+      line_up(job);
     }
     changed_.notify_one();
   }
@@ -84,6 +91,8 @@ class Worker final : public BackgroundThread {
   void remove(std::list<Job>::iterator job) {
     std::unique_lock lock(mutex_);
     job->gone = true;
+    cancel_timer(*job);
+    if (job->wanted && !job->running()) jobs_.splice(jobs_.end(), ready_, job);
     if (job->runner == std::this_thread::get_id()) return;  // the task may go on after this
     finished_.wait(lock, [&] { return !job->running(); });
     jobs_.erase(job);
@@ -93,9 +102,20 @@ class Worker final : public BackgroundThread {
   // Whether all threads are at work, which may wait for their logs' disks, and somebody must be
   // there for the other logs. Then start() is to be called, without the lock that this needs.
   bool lacks_thread() noexcept {
-    const bool lacks = running_ == begun_ && running_ < jobs_.size() && begun_ < threads_max_;
+    const bool lacks =
+        running_ == begun_ && running_ < jobs_.size() + ready_.size() && begun_ < threads_max_;
     if (lacks) ++begun_;
     return lacks;
+  }
+
+  void cancel_timer(Job& job) noexcept {
+    if (job.unset_timer.empty()) job.unset_timer = timers_.extract(job.timer);
+  }
+
+  void line_up(std::list<Job>::iterator job) noexcept {
+    cancel_timer(*job);
+    job->wanted = true;
+    ready_.splice(ready_.end(), jobs_, job);
   }
 
   void run() {
@@ -103,13 +123,13 @@ class Worker final : public BackgroundThread {
     std::unique_lock lock(mutex_);
     while (!stopping_) {
       const auto now = Steady::now();
-      const auto ready = std::find_if(jobs_.begin(), jobs_.end(), [&](const Job& job) {
-        return !job.gone && !job.running() && (job.wanted || (job.due && *job.due <= now));
-      });
-      if (ready == jobs_.end()) {
+      while (!timers_.empty() && timers_.begin()->first <= now) line_up(timers_.begin()->second);
+      if (ready_.empty()) {
         sleep(lock);
         continue;
       }
+      const auto ready = ready_.begin();
+      jobs_.splice(jobs_.end(), ready_, ready);
       ready->wanted = false;
       ready->runner = std::this_thread::get_id();
       ++running_;
@@ -120,18 +140,21 @@ class Worker final : public BackgroundThread {
       if (lacks) (void)guarded([&] { (void)start(); });
       const Deadline due = ready->task();
       lock.lock();
-      ready->due = due;
       ready->runner = {};
       --running_;
       finished_.notify_all();
-      jobs_.splice(jobs_.end(), jobs_, ready);  // the others first, next time
+      if (ready->gone) continue;
+      if (ready->wanted) {
+        line_up(ready);
+      } else if (due) {
+        ready->unset_timer.key() = *due;
+        ready->timer = timers_.insert(std::exchange(ready->unset_timer, {}));
+      }
     }
   }
 
   void sleep(std::unique_lock<std::mutex>& lock) {
-    Deadline next;
-    for (const Job& job : jobs_)
-      if (job.due && !job.gone && !job.running() && (!next || *job.due < *next)) next = job.due;
+    const Deadline next = timers_.empty() ? Deadline() : timers_.begin()->first;
     if (next)
       changed_.wait_until(lock, *next);
     else
@@ -141,7 +164,9 @@ class Worker final : public BackgroundThread {
   std::mutex mutex_;
   std::condition_variable changed_;
   std::condition_variable finished_;
-  std::list<Job> jobs_;
+  std::list<Job> ready_;  // wanted and not running, in order
+  Timers timers_;
+  std::list<Job> jobs_;      // all others
   std::size_t running_ = 0;  // of them
   std::size_t begun_ = 1;    // threads, also those that are being started
   std::vector<std::unique_ptr<ServiceThread>> threads_;
@@ -154,7 +179,7 @@ class Place final : public BackgroundThread::Registration {
  public:
   Place(Worker& worker, std::list<Job>::iterator job) : worker_(&worker), job_(job) {}
   ~Place() override { worker_->remove(job_); }
-  void notify() noexcept override { worker_->notify(*job_); }
+  void notify() noexcept override { worker_->notify(job_); }
   bool runs_here() const noexcept override { return worker_->runs_here(*job_); }
 
  private:
@@ -165,6 +190,9 @@ class Place final : public BackgroundThread::Registration {
 std::unique_ptr<BackgroundThread::Registration> Worker::add(Task task) {
   std::list<Job> job(1);
   job.front().task = std::move(task);
+  Timers timer;
+  timer.emplace(Steady::time_point(), job.begin());
+  job.front().unset_timer = timer.extract(timer.begin());
   auto place = std::make_unique<Place>(*this, job.begin());
   std::unique_lock lock(mutex_);
   jobs_.splice(jobs_.end(), job);
