@@ -16,9 +16,10 @@ TIERED = {"remote.storage.enable": "true", "local.retention.bytes": "1", "segmen
 
 def size_of(folder):
     total = 0
-    for path in folder.rglob("*"):
+    # Unlike rglob, os.walk skips a folder that is deleted meanwhile.
+    for path in (Path(parent, name) for parent, _, names in os.walk(folder) for name in names):
         try:
-            total += path.stat().st_size if path.is_file() else 0
+            total += path.stat().st_size
         except FileNotFoundError:
             continue
     return total
