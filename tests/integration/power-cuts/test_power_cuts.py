@@ -1,0 +1,132 @@
+"""A broker and a cluster lose nothing that they have acknowledged when their power is cut.
+
+$CUTS is the number of cuts of each. $SEED selects the records, the nodes and the delays.
+"""
+
+import os
+import random
+import sys
+import time
+import unittest
+
+import witnesses
+from loop_disk import LoopDisk
+from varve_cluster import Cluster, Node
+from varve_server import TIMEOUT, wait_until
+
+CUTS = int(os.environ.get("CUTS", 50))
+SEED = int(os.environ.get("SEED", 1))
+FAST_ELECTIONS = {"cluster.election_timeout": "400ms", "cluster.heartbeat_interval": "40ms"}
+
+
+class PowerCuts(unittest.TestCase):
+    def setUp(self):
+        self.chance = random.Random(SEED)
+        self.disks = {}
+        self.clients = []
+
+    def test_broker(self):
+        self.endure([Node()])
+
+    def test_cluster(self):
+        self.endure(Cluster(3, FAST_ELECTIONS).nodes)
+
+    def endure(self, nodes):
+        for node in nodes:
+            self.install(node)
+        began = time.monotonic()
+        try:
+            self.start(nodes)
+            self.start_clients(",".join(node.address for node in nodes), len(nodes))
+            self.cut_repeatedly(nodes)
+            self.check_clients()
+        except BaseException:
+            for node in nodes:
+                lines = (node.history + node.log()).splitlines()[-int(os.getenv("LOG_LINES", 40)):]
+                print(f"--- SEED={SEED}, node {node.address}", *lines, sep="\n", file=sys.stderr)
+            raise
+        counts = ", ".join(f"{one.promises} {type(one).__name__.lower()}" for one in self.clients)
+        print(f"SEED={SEED}: {CUTS} cuts in {time.monotonic() - began:.0f} s kept {counts}")
+
+    def install(self, node):
+        self.addCleanup(node.close)
+        disk = self.disks[node] = LoopDisk(node.root)
+        self.addCleanup(disk.unmount)
+        disk.mount()
+        node.directory = disk.path / "data"
+        self.addCleanup(lambda: node.process and node.kill())
+
+    def start(self, nodes):
+        for node in nodes:
+            node.launch()
+        for node in nodes:
+            self.assertTrue(node.wait_ready(), "a node did not start")
+
+    def start_clients(self, address, replicas):
+        witnesses.create_topics(address, replicas)
+        self.clients = [witnesses.Records(address, SEED), witnesses.Reads(address),
+                        witnesses.Commits(address), witnesses.Transactions(address)]
+        for client in self.clients:
+            self.addCleanup(setattr, client, "stopping", True)
+            client.start()
+
+    def wait_for_progress(self, clients):
+        for client, before in [(one, one.progress()) for one in clients]:
+            wait_until(lambda: client.progress() > before, f"more {type(client).__name__}")
+
+    def cut_repeatedly(self, nodes):
+        proven = attempts = 0
+        while proven < CUTS:
+            # librdkafka takes seconds to find a coordinator again, so some cuts do not wait for it.
+            self.wait_for_progress(self.clients[:1] if attempts % 3 else self.clients)
+            time.sleep(self.chance.uniform(0, 0.3))
+            count = len(nodes) if self.chance.random() < 0.7 else self.chance.randint(1, len(nodes))
+            victims = self.chance.sample(nodes, count)
+            # Another program's sync(2) can save a canary. Such a cut does not count.
+            proven += self.cut(victims)
+            attempts += 1
+            self.assertLessEqual(attempts - proven, 2, "the cuts do not drop unsynced data")
+            if self.chance.random() < 0.2:  # once more, during the recovery
+                for node in victims:
+                    node.launch()
+                time.sleep(self.chance.uniform(0.02, 0.3))
+                self.cut(victims)
+            self.start(victims)
+        self.wait_for_progress(self.clients)
+
+    def cut(self, nodes):
+        """Returns whether every disk has lost its canary."""
+        # The processes go first: none may acknowledge anything once its disk has stopped.
+        for node in nodes:
+            node.process.kill()
+        for node in nodes:
+            chance = random.Random(self.chance.random())  # the number of files varies
+            if chance.random() < 0.3:
+                node.process.wait()
+                self.disks[node].write_back_some(chance)
+            self.disks[node].cut()
+        for node in nodes:
+            node.kill()
+            self.check_log(node)
+            self.disks[node].unmount()
+        return all([self.disks[node].mount() for node in nodes])
+
+    def check_log(self, node):
+        """Other replicas would repair a loss, and hide it from the clients."""
+        self.assertEqual(node.events("replica_damaged") + node.events("partition_offline"), [])
+
+    def check_clients(self):
+        for client in self.clients:
+            client.stopping = True
+        for client in self.clients:
+            client.join(TIMEOUT)
+            self.assertFalse(client.is_alive(), f"{type(client).__name__} did not finish")
+            client.progress()
+        for client in self.clients:
+            client.check()
+        for node in self.disks:
+            self.check_log(node)
+
+
+if __name__ == "__main__":
+    unittest.main()
