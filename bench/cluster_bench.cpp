@@ -4,6 +4,7 @@
 #include <thread>
 
 #include "support/broker_clients.hpp"
+#include "support/cluster.hpp"
 #include "support/payload.hpp"
 #include "support/server.hpp"
 
@@ -14,51 +15,6 @@ constexpr std::size_t record_bytes = 1000;
 constexpr std::uint64_t records_per_batch = 1000;  // librdkafka's batch.size is 1 MB
 
 std::uint64_t bulk_records() { return scaled(300) * records_per_batch; }
-
-Words peer_addresses() {
-  const std::array<Socket, 3> sockets{Socket(), Socket(), Socket()};
-  Words addresses;
-  for (const Socket& socket : sockets)
-    addresses.push_back("127.0.0.1:" + std::to_string(socket.listen()));
-  return addresses;
-}
-
-class Cluster {
- public:
-  explicit Cluster(const Words& settings) {
-    const Words peers = peer_addresses();
-    for (const std::string& peer : peers) {
-      nodes_.emplace_back([&](const std::string& directory, const std::string& port) {
-        Words words{varve_command(), "serve", directory, "--kafka", port, "--cluster", peer};
-        words.insert(words.end(), {"--peers", peers[0] + "," + peers[1] + "," + peers[2]});
-        for (const std::string& setting : settings) words.insert(words.end(), {"--set", setting});
-        return words;
-      });
-    }
-  }
-
-  const std::deque<Server>& nodes() const { return nodes_; }
-
-  // An idempotent producer's settings. It looks for new leaders often, so that a fail-over measures
-  // the cluster and not the client's back-off.
-  std::map<std::string, std::string> producer(const std::string& refresh_ms = "500") const {
-    return {{"bootstrap.servers",
-             nodes_[0].address() + "," + nodes_[1].address() + "," + nodes_[2].address()},
-            {"enable.idempotence", "true"},
-            {"socket.nagle.disable", "true"},
-            {"retry.backoff.ms", "10"},
-            {"topic.metadata.refresh.interval.ms", refresh_ms},
-            {"topic.metadata.refresh.fast.interval.ms", "10"}};
-  }
-
- private:
-  std::deque<Server> nodes_;
-};
-
-void write_each_partition(Client& producer, std::int32_t partitions) {
-  for (std::int32_t index = 0; index < partitions; ++index) producer.send("record", index);
-  producer.flush();
-}
 
 void produce_varve(Sample& sample) {
   const Cluster cluster({});
@@ -135,7 +91,7 @@ void failover(Sample& sample) {
   sample.set("failover_ms", watch.seconds() * 1000);
 }
 
-// Each partition has one record. The figures are those of the node that uses the most.
+// Each partition has one record.
 void idle(Sample& sample, std::int32_t partitions) {
   raise_descriptor_limit();
   const Cluster cluster({"topics.default_partitions=" + std::to_string(partitions)});
@@ -143,20 +99,7 @@ void idle(Sample& sample, std::int32_t partitions) {
     Client producer(RD_KAFKA_PRODUCER, cluster.producer());
     write_each_partition(producer, partitions);
   }
-  std::this_thread::sleep_for(std::chrono::seconds(15));
-  std::map<const Server*, double> begin;
-  for (const Server& node : cluster.nodes()) begin[&node] = node.cpu_ns();
-  const Stopwatch watch;
-  std::this_thread::sleep_for(std::chrono::seconds(10));
-  const auto most = [&](const auto& figure) {
-    double found = 0;
-    for (const Server& node : cluster.nodes()) found = std::max(found, figure(node));
-    return found;
-  };
-  const double cpu = most([&](const Server& node) { return node.cpu_ns() - begin[&node]; });
-  sample.set("core_percent", cpu / watch.seconds() / 1e7);
-  sample.set("resident_mib", most([](const Server& node) { return node.status("VmRSS") / 1024; }));
-  sample.set("server_threads", most([](const Server& node) { return node.status("Threads"); }));
+  cluster.measure_idle(sample, 15, 10);
 }
 
 const Registration samples([] {

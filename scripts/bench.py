@@ -10,11 +10,12 @@ import sys
 import time
 from pathlib import Path
 
-from benchlib import page, report, targets
+from benchlib import brokers, page, report, targets
 from benchlib.sampler import Sampler, measure
 
 ROOT = Path(__file__).resolve().parent.parent
 PROGRAMS = ROOT / "build/bench/bench"
+VARVE = ROOT / "build/bench/src/cli/varve"
 TARGETS = ROOT / "bench/targets.toml"
 PAGE = ROOT / "docs/reference/benchmarks.md"
 
@@ -30,7 +31,23 @@ def arguments(works: list[str]) -> argparse.Namespace:
     parser.add_argument("--write-docs", action="store_true", help=f"update {PAGE.name} and chart")
     parser.add_argument("--only", nargs="+", metavar="WORK", choices=works, help=", ".join(works))
     parser.add_argument("--rounds", type=int, help=f"{ROUNDS}, or {ROUNDS_QUICK} with --quick")
+    parser.add_argument("--no-kafka", action="store_true", help="leave out Apache Kafka")
+    parser.add_argument("--varve", type=Path, metavar="FILE", help="the command that runs brokers")
+    parser.add_argument("--needs", action="store_true", help="only list what the run needs")
     return parser.parse_args()
+
+
+def needs(suite: targets.Suite, works: list[str], has_varve: bool) -> list[str]:
+    """Returns the CMake targets to build, and `kafka` and `minio` if they must be installed."""
+    contenders = [one for name in works for one in suite.works[name].contenders]
+    needed = set(map(suite.program, contenders))
+    if not has_varve and needed & {"broker_bench", "cluster_bench", "traffic_bench"}:
+        needed.add("varve_cli")
+    if "tier_bench" in needed:
+        needed.add("minio")
+    if any(map(brokers.needs_kafka, contenders)):
+        needed.add("kafka")
+    return sorted(needed)
 
 
 def command(options: argparse.Namespace) -> str:
@@ -42,6 +59,10 @@ def command(options: argparse.Namespace) -> str:
         words += ["--only", *options.only]
     if options.rounds:
         words += ["--rounds", str(options.rounds)]
+    if options.no_kafka:
+        words.append("--no-kafka")
+    if options.varve:
+        words += ["--varve", str(options.varve)]
     return " ".join(words)
 
 
@@ -52,6 +73,12 @@ def main() -> int:
     works = options.only or [
         name for name, work in suite.works.items() if not (options.quick and work.full_only)
     ]
+    if options.no_kafka:
+        for work in suite.works.values():
+            work.contenders[:] = [one for one in work.contenders if not brokers.needs_kafka(one)]
+    if options.needs:
+        print(*needs(suite, works, bool(options.varve)))
+        return 0
     directory = Path(os.environ.get("VARVE_BENCH_DIR", ROOT / "build/bench/data"))
     directory.mkdir(parents=True, exist_ok=True)
     if not options.quick and shutil.disk_usage(directory).free < DISK_BYTES_MIN:
@@ -59,7 +86,7 @@ def main() -> int:
 
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # so that files are removed
     begin = time.monotonic()
-    sampler = Sampler(suite, PROGRAMS, directory, options.quick)
+    sampler = Sampler(suite, PROGRAMS, (options.varve or VARVE).resolve(), directory, options.quick)
     sampler.remove_all()
     try:
         figures, failures = measure(works, rounds, sampler)

@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2034
-# What varve needs from Debian, conda-forge and npm, and the functions that install it.
+# What varve needs from Debian, conda-forge, Maven Central and npm, and the functions that install it.
 # ./dev and the integration suites source this file.
 
 # Debian 12's default Boost is too old for varve::http. Later releases have no package of this name.
@@ -21,7 +21,7 @@ bench_packages=(curl libbenchmark-dev librocksdb-dev libleveldb-dev liblmdb-dev 
   libnats-dev nats-server libuv1-dev)
 lint_packages=(clang clang-tidy flake8 git libbenchmark-dev libnats-dev libuv1-dev mypy python3 shellcheck)
 
-# Programs from conda-forge and npm are installed here, outside the system's directories.
+# Programs from conda-forge, Maven Central and npm are installed here, outside the system's directories.
 export VARVE_TOOLS=${VARVE_TOOLS:-${XDG_CACHE_HOME:-$HOME/.cache}/varve}
 
 say() { printf '== %s\n' "$*"; }
@@ -107,6 +107,32 @@ need_conda() {
     fi
     PATH=$PATH:$prefix/bin
   done
+}
+
+# need_maven GROUP:ARTIFACT:VERSION: installs it with its dependencies and adds them to CLASSPATH.
+need_maven() {
+  command -v java >/dev/null || need default-jre-headless
+  local prefix=$VARVE_TOOLS/maven/${1//:/-} group artifact version
+  if [[ ! -f $prefix/installed ]]; then
+    command -v mvn >/dev/null || need maven
+    say "installing $1 from Maven Central"
+    IFS=: read -r group artifact version <<<"$1"
+    mkdir -p "$prefix"
+    cat >"$prefix/pom.xml" <<END
+<project>
+  <modelVersion>4.0.0</modelVersion>
+  <groupId>varve</groupId><artifactId>tools</artifactId><version>0</version>
+  <dependencies><dependency>
+    <groupId>$group</groupId><artifactId>$artifact</artifactId><version>$version</version>
+  </dependency></dependencies>
+</project>
+END
+    mvn -q -B -f "$prefix/pom.xml" -DoutputDirectory="$prefix/lib" \
+      org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies ||
+      die "Maven could not install $1"
+    touch "$prefix/installed"
+  fi
+  export CLASSPATH="$prefix/lib/*${CLASSPATH:+:$CLASSPATH}"
 }
 
 # need_npm PACKAGE@VERSION..: installs packages from npm and adds them to NODE_PATH and PATH.

@@ -17,13 +17,21 @@ namespace bench {
 
 inline constexpr int timeout_ms = 100'000;
 
+template <class T>
+using Owned = std::unique_ptr<T, void (*)(T*)>;
+template <class T>
+Owned<T> owned(T* object, void (*destroy)(T*)) {
+  return {object, destroy};
+}
+
 // A librdkafka client of one topic.
 class Client {
  public:
-  Client(rd_kafka_type_t type, std::map<std::string, std::string> settings) {
+  Client(rd_kafka_type_t type, std::map<std::string, std::string> settings,
+         const std::string& topic = "bench") {
     std::array<char, 256> error{};
     rd_kafka_conf_t* conf = rd_kafka_conf_new();
-    settings["log_level"] = "3";
+    settings.emplace("log_level", "3");
     for (const auto& [name, value] : settings) {
       if (rd_kafka_conf_set(conf, name.c_str(), value.c_str(), error.data(), error.size()) != 0)
         fail(error.data());
@@ -38,8 +46,11 @@ class Client {
     });
     client_.reset(rd_kafka_new(type, conf, error.data(), error.size()));
     if (!client_) fail(error.data());
-    topic_.reset(rd_kafka_topic_new(client_.get(), "bench", nullptr));
+    topic_.reset(rd_kafka_topic_new(client_.get(), topic.c_str(), nullptr));
   }
+
+  rd_kafka_t* handle() const { return client_.get(); }
+  rd_kafka_topic_t* topic() const { return topic_.get(); }
 
   void send(std::string_view value, std::int32_t partition = 0) {
     while (rd_kafka_produce(topic_.get(), partition, RD_KAFKA_MSG_F_COPY,
@@ -86,6 +97,11 @@ class Client {
 // Connects and creates the topic.
 inline void warm_up(Client& producer) {
   producer.send("first");
+  producer.flush();
+}
+
+inline void write_each_partition(Client& producer, std::int32_t partitions) {
+  for (std::int32_t index = 0; index < partitions; ++index) producer.send("record", index);
   producer.flush();
 }
 

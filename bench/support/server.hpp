@@ -9,6 +9,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <thread>
 #include <utility>
@@ -82,8 +83,9 @@ inline double cpu_ns(pid_t pid) {
   return static_cast<double>(used.tv_sec) * 1e9 + static_cast<double>(used.tv_nsec);
 }
 
-// The command of the build that this program belongs to.
+// $VARVE_BENCH_COMMAND, or the command of the build that this program belongs to.
 inline std::string varve_command() {
+  if (const char* named = ::secure_getenv("VARVE_BENCH_COMMAND")) return named;
   return fs::read_symlink("/proc/self/exe").parent_path() / "../src/cli/varve";
 }
 
@@ -102,8 +104,9 @@ class Server {
  public:
   // `command(directory, port)` returns the program and its arguments.
   template <class Command>
-  explicit Server(Command command)
-      : child_([&] { execute(command(directory_.path().string(), std::to_string(port_))); }) {
+  explicit Server(Command command) {
+    command_ = command(directory_.path().string(), std::to_string(port_));
+    launch();
     while (!Socket().connect(port_)) {
       require(started_.seconds() < 30, "the server did not start");
       std::this_thread::sleep_for(std::chrono::microseconds(200));
@@ -111,13 +114,23 @@ class Server {
     start_seconds_ = started_.seconds();
   }
 
+  void kill() { child_.reset(); }
+  // Starts it with the same directory and port, and does not wait for it.
+  void launch() {
+    child_.emplace([&] { execute(command_); });
+  }
+
   std::uint16_t port() const { return port_; }
   std::string address() const { return "127.0.0.1:" + std::to_string(port_); }
-  pid_t pid() const { return child_.pid(); }
+  pid_t pid() const { return child_->pid(); }
   double start_seconds() const { return start_seconds_; }
-  double cpu_ns() const { return bench::cpu_ns(child_.pid()); }
+  double cpu_ns() const { return bench::cpu_ns(pid()); }
   double status(const std::string& field) const {
-    return process_status(field, std::to_string(child_.pid()));
+    return process_status(field, std::to_string(pid()));
+  }
+  double descriptors() const {
+    const fs::directory_iterator open(fs::path("/proc") / std::to_string(pid()) / "fd");
+    return static_cast<double>(std::distance(open, {}));
   }
 
  private:
@@ -135,7 +148,8 @@ class Server {
   Directory directory_;
   std::uint16_t port_ = Socket().listen();
   Stopwatch started_;
-  Child child_;
+  Words command_;
+  std::optional<Child> child_;
   double start_seconds_ = 0;
 };
 

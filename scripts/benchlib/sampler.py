@@ -5,6 +5,7 @@ busy and stolen time in /proc/stat, minus the time of the sample's processes and
 A noisier sample is repeated at most twice, and the quietest attempt counts.
 """
 
+import itertools
 import json
 import math
 import os
@@ -15,6 +16,7 @@ import threading
 import time
 from pathlib import Path
 
+from .brokers import Broker, broker_of, needs_kafka
 from .figures import Figure, Figures
 from .targets import Suite
 
@@ -22,7 +24,9 @@ OTHER_LOAD_MAX = 0.08  # of all cores
 REPEATS_MAX = 2
 REPEATING_S = 390  # no sample is repeated after this time, so that a busy machine finishes
 REPEATING_QUICK_S = 45
-SAMPLE_S_MAX = 120
+SAMPLE_S_MAX = 400
+WARM_UP_S = 60  # of a JVM
+WARM_UP_QUICK_S = 5
 LONG_S = 5  # a sample that took longer is not repeated
 
 Metrics = dict[str, float]
@@ -58,17 +62,45 @@ class Failure(Exception):
 
 
 class Sampler:
-    def __init__(self, suite: Suite, programs: Path, directory: Path, quick: bool) -> None:
+    def __init__(
+        self, suite: Suite, programs: Path, varve: Path, directory: Path, quick: bool
+    ) -> None:
         self.suite = suite
         self.programs = programs
         self.directory = directory
         self.environment = dict(os.environ, VARVE_BENCH_DIR=str(directory))
+        self.environment["VARVE_BENCH_COMMAND"] = str(varve)
         self.environment.pop("VARVE_BENCH_QUICK", None)
         if quick:
             self.environment["VARVE_BENCH_QUICK"] = "1"
         self.repeat_until = time.monotonic() + (REPEATING_QUICK_S if quick else REPEATING_S)
         self.discarded = 0
         self.noisy = 0
+        self.varve = varve
+        self.warm_up_s = WARM_UP_QUICK_S if quick else WARM_UP_S
+        self.brokers: dict[str | None, Broker] = {}
+
+    def start_broker(self, contender: str) -> None:
+        """Starts the contender's broker, if it has one that is not running, and warms a JVM up."""
+        name = broker_of(contender)
+        if not name or name in self.brokers:
+            return
+        say(f"starting {name}")
+        self.brokers[name] = Broker(name, self.directory)
+        try:
+            self.brokers[name].start(self.varve)
+            end = time.monotonic() + self.warm_up_s
+            loads = itertools.cycle(itertools.product((1, 100), ("request", "paced", "cpu")))
+            while needs_kafka(contender) and time.monotonic() < end:
+                partitions, load = next(loads)
+                self.once(f"traffic/{load}/{name}/{partitions}")
+        except (OSError, Failure) as error:
+            self.brokers.pop(name).stop()
+            raise Failure(f"{contender}: {error}") from None
+
+    def stop_brokers(self, but_for: list[str]) -> None:
+        for name in self.brokers.keys() - set(map(broker_of, but_for)):
+            self.brokers.pop(name).stop()
 
     def sample(self, contender: str, counted: bool) -> Metrics:
         """Returns the quietest attempt. Other load does not affect a `counted` sample."""
@@ -88,25 +120,27 @@ class Sampler:
 
     def once(self, contender: str) -> tuple[Metrics, float, float]:
         """Returns the metrics, the share of the machine used by others, and the duration."""
-        first = contender.split("/")[0]
+        broker = self.brokers.get(broker_of(contender))
         name = f"{contender}/iterations:1/manual_time"
         command = [
-            str(self.programs / f"{self.suite.programs.get(first, first)}_bench"),
+            str(self.programs / self.suite.program(contender)),
             f"--benchmark_filter=^{name}$",
             "--benchmark_format=json",
         ]
         os.sync()  # do not charge this sample for the previous one's writes
         busy, kernel, begin = busy_seconds(), kernel_seconds(), time.monotonic()
-        output, own = self.run(command)
+        served = broker.cpu_seconds() if broker else 0
+        output, own = self.run(command, self.environment | (broker.environment() if broker else {}))
+        own += broker.cpu_seconds() - served if broker else 0
         wall = time.monotonic() - begin
         other = busy_seconds() - busy - (kernel_seconds() - kernel) - own
         share = max(other, 0) / (wall * (os.cpu_count() or 1))
         return self.metrics(contender, output), share, wall
 
-    def run(self, command: list[str]) -> tuple[str, float]:
+    def run(self, command: list[str], environment: dict[str, str]) -> tuple[str, float]:
         """Returns the command's output and the CPU time of it and its children."""
         with subprocess.Popen(
-            command, env=self.environment, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
+            command, env=environment, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
         ) as process:
             assert process.stdout and process.stderr
             clock = threading.Timer(SAMPLE_S_MAX, process.kill)
@@ -148,6 +182,7 @@ class Sampler:
             shutil.rmtree(path, ignore_errors=True)
 
     def remove_all(self) -> None:
+        self.stop_brokers(but_for=[])
         self.remove_samples()
         shutil.rmtree(self.directory / "fixtures", ignore_errors=True)
 
@@ -158,6 +193,13 @@ def measure(works: list[str], rounds: int, sampler: Sampler) -> tuple[Figures, d
     failures: dict[str, str] = {}
     for name in works:
         work = sampler.suite.works[name]
+        sampler.stop_brokers(but_for=work.contenders)
+        for contender in work.contenders:
+            try:
+                sampler.start_broker(contender)
+            except Failure as failure:
+                failures[contender] = str(failure)
+                say(str(failure))
         begin = time.monotonic()
         for turn in range(rounds):
             if turn >= work.rounds_min and time.monotonic() - begin > work.seconds_max:

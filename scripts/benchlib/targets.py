@@ -42,6 +42,10 @@ class Suite:
     programs: dict[str, str]
     targets: list[Target]
 
+    def program(self, contender: str) -> str:
+        first = contender.split("/")[0]
+        return f"{self.programs.get(first, first)}_bench"
+
 
 @dataclass(frozen=True)
 class Outcome:
