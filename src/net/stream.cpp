@@ -282,6 +282,11 @@ void Stream::end_loans() {
 }
 
 void Stream::start_write() {
+  // A page that fails reads as zeros. So the last byte of a lent message waits for the check, and
+  // the peer never gets a whole message that is wrong.
+  if (open_ && loans_ > 0 && queue_.front().loan && next_part_ + 1 == queue_.front().parts.size() &&
+      queue_.front().parts.back().size() == 1)
+    end_loans();
   writing_ = open_ && !queue_.empty();
   if (!writing_) {
     write_deadline_ = {};
@@ -292,9 +297,13 @@ void Stream::start_write() {
   std::vector<asio::const_buffer> buffers;
   std::size_t part = next_part_;
   for (auto message = queue_.begin(); message != queue_.end() && buffers.size() < parts_per_write;
-       ++message, part = 0)
+       ++message, part = 0) {
     for (; part < message->parts.size() && buffers.size() < parts_per_write; ++part)
       buffers.emplace_back(message->parts[part].data(), message->parts[part].size());
+    if (!message->loan || part < message->parts.size()) continue;
+    buffers.back() = asio::buffer(buffers.back(), buffers.back().size() - 1);
+    break;
+  }
   auto completed = [self = shared_from_this()](const asio::error_code& error, std::size_t size) {
     self->close_if_throws([&] { self->finish_write(error, size); });
   };
@@ -331,7 +340,6 @@ void Stream::dequeue(std::size_t size) {
     const Message done = std::move(queue_.front());
     queue_.pop_front();
     next_part_ = 0;
-    if (done.loan && --loans_ == 0) loan_deadline_ = {};
   }
 }
 

@@ -71,6 +71,17 @@ TEST_CASE("net: a peer that does not read ends a loan, and gets a checked copy",
   CHECK((client.received == expected));
 }
 
+TEST_CASE("net: a lent message is completed only after its check", "[net]") {
+  const bool intact = GENERATE(true, false);
+  Site site({.stream = {.loan_timeout = {}}});
+  Peer& client = site.connect();
+  site.served.at(0)->stream->write({bytes("lent")}, nullptr, [intact] { return intact; });
+  site.served.at(0)->stream->write(">");
+  client.read_all();
+  REQUIRE(site.run_until([&] { return client.closed || client.received.size() == 5; }));
+  CHECK(client.received == (intact ? "lent>" : "len"));
+}
+
 TEST_CASE("net: a lent file that was truncated closes the connection", "[net]") {
   constexpr std::size_t size = 100'000;
   Site site({.stream = {.loan_timeout = {}}});
