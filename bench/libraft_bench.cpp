@@ -90,8 +90,7 @@ class Backend {
   bool failed_ = false;
 };
 
-void durable(Sample& sample) {
-  constexpr std::size_t outstanding = 64;
+void durable(Sample& sample, std::size_t outstanding) {
   const double seconds = quick() ? 0.1 : 0.25;
   const Directory directory;
   Backend backend(directory.path());
@@ -102,6 +101,10 @@ void durable(Sample& sample) {
   sample.set(latencies);
 }
 
-const Registration samples([] { add("libraft/durable/64", durable); });
+const Registration samples([] {
+  for (const std::size_t count : {4u, 16u, 64u})
+    add("libraft/durable/" + std::to_string(count),
+        [=](Sample& sample) { durable(sample, count); });
+});
 
 }  // namespace
