@@ -71,12 +71,13 @@ if(NOT TARGET xxHash::xxhash)
   find_package(xxHash 0.8 REQUIRED)
 endif()
 
-# At -Og, gcc fails on functions that xxHash 0.8.2 and later force inline.
+# At -Og, gcc fails on functions that xxHash forces inline; in 0.8.1, only those for streaming.
 string(TOUPPER "CMAKE_CXX_FLAGS_${CMAKE_BUILD_TYPE}" varve_type_flags)
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU"
-   AND "${CMAKE_CXX_FLAGS} ${${varve_type_flags}}" MATCHES "-Og"
-   AND NOT xxHash_VERSION VERSION_EQUAL 0.8.1)
-  add_compile_definitions(XXH_NO_INLINE_HINTS=1)
+   AND "${CMAKE_CXX_FLAGS} ${${varve_type_flags}}" MATCHES "-Og")
+  if(NOT xxHash_VERSION VERSION_EQUAL 0.8.1)
+    add_compile_definitions(XXH_NO_INLINE_HINTS=1)
+  endif()
   set(varve_checksum_options -O2) # so that it still inlines them where speed matters
   set_source_files_properties(src/core/runtime/checksum.cpp PROPERTIES COMPILE_OPTIONS -O2)
 endif()
