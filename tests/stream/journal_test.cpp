@@ -23,6 +23,13 @@ TEST_CASE("journal: a partition is durable without a sync of its own, unless it 
   CHECK(rig.read() == values);
 }
 
+TEST_CASE("journal: a volume that is not a directory has none") {
+  const auto volume = make_memory_volume();
+  Broker broker = Broker::open(volume).value();
+  REQUIRE(broker.producer().value().append("t", {.value = bytes("v")}));
+  CHECK_FALSE(volume->open("_journal", false).has_value());
+}
+
 TEST_CASE("journal: a broker continues after its sync has failed") {
   Rig rig;
   Strings values = produce_until_journaled(rig);

@@ -1,6 +1,7 @@
 // Committed offsets: the order of commits, and logs that have become shorter.
 #include "stream/group/group_offsets.hpp"
 #include "stream/transactional_client.hpp"
+#include "varve/journal.hpp"
 #include "varve/log.hpp"
 #include "varve/stream/codec.hpp"
 
@@ -26,7 +27,9 @@ void lose_records(Rig& rig, std::uint64_t kept, bool clean_stop) {
     rig.volume->open(folder, true).value();
     return;
   }
-  Log::open(rig.volume->folder(folder), {.segment_bytes = 65536, .codecs = {batch_codec()}})
+  const auto journal = Journal::open(rig.volume->folder("_journal")).value();
+  Log::open(rig.volume->folder(folder),
+            {.segment_bytes = 65536, .codecs = {batch_codec()}, .journal = journal})
       .value()
       .truncate_suffix({kept})
       .value();

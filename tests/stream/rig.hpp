@@ -42,7 +42,7 @@ Errc code_of(const Result<T>& result) {
 // Every folder is a FaultyStorage, and all of them lose power at the same moment.
 class FaultyVolume final : public Volume {
  public:
-  std::string describe() const override { return "faulty"; }
+  std::string describe() const override { return "/faulty"; }  // a path gets a journal
 
   Result<std::shared_ptr<StorageBackend>> open(std::string_view name, bool create) override {
     const std::lock_guard lock(mutex_);

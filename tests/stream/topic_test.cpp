@@ -99,7 +99,7 @@ TEST_CASE("broker: a directory has one broker, and the longest topic name fits i
   CHECK(broker.topics().value().at(0).partitions.at(0) == OffsetRange{{0}, {1}});
   broker.remove_topic(name).value();
   CHECK(std::filesystem::is_empty(directory.path() / "_producers"));
-  CHECK(folders() == Folders{"_metadata", "_producers", "_reserve", "_stamp"});
+  CHECK(folders() == Folders{"_journal", "_metadata", "_producers", "_reserve", "_stamp"});
 
   Log::open(directory.path() / "log").value().append({.value = bytes("v")}).value();
   CHECK_FALSE(Broker::open(directory.path() / "log"));

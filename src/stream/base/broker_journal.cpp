@@ -10,8 +10,10 @@ namespace varve::inline v0::stream {
 Result<std::shared_ptr<Journal>> BrokerJournal::get(const Context& context) {
   const std::lock_guard lock(mutex_);
   if (journal_ || damaged_) return journal_;
+  // Outside a directory, a program that opens a partition's log could not find the journal.
+  const bool is_on =
+      context.options.journal_bytes != 0 && context.volume->describe().starts_with('/');
   // When it is turned off, the logs may still need it after a crash.
-  const bool is_on = context.options.journal_bytes != 0;
   const auto storage = context.volume->open("_journal", is_on);
   if (!storage && !is_on) return journal_;
   JournalOptions options;
