@@ -317,6 +317,21 @@ TEST_CASE("journal: replay does not bring back a replica's truncated entries", "
   CHECK(entries_of(after.log()) == expected);
 }
 
+TEST_CASE("journal: replay does not hide that a replica's segment was truncated", "[journal]") {
+  Machine machine;
+  Log& log = machine.join("a", LoneReplica().options());
+  for (const char* value : {"written back", "journaled"}) {
+    REQUIRE(machine.journal->write_back());
+    REQUIRE(append_text(log, value, {}));
+  }
+  machine.cut_power();
+  const fs::path segment = machine.path("a") / detail::segment_name({0});
+  const std::size_t size = read_file(segment).find("written back");
+  fs::resize_file(segment, size);
+  CHECK(fails_with(machine.open("a", LoneReplica().options()), Errc::corrupt, {"records need"}));
+  CHECK(fs::file_size(segment) == size);
+}
+
 TEST_CASE("journal: bad options and the directory of a log are refused", "[journal]") {
   const auto storage = make_memory_storage();
   for (const JournalOptions& bad :

@@ -7,6 +7,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -58,6 +59,24 @@ class JournaledFrames {
   bool is_current(StorageBackend& storage) const {
     const auto now = load_manifest(storage).value_or(std::nullopt);
     return !now || now->journal.lease == lease();
+  }
+
+  // Refuses a segment that ends before its journaled frames begin. Replay would make the truncation
+  // look like damaged entries, which a replica repairs one at a time.
+  Result<void> check_lengths(StorageBackend& storage) const {
+    for (const auto& [segment, runs] : segments_) {
+      VARVE_TRY_ASSIGN(const auto file, open_segment(storage, segment, OpenMode::read));
+      if (!file) continue;
+      VARVE_TRY_ASSIGN(std::uint64_t size, file->file->size());
+      std::set<std::pair<std::uint64_t, std::uint64_t>> ranges;
+      for (const Run& run : runs) ranges.emplace(run.position, run.end());
+      for (const auto& [begin, end] : ranges) {
+        if (begin > size)
+          return damage_error(file->name, too_short(size, begin) + "; run `varve salvage`");
+        size = std::max(size, end);
+      }
+    }
+    return {};
   }
 
   // Also writes what the files show already: after a failed sync, the disk may not have it.
@@ -186,6 +205,7 @@ inline Error journal_refusal(const Damage& damage) {
 inline Result<std::uint64_t> replay_journal(StorageBackend& storage, const JournalStore* open) {
   VARVE_TRY_ASSIGN(const auto frames, JournaledFrames::load(storage, open));
   if (frames.damage()) return journal_refusal(*frames.damage());
+  VARVE_TRY(frames.check_lengths(storage));
   VARVE_TRY(frames.write_to(storage));
   return frames.lease();
 }
