@@ -152,7 +152,7 @@ class SharedFlush {
       (void)guarded([&] { lease = member->write_back(); });
       if (cut) store_.written_back(lease, *cut);
     }
-    VARVE_TRY(begun);
+    if (!begun.has_value()) return begun.error();
     if (!cut) return {};
     VARVE_TRY(store_.end_write_back(*cut));
     for (std::uint64_t number = 0; Member* const member = hold_next(number);)

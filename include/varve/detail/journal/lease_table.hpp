@@ -64,7 +64,7 @@ inline Result<void> scan_leases(const Log& journal, LeaseTable& leases) {
     VARVE_TRY_ASSIGN(const JournalRecord record, parse_journal_record(**stored));
     note_journal_record(leases, record, (*stored)->offset);
   }
-  VARVE_TRY(intact);
+  if (!intact) return intact;
   std::erase_if(leases, [&](const auto& one) {
     return !one.second.path || one.second.needed_from < start.value;
   });
