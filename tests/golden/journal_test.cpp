@@ -8,6 +8,7 @@
 
 #include "support/log_files.hpp"
 #include "support/paths.hpp"
+#include "varve/faulty_storage.hpp"
 
 namespace varve {
 namespace {

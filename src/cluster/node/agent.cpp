@@ -5,6 +5,7 @@
 
 #include "cluster/node/startup.hpp"
 #include "cluster/protocol/relayed.hpp"
+#include "stream/api/service.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::cluster {
