@@ -4,6 +4,26 @@
 namespace varve::test {
 namespace {
 
+// Stops both followers of node 3, which then appends a record. If stopping takes so long that the
+// leader steps down first, it tries again.
+bool append_uncommitted(Site& site, Offset end) {
+  const auto is_stored = [&] {
+    return Log::open(site.folder(3), {.access = Access::read_only}).value().end_offset() == end;
+  };
+  for (int attempt = 0; attempt < 5; ++attempt) {
+    for (const std::int32_t id : {4, 5}) site.nodes.stop(id);
+    const auto refused = std::make_shared<std::atomic<bool>>(false);
+    site.nodes.service(3).direct().produce(
+        stream::make_produce_request({"t", 0}, stream::batch_of({"never"}), Ack::disk),
+        [refused](const auto&) { *refused = true; });
+    REQUIRE(comes_true([&] { return *refused || is_stored(); }));
+    if (is_stored()) return true;
+    site.nodes.start({4, 5});
+    site.move_to({3, 4, 5});
+  }
+  return false;
+}
+
 void recover_partition(Site& site) {
   REQUIRE(comes_true([&] {
     const auto found = site.nodes.admin().recover_partitions(false);
@@ -61,17 +81,7 @@ TEST_CASE("recovery: a survivor that is behind the archive continues after it", 
   site.create(Site::tiered(), {3, 4, 5});
   Strings old = site.write("first", 15);
   const bool uncommitted_end = GENERATE(false, true);
-  if (uncommitted_end) {
-    // Both followers stop answering before the leader can notice.
-    const auto size = [&] {
-      return Log::open(site.folder(3), {.access = Access::read_only}).value().end_offset();
-    };
-    for (const std::int32_t id : {4, 5}) site.nodes.stop(id);
-    site.nodes.service(3).produce(
-        stream::make_produce_request({"t", 0}, stream::batch_of({"never"}), Ack::disk),
-        [](auto) {});
-    REQUIRE(comes_true([&] { return size() == Offset{16}; }));
-  }
+  if (uncommitted_end) REQUIRE(append_uncommitted(site, Offset{16}));
   site.nodes.stop(3);
   site.nodes.start({4, 5});
   old = old + site.write("second", 80);
