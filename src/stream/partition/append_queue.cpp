@@ -1,6 +1,7 @@
 #include "stream/partition/append_queue.hpp"
 
 #include <iterator>
+#include <set>
 #include <utility>
 
 #include <fmt/format.h>
