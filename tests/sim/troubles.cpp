@@ -2,6 +2,16 @@
 #include "world.hpp"
 
 namespace varve::sim {
+namespace {
+
+// Until a leader has committed a third voter, none of the others is a minority.
+bool needs_every_voter(const std::unique_ptr<Node>& node) {
+  return node->runs() && node->replica->leads() &&
+         std::ranges::count(node->replica->committed_members(), MemberRole::voter, &Member::role) <
+             3;
+}
+
+}  // namespace
 
 void World::fault() {
   if (calm_) return;
@@ -53,7 +63,9 @@ void World::fault() {
                             .times = 1'000'000});
       return;
     case 8:  // a disk is lost: once, for nobody can lose more than a minority
-      if (!weather_.changes_members || voters() < 3 || std::exchange(one_lost_, true)) return;
+      if (!weather_.changes_members || voters() < 3 ||
+          std::ranges::any_of(nodes_, needs_every_voter) || std::exchange(one_lost_, true))
+        return;
       node.replace();
       return restart(node, 300);
     case 9:  // its clock jumps, as when a node hastens an election
