@@ -154,7 +154,10 @@ Result<PinList> PinFile::recover() {
   generation_ = found.latest.generation;
   valid_slot_ = found.slot;
   slot_bytes_ = size == 2 * whole_pages(size / 2) ? size / 2 : 0;
-  if (!found.both_current) {
+  // After a failed sync, readers and snapshots would find a change that the disk does not have.
+  std::vector<std::byte> cached(size);
+  VARVE_TRY(file->read_at({0}, cached));
+  if (!found.both_current || !std::ranges::equal(cached, content.first(size))) {
     auto repaired = store(found.latest.pins);
     if (!repaired && !is_transient(repaired.error())) return repaired.error();
   }
