@@ -165,6 +165,21 @@ TEST_CASE("named pins: a full disk refuses a first pin, a failed sync fails the 
   CHECK(fails_with(append_text(log, "x"), Errc::failed));
 }
 
+TEST_CASE("named pins: after a failed sync, readers see the pins of the reopened log",
+          "[log][pin]") {
+  const auto storage = storage_with_pin();
+  {
+    Log log = open_log(storage);
+    storage->inject({.ops = {StorageOp::sync}, .name = "PINS"});
+    REQUIRE(fails_with(log.pin("outbox", {30}), Errc::failed));
+  }
+  const Log writer = open_log(storage);
+  Options reading = small_log();
+  reading.access = Access::read_only;
+  CHECK(listed(writer) == "outbox=20 ");
+  CHECK(listed(open_log(storage, reading)) == "outbox=20 ");
+}
+
 TEST_CASE("named pins: a replica keeps its own", "[log][pin]") {
   const auto storage = make_memory_storage();
   {
