@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "varve/detail/base/checksum.hpp"
 #include "varve/detail/base/guard.hpp"
 
 namespace varve::inline v0::http {
@@ -30,6 +31,11 @@ Failure page_failure(const Page& page, const EventStream::Cursor& cursor) {
 
 }  // namespace
 
+std::int64_t tag_of(const stream::TopicMetadata& topic) {
+  const std::string id = stream::to_text(topic.id);
+  return static_cast<std::int64_t>(detail::checksum(bytes(id)) >> 11);  // exact in JavaScript
+}
+
 std::string failure_event(const Failure& failure) {
   Json data = failure.to_json();
   data["retry"] = is_temporary(failure);
@@ -37,13 +43,20 @@ std::string failure_event(const Failure& failure) {
 }
 
 EventStream::EventStream(Context& context, Setup setup)
-    : context_(context), setup_(std::move(setup)) {}
+    : context_(context), setup_(std::move(setup)) {
+  if (setup_.topic_tag && *setup_.topic_tag != tag_of(*setup_.topic))
+    failure_.emplace(
+        404, "unknown_topic",
+        "the topic was deleted and created again; start a new stream without Last-Event-ID");
+}
 
 std::string EventStream::start(std::function<void()> wake) {
   wake_ = std::move(wake);
   std::string out;
   write_id(out);
-  return out + '\n';
+  out += '\n';
+  write_tagged_id(out);
+  return out;
 }
 
 std::string EventStream::pull() {
@@ -56,10 +69,11 @@ std::string EventStream::pull() {
     return out;
   }
   ended_ = true;
-  write_id(out);
-  if (failure_->status == 404 || failure_->status == 416)
-    out.insert(out.size() - 1, ended_id_suffix);
-  return out + failure_event(*failure_);
+  const bool can_resume = failure_->status != 404 && failure_->status != 416;
+  write_id(out, can_resume ? std::string_view() : ended_id_suffix);
+  out += failure_event(*failure_);
+  if (can_resume) write_tagged_id(out);
+  return out;
 }
 
 void EventStream::write_events(std::string& out) {
@@ -68,10 +82,11 @@ void EventStream::write_events(std::string& out) {
   while (entry_ < entries.size()) {
     if (out.size() >= piece_bytes) return;
     const Page::Entry& entry = entries[entry_];
+    const bool has_id =
+        setup_.cursors.size() <= exact_id_partitions_max || entry_ + 1 == entries.size();
     if (entry_sent_ == 0) {
       cursor.next = entry.offset + 1;
-      if (setup_.cursors.size() <= exact_id_partitions_max || entry_ + 1 == entries.size())
-        write_id(out);
+      if (has_id) write_id(out);
       out += "data: ";
     }
     const std::string_view piece = std::string_view(entry.text).substr(entry_sent_, piece_bytes);
@@ -79,6 +94,7 @@ void EventStream::write_events(std::string& out) {
     entry_sent_ += piece.size();
     if (entry_sent_ < entry.text.size()) return;
     out += '\n';
+    if (has_id) write_tagged_id(out);
     entry_sent_ = 0;
     ++entry_;
   }
@@ -89,11 +105,19 @@ void EventStream::write_events(std::string& out) {
   entry_ = 0;
 }
 
-void EventStream::write_id(std::string& out) const {
+void EventStream::write_id(std::string& out, std::string_view suffix) const {
   out += "id: ";
   for (const Cursor& cursor : setup_.cursors)
     fmt::format_to(std::back_inserter(out), "{}:{},", cursor.partition, cursor.next);
-  out.back() = '\n';
+  out.pop_back();
+  out.append(suffix) += '\n';
+}
+
+// A block without data changes where EventSource resumes, but not the ids that its program sees.
+void EventStream::write_tagged_id(std::string& out) const {
+  if (!setup_.topic_tag) return;
+  write_id(out, fmt::format(",{}:{}", topic_tag_partition, *setup_.topic_tag));
+  out += '\n';
 }
 
 void EventStream::check_topic() {

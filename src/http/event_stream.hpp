@@ -20,6 +20,11 @@ namespace varve::inline v0::http {
 // an event, and the request that comes back with its id is refused.
 inline constexpr std::string_view ended_id_suffix = ",ended";
 
+// Offsets repeat in a re-created topic, so the id that EventSource resumes with also has a hash of the
+// topic's id. It looks like the offset of one more partition, which earlier releases ignore.
+inline constexpr std::int64_t topic_tag_partition = INT32_MAX;
+std::int64_t tag_of(const stream::TopicMetadata& topic);
+
 inline bool is_temporary(const Failure& failure) {
   return failure.status == 429 || failure.status == 503;
 }
@@ -43,6 +48,7 @@ class EventStream : public std::enable_shared_from_this<EventStream> {
     stream::Isolation isolation = stream::Isolation::read_committed;
     bool whole_topic = false;  // also follows partitions that are added
     std::vector<Cursor> cursors{};
+    std::optional<std::int64_t> topic_tag{};  // of the topic that `cursors` refer to
   };
 
   EventStream(Context& context, Setup setup);
@@ -60,7 +66,8 @@ class EventStream : public std::enable_shared_from_this<EventStream> {
 
  private:
   void write_events(std::string& out);
-  void write_id(std::string& out) const;
+  void write_id(std::string& out, std::string_view suffix = {}) const;
+  void write_tagged_id(std::string& out) const;
   void check_topic();
   void request_pages();
   void request_page(std::size_t index);

@@ -111,6 +111,17 @@ std::map<std::int64_t, std::int64_t> parse_event_id(const std::string& id) {
   return offsets;
 }
 
+std::optional<std::int64_t> topic_tag_for(const Exchange& exchange,
+                                          const stream::TopicMetadata& topic,
+                                          const std::map<std::int64_t, std::int64_t>& resumed) {
+  if (const auto found = resumed.find(topic_tag_partition); found != resumed.end())
+    return found->second;
+  const bool is_event_source =
+      exchange.request.header("accept").value_or("").find("text/event-stream") != std::string::npos;
+  if (!is_event_source || exchange.parameter("topic_id")) return std::nullopt;
+  return tag_of(topic);
+}
+
 void tail(Exchange& exchange, bool whole_topic) {
   exchange.request_kind = stream::CompletedRequest::Kind::consume;
   const stream::TopicPtr topic = exchange.find_topic(Operation::read, exchange.variable("topic"));
@@ -126,7 +137,7 @@ void tail(Exchange& exchange, bool whole_topic) {
     exchange.respond(std::make_shared<EventStream>(
         exchange.context(),
         EventStream::Setup{exchange.caller.principal, topic, isolation_of(exchange), whole_topic,
-                           std::move(cursors)}));
+                           std::move(cursors), topic_tag_for(exchange, *topic, resumed)}));
   };
   std::vector<stream::TopicPartition> partitions;
   if (whole_topic) {

@@ -37,6 +37,31 @@ class Tailing(GatewayTest):
         self.produce("t", ["first", "second"])
         self.refused(410, "stream_ended", "GET", "/v1/topics/" + path, None, resume)
 
+    def test_event_source_resumes_only_in_its_own_topic(self):
+        def reconnect(events):
+            return self.tail("t/events", {"Last-Event-ID": events.last_id})
+
+        self.serve()
+        self.produce("t", "a")
+        events = self.tail("t/events?from=start", {"Accept": "text/event-stream"})
+        self.assertEqual((events.values(1), events.last_id), (["a"], "0:1"))
+        self.assertEqual(list(events.block()), ["id"])
+        self.produce("t", "b")
+        self.server.stop()
+        self.server.start()
+        events = reconnect(events)
+        self.assertEqual((events.values(1), events.last_id), (["b"], "0:2"))
+        events.block()
+        self.call("DELETE", "/v1/topics/t", status=204)
+        self.produce("t", "xyz")
+        events = reconnect(events)
+        failure = events.next()
+        self.assertIs(failure["retry"], False)
+        self.assertIn("created again", failure["error"]["message"])
+        self.assertRaises(EOFError, events.next)
+        self.refused(410, "stream_ended", "GET", "/v1/topics/t/events", None,
+                     {"Last-Event-ID": events.last_id})
+
     def test_backlog_then_live_records_in_order(self):
         self.serve()
         self.create("t", 3)
