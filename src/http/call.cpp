@@ -84,8 +84,13 @@ stream::TopicPtr Call::find_topic(Operation operation, std::string_view topic) c
   return existing_topic(topic);
 }
 
+bool Call::has_metadata() const {
+  const auto cluster = catalog().cluster();
+  return !cluster || cluster->ready;
+}
+
 void Call::require_metadata() const {
-  if (const auto cluster = catalog().cluster(); cluster && !cluster->ready)
+  if (!has_metadata())
     throw Failure(503, "broker_not_available",
                   "this node has not joined its cluster yet; retry later, or ask another node");
 }

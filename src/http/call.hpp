@@ -82,7 +82,9 @@ class Call : public std::enable_shared_from_this<Call> {
   stream::TopicPtr find_topic(Operation operation, std::string_view topic) const;
   // Throws unless the topic exists. Authorizes nothing.
   stream::TopicPtr existing_topic(std::string_view topic) const;
-  // Throws status 503 on a node that has not joined its cluster, and so knows no topics.
+  // False on a node that has not joined its cluster, and so knows no topics or users.
+  bool has_metadata() const;
+  // Throws status 503 unless has_metadata().
   void require_metadata() const;
 
   gateway::Caller caller;

@@ -12,11 +12,10 @@ namespace varve::inline v0::http {
 namespace {
 
 // A node that is starting or stopping may not know a topic, a user or an ACL that exists.
-bool may_lack_metadata(const stream::Service& service, const Failure& failure) {
+bool may_lack_metadata(const Call& call, const Failure& failure) {
   if (failure.status != 401 && failure.status != 404 && failure.code != "access_denied")
     return false;
-  const auto cluster = service.catalog().cluster();
-  return service.is_closed() || (cluster && !cluster->ready);
+  return call.service().is_closed() || !call.has_metadata();
 }
 
 }  // namespace
@@ -66,7 +65,7 @@ void Exchange::end_event_stream(const Failure& failure) {
 void Exchange::fail(const Failure& failure) {
   if (request.method == "GET" && (name == "tail_topic" || name == "tail_partition")) {
     if (is_temporary(failure)) return end_event_stream(failure);
-    if (may_lack_metadata(service(), failure))
+    if (may_lack_metadata(*this, failure))
       return end_event_stream(
           {503, "broker_not_available",
            "this node is stopping or has not joined its cluster yet; retry later"});

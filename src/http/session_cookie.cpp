@@ -87,7 +87,7 @@ void set_session_cookie(Exchange& exchange, std::string_view token) {
 }
 
 void require_known_users(const Exchange& exchange) {
-  if (const auto cluster = exchange.catalog().cluster(); cluster && !cluster->ready)
+  if (!exchange.has_metadata())
     throw Failure(503, "broker_not_available",
                   "this node has not joined its cluster yet, so it knows no users; check that a "
                   "majority of the nodes is running");

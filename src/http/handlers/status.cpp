@@ -30,7 +30,7 @@ void get_health(Exchange& exchange) { exchange.respond(200, {{"status", "ok"}});
 void get_readiness(Exchange& exchange) {
   if (exchange.context().stopping || exchange.service().is_closed())
     throw Failure(503, "broker_not_available", "the broker is stopping");
-  if (const auto cluster = exchange.catalog().cluster(); cluster && !cluster->ready)
+  if (!exchange.has_metadata())
     throw Failure(503, "broker_not_available", "this node has not joined its cluster yet");
   get_health(exchange);
 }
