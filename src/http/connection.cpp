@@ -66,15 +66,17 @@ std::function<void()> Connection::waker() {
   };
 }
 
-void Connection::read_more(std::size_t size) {
+void Connection::read_more(std::size_t size, bool ends_line) {
   if (std::exchange(reading_, true)) return;
   if (input_.empty()) input_.shrink_to_fit();
   const auto buffer = std::make_shared<std::vector<std::byte>>(size);
-  socket_->read(*buffer, [self = shared_from_this(), buffer](std::size_t count) {
+  auto received = [self = shared_from_this(), buffer](std::size_t count) {
     self->reading_ = false;
-    self->input_ += text(Bytes(*buffer).first(count));
+    self->input_ += count == 0 ? std::string_view("\n") : text(Bytes(*buffer).first(count));
     self->resume();
-  });
+  };
+  using AtEnd = net::Stream::AtEnd;
+  socket_->read(*buffer, std::move(received), ends_line ? AtEnd::report : AtEnd::close);
 }
 
 void Connection::send(std::string data) {

@@ -39,7 +39,8 @@ class Connection : public std::enable_shared_from_this<Connection> {
 
   // Appends up to `size` bytes to `input_`. The end of input closes the Stream and discards its
   // output, so read only when everything is sent: `nc` closes its side after the last request.
-  void read_more(std::size_t size);
+  // With `ends_line`, the end of input appends a newline instead.
+  void read_more(std::size_t size, bool ends_line = false);
 
   void send(std::string data);
   bool is_sending() const noexcept { return socket_->queued_bytes() != 0; }

@@ -100,7 +100,7 @@ void JsonConnection::await_input() {
   } else if (!std::exchange(receiving_, true)) {
     socket_->set_deadline(context_.limits.transfer_timeout, "the line took too long");
   }
-  read_more(line_read_bytes);
+  read_more(line_read_bytes, !input_.empty());
 }
 
 std::shared_ptr<JsonCall> JsonConnection::make_call() {

@@ -232,16 +232,17 @@ void Stream::check_deadlines() {
 
 // ---- reading -----------------------------------------------------------------------------------
 
-void Stream::read(std::span<std::byte> into, std::function<void(std::size_t size)> done) {
+void Stream::read(std::span<std::byte> into, std::function<void(std::size_t size)> done,
+                  AtEnd at_end) {
   if (!open_ || closing_) return;
-  auto completed = [self = shared_from_this(), done = std::move(done)](
+  auto completed = [self = shared_from_this(), at_end, done = std::move(done)](
                        const asio::error_code& error, std::size_t size) {
     self->close_if_throws([&] {
       if (self->closing_) return;
       // Few peers end TLS with an alert; every protocol here delimits its own messages.
-      if (error == asio::error::eof || error == asio::ssl::error::stream_truncated)
-        return self->close(std::string(peer_closed));
-      if (error) return self->close(error.message());
+      const bool ended = error == asio::error::eof || error == asio::ssl::error::stream_truncated;
+      if (ended && at_end == AtEnd::close) return self->close(std::string(peer_closed));
+      if (error && !ended) return self->close(error.message());
       if (self->open_) done(size);
     });
   };

@@ -54,6 +54,7 @@ class Stream : public std::enable_shared_from_this<Stream> {
   static constexpr std::string_view loan_damaged = "a file became unreadable while it was sent";
 
   enum class Side : std::uint8_t { client, server };
+  enum class AtEnd : std::uint8_t { close, report };
   using Closed = std::function<void(const std::string& why)>;
   // Keeps parts of a mapped file alive. Calling it checks that they still have the right content.
   using Loan = std::function<bool()>;
@@ -81,8 +82,9 @@ class Stream : public std::enable_shared_from_this<Stream> {
   // Reads at least one byte into `into` and calls `done` with the count. On an error or the end of
   // the stream it closes instead. One read at a time; to pause, do not start the next. `done` is
   // kept until the buffer is no longer used, so let it own the buffer. If `done` throws, the Stream
-  // closes.
-  void read(std::span<std::byte> into, std::function<void(std::size_t size)> done);
+  // closes. With AtEnd::report, the end of the stream is a count of 0, and writing still works.
+  void read(std::span<std::byte> into, std::function<void(std::size_t size)> done,
+            AtEnd at_end = AtEnd::close);
 
   // Queues one message made of `parts`, which `owner` keeps alive. Messages queued during one turn
   // of the event loop are sent together. Returns false, and queues nothing, if the Stream is closed

@@ -74,6 +74,13 @@ class JsonOverTcp(GatewayTest):
                          ["error", "error", "ok"])
         self.assertEqual(self.call("GET", "/v1/topics"), {"topics": []})
 
+    def test_the_last_line_needs_no_newline_but_must_be_whole(self):
+        self.serve()
+        for cut, status in [(1, "ok"), (2, "error")]:
+            replies = self.raw(lines([write("a"), write("b")])[:-cut], "json-tcp").splitlines()
+            self.assertEqual([json.loads(line)["status"] for line in replies], ["ok", status])
+        self.assertEqual(self.messages(), ["a", "b", "a"])
+
     def test_long_lines_and_http_close_the_connection(self):
         self.serve({"json_tcp.request_bytes_max": "1KiB"})
         for start in [b" " * 1025, b" " * 40_000, b"POST / HTTP/1.1\r\n\r\n"]:
