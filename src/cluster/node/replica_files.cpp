@@ -5,6 +5,7 @@
 #include "cluster/node/local_state.hpp"
 #include "raft/node/recover.hpp"
 #include "varve/compress/codecs.hpp"
+#include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/raft/import.hpp"
 #include "varve/stream/codec.hpp"
@@ -79,9 +80,9 @@ Result<void> erase_replica(stream::Context& broker, const LocalReplica& replica)
                                  replica.group.topic);
 }
 
-Result<raft::LastEntry> last_entry_of(stream::Volume& volume, const LocalReplica& replica) {
-  VARVE_TRY_ASSIGN(const auto path, path_of(volume, folder_of(replica)));
-  return raft::last_entry(path);
+Result<raft::LastEntry> last_entry_of(stream::Context& broker, const LocalReplica& replica) {
+  VARVE_TRY_ASSIGN(const auto path, path_of(*broker.volume, folder_of(replica)));
+  return raft::last_entry(path, broker.journal.get(broker).value_or(nullptr));
 }
 
 Result<std::optional<raft::LastEntry>> last_entry_if_only_voter(stream::Context& broker,
@@ -89,12 +90,9 @@ Result<std::optional<raft::LastEntry>> last_entry_if_only_voter(stream::Context&
   VARVE_TRY_ASSIGN(const auto journal, broker.journal.get(broker));
   const auto path = path_of(*broker.volume, folder_of(replica));
   auto last = path ? raft::last_entry_of_only_voter(*path, journal) : path.error();
-  if (last.has_value() || last.error() == varve::Errc::no_space) return last;
-  for (const std::errc temporary :
-       {std::errc::too_many_files_open, std::errc::too_many_files_open_in_system,
-        std::errc::not_enough_memory, std::errc::no_space_on_device, std::errc::io_error,
-        std::errc::permission_denied})
-    if (last.error().code() == temporary) return last;
+  if (last.has_value() || detail::is_transient(last.error())) return last;
+  const std::error_code code = last.error().code();
+  if (code == std::errc::io_error || code == std::errc::permission_denied) return last;
   return std::optional<raft::LastEntry>();
 }
 
@@ -109,7 +107,8 @@ Result<void> make_sole_survivor(NodeCore& core, const LocalReplica& replica, boo
   if (!empty && tiering != nullptr) VARVE_TRY(continue_after_archive(core, replica, *tiering));
   VARVE_TRY_ASSIGN(const auto path, path_of(volume, folder_of(replica)));
   // Clients and partitions reject an epoch below one that they have seen. Kafka's has 31 bits.
-  return raft::recover_alone(path, Epoch{std::min(replica.generation, 1024u) << 20});
+  return raft::recover_alone(path, Epoch{std::min(replica.generation, 1024u) << 20},
+                             core.broker.journal.get(core.broker).value_or(nullptr));
 }
 
 }  // namespace varve::inline v0::cluster

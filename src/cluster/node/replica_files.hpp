@@ -12,7 +12,7 @@ namespace varve::inline v0::cluster {
 Result<void> erase_replica(stream::Context& broker, const LocalReplica& replica);
 
 // These two need a volume whose folders are directories.
-Result<raft::LastEntry> last_entry_of(stream::Volume& volume, const LocalReplica& replica);
+Result<raft::LastEntry> last_entry_of(stream::Context& broker, const LocalReplica& replica);
 // Makes it the only member of its generation; with `empty`, of a new log. May be repeated. `tiering`
 // is null unless the topic is tiered. If the archive then goes further than the replica, a new log
 // continues the archive instead.

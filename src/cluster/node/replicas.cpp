@@ -18,9 +18,9 @@ Status replica_closed() {
 }
 
 // The survivor of a forced recovery may continue an old copy, and then lacks this replica's records.
-std::optional<std::string> reason_to_keep_unchosen(stream::Volume& volume,
+std::optional<std::string> reason_to_keep_unchosen(stream::Context& broker,
                                                    const LocalReplica& replica) {
-  const auto last = last_entry_of(volume, replica);
+  const auto last = last_entry_of(broker, replica);
   const bool is_empty =
       last ? last->index == 0
            : last.error() == varve::Errc::invalid_argument || detail::is_missing(last.error());
@@ -214,8 +214,7 @@ void Replicas::start_renew(const GroupId& group, Slot& slot, const Assignment& w
   const auto renew = [this, record, recovers, survives, tiering, empty = wanted.restarts_empty,
                       damage = reason_to_keep(group, recovers)]() -> Result<void> {
     std::optional<std::string> reason = damage;
-    if (!reason && recovers && !survives)
-      reason = reason_to_keep_unchosen(*core_.broker.volume, record);
+    if (!reason && recovers && !survives) reason = reason_to_keep_unchosen(core_.broker, record);
     if (!recovers) VARVE_TRY(core_.local.store(std::vector{record}));
     VARVE_TRY(survives && !empty ? core_.kept.salvage_if_damaged(folder_of(record))
                                  : dispose(record, reason));
@@ -338,7 +337,7 @@ void Replicas::start_last_entry(const GroupId& group, Slot& slot) {
   const auto tell =
       core_.on_strand<Result<raft::LastEntry>>(std::exchange(slot.on_last_entry, nullptr));
   const auto read = [this, record = *slot.record, tell] {
-    tell(last_entry_of(*core_.broker.volume, record));
+    tell(last_entry_of(core_.broker, record));
     return Result<void>();
   };
   run(group, slot, read, [](Slot&) {});

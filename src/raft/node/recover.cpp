@@ -43,7 +43,7 @@ struct Stopped {
 };
 
 Result<Stopped> open_stopped(const std::filesystem::path& directory,
-                             const std::shared_ptr<Journal>& journal = nullptr) {
+                             const std::shared_ptr<Journal>& journal) {
   const auto refuse = [&](const char* why) {
     return Error(Errc::invalid_argument, directory.string() + ": " + why);
   };
@@ -121,7 +121,12 @@ Result<void> make_alone(ReplicaLog& log, PersistentState& state, const std::stri
 }
 
 Result<LastEntry> last_entry(const std::filesystem::path& directory) {
-  const auto end = read_log_end(directory, nullptr);
+  return last_entry(directory, nullptr);
+}
+
+Result<LastEntry> last_entry(const std::filesystem::path& directory,
+                             const std::shared_ptr<Journal>& journal) {
+  const auto end = read_log_end(directory, journal);
   if (!end) return end.error();
   return end->last;
 }
@@ -134,11 +139,12 @@ Result<std::optional<LastEntry>> last_entry_of_only_voter(const std::filesystem:
 }
 
 Result<void> recover_alone(const std::filesystem::path& directory) {
-  return recover_alone(directory, Epoch{});
+  return recover_alone(directory, Epoch{}, nullptr);
 }
 
-Result<void> recover_alone(const std::filesystem::path& directory, Epoch floor) {
-  auto stopped = open_stopped(directory);
+Result<void> recover_alone(const std::filesystem::path& directory, Epoch floor,
+                           const std::shared_ptr<Journal>& journal) {
+  auto stopped = open_stopped(directory, journal);
   if (!stopped) return stopped.error();
   ReplicaLog& log = stopped->idle->log();
   if (floor.value > stopped->state.term) stopped->state.enter(floor.value);

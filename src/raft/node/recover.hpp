@@ -10,12 +10,17 @@
 
 namespace varve::inline v0::raft {
 
+// `journal` is the open journal that the replica has used, or null. It releases the lease of a crash.
+
 // Like recover_alone(directory), and the replica continues in an epoch above `floor`. The lost
 // members may have used epochs that this replica has never seen.
-VARVE_EXPORT Result<void> recover_alone(const std::filesystem::path& directory, Epoch floor);
+VARVE_EXPORT Result<void> recover_alone(const std::filesystem::path& directory, Epoch floor,
+                                        const std::shared_ptr<Journal>& journal);
+
+VARVE_EXPORT Result<LastEntry> last_entry(const std::filesystem::path& directory,
+                                          const std::shared_ptr<Journal>& journal);
 
 // Like last_entry(directory), but empty unless the replica is the only voter that its log lists.
-// `journal` is the open journal that the replica has used, or null. It releases the lease of a crash.
 VARVE_EXPORT Result<std::optional<LastEntry>> last_entry_of_only_voter(
     const std::filesystem::path& directory, const std::shared_ptr<Journal>& journal);
 
