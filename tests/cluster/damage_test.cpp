@@ -290,8 +290,14 @@ TEST_CASE("cluster: checking an only voter after a crash releases its journal le
   }
   const auto files = open_file_storage(crashed.path() / "_journal", false).value();
   const auto journal = varve::Journal::open(files).value();
-  const auto last = raft::last_entry_of_only_voter(crashed.path() / folder.filename(), journal);
-  CHECK(last.value().has_value());
+  const fs::path replica = crashed.path() / folder.filename();
+  SECTION("the check") {
+    CHECK(raft::last_entry_of_only_voter(replica, journal).value().has_value());
+  }
+  SECTION("the choice of a survivor") {
+    CHECK(raft::last_entry(replica, journal).value().index > 0);
+  }
+  SECTION("a forced recovery") { CHECK(raft::recover_alone(replica, {}, journal).has_value()); }
   journal->close().value();
   varve::detail::LeaseTable leases;
   varve::detail::scan_leases(varve::detail::read_journal(files).value(), leases).value();

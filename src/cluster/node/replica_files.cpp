@@ -92,7 +92,9 @@ Result<std::optional<raft::LastEntry>> last_entry_if_only_voter(stream::Context&
   auto last = path ? raft::last_entry_of_only_voter(*path, journal) : path.error();
   if (last.has_value() || detail::is_transient(last.error())) return last;
   const std::error_code code = last.error().code();
-  if (code == std::errc::io_error || code == std::errc::permission_denied) return last;
+  if (code == std::errc::io_error || code == std::errc::permission_denied ||
+      code == std::errc::no_space_on_device)
+    return last;
   return std::optional<raft::LastEntry>();
 }
 
