@@ -63,6 +63,38 @@ async function suite(nodes, where) {
     await node.call('DELETE', 'v1/topics/events');
     await alert('live tail stopped');
   });
+
+  await step(`${where}: EventSource resumes after a restart, but not in a re-created topic`, async () => {
+    const connection = { route: null };
+    await produce('old');
+    const seen = await page.evaluateHandle(() => {
+      const list = [];
+      const source = new globalThis.EventSource('v1/topics/events/partitions/0/events?from=start');
+      source.onmessage = (event) => list.push(`${event.lastEventId} ${JSON.parse(event.data).value}`);
+      source.addEventListener('failure', ({ data }) => {
+        const { retry, error } = JSON.parse(data);
+        if (!retry) list.push(error.code);
+      });
+      return list;
+    });
+    const received = (count) => until('an event', async () => (await seen.jsonValue()).length >= count);
+    const crash = async () => {
+      await Promise.all(nodes.map((one) => one.stop('SIGKILL')));
+      await Promise.all(nodes.map((one) => one.start()));
+    };
+    await received(1);
+    await crash();
+    await produce('resumed');
+    await received(2);
+    await page.route(/\/events\?from=start/, (route) => { connection.route = route; }, { times: 1 });
+    await crash();
+    await node.call('DELETE', 'v1/topics/events');
+    for (const value of ['first', 'second', 'third']) await produce(value);
+    await until('the reconnection', () => connection.route);
+    await connection.route.continue();
+    await received(3);
+    assert.deepEqual(await seen.jsonValue(), ['0:1 old', '0:2 resumed', 'unknown_topic']);
+  });
 }
 
 module.exports = async () => {
