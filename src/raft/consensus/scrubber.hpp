@@ -102,19 +102,19 @@ class Scrubber {
 
   ReplicaPoint position_{};
   std::uint64_t next_at_ms_ = 0;
-  bool scrubbing_ = false;
-  bool comparing_ = false;
   std::optional<Error> damage_{};
   std::optional<int> asked_before_start_{};     // requests for an entry that blocks the start
   std::optional<ReplicaPoint> others_begin_{};  // the earliest start of another log after it
   int unrepaired_ = 0;                          // failed repairs in a row before a start
+  bool scrubbing_ = false;
+  bool comparing_ = false;
   // An entry in an unreadable segment, and how far after it the search for the next segment is.
   std::uint64_t unreadable_ = 0;
   std::uint64_t skipped_ = 0;
   std::optional<Error> segment_damage_{};  // until a pass meets no entry that it cannot repair
   bool pass_is_clean_ = true;
-  std::optional<Offset> suspect_{};
   bool suspect_went_last_ = false;
+  std::optional<Offset> suspect_{};
   ScannedRange compared_{};
   std::uint64_t yields_ = 0;  // attempts to transfer leadership since the last repair
   std::uint64_t next_yield_ms_ = 0;
