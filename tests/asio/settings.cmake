@@ -18,3 +18,7 @@ if(TARGET varve_stream)
   target_link_libraries(${target} PRIVATE varve::stream)
   target_compile_definitions(${target} PRIVATE VARVE_TEST_STREAM)
 endif()
+# Before version 15, clang cannot compile a coroutine with this one check of UndefinedBehaviorSanitizer.
+if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 15)
+  target_compile_options(${target} PRIVATE -fno-sanitize=function)
+endif()
