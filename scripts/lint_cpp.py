@@ -20,6 +20,8 @@ ROOT = Path(__file__).resolve().parent.parent
 INCLUDE_DIRECTORIES = [ROOT / name for name in ("include", "src", "src/core", "tests", "bench")]
 INCLUDE = re.compile(r'^\s*#\s*include\s*[<"]([^">]+)[">]', re.MULTILINE)
 PASSED = Path(os.environ.get("VARVE_TOOLS", Path.home() / ".cache/varve")) / "lint"
+# The analyzer of version 14 takes the memory of a std::function for a leak.
+ANALYZER = "clang-tidy-19"
 
 
 @dataclass
@@ -80,12 +82,13 @@ def plan(build: Path, chosen: set[Path]) -> list[Batch]:
 
 
 def check(batch: Batch, build: Path, chosen: set[Path], analyze: bool) -> str:
-    """Returns clang-tidy's findings in the chosen files of a batch."""
+    """Returns the findings of the analyzer, or of the other checks, in a batch's chosen files."""
     inputs = sorted(reached(batch.files))
     reported = [{"name": str(file)} for file in inputs if file in chosen]
-    command = ["clang-tidy", "--quiet", f"--config-file={ROOT}/.clang-tidy", "--header-filter=.*",
+    command = [ANALYZER if analyze else "clang-tidy", "--quiet",
+               f"--config-file={ROOT}/.clang-tidy", "--header-filter=.*",
                f"--line-filter={json.dumps(reported)}",
-               *([] if analyze else ["--checks=-clang-analyzer-*"])]
+               "--checks=-*,clang-analyzer-*" if analyze else "--checks=-clang-analyzer-*"]
     key = str((command, batch.flags)).replace(str(build), "").replace(str(ROOT), "").encode()
     contents = b"".join(file.read_bytes() for file in [ROOT / ".clang-tidy", *inputs])
     stamp = PASSED / hashlib.sha256(key + contents).hexdigest()
@@ -115,9 +118,10 @@ def lint(build: Path, files: list[Path], analyze: bool, jobs: int) -> bool:
             print(f"skipped {file.name}: it is for another version of libraft", flush=True)
             chosen.remove(file)
     clean = True
+    batches = plan(build, chosen)
+    runs = [(batch, False) for batch in batches] + [(batch, True) for batch in batches if analyze]
     with ThreadPoolExecutor(jobs) as pool:
-        for findings in pool.map(lambda batch: check(batch, build, chosen, analyze),
-                                 plan(build, chosen)):
+        for findings in pool.map(lambda run: check(run[0], build, chosen, run[1]), runs):
             print(findings, end="", flush=True)
             clean = clean and not findings
     return clean
