@@ -109,7 +109,7 @@ bool PeerConnection::take_messages() {
     received_(envelope, payload);
     at += size;
   }
-  std::memmove(in_.data(), in_.data() + at, filled_ - at);
+  if (at != 0) std::memmove(in_.data(), in_.data() + at, filled_ - at);
   filled_ -= at;
   if (filled_ == 0) give_back(in_);
   return stream_->is_open();
