@@ -21,7 +21,7 @@ Result<CheckpointInfo> Log::checkpoint(Offset offset, const SaveHandler& save,
   if (impl_->replica && !core.options.replicator->supports_checkpoints())
     return Error(Errc::invalid_argument, "the replicator of this log does not support checkpoints");
   const auto begin = std::chrono::steady_clock::now();
-  const std::uint64_t truncations = core.truncations.count().load();
+  const std::uint64_t truncations = core.truncations.completed();
   const auto check = [&] {
     return check_checkpoint_offset(core, *impl_->manifest, offset, truncations);
   };

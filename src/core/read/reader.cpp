@@ -160,6 +160,8 @@ Result<bool> Reader::Impl::renew_list(const Error& error) {
 }
 
 Result<void> Reader::Impl::open_segment() {
+  // The list may now end below visible_, where a writer is at work. without_truncation() retries.
+  if (truncated()) return Errc::offset_out_of_range;
   frames_.reset();  // until all else is there: memory may run out on the way
   file_.reset();
   index_ = {};

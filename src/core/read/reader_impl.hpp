@@ -38,7 +38,7 @@ struct Reader::Impl : detail::RecordCursor {
       : core_(std::move(core)), options_(options) {
     next = from.value;
     truncations = &core_->truncations.count();
-    truncations_seen = truncations->load();
+    truncations_seen = core_->truncations.completed();
   }
 
   Result<bool> step();  // to the next record; false: there is none yet

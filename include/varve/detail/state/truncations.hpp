@@ -18,6 +18,13 @@ class alignas(64) Truncations {
  public:
   const std::atomic<std::uint64_t>& count() const noexcept { return count_; }
 
+  // The count to start from. Waits for a running truncation, whose caller may still show the old end.
+  std::uint64_t completed() const noexcept {
+    if (count_.load() == 0) return 0;
+    const std::lock_guard lock(mutex_);
+    return ends_.size();
+  }
+
   // Records a truncation at `end`. The caller lowers the watermarks and publishes the segment list
   // before it releases the returned lock.
   std::unique_lock<std::mutex> add(std::uint64_t end) {

@@ -1,0 +1,26 @@
+#include "varve/detail/state/truncations.hpp"
+
+#include <atomic>
+#include <chrono>
+#include <future>
+
+#include "support/catch.hpp"
+
+namespace varve::detail {
+namespace {
+
+TEST_CASE("truncations: one that still shows the old end does not count as completed", "[state]") {
+  Truncations truncations;
+  CHECK(truncations.completed() == 0);
+  std::atomic<int> end{10};
+  auto truncating = truncations.add(4);
+  auto consistent =
+      std::async(std::launch::async, [&] { return truncations.completed() == 1 && end == 4; });
+  (void)consistent.wait_for(std::chrono::milliseconds(100));  // for a reader that does not wait
+  end = 4;
+  truncating.unlock();
+  CHECK(consistent.get());
+}
+
+}  // namespace
+}  // namespace varve::detail
