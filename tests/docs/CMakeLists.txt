@@ -5,7 +5,8 @@ add_test(
     Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/compile.py" #
     "${PROJECT_SOURCE_DIR}/README.md" "${PROJECT_SOURCE_DIR}/docs" -- #
     "${CMAKE_CXX_COMPILER}" -std=c++20 -fsyntax-only -Werror "-I${PROJECT_SOURCE_DIR}/include"
-    "-I${CMAKE_CURRENT_SOURCE_DIR}")
+    "-I${CMAKE_CURRENT_SOURCE_DIR}" #
+    -DASIO_HAS_CO_AWAIT -DASIO_HAS_STD_COROUTINE) # as the guide asks of users of clang
 
 add_test(
   NAME "docs: their links resolve"
