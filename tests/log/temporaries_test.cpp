@@ -1,7 +1,9 @@
 // Accessors that are called on a temporary, and views of byte containers.
 #include <algorithm>
 #include <array>
+#include <memory>
 #include <type_traits>
+#include <utility>
 
 #include "support/log_tools.hpp"
 
@@ -35,7 +37,10 @@ static_assert(!HasByteView<std::vector<int>> && !HasByteView<decltype("literal")
 
 TEST_CASE("accessors: the result of a temporary outlives it", "[api]") {
   auto& context = Error(Errc::corrupt, long_text).context();
-  auto& code = Error(Errc::corrupt).code();
+  // Named, because gcc 14 takes a std::error_code from a temporary for a reference into it.
+  auto error = std::make_unique<Error>(Errc::corrupt);
+  auto& code = std::move(*error).code();
+  error.reset();
   auto& report = open_log(make_memory_storage()).recovery();
   std::vector<std::string> values;
   for (const Record& record : two_records().records()) values.emplace_back(text(*record.value));
