@@ -30,6 +30,18 @@ TEST_CASE("kafka protocol: a newer ApiVersions request is answered in version 0"
   CHECK(client.call(wire::ApiVersionsRequest{"good-name", "1.0"}).error == Code::none);
 }
 
+TEST_CASE("kafka protocol: a client can ask for the versions without topic IDs") {
+  KafkaRig rig;
+  KafkaClient client(rig.server);
+  const auto all = client.call(wire::ApiVersionsRequest{"librdkafka", "1"}).apis;
+  const auto fewer = client.call(wire::ApiVersionsRequest{"varve-without-topic-ids", "1"}).apis;
+  std::vector<int> lowered;
+  for (std::size_t i = 0; i < all.size(); ++i)
+    if (fewer.at(i).version_max != all[i].version_max)
+      lowered.insert(lowered.end(), {fewer[i].key, fewer[i].version_max});
+  CHECK(lowered == std::vector{1, 12, 3, 9});
+}
+
 TEST_CASE("kafka protocol: CreateTopics has configs with a source, as the Java client requires") {
   KafkaRig rig;
   KafkaClient client(rig.server);

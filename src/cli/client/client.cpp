@@ -11,6 +11,7 @@
 #include <fmt/format.h>
 
 #include "diagnosis.hpp"
+#include "kafka/wire/software_name.hpp"
 #include "report.hpp"
 
 namespace varve::cli {
@@ -22,6 +23,7 @@ std::map<std::string, std::string> properties_of(const Connection& connection) {
   std::map<std::string, std::string> properties{
       {"bootstrap.servers", connection.broker_list()},
       {"client.id", "varve"},
+      {"client.software.name", kafka::wire::software_without_topic_ids},
       {"enable.sparse.connections", "false"},  // connect before the first request
       {"reconnect.backoff.ms", "50"},
       {"reconnect.backoff.max.ms", "1000"},

@@ -4,6 +4,7 @@
 #include "kafka/handlers/brokers.hpp"
 #include "kafka/handlers/features.hpp"
 #include "kafka/handlers/support.hpp"
+#include "kafka/wire/software_name.hpp"
 
 namespace varve::inline v0::kafka {
 namespace {
@@ -94,6 +95,13 @@ std::set<std::string> names_to_page(const Call& call,
   return names;
 }
 
+void withhold_topic_ids(wire::ApiVersionsResponse& response) {
+  for (auto& api : response.apis) {
+    if (api.key == wire::MetadataRequest::api.key) api.version_max = 9;
+    if (api.key == wire::FetchRequest::api.key) api.version_max = 12;
+  }
+}
+
 }  // namespace
 
 void handle(Call& call, wire::ApiVersionsRequest& request, wire::ApiVersionsResponse& response) {
@@ -106,6 +114,7 @@ void handle(Call& call, wire::ApiVersionsRequest& request, wire::ApiVersionsResp
     response.error = Code::invalid_request;
   } else {
     advertise_versions(call, response);
+    if (request.software_name == wire::software_without_topic_ids) withhold_topic_ids(response);
   }
 }
 
