@@ -11,8 +11,11 @@ from pathlib import Path
 # The process has one copy of these libraries, and their inline functions belong to that copy.
 LINKED = {"std", "__gnu_cxx", "__cxxabiv1", "__pstl", "fmt", "pugi", "re2", "grpc", "google",
           "absl"}
-# Names without a namespace, and those of std that nm cannot demangle.
-LINKED_C = re.compile(r"_ZN[KRO]*St|operator |DW\.ref\.|__clang_|"
+# nm cannot demangle every constrained template. N and a length begin a name outside std.
+MANGLED_STD = re.compile(r"_ZZ?(N[KRO]*)?(St|9__gnu_cxx)")
+MANGLED_NAMESPACE = re.compile(r"N[KRO]*(\d+)(?=(\w+))")
+# Names without a namespace.
+LINKED_C = re.compile(r"operator |DW\.ref\.|__clang_|"
                       r"_(init|fini|edata|end)$|__bss_start$")
 NAMESPACE = re.compile(r"(?<![\w:>)}\]])(\w+)::")
 # The linker defines a symbol for each version node in src/c/exports.map.
@@ -22,6 +25,8 @@ VERSION_NODE = re.compile(r"VARVE_C_\d+\.\d+")
 def is_foreign(symbol):
     if "varve" in symbol or VERSION_NODE.fullmatch(symbol):
         return False
+    if MANGLED_STD.match(symbol):
+        return not {rest[:int(size)] for size, rest in MANGLED_NAMESPACE.findall(symbol)} <= LINKED
     namespaces = set(NAMESPACE.findall(symbol))
     if namespaces:
         return not namespaces <= LINKED
@@ -39,6 +44,7 @@ def main(nm, prefix):
     assert is_foreign("asio::detail::scheduler::run(std::error_code&)")
     assert is_foreign("asio_detail_posix_thread_function")
     assert is_foreign("asio_signal_handler@@VARVE_C_0.2")
+    assert is_foreign("_ZSt4swapIN4asio8executorEEvRT_S3_")
     libraries = [one for one in Path(prefix).rglob("libvarve*") if one.suffix in (".a", ".so")]
     assert libraries, f"{prefix} has no libraries"
     found = False
