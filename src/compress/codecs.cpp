@@ -5,6 +5,7 @@
 #include <string>
 
 #include "varve/compress/decompress.hpp"
+#include "varve/detail/store/decompress.hpp"
 
 namespace varve::inline v0::compress {
 
@@ -40,23 +41,16 @@ Result<Compression> parse_compression(std::string_view text) {
 Result<std::vector<std::byte>> decompress(const Codec& codec, Bytes in, std::size_t bytes_max) {
   constexpr std::size_t first_bytes = 64 * 1024;
   constexpr std::size_t usual_ratio = 4;
-  std::size_t room = std::min(bytes_max, std::max(first_bytes, in.size() <= bytes_max / usual_ratio
-                                                                   ? in.size() * usual_ratio
-                                                                   : bytes_max));
-  for (;;) {
-    std::vector<std::byte> out(room);
-    auto size = codec.decompress(in, out);
-    if (!size.has_value()) return size.error();
-    if (*size) {
-      out.resize(**size);
-      return out;
-    }
-    if (room == bytes_max)
-      return Error(Errc::batch_too_large, std::string(to_text(codec.id())) +
-                                              " decompresses to more than " +
-                                              std::to_string(bytes_max) + " bytes");
-    room = room <= bytes_max / usual_ratio ? room * usual_ratio : bytes_max;
-  }
+  std::vector<std::byte> out;
+  const auto size = detail::decompress_up_to(
+      codec, in, std::max(first_bytes, in.size() * usual_ratio), bytes_max, out);
+  if (!size.has_value()) return size.error();
+  if (!*size)
+    return Error(Errc::batch_too_large, std::string(to_text(codec.id())) +
+                                            " decompresses to more than " +
+                                            std::to_string(bytes_max) + " bytes");
+  out.resize(**size);
+  return out;
 }
 
 }  // namespace varve::inline v0::compress

@@ -23,6 +23,7 @@
 #include "varve/detail/base/endian.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/store/codec.hpp"
+#include "varve/detail/store/decompress.hpp"
 #include "varve/detail/store/format.hpp"
 #include "varve/detail/store/frame_reader.hpp"
 #include "varve/result.hpp"
@@ -120,20 +121,6 @@ struct NativeBody {
   std::int64_t base_time_ms = 0;  // what the records' times count from
 };
 
-// Decompresses up to `stated` bytes. The frame may be forged, so a size that is out of proportion
-// gets memory only as the codec asks for it.
-inline Result<std::optional<std::size_t>> decompress_up_to(const Codec& codec, Bytes stored,
-                                                           std::size_t stated,
-                                                           std::vector<std::byte>& scratch) {
-  const std::size_t plausible =
-      std::max({std::size_t{4} << 20, 1024 * stored.size(), scratch.size()});
-  for (std::size_t room = std::min(stated, plausible);; room = std::min(stated, 4 * room)) {
-    if (scratch.size() < room) scratch.resize(room);
-    auto size = codec.decompress(stored, std::span(scratch).first(room));
-    if (!size.has_value() || size->has_value() || room == stated) return size;
-  }
-}
-
 // Decompresses the body of a compressed frame into `scratch`, which only ever grows.
 inline Result<NativeBody> decompress_body(const Frame& frame, const std::string& file,
                                           Codecs codecs, std::vector<std::byte>& scratch) {
@@ -153,7 +140,10 @@ inline Result<NativeBody> decompress_body(const Frame& frame, const std::string&
                       std::to_string(static_cast<unsigned>(*prefix->codec)) +
                       "), which is not among Options::codecs; add the codec and reopen the log"));
   }
-  const auto size = decompress_up_to(*codec, stored, prefix->native_bytes, scratch);
+  // The frame may be forged, so a size that is out of proportion is not allocated at once.
+  const std::size_t plausible =
+      std::max({std::size_t{4} << 20, 1024 * stored.size(), scratch.size()});
+  const auto size = decompress_up_to(*codec, stored, plausible, prefix->native_bytes, scratch);
   if (!size.has_value() && size.error() != Errc::corrupt) return size.error();
   if (!size.has_value() || *size != std::optional<std::size_t>(prefix->native_bytes))
     return Error(Errc::corrupt, told("the frame's records cannot be decompressed"));
