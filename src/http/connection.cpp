@@ -67,14 +67,11 @@ std::function<void()> Connection::waker() {
 }
 
 void Connection::read_more(std::size_t size, bool ends_line) {
-  // Asio does not report the end a second time.
-  if (input_ended_) return socket_->close(std::string(net::Stream::peer_closed));
   if (std::exchange(reading_, true)) return;
   if (input_.empty()) input_.shrink_to_fit();
   const auto buffer = std::make_shared<std::vector<std::byte>>(size);
   auto received = [self = shared_from_this(), buffer](std::size_t count) {
     self->reading_ = false;
-    self->input_ended_ = count == 0;
     self->input_ += count == 0 ? std::string_view("\n") : text(Bytes(*buffer).first(count));
     self->resume();
   };

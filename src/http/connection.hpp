@@ -55,7 +55,6 @@ class Connection : public std::enable_shared_from_this<Connection> {
   void drop(std::string_view why);
 
   bool reading_ = false;
-  bool input_ended_ = false;
   bool advancing_ = false;
   bool resume_again_ = false;
   SteadyClock::time_point last_sent_ = SteadyClock::now();

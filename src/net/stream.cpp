@@ -235,6 +235,7 @@ void Stream::check_deadlines() {
 void Stream::read(std::span<std::byte> into, std::function<void(std::size_t size)> done,
                   AtEnd at_end) {
   if (!open_ || closing_) return;
+  if (input_ended_) return close(std::string(peer_closed));  // Asio reports the end only once
   auto completed = [self = shared_from_this(), at_end, done = std::move(done)](
                        const asio::error_code& error, std::size_t size) {
     self->close_if_throws([&] {
@@ -243,6 +244,7 @@ void Stream::read(std::span<std::byte> into, std::function<void(std::size_t size
       const bool ended = error == asio::error::eof || error == asio::ssl::error::stream_truncated;
       if (ended && at_end == AtEnd::close) return self->close(std::string(peer_closed));
       if (error && !ended) return self->close(error.message());
+      self->input_ended_ = ended;
       if (self->open_) done(size);
     });
   };

@@ -82,7 +82,8 @@ class Stream : public std::enable_shared_from_this<Stream> {
   // Reads at least one byte into `into` and calls `done` with the count. On an error or the end of
   // the stream it closes instead. One read at a time; to pause, do not start the next. `done` is
   // kept until the buffer is no longer used, so let it own the buffer. If `done` throws, the Stream
-  // closes. With AtEnd::report, the end of the stream is a count of 0, and writing still works.
+  // closes. With AtEnd::report, the end of the stream is a count of 0, and writing still works
+  // until the next read, which closes.
   void read(std::span<std::byte> into, std::function<void(std::size_t size)> done,
             AtEnd at_end = AtEnd::close);
 
@@ -158,6 +159,7 @@ class Stream : public std::enable_shared_from_this<Stream> {
   asio::ip::tcp::endpoint local_;
   Trust trust_ = Trust::none;
   bool open_ = true;
+  bool input_ended_ = false;
   std::optional<std::string> closing_;  // the reason, once closing has been requested
   Closed closed_;
   std::function<void()> written_;
