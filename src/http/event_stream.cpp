@@ -29,6 +29,14 @@ Failure page_failure(const Page& page, const EventStream::Cursor& cursor) {
   return failure;
 }
 
+std::string unverified_event(const stream::TopicMetadata& topic) {
+  const Json data = {{"message",
+                      "Last-Event-ID does not identify the topic; if it was created again, records "
+                      "are skipped; pass topic_id to prevent that"},
+                     {"topic_id", stream::to_text(topic.id)}};
+  return "event: unverified\ndata: " + to_line(data) + '\n';
+}
+
 }  // namespace
 
 std::int64_t tag_of(const stream::TopicMetadata& topic) {
@@ -54,7 +62,7 @@ std::string EventStream::start(std::function<void()> wake) {
   wake_ = std::move(wake);
   std::string out;
   write_id(out);
-  out += '\n';
+  out += setup_.unverified ? unverified_event(*setup_.topic) : "\n";
   write_tagged_id(out);
   return out;
 }

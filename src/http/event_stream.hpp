@@ -49,6 +49,7 @@ class EventStream : public std::enable_shared_from_this<EventStream> {
     bool whole_topic = false;  // also follows partitions that are added
     std::vector<Cursor> cursors{};
     std::optional<std::int64_t> topic_tag{};  // of the topic that `cursors` refer to
+    bool unverified = false;  // tells the client that `cursors` may refer to an earlier topic
   };
 
   EventStream(Context& context, Setup setup);

@@ -122,6 +122,14 @@ std::optional<std::int64_t> topic_tag_for(const Exchange& exchange,
   return tag_of(topic);
 }
 
+// A browser's EventSource drops events that its page does not listen for. Other clients may take
+// an event of a new type for a record.
+bool is_browser_event_source(const Request& request) {
+  return request.header("accept") == "text/event-stream" &&
+         request.header("cache-control") == "no-cache" &&
+         request.header("user-agent").value_or("").starts_with("Mozilla/");
+}
+
 void tail(Exchange& exchange, bool whole_topic) {
   exchange.request_kind = stream::CompletedRequest::Kind::consume;
   const stream::TopicPtr topic = exchange.find_topic(Operation::read, exchange.variable("topic"));
@@ -134,10 +142,14 @@ void tail(Exchange& exchange, bool whole_topic) {
     for (EventStream::Cursor& cursor : cursors)
       if (const auto found = resumed.find(cursor.partition); found != resumed.end())
         cursor = {cursor.partition, found->second, true};
+    const bool unverified = !resumed.empty() && !resumed.contains(topic_tag_partition) &&
+                            !exchange.parameter("topic_id") &&
+                            is_browser_event_source(exchange.request);
     exchange.respond(std::make_shared<EventStream>(
         exchange.context(),
         EventStream::Setup{exchange.caller.principal, topic, isolation_of(exchange), whole_topic,
-                           std::move(cursors), topic_tag_for(exchange, *topic, resumed)}));
+                           std::move(cursors), topic_tag_for(exchange, *topic, resumed),
+                           unverified}));
   };
   std::vector<stream::TopicPartition> partitions;
   if (whole_topic) {

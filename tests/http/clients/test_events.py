@@ -1,5 +1,6 @@
 """Server-sent events: resuming, failures, many clients and slow clients."""
 
+import json
 import resource
 import unittest
 
@@ -36,6 +37,25 @@ class Tailing(GatewayTest):
         self.call("DELETE", "/v1/topics/t", status=204)
         self.produce("t", ["first", "second"])
         self.refused(410, "stream_ended", "GET", "/v1/topics/" + path, None, resume)
+
+    def test_only_a_browser_is_told_that_its_id_does_not_identify_the_topic(self):
+        def first_block(headers, query=""):
+            return Events(self.open("GET", "/v1/topics/t/events" + query, None, headers)).block()
+
+        self.serve()
+        self.produce("t", "ab")
+        topic_id = self.call("GET", "/v1/topics/t")["id"]
+        browser = {"Accept": "text/event-stream", "Cache-Control": "no-cache",
+                   "User-Agent": "Mozilla/5.0"}
+        bare = {**browser, "Last-Event-ID": "0:1"}
+        event = first_block(bare)
+        self.assertEqual((event["id"], event["event"], json.loads(event["data"])["topic_id"]),
+                         ("0:1", "unverified", topic_id))
+        self.assertEqual(first_block(bare, "?topic_id=" + topic_id), {"id": "0:1"})
+        self.assertEqual(first_block({**bare, "User-Agent": "curl/8"}), {"id": "0:1"})
+        self.assertEqual(first_block(browser), {"id": "0:2"})
+        tagged = self.tail("t/events", browser).block()["id"]
+        self.assertEqual(first_block({**browser, "Last-Event-ID": tagged}), {"id": "0:2"})
 
     def test_event_source_resumes_only_in_its_own_topic(self):
         def reconnect(events):

@@ -95,6 +95,20 @@ async function suite(nodes, where) {
     await received(3);
     assert.deepEqual(await seen.jsonValue(), ['0:1 old', '0:2 resumed', 'unknown_topic']);
   });
+
+  await step(`${where}: EventSource that was cut right after an event learns that its topic is unverified`, async () => {
+    const cut = { contentType: 'text/event-stream', body: 'retry: 10\nid: 0:2\ndata: {"value":"old"}\n\nid: 0:2,21' };
+    await page.route(/\/events\?from=0/, (route) => route.fulfill(cut), { times: 1 });
+    const seen = await page.evaluateHandle(() => {
+      const list = [];
+      const source = new globalThis.EventSource('v1/topics/events/partitions/0/events?from=0');
+      source.onmessage = ({ data }) => list.push(JSON.parse(data).value);
+      source.addEventListener('unverified', ({ data }) => list.push(JSON.parse(data).topic_id));
+      return list;
+    });
+    await until('the record', async () => (await seen.jsonValue()).includes('third'));
+    assert.deepEqual(await seen.jsonValue(), ['old', (await node.call('GET', 'v1/topics/events')).id, 'third']);
+  });
 }
 
 module.exports = async () => {
