@@ -44,7 +44,10 @@ class Descriptor {
     return *this;
   }
   ~Descriptor() {
-    if (fd_ >= 0) ::close(fd_);
+    if (fd_ < 0) return;
+    const int cause = errno;  // of a failure that the caller has yet to report
+    ::close(fd_);
+    errno = cause;
   }
 
   explicit operator bool() const noexcept { return fd_ >= 0; }
