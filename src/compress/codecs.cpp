@@ -5,7 +5,7 @@
 #include <string>
 
 #include "varve/compress/decompress.hpp"
-#include "varve/detail/store/decompress.hpp"
+#include "varve/detail/base/decompress.hpp"
 
 namespace varve::inline v0::compress {
 

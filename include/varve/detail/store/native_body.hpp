@@ -20,10 +20,10 @@
 
 #include "varve/batch_view.hpp"
 #include "varve/compression.hpp"
+#include "varve/detail/base/decompress.hpp"
 #include "varve/detail/base/endian.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/store/codec.hpp"
-#include "varve/detail/store/decompress.hpp"
 #include "varve/detail/store/format.hpp"
 #include "varve/detail/store/frame_reader.hpp"
 #include "varve/result.hpp"
