@@ -105,9 +105,10 @@ inline Descriptor open_at(const Directory& directory, const std::string& name, i
   int fd = open(O_NONBLOCK);
   struct stat status {};
   if (fd < 0 && errno == EAGAIN &&
-      ::fstatat(directory.fd.get(), name.c_str(), &status, AT_SYMLINK_NOFOLLOW) == 0 &&
-      S_ISREG(status.st_mode))
-    fd = open(0);
+      ::fstatat(directory.fd.get(), name.c_str(), &status, AT_SYMLINK_NOFOLLOW) == 0) {
+    errno = EAGAIN;  // a successful call may change it
+    if (S_ISREG(status.st_mode)) fd = open(0);
+  }
   return above_standard(fd);
 }
 
