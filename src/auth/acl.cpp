@@ -39,9 +39,10 @@ bool covers(const Acl& acl, Operation wanted) {
                                            has == Operation::remove || has == Operation::alter);
 }
 
-template <class Enum>
-Result<void> check_range(const char* field, Enum value, Enum first, Enum last) {
-  if (value >= first && value <= last) return {};
+// `last` is an enumerator, or the number of a value that only Kafka has.
+template <class Enum, class Last>
+Result<void> check_range(const char* field, Enum value, Enum first, Last last) {
+  if (value >= first && static_cast<int>(value) <= static_cast<int>(last)) return {};
   return Error(Errc::invalid_argument, std::string("the ACL's ") + field + " " +
                                            std::to_string(static_cast<int>(value)) +
                                            " is not valid here");
@@ -73,10 +74,10 @@ Result<void> validate(const Acl& acl) {
 Result<void> validate(const AclFilter& filter) {
   // Kafka also has delegation tokens and users as resources, and two operations on tokens. A filter
   // may ask for them, and finds nothing.
-  VARVE_TRY(check_range("resource type", filter.resource_type, ResourceType::any, ResourceType{7}));
+  VARVE_TRY(check_range("resource type", filter.resource_type, ResourceType::any, 7));
   VARVE_TRY(
       check_range("pattern type", filter.pattern_type, PatternType::any, PatternType::prefixed));
-  VARVE_TRY(check_range("operation", filter.operation, Operation::any, Operation{14}));
+  VARVE_TRY(check_range("operation", filter.operation, Operation::any, 14));
   return check_range("permission", filter.permission, Permission::any, Permission::allow);
 }
 

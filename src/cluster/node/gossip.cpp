@@ -214,12 +214,15 @@ bool Gossip::is_full(NodeId node) const {
 
 bool Gossip::may_lead(NodeId node) const {
   if (!is_alive(node) || is_full(node)) return false;
-  return !(node == core_.self() ? core_.stopping : find(node)->stopping);
+  if (node == core_.self()) return !core_.stopping;
+  const Peer* const peer = find(node);
+  return peer != nullptr && !peer->stopping;
 }
 
 bool Gossip::may_lead_since(NodeId node, Millis duration) const {
-  return may_lead(node) &&
-         (node == core_.self() || Clock::now() - find(node)->fit_since >= duration);
+  if (!may_lead(node)) return false;
+  const Peer* const peer = find(node);
+  return node == core_.self() || (peer != nullptr && Clock::now() - peer->fit_since >= duration);
 }
 
 Endpoints Gossip::endpoints(NodeId node) const {

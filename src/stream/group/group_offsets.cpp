@@ -31,7 +31,9 @@ std::string GroupKey::encode() const {
 
 std::optional<GroupKey> GroupKey::decode(std::string_view encoded) {
   WireReader in(encoded);
-  GroupKey key{static_cast<Kind>(in.i8()), in.string()};
+  const std::int8_t kind = in.i8();
+  if (kind == 0) return std::nullopt;  // also the result for an empty key
+  GroupKey key{static_cast<Kind>(kind), in.string()};
   if (key.is_offset())
     key.partition = {in.string(), in.i32()};
   else if (key.kind == Kind::member)
