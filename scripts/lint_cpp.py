@@ -20,7 +20,7 @@ ROOT = Path(__file__).resolve().parent.parent
 INCLUDE_DIRECTORIES = [ROOT / name for name in ("include", "src", "src/core", "tests", "bench")]
 INCLUDE = re.compile(r'^\s*#\s*include\s*[<"]([^">]+)[">]', re.MULTILINE)
 PASSED = Path(os.environ.get("VARVE_TOOLS", Path.home() / ".cache/varve")) / "lint"
-# The analyzer of version 14 takes the memory of a std::function for a leak.
+# Version 14 takes the memory of a std::function for a leak more often, and does not check errno.
 ANALYZER = "clang-tidy-19"
 
 

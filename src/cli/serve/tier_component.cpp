@@ -1,4 +1,6 @@
 // The tiered storage of `serve`.
+#include <sys/stat.h>
+
 #include <condition_variable>
 #include <fstream>
 #include <mutex>
@@ -78,7 +80,7 @@ class TierComponent final : public Component {
     file.close();
     std::error_code error;
     // The collector runs as another user. A file system without modes may refuse this.
-    std::filesystem::permissions(temporary, std::filesystem::perms{0644}, error);
+    (void)::chmod(temporary.c_str(), 0644);
     if (file) std::filesystem::rename(temporary, metrics_file_, error);
     return file && !error;
   }
