@@ -112,14 +112,15 @@ Result<void> change_profiles(const std::function<Result<void>(Profiles&)>& chang
   if (error) return profiles_error(profiles_path(), error.message());
   if (::mkdir(folder.c_str(), 0700) != 0 && errno != EEXIST) return profiles_io_error(path);
   const Owned<DIR, ::closedir> locked(::opendir(folder.c_str()));
-  if (!locked || ::flock(::dirfd(locked.get()), LOCK_EX) != 0) return profiles_io_error(path);
+  const int descriptor = locked ? ::dirfd(locked.get()) : -1;
+  if (descriptor < 0 || ::flock(descriptor, LOCK_EX) != 0) return profiles_io_error(path);
   Result<Profiles> profiles = load_profiles();
   if (!profiles) return profiles.error();
   VARVE_CLI_TRY(change(*profiles));
   const Json json = {
       {"version", profiles_version}, {"current", profiles->current}, {"profiles", profiles->all}};
   VARVE_CLI_TRY(replace_privately(path, json.dump(2) + '\n'));
-  if (::fsync(::dirfd(locked.get())) != 0) return profiles_io_error(path);
+  if (::fsync(descriptor) != 0) return profiles_io_error(path);
   return {};
 }
 
