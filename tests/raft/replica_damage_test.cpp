@@ -355,6 +355,43 @@ std::uint64_t asked_for(Script& script) {
   return fetch ? fetch->index : 0;
 }
 
+TEST_CASE("replica: one reply repairs a run of damaged entries", "[raft][replica]") {
+  Script script;
+  script.handle(2, AppendEntries{2, 1, 1, 1, Script::entries(2, 150)});
+  script.finish_storing();
+  script.handle(2, AppendEntries{2, 151, 2, 151, {}});
+  script.pass(11'000);  // until the restart point is saved
+  script.finish_storing();
+  script.handle(2, AppendEntries{2, 151, 2, 151, Script::entries(2, 50)});
+  script.finish_storing();
+  // Entries 112 to 181, of which 40 are committed here.
+  constexpr std::uint64_t entry_bytes = 56 + 8 + 8;
+  const std::uint64_t end = script.log->segments().front().bytes;
+  for (std::uint64_t from_end = 90; from_end > 20; --from_end)
+    REQUIRE(script.storage->flip_bit(detail::segment_name({0}),
+                                     8 * (end - from_end * entry_bytes + 60)));
+  const std::vector<std::byte> body(16);
+  const auto repaired_by_reply = [&](std::uint64_t index) {
+    script.handle(3, Fetched{index, 0, std::vector<FetchedEntry>(201 - index, {2, 0, 0, body})});
+    script.finish_storing();
+    return script.replica->repaired();
+  };
+
+  SECTION("while the replica runs") {
+    REQUIRE(asked_for(script) == 111);
+    CHECK(repaired_by_reply(111) == 40);
+  }
+  SECTION("on both sides of the restart point") {
+    script.restart();
+    script.pass(1100);
+    CHECK(repaired_by_reply(111) == 40);
+    REQUIRE(script.replica->installing());
+    CHECK(repaired_by_reply(151) == 70);
+    CHECK(script.replica->tail().last_index() == 201);
+  }
+  CHECK_FALSE(script.replica->failure());
+}
+
 TEST_CASE("replica: damage that nobody else has does not hide what comes after",
           "[raft][replica]") {
   Script script;

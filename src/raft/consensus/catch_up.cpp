@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "raft/consensus/entry_repair.hpp"
+
 namespace varve::inline v0::raft {
 namespace {
 
@@ -256,10 +258,17 @@ Result<void> CatchUp::write(StoreJob& job) const {
     entries.push_back(stored_form(arrived[i]));
   if (entries.empty() && !arrived.empty()) return {};
   if (job.damaged && !was_overwritten(log, arrived[job.known], *job.damaged)) {
-    auto repaired = log.repair(*job.damaged, {entries.data(), 1});
-    job.repaired = repaired.has_value();
+    // was_overwritten() has answered for one epoch only.
+    const auto other = std::find_if(entries.begin(), entries.end(), [&](const ReplicaEntry& one) {
+      return one.epoch != entries.front().epoch;
+    });
+    const auto repaired = repair_entries(log, *job.damaged, {entries.begin(), other});
+    if (repaired.has_value()) {
+      job.repaired = *repaired;
+      return {};
+    }
     // Errc::invalid_argument: a different entry was there, so the rest conflicts too.
-    if (repaired || repaired.error() != Errc::invalid_argument) return repaired;
+    if (repaired.error() != Errc::invalid_argument) return repaired.error();
   }
   Result<void> result;
   if (log.end().index > job.base + job.known) result = log.truncate(job.base + job.known);
@@ -270,7 +279,7 @@ Result<void> CatchUp::write(StoreJob& job) const {
 void CatchUp::note_stored(StoreJob& job) {
   Tail& tail = context_.tail;
   std::vector<FetchedEntry>& entries = job.arrived.entries;
-  if (job.repaired) entries.resize(job.known + 1);
+  if (job.repaired > 0) entries.resize(job.known + job.repaired);
   const std::uint64_t term = state_->term;
   note_fetched(entries);
   context_.log.commit(state_.restart_point().offset);  // a restart could replace the later entries
@@ -283,7 +292,7 @@ void CatchUp::note_stored(StoreJob& job) {
   for (std::size_t i = job.known; i < entries.size(); ++i)
     tail.append(entries[i].epoch, entries[i].records, 0);
   tail.trim(state_->index);
-  if (job.repaired) scrubber_.count_repair();
+  scrubber_.count_repairs(job.repaired);
   session_->bytes_since_flush += job.arrived.bytes;
   if (state_.restart_point_is_due(session_->bytes_since_flush) || state_->term != term) {
     state_.flush_first();

@@ -95,7 +95,7 @@ class CatchUp {
     std::size_t known = 0;                  // how many of them the log already has
     std::optional<ReplicaPoint> damaged{};  // the position of the next one, if it is damaged here
     Result<void> result{};
-    bool repaired = false;
+    std::size_t repaired = 0;  // entries
   };
 
   bool damaged() const noexcept { return scrubber_.damage().has_value(); }

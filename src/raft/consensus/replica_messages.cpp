@@ -131,7 +131,7 @@ void Replica::handle(const Member& from, const Fetched& message) {
   if (installing())
     catch_up_.receive(from, message);
   else if (scrubber_.damage() && message.index == scrubber_.position().index)
-    scrubber_.repair(message.entries.front());
+    scrubber_.repair(message.entries);
 }
 
 void Replica::handle(const Member& from, const Forgotten& message) {

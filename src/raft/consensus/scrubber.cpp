@@ -6,6 +6,8 @@
 #include <utility>
 #include <vector>
 
+#include "raft/consensus/entry_repair.hpp"
+
 namespace varve::inline v0::raft {
 namespace {
 
@@ -239,26 +241,39 @@ bool Scrubber::note_deleted(const Forgotten& message) {
   return false;
 }
 
-void Scrubber::repair(const FetchedEntry& intact) {
+void Scrubber::repair(std::span<const FetchedEntry> intact) {
   if (scrubbing_ || is_starting()) return;
   scrubbing_ = true;
-  const auto body =
-      std::make_shared<std::vector<std::byte>>(intact.body.begin(), intact.body.end());
-  const auto result = std::make_shared<Result<void>>();
-  const ReplicaEntry entry{{intact.epoch}, intact.records, intact.check, *body};
-  const ReplicaPoint after{position_.index + 1, position_.offset + intact.records};
+  struct Job {
+    std::vector<std::vector<std::byte>> bodies;
+    std::vector<ReplicaEntry> entries;
+    Result<std::size_t> count = std::size_t{0};
+  };
+  const auto job = std::make_shared<Job>();
+  // An entry that is not committed here may differ from the sender's.
+  const std::uint64_t until = blocks_start() ? context_.state->index : context_.tail.committed();
+  for (const FetchedEntry& one : intact.first(std::min(intact.size(), repair_entries_max))) {
+    job->bodies.emplace_back(one.body.begin(), one.body.end());
+    job->entries.push_back({{one.epoch}, one.records, one.check, job->bodies.back()});
+    if (position_.index + job->entries.size() >= until) break;
+  }
+  const ReplicaPoint after{position_.index + 1, position_.offset + intact.front().records};
   context_.host.run(
-      [this, body, result, entry, from = position_] {
-        *result = context_.log.repair(from, {&entry, 1});
+      [this, job, from = position_] {
+        job->count = repair_entries(context_.log, from, job->entries);
       },
-      [this, result, after] { note_repair(*result, after); }, false);
+      [this, job, after] {
+        if (!job->count.has_value()) return note_repair(job->count.error(), after);
+        count_repairs(*job->count);
+        note_repair({}, after);
+      },
+      false);
 }
 
 void Scrubber::note_repair(const Result<void>& result, const ReplicaPoint& after) {
   scrubbing_ = false;
   others_begin_.reset();
   if (result) {
-    ++repaired_;
     unrepaired_ = 0;
     yields_ = next_yield_ms_ = 0;
     compacted_by_.reset();

@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <span>
 
 #include "raft/consensus/engine_lifecycle.hpp"
 #include "raft/consensus/leader_tracker.hpp"
@@ -42,8 +43,8 @@ class Scrubber {
   void on_started() noexcept { unrepaired_ = 0; }
   bool blocks_start() const noexcept { return asked_before_start_.has_value(); }
 
-  // Writes another replica's copy over the damaged entry.
-  void repair(const FetchedEntry& intact);
+  // Writes another replica's copies, at least one, over the damaged entries after position().
+  void repair(std::span<const FetchedEntry> intact);
   // Another replica has deleted the damaged entry. Returns true if the scrubber gives up on damage
   // that blocks the start; CatchUp must then take over.
   bool note_deleted(const Forgotten& message);
@@ -73,7 +74,7 @@ class Scrubber {
 
   // Counts since the replica was opened.
   std::uint64_t repaired() const noexcept { return repaired_; }
-  void count_repair() noexcept { ++repaired_; }
+  void count_repairs(std::uint64_t entries) noexcept { repaired_ += entries; }
   std::uint64_t differences() const noexcept { return differences_; }
   const Differs& difference() const noexcept { return difference_; }  // the last one
 
