@@ -117,5 +117,6 @@ TEST_CASE("raft: a segment may be damaged where it begins", "[raft][damage]") {
     for (const RecordView& record : reader) values.emplace_back(text(*record.value));
     return values == expected;
   }));
-  CHECK(follower.log->replication().repaired > 0);
+  // A repair is counted after its sync, when readers already see it.
+  CHECK(comes_true([&] { return follower.log->replication().repaired > 0; }));
 }
