@@ -31,7 +31,9 @@ set(rules known_members vote_anyway)
 if(raft_SERIES STREQUAL "0.15")
   list(APPEND rules commit_own_term acknowledge_matching store_before_vote store_before_truncation)
   varve_sim_test("without its guard the engine loses records" "sim;long"
-                 --seed 1 --seeds 200 --without all --forgive-lies)
+                 --seed 1 --seeds 500 --without all --forgive-lies)
+  varve_sim_test("with its guard the engine loses none in the same runs" "sim;long"
+                 --seed 1 --seeds 500 --forgive-lies)
   set_tests_properties("sim: without its guard the engine loses records" PROPERTIES
                        PASS_REGULAR_EXPRESSION "offset [0-9]+ (differs|was acknowledged)")
 endif()

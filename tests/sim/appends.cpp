@@ -119,7 +119,7 @@ void World::note_result(const Batch& batch, const Result<OffsetRange>& range) {
            std::to_string(range->begin.value));
   check_write_quorum(range->end, batch.epoch);
   for (std::size_t i = 0; i < batch.values.size(); ++i)
-    acknowledged_.push_back({range->begin.value + i, batch.values[i]});
+    acknowledged_.push_back({range->begin.value + i, batch.values[i], batch.epoch});
   acknowledged_end_ = std::max(acknowledged_end_, range->end.value);
   outcome.acknowledged += batch.values.size();
 }
@@ -136,7 +136,7 @@ void World::await_quorum(Node& leader) {
 
 // A disk that was lost afterwards still counts.
 void World::check_write_quorum(Offset end, Epoch epoch) {
-  if (write_quorum_ <= 1) return;
+  if (write_quorum_ <= 1 || plan_.forgive_lies) return;
   ++outcome.quorum_checks;
   const auto disks = std::count_if(nodes_.begin(), nodes_.end(),
                                    [&](const auto& node) { return node->has_stored(end, epoch); });

@@ -51,6 +51,18 @@ void World::check_start(Node& node) {
             std::to_string(stored.value) + ", where no replica was truncated");
 }
 
+// A leader has every record that was acknowledged in an earlier term.
+void World::check_elected(const Node& leader) const {
+  const raft::Tail& tail = leader.replica->tail();
+  for (const Acknowledged& one : acknowledged_) {
+    if (one.epoch.value >= leader.replica->term()) continue;
+    const auto index = tail.first_reaching(one.offset + 1);
+    if (!index || (*index > tail.first_index() && tail.term_of(*index) != one.epoch.value))
+      violate("offset " + std::to_string(one.offset) + " was acknowledged, and the new leader " +
+              leader.address() + " lacks it");
+  }
+}
+
 void World::check(Node& node) {
   if (!node.runs()) return;
   const Replica& replica = *node.replica;
@@ -80,6 +92,7 @@ void World::check(Node& node) {
       violate("two leaders in term " + std::to_string(node.replica->term()));
     if (node.replica->term() <= abandoned_term_)
       violate("term " + std::to_string(node.replica->term()) + " is used again after a restore");
+    check_elected(node);
     if (!calm_ && weather_.confiding)
       end_reign(node);
     else if (!calm_ && weather_.stormy && !random_.one_in(4))

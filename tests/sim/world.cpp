@@ -21,6 +21,9 @@ void World::deliver(Node& from, const Member& to, std::vector<std::byte> message
     const auto* const entries = std::get_if<raft::AppendEntries>(&*said);
     if (entries != nullptr && entries->prev_index > 0 && !entries->entries.empty()) return;
   }
+  // A replica that learns of its own false acknowledgment stops, before any record is lost.
+  if (plan_.forgive_lies && std::holds_alternative<raft::Holdings>(*said) && !(**node).tampered)
+    return;
   auto& reminder = reminders_[{from.number, (**node).number}];
   if (std::holds_alternative<raft::Holdings>(*said) && (**node).tampered)
     reminder = std::make_shared<std::vector<std::byte>>(message);

@@ -199,6 +199,7 @@ class World {
   struct Acknowledged {
     std::uint64_t offset;
     std::uint64_t value;
+    Epoch epoch;
   };
   struct Batch {
     std::vector<std::uint64_t> values{};  // hashed
@@ -283,6 +284,7 @@ class World {
   void interrupt(Node& leader, Node& promoted, int patience);
   void heal();
   void check_start(Node& node);
+  void check_elected(const Node& leader) const;
   void check_end();
   void describe(const Node& node);
   Node* any_leader();
