@@ -119,7 +119,8 @@ class ReplicaLog {
 
   // Writes entries over those that stand after `from` and are damaged: what other replicas have
   // there, so the same to the last bit. Errors: Errc::invalid_argument, something else was there,
-  // by what stands after it; Errc::corrupt, more is damaged than entries.
+  // by what stands after it; Errc::corrupt, more is damaged than entries; Errc::failed, the sync
+  // failed, and the log must be opened again.
   virtual Result<void> repair(const ReplicaPoint& from, std::span<const ReplicaEntry> entries) = 0;
 
   // All replicas will have the records below that offset for ever: readers may see them. Never goes

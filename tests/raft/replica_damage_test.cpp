@@ -381,6 +381,23 @@ TEST_CASE("replica: one reply repairs a run of damaged entries", "[raft][replica
     REQUIRE(asked_for(script) == 111);
     CHECK(repaired_by_reply(111) == 40);
   }
+  SECTION("unless a sync fails") {
+    const std::uint64_t synced = GENERATE(0U, 3U);
+    const bool catches_up = GENERATE(false, true);
+    CAPTURE(synced, catches_up);
+    if (catches_up) {
+      script.restart();
+      script.pass(1100);
+      REQUIRE(repaired_by_reply(111) == 40);
+    } else {
+      REQUIRE(asked_for(script) == 111);
+    }
+    script.storage->inject({{StorageOp::sync}, detail::segment_name({0}), synced});
+    CHECK(repaired_by_reply(catches_up ? 151 : 111) == (catches_up ? 40 : 0));
+    REQUIRE(script.replica->failure());
+    CHECK(*script.replica->failure() == Errc::failed);
+    return;
+  }
   SECTION("on both sides of the restart point") {
     script.restart();
     script.pass(1100);

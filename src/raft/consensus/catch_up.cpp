@@ -8,10 +8,6 @@
 namespace varve::inline v0::raft {
 namespace {
 
-ReplicaEntry stored_form(const FetchedEntry& entry) noexcept {
-  return {{entry.epoch}, entry.records, entry.check, entry.body};
-}
-
 // Whether the damaged entry was a different one than the committed entry of that index. Epochs
 // never decrease, so a later entry tells. A whole segment may be unreadable, so the steps grow.
 bool was_overwritten(const ReplicaLog& log, const FetchedEntry& committed,

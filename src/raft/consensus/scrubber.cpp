@@ -254,7 +254,7 @@ void Scrubber::repair(std::span<const FetchedEntry> intact) {
   const std::uint64_t until = blocks_start() ? context_.state->index : context_.tail.committed();
   for (const FetchedEntry& one : intact.first(std::min(intact.size(), repair_entries_max))) {
     job->bodies.emplace_back(one.body.begin(), one.body.end());
-    job->entries.push_back({{one.epoch}, one.records, one.check, job->bodies.back()});
+    job->entries.emplace_back(stored_form(one)).body = job->bodies.back();
     if (position_.index + job->entries.size() >= until) break;
   }
   const ReplicaPoint after{position_.index + 1, position_.offset + intact.front().records};
@@ -273,6 +273,7 @@ void Scrubber::repair(std::span<const FetchedEntry> intact) {
 void Scrubber::note_repair(const Result<void>& result, const ReplicaPoint& after) {
   scrubbing_ = false;
   others_begin_.reset();
+  if (!result && result.error() == Errc::failed) return context_.control.fail(result.error());
   if (result) {
     unrepaired_ = 0;
     yields_ = next_yield_ms_ = 0;
