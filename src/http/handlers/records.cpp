@@ -130,6 +130,12 @@ bool is_browser_event_source(const Request& request) {
          request.header("user-agent").value_or("").starts_with("Mozilla/");
 }
 
+void describe_stream(NamedValues& headers, const stream::TopicMetadata& topic, bool unverified) {
+  headers.emplace_back("Varve-Topic-Id", stream::to_text(topic.id));
+  if (unverified) headers.emplace_back("Varve-Resume", "unverified");
+  headers.emplace_back("Access-Control-Expose-Headers", "Varve-Topic-Id, Varve-Resume");
+}
+
 void tail(Exchange& exchange, bool whole_topic) {
   exchange.request_kind = stream::CompletedRequest::Kind::consume;
   const stream::TopicPtr topic = exchange.find_topic(Operation::read, exchange.variable("topic"));
@@ -143,13 +149,13 @@ void tail(Exchange& exchange, bool whole_topic) {
       if (const auto found = resumed.find(cursor.partition); found != resumed.end())
         cursor = {cursor.partition, found->second, true};
     const bool unverified = !resumed.empty() && !resumed.contains(topic_tag_partition) &&
-                            !exchange.parameter("topic_id") &&
-                            is_browser_event_source(exchange.request);
+                            !exchange.parameter("topic_id");
+    describe_stream(exchange.response_headers, *topic, unverified);
     exchange.respond(std::make_shared<EventStream>(
         exchange.context(),
         EventStream::Setup{exchange.caller.principal, topic, isolation_of(exchange), whole_topic,
                            std::move(cursors), topic_tag_for(exchange, *topic, resumed),
-                           unverified}));
+                           unverified && is_browser_event_source(exchange.request)}));
   };
   std::vector<stream::TopicPartition> partitions;
   if (whole_topic) {

@@ -38,7 +38,23 @@ class Tailing(GatewayTest):
         self.produce("t", ["first", "second"])
         self.refused(410, "stream_ended", "GET", "/v1/topics/" + path, None, resume)
 
-    def test_only_a_browser_is_told_that_its_id_does_not_identify_the_topic(self):
+    def test_headers_show_that_a_stream_resumed_in_another_topic(self):
+        def described(headers, query=""):
+            reply = self.tail("t/events" + query, headers).response
+            return reply.getheader("Varve-Topic-Id"), reply.getheader("Varve-Resume")
+
+        self.serve()
+        self.produce("t", "a")
+        old = self.call("GET", "/v1/topics/t")["id"]
+        self.assertEqual(described({}), (old, None))
+        self.call("DELETE", "/v1/topics/t", status=204)
+        self.produce("t", "bc")
+        new = self.call("GET", "/v1/topics/t")["id"]
+        self.assertNotEqual(new, old)
+        self.assertEqual(described({"Last-Event-ID": "0:1"}), (new, "unverified"))
+        self.assertEqual(described({"Last-Event-ID": "0:1"}, "?topic_id=" + new), (new, None))
+
+    def test_only_a_browser_gets_the_unverified_event(self):
         def first_block(headers, query=""):
             return Events(self.open("GET", "/v1/topics/t/events" + query, None, headers)).block()
 
