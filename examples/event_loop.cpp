@@ -30,7 +30,7 @@ class Loop {
 
   // Returns a handler that passes its result to `task` on the loop's thread.
   template <class Task>
-  auto handler(Task task) {
+  auto handler(const Task& task) {
     return [this, task](const auto& result) {
       const std::lock_guard lock(mutex_);
       tasks_.emplace_back([task, result] { task(result); });

@@ -194,14 +194,16 @@ inline namespace VARVE_DETAIL_ASIO_NAME {
 template <class Token>
 auto async_append(Log& log, std::span<const Record> records, AppendOptions options, Token&& token) {
   return detail::VARVE_DETAIL_ASIO_NAME::initiate<OffsetRange>(
-      std::forward<Token>(token),
-      [&log, records, options](auto done) { return log.append_async(records, options, done); });
+      std::forward<Token>(token), [&log, records, options](const auto& done) {
+        return log.append_async(records, options, done);
+      });
 }
 template <class Token>
 auto async_append(Log& log, const Record& record, AppendOptions options, Token&& token) {
   return detail::VARVE_DETAIL_ASIO_NAME::initiate<OffsetRange>(
-      std::forward<Token>(token),
-      [&log, record, options](auto done) { return log.append_async(record, options, done); });
+      std::forward<Token>(token), [&log, record, options](const auto& done) {
+        return log.append_async(record, options, done);
+      });
 }
 
 // Log::watch. Completes with Result<void>: ECANCELED after any type of per-operation cancellation.
@@ -209,7 +211,7 @@ template <class Token>
 auto async_wait(const Log& log, Offset offset, Visible visible, Token&& token) {
   return detail::VARVE_DETAIL_ASIO_NAME::initiate<void>(
       std::forward<Token>(token),
-      [&log, offset, visible](auto ready) { return log.watch(offset, ready, visible); });
+      [&log, offset, visible](const auto& ready) { return log.watch(offset, ready, visible); });
 }
 template <class Token>
 auto async_wait(const Log& log, Offset offset, Token&& token) {
@@ -220,7 +222,7 @@ auto async_wait(const Log& log, Offset offset, Token&& token) {
 template <detail::VARVE_DETAIL_ASIO_NAME::Watchable Source, class Token>
 auto async_wait(Source& source, Token&& token) {
   return detail::VARVE_DETAIL_ASIO_NAME::initiate<void>(
-      std::forward<Token>(token), [&source](auto ready) { return source.watch(ready); });
+      std::forward<Token>(token), [&source](const auto& ready) { return source.watch(ready); });
 }
 
 // stream::Producer::append_async. Completes with Result<stream::Location>. It cannot be cancelled.
@@ -228,15 +230,17 @@ template <detail::VARVE_DETAIL_ASIO_NAME::TopicWriter Producer, class Token>
 auto async_append(Producer& producer, std::string_view topic, const Record& record, Token&& token) {
   using Location = typename decltype(producer.append(topic, record))::value_type;
   return detail::VARVE_DETAIL_ASIO_NAME::initiate<Location>(
-      std::forward<Token>(token),
-      [&producer, topic, record](auto done) { return producer.append_async(topic, record, done); });
+      std::forward<Token>(token), [&producer, topic, record](const auto& done) {
+        return producer.append_async(topic, record, done);
+      });
 }
 
 // stream::Consumer::commit_async. Completes with Result<void>. It cannot be cancelled.
 template <class Consumer, class Token>
 auto async_commit(Consumer& consumer, Token&& token) {
   return detail::VARVE_DETAIL_ASIO_NAME::initiate<void>(
-      std::forward<Token>(token), [&consumer](auto done) { return consumer.commit_async(done); });
+      std::forward<Token>(token),
+      [&consumer](const auto& done) { return consumer.commit_async(done); });
 }
 
 }  // namespace VARVE_DETAIL_ASIO_NAME

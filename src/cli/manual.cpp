@@ -88,6 +88,7 @@ std::string bash_case(const CommandInfo& command) {
   std::vector<std::string> commands;
   std::vector<std::string> flags;
   std::vector<std::string> with_text;
+  commands.reserve(command.commands.size());
   for (const CommandInfo& below : command.commands) commands.push_back(below.name);
   for (const ParameterInfo& flag : command.flags) {
     flags.insert(flags.end(), flag.names.begin(), flag.names.end());

@@ -285,7 +285,7 @@ void Stream::write_soon() {
 }
 
 // No pending operation may refer to the buffers, because end_loans() replaces them.
-void Stream::write_borrowed(const std::vector<asio::const_buffer>& buffers, auto completed) {
+void Stream::write_borrowed(const std::vector<asio::const_buffer>& buffers, const auto& completed) {
   asio::error_code error;
   if (!socket_.non_blocking()) socket_.non_blocking(true, error);
   const std::size_t size = error ? 0 : socket_.write_some(buffers, error);
@@ -338,7 +338,7 @@ void Stream::start_write() {
   auto completed = [self = shared_from_this()](const asio::error_code& error, std::size_t size) {
     self->close_if_throws([&] { self->finish_write(error, size); });
   };
-  if (!tls_ && loans_ > 0) return write_borrowed(buffers, std::move(completed));
+  if (!tls_ && loans_ > 0) return write_borrowed(buffers, completed);
   if (!tls_) return socket_.async_write_some(buffers, std::move(completed));
   tls_->joined.resize(std::min(asio::buffer_size(buffers), tls_write_bytes));
   asio::buffer_copy(asio::buffer(tls_->joined), buffers);

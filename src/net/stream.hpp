@@ -142,7 +142,7 @@ class Stream : public std::enable_shared_from_this<Stream> {
   void check_deadlines();
   void write_soon();
   void start_write();
-  void write_borrowed(const std::vector<asio::const_buffer>& buffers, auto completed);
+  void write_borrowed(const std::vector<asio::const_buffer>& buffers, const auto& completed);
   void end_loans();
   void finish_write(const asio::error_code& error, std::size_t size);
   void dequeue(std::size_t size);

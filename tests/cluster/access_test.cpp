@@ -6,7 +6,7 @@ namespace varve::cluster {
 namespace {
 
 bool accepts(auth::AccessControl& access, std::string_view password) {
-  return stream::wait_for<auth::PasswordCheck>([&](auto done) {
+  return stream::wait_for<auth::PasswordCheck>([&](const auto& done) {
            access.check_password("alice", password, "127.0.0.1", done);
          }) == auth::PasswordCheck::accepted;
 }

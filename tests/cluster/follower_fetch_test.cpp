@@ -28,7 +28,8 @@ struct Racks final : ServiceCalls {
             .selector = nodes.service(node).direct().open_replica_selector(std::to_string(rack))};
   }
   FetchedPartition run(std::int32_t node, const FetchRequest& sent) {
-    return wait_for<FetchResult>([&](auto done) { nodes.service(node).direct().fetch(sent, done); })
+    return wait_for<FetchResult>(
+               [&](const auto& done) { nodes.service(node).direct().fetch(sent, done); })
         .at(0);
   }
   Strings at_follower(std::int64_t end) {
@@ -82,7 +83,8 @@ TEST_CASE("follower fetch: a session may get ahead of the leader, and ends witho
   request.partitions.clear();
   const auto poll = [&](Millis wait) {
     request.wait = wait;
-    return wait_for<FetchSession::Changes>([&](auto done) { session->fetch(request, done); });
+    return wait_for<FetchSession::Changes>(
+        [&](const auto& done) { session->fetch(request, done); });
   };
   REQUIRE(session->update({{{{"t", 0}, 1}}}, {}));
   CHECK(poll(0ms).results.size() == 1);

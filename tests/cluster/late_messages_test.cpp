@@ -16,7 +16,7 @@ Response<typename M::Response> deliver(TestCluster& nodes, std::int32_t from, st
   const auto greeting = decode_response<Greeting>(
       raft::call_node(address, encode_request({{}, message::Hello{}}), {}));
   const raft::Node sender = raft::Node::start({.address = nodes.node(from).options.listen}).value();
-  const auto reply = stream::wait_for<Result<stream::Buffer>>([&](auto done) {
+  const auto reply = stream::wait_for<Result<stream::Buffer>>([&](const auto& done) {
     raft::NodeControl(sender).call(
         address, encode_request({greeting.value.cluster, std::move(message)}), patience, done);
   });

@@ -115,7 +115,7 @@ TEST_CASE("cluster: leadership returns on request if balancing is off", "[cluste
   nodes.leader("t");
   nodes.start();
   const auto elect = [&] {
-    return stream::wait_for<stream::Status>([&](auto done) {
+    return stream::wait_for<stream::Status>([&](const auto& done) {
              nodes.service(1).catalog().elect_leader({"t", 0}, done);
            })
         .code;

@@ -111,7 +111,7 @@ TEST_CASE("cluster: an imported broker keeps its offsets and grows", "[cluster][
     append_values(single, "t", numbered(0, 10));
     append_in_transaction(single, "aborted", false);
     commit_first(single, "t", 4);
-    REQUIRE(stream::wait_for<stream::Status>([&](auto done) {
+    REQUIRE(stream::wait_for<stream::Status>([&](const auto& done) {
               single.service()->catalog().write_values("auth", {{"user", "secret"}}, done);
             }).ok());
     CHECK(import_broker(first.directory, first.options).error() == Errc::locked);

@@ -18,7 +18,7 @@ kafka::QuotaName exact_name(const char* name) { return {kafka::QuotaName::Form::
 
 struct ThrottleRig {
   void set(const kafka::QuotaEntity& entity, QuotaKind kind, std::optional<double> value) const {
-    const auto write = [&](auto done) {
+    const auto write = [&](const auto& done) {
       catalog.write_values("quotas", {kafka::QuotaTable::encode(entity, kind, value)}, done);
     };
     REQUIRE(stream::wait_for<stream::Status>(write).ok());

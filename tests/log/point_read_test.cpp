@@ -26,6 +26,7 @@ std::string point_value(std::uint64_t offset) {
 void append_point_batch(Log& log, std::size_t count) {
   std::vector<std::string> values;
   std::vector<Record> records(count);
+  values.reserve(count);
   for (std::size_t i = 0; i < count; ++i) values.push_back(point_value(log.end_offset().value + i));
   for (std::size_t i = 0; i < count; ++i) {
     records[i].value = bytes(values[i]);

@@ -33,11 +33,11 @@ struct Host {
   bool leads() const { return log && log->replication().role == Replication::Role::leader; }
 
   Result<Offset> barrier() const {
-    return result_of_call<Offset>([&](auto done) { replicator->submit_barrier(done); });
+    return result_of_call<Offset>([&](const auto& done) { replicator->submit_barrier(done); });
   }
   Result<OffsetRange> submit(const std::vector<EncodedBatch>& batches, Offset end) {
     return result_of_call<OffsetRange>(
-        [&](auto done) { REQUIRE(log->submit(batches, end, Ack::os, done)); });
+        [&](const auto& done) { REQUIRE(log->submit(batches, end, Ack::os, done)); });
   }
 
   std::optional<raft::Node> node;

@@ -183,6 +183,7 @@ TEST_CASE("raft: many logs catch up within small limits, on a fixed number of th
     for (int record = 0; record < 5; ++record)
       REQUIRE(comes_true([&] { return append_text(log, "x", {}).has_value(); }));
   }
+  copies.reserve(count);
   for (std::size_t i = 0; i < count; ++i) copies.push_back(open(copy, i));
   for (const Log& log : copies)
     CHECK(comes_true([&] { return log.high_watermark() == Offset{5}; }));

@@ -18,7 +18,7 @@ Payload payload_of(std::string_view words) { return {bytes(words).begin(), bytes
 Result<Payload> call_from(const Host& from, const std::string& to, const Payload& request,
                           std::chrono::milliseconds timeout = call_timeout) {
   return result_of_call<Payload>(
-      [&](auto done) { from.control->call(to, request, timeout, done); });
+      [&](const auto& done) { from.control->call(to, request, timeout, done); });
 }
 
 void echo(const std::string& from, Payload request, const raft::Reply& reply) {
@@ -59,12 +59,12 @@ TEST_CASE("control: a leader vouches only for entries that it can compare", "[ra
   };
   const auto recall = [&] {
     return result_of_call<raft::Recollection>(
-               [&](auto done) { host.control->recall("test", "", done); })
+               [&](const auto& done) { host.control->recall("test", "", done); })
         .value();
   };
   const auto may_lack = [&](const raft::Recollection& other) {
     return result_of_call<raft::Confirmation>(
-               [&](auto done) { host.control->confirmed_status("test", other, done); })
+               [&](const auto& done) { host.control->confirmed_status("test", other, done); })
         .value()
         .may_lack_entries;
   };
@@ -193,7 +193,7 @@ TEST_CASE("calls: a name is resolved", "[raft][calls]") {
   const Host host;
   const auto resolve = [&](const char* address) {
     return result_of_call<std::vector<std::string>>(
-        [&](auto done) { host.control->resolve(address, done); });
+        [&](const auto& done) { host.control->resolve(address, done); });
   };
   const auto found = resolve("localhost:7400").value();
   CHECK(std::count(found.begin(), found.end(), "127.0.0.1:7400") == 1);
@@ -201,8 +201,9 @@ TEST_CASE("calls: a name is resolved", "[raft][calls]") {
 }
 
 Replication::Member member_at(const Host& leader, const std::string& address) {
-  const Replication state =
-      result_of_call<Replication>([&](auto done) { leader.control->status("test", done); }).value();
+  const Replication state = result_of_call<Replication>([&](const auto& done) {
+                              leader.control->status("test", done);
+                            }).value();
   for (const Replication::Member& member : state.members)
     if (member.address == address) return member;
   return {};
@@ -215,11 +216,11 @@ TEST_CASE("control: members are added, promoted and removed", "[raft][control]")
   Host fourth(Hosts::without_timeouts());
   const auto add = [&](const Host& at) {
     return result_of_call<void>(
-        [&](auto done) { at.control->add("test", fourth.address, false, done); });
+        [&](const auto& done) { at.control->add("test", fourth.address, false, done); });
   };
   const auto remove = [&] {
     return result_of_call<void>(
-        [&](auto done) { leader.control->remove("test", fourth.address, done); });
+        [&](const auto& done) { leader.control->remove("test", fourth.address, done); });
   };
   REQUIRE(append_text(*hosts.all[0].log, "x", {}));
   CHECK(fails_with(add(fourth), Errc::closed));
@@ -230,7 +231,7 @@ TEST_CASE("control: members are added, promoted and removed", "[raft][control]")
   REQUIRE(add(leader));
   CHECK_FALSE(member_at(leader, fourth.address).votes);
   REQUIRE(result_of_call<void>(
-      [&](auto done) { leader.control->set_role("test", fourth.address, true, done); }));
+      [&](const auto& done) { leader.control->set_role("test", fourth.address, true, done); }));
   CHECK(member_at(leader, fourth.address).votes);
   CHECK(comes_true([&] { return fourth.log->high_watermark() == Offset{1}; }));
 

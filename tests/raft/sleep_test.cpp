@@ -20,7 +20,8 @@ struct IdleHosts : Hosts {
   }
 
   static bool sleeps(const Host& host) {
-    return result_of_call<std::set<std::string>>([&](auto done) { host.control->awake_logs(done); })
+    return result_of_call<std::set<std::string>>(
+               [&](const auto& done) { host.control->awake_logs(done); })
         .value()
         .empty();
   }
@@ -59,10 +60,11 @@ TEST_CASE("raft: an idle group sleeps, and serves appends and barriers", "[raft]
 TEST_CASE("raft: a sleeping group changes its members and its leader", "[raft][sleep]") {
   IdleHosts hosts;
   Host& old = hosts.leader();
-  REQUIRE(result_of_call<void>([&](auto done) { old.control->transfer("test", "", done); }));
+  REQUIRE(result_of_call<void>([&](const auto& done) { old.control->transfer("test", "", done); }));
   hosts.await_sleep();
-  REQUIRE(result_of_call<void>(
-      [&](auto done) { hosts.leader().control->set_role("test", old.address, false, done); }));
+  REQUIRE(result_of_call<void>([&](const auto& done) {
+    hosts.leader().control->set_role("test", old.address, false, done);
+  }));
   hosts.await_sleep();
   CHECK(std::ranges::count(old.log->replication().members, true, &Replication::Member::votes) == 2);
 }
@@ -76,7 +78,7 @@ TEST_CASE("raft: a sleeping group replaces its leader", "[raft][sleep]") {
     const raft::Recollection lost{
         .from = "witness", .member = std::stoull(old.log->replication().id), .held = {1000, 1000}};
     CHECK_FALSE(result_of_call<raft::Confirmation>(
-        [&](auto done) { old.control->confirmed_status("test", lost, done); }));
+        [&](const auto& done) { old.control->confirmed_status("test", lost, done); }));
   }
   hosts.append();
   CHECK(&hosts.leader() != &old);

@@ -180,7 +180,7 @@ TEST_CASE("raft: listeners hear of commits and of a new leader", "[raft][submit]
   CHECK(comes_true([&] { return late.committed == 1; }));
 
   REQUIRE(result_of_call<void>(
-      [&](auto done) { leader.control->transfer("test", follower.address, done); }));
+      [&](const auto& done) { leader.control->transfer("test", follower.address, done); }));
   for (Seen* seen : {&early, &late, &node_wide})
     CHECK(seen->becomes(
         [](const Replication& now) { return now.role == Replication::Role::leader; }));

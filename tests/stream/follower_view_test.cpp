@@ -44,9 +44,10 @@ TEST_CASE("follower view: a snapshot ahead of the log's high watermark is not se
   const auto with_partition = [&](const std::function<void(const Partition&)>& use) {
     const auto partition = make_partition(context, ports, id, topic_id, settings);
     // Two turns of the strand: it opens the log, and then learns of the leader.
-    for (int i = 0; i < 2; ++i) wait_for<Status>([&](auto done) { partition->settle(done); });
+    for (int i = 0; i < 2; ++i)
+      wait_for<Status>([&](const auto& done) { partition->settle(done); });
     use(*partition);
-    wait_for<Status>([&](auto done) { partition->close(closed_status(), done); });
+    wait_for<Status>([&](const auto& done) { partition->close(closed_status(), done); });
   };
 
   with_partition([](const Partition& partition) {

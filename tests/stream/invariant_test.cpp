@@ -27,7 +27,7 @@ TEST_CASE("invariants: a violation takes the partition offline until it is reope
       std::make_shared<TopicSettings>(resolve_settings({}, host.context.options).value());
   const auto partition = make_partition(host.context, ports, {"t", 0}, Uuid{1}, settings);
   const auto produce = [&] {
-    return wait_for<ProduceResult>([&](auto done) {
+    return wait_for<ProduceResult>([&](const auto& done) {
       partition->produce(make_produce_request({"t", 0}, batch_of({"a"}), Ack::disk), done);
     });
   };
@@ -42,7 +42,7 @@ TEST_CASE("invariants: a violation takes the partition offline until it is reope
   CHECK(partition->view().status.code == Errc::storage_error);
   CHECK_THAT(partition->view().status.message, Catch::Contains("all is well"));
   CHECK(comes_true([&] { return produce().base_offset == 1; }));
-  wait_for<Status>([&](auto done) { partition->close(closed_status(), done); });
+  wait_for<Status>([&](const auto& done) { partition->close(closed_status(), done); });
 }
 
 TEST_CASE("invariants: a violation makes a coordinator's table refuse requests") {

@@ -42,7 +42,7 @@ TEST_CASE("fetch: a long poll ends with data, with enough data, or when it is ca
 
   request.partitions.pop_back();
   const auto cancelled =
-      wait_for<FetchResult>([&](auto done) { rig.service().fetch(request, done)(); });
+      wait_for<FetchResult>([&](const auto& done) { rig.service().fetch(request, done)(); });
   CHECK(cancelled.at(0).status.ok());
   request.wait = 1ms;
   CHECK(rig.call<FetchResult>(&Service::fetch, request).at(0).batches.empty());

@@ -189,13 +189,13 @@ struct ServiceCalls {
   // The same without waiting.
   template <class R>
   std::future<typename R::Reply> send(R request) {
-    return start<typename R::Reply>(&Service::send<R>, request);
+    return start<typename R::Reply>(&Service::send<R>, std::move(request));
   }
 
   // For other members of Service and those of Catalog: call<Status>(&Catalog::delete_topic, "t")
   template <class T, class Member, class... Args>
   T call(Member member, Args... args) {
-    return start<T>(member, args...).get();
+    return start<T>(member, std::move(args)...).get();
   }
 
   template <class T, class Member, class Class, class... Args>
@@ -203,9 +203,9 @@ struct ServiceCalls {
     auto promise = std::make_shared<std::promise<T>>();
     const Done<T> done = [promise](T value) { promise->set_value(std::move(value)); };
     if constexpr (std::same_as<Class, Catalog>)
-      (service().catalog().*member)(args..., done);
+      (service().catalog().*member)(std::move(args)..., done);
     else
-      (service().*member)(args..., done);
+      (service().*member)(std::move(args)..., done);
     return promise->get_future();
   }
 

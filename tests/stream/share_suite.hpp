@@ -14,7 +14,7 @@ inline Errc configure_group(ServiceCalls& rig, const std::string& group,
   AlterConfigRequest request{group};
   for (const auto& [key, value] : config) request.changes.push_back({key, ConfigOp::set, value});
   const auto status = wait_for<Status>(
-      [&](auto done) { alter_group_config(rig.service().catalog(), request, done); });
+      [&](const auto& done) { alter_group_config(rig.service().catalog(), request, done); });
   return status.code;
 }
 
@@ -53,10 +53,11 @@ struct ShareWorker {
 
   Errc say(ShareVerdict verdict, std::int64_t begin, std::int64_t end) const {
     const ShareVerdicts item{id, {{begin, end, verdict}}};
-    return wait_for<ItemErrors>([&](auto done) { session->acknowledge({item}, done); }).items.at(0);
+    return wait_for<ItemErrors>([&](const auto& done) { session->acknowledge({item}, done); })
+        .items.at(0);
   }
   void leave() const {
-    wait_for<ItemErrors>([&](auto done) { session->close({}, done); });
+    wait_for<ItemErrors>([&](const auto& done) { session->close({}, done); });
     REQUIRE(rig.ask(ShareHeartbeat{beat.group, beat.member, ShareHeartbeat::leave}).status.ok());
   }
   ShareProgress progress() const { return rig.ask(DescribeShareGroup{beat.group}).progress.at(0); }

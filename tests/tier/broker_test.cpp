@@ -107,7 +107,7 @@ struct TieredBroker {
     stream::FetchRequest request{.wait = std::chrono::seconds(60)};
     for (const std::int64_t offset : offsets) request.partitions.push_back({{"t", 0}, offset});
     return stream::wait_for<stream::FetchResult>(
-        [&](auto done) { broker->service()->fetch(request, done); });
+        [&](const auto& done) { broker->service()->fetch(request, done); });
   }
   std::vector<tier::ObjectInfo> objects() const { return store->list("partitions/", {}).value(); }
 };

@@ -121,7 +121,7 @@ TEST_CASE("restore: a transaction that ends the other way is another history", "
           stream::Errc::none);
   const auto open = stream::make_produce_request(
       {"t", 0}, stream::batch_of({"open"}, {{}, producer, 0, true}), Ack::disk);
-  stream::wait_for<stream::ProduceResult>([&](auto done) { service().produce(open, done); })
+  stream::wait_for<stream::ProduceResult>([&](const auto& done) { service().produce(open, done); })
       .status.result()
       .value();
   const Strings plain = site.write("plain", 40);

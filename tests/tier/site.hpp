@@ -128,7 +128,7 @@ class Site {
     const stream::FetchRequest request{{{{"t", 0}, from}}, stream::Isolation::read_committed, 60s};
     for (;;) {
       auto all = stream::wait_for<stream::FetchResult>(
-          [&](auto done) { broker().service()->fetch(request, done); });
+          [&](const auto& done) { broker().service()->fetch(request, done); });
       if (!all.at(0).status.ok() || !all[0].batches.empty()) return std::move(all[0]);
     }
   }

@@ -21,7 +21,7 @@ RecordTimes write_timed(Site& site, int count, bool with_strays) {
     if (builder.count() < 3) continue;
     const auto request =
         stream::make_produce_request({"t", 0}, builder.finish().value(), Ack::disk);
-    const auto produce = [&](auto done) { site.broker().service()->produce(request, done); };
+    const auto produce = [&](const auto& done) { site.broker().service()->produce(request, done); };
     stream::wait_for<stream::ProduceResult>(produce).status.result().value();
   }
   return times;

@@ -28,7 +28,7 @@ Result<cluster::Admin> first_that_responds(const AdminConnection& connection) {
   for (std::size_t at = 0; (at = list.find_first_not_of(' ', at)) != std::string::npos;) {
     const std::string address = list.substr(at, list.find(' ', at) - at);
     at += address.size();
-    const cluster::Admin admin(address, options);
+    cluster::Admin admin(address, options);
     const auto described = admin.describe();
     if (described && described->controller >= 0) return admin;
     if (best) continue;

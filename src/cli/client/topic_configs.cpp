@@ -13,7 +13,7 @@ using ConfigResource = Owned<rd_kafka_ConfigResource_t, rd_kafka_ConfigResource_
 // Converts units, which brokers do not understand.
 Result<std::string> config_value(const std::string& key, const std::string& value) {
   const bool is_time = key.ends_with(".ms");
-  const std::string word = normalized(value);
+  std::string word = normalized(value);
   // These values exist only in lower case, and released versions accept them in any.
   if (key == "cleanup.policy" || key == "compression.type" || word == "true" || word == "false")
     return word;

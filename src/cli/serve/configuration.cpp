@@ -9,7 +9,7 @@ namespace {
 
 // Topic settings have Kafka's names and values. Sizes and times may also have units.
 Result<std::string> topic_setting_text(const std::string& name, const std::string& given) {
-  const std::string text = normalized(given);
+  std::string text = normalized(given);
   if (text.find_first_not_of("-0123456789") == std::string::npos) return text;
   if (name.ends_with(".ms"))
     return parse_duration(text, std::chrono::milliseconds(1)).transform([](auto duration) {

@@ -96,7 +96,7 @@ class Settings {
   // The first name of each value is the one that is printed.
   template <class Enum>
   Setting& add_choice(std::string key, Enum& target,
-                      std::vector<std::pair<std::string, Enum>> choices) {
+                      const std::vector<std::pair<std::string, Enum>>& choices) {
     const auto parse = [choices](std::string_view text) -> Result<Enum> {
       std::string names;
       for (const auto& [name, value] : choices) {
@@ -137,14 +137,14 @@ class Settings {
 
   template <class Target, class Parse, class Show>
   Setting& add_parsed(std::string key, Target& target, Parse parse, Show show) {
-    const auto set = [&target, parse](const Value& value) -> Result<void> {
+    const auto set = [&target, parse = std::move(parse)](const Value& value) -> Result<void> {
       const auto parsed = parse(*value.text);
       if (!parsed.has_value()) return parsed.error();
       target = static_cast<Target>(*parsed);
       return {};
     };
-    Setting& added =
-        add({std::move(key), set, [&target, show] { return nlohmann::json(show(target)); }});
+    const auto get = [&target, show = std::move(show)] { return nlohmann::json(show(target)); };
+    Setting& added = add({std::move(key), set, get});
     added.is_number =
         std::is_integral_v<Target> || std::is_same_v<Target, std::chrono::milliseconds>;
     return added;

@@ -68,7 +68,7 @@ void Admission::start() {
       slot(std::move(found).value_or(Resolved{name}));
     };
     core_.transport.run<Resolved>(
-        [&](const raft::NodeControl& control, auto done) { control.resolve(name, done); },
+        [&](const raft::NodeControl& control, const auto& done) { control.resolve(name, done); },
         core_.on_strand<Result<Resolved>>(tell));
   }
 }

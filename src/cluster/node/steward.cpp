@@ -34,7 +34,7 @@ const Replication* Steward::state(const GroupId& group, std::uint32_t generation
 void Steward::recall(const GroupId& group, const std::string& leader,
                      Done<Result<raft::Recollection>> done) const {
   core_.transport.run<raft::Recollection>(
-      [&](const raft::NodeControl& control, auto tell) {
+      [&](const raft::NodeControl& control, const auto& tell) {
         control.recall(groups_.at(group).log, leader, tell);
       },
       core_.on_strand<Result<raft::Recollection>>(std::move(done)));
@@ -101,7 +101,7 @@ void Steward::tick() {
   polled_ = Clock::now();
   using Logs = std::set<std::string>;
   core_.transport.run<Logs>(
-      [](const raft::NodeControl& control, auto done) { control.awake_logs(done); },
+      [](const raft::NodeControl& control, const auto& done) { control.awake_logs(done); },
       core_.on_strand<Result<Logs>>([this](const Result<Logs>& awake) {
         for (auto& [group, tracked] : groups_)
           if (tracked.leads() && (!tracked.at_rest || !awake || awake->contains(tracked.log)))
@@ -155,7 +155,7 @@ void Steward::review(const GroupId& group) {
     if (self->again) review(group);
   };
   core_.transport.run<Replication>(
-      [&](const raft::NodeControl& control, auto done) {
+      [&](const raft::NodeControl& control, const auto& done) {
         // Nodes and clients ignore this leader, even if the replica with that epoch has failed.
         const Gossip::Hint* const hint = gossip_.hint(group);
         if (hint != nullptr && hint->report.generation == tracked.generation &&
@@ -228,7 +228,7 @@ void Steward::take_step(const GroupId& group, Tracked& tracked, const Step& step
   const std::size_t counted = step.kind == Step::Kind::transfer ? 0 : 1;
   changes_ += counted;
   tracked.step = step.kind;
-  const auto start = [&](const raft::NodeControl& control, auto done) {
+  const auto start = [&](const raft::NodeControl& control, const auto& done) {
     if (step.kind == Step::Kind::add)
       return control.add(tracked.log, step.address, step.votes, done);
     if (step.kind == Step::Kind::remove) return control.remove(tracked.log, step.address, done);
@@ -302,7 +302,7 @@ void Steward::elect(const GroupId& group, const Done<Status>& done) {
                  "node " + std::to_string(first) + " is down, full or not in sync"});
   }
   core_.transport.run<void>(
-      [&](const raft::NodeControl& control, auto tell) {
+      [&](const raft::NodeControl& control, const auto& tell) {
         control.transfer(found->second.log, core_.metadata->node(first)->address, tell);
       },
       core_.on_strand<Result<void>>([done](const Result<void>& result) {
@@ -325,7 +325,7 @@ void Steward::describe_roster(const std::string& from, const message::AskRoster&
   raft::Recollection known = ask.known;
   known.from = from;
   core_.transport.run<raft::Confirmation>(
-      [&](const raft::NodeControl& control, auto tell) {
+      [&](const raft::NodeControl& control, const auto& tell) {
         control.confirmed_status(groups_.at(ask.group).log, known, tell);
       },
       core_.on_strand<Result<raft::Confirmation>>(use));

@@ -35,6 +35,7 @@ class RoutedFetch : public std::enable_shared_from_this<RoutedFetch> {
 
   void dispatch() {
     std::vector<Router::Route> routes;
+    routes.reserve(request_.partitions.size());
     for (const stream::FetchPartition& one : request_.partitions)
       routes.push_back(router_.locate(one.from));
     stream::Deferred after;

@@ -163,6 +163,7 @@ void Router::on_transport(std::uint64_t id, Result<Buffer> result) {
 void Router::watch_outstanding() {
   std::vector<std::pair<std::uint64_t, Target>> targets;
   std::unique_lock lock(mutex_);
+  targets.reserve(outstanding_.size());
   for (const auto& [id, sent] : outstanding_) targets.emplace_back(id, sent.target);
   watching_ = !targets.empty();
   lock.unlock();

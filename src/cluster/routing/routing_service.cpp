@@ -101,6 +101,7 @@ class RoutingService final : public stream::Service {
   void route(Sent<stream::FetchOffsets>& sent) { route(sent, policy_for(sent.request.patience)); }
   void route(Sent<stream::CommitOffsets>& sent) {
     std::vector<TopicPartition> partitions;
+    partitions.reserve(sent.request.offsets.size());
     for (const stream::CommittedOffset& one : sent.request.offsets)
       partitions.push_back(one.partition);
     route(sent, until_known(std::move(partitions)));

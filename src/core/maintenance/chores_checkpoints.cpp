@@ -45,11 +45,11 @@ Result<void> Chores::skip_to(Offset new_start) {
 Result<bool> Chores::restart_at(Offset new_start, const std::optional<CheckpointMeta>& checkpoint,
                                 const Check& check) {
   if (core_.replicated || new_start.value <= core_.marks.end.load()) return false;
-  VARVE_TRY_ASSIGN(const TailEditor::Changes changes,
-                   edit_tail([&](TailEditor& editor) -> Result<TailEditor::Changes> {
-                     VARVE_TRY(check());
-                     return editor.restart(new_start.value, checkpoint);
-                   }));
+  const auto restart = [&](TailEditor& editor) -> Result<TailEditor::Changes> {
+    VARVE_TRY(check());
+    return editor.restart(new_start.value, checkpoint);
+  };
+  VARVE_TRY_ASSIGN(const TailEditor::Changes changes, edit_tail(restart));
   if (changes.old_end >= new_start.value) return false;
   core_.events.write(events::records_forgotten, checkpoint ? "checkpoint" : "skip_to",
                      changes.old_start, new_start, std::uint64_t{changes.removed.size()});

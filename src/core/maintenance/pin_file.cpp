@@ -89,7 +89,7 @@ std::optional<PinList> decode_pin_entries(Bytes entries, std::uint32_t count) {
 // Returns nullopt if the copy at the start of `slot` is torn or damaged.
 Result<std::optional<PinCopy>> decode_pin_copy(Bytes slot, LogId log) {
   constexpr std::size_t least = pins_header_bytes + pins_checksum_bytes;
-  const std::optional<PinCopy> none;
+  std::optional<PinCopy> none;
   const std::byte* at = slot.data();
   if (slot.size() < least || load_le<std::uint64_t>(at) != pins_magic) return none;
   const auto size = load_le<std::uint32_t>(at + 12);

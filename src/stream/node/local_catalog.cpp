@@ -106,6 +106,7 @@ Status LocalCatalog::close() {
 std::vector<TopicPtr> LocalCatalog::topics() const {
   std::vector<TopicPtr> all;
   const std::lock_guard lock(mutex_);
+  all.reserve(topics_.size());
   for (const auto& [name, topic] : topics_) all.push_back(topic.metadata);
   return all;
 }

@@ -57,7 +57,7 @@ class ReplicatedPartition final : public Partition {
   // A callback for any thread that passes its argument to `work` on the strand, unless the replica
   // has been closed or reopened.
   template <class T>
-  std::function<void(const T&)> while_open(std::function<void(Self&, const T&)> work) {
+  std::function<void(const T&)> while_open(const std::function<void(Self&, const T&)>& work) {
     return [weak = std::weak_ptr(shared()), opening = opening_, work](const T& value) {
       post(weak.lock(), [opening, work, value](Self& self) {
         if (self.opening_ == opening) work(self, value);

@@ -25,7 +25,7 @@ Result<std::optional<Continuation>> find_continuation(const TierContext& context
                                                       const tier::Archive& archive,
                                                       const std::string& folder,
                                                       const Log* survivor) {
-  const std::optional<Continuation> none;
+  std::optional<Continuation> none;
   VARVE_TRY_ASSIGN(const auto fingerprints,
                    Fingerprints::list(*context.store, folder, context.stop.get_token()));
   if (survivor == nullptr) {

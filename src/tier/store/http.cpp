@@ -4,6 +4,7 @@
 #include <curl/curl.h>
 
 #include <memory>
+#include <tuple>
 
 #include <fmt/format.h>
 
@@ -231,7 +232,7 @@ Result<HttpResponse> HttpClient::send(const HttpRequest& request, const std::sto
   curl_easy_reset(curl);
   if (const std::lock_guard lock(mutex_); idle_.size() < idle_handles_max) {
     idle_.push_back(curl);
-    static_cast<void>(handle.release());
+    std::ignore = handle.release();
   }
   if (transfer.error) return *transfer.error;
   // A server that refuses an upload may close the connection after its response.

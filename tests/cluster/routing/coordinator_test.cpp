@@ -8,7 +8,7 @@ namespace {
 
 template <class R>
 typename R::Reply ask_at(ReplicatedCoordinator& coordinator, R request) {
-  return wait_for<typename R::Reply>([&](auto done) { coordinator.send(request, done); });
+  return wait_for<typename R::Reply>([&](const auto& done) { coordinator.send(request, done); });
 }
 
 ProducerId init_routed(Network& network, std::optional<std::string> id = std::nullopt) {
@@ -147,7 +147,8 @@ TEST_CASE("coordinator: a group's lag is an error where nobody coordinates",
   network.store.produce(batch_of({"a", "b", "c"}));
   REQUIRE(network.commit({"g"}, 1) == Errc::none);
   const auto lags_at = [](Service& service) {
-    return wait_for<Listing<PartitionLag>>([&](auto done) { group_lag(service, "g", done); });
+    return wait_for<Listing<PartitionLag>>(
+        [&](const auto& done) { group_lag(service, "g", done); });
   };
   CHECK(lags_at(network.service()).items.at(0).lag == 2);
   Service& stopped = network.at(static_cast<std::size_t>(network.stop_coordinator())).direct();

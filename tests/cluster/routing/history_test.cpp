@@ -294,7 +294,7 @@ TEST_CASE("history: requests from before an abort or a new coordinator are refus
     ProduceRequest request = make_produce_request(
         {"t", 0}, batch_of({value}, {{}, client.ref.producer, 1, true}), Ack::disk);
     request.sent_after = sent_after;
-    return wait_for<ProduceResult>([&](auto done) { at.leader().produce(request, done); })
+    return wait_for<ProduceResult>([&](const auto& done) { at.leader().produce(request, done); })
         .status.code;
   };
   CHECK(produce("late", before) == Errc::not_enough_replicas);

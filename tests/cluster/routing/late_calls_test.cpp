@@ -17,7 +17,7 @@ Errc send_marker(TappedNode& node, ProducerId producer, bool commit, std::int32_
   const auto check_office = [in_office](bool barrier, const Done<Status>& done) {
     done({in_office || !barrier ? Errc::none : Errc::not_coordinator});
   };
-  return wait_for<Status>([&](auto done) {
+  return wait_for<Status>([&](const auto& done) {
            node.peers.write_marker({{"t", 0}, producer, commit, epoch}, check_office, done);
          })
       .code;
@@ -127,7 +127,8 @@ TEST_CASE("late calls: a group's calls do not undo later ones", "[cluster][late]
   CHECK(node.disturb<DeleteGroup>(fault, [&] { return node.ask(DeleteGroup{"g"}); }) == Errc::none);
   const RewindOffsets rewind{{"t", 0}, at.service().catalog().topic("t")->id, 0};
   CHECK(node.disturb<RewindOffsets>(fault, [&] {
-    return wait_for<Status>([&](auto done) { node.peers.rewind_offsets(rewind, done); }).code;
+    return wait_for<Status>([&](const auto& done) { node.peers.rewind_offsets(rewind, done); })
+        .code;
   }) == Errc::none);
   REQUIRE(at.commit({"g"}, 3) == Errc::none);
   node.release();
@@ -227,16 +228,18 @@ TEST_CASE("late calls: those without a ticket change nothing", "[cluster][late]"
     return node.ask(AddOffsetsToTransaction{client.ref, "g"});
   }) == Errc::none);
   CHECK(node.disturb<CheckTransaction>(fault, [&] {
-    return wait_for<Errc>(
-        [&](auto done) { node.peers.check_transaction(client.ref.producer, partition, done); });
+    return wait_for<Errc>([&](const auto& done) {
+      node.peers.check_transaction(client.ref.producer, partition, done);
+    });
   }) == Errc::none);
   CHECK(node.disturb<OwesMarker>(fault, [&] {
-    return wait_for<Result<bool>>(
-               [&](auto done) { node.peers.owes_marker(client.ref.producer.id, partition, done); })
+    return wait_for<Result<bool>>([&](const auto& done) {
+             node.peers.owes_marker(client.ref.producer.id, partition, done);
+           })
         .value();
   }));
   node.disturb<calls::CancelFetchCall>(fault, [&] {
-    return wait_for<FetchResult>([&](auto done) {
+    return wait_for<FetchResult>([&](const auto& done) {
       node.service().fetch({.partitions = {{partition, 1}}, .wait = 10min}, done)();
     });
   });

@@ -48,7 +48,7 @@ struct TableReplica : TableHost {
     return reported;
   }
   Status write(Leadership as, ReplicatedTable::Changes changes) const {
-    return wait_for<Status>([&](auto done) { table->write(as, std::move(changes), done); });
+    return wait_for<Status>([&](const auto& done) { table->write(as, std::move(changes), done); });
   }
 };
 
@@ -96,14 +96,14 @@ TEST_CASE("replicated table: every replica reports what a leader wrote", "[clust
   first->open(trio.founders);
   const std::uint64_t position = trio.leader().first->table->position();
   for (TableReplica& one : trio.all) {
-    REQUIRE(wait_for<Status>([&](auto done) {
+    REQUIRE(wait_for<Status>([&](const auto& done) {
               one.table->await_position(position, patience, done);
             }).ok());
     CHECK(one.content() == TableContent{{"b", "2"}, {"d", "4"}});
   }
   ReplicatedTable& table = *first->table;
   const auto never =
-      wait_for<Status>([&](auto done) { table.await_position(position + 9, 1ms, done); });
+      wait_for<Status>([&](const auto& done) { table.await_position(position + 9, 1ms, done); });
   CHECK(never.code == Errc::request_timed_out);
 }
 

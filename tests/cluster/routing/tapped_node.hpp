@@ -77,7 +77,7 @@ class TappedNode final : public ServiceCalls {
     REQUIRE_FALSE(kept.empty());
     for (const Kept& one : kept) {
       for (int copy = 0; copy < 2; ++copy)
-        wait_for<Buffer>([&](auto done) { one.receiver->receive(one.request, done); });
+        wait_for<Buffer>([&](const auto& done) { one.receiver->receive(one.request, done); });
     }
   }
 

@@ -9,7 +9,7 @@ TEST_CASE("replica: an operator aborts a transaction that no coordinator knows",
   group.produce(batch_of({"after"}));
   CHECK(group.read().empty());
   const auto abort = [&](std::size_t i) {
-    return OffsetResult{wait_for<Status>([&](auto done) {
+    return OffsetResult{wait_for<Status>([&](const auto& done) {
       group.at(i)->handle(AbortTransaction{{"t", 0}, {1, 0}}, done);
     })};
   };

@@ -105,7 +105,7 @@ TEST_CASE("replica: batches and lookups have leader epochs", "[stream]") {
   const auto end_of = [&](std::int32_t epoch) {
     return group.on_leader([&](std::size_t i) {
       return wait_for<OffsetResult>(
-          [&](auto done) { group.at(i)->handle(EndOfEpoch{.epoch = epoch}, done); });
+          [&](const auto& done) { group.at(i)->handle(EndOfEpoch{.epoch = epoch}, done); });
     });
   };
   for (std::size_t turn = 0; turn < 3; ++turn) {

@@ -30,7 +30,7 @@ TEST_CASE("replica: DeleteRecords holds on every replica", "[stream]") {
   const auto remove = [&](std::int64_t offset) {
     return group.on_leader([&](std::size_t i) {
       return wait_for<OffsetResult>(
-          [&](auto done) { group.at(i)->handle(DeleteRecords{.offset = offset}, done); });
+          [&](const auto& done) { group.at(i)->handle(DeleteRecords{.offset = offset}, done); });
     });
   };
   CHECK(remove(13).status.code == Errc::offset_out_of_range);
@@ -155,7 +155,7 @@ TEST_CASE("replica: leaders take turns uploading, and a new replica reads the ar
 
   group.delete_topic();
   for (std::size_t i = 0; i < Replicas::count; ++i)
-    wait_for<Status>([&](auto done) { group.at(i)->close(unknown_topic("t"), done); });
+    wait_for<Status>([&](const auto& done) { group.at(i)->close(unknown_topic("t"), done); });
   CHECK(comes_true([&] { return store->list("", {}).value().size() == 1; }));  // the owner
 }
 

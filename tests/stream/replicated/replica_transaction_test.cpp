@@ -85,7 +85,7 @@ TEST_CASE("replica: a batch that waits through an abort does not join the next t
   request.sent_after = Clock::now();
   const auto send = [&] {
     return begin_call<ProduceResult>(
-        [&](auto done) { group.at(group.leader())->produce(request, done); });
+        [&](const auto& done) { group.at(group.leader())->produce(request, done); });
   };
   group.confirmations.close();
   auto late = send();
@@ -108,12 +108,13 @@ TEST_CASE("replica: a request for one leadership is refused in another", "[strea
   group.make_leader(leader);
   ProduceRequest request = make_produce_request({"t", 0}, batch_of({"late"}), Ack::disk);
   request.leader_epoch = epoch;
-  CHECK(wait_for<ProduceResult>([&](auto done) {
+  CHECK(wait_for<ProduceResult>([&](const auto& done) {
           group.at(leader)->produce(request, done);
         }).status.code == Errc::not_leader_or_follower);
   const MarkerRequest marker{{"t", 0}, {1, 0}, false, 1, epoch};
-  CHECK(wait_for<Status>([&](auto done) { group.at(leader)->write_marker(marker, done); }).code ==
-        Errc::not_leader_or_follower);
+  CHECK(wait_for<Status>([&](const auto& done) {
+          group.at(leader)->write_marker(marker, done);
+        }).code == Errc::not_leader_or_follower);
   CHECK(group.offset(ListOffset::latest).offset == 1);
 }
 

@@ -140,7 +140,7 @@ class Replicas {
     lock.unlock();
     if (!partition) return;
     if (node.ports.tiering) node.ports.tiering->stop();
-    wait_for<Status>([&](auto done) { partition->close(closed_status(), done); });
+    wait_for<Status>([&](const auto& done) { partition->close(closed_status(), done); });
     node.context->executor.stop();
   }
 
@@ -155,7 +155,7 @@ class Replicas {
       config_[name] = value;
     }
     for (std::size_t i = 0; i < count; ++i)
-      if (at(i)) wait_for<Status>([&](auto done) { at(i)->configure(settings(), done); });
+      if (at(i)) wait_for<Status>([&](const auto& done) { at(i)->configure(settings(), done); });
   }
 
   // As the controller does for a tiered topic.
@@ -198,10 +198,10 @@ class Replicas {
 
   std::future<ProduceResult> send(std::size_t i, Buffer batch, Ack ack = Ack::disk) {
     return begin_call<ProduceResult>(
-        [&](auto done) { at(i)->produce(make_produce_request(id_, batch, ack), done); });
+        [&](const auto& done) { at(i)->produce(make_produce_request(id_, batch, ack), done); });
   }
   std::future<FetchResult> poll(std::size_t i, FetchPartition from, Millis wait) {
-    return begin_call<FetchResult>([&](auto done) {
+    return begin_call<FetchResult>([&](const auto& done) {
       start_fetch(*nodes_.at(i).context, {{from}, Isolation::read_committed, wait}, {at(i)}, done);
     });
   }
@@ -217,7 +217,7 @@ class Replicas {
   }
   Errc mark(ProducerId producer, bool commit, std::int32_t coordinator_epoch = 1) {
     const auto write = [&](std::size_t i) {
-      return OffsetResult{wait_for<Status>([&](auto done) {
+      return OffsetResult{wait_for<Status>([&](const auto& done) {
         at(i)->write_marker({id_, producer, commit, coordinator_epoch}, done);
       })};
     };
@@ -228,7 +228,7 @@ class Replicas {
   }
   OffsetResult offset(std::int64_t time, Isolation isolation = Isolation::read_uncommitted) {
     return on_leader([&](std::size_t i) {
-      return wait_for<OffsetResult>([&](auto done) {
+      return wait_for<OffsetResult>([&](const auto& done) {
         at(i)->handle(ListOffset{id_, time, isolation}, done);
       });
     });

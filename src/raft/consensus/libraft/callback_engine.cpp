@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstring>
 #include <memory>
+#include <tuple>
 #include <utility>
 
 namespace varve::inline v0::raft {
@@ -226,7 +227,7 @@ void CallbackEngine::append_barrier() {
   const int status =
       ::raft_barrier(&raft_, request.get(), [](struct raft_barrier* done, int) { delete done; });
   if (status != 0) return context_.control.fail(engine_error("append", status));
-  (void)request.release();
+  std::ignore = request.release();
 }
 
 void CallbackEngine::append(std::vector<EntryBuffer> batches) {
@@ -244,7 +245,7 @@ void CallbackEngine::append(std::vector<EntryBuffer> batches) {
       raft_free(buffers[i].base);
     return context_.control.fail(engine_error("append", status));
   }
-  (void)request.release();
+  std::ignore = request.release();
 }
 
 Result<void> CallbackEngine::change_members(const Change& change, Done<void> done) {
@@ -272,7 +273,7 @@ Result<void> CallbackEngine::change_members(const Change& change, Done<void> don
   else
     status = raft_remove(&raft_, request, member.id, finished);
   if (status == 0) {
-    (void)owner.release();
+    std::ignore = owner.release();
     return {};
   }
   if (status == RAFT_NOMEM) {
