@@ -10,6 +10,7 @@ import json
 import os
 import re
 import shlex
+import shutil
 import subprocess
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
@@ -22,6 +23,8 @@ INCLUDE = re.compile(r'^\s*#\s*include\s*[<"]([^">]+)[">]', re.MULTILINE)
 PASSED = Path(os.environ.get("VARVE_TOOLS", Path.home() / ".cache/varve")) / "lint"
 # Version 14 takes the memory of a std::function for a leak more often, and does not check errno.
 ANALYZER = "clang-tidy-19"
+# It does not search system headers, where earlier versions spend most of their time.
+FAST_LINTER = "clang-tidy-22"
 
 
 @dataclass
@@ -81,14 +84,27 @@ def plan(build: Path, chosen: set[Path]) -> list[Batch]:
     return [batch for batch in batches if batch.files]
 
 
+def enabled_checks(program: str) -> set[str]:
+    listed = subprocess.run([program, "--list-checks", "--checks=-clang-analyzer-*"], cwd=ROOT,
+                            capture_output=True, text=True, check=True).stdout
+    return {line.strip() for line in listed.splitlines() if line.startswith(" ")}
+
+
+@functools.cache
+def linter() -> list[str]:
+    """Returns the fastest command that runs all the checks of the system's clang-tidy."""
+    checks = enabled_checks("clang-tidy")
+    is_fast = shutil.which(FAST_LINTER) and checks <= enabled_checks(FAST_LINTER)
+    return [FAST_LINTER if is_fast else "clang-tidy", "--checks=-*," + ",".join(sorted(checks))]
+
+
 def check(batch: Batch, build: Path, chosen: set[Path], analyze: bool) -> str:
     """Returns the findings of the analyzer, or of the other checks, in a batch's chosen files."""
     inputs = sorted(reached(batch.files))
     reported = [{"name": str(file)} for file in inputs if file in chosen]
-    command = [ANALYZER if analyze else "clang-tidy", "--quiet",
-               f"--config-file={ROOT}/.clang-tidy", "--header-filter=.*",
-               f"--line-filter={json.dumps(reported)}",
-               "--checks=-*,clang-analyzer-*" if analyze else "--checks=-clang-analyzer-*"]
+    program, checks = [ANALYZER, "--checks=-*,clang-analyzer-*"] if analyze else linter()
+    command = [program, "--quiet", f"--config-file={ROOT}/.clang-tidy", "--header-filter=.*",
+               f"--line-filter={json.dumps(reported)}", checks]
     key = str((command, batch.flags)).replace(str(build), "").replace(str(ROOT), "").encode()
     contents = b"".join(file.read_bytes() for file in [ROOT / ".clang-tidy", *inputs])
     stamp = PASSED / hashlib.sha256(key + contents).hexdigest()
