@@ -455,6 +455,13 @@ TEST_CASE("replica: a segment's damaged begin is repaired when what follows is r
     REQUIRE(log.close());
     CHECK(verify(*storage).value().intact());
   }
+  SECTION("and the log fails if that is not durable") {
+    storage->inject({{StorageOp::sync}, hurt.file});
+    const auto read = replicator->log().read({hurt.offsets.begin.value, hurt.offsets.begin}, 1);
+    REQUIRE_FALSE(read);
+    CHECK(read.error() == Errc::failed);
+    CHECK_FALSE(append_text(log, "x", {}));
+  }
   SECTION("and times do not go back where the log is cut there") {
     REQUIRE(replicator->log().truncate(hurt.offsets.begin.value));
     clock->set(4'999'000);  // another leader's

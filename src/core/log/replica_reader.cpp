@@ -6,6 +6,7 @@
 #include <thread>
 #include <utility>
 
+#include "log/repair_sync.hpp"
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/manifest/dropped.hpp"
@@ -159,7 +160,7 @@ Result<void> ReplicaReader::look_at_begin(const Segment& held, SegmentWalk walk)
                                      held.meta().id));
   VARVE_TRY(repair_begin(core_.segments, *writable->file, held, walk.frames(),
                          FrameFields::like(first.header, 0)));
-  return writable->file->sync();
+  return sync_repair(core_, *writable->file);
 }
 
 Result<ReplicaEntries> ReplicaReader::read(const ReplicaPoint& from, std::size_t bytes_max) const {

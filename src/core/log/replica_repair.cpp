@@ -3,7 +3,7 @@
 #include <optional>
 #include <string>
 
-#include "varve/detail/base/system_error.hpp"
+#include "log/repair_sync.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/state/frame_repair.hpp"
 #include "varve/detail/state/segment_times.hpp"
@@ -105,17 +105,7 @@ Result<void> ReplicaRepair::write_over(const ReplicaPoint& from,
           {after.next_offset, after.next_sequence, made.time_ms, entry.epoch.value, flag_control}));
     at = after;
   }
-  return sync_or_fail(*writable->file);
-}
-
-// After a failed sync the cache shows intact entries that the disk lacks, so nothing would repair
-// them again.
-Result<void> ReplicaRepair::sync_or_fail(StorageFile& file) const {
-  const auto synced = keep_failure([&] { return file.sync(); });
-  if (synced) return {};
-  file.drop_cache();
-  core_.fail(synced.error());
-  return core_.failure.answer();
+  return sync_repair(core_, *writable->file);
 }
 
 }  // namespace varve::inline v0::detail

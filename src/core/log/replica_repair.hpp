@@ -21,7 +21,6 @@ class ReplicaRepair {
   Result<void> write_over(const ReplicaPoint& from, std::span<const ReplicaEntry> entries) const;
 
  private:
-  Result<void> sync_or_fail(StorageFile& file) const;
   Result<std::int64_t> time_before(std::span<const ReplicaEntry> entries, const FrameReader& frames,
                                    const SegmentState& at, const SegmentMeta& meta) const;
 

@@ -36,7 +36,9 @@ class ReplicaWriter final : public ReplicaLog {
   Result<void> truncate(std::uint64_t index) override;
   Result<void> restart(const ReplicaPoint& start) override;
   Result<ReplicaEntries> read(const ReplicaPoint& from, std::size_t bytes_max) const override {
-    return reader_.read(from, bytes_max);
+    auto entries = reader_.read(from, bytes_max);
+    if (!entries) core_->tell_failure();  // a read may repair a segment's first frame
+    return entries;
   }
   Result<void> repair(const ReplicaPoint& from, std::span<const ReplicaEntry> entries) override;
   void commit(Offset high_watermark) noexcept override;
