@@ -29,7 +29,7 @@ void Call::offload(net::Worker& worker, std::function<void()> work, std::functio
     if (thrown) std::rethrow_exception(thrown);
     next();
   });
-  worker.run(this, [work = std::move(work), done = std::move(done)] {
+  worker.run([work = std::move(work), done = std::move(done)] {
     std::exception_ptr thrown;
     try {
       work();

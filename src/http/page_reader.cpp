@@ -120,7 +120,7 @@ void PageReader::start(const std::shared_ptr<Read>& read) {
       start(read);
       return resume();
     }
-    worker_.run(this, [this, read, fetched = std::move(fetched)]() mutable {
+    worker_.run([this, read, fetched = std::move(fetched)]() mutable {
       detail::guarded([&] {
         const PagePtr page = make_page(read->request, std::move(fetched), memory_);
         mailbox_->post([this, read, page] { finish(*read, page); });

@@ -37,7 +37,7 @@ void Call::charge_elements(std::size_t elements) noexcept {
 
 void Call::offload(std::function<void()> work) {
   ++pending_;
-  context().worker->run(nullptr, [self = shared_from_this(), work = std::move(work)] {
+  context().worker->run([self = shared_from_this(), work = std::move(work)] {
     std::exception_ptr failure;
     try {
       work();

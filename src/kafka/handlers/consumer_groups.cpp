@@ -29,12 +29,12 @@ struct ConsumerHeartbeatCall {
     if (request.pattern->empty()) return send(stream::ConsumerPattern());
     auto done = call.then<MatchedTopics>(
         [*this](MatchedTopics matched) { send_matches(std::move(matched)); });
-    call.context().matcher->run(nullptr, [&catalog = call.catalog(), expression = *request.pattern,
-                                          done = std::move(done)] {
-      MatchedTopics matched{{Code::coordinator_not_available}};  // if memory runs out
-      (void)detail::guarded([&] { matched = match_topics(expression, catalog); });
-      done(std::move(matched));
-    });
+    call.context().matcher->run(
+        [&catalog = call.catalog(), expression = *request.pattern, done = std::move(done)] {
+          MatchedTopics matched{{Code::coordinator_not_available}};  // if memory runs out
+          (void)detail::guarded([&] { matched = match_topics(expression, catalog); });
+          done(std::move(matched));
+        });
   }
 
   void send_matches(MatchedTopics matched) const {
