@@ -145,7 +145,26 @@ TEST_CASE("close: appends to a closed log leave the next owner's files alone", "
   CHECK(open_log(storage).end_offset() == end);
 }
 
+TEST_CASE("close: a reader of durable records waits for the last flush", "[log][close]") {
+  const auto storage = std::make_shared<FaultyStorage>(make_memory_storage());
+  Log log = open_log(storage);
+  REQUIRE(append_text(log, "a", {Ack::os}));
+  Reader reader = log.reader({0}, {.visible = Visible::durable});
+  std::optional<Result<bool>> during_flush;
+  storage->on_call([&](StorageOp op, std::string_view name) {
+    if (op == StorageOp::sync && name.ends_with(".log") && !during_flush)
+      during_flush.emplace(reader.wait(1ms));
+  });
+  REQUIRE(log.close());
+  storage->on_call({});
+  REQUIRE(during_flush.has_value());
+  REQUIRE(during_flush->has_value());
+  CHECK_FALSE(during_flush->value());
+}
+
 TEST_CASE("close: a flush that waited for it writes nothing afterwards", "[log][close]") {
+  const int round = GENERATE(range(0, 20));  // the scheduler decides which thread flushes last
+  CAPTURE(round);
   const auto storage = std::make_shared<FaultyStorage>(make_memory_storage());
   Log log = open_log(storage);
   REQUIRE(append_text(log, "a", {Ack::os}));

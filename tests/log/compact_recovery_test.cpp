@@ -96,6 +96,14 @@ TEST_CASE("compaction: a segment that has not got its name yet is read all the s
     CHECK(offsets_of(open_log(to)) == left);
     CHECK(files_ending(*to, ".compact") == 0);
   }
+  SECTION("a snapshot that shares files names it") {
+    const auto to = std::make_shared<FaultyStorage>(make_memory_storage());
+    const auto taken = snapshot(*bench.storage, *to);
+    REQUIRE(taken);
+    CHECK(taken->shared > 0);
+    CHECK(files_ending(*to, ".compact") == 0);
+    CHECK(offsets_of(open_log(to)) == left);
+  }
   SECTION("the next pass names it") {
     bench.compact();
     CHECK(bench.difference() == "");
@@ -278,6 +286,26 @@ TEST_CASE("compaction: damage to a compacted frame is told with all offsets that
     REQUIRE(again);
     CHECK(again->segments_left_alone == 1);
     CHECK(copy_files(*storage).at(name) == before.at(name));
+  }
+}
+
+TEST_CASE("compaction: a damaged segment keeps later tombstones even if it was clean before",
+          "[compaction][recovery]") {
+  Compacting bench;
+  REQUIRE(put(*bench.log, "k", "comes back if its tombstone goes"));
+  seal(*bench.log);
+  bench.compact();
+  const std::string name = bench.log->segments().front().file;
+  const Files files = copy_files(*bench.storage);
+  const auto frames = record_frames_of(files.at(name));
+  REQUIRE(bench.storage->flip_bit(name, 8 * (frames.back().position.value + 70)));
+  REQUIRE(put(*bench.log, "k", std::nullopt));
+  seal(*bench.log);
+  for (int i = 0; i < 3; ++i) {
+    const auto report = bench.log->compact();
+    REQUIRE(report);
+    CHECK(report->tombstones_removed == 0);
+    bench.pass_time(2 * delete_retention_ms);
   }
 }
 

@@ -244,7 +244,8 @@ TEST_CASE("replica: a full disk that had room again is forgotten", "[log][replic
   const auto full = std::make_error_code(std::errc::no_space_on_device);
   SECTION("when a segment was to be listed") {
     for (int i = 0; i < 7; ++i) REQUIRE(append_text(log, "x"));
-    storage->inject({.ops = {StorageOp::write}, .name = "MANIFEST", .error = full});
+    const std::uint64_t times = GENERATE(1U, 2U);  // the truncation's own flush tries again
+    storage->inject({.ops = {StorageOp::write}, .name = "MANIFEST", .times = times, .error = full});
     REQUIRE(log.sync());
   }
   SECTION("when entries were half taken back") {
@@ -257,6 +258,8 @@ TEST_CASE("replica: a full disk that had room again is forgotten", "[log][replic
   const auto cut = replica.log().truncate(kept);
   INFO((cut ? std::string() : cut.error().message()));
   REQUIRE(cut);
+  const LoneReplica copy;
+  CHECK(open_log(memory_with(copy_files(*storage)), copy.options()).end_offset() == Offset{kept});
   CHECK(append_text(log, "y").value() == Offset{kept});
 }
 
@@ -273,6 +276,8 @@ TEST_CASE("replica: closed after entries were taken back, it opens after a loss 
   }
   const auto left = make_memory_storage();
   REQUIRE(storage->copy_medium({.seed = 1, .keep = 0}, *left));
+  const std::string last = segment_names(copy_files(*storage)).back();
+  CHECK(copy_files(*left).at(last).size() == copy_files(*storage).at(last).size());
   const LoneReplica again;
   CHECK(open_log(left, again.options()).end_offset() == Offset{4});
 }

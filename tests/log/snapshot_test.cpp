@@ -453,6 +453,7 @@ TEST_CASE("snapshot: a tail whose copy does not verify is copied again", "[log][
 }
 
 TEST_CASE("snapshot: a loss of power leaves all of it or no log", "[log][snapshot]") {
+  const std::uint32_t time_percent = GENERATE(25U, 100U);  // a copy that pauses also syncs there
   const bool share = GENERATE(false, true);
   std::shared_ptr<StorageBackend> storage = make_memory_storage();
   if (share) storage = std::make_shared<FaultyStorage>(storage);
@@ -466,7 +467,7 @@ TEST_CASE("snapshot: a loss of power leaves all of it or no log", "[log][snapsho
       CAPTURE(calls, cut);
       const auto to = std::make_shared<FaultyStorage>(make_memory_storage());
       to->inject({.after = calls, .times = ~std::uint64_t{0}});
-      complete = log.snapshot(*to).has_value();
+      complete = log.snapshot(*to, {.time_percent = time_percent}).has_value();
       to->clear_faults();
       REQUIRE(to->cut_power({.seed = cut, .keep = keep}));
       const auto found = Log::open(to, read_only());

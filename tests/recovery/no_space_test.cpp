@@ -366,7 +366,9 @@ TEST_CASE("no space: a replica that cannot mark its end is recovered when it is 
                    .error = std::make_error_code(std::errc::no_space_on_device)});
   REQUIRE(open_replica(storage).close());
   storage->clear_faults();
-  CHECK(read_values(open_replica(storage), {0}).size() == 5);
+  const Log reopened = open_replica(storage);
+  CHECK_FALSE(reopened.recovery().clean);
+  CHECK(read_values(reopened, {0}).size() == 5);
 }
 
 }  // namespace

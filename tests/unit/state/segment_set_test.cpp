@@ -79,6 +79,19 @@ struct OpenedSet {
   }
 };
 
+TEST_CASE("segment set: a segment whose end has moved is mapped again", "[segment_set]") {
+  const OpenedSet bench;
+  const SegmentMeta& meta = bench.manifest.segments[0];
+  const test::Files files = test::copy_files(*bench.storage);
+  const auto frames = test::record_frames_of(files.at(meta.name()));
+  SegmentMeta shorter = meta;
+  shorter.end_position = static_cast<std::uint32_t>(frames.back().position.value);
+  REQUIRE(bench.set->open(shorter));
+  const auto whole = bench.set->open(meta);
+  REQUIRE(whole);
+  CHECK(whole->file()->mapping->size() == meta.end_position);
+}
+
 TEST_CASE("segment set: opened segments are kept open, with their indexes", "[segment_set]") {
   const OpenedSet bench;
   const SegmentMeta& meta = bench.manifest.segments[0];
