@@ -86,10 +86,10 @@ TEST_CASE("segment set: a segment whose end has moved is mapped again", "[segmen
   const auto frames = test::record_frames_of(files.at(meta.name()));
   SegmentMeta shorter = meta;
   shorter.end_position = static_cast<std::uint32_t>(frames.back().position.value);
-  REQUIRE(bench.set->open(shorter));
-  const auto whole = bench.set->open(meta);
-  REQUIRE(whole);
-  CHECK(whole->file()->mapping->size() == meta.end_position);
+  REQUIRE(bench.set->open(meta));
+  const auto cut = bench.set->open(shorter);
+  REQUIRE(cut);
+  CHECK(cut->file()->mapping->size() == shorter.end_position);
 }
 
 TEST_CASE("segment set: opened segments are kept open, with their indexes", "[segment_set]") {
