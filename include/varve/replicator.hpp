@@ -114,7 +114,8 @@ class ReplicaLog {
 
   // Reads entries after `from`, verified: some that take about `bytes_max` bytes, at least one
   // unless `from` is the end. Errors: Errc::offset_out_of_range if they are not here any more,
-  // Errc::corrupt.
+  // Errc::corrupt; Errc::failed, a segment's first frame was rewritten and its sync failed, so the
+  // log must be opened again.
   virtual Result<ReplicaEntries> read(const ReplicaPoint& from, std::size_t bytes_max) const = 0;
 
   // Writes entries over those that stand after `from` and are damaged: what other replicas have
