@@ -283,6 +283,32 @@ TEST_CASE("replica: a segment without its header block, which a restart needs, i
         std::string::npos);
 }
 
+TEST_CASE("replica: if the repair of a first frame is not durable, its next write stops it",
+          "[raft][replica]") {
+  Script script;
+  const std::uint64_t term = script.be_elected();
+  while (script.log->segments().size() < 3) {
+    script.append(std::string(500, 'x'));
+    script.finish_storing();
+    script.handle(3, AppendResult{term, 0, script.replica->tail().last_index()});
+  }
+  REQUIRE(script.log->tick());
+  const SegmentInfo damaged = script.log->segments()[1];
+  REQUIRE(script.storage->flip_bit(damaged.file, std::uint64_t{8} * (4096 + 20)));
+  script.storage->inject({{StorageOp::sync}, damaged.file});
+  auto read = script.replicator->log().read({}, 1);
+  while (read && !read->entries.empty()) read = script.replicator->log().read(read->end, 1);
+  REQUIRE_FALSE(read);
+  REQUIRE(read.error() == Errc::failed);
+
+  const Script::Answer answer = script.append("late");
+  script.finish_storing();
+  script.handle(3, AppendResult{term, 0, script.replica->tail().last_index()});
+  CHECK(script.replica->failure());
+  REQUIRE(answer->has_value());
+  CHECK_FALSE(**answer);
+}
+
 TEST_CASE("replica: damage is found and repaired beyond a segment that cannot be read",
           "[raft][replica]") {
   Script script;

@@ -1,6 +1,7 @@
 #include "varve/detail/append/group_commit.hpp"
 
 #include <atomic>
+#include <future>
 #include <thread>
 #include <vector>
 
@@ -63,6 +64,23 @@ TEST_CASE("group commit: waiters share the running flush, or the next one", "[ap
   bench.waiters.clear();
   CHECK(bench.succeeded == 5);
   CHECK(bench.flushes == 1);
+}
+
+TEST_CASE("group commit: an append does not overtake a thread that waits to lead", "[append]") {
+  CommitBench bench;
+  bench.core.marks.end = 10;
+  EventCount& synced = bench.core.marks.synced;
+  GroupCommit::Lead lead = bench.commit.become_leader();
+  auto next = std::async(std::launch::async, [&] { return bench.commit.become_leader(); });
+  CHECK(test::comes_true([&] { return synced.waiters() == 1; }));
+  synced.cancel();  // hides the sleeper, so that it wakes only after the append has had its chance
+  lead.reset();
+  CHECK_FALSE(bench.wait(10, std::chrono::steady_clock::now()).value());
+  CHECK(bench.flushes == 0);
+  (void)synced.prepare();
+  synced.notify_all();
+  next.get().reset();
+  CHECK(bench.wait(10).value());
 }
 
 TEST_CASE("group commit: a failure wakes the waiters, and nobody flushes again", "[append]") {
