@@ -5,6 +5,7 @@ A file may include public headers of the core, its own folder, and the folders t
 or FOLDERS allow it. docs/internals/architecture.md describes the layers.
 """
 
+import functools
 import graphlib
 import re
 import sys
@@ -84,6 +85,7 @@ def resolve(path: str, name: str) -> str | None:
     return None
 
 
+@functools.cache
 def folder_rank(path: str) -> int | None:
     """Returns the position in FOLDERS, -1 if it is missing there, or None for other modules."""
     top, module, *rest = Path(path).parts
@@ -92,6 +94,7 @@ def folder_rank(path: str) -> int | None:
     return FOLDERS[module].index(rest[0]) if rest[0] in FOLDERS[module] else -1
 
 
+@functools.cache
 def layer_of(path: str) -> str | None:
     """Returns PUBLIC, an entry of CORE, a key of MODULES, "examples", or None."""
     folder = str(Path(path).parent)
