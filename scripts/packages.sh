@@ -19,6 +19,7 @@ test_packages=(btrfs-progs e2fsprogs curl netcat-openbsd python3-jsonschema
 speed_packages=(mold) # builds work without them
 bench_packages=(curl libbenchmark-dev librocksdb-dev libleveldb-dev liblmdb-dev libsqlite3-dev python3
   libnats-dev nats-server libuv1-dev)
+sanitizer_packages=(clang libclang-rt-dev)
 lint_packages=(clang clang-tidy flake8 git libbenchmark-dev libnats-dev libuv1-dev mypy python3 shellcheck)
 
 # Programs that do not come from Debian are installed here, outside the system's directories.

@@ -8,6 +8,7 @@ soak_stages=(long asan tsan clang noexcept shared analyze sim crash fuzz mutants
 passed=0
 failed=0
 failures=
+ahead= # the descriptor that work_ahead writes to
 
 # what_failed OUTPUT: prints the output of the failed tests, or the last lines if none failed.
 what_failed() {
@@ -38,8 +39,8 @@ ci_stage() {
   case $1 in
     test) step ./dev test ;;
     format) step ./dev format --check ;;
-    lint) wait && step ./dev lint ;;
-    asan | tsan) step ./dev check "$1-quick" ;;
+    lint) await_ahead && step ./dev lint ;;
+    asan | tsan) await_ahead && step ./dev check "$1-quick" ;;
   esac
 }
 
@@ -76,15 +77,30 @@ run_tier() {
   ((failed == 0))
 }
 
-# Uses the CPU while tests wait. The stage `lint` then skips the batches that have passed here.
-lint_ahead() {
-  prepare_lint
-  nice -n 19 /usr/bin/python3 scripts/lint.py --build build/dev --jobs "$(nproc)" &>/dev/null &
-  trap 'jobs -rp | xargs -r kill 2>/dev/null || true' EXIT
+# Uses the CPU while tests wait: builds for the stages `asan` and `tsan`, then lints, and writes a line
+# after each. The stages repeat what failed here, and report it.
+work_ahead() {
+  local preset
+  for preset in asan-quick tsan-quick; do
+    nice -n 19 ./dev build "$preset" &>/dev/null || true
+    echo
+  done
+  nice -n 19 /usr/bin/python3 scripts/lint.py --build build/dev --jobs "$(nproc)" &>/dev/null || true
+  echo
+}
+
+# Waits for the next line of work_ahead, if it runs.
+await_ahead() {
+  [[ -z $ahead ]] || read -r -u "$ahead" || true
 }
 
 ci() {
-  (($# > 0)) || lint_ahead
+  if (($# == 0)); then
+    # Two installations cannot run at once.
+    prepare_lint
+    need "${sanitizer_packages[@]:?}"
+    exec {ahead}< <(work_ahead)
+  fi
   run_tier ci "${ci_stages[*]}" "$@"
 }
 
