@@ -1,11 +1,8 @@
 // What a process that was forked beside an open log can do, and what it cannot.
 #include <fcntl.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <chrono>
-#include <filesystem>
-#include <fstream>
 #include <string>
 #include <thread>
 
@@ -17,23 +14,6 @@ namespace varve::test {
 namespace {
 
 using namespace std::chrono_literals;
-
-bool others_sleep() {
-  for (const auto& task : std::filesystem::directory_iterator("/proc/self/task")) {
-    if (task.path().filename() == std::to_string(::syscall(SYS_gettid))) continue;
-    std::string stat;
-    std::getline(std::ifstream(task.path() / "stat"), stat);
-    if (stat.substr(stat.rfind(')') + 1, 3) != " S ") return false;
-  }
-  return true;
-}
-
-// The allocators of sanitizers, unlike the C library's, do not survive a fork while another thread
-// is in them. One that sleeps may only wait to get in, so it is looked at more than once.
-void let_others_fall_asleep() {
-  for (int looks = 0; looks < 10; looks = others_sleep() ? looks + 1 : 0)
-    std::this_thread::sleep_for(1ms);
-}
 
 TEST_CASE("fork: a child cannot flush its parent's log", "[log][fork]") {
   const TempDir directory;
@@ -79,7 +59,6 @@ TEST_CASE("fork: a child destroys a log that is open for reading only, and goes 
   options.background = Background::thread;
   Log log = open_log(directory.path(), options);
   const auto values = read_values(log, {0});
-  let_others_fall_asleep();
   Child child([&](const PipeEnd&, const PipeEnd&) {
     { const Log ended = std::move(log); }
     const Log own = open_log(directory.path(), options);
@@ -91,13 +70,12 @@ TEST_CASE("fork: a child destroys a log that is open for reading only, and goes 
 
 TEST_CASE("fork: a daemon opens the log once its parent has ended", "[log][fork]") {
   const TempDir directory;
-  let_others_fall_asleep();
   Child parent([&](const PipeEnd& to_test, const PipeEnd& from_test) {
     Options options;
     options.background = Background::manual;
     auto log = Log::open(directory.path(), options);
     if (!log || !append_text(*log, "starting")) return 1;
-    if (::fork() == 0) {
+    if (fork_process() == 0) {
       (void)to_test.send(Log::open(directory.path(), options).error() == Errc::locked);
       (void)from_test.receive<int>();
       const auto own = Log::open(directory.path(), options);
@@ -115,7 +93,6 @@ TEST_CASE("fork: a daemon opens the log once its parent has ended", "[log][fork]
 TEST_CASE("fork: a child's own log has its background", "[log][fork]") {
   const TempDir directory;
   const Log parents = open_log(directory.path() / "parent", Options{});
-  let_others_fall_asleep();
   Child child([&](const PipeEnd&, const PipeEnd&) {
     Options options;
     options.sync.every = 10ms;

@@ -65,7 +65,6 @@ TEST_CASE("host: a forked child gets errors from the broker, and destroys it wit
   std::optional<Transaction> transaction(producer->begin().value());
   std::optional<Consumer> consumer(rig.broker->consumer({"t"}, {.group = "g"}).value());
   producer->append("t", {.value = bytes("parent")}).value();
-  std::this_thread::sleep_for(200ms);  // a sanitizer's allocator must be idle at a fork
 
   test::Child child([&](const test::PipeEnd&, const test::PipeEnd&) {
     ::alarm(60);

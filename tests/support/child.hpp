@@ -17,6 +17,8 @@
 #include <type_traits>
 #include <utility>
 
+#include "support/fork.hpp"
+
 namespace varve::test {
 
 // One end of a pipe.
@@ -73,7 +75,7 @@ class Child {
     auto [from_child, to_parent] = make_pipe();
     auto [from_parent, to_child] = make_pipe();
     std::fflush(nullptr);
-    pid_ = ::fork();
+    pid_ = fork_process();
     if (pid_ < 0) throw std::runtime_error("fork");
     if (pid_ == 0) {
       from_child.close();
