@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <deque>
 #include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -65,11 +66,13 @@ class PlainImage final : public ReplicaImage {
     const std::uint64_t end_offset = cursor_->state().next_offset;
     if (end_offset <= std::max(frame->header.base_offset, head_.start_offset)) return {};
     epoch_ = std::max(epoch_, frame->header.epoch);
+    Result<void> added;
     if (frame->count == 0)
       add_empty(part, *frame, end_offset);
     else
-      add_records(part, *frame);
-    return cursor_->check_disk();
+      added = add_records(part, *frame);
+    VARVE_TRY(cursor_->check_disk());
+    return added;
   }
 
   // For offsets that compaction has emptied or salvage has skipped.
@@ -87,16 +90,20 @@ class PlainImage final : public ReplicaImage {
     head_.prefix = {head_.end.index, {end_offset}};
   }
 
-  void add_records(ImagePartBuilder& part, const Frame& frame) {
+  Result<void> add_records(ImagePartBuilder& part, const Frame& frame) {
     const FrameHeader& header = frame.header;
     const Bytes body = header.is_compressed() ? frame.body : with_base_time(frame);
+    const auto prefix = parse_compressed_prefix(body, frame.count);
+    if (!prefix)
+      return Error(Errc::corrupt, "the frame at offset " + std::to_string(header.base_offset) +
+                                      " changed while it was read; run `varve verify`");
     // Replicas never store an entry before its base time; see EntryFrame.
-    time_ms_ = std::max({time_ms_, header.append_time_ms,
-                         parse_compressed_prefix(body, frame.count)->base_time_ms});
+    time_ms_ = std::max({time_ms_, header.append_time_ms, prefix->base_time_ms});
     const auto flags = static_cast<std::uint8_t>(header.flags | flag_compressed);
     part.add({header.base_offset, head_.end.index++, time_ms_, epoch_, flags}, body, frame.count,
              header.sync_lag, cursor_->begins_segment(frame));
     if (header.is_compacted()) head_.prefix = {head_.end.index, {frame.end_offset()}};
+    return {};
   }
 
   // Returns the body in the layout of an entry, whose timestamps do not depend on its append time.

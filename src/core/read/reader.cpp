@@ -376,6 +376,7 @@ Result<bool> Reader::Impl::enter_whole_frame(const Frame& frame) {
 // but stays in registers.
 bool Reader::Impl::enter_sparse_frame(const Frame& frame, const NativeBody& native) {
   const auto records = FrameRecords::parse(frame, native);
+  if (!records) return false;  // the mapped bytes have changed
   if (frame.count > 0 && records->offset_of(frame.count - 1) >= expected_) return false;
   sparse_ = records;
   return true;

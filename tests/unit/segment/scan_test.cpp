@@ -4,10 +4,12 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "support/catch.hpp"
 #include "support/log_files.hpp"
+#include "support/temp_dir.hpp"
 #include "varve/detail/segment/segment_scan.hpp"
 
 namespace varve {
@@ -292,6 +294,31 @@ TEST_CASE("scan: beside a writer nothing looks torn, whenever it goes on", "[sca
       CHECK(scan->end.next_offset == 24);
       break;
     }
+  }
+}
+
+TEST_CASE("scan: a tail that is zeroed meanwhile is read within its bounds", "[scan]") {
+  constexpr std::uint64_t size = 256u << 10;
+  const KilledSegment bench;
+  const Position end = bench.frames.back().end;
+  const test::TempDir directory;
+  const auto storage = open_file_storage(directory.path(), true).value();
+  auto bytes = bench.bytes;
+  bytes.resize(size);
+  test::write_file(*storage, "a.log", bytes);
+  const auto file = storage->open("a.log", OpenMode::write).value();
+  const auto mapping = file->map(size, MapMode::read).value();
+  MappedSource source(*mapping, {size}, nullptr, "a.log");
+
+  const std::jthread writer([&](const std::stop_token& stop) {
+    for (std::byte value{1}; !stop.stop_requested(); value ^= std::byte{1})
+      (void)file->write_at(end + 100, {&value, 1});
+  });
+  for (int torn = 0; torn < 50;) {
+    const SegmentScan scan = scan_segment(source, *bench.file, size, {}).value();
+    REQUIRE(scan.end.position == end);
+    REQUIRE(scan.bytes_after == (scan.torn() ? 101 : 0));
+    torn += scan.torn() ? 1 : 0;
   }
 }
 

@@ -304,8 +304,9 @@ class Scanner {
       if (bytes.empty()) break;
       if (!all_zero(bytes)) {
         std::size_t end = bytes.size();
-        while (bytes[end - 1] == std::byte{0}) --end;
-        used = at + end;
+        // A writer that truncates the log may have zeroed the mapped bytes by now.
+        while (end > 0 && bytes[end - 1] == std::byte{0}) --end;
+        if (end > 0) used = at + end;
       }
       at = at + bytes.size();
     }
