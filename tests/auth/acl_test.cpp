@@ -1,3 +1,5 @@
+#include <bit>
+#include <cstdint>
 #include <random>
 #include <string>
 #include <vector>
@@ -124,9 +126,10 @@ TEST_CASE("acl: an invalid field is named", "[auth]") {
   CHECK(refused(&Acl::pattern_type, PatternType::match, "pattern type"));
   CHECK(refused(&Acl::principal, "alice", "User:NAME"));
   CHECK(refused(&Acl::host, "db.example", "IP address"));
-  CHECK(refused(&Acl::operation, Operation{-3}, "operation"));
+  CHECK(refused(&Acl::operation, std::bit_cast<Operation>(std::int8_t{-3}), "operation"));
   CHECK(refused(&Acl::permission, Permission::any, "permission"));
-  CHECK_FALSE(auth::validate(auth::AclFilter{.operation = Operation{0}}));
+  CHECK_FALSE(
+      auth::validate(auth::AclFilter{.operation = std::bit_cast<Operation>(std::int8_t{0})}));
 }
 
 }  // namespace

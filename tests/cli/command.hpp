@@ -67,7 +67,7 @@ class StreamFile {
     REQUIRE(fcntl(descriptor(), F_SETFD, FD_CLOEXEC) == 0);
     REQUIRE(std::fwrite(text.data(), 1, text.size(), file_.get()) == text.size());
     REQUIRE(std::fflush(file_.get()) == 0);
-    std::rewind(file_.get());
+    REQUIRE(std::fseek(file_.get(), 0, SEEK_SET) == 0);
   }
 
   int descriptor() const { return fileno(file_.get()); }

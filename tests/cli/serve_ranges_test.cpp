@@ -1,10 +1,6 @@
 // What the start of `varve serve` would refuse because of a value is refused when the settings load.
 #ifdef VARVE_CLI_SERVE
 
-#include <arpa/inet.h>
-#include <sys/socket.h>
-#include <unistd.h>
-
 #include <algorithm>
 #include <string>
 #include <vector>
@@ -12,6 +8,7 @@
 #include "cli/serve/configuration.hpp"
 #include "support/catch.hpp"
 #include "support/log_tools.hpp"
+#include "support/reserved_port.hpp"
 #include "support/temp_dir.hpp"
 
 namespace varve::test {
@@ -19,18 +16,6 @@ namespace {
 
 namespace serve = cli::serve;
 using Assignments = std::vector<std::pair<std::string, std::string>>;
-
-std::string unused_loopback_address() {
-  const int socket = ::socket(AF_INET, SOCK_STREAM, 0);
-  sockaddr_in address{};
-  address.sin_family = AF_INET;
-  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-  socklen_t size = sizeof address;
-  REQUIRE(::bind(socket, reinterpret_cast<sockaddr*>(&address), size) == 0);
-  REQUIRE(::getsockname(socket, reinterpret_cast<sockaddr*>(&address), &size) == 0);
-  ::close(socket);
-  return "127.0.0.1:" + std::to_string(ntohs(address.sin_port));
-}
 
 // Turns on the part that `key` belongs to and no other, then sets `key`.
 serve::Sources sources_with(const std::string& key, const std::string& value,
@@ -44,7 +29,7 @@ serve::Sources sources_with(const std::string& key, const std::string& value,
     set(section + ".listen", "127.0.0.1:0");
   if (section == "tier") set("tier.url", "file://" + (directory.path() / "store").string());
   if (section == "cluster") {
-    const std::string address = unused_loopback_address();
+    const std::string address = ReservedPort().address();
     set("cluster.listen", address);
     set("cluster.peers", address);
   }

@@ -1,6 +1,8 @@
 // Backups of a running broker. The channel lets a test act between any two steps.
 #include "varve/stream/backup.hpp"
 
+#include <bit>
+
 #include "cluster/golden_samples.hpp"
 #include "cluster/metadata/backup_metadata.hpp"
 #include "cluster/routing/calls.hpp"
@@ -248,7 +250,7 @@ TEST_CASE("backup: bad requests and too many backups are refused") {
         .status.code;
   };
   CHECK(code_of(stream::answer_backup(source.broker(), "x")) == stream::Errc::invalid_request);
-  CHECK(code({static_cast<BackupAction>(99)}) == stream::Errc::invalid_request);
+  CHECK(code({std::bit_cast<BackupAction>(std::uint8_t{99})}) == stream::Errc::invalid_request);
   CHECK(code({BackupAction::pause}) == stream::backup_state_lost);
   for (std::uint64_t id = 0; id < 4; ++id) CHECK(code({.backup = id}) == BackupSource::ok);
   CHECK(code({BackupAction::read, {}, 0, "unlisted"}) == stream::backup_state_lost);

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include <cstdint>
+#include <stdexcept>
 #include <string>
 #include <string_view>
 
@@ -20,6 +21,7 @@ namespace varve::test {
 class ReservedPort {
  public:
   ReservedPort() {
+    if (socket_ < 0) throw std::runtime_error("cannot create a socket");
     const int yes = 1;
     ::setsockopt(socket_, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes);
     sockaddr_in local{};
