@@ -80,9 +80,9 @@ class Examiner {
   bool belongs(std::uint64_t base_offset) const {
     const auto file = SegmentFile::open(storage_, segment_name({base_offset}), OpenMode::read,
                                         found_.manifest.log, std::nullopt);
-    if (!file || !(**file).map(segment_header_bytes + begin_frame_bytes, MapMode::read))
-      return false;
-    MappedSource source(*(**file).mapping, {(**file).mapping->size()}, nullptr, (**file).name);
+    constexpr Position end{segment_header_bytes + begin_frame_bytes};
+    if (!file || !(**file).map(end.value, MapMode::read)) return false;
+    MappedSource source = (**file).source(end);  // fails where the file has no bytes
     const auto frame = FrameReader(source, (**file).header.salt).read({segment_header_bytes});
     return frame && frame->good() && frame->header.base_offset == base_offset;
   }
