@@ -369,13 +369,17 @@ class Run {
 
   void write() {
     const auto storage = this->storage();
+    const auto manifest = load_manifest(*storage);
+    const bool is_replica = manifest.has_value() && *manifest && (**manifest).replicated;
     auto log = Log::open(storage, options());
     if (!log) {
+      must(copy_files(*storage) == files_, "a log that is refused is left as it is");
+      if (is_replica && log.error() == Errc::invalid_argument) return;
       check_error(log.error());
       must(!intact_ || (mode_ & strict) != 0, "what verify calls intact can be opened");
-      must(copy_files(*storage) == files_, "a log that is refused is left as it is");
       return;
     }
+    must(!is_replica, "a replica is not opened for writing without a replicator");
     Records records = read_all(*log, trusted(), gaps_).records;
     if (before_) must(agree(records, before_->records), "whoever reads, reads the same");
     if (!append(*log, records)) return;
