@@ -22,6 +22,7 @@
 #include "fuzz/guarded_storage.hpp"
 #include "fuzz/log_image.hpp"
 #include "varve/detail/manifest/manifest.hpp"
+#include "varve/detail/manifest/truncate_suffix.hpp"
 #include "varve/detail/segment/segment_walk.hpp"
 #include "varve/inspect.hpp"
 #include "varve/log.hpp"
@@ -367,13 +368,24 @@ class Run {
     must(copy_files(*storage) == files_, "looking changes nothing");
   }
 
+  // A truncation that the manifest has committed is finished before any damage is looked for.
+  Files with_truncation_finished() {
+    const auto storage = this->storage();
+    auto manifest = load_manifest(*storage);
+    if (manifest.has_value() && *manifest && (**manifest).truncating)
+      (void)finish_truncation(*storage, **manifest);
+    return copy_files(*storage);
+  }
+
   void write() {
     const auto storage = this->storage();
     const auto manifest = load_manifest(*storage);
     const bool is_replica = manifest.has_value() && *manifest && (**manifest).replicated;
     auto log = Log::open(storage, options());
     if (!log) {
-      must(copy_files(*storage) == files_, "a log that is refused is left as it is");
+      const Files left = copy_files(*storage);
+      must(left == files_ || left == with_truncation_finished(),
+           "a log that is refused is left as it is");
       if (is_replica && log.error() == Errc::invalid_argument) return;
       check_error(log.error());
       must(!intact_ || (mode_ & strict) != 0, "what verify calls intact can be opened");
