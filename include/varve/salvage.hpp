@@ -14,7 +14,9 @@
 namespace varve::inline v0 {
 
 struct SalvageReport {
-  bool needed = false;  // whether anything was wrong; if not, nothing was changed
+  // Whether anything was wrong. If not, salvage has only finished interrupted work, such as a
+  // truncation or the replay of a journal.
+  bool needed = false;
   std::uint64_t records_kept = 0;
   // What could not be saved, with the offsets where they are known. Includes unreadable bytes that
   // may never have been acknowledged.

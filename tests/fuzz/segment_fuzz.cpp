@@ -369,12 +369,13 @@ class Run {
   }
 
   // A truncation that the manifest has committed is finished before any damage is looked for.
-  Files with_truncation_finished() {
+  bool is_left_alone(const Files& left) {
+    if (left == files_) return true;
     const auto storage = this->storage();
     auto manifest = load_manifest(*storage);
     if (manifest.has_value() && *manifest && (**manifest).truncating)
       (void)finish_truncation(*storage, **manifest);
-    return copy_files(*storage);
+    return left == copy_files(*storage);
   }
 
   void write() {
@@ -383,9 +384,7 @@ class Run {
     const bool is_replica = manifest.has_value() && *manifest && (**manifest).replicated;
     auto log = Log::open(storage, options());
     if (!log) {
-      const Files left = copy_files(*storage);
-      must(left == files_ || left == with_truncation_finished(),
-           "a log that is refused is left as it is");
+      must(is_left_alone(copy_files(*storage)), "a log that is refused is left as it is");
       if (is_replica && log.error() == Errc::invalid_argument) return;
       check_error(log.error());
       must(!intact_ || (mode_ & strict) != 0, "what verify calls intact can be opened");
@@ -456,7 +455,8 @@ class Run {
     const auto storage = this->storage();
     const auto salvaged = salvage(*storage);
     if (!salvaged) return check_error(salvaged.error());
-    if (!salvaged->needed) must(copy_files(*storage) == files_, "what is intact is left alone");
+    if (!salvaged->needed)
+      must(is_left_alone(copy_files(*storage)), "what is intact is left alone");
     if (!trusted()) return use_salvaged(storage);
     if (salvaged->needed) {
       const auto again = salvage(*storage);
