@@ -14,6 +14,7 @@ from varve_server import TIMEOUT, wait_until
 
 PARTITIONS = 3
 KEYS = 20
+ISOLATIONS = ("read_committed", "read_uncommitted")
 SMALL_SEGMENTS = {"segment.bytes": "65536"}
 BATCH_BYTES = 32_000  # the backlog of an outage must not become a batch that no segment holds
 COMPACTED = {**SMALL_SEGMENTS, "cleanup.policy": "compact", "min.compaction.lag.ms": "20000"}
@@ -136,7 +137,10 @@ class Workload:
             self.copier.commits()
             return self.errors or len(self.followed) >= len(source)
 
-        wait_until(has_copied, "the end of the copy")
+        try:
+            wait_until(has_copied, "the end of the copy")
+        except TimeoutError as error:
+            raise TimeoutError(f"{error}:\n{self._describe_copy(source)}") from None
         wait_until(self._has_no_open_transaction, "all transactions to end")
         test.assertEqual(self.errors, [])
         target = positions(read_all(self.address, "target", PARTITIONS))
@@ -156,14 +160,33 @@ class Workload:
         test.assertEqual({one.key(): one.offset() for one in stored},
                          {one.key(): one.offset() for one in acknowledged})
 
+    def _describe_copy(self, source):
+        """Shows whether records were not copied, not committed or not read, and which ones."""
+        views = {"the consumer": self.followed}
+        for isolation in ISOLATIONS:
+            views[isolation] = read_all(self.address, "target", PARTITIONS,
+                                        isolation_level=isolation)
+        lines = [f"'source' ends at {[len(values) for values in values_by_partition(source)]}",
+                 f"stable and end offsets of 'target': {self._target_ends()}"]
+        for name, messages in views.items():
+            seen = {one.value() for one in messages}
+            missing = [(index, offset) for index, offset, value in source if value not in seen]
+            lines.append(f"{name} lacks {len(missing)} records of 'source': "
+                         f"{missing[:5]} to {missing[-5:]}")
+        return "\n".join(lines)
+
     def _has_no_open_transaction(self):
+        stable, end = self._target_ends()
+        return stable == end
+
+    def _target_ends(self):
         ends = []
-        for isolation in ("read_committed", "read_uncommitted"):
+        for isolation in ISOLATIONS:
             consumer = make_consumer(self.address, isolation_level=isolation)
             ends.append([consumer.get_watermark_offsets(TopicPartition("target", index), TIMEOUT)[1]
                          for index in range(PARTITIONS)])
             consumer.close()
-        return ends[0] == ends[1]
+        return ends
 
     def close(self):
         self.writing = self.following = False
