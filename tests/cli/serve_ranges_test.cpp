@@ -29,7 +29,8 @@ serve::Sources sources_with(const std::string& key, const std::string& value,
     set(section + ".listen", "127.0.0.1:0");
   if (section == "tier") set("tier.url", "file://" + (directory.path() / "store").string());
   if (section == "cluster") {
-    const std::string address = ReservedPort().address();
+    static const ReservedPort port;  // held, so that no other test takes it before a start
+    const std::string address = port.address();
     set("cluster.listen", address);
     set("cluster.peers", address);
   }
