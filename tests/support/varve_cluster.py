@@ -4,7 +4,7 @@
         produce(cluster.bootstrap)
         cluster.nodes[0].kill()
 
-The command is $VARVE. If the block fails, the ends of the nodes' logs are printed.
+The command is $VARVE. If the block or a test in it fails, the ends of the nodes' logs are printed.
 
 As a program, it runs its arguments with the addresses of three nodes in $VARVE_BROKER.
 """
@@ -18,6 +18,7 @@ import socket
 import subprocess
 import sys
 import time
+import unittest
 from pathlib import Path
 
 from varve_server import TIMEOUT, Server, wait_until
@@ -56,6 +57,12 @@ def varve(*arguments, check=True, text=None):
 
 def json_lines(text):
     return [json.loads(line) for line in text.splitlines()]
+
+
+def count_failed_tests():
+    """enterContext() does not pass a failure to __exit__(), and unittest has no public way to get
+    the result of the current run."""
+    return sum(len(result.failures) + len(result.errors) for result in unittest.signals._results)
 
 
 class Node(Server):
@@ -160,6 +167,7 @@ class Cluster:
             node.close()
 
     def __enter__(self):
+        self._failed_before = count_failed_tests()
         try:
             self.start()
         except BaseException:
@@ -168,7 +176,7 @@ class Cluster:
         return self
 
     def __exit__(self, kind, *_):
-        self.close(failed=kind is not None)
+        self.close(failed=kind is not None or count_failed_tests() > self._failed_before)
 
 
 if __name__ == "__main__":

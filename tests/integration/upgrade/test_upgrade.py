@@ -1,6 +1,5 @@
 """A cluster of the last release, $RELEASED, is upgraded one node at a time while clients run."""
 
-import contextlib
 import os
 import struct
 import subprocess
@@ -31,12 +30,10 @@ class Upgrade(unittest.TestCase):
     def test_nodes_are_replaced_one_at_a_time(self):
         store = Path(self.enterContext(tempfile.TemporaryDirectory()))
         settings = {**SETTINGS, "tier.url": f"file://{store}"}
-        # enterContext() would not tell the cluster of a failure, so it would print no logs.
-        with (Cluster(3, settings, lambda node: setattr(node, "command", RELEASED)) as self.cluster,
-              contextlib.closing(JavaWorkload(self.cluster, "classic")) as self.workload):
-            self.upgrade(store)
-
-    def upgrade(self, store):
+        self.cluster = self.enterContext(
+            Cluster(3, settings, lambda node: setattr(node, "command", RELEASED)))
+        self.workload = JavaWorkload(self.cluster, "classic")
+        self.addCleanup(self.workload.close)
         first, second, third = self.cluster.nodes
         wait_until(lambda: any(store.rglob("source-0*/*")), "an archived segment")
 
