@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "cluster/metadata/record_format.hpp"
+#include "stream/base/unsupported.hpp"
 
 namespace varve::inline v0::cluster {
 namespace {
@@ -86,9 +87,7 @@ void Controller::enqueue(const JobPtr& job) {
     return job->done(
         {{stream::Errc::broker_not_available, "the controller has too many requests"}});
   jobs_.push_back(job);
-  if (core_.broker.supports(stream::Feature::confirmed_commands) &&
-      !is_repeatable(job->request.command))
-    confirm(job);
+  if (!is_repeatable(job->request.command)) confirm(job);
   pump();
 }
 
@@ -98,6 +97,8 @@ void Controller::confirm(const JobPtr& job) {
   job->confirming = true;
   const auto use = [this, job](const Response<bool>& awaited) {
     job->confirming = false;
+    if (is_unsupported(core_.broker, stream::Feature::confirmed_commands, awaited.status.code))
+      return pump();
     if (!awaited.status.ok()) {
       job->obstacle = unreachable(job->from, awaited.status);
     } else if (!awaited.value) {

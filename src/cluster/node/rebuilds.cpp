@@ -5,6 +5,8 @@
 
 #include <fmt/format.h>
 
+#include "stream/base/unsupported.hpp"
+
 namespace varve::inline v0::cluster {
 
 void Rebuilds::tick() {
@@ -37,17 +39,19 @@ void Rebuilds::rebuild(const GroupId& group) {
   discard_(group);
 }
 
-bool Rebuilds::consider(const std::string& from, const message::Discard& request) {
-  const GroupId group = request.group;
-  const Replication* const state = steward_.state(group, request.generation);
+const Replication* Rebuilds::find_discardable(const message::Discard& request) const {
+  const Replication* const state = steward_.state(request.group, request.generation);
   // A leader that has been deposed without knowing it must not destroy a member's copy.
   if (state == nullptr || state->role == Replication::Role::leader || state->members.empty() ||
       (state->epoch.value > request.epoch && !state->leader.empty()))
-    return false;
-  if (!core_.broker.supports(stream::Feature::replica_rebuilds)) {
-    discard_(group);
-    return true;
-  }
+    return nullptr;
+  return state;
+}
+
+bool Rebuilds::consider(const std::string& from, const message::Discard& request) {
+  const GroupId group = request.group;
+  const Replication* const state = find_discardable(request);
+  if (state == nullptr) return false;
   // A replica that has entries is never added, so the reply cannot become outdated.
   const auto use = [this, from, request, id = state->id](const Roster& roster) {
     const Replication* const now = steward_.state(request.group, request.generation);
@@ -63,24 +67,32 @@ bool Rebuilds::consider(const std::string& from, const message::Discard& request
     }
     discard_(request.group);
   };
+  // A leader of release 0.1 cannot be asked.
+  const auto obey = [this, request, id = state->id] {
+    const Replication* const now = find_discardable(request);
+    if (now != nullptr && now->id == id) discard_(request.group);
+  };
   // A leader that started from an old copy may not know this member. It fails when it is reminded.
-  steward_.recall(group, from, [this, from, request, use](const Result<raft::Recollection>& known) {
-    if (known) ask(from, {request.group, request.generation, *known}, use);
+  steward_.recall(group, from, [=, this](const Result<raft::Recollection>& known) {
+    if (known) ask(from, {request.group, request.generation, *known}, use, obey);
   });
   return true;
 }
 
 void Rebuilds::ask(const std::string& leader, const message::AskRoster& request,
-                   std::function<void(const Roster&)> use) {
+                   std::function<void(const Roster&)> use, stream::Task if_unsupported) {
   const GroupId group = request.group;
   if (!asking_.insert(group).second) return;
   core_.send(leader, request, core_.node_timeout(),
-             [this, group, generation = request.generation,
-              use = std::move(use)](const Response<Roster>& reply) {
+             [this, group, generation = request.generation, use = std::move(use),
+              if_unsupported = std::move(if_unsupported)](const Response<Roster>& reply) {
                asking_.erase(group);
                const Assignment* const now = core_.metadata->assignment(group);
-               if (reply.status.ok() && (now == nullptr || now->generation == generation))
-                 use(reply.value);
+               if (now != nullptr && now->generation != generation) return;
+               if (reply.status.ok()) return use(reply.value);
+               if (if_unsupported && is_unsupported(core_.broker, stream::Feature::replica_rebuilds,
+                                                    reply.status.code))
+                 if_unsupported();
              });
 }
 

@@ -38,8 +38,9 @@ class Rebuilds {
     Millis pause{0};
   };
 
+  const Replication* find_discardable(const message::Discard& request) const;
   void ask(const std::string& leader, const message::AskRoster& request,
-           std::function<void(const Roster&)> use);
+           std::function<void(const Roster&)> use, stream::Task if_unsupported = {});
   void rebuild(const GroupId& group);
 
   NodeCore& core_;

@@ -85,7 +85,7 @@ struct CancelFetchCall {
   void fields(auto& io) { io(id); }
 };
 
-// For the subject's target. Needs Feature::call_tickets.
+// For the subject's target. Release 0.1 refuses it with Errc::invalid_request.
 struct TicketCall {
   using Reply = Ticket;
   static constexpr RequestTraits traits{.kind = 27, .may_repeat = true};

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "cluster/routing/router.hpp"
+#include "stream/base/unsupported.hpp"
 
 namespace varve::inline v0::cluster {
 namespace {
@@ -73,9 +74,13 @@ void Peers::rewind_offsets(const stream::RewindOffsets& request,
                            stream::Done<stream::Status> done) {
   const bool needless =
       request.loss == stream::RewindOffsets::Loss::none && request.recoveries == 0;
-  if (needless || !router_->context().supports(stream::Feature::recovery_counts)) return done({});
-  router_->request(std::nullopt, request,
-                   [done = std::move(done)](stream::Errc error) { done({confirmation(error)}); },
+  if (needless) return done({});
+  auto finish = [&context = router_->context(), done = std::move(done)](stream::Errc error) {
+    // A coordinator of release 0.1 cannot rewind, and must not block appends.
+    const bool unsupported = is_unsupported(context, stream::Feature::recovery_counts, error);
+    done({unsupported ? stream::Errc::none : confirmation(error)});
+  };
+  router_->request(std::nullopt, request, std::move(finish),
                    {internal_retry_time, internal_retry_time});
 }
 

@@ -54,7 +54,7 @@ void RequestServer::run(Call call, Stamp stamp, Done<Reply> done) {
 
 void RequestServer::run_stamped(Call call, Stamp stamp, Done<Reply> done) {
   if (stamp.ticket == 0) {
-    // It is from before the upgrade, or its sender is about to learn of the upgrade and retries.
+    // Once the cluster is upgraded, a call that lacks its ticket is a late one from before.
     const auto subject =
         context_.supports(stream::Feature::call_tickets) ? subject_of(call) : std::nullopt;
     if (!subject) return dispatch(std::move(call), -1, std::move(done));

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "stream/base/unsupported.hpp"
 #include "varve/detail/base/clock.hpp"
 
 namespace varve::inline v0::cluster::routing {
@@ -84,8 +85,7 @@ void Router::attempt(std::int32_t node, const Target& target, std::shared_ptr<co
                      Millis timeout, Done<Reply> done, HeldTicket* held, Review review) {
   const stream::ClusterViewPtr view = direct_.catalog().cluster();
   const bool appends_here = held != nullptr && view && node == view->self;
-  if (appends_here || !context_.supports(stream::Feature::call_tickets))
-    return transmit(node, target, std::move(call), {}, timeout, std::move(done));
+  if (appends_here) return transmit(node, target, std::move(call), {}, timeout, std::move(done));
   const Clock::time_point now = Clock::now();
   const Clock::time_point good_until = now + TicketBook::lifetime / 2;
   if (held != nullptr && held->node == node && now < held->good_until) {
@@ -101,6 +101,10 @@ void Router::attempt(std::int32_t node, const Target& target, std::shared_ptr<co
       TicketCall{*std::move(subject), marker != nullptr ? marker->producer.id : -1});
   auto use = [=, this, done = std::move(done), review = std::move(review)](Reply reply) {
     auto& ticket = std::get<Ticket>(reply);
+    if (lacks_tickets(ticket.status)) {
+      report_outdated(node);
+      return transmit(node, target, call, {}, timeout, done);
+    }
     if (ticket.status.code == Errc::request_timed_out)  // the call itself was not sent
       ticket.status.code = unreachable_code(target);
     if (!ticket.status.ok()) return done(failed_reply(*call, ticket.status));
@@ -113,6 +117,20 @@ void Router::attempt(std::int32_t node, const Target& target, std::shared_ptr<co
     });
   };
   transmit(node, target, std::move(ask), {}, std::min(timeout, usual_timeout), std::move(use));
+}
+
+// Release 0.1 refuses both a TicketCall and a call with a ticket, and runs neither.
+bool Router::lacks_tickets(const Status& refusal) const {
+  return is_unsupported(context_, stream::Feature::call_tickets, refusal.code);
+}
+
+void Router::report_outdated(std::int32_t node) {
+  std::unique_lock lock(mutex_);
+  if (!outdated_.insert(node).second) return;
+  lock.unlock();
+  context_.log(LogLevel::warn, "node_outdated",
+               {{"node", std::int64_t{node}},
+                {"remedy", "upgrade it; a late message to or from it can break a transaction"}});
 }
 
 void Router::transmit(std::int32_t node, const Target& target, std::shared_ptr<const Call> call,
@@ -131,7 +149,7 @@ void Router::transmit(std::int32_t node, const Target& target, std::shared_ptr<c
     return done(failed_reply(*call, stream::closed_status()));
   }
   const std::uint64_t id = ++next_id_;
-  outstanding_.emplace(id, Outstanding{node, target, std::move(call), std::move(done)});
+  outstanding_.emplace(id, Outstanding{node, target, std::move(call), stamp, std::move(done)});
   const bool start_watching = !std::exchange(watching_, true);
   lock.unlock();
   if (start_watching) later(watch_interval, [this] { watch_outstanding(); });
@@ -147,15 +165,20 @@ void Router::on_transport(std::uint64_t id, Result<Buffer> result) {
   auto found = outstanding_.extract(id);
   lock.unlock();
   if (!found) return;
-  context_.executor.post([sent = std::move(found.mapped()), result = std::move(result)] {
-    if (!result) {
-      const Status why = transport_status(sent.node, sent.target, result.error());
-      return sent.done(failed_reply(*sent.call, why));
-    }
-    auto reply = decode_reply(*sent.call, *result);
-    sent.done(reply ? *std::move(reply)
-                    : failed_reply(*sent.call, stream::to_status(reply.error())));
-  });
+  context_.executor.post(
+      [self = shared_from_this(), sent = std::move(found.mapped()), result = std::move(result)] {
+        if (!result) {
+          const Status why = transport_status(sent.node, sent.target, result.error());
+          return sent.done(failed_reply(*sent.call, why));
+        }
+        auto reply = decode_reply(*sent.call, *result);
+        if (reply) return sent.done(*std::move(reply));
+        Status why = stream::to_status(reply.error());
+        // The node went back to release 0.1 after it had issued the ticket.
+        if (sent.stamp.ticket != 0 && self->lacks_tickets(why))
+          why.code = unreachable_code(sent.target);
+        sent.done(failed_reply(*sent.call, why));
+      });
 }
 
 // A node that is paused or cut off never replies. Two checks leave a leader that hands over in

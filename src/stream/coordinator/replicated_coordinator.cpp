@@ -21,7 +21,6 @@ constexpr const char* metadata_position_key = "metadata";
 constexpr const char* recoveries_key = "recoveries";
 
 constexpr Millis metadata_poll{20};
-constexpr Millis feature_poll{200};
 
 void refuse(const CoordinatorRequest& sent, Errc why) {
   std::visit(
@@ -120,7 +119,7 @@ class ReplicatedCoordinator::Session : public std::enable_shared_from_this<Sessi
     const auto on_fenced = [this, recoveries, stored, restore] {
       if (restore.entry) table_->write(leadership_, {*restore.entry}, nullptr);
       Restore::confirm(context_);
-      if (stored != recoveries) store_recoveries(recoveries, stored.has_value());
+      if (stored != recoveries) table_->write(leadership_, {{recoveries_key, recoveries}}, nullptr);
     };
     shard_.transactions().start(restore.needs_fencing() || (stored && stored != recoveries),
                                 guard(on_fenced));
@@ -174,13 +173,6 @@ class ReplicatedCoordinator::Session : public std::enable_shared_from_this<Sessi
       });
     };
     return true;
-  }
-
-  // The first count is stored only when every node would keep it up to date.
-  void store_recoveries(const std::string& value, bool exists) {
-    if (exists || context_.supports(Feature::recovery_counts))
-      return table_->write(leadership_, {{recoveries_key, value}}, nullptr);
-    after(feature_poll, [this, value] { store_recoveries(value, false); });
   }
 
   void write_marker(MarkerRequest marker, Done<Status> done) {

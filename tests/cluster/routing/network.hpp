@@ -13,7 +13,7 @@ namespace varve::stream {
 // Its own calls go to node 0.
 class Network final : public ServiceCalls {
  public:
-  enum class Fate : std::uint8_t { delivered, refused, reply_lost, ignored };
+  enum class Fate : std::uint8_t { delivered, refused, reply_lost, ignored, twice };
   using Filter = std::function<Fate(std::int32_t node, const cluster::routing::Call&)>;
   struct Marker {
     TopicPartition partition;
@@ -25,6 +25,7 @@ class Network final : public ServiceCalls {
     for (std::int32_t id = 0; id < 3; ++id) {
       const auto& node = nodes_.emplace_back(std::make_shared<Node>(*this, id, retry_time));
       node->host.context.protocol_level = level;
+      node->host.context.options.logger = events_.emplace_back(std::make_shared<EventNames>());
       founders_.push_back(node->host.node->address());
       services_.push_back(cluster::make_routing_service(node, node->peers));
     }
@@ -46,6 +47,8 @@ class Network final : public ServiceCalls {
   ReplicatedCoordinator& coordinator(std::int32_t node) {
     return nodes_.at(index(node))->coordinator;
   }
+  EventNames& events(std::int32_t node) { return *events_.at(index(node)); }
+  cluster::Peers& peers(std::int32_t node) { return nodes_.at(index(node))->peers; }
 
   // Closes the coordinator's replica, and returns its node.
   std::int32_t stop_coordinator() {
@@ -66,7 +69,7 @@ class Network final : public ServiceCalls {
 
   Rig store;
   std::array<std::atomic<std::int32_t>, 3> leaders{0, 1, 2};  // by partition
-  std::atomic<int> new_requests{0};                           // that protocol level 1 does not have
+  std::atomic<std::int32_t> outdated{-1};  // the node that refuses what release 0.1 does not have
   std::atomic<bool> stores_markers{true};
   std::atomic<bool> knows_topics{true};  // the coordinators do
   std::atomic<std::uint64_t> metadata_position{1};
@@ -77,7 +80,8 @@ class Network final : public ServiceCalls {
 
   static std::size_t index(std::int32_t number) { return static_cast<std::size_t>(number); }
   std::int32_t coordinator_node();
-  void deliver(std::int32_t to, Buffer request, const std::function<void(Result<Buffer>)>& done);
+  void deliver(std::int32_t to, const Buffer& request,
+               const std::function<void(Result<Buffer>)>& done);
 
   // The direct service of a node, and its catalog.
   class Node final : public Service, public Catalog {
@@ -184,6 +188,7 @@ class Network final : public ServiceCalls {
   };
 
   std::vector<std::string> founders_;
+  std::vector<std::shared_ptr<EventNames>> events_;
   std::mutex mutex_;
   Filter filter_;
   std::vector<Marker> markers_;
@@ -197,16 +202,19 @@ inline std::int32_t Network::coordinator_node() {
   return -1;
 }
 
-inline void Network::deliver(std::int32_t to, Buffer request,
+inline void Network::deliver(std::int32_t to, const Buffer& request,
                              const std::function<void(Result<Buffer>)>& done) {
-  if (request.at(1) != std::byte{1} || request.at(2) > std::byte{25}) ++new_requests;
+  if (to == outdated && (request.at(1) != std::byte{1} || request.at(2) > std::byte{25}))
+    return done(cluster::routing::encode_refusal({Errc::invalid_request}));
   std::unique_lock lock(mutex_);
   const Fate fate =
       filter_ ? filter_(to, cluster::routing::decode_call(request).value()) : Fate::delivered;
   lock.unlock();
   if (fate == Fate::ignored) return;
   if (fate == Fate::refused) return done(Error(varve::Errc::timed_out, "no connection"));
-  nodes_.at(index(to))->peers.receive(std::move(request), [fate, done](Buffer reply) {
+  peers(to).receive(request, [this, to, request, fate, done](Buffer reply) {
+    if (fate == Fate::twice)
+      return peers(to).receive(request, [done, reply](const Buffer&) { done(reply); });
     if (fate == Fate::delivered) return done(std::move(reply));
     done(Error(varve::Errc::indeterminate, "the connection was lost"));
   });

@@ -1,21 +1,23 @@
 """A cluster of the last release, $RELEASED, is upgraded one node at a time while clients run."""
 
 import os
+import random
 import struct
 import subprocess
 import tempfile
 import unittest
 from pathlib import Path
 
-from common import exchange
+from common import create_topic, exchange
 from java_workload import FEATURES, JavaWorkload
-from varve_cluster import Cluster
+from network import Network
+from varve_cluster import Cluster, varve
 from varve_server import wait_until
-from workload import PARTITIONS
+from workload import PARTITIONS, Workload
 
 RELEASED = os.environ["RELEASED"]
-SETTINGS = {"cluster.election_timeout": "400ms", "cluster.heartbeat_interval": "40ms",
-            "cluster.balance_delay": "1s", "topics.defaults.remote.storage.enable": "true",
+FAST = {"cluster.election_timeout": "400ms", "cluster.heartbeat_interval": "40ms"}
+SETTINGS = {**FAST, "cluster.balance_delay": "1s", "topics.defaults.remote.storage.enable": "true",
             "topics.defaults.local.retention.bytes": "1"}
 # ConsumerGroupHeartbeat, ShareGroupHeartbeat and ShareFetch.
 NEW_APIS = {68, 76, 78}
@@ -66,6 +68,53 @@ class Upgrade(unittest.TestCase):
         print(self.workload.check(self))
         for node in self.cluster.nodes:
             self.assertNotRegex(node.history + node.log(), "replica_(damaged|diverged)")
+
+    def test_late_calls_do_no_harm_once_the_last_old_node_has_stopped(self):
+        network = Network()
+        self.cluster = Cluster(3, FAST, network.attach)
+        old = self.cluster.nodes[2]
+        old.command = RELEASED
+        self.enterContext(self.cluster)
+        workload = Workload(self.cluster)
+        self.addCleanup(workload.close)
+        workload.wait_for_progress()
+        old.stop()
+
+        network.chance = random.Random(1)
+        for _ in range(60):
+            workload.wait_for_progress()
+        network.chance = None
+        self.assertTrue(network.late_calls)
+        for call in network.late_calls:
+            call.join()
+        print(workload.check(self))
+        self.assertFalse(self.is_upgraded())
+
+    def test_an_old_node_is_obeyed_without_a_confirmation(self):
+        self.cluster = cluster = Cluster(3, FAST)
+        new, _, old = cluster.nodes
+        old.command = RELEASED
+        self.enterContext(cluster)
+        returning, other, leader = map(cluster.id_of, cluster.nodes)
+        create_topic(cluster.bootstrap, "t", 1, replicas=3)
+        old.stop()  # so that a new node is the controller
+        old.start()
+
+        def move(*ids):
+            varve("partition", "reassign", old.listen, "t", 0, "--to", ",".join(map(str, ids)))
+
+        def is_on_old_node():
+            row, = cluster.partitions("--topic", "t")
+            return row["replicas"] == [leader] == [row["leader"]] and not row["removing"]
+
+        cluster.wait_healthy()
+        new.stop()
+        move(leader)
+        wait_until(is_on_old_node, "the move", pause=0.2)
+        move(leader, returning, other)
+        new.start()
+        cluster.wait_healthy()
+        self.assertTrue(new.events("replica_discarded"))
 
     def is_upgraded(self):
         return any("cluster_upgraded" in node.history + node.log() for node in self.cluster.nodes)
