@@ -18,6 +18,7 @@ varve_sim_test("a replica whose last frame is cut fetches it again" sim --seed 6
 varve_sim_test("a cut in a last frame before the restart point is repaired" sim --seed 8003506)
 varve_sim_test("a damaged former leader loses its last entries before it asks for an image" sim --seed 8007825)
 varve_sim_test("a third voter is not committed when a disk is to be lost" sim --seed 9000143)
+varve_sim_test("appends continue after a slow repair by image" sim --seed 2612295311)
 varve_sim_test("an idle group sleeps, wakes and fails over" sim --seed 2 --seeds 8)
 set_tests_properties("sim: an idle group sleeps, wakes and fails over" PROPERTIES
                      FAIL_REGULAR_EXPRESSION " 0 (sleeps|wakes|idle fail-overs)")

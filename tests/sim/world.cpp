@@ -13,6 +13,7 @@ void World::deliver(Node& from, const Member& to, std::vector<std::byte> message
   const auto said = raft::decode_message(message);
   if (!said) violate(from.address() + " says what makes no sense");
   check_said(from, **node, *said);
+  if (std::holds_alternative<raft::ImagePart>(*said)) image_part_at_ = now;
   if (const auto* part = std::get_if<raft::ImagePart>(&*said); part != nullptr && part->last) {
     ++outcome.images;
     if (from.handle->log().checkpoint_offset()) ++outcome.checkpoints_sent;
@@ -84,6 +85,15 @@ std::ptrdiff_t World::voters() {
                        [](const Member& member) { return member.role == MemberRole::voter; });
 }
 
+// Returns the time from which appends must succeed. A replica stores no entries while it copies an
+// image, and the write quorum may need it.
+std::uint64_t World::await_recovery() {
+  const std::uint64_t due = healed_at() + 2000 * millisecond;
+  while (events_.top().when < due) step();
+  run_until([this] { return now > image_part_at_ + 100 * millisecond; }, "images never end");
+  return std::max(now, due);
+}
+
 Outcome World::run() {
   const std::size_t initial = weather_.founders + weather_.standbys;
   const std::size_t spares = weather_.changes_members ? 2 : 0;
@@ -116,10 +126,10 @@ Outcome World::run() {
     // The faults end, then the appends, then all is as it should be.
     const std::uint64_t healed = healed_at();
     at(healed, [this] { heal(); });
-    quiet_ = healed + 2500 * millisecond;
-    while (events_.top().when < healed + 2000 * millisecond) step();
+    const std::uint64_t recovered = await_recovery();
+    quiet_ = recovered + 500 * millisecond;
     const std::uint64_t before = acknowledged_end_;
-    while (events_.top().when < healed + 3000 * millisecond) step();
+    while (events_.top().when < recovered + 1000 * millisecond) step();
     if (acknowledged_end_ == before) violate("nothing is acknowledged any more");
     check_end();
     if (sleeps()) check_idle_failover();

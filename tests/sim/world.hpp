@@ -251,6 +251,7 @@ class World {
   void repeat_late(std::function<void()> arrive);
   void pause_clients();
   void check_sleep(Node& node);
+  std::uint64_t await_recovery();
   void run_until(const std::function<bool()>& reached, const std::string& otherwise);
   void await_sleep(const Node& leader);
   void await_append(Node& leader);
@@ -303,9 +304,10 @@ class World {
   std::set<std::pair<std::size_t, std::size_t>> cut_;  // links that deliver nothing
   bool calm_ = false;
   bool clients_pause_ = false;
-  std::uint64_t heartbeats_ = 0;   // AppendEntries sent
-  std::uint64_t quiet_ = 0;        // from then on nobody appends
-  bool one_lost_ = weather_.rots;  // with its disk: nobody can lose more than a minority
+  std::uint64_t heartbeats_ = 0;      // AppendEntries sent
+  std::uint64_t image_part_at_ = 0;   // when the last one was sent
+  std::uint64_t quiet_ = UINT64_MAX;  // from then on nobody appends
+  bool one_lost_ = weather_.rots;     // with its disk: nobody can lose more than a minority
   std::uint64_t next_value_ = 1;
   std::vector<std::uint64_t> agreed_;  // value by offset, as the first replica to agree had it
   std::vector<KeyChange> changes_;     // by offset, if the run compacts
