@@ -80,11 +80,19 @@ inline void check_changes_in_use(ServiceCalls& rig) {
   const std::string large(7000, 'x');
   rig.produce(batch_of({large}));
   REQUIRE(alter(rig, {{"segment.bytes", ConfigOp::set, "16384"}}) == Errc::none);
-  CHECK(rig.produce(batch_of({large, large})).status.code == Errc::message_too_large);
-  for (int i = 1; i < 30; ++i) REQUIRE(rig.produce(batch_of({large})).base_offset == i);
-  CHECK(rig.read().size() == 30);
+  std::int64_t early = 0;  // records that a cluster's leader took before it had the setting
+  REQUIRE(comes_true([&] {
+    const Errc error = rig.produce(batch_of({large, large})).status.code;
+    if (error == Errc::message_too_large) return true;
+    REQUIRE(error == Errc::none);
+    early += 2;
+    return false;
+  }));
+  if (!rig.service().catalog().cluster()) CHECK(early == 0);
+  for (int i = 1; i < 30; ++i) REQUIRE(rig.produce(batch_of({large})).base_offset == early + i);
+  CHECK(std::ssize(rig.read()) == early + 30);
   REQUIRE(alter(rig, {{"retention.bytes", ConfigOp::set, "20000"}}) == Errc::none);
-  CHECK(comes_true([&] { return rig.offset(ListOffset::earliest).offset > 20; }));
+  CHECK(comes_true([&] { return rig.offset(ListOffset::earliest).offset > early + 20; }));
   CHECK(rig.fetch(0).status.code == Errc::offset_out_of_range);
 }
 
