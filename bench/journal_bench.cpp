@@ -58,6 +58,7 @@ void many_logs(Sample& sample, bool shared) {
 // Page by page, so that a later sync does not write large pages.
 int open_zeroed(const std::filesystem::path& path, std::size_t size) {
   const int fd = ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+  require(fd >= 0, "cannot create a file");
   const std::vector<char> zeros(4096);
   for (std::size_t done = 0; done < size; done += zeros.size())
     require(::write(fd, zeros.data(), zeros.size()) > 0, "cannot write a file");

@@ -1,33 +1,20 @@
 // Tiered storage: upload and cold scan beside curl, against a MinIO on loopback, and the memory that
 // a history takes. `minio` and `curl` must be on PATH.
-#include <fcntl.h>
-#include <netinet/in.h>
-#include <sys/socket.h>
-
 #include <thread>
 #include <vector>
 
 #include "support/files.hpp"
 #include "support/process.hpp"
+#include "support/server.hpp"
 #include "varve/tier/archive.hpp"
 #include "varve/tier/stores.hpp"
 
 namespace {
 
 using namespace bench;
-using Words = std::vector<std::string>;
 
 constexpr std::size_t record_bytes = 1000;
 constexpr std::uint64_t megabyte = 1'000'000;
-
-[[noreturn]] void execute(Words words) {
-  std::vector<char*> arguments;
-  for (std::string& word : words) arguments.push_back(word.data());
-  arguments.push_back(nullptr);
-  ::dup2(::open("/dev/null", O_WRONLY), STDOUT_FILENO);
-  ::execvp(arguments[0], arguments.data());
-  ::_exit(127);
-}
 
 bool curl(const Words& transfers) {
   Words words{"curl", "-q", "--silent", "--fail", "--fail-early", "--noproxy", "*"};
@@ -35,19 +22,6 @@ bool curl(const Words& transfers) {
                              "--header", "x-amz-content-sha256: UNSIGNED-PAYLOAD"});
   words.insert(words.end(), transfers.begin(), transfers.end());
   return Child([&] { execute(words); }).wait() == 0;
-}
-
-std::string free_address() {
-  sockaddr_in address{};
-  address.sin_family = AF_INET;
-  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-  socklen_t size = sizeof address;
-  const int probe = ::socket(AF_INET, SOCK_STREAM, 0);
-  auto* const generic = reinterpret_cast<sockaddr*>(&address);
-  require(::bind(probe, generic, size) == 0 && ::getsockname(probe, generic, &size) == 0,
-          "no port");
-  ::close(probe);
-  return "127.0.0.1:" + std::to_string(ntohs(address.sin_port));
 }
 
 varve::Log open_log(const fs::path& directory, std::uint64_t retention_bytes) {
@@ -74,7 +48,7 @@ void scan_archive(const std::shared_ptr<varve::tier::ObjectStore>& store, varve:
 
 void transfer(Sample& sample) {
   const Directory directory;
-  const std::string address = free_address();
+  const std::string address = "127.0.0.1:" + std::to_string(Socket().listen());
   const std::string bucket = "http://" + address + "/bench";
   require(Child([] {
             execute({"sh", "-c", "command -v minio"});

@@ -99,6 +99,22 @@ inline void raise_descriptor_limit() {
 
 using Words = std::vector<std::string>;
 
+inline void discard_output(int fd) {
+  const RawFile null("/dev/null", O_WRONLY);
+  require(::dup2(null.fd(), fd) == fd, "cannot redirect output");
+}
+
+// Replaces a child process with a program, whose standard output is discarded.
+[[noreturn]] inline void execute(Words words) {
+  std::vector<char*> arguments;
+  arguments.reserve(words.size() + 1);
+  for (std::string& word : words) arguments.push_back(word.data());
+  arguments.push_back(nullptr);
+  discard_output(STDOUT_FILENO);
+  ::execvp(arguments[0], arguments.data());
+  ::_exit(127);
+}
+
 // A server with an empty directory. It accepts connections once it is constructed.
 class Server {
  public:
@@ -117,7 +133,10 @@ class Server {
   void kill() { child_.reset(); }
   // Starts it with the same directory and port, and does not wait for it.
   void launch() {
-    child_.emplace([&] { execute(command_); });
+    child_.emplace([&] {
+      discard_output(STDERR_FILENO);
+      execute(command_);
+    });
   }
 
   std::uint16_t port() const { return port_; }
@@ -134,17 +153,6 @@ class Server {
   }
 
  private:
-  static void execute(std::vector<std::string> words) {
-    std::vector<char*> arguments;
-    arguments.reserve(words.size() + 1);
-    for (std::string& word : words) arguments.push_back(word.data());
-    arguments.push_back(nullptr);
-    const int null = ::open("/dev/null", O_WRONLY);
-    ::dup2(null, STDOUT_FILENO);
-    ::dup2(null, STDERR_FILENO);
-    ::execvp(arguments[0], arguments.data());
-  }
-
   Directory directory_;
   std::uint16_t port_ = Socket().listen();
   Stopwatch started_;
