@@ -1,5 +1,6 @@
 """confluent-kafka, the Python binding of librdkafka."""
 
+import time
 import unittest
 
 from common import (CODECS, ServerTest, create_topic, make_admin, make_consumer, make_producer,
@@ -135,6 +136,34 @@ class Transactions(ServerTest):
             (producer.commit_transaction if commit else producer.abort_transaction)(TIMEOUT)
         self.assertEqual(self.read(), numbered(20) * 3)
         self.assertEqual(consumer.committed([TopicPartition(self.name, 0)], TIMEOUT)[0].offset, 5)
+
+    def test_an_abort_without_a_flush_can_be_repeated_until_it_succeeds(self):
+        producer = make_producer(self.address, transactional_id=self.name, linger_ms=0,
+                                 retry_backoff_ms=5)
+        producer.init_transactions(TIMEOUT)
+        producer.list_topics(self.name, TIMEOUT)
+
+        def abort():
+            try:
+                producer.abort_transaction(1)
+            except KafkaException as error:
+                self.assertTrue(error.args[0].retriable(), error)
+                return False
+            return True
+
+        # The first batch after an abort is refused. Some pauses end while it is in flight.
+        for step, value in enumerate(numbered(12)):
+            producer.begin_transaction()
+            self.assertEqual(send(producer, self.name, [b"aborted"]), [])
+            producer.abort_transaction(TIMEOUT)
+            producer.begin_transaction()
+            producer.produce(self.name, bytes(900_000))
+            time.sleep(0.001 + step * 0.0005)
+            wait_until(abort, "the abort")
+            producer.begin_transaction()
+            self.assertEqual(send(producer, self.name, [value]), [])
+            producer.commit_transaction(TIMEOUT)
+        self.assertEqual(self.read(), numbered(12))
 
     def test_offsets_commit_with_the_transaction(self):
         consumer = make_consumer(self.address, self.name)
