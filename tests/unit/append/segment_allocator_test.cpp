@@ -7,8 +7,12 @@ namespace varve::detail {
 namespace {
 
 struct AllocatorBench {
-  std::shared_ptr<FaultyStorage> storage = std::make_shared<FaultyStorage>(make_memory_storage());
-  LogCore core{storage, {1, 2}, test::small_log()};
+  explicit AllocatorBench(
+      std::shared_ptr<FaultyStorage> files = std::make_shared<FaultyStorage>(make_memory_storage()))
+      : core(files, {1, 2}, test::small_log()), storage(std::move(files)) {}
+
+  LogCore core;
+  std::shared_ptr<FaultyStorage> storage;
   SegmentAllocator allocator{core, 7};
 };
 

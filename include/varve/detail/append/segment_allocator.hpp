@@ -50,7 +50,7 @@ class SegmentAllocator {
     else if (!is_missing(taken.error()))
       return taken.error();
     VARVE_TRY(give_name(*spare_, std::move(name)));
-    return std::move(spare_);
+    return std::exchange(spare_, nullptr);
   }
 
   // Replaces the file of `full` with a larger copy that can hold a frame of `body_bytes` more, and
