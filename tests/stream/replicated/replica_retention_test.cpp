@@ -159,6 +159,25 @@ TEST_CASE("replica: leaders take turns uploading, and a new replica reads the ar
   CHECK(comes_true([&] { return store->list("", {}).value().size() == 1; }));  // the owner
 }
 
+TEST_CASE("replica: the archive learns of a deletion with each batch that is applied", "[stream]") {
+  const test::TempDir dir;
+  const auto store = tier::open_store("file://" + (dir.path() / "store").string()).value();
+  Replicas group(tiered_topic(), nullptr, {.store = store, .interval = 10ms});
+  const std::size_t behind = group.follower();
+  const std::shared_ptr<Partition> replica = group.at(behind);
+  // A replica that is behind receives the deletion before the records, and may lead right after.
+  constexpr std::int64_t deleted_below = 12;
+  replica->set_start_offset(deleted_below);
+  // A retry timer tells the archive too, but it backs off and cannot keep up with every step.
+  for (std::int64_t end = 0; end <= deleted_below;) {
+    end = group.fill(1);
+    group.await_applied(behind, end);
+    // Waits for the task that applied the batch.
+    wait_for<Status>([&](const auto& done) { replica->settle(done); });
+    CHECK(replica->replica_view().archive->start_offset() == std::min(end, deleted_below));
+  }
+}
+
 TEST_CASE("replica: nothing is uploaded to another's store, or deleted from the disk", "[stream]") {
   const test::TempDir dir;
   const auto store = tier::open_store("file://" + (dir.path() / "store").string()).value();
