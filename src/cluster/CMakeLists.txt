@@ -54,6 +54,7 @@ set(sources
     protocol/relayed.cpp
     routing/append_lanes.cpp
     routing/calls.cpp
+    routing/marker_check.cpp
     routing/peers.cpp
     routing/request_server.cpp
     routing/routed_fetch.cpp

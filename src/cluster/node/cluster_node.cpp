@@ -68,6 +68,7 @@ void ClusterNode::connect_partitions() {
   ports.confirm_transaction = std::bind_front(&Peers::check_transaction, &peers_);
   ports.join_transaction = std::bind_front(&Peers::join_transaction, &peers_);
   ports.fence_transaction = std::bind_front(&Peers::fence_transaction, &peers_);
+  ports.confirm_marker = std::bind_front(&Peers::confirm_marker, &peers_);
   ports.confirm_marker_owed = std::bind_front(&Peers::owes_marker, &peers_);
   ports.rewind_offsets = [this](stream::RewindOffsets request, Done<Status> done) {
     request.recoveries = recoveries({request.topic_id, request.partition.partition});

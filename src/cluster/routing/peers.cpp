@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "cluster/routing/marker_check.hpp"
 #include "cluster/routing/router.hpp"
 #include "stream/base/unsupported.hpp"
 
@@ -37,7 +38,8 @@ routing::Router::Review review_marker(stream::MarkerRequest call,
 Peers::Peers(stream::Context& context, stream::Service& direct,
              stream::ReplicatedCoordinator& coordinator, Ports ports)
     : server_(std::make_shared<routing::RequestServer>(context, direct, coordinator, ports)),
-      router_(std::make_shared<routing::Router>(context, direct, *server_, std::move(ports))) {}
+      router_(std::make_shared<routing::Router>(context, direct, *server_, std::move(ports))),
+      marker_check_(std::make_unique<routing::MarkerCheck>(*router_)) {}
 
 Peers::~Peers() = default;
 
@@ -64,6 +66,10 @@ void Peers::write_marker(const stream::MarkerRequest& marker,
   router_->request(marker.to, marker, std::move(finish),
                    {.retry_time = internal_retry_time,
                     .review = review_marker(marker, std::move(check_office))});
+}
+
+void Peers::confirm_marker(const stream::MarkerRequest& marker, stream::Done<bool> done) {
+  marker_check_->confirm(marker, std::move(done));
 }
 
 void Peers::supersede(const std::optional<stream::Subject>& subject) {

@@ -14,6 +14,7 @@
 namespace varve::inline v0::cluster {
 
 namespace routing {
+class MarkerCheck;
 class Router;
 class RequestServer;
 }  // namespace routing
@@ -86,11 +87,15 @@ class VARVE_EXPORT Peers {
                    stream::Done<Result<bool>> done);
   void rewind_offsets(const stream::RewindOffsets& request, stream::Done<stream::Status> done);
 
+  // For PartitionPorts::confirm_marker.
+  void confirm_marker(const stream::MarkerRequest& marker, stream::Done<bool> done);
+
   routing::Router& router() { return *router_; }
 
  private:
   const std::shared_ptr<routing::RequestServer> server_;
   const std::shared_ptr<routing::Router> router_;
+  const std::unique_ptr<routing::MarkerCheck> marker_check_;
 };
 
 }  // namespace varve::inline v0::cluster

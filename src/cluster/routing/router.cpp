@@ -101,10 +101,8 @@ void Router::attempt(std::int32_t node, const Target& target, std::shared_ptr<co
       TicketCall{*std::move(subject), marker != nullptr ? marker->producer.id : -1});
   auto use = [=, this, done = std::move(done), review = std::move(review)](Reply reply) {
     auto& ticket = std::get<Ticket>(reply);
-    if (lacks_tickets(ticket.status)) {
-      report_outdated(node);
-      return transmit(node, target, call, {}, timeout, done);
-    }
+    if (lacks_tickets(ticket.status))
+      return transmit_without_ticket(node, target, call, timeout, done);
     if (ticket.status.code == Errc::request_timed_out)  // the call itself was not sent
       ticket.status.code = unreachable_code(target);
     if (!ticket.status.ok()) return done(failed_reply(*call, ticket.status));
@@ -130,7 +128,24 @@ void Router::report_outdated(std::int32_t node) {
   lock.unlock();
   context_.log(LogLevel::warn, "node_outdated",
                {{"node", std::int64_t{node}},
-                {"remedy", "upgrade it; a late message to or from it can break a transaction"}});
+                {"remedy", "upgrade it; it lacks the checks against late messages"}});
+}
+
+// Nothing stops such a call from running after its retry.
+void Router::transmit_without_ticket(std::int32_t node, const Target& target,
+                                     const std::shared_ptr<const Call>& call, Millis timeout,
+                                     Done<Reply> done) {
+  report_outdated(node);
+  transmit(node, target, call, {}, timeout,
+           [this, node, call, done = std::move(done)](Reply reply) {
+             if (error_of(reply) != Errc::request_timed_out) return done(std::move(reply));
+             if (std::holds_alternative<stream::MarkerRequest>(*call))
+               return done(Status{stream::ReplicatedCoordinator::marker_unanswered});
+             const std::string subject = subject_of(*call).value_or(Subject()).name;
+             context_.log(LogLevel::warn, "call_unanswered",
+                          {{"node", std::int64_t{node}}, {"subject", subject}});
+             done(std::move(reply));
+           });
 }
 
 void Router::transmit(std::int32_t node, const Target& target, std::shared_ptr<const Call> call,

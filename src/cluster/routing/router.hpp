@@ -101,6 +101,9 @@ class Router : public std::enable_shared_from_this<Router> {
 
   bool lacks_tickets(const Status& refusal) const;
   void report_outdated(std::int32_t node);
+  void transmit_without_ticket(std::int32_t node, const Target& target,
+                               const std::shared_ptr<const Call>& call, Millis timeout,
+                               Done<Reply> done);
   void transmit(std::int32_t node, const Target& target, std::shared_ptr<const Call> call,
                 Stamp stamp, Millis timeout, Done<Reply> done);
   void start(Target target, Call call, Policy policy, Done<Reply> done);

@@ -63,10 +63,9 @@ ProducerState::Verdict AppendQueue::judge_marker(const QueuedAppend& request,
                                                  const ProducerState& staged) {
   const ProducerId producer = request.batch.header.producer;
   if (const auto& expected = request.only_if) {
-    const auto now = staged.describe(producer.id);
-    if (!now || now->producer != expected->producer ||
-        now->last_sequence != expected->last_sequence ||
-        now->transaction_first_offset != expected->transaction_first_offset)
+    const auto now = staged.describe(producer.id).value_or(ProducerDescription());
+    if (now.producer != expected->producer || now.last_sequence != expected->last_sequence ||
+        now.transaction_first_offset != expected->transaction_first_offset)
       return {{Errc::invalid_txn_state, "the transaction has changed"}};
   }
   Status status = staged.check_marker(producer, request.marker->coordinator_epoch);

@@ -18,7 +18,7 @@ struct QueuedAppend {
   StoredBatch batch{};
   Done<ProduceResult> done{};
   std::optional<Marker> marker{};
-  // For the marker of an orphan: it is refused unless the producer is still in this state.
+  // A marker is refused unless the producer is still in this state, which is empty for a new one.
   std::optional<ProducerDescription> only_if{};
   SentAfter sent_after{};
   std::string transactional_id{};    // as in ProduceRequest

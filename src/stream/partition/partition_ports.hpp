@@ -7,6 +7,7 @@
 #include <string>
 
 #include "stream/api/groups.hpp"
+#include "stream/api/partitions.hpp"
 #include "stream/api/transactions.hpp"
 #include "stream/partition/flusher.hpp"
 #include "stream/partition/tiering.hpp"
@@ -54,6 +55,10 @@ struct PartitionPorts {
   // pass a barrier before it says so. An error means that it was not reached.
   std::function<void(std::int64_t producer_id, const TopicPartition&, Done<Result<bool>>)>
       confirm_marker_owed{};
+
+  // Optional. For a marker that came without a ticket: true if, at some time after this call, the
+  // coordinator was ending the producer's transaction with that outcome.
+  std::function<void(const MarkerRequest&, Done<bool>)> confirm_marker{};
 
   // Stores a DeleteRecords offset in the metadata, unless a higher one is there. Each node then
   // calls Partition::set_start_offset().

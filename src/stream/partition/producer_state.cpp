@@ -224,6 +224,17 @@ bool ProducerState::is_aborted(std::int64_t producer_id, std::int64_t offset) co
                      [&](const AbortedTransaction& one) { return one.producer_id == producer_id; });
 }
 
+std::optional<AbortedTransaction> ProducerState::last_aborted(ProducerId producer) const {
+  const auto found = producers_.find(producer.id);
+  if (found == producers_.end()) return std::nullopt;
+  const Entry& entry = found->second;
+  if (entry.epoch != producer.epoch || entry.batches.empty()) return std::nullopt;
+  const std::int64_t last = entry.batches.back().base_offset;
+  for (const AbortedTransaction& one : aborted(last, last + 1))
+    if (one.producer_id == producer.id) return one;
+  return std::nullopt;
+}
+
 std::optional<ProducerDescription> ProducerState::describe(std::int64_t producer_id) const {
   const auto found = producers_.find(producer_id);
   if (found == producers_.end()) return std::nullopt;

@@ -76,6 +76,8 @@ class VARVE_EXPORT ProducerState {
   // The aborted transactions that overlap [begin, end).
   std::vector<AbortedTransaction> aborted(std::int64_t begin, std::int64_t end) const;
   bool is_aborted(std::int64_t producer_id, std::int64_t offset) const;
+  // The transaction of the producer's last batch in that epoch, if it was aborted.
+  std::optional<AbortedTransaction> last_aborted(ProducerId producer) const;
   std::size_t aborted_count() const { return aborted_.size(); }
   // Whether the marker's producer is known, and has neither a later batch nor a later epoch.
   bool ends_with(const BatchHeader& marker) const;

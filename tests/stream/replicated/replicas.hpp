@@ -215,6 +215,7 @@ class Replicas {
   ProduceResult produce(const Buffer& batch) {
     return on_leader([&](std::size_t i) { return send(i, batch).get(); });
   }
+  PartitionPorts& ports(std::size_t i) { return nodes_.at(i).ports; }
   Errc mark(ProducerId producer, bool commit, std::int32_t coordinator_epoch = 1) {
     const auto write = [&](std::size_t i) {
       return OffsetResult{wait_for<Status>([&](const auto& done) {
