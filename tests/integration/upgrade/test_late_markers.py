@@ -45,9 +45,8 @@ class LateMarkers(unittest.TestCase):
             node.command = os.environ["RELEASED"]
         self.enterContext(cluster)
         create_topic(cluster.bootstrap, "t", 1, replicas=3)
-        while ((coordinator := self.coordinator()) in old) != old_coordinator:
-            coordinator.stop()
-            coordinator.start()
+        coordinator = self.move_coordinator(
+            [node for node in cluster.nodes if (node in old) == old_coordinator])
         order = sorted(cluster.nodes,
                        key=lambda node: (node is coordinator, (node in old) != old_leader))
         ids = [cluster.id_of(node) for node in order]
@@ -55,6 +54,14 @@ class LateMarkers(unittest.TestCase):
         wait_until(lambda: cluster.partitions("--topic", "t")[0]["leader"] == ids[0],
                    "the leader", pause=0.2)
         self.assertIs(self.coordinator(), coordinator)
+
+    def move_coordinator(self, wanted):
+        for _ in range(30):
+            if (coordinator := self.coordinator()) in wanted:
+                return coordinator
+            coordinator.stop()
+            coordinator.start()
+        self.fail("none of the wanted nodes became the coordinator")
 
     def coordinator(self):
         self.cluster.wait_healthy()
