@@ -1,10 +1,9 @@
 // Messages of the control plane that arrive late or twice change nothing.
 #include <thread>
 
-#include "cluster/node/cluster_node.hpp"
 #include "cluster/protocol/messages.hpp"
-#include "cluster/routing/router.hpp"
 #include "cluster/test_cluster.hpp"
+#include "cluster/unfinished_upgrade.hpp"
 #include "raft/node/node_control.hpp"
 
 namespace varve::cluster {
@@ -33,19 +32,13 @@ GroupId start_with_group(TestCluster& nodes) {
   return {nodes.service(1).catalog().topic("t")->id, 0};
 }
 
-// Level 1 is that of an unfinished upgrade. It lasts until the metadata changes.
-void set_each_level(TestCluster& nodes, std::int32_t id) {
-  ClusterNode::of(nodes.service(id))->peers().router().context().protocol_level =
-      GENERATE(stream::protocol_level_first, stream::protocol_level_latest);
-}
-
 }  // namespace
 
 TEST_CASE("cluster: a command that its sender no longer awaits is dropped", "[cluster][late]") {
   TestCluster nodes;
   start_with_group(nodes);
+  if (GENERATE(false, true)) undo_upgrade(nodes);
   const std::int32_t controller = nodes.leader(metadata_topic);
-  set_each_level(nodes, controller);
   const auto response = deliver(nodes, controller % 3 + 1, controller,
                                 message::Execute{7, command::DeleteTopic{"t"}});
   CHECK(response.status.code == stream::Errc::request_timed_out);
@@ -55,10 +48,10 @@ TEST_CASE("cluster: a command that its sender no longer awaits is dropped", "[cl
 TEST_CASE("cluster: a late request to discard does not delete a member", "[cluster][late]") {
   TestCluster nodes;
   const GroupId group = start_with_group(nodes);
+  if (GENERATE(false, true)) undo_upgrade(nodes);
   const std::int32_t leader = nodes.leader("t");
   const std::int32_t follower = leader % 3 + 1;
   const auto epoch = nodes.admin().partitions("t").value().at(0).leader_epoch;
-  set_each_level(nodes, follower);
   CHECK(deliver(nodes, leader, follower, message::Discard{group, 0, std::uint32_t(epoch)}).value);
   std::this_thread::sleep_for(2 * nodes.node(1).options.election);
   CHECK(nodes.node(follower).events->count("replica_discarded") == 0);

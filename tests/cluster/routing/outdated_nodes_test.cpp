@@ -1,6 +1,6 @@
 // Transactions while some nodes run release 0.1, whose calls have no tickets.
 #include "cluster/node/cluster_node.hpp"
-#include "cluster/routing/router.hpp"
+#include "cluster/unfinished_upgrade.hpp"
 #include "deployment.hpp"
 #include "network.hpp"
 #include "stream/format/stored_batch.hpp"
@@ -16,13 +16,6 @@ Network::Filter lose_first_reply() {
     const bool loses = std::holds_alternative<Kind>(call) && !std::exchange(lost, true);
     return loses ? Network::Fate::reply_lost : Network::Fate::delivered;
   };
-}
-
-// It lasts until the metadata changes.
-cluster::Peers& set_first_level(Service& node) {
-  cluster::Peers& peers = cluster::ClusterNode::of(node)->peers();
-  peers.router().context().protocol_level = protocol_level_first;
-  return peers;
 }
 
 TEST_CASE("outdated nodes: only the decided outcome is confirmed", "[cluster][late]") {
@@ -52,9 +45,10 @@ TEST_CASE("outdated nodes: only the decided outcome is confirmed", "[cluster][la
 TEST_CASE("outdated nodes: a late marker does not end an ongoing transaction", "[cluster][late]") {
   const bool commit = GENERATE(false, true);
   Deployment at(3);
+  cluster::undo_upgrade(at.nodes);
   TransactionalClient client(at, "id");
   client.write("a");
-  cluster::Peers& leader = set_first_level(at.nodes.service(at.leader_node()));
+  cluster::Peers& leader = cluster::ClusterNode::of(at.nodes.service(at.leader_node()))->peers();
   const MarkerRequest late{{"t", 0}, client.ref.producer, !commit, INT32_MAX};
   wait_for<Buffer>(
       [&](const auto& done) { leader.receive(cluster::routing::encode_call(late), done); });
@@ -132,12 +126,11 @@ TEST_CASE("outdated nodes: a coordinator does not serve twice in one epoch", "[c
 TEST_CASE("outdated nodes: a late end does not reach a Producer's next transaction",
           "[cluster][late]") {
   Deployment at(3);
+  cluster::undo_upgrade(at.nodes);
   Producer producer = at.nodes[1].producer({.transactional_id = "id"}).value();
   Transaction first = producer.begin().value();
   producer.append("t", {.value = bytes("aborted")}).value();
   const EndTransaction late{{"id", at.ask(DescribeTransaction{"id"}).producer}, false};
-  at.nodes.settle();
-  set_first_level(at.nodes.service(1));
   first.abort().value();
   Transaction second = producer.begin().value();
   producer.append("t", {.value = bytes("committed")}).value();
