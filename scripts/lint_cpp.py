@@ -23,6 +23,10 @@ INCLUDE = re.compile(r'^\s*#\s*include\s*[<"]([^">]+)[">]', re.MULTILINE)
 PASSED = Path(os.environ.get("VARVE_TOOLS", Path.home() / ".cache/varve")) / "lint"
 # Version 14 takes the memory of a std::function for a leak more often, and does not check errno.
 ANALYZER = "clang-tidy-19"
+# The analyzer assumes that a function in a system header takes no ownership of its arguments.
+# Google Benchmark owns each benchmark that is registered.
+ANALYZER_OPTIONS = ["--checks=-*,clang-analyzer-*",
+                    "--extra-arg=--no-system-header-prefix=benchmark/"]
 # It does not search system headers, where earlier versions spend most of their time.
 FAST_LINTER = "clang-tidy-22"
 
@@ -102,9 +106,9 @@ def check(batch: Batch, build: Path, chosen: set[Path], analyze: bool) -> str:
     """Returns the findings of the analyzer, or of the other checks, in a batch's chosen files."""
     inputs = sorted(reached(batch.files))
     reported = [{"name": str(file)} for file in inputs if file in chosen]
-    program, checks = [ANALYZER, "--checks=-*,clang-analyzer-*"] if analyze else linter()
+    program, *options = [ANALYZER, *ANALYZER_OPTIONS] if analyze else linter()
     command = [program, "--quiet", f"--config-file={ROOT}/.clang-tidy", "--header-filter=.*",
-               f"--line-filter={json.dumps(reported)}", checks]
+               f"--line-filter={json.dumps(reported)}", *options]
     key = str((command, batch.flags)).replace(str(build), "").replace(str(ROOT), "").encode()
     contents = b"".join(file.read_bytes() for file in [ROOT / ".clang-tidy", *inputs])
     stamp = PASSED / hashlib.sha256(key + contents).hexdigest()
