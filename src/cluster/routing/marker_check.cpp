@@ -16,13 +16,11 @@ void MarkerCheck::confirm(const stream::MarkerRequest& marker, Done<bool> done) 
   if (node < 0) return done(false);
   auto compare = [this, node, marker, done = std::move(done)](const Reply& owed) {
     if (error_of(owed) != Errc::none) return done(false);
-    describe(node, marker.producer.id,
-             [this, marker, done](const stream::TransactionDescription& found) {
-               if (found.producer.id == marker.producer.id) remember(found);
-               const auto decided = marker.commit ? stream::TransactionState::prepare_commit
-                                                  : stream::TransactionState::prepare_abort;
-               done(found.producer == marker.producer && found.state == decided);
-             });
+    describe(node, marker.producer.id, [marker, done](const stream::TransactionDescription& found) {
+      const auto decided = marker.commit ? stream::TransactionState::prepare_commit
+                                         : stream::TransactionState::prepare_abort;
+      done(found.producer == marker.producer && found.state == decided);
+    });
   };
   ask(node, stream::OwesMarker{marker.producer.id, marker.to}, std::move(compare));
 }
@@ -41,9 +39,12 @@ void MarkerCheck::describe(std::int32_t node, std::int64_t producer_id,
   lock.unlock();
   if (id.empty()) {
     return ask(node, stream::ListTransactions{},
-               [producer_id, done = std::move(done)](const Reply& reply) {
-                 for (const auto& one : std::get<stream::ListTransactions::Reply>(reply).items)
-                   if (one.producer.id == producer_id) return done(one);
+               [this, producer_id, done = std::move(done)](const Reply& reply) {
+                 for (const auto& one : std::get<stream::ListTransactions::Reply>(reply).items) {
+                   if (one.producer.id != producer_id) continue;
+                   remember(one);
+                   return done(one);
+                 }
                  done({});
                });
   }
