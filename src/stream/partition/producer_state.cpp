@@ -27,6 +27,13 @@ Status late_batch_status(std::int64_t producer_id) {
                   producer_id)};
 }
 
+std::optional<AbortedTransaction> aborted_at(const ProducerState& state, std::int64_t producer_id,
+                                             std::int64_t offset) {
+  for (const AbortedTransaction& one : state.aborted(offset, offset + 1))
+    if (one.producer_id == producer_id) return one;
+  return std::nullopt;
+}
+
 }  // namespace
 
 ProducerState::Verdict ProducerState::check(const BatchHeader& batch,
@@ -219,9 +226,7 @@ std::vector<AbortedTransaction> ProducerState::aborted(std::int64_t begin, std::
 }
 
 bool ProducerState::is_aborted(std::int64_t producer_id, std::int64_t offset) const {
-  const auto overlapping = aborted(offset, offset + 1);
-  return std::any_of(overlapping.begin(), overlapping.end(),
-                     [&](const AbortedTransaction& one) { return one.producer_id == producer_id; });
+  return aborted_at(*this, producer_id, offset).has_value();
 }
 
 std::optional<AbortedTransaction> ProducerState::last_aborted(ProducerId producer) const {
@@ -229,10 +234,7 @@ std::optional<AbortedTransaction> ProducerState::last_aborted(ProducerId produce
   if (found == producers_.end()) return std::nullopt;
   const Entry& entry = found->second;
   if (entry.epoch != producer.epoch || entry.batches.empty()) return std::nullopt;
-  const std::int64_t last = entry.batches.back().base_offset;
-  for (const AbortedTransaction& one : aborted(last, last + 1))
-    if (one.producer_id == producer.id) return one;
-  return std::nullopt;
+  return aborted_at(*this, producer.id, entry.batches.back().base_offset);
 }
 
 std::optional<ProducerDescription> ProducerState::describe(std::int64_t producer_id) const {
