@@ -121,6 +121,18 @@ class Cluster:
             if not node.wait_ready():
                 raise RuntimeError("varve serve did not start:\n" + node.log())
 
+    def restart(self, while_stopped):
+        """Kills all nodes, calls `while_stopped(node)` for each, and starts them again."""
+        self.kill(while_stopped)
+        self.start()
+        self.wait_healthy()
+
+    def kill(self, then):
+        for node in self.running():
+            node.kill()
+        for node in self.nodes:
+            then(node)
+
     def add_node(self):
         seed = self.running()[0].peer
         return self.make_node().configure("--join", seed).start()

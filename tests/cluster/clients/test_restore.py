@@ -10,13 +10,6 @@ from varve_server import TIMEOUT, Server
 
 
 class Restores:
-    def restart(self, while_stopped):
-        for node in self.nodes:
-            node.kill()
-        for node in self.nodes:
-            while_stopped(node)
-        self.start()
-
     def check_transaction_is_not_torn(self, prepare):
         def restore(node):
             shutil.rmtree(node.directory)
@@ -65,17 +58,19 @@ class Restores:
 class OneNode(Restores, unittest.TestCase):
     def setUp(self):
         server = self.enterContext(Server())
-        self.nodes, self.address, self.start = [server], server.address, server.start
+        self.nodes, self.address = [server], server.address
+
+    def restart(self, while_stopped):
+        server, = self.nodes
+        server.kill()
+        while_stopped(server)
+        server.start()
 
 
 class ThreeNodes(Restores, unittest.TestCase):
     def setUp(self):
-        self.cluster = self.enterContext(Cluster())
-        self.nodes, self.address = self.cluster.nodes, self.cluster.bootstrap
-
-    def start(self):
-        self.cluster.start()
-        self.cluster.wait_healthy()
+        cluster = self.enterContext(Cluster())
+        self.nodes, self.address, self.restart = cluster.nodes, cluster.bootstrap, cluster.restart
 
 
 if __name__ == "__main__":
