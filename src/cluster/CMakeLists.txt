@@ -39,6 +39,7 @@ set(sources
     node/relay.cpp
     node/replica_files.cpp
     node/replicas.cpp
+    node/restore_guard.cpp
     node/startup.cpp
     node/steward.cpp
     node/transport.cpp

@@ -16,8 +16,11 @@ inline bool store_first_level(stream::Broker& controller, const std::string& top
   const auto table = ClusterNode::of(*controller.service())->agent().table();
   const auto leadership = table->leadership();
   if (!leadership) return false;
+  Metadata metadata;
+  REQUIRE(metadata.apply(table->scan(""), 0));
+  const Changes changes{level, put(ClusterRecord{metadata.cluster()->next_node})};
   const auto written =
-      stream::wait_for<Status>([&](const auto& done) { table->write(*leadership, {level}, done); });
+      stream::wait_for<Status>([&](const auto& done) { table->write(*leadership, changes, done); });
   return written.ok() && controller.create_topic(topic) && table->get(level.key) == level.value;
 }
 

@@ -31,6 +31,12 @@ bool apply_node(const KeyValue& change, std::map<NodeId, NodeRecord>& nodes) {
   return !change.value || decode_record(*change.value, nodes[id]);
 }
 
+bool decode_cluster(std::string_view value, ClusterRecord& cluster) {
+  return decode_record(value, cluster) ||
+         (decode_extended_record(value, cluster, cluster.level_min) &&
+          cluster.level_min <= stream::protocol_level_latest);
+}
+
 bool decode_assignment(std::string_view value, GroupId& group, Assignment& assignment) {
   if (decode_record(value, group, assignment)) return true;
   std::uint8_t cause = 0;
@@ -74,7 +80,9 @@ std::string to_text(const GroupId& group) {
 }
 
 KeyValue put(const ClusterRecord& cluster) {
-  return {std::string(cluster_key), encode_record(cluster)};
+  if (cluster.level_min == stream::protocol_level_first)
+    return {std::string(cluster_key), encode_record(cluster)};
+  return {std::string(cluster_key), encode_extended_record(cluster, cluster.level_min)};
 }
 KeyValue put(const LevelRecord& level) { return {std::string(level_key), encode_record(level)}; }
 
@@ -121,7 +129,7 @@ std::optional<MetadataDelta> Metadata::apply(const Changes& changes, std::uint64
   for (const KeyValue& change : changes) {
     bool known = true;
     if (change.key == cluster_key) {
-      known = change.value && decode_record(*change.value, cluster_.emplace());
+      known = change.value && decode_cluster(*change.value, cluster_.emplace());
     } else if (change.key == level_key) {
       known = change.value && decode_record(*change.value, level_) &&
               level_.level <= stream::protocol_level_latest;

@@ -42,6 +42,7 @@ class VARVE_EXPORT Metadata {
   const std::optional<ClusterRecord>& cluster() const { return cluster_; }  // none before founding
 
   std::uint32_t level() const { return level_.level; }  // of the protocol, that all nodes support
+  std::uint32_t level_min() const { return cluster_.value_or(ClusterRecord()).level_min; }
 
   // The pointers are null for what does not exist.
   const std::map<NodeId, NodeRecord>& nodes() const { return nodes_; }

@@ -11,6 +11,7 @@
 #include "stream/api/cluster.hpp"
 #include "stream/api/topics.hpp"
 #include "stream/base/executor.hpp"
+#include "stream/base/features.hpp"
 
 namespace varve::inline v0::cluster {
 
@@ -43,6 +44,8 @@ inline constexpr GroupId coordinator_group{{}, 1};
 
 struct ClusterRecord {
   NodeId next_node = 1;  // ids are not reused
+  // A node below this protocol level stops when it reads the record, also if it is the controller.
+  std::uint32_t level_min = stream::protocol_level_first;
 };
 
 // Stored once all nodes support more than release 0.1, which ignores its key.

@@ -179,8 +179,10 @@ void Admission::as_member(const Contacts& contacts) {
   const Identity& identity = core_.identity;
   for (const Contact& one : contacts) {
     const Greeting& greeting = one.reply.value;
-    if (greeting.cluster == identity.cluster && greeting.generation > identity.generation)
+    if (greeting.cluster != identity.cluster) continue;
+    if (greeting.generation > identity.generation)
       return ports_.follow_recovery(greeting.generation);
+    if (greeting.ready) guard_.note_running_cluster();
   }
   enroll(contacts, identity.cluster, identity.generation);
 }
@@ -268,6 +270,8 @@ void Admission::enroll(const Contacts& contacts, const Uuid& cluster, std::uint3
     std::string reason = "there is no controller, which needs a majority of the metadata voters";
     for (const Contact& one : contacts)
       if (!one.reply.status.ok()) reason += "; cannot reach " + one.address;
+    if (guard_.is_guarding() && core_.metadata->level() == stream::protocol_level_first)
+      reason += "; on restored data, nodes of release 0.1 do not count, so upgrade any of those";
     return wait(reason);
   }
   const auto caught_up = in_round<Status>([this](const Status& status) {

@@ -10,6 +10,7 @@
 
 #include "cluster/node/metadata_replica.hpp"
 #include "cluster/node/node_core.hpp"
+#include "cluster/node/restore_guard.hpp"
 
 namespace varve::inline v0::cluster {
 
@@ -29,8 +30,8 @@ class Admission {
     std::function<void(const Error&)> on_refused{};
   };
 
-  Admission(NodeCore& core, MetadataReplica& replica, Ports ports)
-      : core_(core), replica_(replica), ports_(std::move(ports)) {}
+  Admission(NodeCore& core, MetadataReplica& replica, RestoreGuard& guard, Ports ports)
+      : core_(core), replica_(replica), guard_(guard), ports_(std::move(ports)) {}
 
   void start();
   void stop() { ++round_; }
@@ -71,6 +72,7 @@ class Admission {
 
   NodeCore& core_;
   MetadataReplica& replica_;
+  RestoreGuard& guard_;
   const Ports ports_;
   const Clock::time_point started_ = Clock::now();
   std::uint64_t round_ = 0;

@@ -34,9 +34,9 @@ Agent::Agent(stream::Context& context, Options options, const stream::PartitionP
                 [this](const GroupId& group) { discard(group); }),
       detours_(core_, gossip_),
       metadata_(core_, metadata_ports()),
-      controller_(core_, gossip_, metadata_),
+      controller_(core_, gossip_, metadata_, restore_guard_),
       commands_(core_, metadata_, [this] { return controller_address(); }),
-      admission_(core_, metadata_, admission_ports()),
+      admission_(core_, metadata_, restore_guard_, admission_ports()),
       disk_(core_, [this] {
         gossip_.broadcast();
         on_health();
@@ -83,7 +83,10 @@ Admission::Ports Agent::admission_ports() {
 Result<void> Agent::open() {
   VARVE_TRY(claim_directory(core_));
   // Otherwise once it has joined, so that a node which is refused leaves its directory empty.
-  if (core_.identity.is_member()) core_.broker.stamp.open(*core_.broker.volume);
+  if (core_.identity.is_member()) {
+    core_.broker.stamp.open(*core_.broker.volume);
+    restore_guard_.open();
+  }
   return replicas_.load();
 }
 
@@ -240,6 +243,7 @@ void Agent::become_ready() {
                    {{"node", std::int64_t{core_.self()}},
                     {"address", core_.address()},
                     {"cluster_id", stream::to_text(core_.identity.cluster)}});
+  restore_guard_.note_ready();
   set_ready(true);
   replicas_.reconcile_all();
 }

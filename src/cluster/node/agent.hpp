@@ -19,6 +19,7 @@
 #include "cluster/node/node_core.hpp"
 #include "cluster/node/rebuilds.hpp"
 #include "cluster/node/replicas.hpp"
+#include "cluster/node/restore_guard.hpp"
 #include "cluster/node/stamp_check.hpp"
 #include "cluster/node/steward.hpp"
 #include "cluster/node/views.hpp"
@@ -137,6 +138,7 @@ class Agent {
   Rebuilds rebuilds_;
   Detours detours_;
   StampCheck stamp_check_{core_, gossip_};
+  RestoreGuard restore_guard_{core_};
   MoveThrottle throttle_;
   MetadataReplica metadata_;
   Controller controller_;

@@ -27,6 +27,13 @@ Status outdated_release(const std::string& address) {
                   address)};
 }
 
+Status outdated_for_restore(const std::string& address) {
+  return {stream::Errc::invalid_request,
+          fmt::format("the cluster has started on restored data, on which the release of varve at "
+                      "{} can lose records; run the release that the other nodes run",
+                      address)};
+}
+
 // Executing any of the others at the wrong time could undo a later command.
 bool is_repeatable(const Command& command) {
   return std::holds_alternative<command::Sync>(command) ||
@@ -137,7 +144,7 @@ void Controller::pump() {
     for (const JobPtr& job : std::exchange(jobs_, {})) job->done({not_controller()});
     return;
   }
-  if (writing_ || !found() || raise_level()) return;
+  if (writing_ || !found() || raise_level() || raise_level_min()) return;
   if (core_.ready && std::exchange(maintenance_due_, false)) {
     if (Plan plan = planner().maintain(); !plan.changes.empty())
       return write(std::move(plan), nullptr);
@@ -176,6 +183,17 @@ bool Controller::raise_level() {
   return true;
 }
 
+// Returns true if it has begun a write or a survey. No node may register before that has ended.
+bool Controller::raise_level_min() {
+  const auto required = guard_.required_level([this] { pump(); });
+  if (!required) return true;
+  ClusterRecord cluster = *core_.metadata->cluster();
+  if (*required == cluster.level_min) return false;
+  cluster.level_min = *required;
+  write({{put(cluster)}}, nullptr);
+  return true;
+}
+
 // Returns true if it has begun a write.
 bool Controller::heal() {
   if (!healer_.is_due()) return false;
@@ -197,6 +215,8 @@ void Controller::start(Job& job) {
   if (job.level != 0 && job.level < stream::protocol_level_latest) survey_.invalidate();
   if (job.level != 0 && job.level < core_.metadata->level())
     return write({}, with_refusal(outdated_release(job.from), std::move(job.done)));
+  if (job.level != 0 && job.level < core_.metadata->level_min())
+    return write({}, with_refusal(outdated_for_restore(job.from), std::move(job.done)));
 
   auto planned = planner().plan(job.request.command);
   const Status status = planned ? Status() : stream::to_status(planned.error());

@@ -12,6 +12,7 @@
 #include "cluster/node/level_survey.hpp"
 #include "cluster/node/metadata_replica.hpp"
 #include "cluster/node/node_core.hpp"
+#include "cluster/node/restore_guard.hpp"
 #include "cluster/planning/planner.hpp"
 
 namespace varve::inline v0::cluster {
@@ -20,8 +21,10 @@ namespace varve::inline v0::cluster {
 // made from the metadata that it is applied to.
 class Controller {
  public:
-  Controller(NodeCore& core, const Gossip& gossip, MetadataReplica& replica)
-      : core_(core), gossip_(gossip), replica_(replica), survey_(core, [this] { pump(); }) {}
+  Controller(NodeCore& core, const Gossip& gossip, MetadataReplica& replica, RestoreGuard& guard)
+      : core_(core), gossip_(gossip), replica_(replica), guard_(guard), survey_(core, [this] {
+          pump();
+        }) {}
 
   void set_leadership(std::optional<stream::Leadership> leadership);
   bool leads() const { return leadership_.has_value(); }
@@ -52,6 +55,7 @@ class Controller {
   void pump();
   bool found();
   bool raise_level();
+  bool raise_level_min();
   bool heal();
   void start(Job& job);
   std::optional<Response<Outcome>> find_receipt(NodeId sender, std::uint64_t id) const;
@@ -63,6 +67,7 @@ class Controller {
   NodeCore& core_;
   const Gossip& gossip_;
   MetadataReplica& replica_;
+  RestoreGuard& guard_;
   std::optional<stream::Leadership> leadership_;
   LevelSurvey survey_;
   Healer healer_{core_, gossip_};

@@ -53,6 +53,11 @@ void Transport::use_clock_epochs() {
   if (control_) control_->use_clock_epochs();
 }
 
+void Transport::exclude_first_release(bool excluded) {
+  const std::lock_guard lock(state_->mutex);
+  if (control_) control_->exclude_first_release(excluded);
+}
+
 void Transport::limit_copies(raft::CopyLimits limits) {
   const std::lock_guard lock(state_->mutex);
   if (control_) control_->limit_copies(std::move(limits));

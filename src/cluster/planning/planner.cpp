@@ -149,7 +149,7 @@ Status Planner::add(const command::Register& command) {
   if (known != nullptr && known->directory == node.directory && known->rack == node.rack) return {};
   plan_.changes.push_back(put(node));
   if (known == nullptr) {
-    plan_.changes.push_back(put(ClusterRecord{node.id + 1}));
+    plan_.changes.push_back(put(ClusterRecord{node.id + 1, metadata_.level_min()}));
     plan_.events.push_back({"node_joined", {}, node.id, node.address});
   } else if (known->directory != node.directory) {
     // It may also be an earlier directory, whose volume was not mounted for a while. Its replicas

@@ -236,7 +236,9 @@ void Mesh::greet_peer(const std::string& address,
   peer.dialing.reset();
   peer.checked = peer.connected = std::chrono::steady_clock::now();
   peer.connection = connection;
-  connection->write(encode(Envelope{Kind::hello, {}, 0, 0}), encode(greeting()));
+  Hello hello = greeting();
+  hello.has_site = excludes_first_release_;
+  connection->write(encode(Envelope{Kind::hello, {}, 0, 0}), encode(std::move(hello)));
   connection->coalesce(io_);
   troubles_.clear(address, PeerTrouble::Kind::unreachable);
   connection->read(

@@ -4,6 +4,7 @@
 
 #include <asio/io_context.hpp>
 #include <asio/ip/tcp.hpp>
+#include <atomic>
 #include <chrono>
 #include <deque>
 #include <functional>
@@ -45,6 +46,9 @@ class Mesh {
   Hello greeting() const {
     return {protocol_version, options_.cluster, address_, site_.value_or(0)};
   }
+
+  // See NodeControl::exclude_first_release. Any thread.
+  void exclude_first_release(bool excluded) noexcept { excludes_first_release_ = excluded; }
 
   // Sends a message, or starts connecting and answers false. `host`: the name to expect in the
   // certificate where it is not that of the address.
@@ -95,6 +99,7 @@ class Mesh {
   net::Listener listener_;
   std::string address_;
   std::optional<std::uint64_t> site_;
+  std::atomic<bool> excludes_first_release_{false};
   std::map<std::string, Peer> peers_;
   std::deque<std::pair<std::string, std::chrono::steady_clock::time_point>> refused_;  // and why
   bool closed_ = false;

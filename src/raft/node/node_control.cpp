@@ -101,6 +101,10 @@ void NodeControl::observe_epoch(std::string log, Epoch epoch) const {
 
 void NodeControl::use_clock_epochs() const { shared_->clock_epochs = true; }
 
+void NodeControl::exclude_first_release(bool excluded) const {
+  shared_->mesh.exclude_first_release(excluded);
+}
+
 void NodeControl::expect_skipped_records() const { shared_->skips_records = true; }
 
 void NodeControl::relocate(const Relocation& relocation) const {

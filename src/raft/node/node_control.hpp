@@ -104,6 +104,10 @@ class VARVE_EXPORT NodeControl {
   // so that epochs do not repeat after a restore. Release 0.1 ignores messages with such epochs.
   void use_clock_epochs() const;
 
+  // While it is set, nodes of release 0.1 refuse the new connections of this node's replicas, and
+  // so get no vote, acknowledgement or entry. Calls still work. Set it before a log is opened.
+  void exclude_first_release(bool excluded) const;
+
   // From now on, the logs of this node do not warn when they skip records that a peer has deleted.
   void expect_skipped_records() const;
 

@@ -58,16 +58,14 @@ struct Hello {
   std::uint32_t protocol = protocol_version;
   std::string cluster{};
   std::string address{};   // of the node; empty: somebody who only asks
-  std::uint64_t site = 0;  // Relocation::site(); 0 is not sent, and release 0.1 refuses any other
+  std::uint64_t site = 0;  // Relocation::site(); release 0.1 refuses a greeting that has this field
+  bool has_site = false;   // the field is sent even if it is 0
 };
 template <class Archive>
 void io(Archive& archive, Hello& hello) {
   archive(hello.protocol, hello.cluster, hello.address);
-  if constexpr (Archive::reads) {
-    Archive ahead = archive;
-    ahead(hello.site);  // 0 if it is absent
-  }
-  if (hello.site != 0) archive(hello.site);
+  if constexpr (Archive::reads) hello.has_site = !archive.done();
+  if (hello.has_site || hello.site != 0) archive(hello.site);
 }
 
 // Why a connection is closed at once.

@@ -61,7 +61,8 @@ class Upgrade(unittest.TestCase):
         third.command = RELEASED
         third.launch()
         self.assertFalse(third.wait_ready())
-        self.assertIn("the cluster has been upgraded", third.log())
+        # From the controller or from its own metadata, whichever comes first.
+        self.assertRegex(third.log(), "the cluster has been upgraded|use a newer version")
         third.command = None
         third.start()
         self.continue_in_health()

@@ -1,0 +1,77 @@
+// The metadata stops release 0.1 after an upgrade or a restore. tests/integration/upgrade runs it.
+#include "cluster/golden_samples.hpp"
+#include "cluster/metadata/record_format.hpp"
+#include "cluster/test_cluster.hpp"
+#include "cluster/unfinished_upgrade.hpp"
+#include "raft/protocol/envelope.hpp"
+
+namespace varve::cluster {
+namespace {
+
+// That release decodes only version 1 of the record.
+bool admits_first_release(TestCluster& nodes, std::int32_t id) {
+  ClusterRecord record;
+  const auto table = ClusterNode::of(nodes.service(id))->agent().table();
+  return decode_record(table->get(put(record).key).value(), record);
+}
+
+void replace_by_copy(const std::filesystem::path& directory) {
+  const std::filesystem::path original = directory.string() + ".original";
+  std::filesystem::rename(directory, original);
+  std::filesystem::copy(original, directory, std::filesystem::copy_options::recursive);
+}
+
+}  // namespace
+
+TEST_CASE("restore guard: an upgraded cluster stops release 0.1", "[cluster][history]") {
+  TestCluster nodes;
+  nodes.start();
+  CHECK_FALSE(admits_first_release(nodes, 1));
+}
+
+TEST_CASE("restore guard: a restore during an upgrade stops release 0.1", "[cluster][history]") {
+  const bool is_named = GENERATE(false, true);
+  TestCluster nodes;
+  nodes.start();
+  undo_upgrade(nodes);
+  nodes.stop_all();
+  for (const std::int32_t id : {1, 2, 3}) {
+    if (is_named) nodes.node(id).broker_options.restore_name = "monday";
+    if (!is_named) replace_by_copy(nodes.node(id).directory);
+  }
+  nodes.start({1, 2, 3});
+  for (const std::int32_t id : {1, 2, 3}) {
+    CHECK_FALSE(admits_first_release(nodes, id));
+    CHECK(nodes.node(id).events->count("restore_unguarded") == 0);
+  }
+  CHECK_FALSE(admits_first_release(nodes, nodes.join()));
+}
+
+TEST_CASE("restore guard: a restart or one moved node keeps release 0.1", "[cluster][history]") {
+  TestCluster nodes;
+  nodes.start();
+  undo_upgrade(nodes);
+  nodes.stop_all();
+  nodes.start({1, 2, 3});
+  for (const std::int32_t id : {1, 2, 3}) {
+    CHECK(nodes.node(id).events->count("restore_unguarded") == 0);
+    nodes.stop(id);
+    replace_by_copy(nodes.node(id).directory);
+    nodes.start({id});
+    CHECK(admits_first_release(nodes, id));
+    CHECK(nodes.node(id).events->count("restore_unguarded") == 1);
+  }
+}
+
+TEST_CASE("restore guard: its record and greeting keep their encoding", "[formats]") {
+  const auto greeting = raft::encode(raft::Hello{7, "c", "a:1", 0, true});
+  check_golden(
+      {{"cluster", *put(ClusterRecord{3, 2}).value}, {"greeting", std::string(text(greeting))}},
+      "restore_guard_level2.txt");
+  Metadata metadata;
+  REQUIRE(metadata.apply({put(ClusterRecord{3, 2})}, 1));
+  CHECK(metadata.level_min() == 2);
+  CHECK_FALSE(metadata.apply({put(ClusterRecord{3, stream::protocol_level_latest + 1})}, 2));
+}
+
+}  // namespace varve::cluster
