@@ -25,6 +25,12 @@ void write_reply(PeerConnection& connection, std::uint64_t id, Result<Payload> r
     connection.close("the peer does not read its replies");
 }
 
+void run_jobs_soon(asio::io_context& io, net::Mailbox& mailbox) {
+  asio::post(io, [&mailbox] {
+    for (const auto& job : mailbox.take()) detail::guarded(job);
+  });
+}
+
 }  // namespace
 
 std::uint64_t random_bits() noexcept {
@@ -50,11 +56,8 @@ Shared::Shared(NodeOptions with)
                mesh.send(relocation.current(address), {Kind::pulse}, std::move(pulse));
              }},
             static_cast<std::uint64_t>(options.election.count()), random_bits()),
-      replies_(std::make_shared<net::Mailbox>([this] {
-        asio::post(io, [this] {
-          for (const auto& job : replies_->take()) detail::guarded(job);
-        });
-      })) {}
+      replies_(std::make_shared<net::Mailbox>([this] { run_jobs_soon(io, *replies_); })),
+      completions_(std::make_shared<net::Mailbox>([this] { run_jobs_soon(io, *completions_); })) {}
 
 void Shared::start() {
   caller.identify(mesh.greeting(), [this](CallTarget target, Payload request, Respond respond) {
@@ -65,6 +68,7 @@ void Shared::start() {
 
 void Shared::close() {
   replies_->close();
+  completions_->close();
   mesh.close();
   caller.close();
   lookups_.clear();

@@ -65,8 +65,8 @@ struct Shared {
   }
 
   // Runs `done` on the node's thread, in one turn with all others that arrive until then, and
-  // before any later call().
-  void complete(std::function<void()> done) { replies_->post(std::move(done)); }
+  // before any later call(). Not for the node's own thread.
+  void complete(std::function<void()> done) { completions_->post(std::move(done)); }
   // Wakes a writer after the messages and proposals that are already waiting have been handled.
   void dispatch_writes_soon();
 
@@ -110,6 +110,9 @@ struct Shared {
   asio::steady_timer ticker_{io};
   bool dispatch_posted_ = false;
   std::shared_ptr<net::Mailbox> replies_;  // outlives the node if a handler keeps a Reply
+  // Apart from the replies, some of which the node's thread posts. asio queues such a wake-up only
+  // when the running handler returns, so a call() could overtake it.
+  std::shared_ptr<net::Mailbox> completions_;
   std::vector<std::pair<std::string, NodeControl::Done<std::vector<std::string>>>> lookups_;
 };
 
