@@ -53,7 +53,7 @@ class Agent {
   void describe_quorum(Done<Result<stream::MetadataQuorum>> done);
   void advertise(const std::string& listener, const std::string& endpoint);
   void on_replication(const GroupId& group, const Replication& state);
-  void fetch_producers(const std::string& leader, const GroupId& group,
+  void fetch_producers(const std::string& member, const GroupId& group,
                        Done<Result<std::string>> done);
 
   const Views& views() const { return views_; }

@@ -277,12 +277,12 @@ void Agent::elect(const TopicPartition& partition, Done<Status> done) {
   });
 }
 
-void Agent::fetch_producers(const std::string& leader, const GroupId& group,
+void Agent::fetch_producers(const std::string& member, const GroupId& group,
                             Done<Result<std::string>> done) {
   const auto tell =
       at_least_once(std::move(done), Result<std::string>(stream::closed_status().error()));
-  core_.post([this, leader, group, tell] {
-    core_.send(leader, message::FetchProducers{group}, core_.options.request_timeout,
+  core_.post([this, member, group, tell] {
+    core_.send(member, message::FetchProducers{group}, core_.options.request_timeout,
                [tell](Response<std::string> response) {
                  if (!response.status.ok()) return tell(response.status.error());
                  tell(std::move(response.value));

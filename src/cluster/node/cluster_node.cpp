@@ -78,9 +78,9 @@ void ClusterNode::connect_partitions() {
                                     std::int64_t offset, Done<Status> done) {
     catalog_.submit(command::SetStartOffset{{topic, id.partition}, offset}, std::move(done));
   };
-  ports.fetch_producers = [this](const std::string& leader, const TopicPartition& id,
+  ports.fetch_producers = [this](const std::string& member, const TopicPartition& id,
                                  const Uuid& topic, Done<Result<std::string>> done) {
-    agent_.fetch_producers(leader, {topic, id.partition}, std::move(done));
+    agent_.fetch_producers(member, {topic, id.partition}, std::move(done));
   };
   ports.on_replica_change = [this](const TopicPartition& id, const Uuid& topic,
                                    const stream::ReplicaStatus& status) {

@@ -100,7 +100,7 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
   virtual void set_start_offset(std::int64_t /*offset*/) {}
   // As last reported, so lags and the high watermark may be out of date.
   ReplicaStatus replica_status() const { return state_.replica_status(); }
-  // The producer state, for PartitionPorts::fetch_producers.
+  // The producer state, for PartitionPorts::fetch_producers. A follower gives only a whole one.
   Result<std::string> export_producers() const { return state_.export_producers(); }
 
  protected:

@@ -66,8 +66,8 @@ struct PartitionPorts {
                      Done<Status>)>
       store_start_offset{};
 
-  // Optional. Returns Partition::export_producers() of the leader, whose address is given.
-  std::function<void(const std::string& leader, const TopicPartition&, const Uuid& topic_id,
+  // Optional. Returns Partition::export_producers() of the replica with that address.
+  std::function<void(const std::string& member, const TopicPartition&, const Uuid& topic_id,
                      Done<Result<std::string>>)>
       fetch_producers{};
 

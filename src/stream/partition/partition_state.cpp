@@ -85,7 +85,7 @@ bool PartitionState::leads_short_of(std::int64_t offset) const {
 
 Result<std::string> PartitionState::export_producers() const {
   const std::lock_guard lock(mutex_);
-  if (!status().ok()) return status().error();
+  if (!status().ok() && (!log_ || producers_.is_partial())) return status().error();
   return producers_.encode(end_);
 }
 

@@ -42,7 +42,7 @@ class ReplicatedPartition final : public Partition {
     refused,  // the same, but the write quorum is missing
   };
 
-  // Producer state of the leader, for a replica that has not seen all batches.
+  // Producer state of another replica, for one that has not seen all batches.
   struct Donation {
     ProducerState state{};
     std::int64_t offset = 0;
@@ -90,6 +90,9 @@ class ReplicatedPartition final : public Partition {
   void share_deletion();
   void trim(Millis retry_after);
   void request_donation();
+  bool awaits_donors();
+  void ask_followers();
+  void accept_donation(const Result<std::string>& snapshot);
   void use_donation();
 
   // Writes (replicated_partition_append.cpp).
@@ -125,6 +128,7 @@ class ReplicatedPartition final : public Partition {
   std::int64_t sealed_end_ = 0;  // a snapshot is due once it is applied
   std::optional<Donation> donation_;
   bool donation_requested_ = false;
+  std::optional<std::size_t> donors_awaited_;  // once this leadership has asked its followers
   std::atomic<bool> replay_failing_{false};
   bool trimming_ = false;
 

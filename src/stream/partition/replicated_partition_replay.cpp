@@ -9,6 +9,7 @@ namespace varve::inline v0::stream {
 namespace {
 
 constexpr Millis replica_retry{1000};
+constexpr Millis donor_wait{5000};
 constexpr Millis trim_retry_max{60'000};
 
 }  // namespace
@@ -23,7 +24,7 @@ void ReplicatedPartition::catch_up() {
   replay_failing_ = false;
   after_apply();
   if (state().end() < until) return post(shared(), &Self::catch_up);
-  if (serve_at_ && state().end() >= *serve_at_) serve();
+  if (serve_at_ && state().end() >= *serve_at_ && !awaits_donors()) serve();
 }
 
 // Damage may hide a marker, so it is not skipped. Replication repairs it from another replica,
@@ -72,11 +73,7 @@ void ReplicatedPartition::request_donation() {
       donation_ || state().replication().leader.empty() || std::exchange(donation_requested_, true))
     return;
   const auto receive = [](Self& self, const Result<std::string>& snapshot) {
-    std::int64_t offset = 0;
-    if (auto donated = snapshot ? ProducerState::decode(*snapshot, offset) : std::nullopt) {
-      self.donation_ = {*std::move(donated), offset};
-      self.use_donation();
-    }
+    self.accept_donation(snapshot);
     self.post_after(replica_retry, [opening = self.opening_](Self& later) {
       if (later.opening_ != opening) return;
       later.donation_requested_ = false;
@@ -85,6 +82,49 @@ void ReplicatedPartition::request_donation() {
   };
   ports().fetch_producers(state().replication().leader, id(), topic_id(),
                           while_open<Result<std::string>>(receive));
+}
+
+// A replica that is elected before it has those sequences would store a retried batch again.
+bool ReplicatedPartition::awaits_donors() {
+  if (!state().producers().is_partial() || !ports().fetch_producers ||
+      state().replication().members.size() < 2)
+    return false;
+  if (!donors_awaited_) ask_followers();
+  if (donors_awaited_ > 0u) return true;
+  context().log(LogLevel::warn, "producers_incomplete", {{"folder", state().folder()}});
+  return false;
+}
+
+void ReplicatedPartition::ask_followers() {
+  const auto is_waiting = [leadership = leadership_](const Self& self) {
+    return self.leadership_ == leadership && self.serve_at_ && self.donors_awaited_ > 0u;
+  };
+  const auto receive = [is_waiting](Self& self, const Result<std::string>& snapshot) {
+    if (!is_waiting(self)) return;
+    --*self.donors_awaited_;
+    self.accept_donation(snapshot);
+    self.catch_up();
+  };
+  donors_awaited_ = 0;
+  for (const Replication::Member& member : state().replication().members) {
+    if (member.leads || !member.votes) continue;
+    ++*donors_awaited_;
+    ports().fetch_producers(member.address, id(), topic_id(),
+                            while_open<Result<std::string>>(receive));
+  }
+  post_after(donor_wait, [is_waiting](Self& self) {
+    if (!is_waiting(self)) return;
+    self.donors_awaited_ = 0;
+    self.catch_up();
+  });
+}
+
+void ReplicatedPartition::accept_donation(const Result<std::string>& snapshot) {
+  std::int64_t offset = 0;
+  auto donated = snapshot ? ProducerState::decode(*snapshot, offset) : std::nullopt;
+  if (!donated) return;
+  donation_ = {*std::move(donated), offset};
+  use_donation();
 }
 
 void ReplicatedPartition::use_donation() {

@@ -104,6 +104,27 @@ TEST_CASE("replica: one that joins a compacted log has the right producers", "[s
   CHECK(values == Strings{"kept", "committed", "next"});
 }
 
+TEST_CASE("replica: one that leads before it has the producers asks its followers", "[stream]") {
+  Replicas group(TopicConfig{{"retention.bytes", "20000"}});
+  group.produce(idempotent("trimmed", 1, 0));
+  const std::size_t joiner = group.follower();
+  group.wipe(joiner);
+  const std::int64_t end = group.fill(40);
+  await_trimmed(group, 20);
+  for (const std::size_t other : {(joiner + 1) % 3, (joiner + 2) % 3}) group.stop(other);
+  for (const std::size_t other : {(joiner + 1) % 3, (joiner + 2) % 3}) group.start(other);
+  group.leader();
+
+  group.leader_donates = false;
+  group.followers_donate = GENERATE(true, false);
+  group.start(joiner);
+  group.await_applied(joiner, end);
+  group.make_leader(joiner);
+  if (group.followers_donate) CHECK(group.produce(idempotent("trimmed", 1, 0)).base_offset == 0);
+  CHECK(group.produce(idempotent("next", 1, 1)).base_offset == end);
+  CHECK((group.events->count("producers_incomplete") == 0) == group.followers_donate);
+}
+
 TEST_CASE("replica: a new segment size reopens the replicas", "[stream]") {
   Replicas group;
   group.fill(3);

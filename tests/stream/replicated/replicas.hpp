@@ -121,9 +121,10 @@ class Replicas {
     for (std::size_t i = 0; i < count; ++i) stop(i);
   }
 
-  void start(std::size_t i) {
+  void start(std::size_t i, std::uint32_t level = protocol_level_latest) {
     Node& node = nodes_.at(i);
     node.context.reset(new Context{options_, node.volume, {}, {}, {}, {}});  // NOLINT(modernize-*)
+    node.context->protocol_level = level;
     node.context->executor.start(3).value();
     node.ports = make_ports(i);
     if (node.ports.tiering) node.ports.tiering->start([this] { return topics(); }).value();
@@ -269,6 +270,9 @@ class Replicas {
   std::atomic<Errc> rewinds{Errc::none};
   std::atomic<bool> owes_markers{true};
   Gate confirmations;
+  // Which replicas answer a request for their producers. The others never reply.
+  std::atomic<bool> leader_donates{true};
+  std::atomic<bool> followers_donate{true};
 
  private:
   struct Node {
@@ -317,6 +321,7 @@ class Replicas {
     ports.fetch_producers = [this](const std::string& from, auto&&, auto&&, const auto& done) {
       const auto position = std::find(founders_.begin(), founders_.end(), from) - founders_.begin();
       const auto partition = at(static_cast<std::size_t>(position));
+      if (partition && !(partition->view().status.ok() ? leader_donates : followers_donate)) return;
       done(partition ? partition->export_producers()
                      : Result<std::string>(closed_status().error()));
     };
