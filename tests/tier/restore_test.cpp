@@ -18,6 +18,25 @@ Strings write_beyond_backup(Site& site, int before = 30) {
   return values;
 }
 
+// The backup "old" has the result on disk, released. The archive has deleted most of it since.
+Strings delete_beyond_backup(Site& site) {
+  site.create(Site::tiered("-1"));
+  Strings values = site.write("before", 80);
+  site.await_archived();
+  site.back_up("old");
+  site.start();
+  site.delete_records(65);
+  REQUIRE(comes_true([&] { return site.segments().size() <= 2; }));
+  return values;
+}
+
+HookedStore::Hook refusing_forks(std::shared_ptr<std::atomic<int>> listings) {
+  return [listings = std::move(listings)](std::string_view operation, std::string_view key) {
+    *listings += operation == "list" ? 1 : 0;
+    return key.find("/fork_") == std::string_view::npos ? Result<void>() : Errc::no_space;
+  };
+}
+
 TEST_CASE("restore: tiering continues in a new history, and the old one can come back", "[tier]") {
   Site site(GENERATE(1, 3));
   // With 3 records, nothing was archived before the backup.
@@ -90,10 +109,7 @@ TEST_CASE("restore: until the fork, no replica deletes or serves anything by the
   const bool diverges_first = GENERATE(false, true);
   if (diverges_first) site.store->go_down();
   const auto listings = std::make_shared<std::atomic<int>>(0);
-  const auto refuse_forks = [listings](std::string_view operation, std::string_view key) {
-    *listings += operation == "list" ? 1 : 0;
-    return key.find("/fork_") == std::string_view::npos ? Result<void>() : Errc::no_space;
-  };
+  const auto refuse_forks = refusing_forks(listings);
   if (!diverges_first) site.store->before(refuse_forks);
   site.start();
   const Strings after = site.write("after", 120);
@@ -170,6 +186,67 @@ TEST_CASE("restore: records that were deleted after the backup are archived agai
   const Strings after = site.write("after", 30);
   site.await_trimmed();
   site.with_each_leader([&] { CHECK(site.read() == before + after); });
+}
+
+TEST_CASE("restore: local retention waits until deleted records are archived again", "[tier]") {
+  Site site(GENERATE(1, 3));
+  const Strings before = delete_beyond_backup(site);
+  site.restore("old");
+  const auto listings = std::make_shared<std::atomic<int>>(0);
+  site.store->before(refusing_forks(listings));
+  site.start();
+  site.alter(Site::tiered());
+  // A replica deletes nothing until its first checkpoint, after 10 s.
+  CHECK_FALSE(comes_true(
+      [&] { return std::ranges::any_of(site.ids(), [&](int id) { return site.local_start(id); }); },
+      site.is_single() ? 1s : 12s));
+  CHECK(comes_true([&] { return *listings > 0; }));
+
+  site.store->before({});
+  site.await_trimmed();
+  site.with_each_leader([&] { CHECK(site.read() == before); });
+}
+
+TEST_CASE("restore: a shorter log continues the upload that undoes a deletion", "[tier]") {
+  Site site(1);
+  const Strings before = delete_beyond_backup(site);
+  site.restore("old");
+  site.store->before([uploads = std::make_shared<std::atomic<int>>(0)](std::string_view operation,
+                                                                       std::string_view key) {
+    const bool refused = operation == "put" && key.ends_with(".segment") && ++*uploads > 3;
+    return refused ? Errc::no_space : Result<void>();
+  });
+  site.start();
+  REQUIRE(comes_true([&] { return site.metric(&TierMetrics::uploads) == 3; }));
+
+  // As a follower's copy would be.
+  site.restore("old");
+  Log::open(site.folder(1)).value().truncate_prefix(Offset{15}).value();
+  site.store->before({});
+  site.start();
+  REQUIRE(comes_true([&] { return site.metric(&TierMetrics::uploads) > 0; }));
+  CHECK(site.read() == before);
+  CHECK(site.events("tier_history_forked") == 1);
+}
+
+TEST_CASE("tiered cluster: a replica that missed a purge trims its log again", "[tier]") {
+  Site site(3);
+  stream::TopicConfig config = Site::tiered("-1");
+  site.create(config);
+  site.write("purged", 60);
+  site.await_archived();
+  site.nodes.stop(3);
+  config["retention.bytes"] = config["local.retention.bytes"] = "1";
+  site.alter(config);
+  site.await_trimmed();
+  REQUIRE(comes_true([&] { return site.segments().size() <= 1; }));
+  config["retention.bytes"] = config["local.retention.bytes"] = "-1";
+  site.alter(config);
+  site.start();
+  CHECK(comes_true([&] {
+    site.write("more", 11);
+    return site.released(3) > 60;
+  }));
 }
 
 TEST_CASE("restore: an archive that was deleted and written again is not the old one", "[tier]") {

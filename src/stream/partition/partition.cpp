@@ -132,7 +132,8 @@ Result<void> Partition::apply_policies() {
   // The log is closed before the partition is destroyed.
   if (compaction)
     compaction = partition_compaction(*compaction, settings_->rules.levels, context_, state_);
-  VARVE_TRY(log.set_retention(tiered ? settings_->local_retention : settings_->retention));
+  VARVE_TRY(tiered ? state_.archive()->set_local_retention(log, settings_->local_retention)
+                   : log.set_retention(settings_->retention));
   space_->fit_segments(log);
   return log.set_compaction(compaction);
 }

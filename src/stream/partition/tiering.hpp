@@ -38,9 +38,10 @@ class PartitionArchive {
   // The size of its objects; 0 until they have been listed. Never blocks.
   virtual std::uint64_t size_bytes() const = 0;
 
-  // These two wait for the disk only. After configure(), the log's retention deletes only what is
+  // These three wait for the disk only. After configure(), the log's retention deletes only what is
   // archived. Objects are deleted in the background.
   virtual Result<void> configure(Log& log, const Retention& total) = 0;
+  virtual Result<void> set_local_retention(Log& log, const Retention& local) = 0;
   virtual Result<void> truncate_prefix(std::int64_t offset) = 0;
 
   // The segment with `offset`. Unless it is cached, the result has no log, and `ready` is called

@@ -190,6 +190,13 @@ void assume_connected(HistoryMatch& match, const LocalHistory& local) {
   if (end <= local.start) match.rest = Rest::none;
 }
 
+// While a deletion is being undone, the old history still agrees further than the new one.
+bool is_uploaded_again(const tier::Archive& old, const HistoryMatch& match,
+                       const LocalHistory& local) {
+  return match.newest && match.connected && match.rest != Rest::differs &&
+         local.begins_before(old) && !local.begins_before(match.archive);
+}
+
 Result<HistoryMatch> choose_history(const tier::Archive& archive, const Fingerprints& fingerprints,
                                     const LocalHistory& local, MatchDepth depth) {
   const ArchiveLink& link = local.link;
@@ -214,6 +221,7 @@ Result<HistoryMatch> choose_history(const tier::Archive& archive, const Fingerpr
     const Offset vouched =
         linked ? std::min({link.verified, one->shared_end, local.stable}) : Offset{};
     VARVE_TRY_ASSIGN(tier::Archive selected, archive.select(one->id));
+    if (best && is_uploaded_again(selected, *best, local)) continue;
     VARVE_TRY_ASSIGN(HistoryMatch match,
                      HistoryCheck(std::move(selected), fingerprints, local, depth, vouched).run());
     match.newest = one->id == newest;

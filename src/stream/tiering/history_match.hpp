@@ -1,6 +1,7 @@
 // Finds the history of an archive that a log belongs to. See docs/internals/tiering.md.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <string>
@@ -20,6 +21,10 @@ struct LocalHistory {
   ArchiveLink link{};
   // Empty if the outcomes of transactions are not known; they are not compared then.
   std::function<AbortedList(OffsetRange)> aborted{};
+
+  bool begins_before(const tier::Archive& archive) const {
+    return std::max(start, deleted) < archive.offsets().begin;
+  }
 };
 
 enum class MatchDepth : std::uint8_t {

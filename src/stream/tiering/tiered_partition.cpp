@@ -207,7 +207,8 @@ Result<TieredPartition::Matched> TieredPartition::list_and_match(Partition& part
   VARVE_TRY_ASSIGN(const LocalHistory local, local_history(partition, view, deleted_));
   VARVE_TRY_ASSIGN(HistoryMatch match, match_history(listed.archive, fingerprints, local, depth));
   install({match.archive, match.agreed, as_offset(before.local_start)}, listed.drops, view);
-  return Matched{std::move(match), fingerprints.origin()};
+  const bool undoes = undoes_deletion(context_, match.archive, local, total());
+  return Matched{std::move(match), fingerprints.origin(), undoes};
 }
 
 Result<TieredPartition::Listing> TieredPartition::listing_for(Offset offset) {
@@ -338,6 +339,7 @@ Result<void> TieredPartition::take_turn(bool& more) {
   if (!view.log || !view.archive) return {};
   if (!view.status.ok()) return follow(*partition, view);
   VARVE_TRY_ASSIGN(tier::Archive archive, claimed_archive(*partition, view));
+  VARVE_TRY(retention_gate_.open(view.log->core()));
   const auto outcome = uploader_.upload(*partition, archive);
   if (outcome && *outcome == Uploader::Outcome::foreign) {
     drop_listing();

@@ -10,6 +10,7 @@
 
 #include "stream/partition/tiering.hpp"
 #include "stream/tiering/overdue_retention.hpp"
+#include "stream/tiering/retention_gate.hpp"
 #include "stream/tiering/tier_context.hpp"
 #include "stream/tiering/uploader.hpp"
 
@@ -24,6 +25,9 @@ class TieredPartition : public PartitionArchive,
   std::int64_t start_offset() const override { return std::max(deleted_.load(), expired_.load()); }
   std::uint64_t size_bytes() const override;
   Result<void> configure(Log& log, const Retention& total) override;
+  Result<void> set_local_retention(Log& log, const Retention& local) override {
+    return retention_gate_.set(log, local, total());
+  }
   Result<void> truncate_prefix(std::int64_t offset) override;
   Result<ArchivedPart> try_open(std::int64_t offset, Task ready) override;
   // Also refuses a search that needs the store while too many are waiting for it.
@@ -59,6 +63,7 @@ class TieredPartition : public PartitionArchive,
   struct Matched {
     HistoryMatch match;
     std::uint64_t origin = 0;
+    bool undoes_deletion = false;
   };
   Result<Matched> list_and_match(Partition& partition, MatchDepth depth);
   // The next reader or turn asks the store again.
@@ -66,6 +71,7 @@ class TieredPartition : public PartitionArchive,
 
   std::mutex start_mutex_;  // to change `deleted_`, which is stored first
   std::atomic<std::int64_t> deleted_{-1};
+  RetentionGate retention_gate_;
 
  private:
   struct Listing {

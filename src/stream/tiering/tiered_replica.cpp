@@ -44,6 +44,15 @@ bool TieredReplica::is_due(Offset wanted) {
   return true;
 }
 
+// This replica may have to upload the deleted records itself. Once a leader has written to a history
+// without them, the deletion stands.
+bool TieredReplica::awaits_fork(const Matched& matched) {
+  if (link_checked_ || !matched.undoes_deletion) return false;
+  const std::pair seen(matched.match.archive.history(), matched.match.archive.offsets().end);
+  if (!first_seen_) first_seen_ = seen;
+  return first_seen_ == seen;
+}
+
 Result<void> TieredReplica::follow(Partition& partition, const PartitionView& view) {
   Log& log = view.log->core();
   VARVE_TRY_ASSIGN(const auto link, read_link(log));
@@ -61,6 +70,7 @@ Result<void> TieredReplica::follow(Partition& partition, const PartitionView& vi
     pause_turns_ = 0;  // the task pauses after an error
     return matched.error();
   }
+  if (awaits_fork(*matched)) return {};
   const HistoryMatch& match = matched->match;
   if (match.connected) {
     VARVE_TRY(check_tiering(partition, match.agreed <= match.archive.offsets().end,
@@ -69,6 +79,7 @@ Result<void> TieredReplica::follow(Partition& partition, const PartitionView& vi
   } else if (link->verified > log.start_offset()) {
     VARVE_TRY(store_link(log, {ArchiveLink::lost}));
   }
+  VARVE_TRY(retention_gate_.open(log));
   link_checked_ = true;
   if (match.connected && match.agreed > link->verified) pause_turns_ = 0;
 

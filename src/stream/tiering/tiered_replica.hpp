@@ -2,6 +2,8 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
+#include <utility>
 
 #include "stream/tiering/tiered_partition.hpp"
 
@@ -22,9 +24,11 @@ class TieredReplica final : public TieredPartition {
   Result<void> load_start(const Log& log, const ArchiveLink& link) override;
   Result<void> follow(Partition& partition, const PartitionView& view) override;
   bool is_due(Offset wanted);
+  bool awaits_fork(const Matched& matched);
 
   // For follow(). A follower lists less and less often while that brings no progress.
   bool link_checked_ = false;
+  std::optional<std::pair<std::uint64_t, Offset>> first_seen_;  // a history and its end
   Offset awaited_end_{};
   std::uint32_t pause_turns_ = 0;
   std::uint32_t turns_to_skip_ = 0;

@@ -17,7 +17,35 @@ bool has_histories(const TierContext& context) {
   return context.broker.supports(Feature::archive_histories);
 }
 
+// Whether an earlier leader with these settings may have deleted the start of the archive.
+bool retention_explains(const tier::Archive& archive, const LocalHistory& local,
+                        const Retention& total, Timestamp now) {
+  const OffsetRange held = archive.offsets();
+  if (held.begin > local.stable) return false;
+  std::uint64_t left = archive.bytes();
+  for (const SegmentInfo& segment : local.log.segments())
+    if (segment.offsets.end > held.end) left += segment.bytes;
+  // Replicas seal at different offsets, so their sums differ.
+  if (total.bytes != 0 && left >= total.bytes / 2) return true;
+  if (total.age.count() == 0) return false;
+  Reader reader = local.log.reader(held.begin - 1);
+  const auto last = reader.next_batch(batch_codec_id);
+  if (!last.has_value() || !*last) return true;
+  const BatchView& batch = **last;
+  Timestamp time = batch.append_time;
+  if (total.by_timestamp)
+    time =
+        std::min(time, batch.encoded ? batch.encoded->max_timestamp : batch.records[0].timestamp);
+  return time + total.age <= now;
+}
+
 }  // namespace
+
+bool undoes_deletion(const TierContext& context, const tier::Archive& archive,
+                     const LocalHistory& local, const Retention& total) {
+  return local.begins_before(archive) &&
+         !retention_explains(archive, local, total, context.broker.options.environment->now());
+}
 
 Result<LocalHistory> local_history(const Partition& partition, const PartitionView& view,
                                    const std::atomic<std::int64_t>& deleted) {
@@ -82,8 +110,7 @@ Result<Uploader::Decision> Uploader::decide(Partition& partition, const Partitio
   if (match.rest != HistoryMatch::Rest::none || !match.newest)
     fork_at(match.agreed, "the log belongs to an earlier history");
   // A backup that was restored to undo a deletion must get its records archived again.
-  if (has_histories(context_) && held.begin > std::max(local.start, local.deleted) &&
-      !retention_explains(match.archive, local, total)) {
+  if (undoes_deletion(context_, match.archive, local, total)) {
     fork_at(std::min(match.agreed, local.start),
             fmt::format("it has deleted the offsets below {}", held.begin.value));
   }
@@ -92,28 +119,6 @@ Result<Uploader::Decision> Uploader::decide(Partition& partition, const Partitio
       match.archive.history() == 0)
     fork_at({}, "all of its objects are missing");
   return Decision{std::move(match), local.start, at};
-}
-
-// Whether an earlier leader with these settings may have deleted the start of the archive.
-bool Uploader::retention_explains(const tier::Archive& archive, const LocalHistory& local,
-                                  const Retention& total) const {
-  const OffsetRange held = archive.offsets();
-  if (held.begin > local.stable) return false;
-  std::uint64_t left = archive.bytes();
-  for (const SegmentInfo& segment : local.log.segments())
-    if (segment.offsets.end > held.end) left += segment.bytes;
-  // Replicas seal at different offsets, so their sums differ.
-  if (total.bytes != 0 && left >= total.bytes / 2) return true;
-  if (total.age.count() == 0) return false;
-  Reader reader = local.log.reader(held.begin - 1);
-  const auto last = reader.next_batch(batch_codec_id);
-  if (!last.has_value() || !*last) return true;
-  const BatchView& batch = **last;
-  Timestamp time = batch.append_time;
-  if (total.by_timestamp)
-    time =
-        std::min(time, batch.encoded ? batch.encoded->max_timestamp : batch.records[0].timestamp);
-  return time + total.age <= context_.broker.options.environment->now();
 }
 
 Result<tier::Archive> Uploader::fork(const Decision& decision) const {

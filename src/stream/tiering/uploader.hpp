@@ -18,6 +18,10 @@ namespace varve::inline v0::stream {
 Result<LocalHistory> local_history(const Partition& partition, const PartitionView& view,
                                    const std::atomic<std::int64_t>& deleted);
 
+// Whether the archive has deleted records that this log, as the leader, would upload again.
+bool undoes_deletion(const TierContext& context, const tier::Archive& archive,
+                     const LocalHistory& local, const Retention& total);
+
 // Takes the partition offline unless `holds`. Errors: varve::Errc::closed in that case.
 Result<void> check_tiering(Partition& partition, bool holds, std::string_view invariant);
 
@@ -64,8 +68,6 @@ class Uploader {
 
   Result<Decision> decide(Partition& partition, const PartitionView& view,
                           const tier::Archive& listed, const Fingerprints& fingerprints,
-                          const Retention& total) const;
-  bool retention_explains(const tier::Archive& archive, const LocalHistory& local,
                           const Retention& total) const;
   Result<tier::Archive> fork(const Decision& decision) const;
   Result<Outcome> push(Partition& partition, const PartitionView& view, tier::Archive& archive,
