@@ -8,6 +8,7 @@ import socket
 import subprocess
 import tempfile
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from varve_cluster import Cluster, json_lines
@@ -156,6 +157,37 @@ class InCluster(SingleNode):
         cluster = cls.enterClassContext(Cluster(3))
         cluster.wait_healthy()
         cls.address = cluster.bootstrap
+
+
+class MovingLeaders(CommandTest):
+    def test_commands_follow_the_leader(self):
+        cluster = self.enterContext(Cluster(3, {"cluster.balance_delay": "100ms"}))
+        cluster.wait_healthy()
+        self.address = cluster.bootstrap
+        self.varve("topic create t --partitions 3")
+        self.varve("produce t --partition 0", "a\nb\n")
+        self.varve("topic trim t --partition 0 --before 1")
+
+        def move_leaders():
+            for order in ["1,2,3", "2,3,1", "3,1,2"] * 4:
+                for index in range(3):
+                    cluster.admin("partition", "reassign", "t", index, "--to", order)
+                wait_until(lambda: all(row["leader"] == int(order[0])
+                                       for row in cluster.partitions()), "the new leader")
+
+        def repeat(words):
+            outputs = set()
+            while not moving.done():
+                outputs.add(self.varve(words + " --timeout 30s").stdout)
+            return outputs
+
+        with ThreadPoolExecutor(4) as pool:
+            moving = pool.submit(move_leaders)
+            read, trimmed, _ = pool.map(
+                repeat, ["consume t", "topic trim t --before start", "topic describe t"])
+            moving.result()
+        self.assertEqual(read, {"b\n"})
+        self.assertEqual(len(trimmed), 1)
 
 
 class Profiles(CommandTest):

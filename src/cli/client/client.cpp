@@ -12,6 +12,7 @@
 
 #include "diagnosis.hpp"
 #include "kafka/wire/software_name.hpp"
+#include "leader_retry.hpp"
 #include "report.hpp"
 
 namespace varve::cli {
@@ -269,8 +270,13 @@ Result<PartitionOffsets> Client::partitions(const std::vector<std::string>& topi
 Result<PartitionOffsets> Client::offsets_at(PartitionOffsets partitions, std::int64_t time) const {
   if (partitions.empty()) return partitions;
   for (auto& entry : partitions) entry.second = time;
-  const KafkaPartitions list = to_kafka(partitions);
-  const auto code = rd_kafka_offsets_for_times(handle(), list.get(), timeout_ms());
+  const LeaderRetry retry(*this);
+  KafkaPartitions list;
+  rd_kafka_resp_err_t code{};
+  do {
+    list = to_kafka(partitions);
+    code = rd_kafka_offsets_for_times(handle(), list.get(), timeout_ms());
+  } while (retry.again(code, *list));
   const std::int64_t first_read = time >= 0 ? 0 : INT64_MAX;  // only a search reads records
   for (const auto& one : span_of(list->elems, list->cnt))
     if (one.err == RD_KAFKA_RESP_ERR_KAFKA_STORAGE_ERROR)

@@ -5,6 +5,7 @@
 
 #include "cli/common_flags.hpp"
 #include "commands.hpp"
+#include "leader_retry.hpp"
 #include "positions.hpp"
 #include "report.hpp"
 
@@ -34,20 +35,22 @@ Result<void> delete_records_before(const Client& client, const PartitionOffsets&
                                    PartitionOffsets& trimmed) {
   const Owned<rd_kafka_DeleteRecords_t, rd_kafka_DeleteRecords_destroy> deletion(
       rd_kafka_DeleteRecords_new(to_kafka(before).get()));
-  const auto event = client.request("cannot trim the topic", [&](auto* options, auto* queue) {
-    auto* one = deletion.get();
-    rd_kafka_DeleteRecords(client.handle(), &one, 1, options, queue);
-  });
-  if (!event.has_value()) return event.error();
-  const auto* results = rd_kafka_DeleteRecords_result_offsets(event->get());
-  Result<void> done;
-  for (const auto& one : span_of(results->elems, results->cnt)) {
-    if (one.err == RD_KAFKA_RESP_ERR_NO_ERROR)
-      trimmed[{one.topic, one.partition}] = one.offset;
-    else if (done)
-      done = trim_refusal(client, {one.topic, one.partition}, one.err);
+  for (const LeaderRetry retry(client);;) {
+    const auto event = client.request("cannot trim the topic", [&](auto* options, auto* queue) {
+      auto* one = deletion.get();
+      rd_kafka_DeleteRecords(client.handle(), &one, 1, options, queue);
+    });
+    if (!event.has_value()) return event.error();
+    const auto* results = rd_kafka_DeleteRecords_result_offsets(event->get());
+    Result<void> done;
+    for (const auto& one : span_of(results->elems, results->cnt)) {
+      if (one.err == RD_KAFKA_RESP_ERR_NO_ERROR)
+        trimmed[{one.topic, one.partition}] = one.offset;
+      else if (done)
+        done = trim_refusal(client, {one.topic, one.partition}, one.err);
+    }
+    if (!retry.again(RD_KAFKA_RESP_ERR_NO_ERROR, *results)) return done;
   }
-  return done;
 }
 
 Result<void> trim_topic(const Client& client, const TopicTrimRequest& request, Report& report) {
