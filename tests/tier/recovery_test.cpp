@@ -4,8 +4,8 @@
 namespace varve::test {
 namespace {
 
-// Stops both followers of node 3, which then appends a record. If stopping takes so long that the
-// leader steps down first, it tries again.
+// Stops both followers of node 3, which then appends a record and stops too. If that takes so long
+// that the leader steps down first, it tries again.
 bool append_uncommitted(Site& site, Offset end) {
   const auto is_stored = [&] {
     return Log::open(site.folder(3), {.access = Access::read_only}).value().end_offset() == end;
@@ -17,8 +17,9 @@ bool append_uncommitted(Site& site, Offset end) {
         stream::make_produce_request({"t", 0}, stream::batch_of({"never"}), Ack::disk),
         [refused](const auto&) { *refused = true; });
     REQUIRE(comes_true([&] { return *refused || is_stored(); }));
+    site.nodes.stop(3);  // until then, a refused record may still be stored
     if (is_stored()) return true;
-    site.nodes.start({4, 5});
+    site.nodes.start({3, 4, 5});
     site.move_to({3, 4, 5});
   }
   return false;
@@ -82,7 +83,7 @@ TEST_CASE("recovery: a survivor that is behind the archive continues after it", 
   Strings old = site.write("first", 15);
   const bool uncommitted_end = GENERATE(false, true);
   if (uncommitted_end) REQUIRE(append_uncommitted(site, Offset{16}));
-  site.nodes.stop(3);
+  if (!uncommitted_end) site.nodes.stop(3);
   site.nodes.start({4, 5});
   old = old + site.write("second", 80);
   site.await_archived();
