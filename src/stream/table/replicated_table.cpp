@@ -192,6 +192,7 @@ void ReplicatedTable::on_changed(const Replication& state) {
   const auto leading = leads ? std::optional(state.epoch) : std::nullopt;
   if (leading != leading_) end_leadership();
   leading_ = leading;
+  has_other_voters_ = std::ranges::count(state.members, true, &Replication::Member::votes) > 1;
   if (ports_.on_replication) ports_.on_replication(state);
   // A removed replica stays open, so that the leader can find it and have it start again.
   if (!state.failure || state.failure->code() == std::errc::operation_not_permitted) return step();
@@ -241,10 +242,7 @@ Result<void> ReplicatedTable::catch_up() {
       trim_to_ = std::max(trim_to_, last_readable_checkpoint(*log_, next_));
       if (!trimming_ && trim_to_ > log_->start_offset()) trim();
     }
-    post_after(table_retry_pause, [](ReplicatedTable& self) {
-      self.retrying_ = false;
-      self.step();
-    });
+    post_after(table_retry_pause, [](ReplicatedTable& self) { self.retry_read(); });
     return read;
   }
   if (progress.foreign) end_leadership();
@@ -263,6 +261,16 @@ Result<void> ReplicatedTable::catch_up() {
   trim_to_ = *progress.checkpoint;
   if (!trimming_) trim();
   return {};
+}
+
+// An election does not consider damage, and only a leader that serves can write the checkpoint that
+// ends it.
+void ReplicatedTable::retry_read() {
+  retrying_ = false;
+  step();
+  if (retrying_ && leading_ && has_other_voters_)
+    go_offline(
+        {varve::Errc::failed, "this replica cannot read its log, and lets another one lead"});
 }
 
 // The replicator releases committed entries only now and then.

@@ -129,6 +129,7 @@ class VARVE_EXPORT ReplicatedTable : public std::enable_shared_from_this<Replica
   void step();
   void pause();
   Result<void> catch_up();
+  void retry_read();
   Result<void> read_committed(Progress& progress);
   void trim();
   void finish_reload();
@@ -162,6 +163,7 @@ class VARVE_EXPORT ReplicatedTable : public std::enable_shared_from_this<Replica
   std::uint64_t serial_ = 0;  // results that were requested under an earlier value are ignored
   bool busy_ = false;         // a submission, a barrier or a pause is in progress
   bool retrying_ = false;
+  bool has_other_voters_ = false;
   std::vector<Write> in_flight_;
 
   // `values_`, `leadership_` and `closed_` change under both locks.

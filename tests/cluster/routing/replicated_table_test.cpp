@@ -194,6 +194,15 @@ TEST_CASE("replicated table: a checkpoint ends damage that no replica can repair
   damaged.open(trio.founders);
   CHECK(damaged.content().empty());
 
+  const bool is_elected = GENERATE(false, true);
+  if (is_elected) {
+    // Of the two that remain, the damaged replica has the longer log.
+    TableReplica* const leader = trio.leader().first;
+    for (TableReplica& one : trio.all)
+      if (&one != leader && &one != &damaged) one.table->go_offline(varve::Errc::failed);
+    for (int i = 0; i < 10; ++i) trio.write({{"key", "1"}});
+    leader->close();
+  }
   for (int i = 0; i < 40; ++i)
     trio.write({{"key", expected["key"] = std::to_string(i) + std::string(100'000, 'b')}});
   CHECK(comes_true([&] { return damaged.content() == expected; }));
