@@ -130,6 +130,7 @@ if(TARGET varve_tier)
     tiering/continuation.cpp
     tiering/fingerprints.cpp
     tiering/history_match.cpp
+    tiering/kept_records.cpp
     tiering/local_lookup.cpp
     tiering/log_comparison.cpp
     tiering/object_deleter.cpp

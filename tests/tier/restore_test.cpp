@@ -1,5 +1,6 @@
 // Tiered topics whose logs go back in time, on a single node and in a cluster.
 #include "site.hpp"
+#include "varve/stream/codec.hpp"
 
 namespace varve::test {
 namespace {
@@ -227,6 +228,43 @@ TEST_CASE("restore: a shorter log continues the upload that undoes a deletion", 
   REQUIRE(comes_true([&] { return site.metric(&TierMetrics::uploads) > 0; }));
   CHECK(site.read() == before);
   CHECK(site.events("tier_history_forked") == 1);
+}
+
+TEST_CASE("restore: records that only a follower has are kept in the store", "[tier]") {
+  Site site(3);
+  site.create(Site::tiered("-1"));
+  const Strings before = site.write("before", 80);
+  site.await_archived();
+  site.nodes.stop(3);
+  // With the second limit the leader has none of the deleted records, and does not fork.
+  site.alter(Site::tiered(GENERATE("40000", "1")));
+  REQUIRE(comes_true([&] { return site.local_start(1) > 0 && site.local_start(2) > 0; }));
+  site.write("missed", 1);  // so that node 3 cannot be elected
+  site.back_up("old");
+  site.start();
+  site.delete_records(65);
+  REQUIRE(comes_true([&] { return site.segments().size() <= 2; }));
+  site.restore("old");
+  site.start();
+  REQUIRE(comes_true([&] {
+    site.write("after", 11);
+    return site.released(3) > 80;
+  }));
+
+  CHECK(site.events("tier_records_kept") == 1);
+  const Strings prefixes = tier::find_archives(*site.store).value();
+  REQUIRE(prefixes.size() == 2);
+  CHECK(prefixes[1].starts_with(prefixes[0] + "/kept_00000000000000000000_"));
+  const auto kept =
+      tier::Archive::open(site.store, {.prefix = prefixes[1], .codecs = {stream::batch_codec()}});
+  tier::ArchiveReader reader = kept.value().reader({});
+  const auto start = static_cast<std::size_t>(site.offset(stream::ListOffset::earliest));
+  REQUIRE(start > 0);
+  for (std::size_t i = 0; i < start; ++i)
+    CHECK(text(reader.next().value().value().value.value()).starts_with(before.at(i) + " "));
+
+  site.broker().remove_topic("t").value();
+  CHECK(comes_true([&] { return site.segments().empty(); }));
 }
 
 TEST_CASE("tiered cluster: a replica that missed a purge trims its log again", "[tier]") {

@@ -6,6 +6,7 @@
 
 #include "stream/format/wire.hpp"
 #include "stream/tiering/continuation.hpp"
+#include "stream/tiering/kept_records.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {
@@ -196,6 +197,14 @@ void TieredPartition::drop_listing() {
   ++listings_dropped_;
 }
 
+Result<void> TieredPartition::keep_below(const Partition& partition, Log& log, Offset end) {
+  std::unique_lock lock(mutex_);
+  const std::shared_ptr<tier::Cache> cache = cache_;
+  lock.unlock();
+  if (!cache) return varve::Errc::closed;
+  return keep_records(context_, folder_, partition, log, end, cache, stop_.get_token());
+}
+
 Result<TieredPartition::Matched> TieredPartition::list_and_match(Partition& partition,
                                                                  MatchDepth depth) {
   const PartitionView before = partition.replica_view();
@@ -207,7 +216,8 @@ Result<TieredPartition::Matched> TieredPartition::list_and_match(Partition& part
   VARVE_TRY_ASSIGN(const LocalHistory local, local_history(partition, view, deleted_));
   VARVE_TRY_ASSIGN(HistoryMatch match, match_history(listed.archive, fingerprints, local, depth));
   install({match.archive, match.agreed, as_offset(before.local_start)}, listed.drops, view);
-  const bool undoes = undoes_deletion(context_, match.archive, local, total());
+  const bool undoes =
+      depth != MatchDepth::read && undoes_deletion(context_, match.archive, local, total());
   return Matched{std::move(match), fingerprints.origin(), undoes};
 }
 

@@ -63,11 +63,13 @@ class TieredPartition : public PartitionArchive,
   struct Matched {
     HistoryMatch match;
     std::uint64_t origin = 0;
-    bool undoes_deletion = false;
+    bool undoes_deletion = false;  // not computed for MatchDepth::read
   };
   Result<Matched> list_and_match(Partition& partition, MatchDepth depth);
   // The next reader or turn asks the store again.
   void drop_listing();
+  // See keep_records().
+  Result<void> keep_below(const Partition& partition, Log& log, Offset end);
 
   std::mutex start_mutex_;  // to change `deleted_`, which is stored first
   std::atomic<std::int64_t> deleted_{-1};

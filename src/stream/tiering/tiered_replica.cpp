@@ -45,12 +45,29 @@ bool TieredReplica::is_due(Offset wanted) {
 }
 
 // This replica may have to upload the deleted records itself. Once a leader has written to a history
-// without them, the deletion stands.
+// without them, they stay deleted from the partition.
 bool TieredReplica::awaits_fork(const Matched& matched) {
   if (link_checked_ || !matched.undoes_deletion) return false;
   const std::pair seen(matched.match.archive.history(), matched.match.archive.offsets().end);
   if (!first_seen_) first_seen_ = seen;
   return first_seen_ == seen;
+}
+
+// Before the first release by a history, keeps the records that it has deleted for no known reason.
+// Returns false until their last segment is sealed.
+Result<bool> TieredReplica::adopt_history(const Partition& partition, const PartitionView& view,
+                                          const Matched& matched) {
+  const tier::Archive& archive = matched.match.archive;
+  if (matched.undoes_deletion && adopted_history_ != archive.history()) {
+    const Offset end = archive.offsets().begin;
+    if (stable_sealed_end(view) < end) return false;
+    if (auto kept = keep_below(partition, view.log->core(), end); !kept) {
+      outcome_ = kept;
+      return kept.error();
+    }
+  }
+  adopted_history_ = archive.history();
+  return true;
 }
 
 Result<void> TieredReplica::follow(Partition& partition, const PartitionView& view) {
@@ -73,6 +90,8 @@ Result<void> TieredReplica::follow(Partition& partition, const PartitionView& vi
   if (awaits_fork(*matched)) return {};
   const HistoryMatch& match = matched->match;
   if (match.connected) {
+    VARVE_TRY_ASSIGN(const bool adopted, adopt_history(partition, view, *matched));
+    if (!adopted) return {};
     VARVE_TRY(check_tiering(partition, match.agreed <= match.archive.offsets().end,
                             "local retention deletes only archived records"));
     VARVE_TRY(store_link(log, {match.archive.history(), matched->origin, match.agreed}));

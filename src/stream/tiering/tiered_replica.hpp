@@ -25,10 +25,13 @@ class TieredReplica final : public TieredPartition {
   Result<void> follow(Partition& partition, const PartitionView& view) override;
   bool is_due(Offset wanted);
   bool awaits_fork(const Matched& matched);
+  Result<bool> adopt_history(const Partition& partition, const PartitionView& view,
+                             const Matched& matched);
 
   // For follow(). A follower lists less and less often while that brings no progress.
   bool link_checked_ = false;
   std::optional<std::pair<std::uint64_t, Offset>> first_seen_;  // a history and its end
+  std::optional<std::uint64_t> adopted_history_;
   Offset awaited_end_{};
   std::uint32_t pause_turns_ = 0;
   std::uint32_t turns_to_skip_ = 0;
