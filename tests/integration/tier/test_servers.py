@@ -11,6 +11,7 @@ import unittest
 from pathlib import Path
 
 from servers import Azurite, FaultProxy, Minio, Moto, use_environment
+from varve_cluster import Cluster, varve
 from varve_server import Server, wait_until
 
 TESTS = Path(__file__).resolve().parents[2]
@@ -151,6 +152,46 @@ class S3(AnyService, unittest.TestCase):
             server.start()
             self.assertTrue(server.events("tier_unreachable"))
             self.assertEqual(kcat(server, "-C", "-o", "beginning", "-e"), b"local\n")
+
+    def test_restored_records_of_a_follower_can_be_saved(self):
+        cluster = self.enterContext(Cluster(3, {
+            "tier.url": self.url, "tier.interval": "100ms",
+            "topics.defaults.remote.storage.enable": "true",
+            "topics.defaults.segment.bytes": LOCAL_BYTES // 4}))
+
+        def topic(command, *flags):
+            varve("topic", command, "events", *flags, "-b", cluster.bootstrap)
+
+        def restore(node):
+            shutil.rmtree(node.directory)
+            (node.root / "backup").rename(node.directory)
+
+        lines = [b"%0999d\n" % number for number in range(2000)]
+        topic("create", "--partitions", 1)
+        replicas = cluster.partitions("--topic", "events")[0]["replicas"]
+        first, second, late = sorted(cluster.nodes, key=lambda n: replicas.index(cluster.id_of(n)))
+        produce(first, lines)
+        wait_until(lambda: local_bytes(late) > 2_000_000, "the third copy")
+        late.stop()
+        produce(first, [b"missed, so that the node cannot be elected\n"])
+        topic("alter", "--config", "local.retention.bytes=1")
+        wait_until(lambda: max(map(local_bytes, (first, second))) < LOCAL_BYTES // 2, "the uploads")
+        cluster.restart(lambda node: shutil.copytree(node.directory, node.root / "backup"))
+        topic("trim", "--before", 1000)
+        archive = f"{self.url}/partitions/{next(first.directory.glob('events-0.*')).name}"
+        wait_until(lambda: "0" * 20 not in varve("archive", "list", archive, "--json").stdout,
+                   "the deletion in the store")
+        cluster.restart(restore)
+
+        def kept():
+            produce(first, lines[:100])
+            return late.events("tier_records_kept")
+
+        (event,) = wait_until(kept, "the follower's upload")
+        self.assertEqual((event["begin"], event["end"]), (0, 1000))
+        varve("archive", "restore", f"{self.url}/{event['prefix']}", late.root / "saved")
+        saved = varve("read", late.root / "saved", "--until", 1000).stdout.encode()
+        self.assertTrue(saved + kcat(first, "-C", "-o", "beginning", "-c", 1000) == b"".join(lines))
 
     def test_other_users_can_read_the_metrics_file(self):
         self.addCleanup(os.umask, os.umask(0o027))
