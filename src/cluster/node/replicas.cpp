@@ -91,7 +91,11 @@ void Replicas::note_current(const GroupId& group, Slot& slot) {
 }
 
 void Replicas::discard(const GroupId& group) {
-  if (const auto found = slots_.find(group); found != slots_.end()) found->second.discard = true;
+  if (const auto found = slots_.find(group); found != slots_.end()) {
+    found->second.discard = true;
+    // The replica may reopen before it is closed, which clears its damage.
+    found->second.keep_because = reason_to_keep(group, false);
+  }
   reconcile(group);
 }
 
@@ -225,6 +229,7 @@ void Replicas::start_renew(const GroupId& group, Slot& slot, const Assignment& w
   run(group, slot, renew, [this, record, survives](Slot& done) {
     done.record = record;
     done.discard = done.may_be_restored = false;
+    done.keep_because.reset();
     voter_check_.cancel(record.group);
     damage_.clear(record.group);
     if (!survives) log(LogLevel::warn, "replica_discarded", record);
@@ -235,7 +240,8 @@ void Replicas::start_renew(const GroupId& group, Slot& slot, const Assignment& w
 std::optional<std::string> Replicas::reason_to_keep(const GroupId& group,
                                                     bool is_last_resort) const {
   const ReplicaDamage* const damage = damage_.find(group);
-  if (damage == nullptr || (!damage->must_be_kept && !is_last_resort)) return std::nullopt;
+  if (damage == nullptr || (!damage->must_be_kept && !is_last_resort))
+    return slots_.at(group).keep_because;
   return damage->reason;
 }
 

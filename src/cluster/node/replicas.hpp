@@ -72,7 +72,8 @@ class Replicas {
     bool open = false;
     bool busy = false;
     bool discard = false;
-    bool has_begun = false;  // `record` is to say so
+    std::optional<std::string> keep_because{};  // as it was when `discard` was set
+    bool has_begun = false;                     // `record` is to say so
     bool warned = false;
     bool may_be_restored = false;  // its files predate this start, and were not examined yet
     bool listed = false;           // the current copy of the metadata has assigned it to this node
