@@ -79,6 +79,21 @@ TEST_CASE("replica: no power cut during the reset loses the first entry", "[raft
   CHECK(finished_by_restart > 10);
 }
 
+TEST_CASE("replica: a refused reset leaves the log and frees the budget", "[raft][replica]") {
+  Script script;
+  const ReplicaPoint before = script.replicator->log().end();
+  for (const bool allowed : {false, true}) {
+    CHECK(script.replicator->log().end() == before);
+    CHECK(script.catch_ups_left == 1);
+    script.allows_reset = allowed;
+    script.handle(3, InstallSnapshot{3, 20, 3, 1, script.founders});
+    script.finish_storing();
+    script.handle(3, Forgotten{10, 0, 3, 1, script.founders});
+    script.finish_storing();
+  }
+  CHECK(script.replicator->log().end().index == 10);
+}
+
 TEST_CASE("replica: a source without entries is followed all the same", "[raft][replica]") {
   TruncatedLeader leader;
   for (int i = 0; i < 20 && leader.script.last<Fetch>(3)->index == 9; ++i) {

@@ -387,6 +387,8 @@ void CatchUp::skip_deleted(const Member& from, const Forgotten& message, bool co
         const bool resets = entries.empty() || entries[0].epoch.value != others.epoch;
         if (resets && compacted) {
           copy_image(from, others.index);  // local entries from there on were never committed
+        } else if (resets && !context_.host.may_reset(context_.log.committed())) {
+          if (!damaged()) rejoin();  // frees the budget; the leader repeats its offer
         } else if (resets && others.offset > state_->offset) {
           session_->reset = Reset{from.id, first_index, others};
           ask_for_first(from);

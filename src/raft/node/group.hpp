@@ -23,6 +23,8 @@ class Group final : public Replicator, public ReplicaHost {
 
   // Before start(). See ReplicaSettings::has_other_voters.
   void expect_other_voters() noexcept { has_other_voters_ = true; }
+  // Before start(). See ReplicaHost::may_reset.
+  void guard_resets(NodeControl::ResetGuard guard) { reset_guard_ = std::move(guard); }
 
   // ---- by any thread ----
   Result<void> start(ReplicaLog& log) override;
@@ -79,6 +81,7 @@ class Group final : public Replicator, public ReplicaHost {
   NodeLinks* links() noexcept override { return &core_.shared->links; }
   void on_wake() noexcept override { core_.shared->ticks.wake(this, tick_place_); }
   std::uint64_t term_floor() override;
+  bool may_reset(Offset end) override { return !reset_guard_ || reset_guard_(end); }
   bool may_scrub() override;
   std::uint64_t window_bytes(std::uint64_t configured) override;
   bool begin_catch_up() override;
@@ -118,6 +121,7 @@ class Group final : public Replicator, public ReplicaHost {
   GroupSubmissions submissions_{core_, origin_};
   GroupThrottle throttle_{core_};
   bool has_other_voters_ = false;
+  NodeControl::ResetGuard reset_guard_;
 
   std::mutex mutex_;
   std::vector<ReplicationListener> new_listeners_;  // until the node's thread has looked

@@ -55,6 +55,10 @@ std::shared_ptr<Replicator> NodeControl::rejoin(std::string log) const {
   return group;
 }
 
+void NodeControl::guard_resets(Replicator& replicator, ResetGuard guard) {
+  static_cast<Group&>(replicator).guard_resets(std::move(guard));
+}
+
 void NodeControl::watch(Listener listener) const {
   shared_->call([&] {
     for (const auto& [log, group] : shared_->groups) group->introduce(listener);

@@ -95,6 +95,12 @@ class VARVE_EXPORT NodeControl {
   // the replica is its only voter, it is an old copy, and Log::open fails with ESTALE.
   std::shared_ptr<Replicator> rejoin(std::string log) const;
 
+  // For a replicator from a Node or NodeControl, before its log is opened. While `guard` returns false,
+  // a log that ends before the leader's begins is not emptied, and does not catch up. `end` is where
+  // its committed records end. The guard runs on the node's thread and must not block.
+  using ResetGuard = std::function<bool(Offset end)>;
+  static void guard_resets(Replicator& replicator, ResetGuard guard);
+
   // Sets the listener that gets ReplicationListener::on_changed of every log, starting with the
   // current states; empty removes it. Blocks until the previous listener no longer runs.
   using Listener = std::function<void(const std::string& log, const Replication& state)>;
