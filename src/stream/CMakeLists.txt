@@ -141,6 +141,7 @@ if(TARGET varve_tier)
     tiering/tiered_partition.cpp
     tiering/tiered_replica.cpp
     tiering/topic_upkeep.cpp
+    tiering/undone_deletion.cpp
     tiering/uploader.cpp)
   list(APPEND requires tier)
 else()

@@ -1,5 +1,6 @@
 // Tiered topics whose logs go back in time, on a single node and in a cluster.
 #include "site.hpp"
+#include "stream/tiering/kept_records.hpp"
 #include "varve/stream/codec.hpp"
 
 namespace varve::test {
@@ -265,6 +266,12 @@ TEST_CASE("restore: records that only a follower has are kept in the store", "[t
 
   site.broker().remove_topic("t").value();
   CHECK(comes_true([&] { return site.segments().empty(); }));
+}
+
+TEST_CASE("restore: the folder of kept records keeps its format", "[tier]") {
+  std::string golden;
+  std::ifstream(tests_dir / "tier/golden/kept_v1.txt") >> golden;
+  CHECK(stream::archive_prefix(stream::kept_folder("t-0.id", {26}, 42)) == golden);
 }
 
 TEST_CASE("tiered cluster: a replica that missed a purge trims its log again", "[tier]") {

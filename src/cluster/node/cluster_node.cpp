@@ -65,6 +65,7 @@ void ClusterNode::connect_partitions() {
   ports.replicate = [this](const TopicPartition& id, const Uuid& topic) {
     return agent_.replicas().replicate({topic, id.partition});
   };
+  ports.guard_resets = &raft::NodeControl::guard_resets;
   ports.confirm_transaction = std::bind_front(&Peers::check_transaction, &peers_);
   ports.join_transaction = std::bind_front(&Peers::join_transaction, &peers_);
   ports.fence_transaction = std::bind_front(&Peers::fence_transaction, &peers_);

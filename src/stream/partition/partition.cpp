@@ -122,6 +122,7 @@ Options Partition::log_options(std::function<void(const Offset&)> on_rolled) {
 Result<void> Partition::apply_policies() {
   if (!state_.log()) return {};
   Log& log = state_.log()->core();
+  segment_bytes_ = settings_->segment_bytes;
   state_.log()->times().fit_segments(settings_->segment_bytes);
   // A cluster of release 0.1 did not store a tiering default with its topics.
   const bool was_tiered = ports_.replicate && ports_.tiering && !settings_->compaction &&
@@ -307,8 +308,12 @@ void Partition::expire_producers() {
 
 bool Partition::ensure(bool holds, std::string_view rule) {
   if (const auto checked = check_invariant(context_, state_.folder(), holds, rule); !checked)
-    post([this, error = checked.error()] { go_offline(error); });
+    fail(checked.error());
   return holds;
+}
+
+void Partition::fail(Error error) {
+  post([this, cause = std::move(error)] { go_offline(cause); });
 }
 
 void Partition::with_view(std::function<void(const PartitionView&)> use) {

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "stream/partition/partition_state.hpp"
+#include "stream/partition/reset_gate.hpp"
 #include "stream/topic/topic_settings.hpp"
 
 namespace varve::inline v0::stream {
@@ -73,6 +74,8 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
   // Checks an invariant, and returns `holds`. After a violation, which is logged, the partition goes
   // offline and rebuilds its state from its files. Any thread.
   bool ensure(bool holds, std::string_view rule);
+  // Takes the partition offline until it is reopened. Any thread.
+  void fail(Error error);
 
   // Calls `use` on a worker, after settle().
   void with_view(std::function<void(const PartitionView&)> use);
@@ -85,6 +88,7 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
   PartitionDescription describe(bool with_producers) const;
   DamageWatch& damage() const { return state_.damage(); }
   const std::string& folder() const { return state_.folder(); }
+  std::uint64_t segment_bytes() const { return segment_bytes_; }  // the setting, once a log is open
   std::atomic<int>& backups() { return state_.backups(); }
   void count_read(std::size_t size) { bytes_out_ += size; }
 
@@ -98,6 +102,9 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
   // Hides the records below `offset` at once, and deletes them when replication allows it. The
   // offset is not stored here: call this after make_partition() and after each change.
   virtual void set_start_offset(std::int64_t /*offset*/) {}
+  // The greatest such offset, which may be beyond this replica's end.
+  std::int64_t deleted_below() const { return state_.deleted_below(); }
+  ResetGate& reset_gate() { return reset_gate_; }
   // As last reported, so lags and the high watermark may be out of date.
   ReplicaStatus replica_status() const { return state_.replica_status(); }
   // The producer state, for PartitionPorts::fetch_producers. A follower gives only a whole one.
@@ -164,6 +171,8 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
   PartitionState state_;
   const std::shared_ptr<PartitionSpace> space_;
   std::atomic<std::int64_t> evicted_below_{0};
+  std::atomic<std::uint64_t> segment_bytes_{0};
+  ResetGate reset_gate_;
 
   // For the strand.
   std::shared_ptr<const TopicSettings> settings_;

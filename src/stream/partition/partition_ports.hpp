@@ -47,6 +47,8 @@ struct PartitionPorts {
   // Returns a fresh Replicator for each opening of a partition's log. May block.
   std::function<Result<std::shared_ptr<Replicator>>(const TopicPartition&, const Uuid& topic_id)>
       replicate{};
+  // Optional. Makes such a Replicator ask before it empties the log; see ResetGate.
+  std::function<void(Replicator&, std::function<bool(Offset end)> may_reset)> guard_resets{};
 
   // As check_transaction, from the coordinator. A retriable code means that it was not reached.
   std::function<void(ProducerId, const TopicPartition&, Done<Errc>)> confirm_transaction{};

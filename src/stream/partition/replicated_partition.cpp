@@ -47,6 +47,9 @@ void ReplicatedPartition::open() {
 Result<void> ReplicatedPartition::load() {
   VARVE_TRY_ASSIGN(replicator_, ports().replicate(id(), topic_id()));
   VARVE_TRY(replicator_->set_write_quorum(settings().write_quorum));
+  // The log is closed before the partition is destroyed.
+  if (ports().tiering && ports().guard_resets)
+    ports().guard_resets(*replicator_, [this](Offset end) { return reset_gate().try_pass(end); });
   const auto on_committed = [weak = std::weak_ptr(shared())](Offset) {
     const auto self = weak.lock();
     if (!self) return;

@@ -164,6 +164,8 @@ void ReplicatedPartition::share_deletion() {
 void ReplicatedPartition::trim(Millis retry_after) {
   if (!state().log()) return;
   share_deletion();
+  const std::int64_t first = std::max(state().deleted_below(), state().log()->start_offset());
+  if (!state().archive() || first >= state().log()->end_offset()) reset_gate().open();
   const std::int64_t start = std::min(state().deleted_below(), state().end());
   if (start > state().log()->start_offset()) {
     if (state().snapshot_offset() < start) store_snapshot();

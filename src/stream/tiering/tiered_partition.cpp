@@ -6,7 +6,7 @@
 
 #include "stream/format/wire.hpp"
 #include "stream/tiering/continuation.hpp"
-#include "stream/tiering/kept_records.hpp"
+#include "stream/tiering/undone_deletion.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {
@@ -164,15 +164,18 @@ void TieredPartition::check_retention() {
     overdue_.check(*partition, view, total(), known_for(view));
 }
 
-Result<TieredPartition::Unchecked> TieredPartition::list() {
+Result<TieredPartition::Unchecked> TieredPartition::list(const std::string& folder) {
   std::unique_lock lock(mutex_);
   const std::shared_ptr<tier::Cache> cache = cache_;
   const std::uint64_t drops = listings_dropped_;
   lock.unlock();
   if (!cache) return varve::Errc::closed;
-  VARVE_TRY_ASSIGN(tier::Archive archive,
-                   open_archive(context_, folder_, cache, stop_.get_token()));
+  VARVE_TRY_ASSIGN(tier::Archive archive, open_archive(context_, folder, cache, stop_.get_token()));
   return Unchecked{std::move(archive), drops};
+}
+
+Result<Fingerprints> TieredPartition::list_fingerprints() const {
+  return Fingerprints::list(*context_.store, folder_, stop_.get_token());
 }
 
 // Returns false if the listing is outdated. A reader's does not replace the leader's.
@@ -197,27 +200,19 @@ void TieredPartition::drop_listing() {
   ++listings_dropped_;
 }
 
-Result<void> TieredPartition::keep_below(const Partition& partition, Log& log, Offset end) {
-  std::unique_lock lock(mutex_);
-  const std::shared_ptr<tier::Cache> cache = cache_;
-  lock.unlock();
-  if (!cache) return varve::Errc::closed;
-  return keep_records(context_, folder_, partition, log, end, cache, stop_.get_token());
-}
-
 Result<TieredPartition::Matched> TieredPartition::list_and_match(Partition& partition,
                                                                  MatchDepth depth) {
   const PartitionView before = partition.replica_view();
-  VARVE_TRY_ASSIGN(const Unchecked listed, list());
-  VARVE_TRY_ASSIGN(const auto fingerprints,
-                   Fingerprints::list(*context_.store, folder_, stop_.get_token()));
+  VARVE_TRY_ASSIGN(const Unchecked listed, list(folder_));
+  VARVE_TRY_ASSIGN(const auto fingerprints, list_fingerprints());
   const PartitionView view = partition.replica_view();
   if (!view.log || view.log != before.log) return varve::Errc::closed;
   VARVE_TRY_ASSIGN(const LocalHistory local, local_history(partition, view, deleted_));
   VARVE_TRY_ASSIGN(HistoryMatch match, match_history(listed.archive, fingerprints, local, depth));
   install({match.archive, match.agreed, as_offset(before.local_start)}, listed.drops, view);
   const bool undoes =
-      depth != MatchDepth::read && undoes_deletion(context_, match.archive, local, total());
+      depth != MatchDepth::read &&
+      undoes_deletion(match.archive, local, total(), broker().options.environment->now());
   return Matched{std::move(match), fingerprints.origin(), undoes};
 }
 
@@ -355,6 +350,7 @@ Result<void> TieredPartition::take_turn(bool& more) {
     drop_listing();
     return {};
   }
+  if (outcome && *outcome == Uploader::Outcome::done) partition->reset_gate().open();
   more = outcome && *outcome == Uploader::Outcome::more;
   if (!outcome && outcome.error() == varve::Errc::closed) return outcome.error();
   // Also after a failed upload, because a full store gets free space only by expiry.
@@ -370,7 +366,7 @@ Result<tier::Archive> TieredPartition::claimed_archive(Partition& partition,
     // The metric must notice when an operator has pruned them.
     if (Clock::now() < relist_at_ || known->archive.abandoned_bytes() == 0) return known->archive;
   }
-  VARVE_TRY_ASSIGN(const Unchecked listed, list());
+  VARVE_TRY_ASSIGN(const Unchecked listed, list(folder_));
   VARVE_TRY_ASSIGN(tier::Archive archive, uploader_.claim(partition, listed.archive, total()));
   if (!install({archive}, listed.drops, view)) return varve::Errc::closed;
   relist_at_ = Clock::now() + turns_between_listings * context_.broker.options.tier.interval;

@@ -68,8 +68,17 @@ class TieredPartition : public PartitionArchive,
   Result<Matched> list_and_match(Partition& partition, MatchDepth depth);
   // The next reader or turn asks the store again.
   void drop_listing();
-  // See keep_records().
-  Result<void> keep_below(const Partition& partition, Log& log, Offset end);
+
+  // A listing that has not been compared with the log yet.
+  struct Unchecked {
+    tier::Archive archive;
+    std::uint64_t drops = 0;  // see `listings_dropped_`
+  };
+  Result<Unchecked> list(const std::string& folder);
+  Result<Fingerprints> list_fingerprints() const;
+
+  const Context& broker() const { return context_.broker; }
+  Retention total() const;
 
   std::mutex start_mutex_;  // to change `deleted_`, which is stored first
   std::atomic<std::int64_t> deleted_{-1};
@@ -85,14 +94,8 @@ class TieredPartition : public PartitionArchive,
 
     bool serves(Offset offset) const { return !local_start || offset < *local_start; }
   };
-  // A listing that has not been compared with the log yet.
-  struct Unchecked {
-    tier::Archive archive;
-    std::uint64_t drops = 0;  // see `listings_dropped_`
-  };
 
   std::optional<Listing> listed() const;
-  Result<Unchecked> list();
   bool install(const Listing& listing, std::uint64_t drops, const PartitionView& view);
   std::optional<KnownArchive> known_for(const PartitionView& view) const;
   Result<Listing> listing_for(Offset offset);
@@ -103,7 +106,6 @@ class TieredPartition : public PartitionArchive,
   Result<void> take_turn(bool& more);
   Result<tier::Archive> claimed_archive(Partition& partition, const PartitionView& view);
   Result<void> expire(tier::Archive& archive, const Log& log);
-  Retention total() const;
 
   TierContext& context_;
   const std::weak_ptr<Partition> partition_;

@@ -23,6 +23,10 @@ class TieredReplica final : public TieredPartition {
  private:
   Result<void> load_start(const Log& log, const ArchiveLink& link) override;
   Result<void> follow(Partition& partition, const PartitionView& view) override;
+  Result<void> examine_before_reset(Partition& partition, const Log& log, const ArchiveLink& link,
+                                    Offset end);
+  OffsetRange unarchived(const Partition& partition, const Log& log, const tier::Archive& archive,
+                         OffsetRange offsets) const;
   bool is_due(Offset wanted);
   bool awaits_fork(const Matched& matched);
   Result<bool> adopt_history(const Partition& partition, const PartitionView& view,

@@ -5,8 +5,8 @@
 #include <fmt/format.h>
 
 #include "stream/partition/time_range_lookup.hpp"
+#include "stream/tiering/undone_deletion.hpp"
 #include "varve/detail/base/try.hpp"
-#include "varve/stream/codec.hpp"
 
 namespace varve::inline v0::stream {
 namespace {
@@ -17,35 +17,7 @@ bool has_histories(const TierContext& context) {
   return context.broker.supports(Feature::archive_histories);
 }
 
-// Whether an earlier leader with these settings may have deleted the start of the archive.
-bool retention_explains(const tier::Archive& archive, const LocalHistory& local,
-                        const Retention& total, Timestamp now) {
-  const OffsetRange held = archive.offsets();
-  if (held.begin > local.stable) return false;
-  std::uint64_t left = archive.bytes();
-  for (const SegmentInfo& segment : local.log.segments())
-    if (segment.offsets.end > held.end) left += segment.bytes;
-  // Replicas seal at different offsets, so their sums differ.
-  if (total.bytes != 0 && left >= total.bytes / 2) return true;
-  if (total.age.count() == 0) return false;
-  Reader reader = local.log.reader(held.begin - 1);
-  const auto last = reader.next_batch(batch_codec_id);
-  if (!last.has_value() || !*last) return true;
-  const BatchView& batch = **last;
-  Timestamp time = batch.append_time;
-  if (total.by_timestamp)
-    time =
-        std::min(time, batch.encoded ? batch.encoded->max_timestamp : batch.records[0].timestamp);
-  return time + total.age <= now;
-}
-
 }  // namespace
-
-bool undoes_deletion(const TierContext& context, const tier::Archive& archive,
-                     const LocalHistory& local, const Retention& total) {
-  return local.begins_before(archive) &&
-         !retention_explains(archive, local, total, context.broker.options.environment->now());
-}
 
 Result<LocalHistory> local_history(const Partition& partition, const PartitionView& view,
                                    const std::atomic<std::int64_t>& deleted) {
@@ -110,7 +82,7 @@ Result<Uploader::Decision> Uploader::decide(Partition& partition, const Partitio
   if (match.rest != HistoryMatch::Rest::none || !match.newest)
     fork_at(match.agreed, "the log belongs to an earlier history");
   // A backup that was restored to undo a deletion must get its records archived again.
-  if (undoes_deletion(context_, match.archive, local, total)) {
+  if (undoes_deletion(match.archive, local, total, context_.broker.options.environment->now())) {
     fork_at(std::min(match.agreed, local.start),
             fmt::format("it has deleted the offsets below {}", held.begin.value));
   }

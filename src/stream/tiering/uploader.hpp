@@ -18,10 +18,6 @@ namespace varve::inline v0::stream {
 Result<LocalHistory> local_history(const Partition& partition, const PartitionView& view,
                                    const std::atomic<std::int64_t>& deleted);
 
-// Whether the archive has deleted records that this log, as the leader, would upload again.
-bool undoes_deletion(const TierContext& context, const tier::Archive& archive,
-                     const LocalHistory& local, const Retention& total);
-
 // Takes the partition offline unless `holds`. Errors: varve::Errc::closed in that case.
 Result<void> check_tiering(Partition& partition, bool holds, std::string_view invariant);
 

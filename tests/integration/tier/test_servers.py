@@ -153,7 +153,8 @@ class S3(AnyService, unittest.TestCase):
             self.assertTrue(server.events("tier_unreachable"))
             self.assertEqual(kcat(server, "-C", "-o", "beginning", "-e"), b"local\n")
 
-    def test_restored_records_of_a_follower_can_be_saved(self):
+    def restore_after_a_trim(self, lines, missed, before):
+        """Returns the leader, and a follower that has all of `lines` and none of `missed`."""
         cluster = self.enterContext(Cluster(3, {
             "tier.url": self.url, "tier.interval": "100ms",
             "topics.defaults.remote.storage.enable": "true",
@@ -166,22 +167,34 @@ class S3(AnyService, unittest.TestCase):
             shutil.rmtree(node.directory)
             (node.root / "backup").rename(node.directory)
 
-        lines = [b"%0999d\n" % number for number in range(2000)]
         topic("create", "--partitions", 1)
         replicas = cluster.partitions("--topic", "events")[0]["replicas"]
         first, second, late = sorted(cluster.nodes, key=lambda n: replicas.index(cluster.id_of(n)))
         produce(first, lines)
         wait_until(lambda: local_bytes(late) > 2_000_000, "the third copy")
         late.stop()
-        produce(first, [b"missed, so that the node cannot be elected\n"])
+        produce(first, missed)
         topic("alter", "--config", "local.retention.bytes=1")
         wait_until(lambda: max(map(local_bytes, (first, second))) < LOCAL_BYTES // 2, "the uploads")
         cluster.restart(lambda node: shutil.copytree(node.directory, node.root / "backup"))
-        topic("trim", "--before", 1000)
+        topic("trim", "--before", before)
         archive = f"{self.url}/partitions/{next(first.directory.glob('events-0.*')).name}"
         wait_until(lambda: "0" * 20 not in varve("archive", "list", archive, "--json").stdout,
                    "the deletion in the store")
         cluster.restart(restore)
+        return first, late
+
+    def test_restored_records_of_a_lagging_follower_are_kept(self):
+        lines = [b"%0999d\n" % number for number in range(2000)]
+        _, late = self.restore_after_a_trim(lines, missed=lines, before=3000)
+        (event,) = wait_until(lambda: late.events("replica_kept"), "the kept copy")
+        self.assertIn("[0, 2000)", event["reason"])
+        saved = varve("read", late.directory / event["copy"], "--until", 1000).stdout.encode()
+        self.assertTrue(saved == b"".join(lines[:1000]))
+
+    def test_restored_records_of_a_follower_can_be_saved(self):
+        lines = [b"%0999d\n" % number for number in range(2000)]
+        first, late = self.restore_after_a_trim(lines, [b"so that it is not elected\n"], 1000)
 
         def kept():
             produce(first, lines[:100])
