@@ -81,6 +81,37 @@ TEST_CASE("outage: total retention continues, and uploads resume without a gap",
     CHECK(site.events(event) == 0);
 }
 
+TEST_CASE("outage: a slow listing does not hide an object that was put back", "[tier]") {
+  Site site(1);
+  site.create();
+  const Strings values = site.write("some", 60);
+  site.await_trimmed();
+  site.stop();
+  const std::string key = site.segments().at(0);
+  const std::string intact = get_all(*site.store, key);
+  site.store->remove(key, {}).value();
+  site.nodes.node(1).broker_options.expiration_interval = 500ms;
+  site.start();
+  REQUIRE_FALSE(site.fetch(0).status.ok());
+  std::this_thread::sleep_for(200ms);  // so that the next listing is the uploader's, after a check
+  {
+    // The fingerprints are listed after the objects.
+    const auto seen = std::make_shared<std::atomic<int>>(0);
+    const HungRequests hung(*site.store, [seen](auto, std::string_view prefix) {
+      return prefix.ends_with("check_") && ++*seen == 1;
+    });
+    REQUIRE(comes_true([&] { return hung.count() == 1; }));
+    put_text(*site.store, key, intact).value();
+    // On a slow machine it may be the check itself that hangs.
+    for (int i = 0; i < 200 && site.events("records_repaired") == 0; ++i)
+      std::this_thread::sleep_for(10ms);
+  }
+  REQUIRE(comes_true([&] { return site.events("records_repaired") == 1; }));
+  const Strings more = site.write("more", 40);
+  site.await_archived();
+  CHECK(site.read() == values + more);
+}
+
 TEST_CASE("outage: retention stops at an open transaction", "[tier]") {
   Site site(1);
   site.create(tiered_with("retention.bytes", "1"));

@@ -78,6 +78,8 @@ void DamageWatch::check() {
         gone.push_back(range);
       } else if (is_readable(view, std::max(range.begin, view.start), range.end)) {
         gone.push_back(range);
+        // A listing from before the repair may still be under way.
+        if (range.archived && view.archive) view.archive->drop_listing();
         self->context_.log(LogLevel::info, "records_repaired",
                            {{"topic", self->id_.topic},
                             {"partition", std::int64_t{self->id_.partition}},

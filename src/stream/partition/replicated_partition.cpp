@@ -229,7 +229,7 @@ void ReplicatedPartition::on_barrier(const Result<Offset>& result) {
 void ReplicatedPartition::serve() {
   if (auto checked = state().check(); !checked) return go_offline(checked.error());
   serve_at_.reset();
-  if (state().archive()) state().archive()->begin_leading();
+  if (state().archive()) state().archive()->drop_listing();  // earlier leaders have changed it
   state().set_status({});
   queue_.expect_retries();
   report();

@@ -65,8 +65,9 @@ class PartitionArchive {
   virtual Result<std::optional<Timestamp>> max_timestamp() = 0;
   virtual Result<std::int64_t> end_offset(const Log& local) = 0;  // of what is uploaded
 
-  // A replica is about to serve as the leader. Never blocks.
-  virtual void begin_leading() {}
+  // The store has changed: the next reader or upload lists it again, and listings that are under way
+  // are not used. Never blocks.
+  virtual void drop_listing() = 0;
 
   // The partition is closed for good. Ends its transfers.
   virtual void detach() = 0;

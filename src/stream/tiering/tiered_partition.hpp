@@ -40,6 +40,7 @@ class TieredPartition : public PartitionArchive,
   Result<std::int64_t> find(Timestamp time, Log& local) override;
   Result<std::optional<Timestamp>> max_timestamp() override;
   Result<std::int64_t> end_offset(const Log& local) override;
+  void drop_listing() override;
   void detach() override;
 
   // Starts a turn of uploads and expiry and one of deletions, unless they are running.
@@ -66,8 +67,6 @@ class TieredPartition : public PartitionArchive,
     bool undoes_deletion = false;  // not computed for MatchDepth::read
   };
   Result<Matched> list_and_match(Partition& partition, MatchDepth depth);
-  // The next reader or turn asks the store again.
-  void drop_listing();
 
   // A listing that has not been compared with the log yet.
   struct Unchecked {

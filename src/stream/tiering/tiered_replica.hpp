@@ -17,8 +17,6 @@ class TieredReplica final : public TieredPartition {
   using TieredPartition::TieredPartition;
 
   Result<void> truncate_prefix(std::int64_t offset) override;
-  // Earlier leaders have changed the archive.
-  void begin_leading() override { drop_listing(); }
 
  private:
   Result<void> load_start(const Log& log, const ArchiveLink& link) override;
