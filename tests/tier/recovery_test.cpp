@@ -110,5 +110,24 @@ TEST_CASE("recovery: a survivor that is ahead of the archive keeps its records",
   CHECK(site.events("tier_log_continued") + site.events("tier_history_forked") == 0);
 }
 
+TEST_CASE("recovery: old copies that end before the start offset accept no records", "[tier]") {
+  const cluster::Ids replicas = GENERATE(cluster::Ids{1}, cluster::Ids{1, 2, 3});
+  Site site(3);
+  site.create({}, replicas);
+  site.write("before", 3);
+  site.back_up("old");
+  site.start();
+  site.write("undone", 20);
+  site.delete_records(20);
+  site.stop();
+  for (const std::int32_t id : replicas)
+    Site::copy(site.backup_of("old", id) / site.folder(id).filename(), site.folder(id));
+  site.start();
+  REQUIRE(comes_true([&] { return site.events("replica_damaged") > 0; }));
+  recover_partition(site);
+  const Strings after = site.write("after", 5);
+  CHECK(site.read(3) == after);
+}
+
 }  // namespace
 }  // namespace varve::test

@@ -153,6 +153,11 @@ void Agent::handle(const std::string& /*from*/, const message::Probe& probe,
     if (member.votes) result.voters.push_back(member.address);
   }
   if (result.has_leader || !result.is_member) return done({{}, std::move(result)});
+  // A majority of such replicas can elect a leader, but that refuses to serve.
+  if (const auto partition = replicas_.find(probe.group)) {
+    const auto log = partition->replica_view().log;
+    if (log && log->end_offset() < partition->deleted_below()) result.voters.clear();
+  }
   replicas_.find_last_entry(probe.group,
                             [result, done](const Result<raft::LastEntry>& last) mutable {
                               // A replica that was in the middle of a resynchronization has no usable copy.

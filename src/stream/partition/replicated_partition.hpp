@@ -88,6 +88,7 @@ class ReplicatedPartition final : public Partition {
   void delete_below(std::int64_t offset, std::int64_t start,
                     const Done<OffsetResult>& done) override;
   void share_deletion();
+  void update_reset_gate();
   void trim(Millis retry_after);
   void request_donation();
   bool awaits_donors();
@@ -104,6 +105,7 @@ class ReplicatedPartition final : public Partition {
   Status admit_on_quorum(std::size_t size) const;
   void submit_next();
   void rewind_offsets();
+  void check_start_offset();
   void start_round(const std::shared_ptr<AppendRound>& round);
   Result<void> apply_round(const AppendRound& round);
   void complete_round(AppendRound& round);
@@ -138,6 +140,7 @@ class ReplicatedPartition final : public Partition {
   bool round_running_ = false;
   bool awaiting_log_ = false;
   std::optional<std::uint64_t> rewound_in_;  // the opening whose rewind_offsets() has succeeded
+  bool checking_start_ = false;
   bool rewinding_ = false;
   bool watching_transactions_ = false;
   std::int64_t orphans_below_ = 0;  // transactions that began below it are old enough to check

@@ -141,6 +141,7 @@ Status ReplicatedPartition::admit_on_quorum(std::size_t size) const {
 void ReplicatedPartition::submit_next() {
   if (!state().status().ok() || round_running_) return;
   if (writes_ != Writes::open) return await_whole_log();
+  if (state().end() < state().deleted_below()) return check_start_offset();
   if (ports().rewind_offsets && rewound_in_ != opening_) return rewind_offsets();
   if (queue_.empty()) return;
   std::vector<Confirmation> ask;
@@ -159,6 +160,24 @@ void ReplicatedPartition::submit_next() {
       ports().join_transaction({{one.transactional_id, one.producer}, id()}, std::move(resume));
   }
   if (!round->requests.empty()) start_round(round);
+}
+
+// New records below the start offset would be deleted at once. The barrier rules out that a later
+// leader has set it.
+void ReplicatedPartition::check_start_offset() {
+  if (std::exchange(checking_start_, true)) return;
+  settle([owner = shared(), start = state().deleted_below()](const Status& leads) {
+    post(owner, [leads, start](Self& self) {
+      self.checking_start_ = false;
+      if (!leads.ok() || !self.state().status().ok() || self.state().end() >= start)
+        return self.submit_next();
+      self.go_offline(
+          {varve::Errc::corrupt,
+           fmt::format("the log is an old copy: it ends at offset {}, but the partition "
+                       "starts at {}; run 'varve partition recover'",
+                       self.state().end(), start)});
+    });
+  });
 }
 
 // Once new records reach a group's offset, nothing shows that it is from records that were lost. A

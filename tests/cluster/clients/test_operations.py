@@ -275,6 +275,38 @@ class Procedures(unittest.TestCase):
             for request in LIST_GROUPS, LIST_TRANSACTIONS:
                 wait_until(lambda: listing(survivor, request)[0] == LOAD_IN_PROGRESS, "an error")
 
+    def test_old_copies_that_end_before_the_start_offset(self):
+        def folder(node):
+            return next(one for one in node.directory.glob("orders-0.*")
+                        if one.name.count(".") == 1)
+
+        def restore(node):
+            path = folder(node)
+            shutil.rmtree(path)
+            (node.root / "backup").rename(path)
+
+        def stop(then):
+            for node in cluster.nodes:
+                node.stop()
+                then(node)
+
+        with Cluster(3, FAST) as cluster:
+            create_topic(cluster.bootstrap, "orders", 1, replicas=3)
+            fill(cluster.bootstrap, "orders", 1, count=3)
+            stop(lambda node: shutil.copytree(folder(node), node.root / "backup"))
+            cluster.start()
+            fill(cluster.bootstrap, "orders", 1)
+            varve("topic", "trim", "orders", "--before", 20, "-b", cluster.bootstrap)
+            stop(restore)
+            cluster.start()
+            wait_until(lambda: any(node.events("replica_damaged") for node in cluster.nodes),
+                       "the refusal")
+            wait_until(lambda: "orders" in cluster.admin("partition", "recover", "--yes",
+                                                         check=False).stdout, "the recovery")
+            fill(cluster.bootstrap, "orders", 1, count=5)
+            found = contents(cluster.bootstrap, "orders", 1)
+            self.assertEqual([offset for _, offset, _, _ in found][-5:], [3, 4, 5, 6, 7])
+
     def test_the_local_cluster_script(self):
         work = self.enterContext(tempfile.TemporaryDirectory())
         ports = {name: free_address(count=3).split(":")[1]
