@@ -17,6 +17,7 @@ set(sources
     node/admission.cpp
     node/agent.cpp
     node/agent_messages.cpp
+    node/archive_check.cpp
     node/broker.cpp
     node/cluster_catalog.cpp
     node/commands.cpp

@@ -1,6 +1,5 @@
 // A tiered replica whose log ends before its leader's begins.
 #include "site.hpp"
-#include "varve/stream/codec.hpp"
 
 namespace varve::test {
 namespace {
@@ -18,20 +17,6 @@ struct LaggingSite : Site {
     await_trimmed();
   }
 
-  static Strings values_of(const std::filesystem::path& path) {
-    Strings values;
-    Options options{.access = Access::read_only};
-    options.codecs = {stream::batch_codec()};
-    const auto log = Log::open(path, options);
-    if (!log) return values;
-    Reader reader = log->reader(log->start_offset());
-    while (const auto record = reader.next().value()) {
-      const std::string_view value = text(record->value.value());
-      values.emplace_back(value.substr(0, value.find(' ')));
-    }
-    return values;
-  }
-
   void await_reset() {
     REQUIRE(comes_true([&] {
       const auto log = Log::open(folder(3), {.access = Access::read_only});
@@ -41,26 +26,32 @@ struct LaggingSite : Site {
 };
 
 TEST_CASE("lagging replica: restored records that nobody else has are kept", "[tier]") {
-  LaggingSite site;
+  stream::TopicConfig config = Site::tiered();
+  config["retention.bytes"] = "200000";  // more than the topic has
+  LaggingSite site(config);
   site.back_up("old");
   site.nodes.start({1, 2});
   REQUIRE(site.end() == 100);
   const std::string first = site.segments().at(0);
   SECTION("they were deleted") { site.delete_records(50); }
+  SECTION("later records made them expire") { site.write("undone", 100); }
   SECTION("the topic was deleted") { site.broker().remove_topic("t").value(); }
   SECTION("an object was lost") { site.store->remove(first, {}).value(); }
   REQUIRE(comes_true([&] { return !site.has_all({first}); }));
   site.restore("old");
   site.start();
   site.await_reset();
-
-  Strings copies;
-  REQUIRE(comes_true([&] {
-    if (const auto all = site.nodes.admin().describe()) copies = all->nodes.at(2).kept_copies;
-    return !copies.empty();
-  }));
-  CHECK(LaggingSite::values_of(site.nodes.node(3).directory / copies[0]) == tagged("before", 40));
+  CHECK(Site::values_of(site.await_kept_copy(3)) == tagged("before", 40));
   CHECK(site.events("replica_kept") == 1);
+}
+
+TEST_CASE("lagging replica: it is kept if the object with its last records is lost", "[tier]") {
+  LaggingSite site;
+  site.stop();
+  const Strings objects = site.segments();
+  for (std::size_t i = 2; i < objects.size(); ++i) site.store->remove(objects[i], {}).value();
+  site.start();
+  CHECK(Site::values_of(site.await_kept_copy(3)) == tagged("before", 40));
 }
 
 TEST_CASE("lagging replica: one that reopens while it waits to be kept is not deleted", "[tier]") {
@@ -127,7 +118,7 @@ TEST_CASE("lagging replica: in an outage it waits only while it has undeleted re
   site.start();
   site.write("during", 20);
   std::this_thread::sleep_for(1s);  // time for a wrong reset
-  CHECK(LaggingSite::values_of(site.folder(3)) == tagged("before", 40));
+  CHECK(Site::values_of(site.folder(3)) == tagged("before", 40));
   SECTION("the store returns") { site.store->before({}); }
   SECTION("the records are deleted") { site.delete_records(40); }
   site.await_reset();

@@ -190,6 +190,53 @@ TEST_CASE("restore: records that were deleted after the backup are archived agai
   site.with_each_leader([&] { CHECK(site.read() == before + after); });
 }
 
+TEST_CASE("restore: a size limit that the backup had not reached deletes nothing", "[tier]") {
+  Site site(GENERATE(1, 3));
+  stream::TopicConfig config = Site::tiered("130000");
+  config["retention.bytes"] = "130000";
+  site.create(config);
+  const Strings before = site.write("before", 60);
+  site.await_archived();
+  site.back_up("old");
+  site.start();
+  const std::string first = site.segments().at(0);
+  SECTION("records were deleted") { site.delete_records(12); }
+  SECTION("later records made them expire") { site.write("undone", 60); }
+  REQUIRE(comes_true([&] { return !site.has_all({first}); }));
+  site.restore("old");
+  site.start();
+  CHECK(comes_true([&] {
+    return std::ranges::any_of(site.segments(), [](const std::string& key) {
+      return key.find("/00000000000000000000_") != std::string::npos;
+    });
+  }));
+  CHECK(site.read() == before);
+}
+
+TEST_CASE("restore: one old timestamp does not make earlier records expire", "[tier]") {
+  Site site(1);
+  stream::TopicConfig config = Site::tiered("-2");
+  config["retention.ms"] = "86400000";
+  config["retention.timestamp.type"] = "CreateTime";
+  site.create(config);
+  site.write("new", 30);
+  site.broker()
+      .producer()
+      .value()
+      .append("t", {.value = bytes("old"), .timestamp = Timestamp(1s)})
+      .value();
+  site.write("new", 30);
+  site.await_archived();
+  site.back_up("old");
+  site.start();
+  const std::string first = site.segments().at(0);
+  site.delete_records(31);
+  REQUIRE(comes_true([&] { return !site.has_all({first}); }));
+  site.restore("old");
+  site.start();
+  CHECK(comes_true([&] { return site.events("tier_history_forked") == 1; }));
+}
+
 TEST_CASE("restore: local retention waits until deleted records are archived again", "[tier]") {
   Site site(GENERATE(1, 3));
   const Strings before = delete_beyond_backup(site);
@@ -292,6 +339,7 @@ TEST_CASE("tiered cluster: a replica that missed a purge trims its log again", "
     site.write("more", 11);
     return site.released(3) > 60;
   }));
+  CHECK(site.events("tier_records_kept") + site.events("replica_kept") == 0);
 }
 
 TEST_CASE("restore: an archive that was deleted and written again is not the old one", "[tier]") {
@@ -431,6 +479,7 @@ TEST_CASE("tiered cluster: changes of leader and replicas neither fork nor downl
   CHECK(site.metric(&TierMetrics::downloads) < site.metric(&TierMetrics::uploads));
   if (total[0] == '-') CHECK(site.read(end + 5) == Strings(last.begin() + 5, last.end()));
   CHECK(site.events("tier_history_forked") == 0);
+  CHECK(site.events("tier_records_kept") + site.events("replica_kept") == 0);
   CHECK(site.events("invariant_violated") == 0);
 }
 

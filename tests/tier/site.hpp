@@ -6,6 +6,8 @@
 
 #include "archive_rig.hpp"
 #include "cluster/test_cluster.hpp"
+#include "support/log_tools.hpp"
+#include "varve/stream/codec.hpp"
 
 namespace varve::test {
 
@@ -156,6 +158,25 @@ class Site {
       if (name.starts_with("t-0.") && std::ranges::count(name, '.') == 1) return entry.path();
     }
     return {};
+  }
+  // The values in a replica's folder; none if it cannot be opened.
+  static Strings values_of(const std::filesystem::path& path) {
+    Options options{.access = Access::read_only};
+    options.codecs = {stream::batch_codec()};
+    const auto log = Log::open(path, options);
+    if (!log) return {};
+    Strings values = read_values(*log, log->start_offset());
+    for (std::string& value : values) value.resize(value.find(' '));
+    return values;
+  }
+  std::filesystem::path await_kept_copy(std::int32_t id) {
+    Strings copies;
+    REQUIRE(comes_true([&] {
+      if (const auto all = nodes.admin().describe())
+        copies = all->nodes.at(static_cast<std::size_t>(id - 1)).kept_copies;
+      return !copies.empty();
+    }));
+    return nodes.node(id).directory / copies[0];
   }
   // The first offset in that node's segment files.
   std::int64_t local_start(std::int32_t id) {

@@ -102,6 +102,7 @@ Result<void> ClusterNode::open_tiering() {
     const auto table = agent_.table();
     return table && table->leadership() && views().cluster()->ready;
   };
+  ports.sync = [this](Done<Status> done) { catalog_.submit(command::Sync{}, std::move(done)); };
   ports.mark_tiered = [this](std::string topic, Done<Status> done) {
     const stream::ConfigChange change{"remote.storage.enable", stream::ConfigOp::set, "true"};
     catalog_.submit(command::AlterConfig{std::move(topic), {change}}, std::move(done));

@@ -41,14 +41,7 @@ Result<void> create_empty_replica(stream::Volume& volume, const std::string& fol
 Result<std::optional<stream::Continuation>> compare_with_archive(stream::Context& broker,
                                                                  const LocalReplica& replica,
                                                                  stream::Tiering& tiering) {
-  VARVE_TRY_ASSIGN(auto storage, broker.volume->open(folder_of(replica), false));
-  varve::Options options;
-  options.access = Access::read_only;
-  options.background = Background::manual;
-  options.codecs = compress::all_codecs();
-  options.codecs.push_back(stream::batch_codec());
-  options.cipher = broker.options.cipher;
-  VARVE_TRY_ASSIGN(const Log log, Log::open(std::move(storage), std::move(options)));
+  VARVE_TRY_ASSIGN(const Log log, open_for_reading(broker, replica));
   return tiering.find_continuation(folder_of(replica), &log);
 }
 
@@ -71,6 +64,26 @@ Result<void> continue_after_archive(NodeCore& core, const LocalReplica& replica,
 }
 
 }  // namespace
+
+Result<Log> open_for_reading(stream::Context& broker, const LocalReplica& replica) {
+  VARVE_TRY_ASSIGN(auto storage, broker.volume->open(folder_of(replica), false));
+  varve::Options options;
+  options.access = Access::read_only;
+  options.background = Background::manual;
+  options.codecs = compress::all_codecs();
+  options.codecs.push_back(stream::batch_codec());
+  options.cipher = broker.options.cipher;
+  options.journal = broker.journal.get(broker).value_or(nullptr);
+  return Log::open(std::move(storage), std::move(options));
+}
+
+bool may_have_segments(stream::Context& broker, const LocalReplica& replica) {
+  const auto storage = broker.volume->open(folder_of(replica), false);
+  if (!storage) return !detail::is_missing(storage.error());
+  const auto files = (*storage)->list();
+  return !files || std::ranges::any_of(
+                       *files, [](const FileEntry& file) { return file.name.ends_with(".log"); });
+}
 
 Result<void> erase_replica(stream::Context& broker, const LocalReplica& replica) {
   stream::Volume& volume = *broker.volume;

@@ -9,6 +9,8 @@
 
 namespace varve::inline v0::cluster {
 
+Result<Log> open_for_reading(stream::Context& broker, const LocalReplica& replica);
+bool may_have_segments(stream::Context& broker, const LocalReplica& replica);
 Result<void> erase_replica(stream::Context& broker, const LocalReplica& replica);
 
 // These two need a volume whose folders are directories.

@@ -39,7 +39,8 @@ Replicas::Replicas(NodeCore& core, Steward& steward, const Views& views, DamageL
       damage_(damage),
       voter_check_(voter_check),
       ports_(ports),
-      coordinator_(coordinator) {}
+      coordinator_(coordinator),
+      archive_check_(core, ports, [this](const GroupId& group) { reconcile(group); }) {}
 
 Result<void> Replicas::load() {
   directory_ = core_.identity.directory;
@@ -47,6 +48,7 @@ Result<void> Replicas::load() {
   for (const LocalReplica& record : records) {
     slots_[record.group].record = record;
     slots_[record.group].may_be_restored = true;
+    archive_check_.require(record.group);
     if (record.has_begun && !core_.broker.volume->open(folder_of(record), false))
       log(LogLevel::warn, "replica_missing", record);
   }
@@ -164,9 +166,11 @@ void Replicas::step_unwanted(const GroupId& group, Slot& slot) {
     if (!std::exchange(slot.warned, true)) log(LogLevel::warn, "replica_orphaned", record);
     return;
   }
-  const auto erase = [this, record, listed = slot.listed,
-                      damage = reason_to_keep(group, false)]() -> Result<void> {
-    std::optional<std::string> reason = damage;
+  ArchiveCheck::Verdict verdict{.keep_because = reason_to_keep(group, false)};
+  if (!verdict.keep_because) verdict = archive_check_.advance(record, ArchiveCheck::InOutage::wait);
+  if (verdict.waiting) return;
+  const auto erase = [this, record, listed = slot.listed, verdict]() -> Result<void> {
+    std::optional<std::string> reason = verdict.keep_because;
     if (!reason && !listed && core_.kept.has_copy_of(metadata_folder))
       reason = "the cluster does not list it, but the metadata that this node has kept may";
     VARVE_TRY(dispose(record, reason));
@@ -174,6 +178,7 @@ void Replicas::step_unwanted(const GroupId& group, Slot& slot) {
   };
   run(group, slot, erase, [this, record](Slot& done) {
     done = {};
+    archive_check_.cancel(record.group);
     voter_check_.cancel(record.group);
     damage_.clear(record.group);
     log(LogLevel::info, "replica_deleted", record);
@@ -209,6 +214,11 @@ void Replicas::start_renew(const GroupId& group, Slot& slot, const Assignment& w
   }
   const bool recovers = record.generation < wanted.generation;
   const bool survives = recovers && wanted.survivor == core_.self();
+  ArchiveCheck::Verdict verdict{.keep_because = reason_to_keep(group, recovers)};
+  // The partition lacks a replica until the rebuild, so that does not wait out an outage.
+  if (!verdict.keep_because && !recovers)
+    verdict = archive_check_.advance(record, ArchiveCheck::InOutage::keep);
+  if (verdict.waiting) return;
   record.generation = wanted.generation;
   record.has_begun = true;
   const TopicRecord* const topic = core_.metadata->topic(group.topic);
@@ -216,8 +226,8 @@ void Replicas::start_renew(const GroupId& group, Slot& slot, const Assignment& w
       topic != nullptr && stream::is_tiered(topic->config) ? ports_.tiering.get() : nullptr;
   // Each order leaves a state from which the work is repeated, or is not needed, after a crash.
   const auto renew = [this, record, recovers, survives, tiering, empty = wanted.restarts_empty,
-                      damage = reason_to_keep(group, recovers)]() -> Result<void> {
-    std::optional<std::string> reason = damage;
+                      verdict]() -> Result<void> {
+    std::optional<std::string> reason = verdict.keep_because;
     if (!reason && recovers && !survives) reason = reason_to_keep_unchosen(core_.broker, record);
     if (!recovers) VARVE_TRY(core_.local.store(std::vector{record}));
     VARVE_TRY(survives && !empty ? core_.kept.salvage_if_damaged(folder_of(record))
@@ -230,6 +240,7 @@ void Replicas::start_renew(const GroupId& group, Slot& slot, const Assignment& w
     done.record = record;
     done.discard = done.may_be_restored = false;
     done.keep_because.reset();
+    archive_check_.cancel(record.group);
     voter_check_.cancel(record.group);
     damage_.clear(record.group);
     if (!survives) log(LogLevel::warn, "replica_discarded", record);
@@ -252,6 +263,8 @@ Result<void> Replicas::dispose(const LocalReplica& replica,
 }
 
 void Replicas::start_close(const GroupId& group, Slot& slot, Status reason) {
+  if (const PartitionPtr partition = find(group); partition && partition->reset_gate().is_open())
+    archive_check_.cancel(group);
   const auto close = [this, group, reason = std::move(reason)] {
     // The replica is closed even after an error, and the next opening reports what is wrong.
     if (const PartitionPtr partition = find(group)) {
@@ -308,6 +321,7 @@ void Replicas::start_open(const GroupId& group, Slot& slot, const Assignment& wa
   if (!slot.record || slot.record->metadata_generation != record.metadata_generation)
     return start_store(group, slot, record);
   slot.discard = false;
+  archive_check_.restart(group);
   slot.start_offset = wanted.start_offset;
   steward_.track(group, log_name(folder_of(record), record.generation), record.generation);
   run(

@@ -10,6 +10,7 @@
 #include <set>
 #include <vector>
 
+#include "cluster/node/archive_check.hpp"
 #include "cluster/node/damage_list.hpp"
 #include "cluster/node/node_core.hpp"
 #include "cluster/node/steward.hpp"
@@ -120,6 +121,7 @@ class Replicas {
   VoterCheck& voter_check_;
   const stream::PartitionPorts& ports_;
   stream::ReplicatedCoordinator& coordinator_;
+  ArchiveCheck archive_check_;
   std::uint64_t directory_ = 0;
 
   std::map<GroupId, Slot> slots_;

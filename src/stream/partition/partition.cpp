@@ -122,7 +122,6 @@ Options Partition::log_options(std::function<void(const Offset&)> on_rolled) {
 Result<void> Partition::apply_policies() {
   if (!state_.log()) return {};
   Log& log = state_.log()->core();
-  segment_bytes_ = settings_->segment_bytes;
   state_.log()->times().fit_segments(settings_->segment_bytes);
   // A cluster of release 0.1 did not store a tiering default with its topics.
   const bool was_tiered = ports_.replicate && ports_.tiering && !settings_->compaction &&
@@ -200,7 +199,10 @@ void Partition::handle(const DeleteRecords& request, Done<OffsetResult> done) {
         return done(
             {{Errc::policy_violation, "a backup needs these records; wait for it or stop it"}});
       const std::int64_t wanted = offset == -1 ? now.high_watermark : offset;
-      if (wanted >= 0 && wanted <= now.high_watermark) return delete_below(wanted, now.start, done);
+      if (wanted >= 0 && wanted <= now.high_watermark) {
+        requested_start_ = std::max(requested_start_.load(), wanted);
+        return delete_below(wanted, now.start, done);
+      }
       done({{Errc::offset_out_of_range,
              fmt::format("offset {} is outside [0, {}]", offset, now.high_watermark)}});
     });

@@ -1,6 +1,7 @@
 // Partition: one log with its producers, and what readers see of it.
 #pragma once
 
+#include <algorithm>
 #include <atomic>
 #include <cstdint>
 #include <functional>
@@ -58,6 +59,8 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
   bool is_evictable() const;
   void evict(const SegmentInfo& last, std::uint64_t size, Done<Status> done);
   std::int64_t evicted_below() const { return evicted_below_; }
+  // The greatest offset of an eviction or a DeleteRecords that has begun here. It may be under way.
+  std::int64_t deleting_below() const { return std::max(evicted_below(), requested_start_.load()); }
 
   // Completes when all that was acknowledged before is visible. Opens a local log if necessary. On
   // a leader it takes a round trip to a majority.
@@ -88,7 +91,6 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
   PartitionDescription describe(bool with_producers) const;
   DamageWatch& damage() const { return state_.damage(); }
   const std::string& folder() const { return state_.folder(); }
-  std::uint64_t segment_bytes() const { return segment_bytes_; }  // the setting, once a log is open
   std::atomic<int>& backups() { return state_.backups(); }
   void count_read(std::size_t size) { bytes_out_ += size; }
 
@@ -171,7 +173,7 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
   PartitionState state_;
   const std::shared_ptr<PartitionSpace> space_;
   std::atomic<std::int64_t> evicted_below_{0};
-  std::atomic<std::uint64_t> segment_bytes_{0};
+  std::atomic<std::int64_t> requested_start_{0};
   ResetGate reset_gate_;
 
   // For the strand.

@@ -54,6 +54,7 @@ void ReplicatedPartition::after_apply() {
   if (!state().log()) return;
   // Before it leads: a leader that is unaware of a deletion would archive those records again.
   share_deletion();
+  update_reset_gate();
   state().wake_watchers();
   use_donation();
   request_donation();
@@ -159,13 +160,20 @@ void ReplicatedPartition::share_deletion() {
     (void)state().archive()->truncate_prefix(std::min(state().deleted_below(), state().end()));
 }
 
+void ReplicatedPartition::update_reset_gate() {
+  if (reset_gate().is_open()) return;
+  if (!state().archive()) return reset_gate().open();
+  const Log& log = state().log()->core();
+  reset_gate().note_records(
+      {std::max(as_offset(state().deleted_below()), log.start_offset()), log.end_offset()});
+}
+
 // The log keeps what replication still needs, and this replica may be behind, so it can take
 // several attempts.
 void ReplicatedPartition::trim(Millis retry_after) {
   if (!state().log()) return;
   share_deletion();
-  const std::int64_t first = std::max(state().deleted_below(), state().log()->start_offset());
-  if (!state().archive() || first >= state().log()->end_offset()) reset_gate().open();
+  update_reset_gate();
   const std::int64_t start = std::min(state().deleted_below(), state().end());
   if (start > state().log()->start_offset()) {
     if (state().snapshot_offset() < start) store_snapshot();

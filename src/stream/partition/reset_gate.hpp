@@ -1,6 +1,8 @@
-// ResetGate: whether replication may empty a replica whose log ends before the leader's begins.
+// ResetGate: whether a replica may be emptied or deleted without a look at its archive.
 #pragma once
 
+#include <algorithm>
+#include <atomic>
 #include <mutex>
 #include <optional>
 
@@ -25,15 +27,21 @@ class ResetGate {
     return open_ ? std::nullopt : awaited_;
   }
 
-  void open() {
+  // Opens the gate once the replica has none of the records of the first call.
+  void note_records(OffsetRange undeleted) {
     const std::lock_guard lock(mutex_);
-    open_ = true;
+    old_end_ = std::min(old_end_, undeleted.end);
+    if (undeleted.begin >= old_end_) open();
   }
+
+  void open() { open_ = true; }
+  bool is_open() const { return open_; }
 
  private:
   mutable std::mutex mutex_;
   std::optional<Offset> awaited_;
-  bool open_ = false;
+  Offset old_end_ = offset_max;
+  std::atomic<bool> open_{false};
 };
 
 }  // namespace varve::inline v0::stream

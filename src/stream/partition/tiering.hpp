@@ -82,6 +82,13 @@ struct Continuation {
   bool has_all = true;  // the archive is known to have all records of the surviving log
 };
 
+// What is known of a partition's deletions.
+struct Deletions {
+  Offset start{};  // the metadata says that the records below it are deleted
+  Retention total{};
+  Offset elsewhere{};  // another replica has removed the records below it from its disk
+};
+
 class Tiering {
  public:
   virtual ~Tiering() = default;
@@ -96,8 +103,13 @@ class Tiering {
   // Whether that log has been tiered, whatever its topic's settings say now.
   virtual bool was_tiered(Log& log) const = 0;
 
-  // These three block, also for the store.
+  // Runs `task` on a thread that may wait for the store, as the next four members do.
+  virtual void post(Task task) = 0;
 
+  // For a closed replica that is to be deleted. Returns a range with all records of which it may
+  // have the only copy. Compare that with the metadata's start offset, which may have risen.
+  virtual Result<OffsetRange> find_unarchived(const std::string& folder, const Log& log,
+                                              const Deletions& deletions) = 0;
   // For a forced recovery. `survivor` is the replica that is left, or null. nullopt unless the
   // archive has committed records that it lacks.
   virtual Result<std::optional<Continuation>> find_continuation(const std::string& folder,
@@ -125,6 +137,7 @@ struct ClusterTierPorts {
   std::function<bool()> is_controller{};
   // Stores remote.storage.enable=true with the topic. Any node may ask.
   std::function<void(std::string topic, Done<Status>)> mark_tiered{};
+  std::function<void(Done<Status>)> sync{};  // completes when this node has all earlier changes
 };
 
 // The same for a node of a cluster. It does not wait for the store or for a quorum. Instead of

@@ -20,10 +20,6 @@ std::optional<Timestamp> retention_time(const Log& log, const SegmentInfo& segme
   return (*last)->append_time;
 }
 
-bool is_too_old(Timestamp time, const Retention& total, Timestamp now) {
-  return total.age > Millis(0) && now.time_since_epoch() >= total.age && time <= now - total.age;
-}
-
 // Extends `expired`, below which all records have expired, over the archive's objects.
 Offset expired_in_archive(const tier::Archive& archive, const Log& log, const Retention& total,
                           Timestamp now, Offset expired) {
@@ -90,8 +86,12 @@ void OverdueRetention::check(Partition& partition, const PartitionView& view,
     broker_.log(LogLevel::warn, "tier_expired_before_upload",
                 {{"folder", folder_}, {"begin", as_number(uploaded)}, {"end", as_number(overdue)}});
   }
-  *deleting_ = true;
-  partition.handle(DeleteRecords{{}, as_number(overdue)},
+  delete_below(partition, overdue);
+}
+
+void OverdueRetention::delete_below(Partition& partition, Offset offset) const {
+  if (deleting_->exchange(true)) return;
+  partition.handle(DeleteRecords{{}, as_number(offset)},
                    [deleting = deleting_](const OffsetResult&) { *deleting = false; });
 }
 

@@ -11,9 +11,13 @@
 
 namespace varve::inline v0::stream {
 
-// Normally the leader expires records through the archive's start marker. What that has left since
-// the previous check is deleted as by DeleteRecords, which is durable and reaches all replicas
-// without the store. One thread at a time.
+inline bool is_too_old(Timestamp time, const Retention& total, Timestamp now) {
+  return total.age > Millis(0) && now.time_since_epoch() >= total.age && time <= now - total.age;
+}
+
+// Normally the leader expires records between its uploads. What that has left since the previous
+// check is deleted as by DeleteRecords, which is durable and reaches all replicas without the store.
+// One thread at a time.
 class OverdueRetention {
  public:
   OverdueRetention(Context& broker, std::string folder)
@@ -22,6 +26,9 @@ class OverdueRetention {
   // `view` is a leader's. Waits for the disk only. The next check repeats a deletion that fails.
   void check(Partition& partition, const PartitionView& view, const Retention& total,
              const std::optional<KnownArchive>& known);
+
+  // Starts that deletion unless one is under way. Any thread.
+  void delete_below(Partition& partition, Offset offset) const;
 
  private:
   Context& broker_;

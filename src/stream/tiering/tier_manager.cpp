@@ -10,6 +10,7 @@
 #include "stream/tiering/continuation.hpp"
 #include "stream/tiering/tiered_replica.hpp"
 #include "stream/tiering/topic_upkeep.hpp"
+#include "stream/tiering/undone_deletion.hpp"
 #include "stream/topic/metadata_format.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
@@ -98,6 +99,20 @@ class TierManager final : public Tiering {
   bool was_tiered(Log& log) const override {
     const auto link = read_link(log);
     return link.has_value() && link->has_value();
+  }
+
+  void post(Task task) override { context_.upkeep.post_flush(std::move(task)); }
+
+  Result<OffsetRange> find_unarchived(const std::string& folder, const Log& log,
+                                      const Deletions& deletions) override {
+    if (std::max(log.start_offset(), deletions.start) >= log.end_offset()) return OffsetRange();
+    const std::stop_token stop = context_.stop.get_token();
+    VARVE_TRY_ASSIGN(const auto fingerprints, Fingerprints::list(*context_.store, folder, stop));
+    VARVE_TRY_ASSIGN(const auto newest, open_archive(context_, folder, nullptr, stop));
+    VARVE_TRY_ASSIGN(const OffsetRange unique,
+                     unarchived_part(context_.broker, fingerprints, newest, log, deletions));
+    if (!unique.empty()) VARVE_TRY(context_.metadata->sync());
+    return unique;
   }
 
   Result<std::optional<Continuation>> find_continuation(const std::string& folder,

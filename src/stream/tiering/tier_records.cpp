@@ -15,6 +15,7 @@ class LocalTierRecords final : public TierRecords {
   Result<void> write(std::vector<KeyValue> changes) override {
     return table_.write_now(std::move(changes)).result();
   }
+  Result<void> sync() override { return {}; }
   Error undecodable() const override { return table_.undecodable(); }
 
  private:
@@ -35,11 +36,10 @@ class ClusterTierRecords final : public TierRecords {
   }
 
   Result<void> write(std::vector<KeyValue> changes) override {
-    const Status status = wait_or_stop(
-        stop_, [&](Done<Status> done) { ports_.write(std::move(changes), std::move(done)); });
-    if (!status.ok() && stop_.stop_requested()) return varve::Errc::closed;
-    return status.result();
+    return await([&](Done<Status> done) { ports_.write(std::move(changes), std::move(done)); });
   }
+
+  Result<void> sync() override { return await(ports_.sync); }
 
   Error undecodable() const override {
     return {varve::Errc::unsupported_format,
@@ -47,6 +47,12 @@ class ClusterTierRecords final : public TierRecords {
   }
 
  private:
+  Result<void> await(const std::function<void(Done<Status>)>& start) const {
+    const Status status = wait_or_stop(stop_, start);
+    if (!status.ok() && stop_.stop_requested()) return varve::Errc::closed;
+    return status.result();
+  }
+
   const ClusterTierPorts ports_;
   const std::stop_token stop_;
 };

@@ -26,6 +26,8 @@ class TierRecords {
   virtual std::optional<std::string> get(std::string_view key) const = 0;
   // Blocks. In a cluster only the controller can write.
   virtual Result<void> write(std::vector<KeyValue> changes) = 0;
+  // Blocks until this node has applied all earlier changes, also those of other keys.
+  virtual Result<void> sync() = 0;
   // For a value that this build cannot decode.
   virtual Error undecodable() const = 0;
 };

@@ -210,9 +210,8 @@ Result<TieredPartition::Matched> TieredPartition::list_and_match(Partition& part
   VARVE_TRY_ASSIGN(const LocalHistory local, local_history(partition, view, deleted_));
   VARVE_TRY_ASSIGN(HistoryMatch match, match_history(listed.archive, fingerprints, local, depth));
   install({match.archive, match.agreed, as_offset(before.local_start)}, listed.drops, view);
-  const bool undoes =
-      depth != MatchDepth::read &&
-      undoes_deletion(match.archive, local, total(), broker().options.environment->now());
+  const bool undoes = depth != MatchDepth::read &&
+                      undoes_deletion(match, local, total(), broker().options.environment->now());
   return Matched{std::move(match), fingerprints.origin(), undoes};
 }
 
@@ -350,12 +349,11 @@ Result<void> TieredPartition::take_turn(bool& more) {
     drop_listing();
     return {};
   }
-  if (outcome && *outcome == Uploader::Outcome::done) partition->reset_gate().open();
   more = outcome && *outcome == Uploader::Outcome::more;
   if (!outcome && outcome.error() == varve::Errc::closed) return outcome.error();
   // Also after a failed upload, because a full store gets free space only by expiry.
   // A backup's pin holds only the log, so the archive must wait for it here.
-  auto expired = partition->backups() > 0 ? Result<void>() : expire(archive, view.log->core());
+  auto expired = partition->backups() > 0 ? Result<void>() : expire(*partition, view, archive);
   if (outcome && expired) return uploader_.update_times(archive);
   return outcome ? expired : outcome.error();
 }
@@ -373,14 +371,19 @@ Result<tier::Archive> TieredPartition::claimed_archive(Partition& partition,
   return archive;
 }
 
-Result<void> TieredPartition::expire(tier::Archive& archive, const Log& log) {
+// The metadata gets the new start before the archive does. It is restored together with the logs, so
+// a replica can tell expired records from those that a restore has brought back.
+Result<void> TieredPartition::expire(Partition& partition, const PartitionView& view,
+                                     tier::Archive& archive) {
   const Timestamp now = context_.broker.options.environment->now();
-  const Offset kept = archive.retention_start(total(), now, &log);
-  if (kept > archive.offsets().begin) {
+  const Offset kept = archive.retention_start(total(), now, &view.log->core());
+  const bool moves = kept > archive.offsets().begin;
+  if (moves && !view.replicated) {
     VARVE_TRY(truncate_prefix(as_number(kept)));
     VARVE_TRY(uploader_.expire(archive, kept));
   }
-  expired_ = as_number(archive.offsets().begin);
+  expired_ = as_number(kept);  // hidden even while there is no controller
+  if (moves && view.replicated) overdue_.delete_below(partition, kept);  // a later turn follows
   return {};
 }
 

@@ -77,6 +77,7 @@ class TieredPartition : public PartitionArchive,
   Result<Fingerprints> list_fingerprints() const;
 
   const Context& broker() const { return context_.broker; }
+  TierRecords& metadata() const { return *context_.metadata; }
   Retention total() const;
 
   std::mutex start_mutex_;  // to change `deleted_`, which is stored first
@@ -104,7 +105,7 @@ class TieredPartition : public PartitionArchive,
 
   Result<void> take_turn(bool& more);
   Result<tier::Archive> claimed_archive(Partition& partition, const PartitionView& view);
-  Result<void> expire(tier::Archive& archive, const Log& log);
+  Result<void> expire(Partition& partition, const PartitionView& view, tier::Archive& archive);
 
   TierContext& context_;
   const std::weak_ptr<Partition> partition_;
@@ -117,7 +118,7 @@ class TieredPartition : public PartitionArchive,
   OverdueRetention overdue_;
   Uploader uploader_;                     // for the turn
   Clock::time_point relist_at_{};         // for the turn
-  std::atomic<std::int64_t> expired_{0};  // where the listing begins
+  std::atomic<std::int64_t> expired_{0};  // where the listing begins, or is about to
   std::mutex listing_mutex_;              // readers list one at a time
 
   mutable std::mutex mutex_;

@@ -22,11 +22,6 @@ Offset stable_sealed_end(const PartitionView& view) {
   return end;
 }
 
-OffsetRange undeleted(const Partition& partition, const Log& log, Offset limit) {
-  return {std::max(log.start_offset(), as_offset(partition.deleted_below())),
-          std::min(log.end_offset(), limit)};
-}
-
 }  // namespace
 
 Result<void> TieredReplica::truncate_prefix(std::int64_t offset) {
@@ -81,28 +76,19 @@ Result<bool> TieredReplica::adopt_history(const Partition& partition, const Part
   return true;
 }
 
-OffsetRange TieredReplica::unarchived(const Partition& partition, const Log& log,
-                                      const tier::Archive& archive, OffsetRange offsets) const {
-  return unarchived_part(archive, log, offsets, total(), partition.segment_bytes(),
-                         broker().options.environment->now());
-}
-
 // The log may end in open transactions or in records that it does not know to be committed, which
 // cannot be uploaded. So the node keeps the whole replica, as it does one that has diverged.
-Result<void> TieredReplica::examine_before_reset(Partition& partition, const Log& log,
-                                                 const ArchiveLink& link, Offset end) {
-  VARVE_TRY_ASSIGN(const Unchecked newest, list(folder()));
+Result<void> TieredReplica::examine_before_reset(Partition& partition, const Log& log, Offset end) {
   VARVE_TRY_ASSIGN(const auto fingerprints, list_fingerprints());
-  // Records after `end` may be committed too, but not those that the leader has yet to upload.
-  const Offset uploaded = newest.archive.offsets().end;
-  const Offset limit = uploaded == Offset{} ? offset_max : std::max(end, uploaded);
-  OffsetRange unique = undeleted(partition, log, limit);
-  if (fingerprints.accepts_origin(link.origin))
-    unique = unarchived(partition, log, newest.archive, unique);
+  VARVE_TRY_ASSIGN(const Unchecked newest, list(folder()));
+  const Deletions deletions{as_offset(partition.deleted_below()), total(), end};
+  VARVE_TRY_ASSIGN(const OffsetRange unique,
+                   unarchived_part(broker(), fingerprints, newest.archive, log, deletions));
+  if (!unique.empty()) VARVE_TRY(metadata().sync());  // they may have just expired
   // A closed log cannot tell the age of its records.
   const PartitionView after = partition.replica_view();
   if (!after.log || &after.log->core() != &log) return varve::Errc::closed;
-  if (unique.begin < unique.end) {
+  if (unique.end > std::max(log.start_offset(), as_offset(partition.deleted_below()))) {
     partition.fail({std::make_error_code(std::errc::protocol_error),
                     fmt::format("the leader and the archive lack records that this replica has, "
                                 "within the offsets [{}, {})",
@@ -115,9 +101,9 @@ Result<void> TieredReplica::examine_before_reset(Partition& partition, const Log
 
 Result<void> TieredReplica::follow(Partition& partition, const PartitionView& view) {
   Log& log = view.log->core();
-  VARVE_TRY_ASSIGN(const auto link, read_link(log));
   if (const auto end = partition.reset_gate().awaited())
-    return examine_before_reset(partition, log, link.value_or(ArchiveLink()), *end);
+    return examine_before_reset(partition, log, *end);
+  VARVE_TRY_ASSIGN(const auto link, read_link(log));
   if (!link || as_offset(view.stable) < link->verified) return {};  // it is still replaying
   // A log that was copied from the leader's has to learn which history precedes it.
   const Offset start = log.start_offset();
@@ -140,12 +126,6 @@ Result<void> TieredReplica::follow(Partition& partition, const PartitionView& vi
     VARVE_TRY(check_tiering(partition, match.agreed <= match.archive.offsets().end,
                             "local retention deletes only archived records"));
     VARVE_TRY(store_link(log, {match.archive.history(), matched->origin, match.agreed}));
-    // Ahead of need, so that a later outage does not hold up a catch-up.
-    const OffsetRange released = undeleted(partition, log, std::max(match.agreed, link->verified));
-    if (match.agreed >= start && match.agreed != Offset{} &&
-        match.rest != HistoryMatch::Rest::differs &&
-        unarchived(partition, log, match.archive, released).empty())
-      partition.reset_gate().open();
   } else if (link->verified > log.start_offset()) {
     VARVE_TRY(store_link(log, {ArchiveLink::lost}));
   }

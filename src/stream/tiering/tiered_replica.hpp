@@ -11,7 +11,7 @@ namespace varve::inline v0::stream {
 
 // The leader uploads and expires. A follower lets its own retention delete the records that it has
 // found in the archive. The start offset is not stored locally: it is the greater of the store's
-// start marker and the cluster's DeleteRecords offset.
+// start marker and the one in the cluster's metadata.
 class TieredReplica final : public TieredPartition {
  public:
   using TieredPartition::TieredPartition;
@@ -21,10 +21,7 @@ class TieredReplica final : public TieredPartition {
  private:
   Result<void> load_start(const Log& log, const ArchiveLink& link) override;
   Result<void> follow(Partition& partition, const PartitionView& view) override;
-  Result<void> examine_before_reset(Partition& partition, const Log& log, const ArchiveLink& link,
-                                    Offset end);
-  OffsetRange unarchived(const Partition& partition, const Log& log, const tier::Archive& archive,
-                         OffsetRange offsets) const;
+  Result<void> examine_before_reset(Partition& partition, const Log& log, Offset end);
   bool is_due(Offset wanted);
   bool awaits_fork(const Matched& matched);
   Result<bool> adopt_history(const Partition& partition, const PartitionView& view,

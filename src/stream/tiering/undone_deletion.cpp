@@ -2,50 +2,73 @@
 
 #include <algorithm>
 
+#include "stream/tiering/overdue_retention.hpp"
+#include "varve/detail/base/try.hpp"
 #include "varve/stream/codec.hpp"
 
 namespace varve::inline v0::stream {
 namespace {
 
-// Whether a leader with these settings may have expired the records below `end`, so that the
-// partition had about `left` bytes.
-bool retention_explains(const Log& log, Offset end, std::uint64_t left, const Retention& total,
-                        Timestamp now) {
-  // Replicas seal at different offsets, so their sums differ.
-  if (total.bytes != 0 && left >= total.bytes / 2) return true;
+// A lower bound. Objects that end after `agreed` may be from a state that a restore has undone.
+std::uint64_t bytes_from(Offset from, const tier::Archive& archive, Offset agreed, const Log& log) {
+  std::uint64_t sum = 0;
+  const auto count = [&](const auto& segment) {
+    if (segment.offsets.begin < from) return;
+    sum += segment.bytes;
+    from = segment.offsets.end;
+  };
+  for (const tier::ArchivedSegment& object : archive.segments())
+    if (object.offsets.end <= agreed) count(object);
+  for (const SegmentInfo& segment : log.segments()) count(segment);
+  return sum;
+}
+
+Timestamp age_counts_from(const BatchView& batch, const Retention& total) {
+  if (!total.by_timestamp) return batch.append_time;
+  const Timestamp newest =
+      batch.encoded ? batch.encoded->max_timestamp
+                    : std::ranges::max(batch.records, {}, &RecordView::timestamp).timestamp;
+  return newest >= Timestamp() ? newest : batch.append_time;
+}
+
+// False if that cannot be read.
+bool are_too_old(const Log& log, OffsetRange offsets, const Retention& total, Timestamp now) {
   if (total.age.count() == 0) return false;
-  Reader reader = log.reader(end - 1, {.visible = Visible::appended});
-  const auto last = reader.next_batch(batch_codec_id);
-  if (!last.has_value() || !*last) return true;
-  const BatchView& batch = **last;
-  Timestamp time = batch.append_time;
-  if (total.by_timestamp)
-    time =
-        std::min(time, batch.encoded ? batch.encoded->max_timestamp : batch.records[0].timestamp);
-  return time + total.age <= now;
+  Offset next = total.by_timestamp ? offsets.begin : offsets.end - 1;
+  for (const SegmentInfo& segment : log.segments()) {
+    if (total.by_timestamp && segment.offsets.begin <= next && segment.newest >= Timestamp() &&
+        is_too_old(*segment.newest, total, now))
+      next = std::max(next, segment.offsets.end);
+  }
+  for (Reader reader = log.reader(next, {.visible = Visible::appended}); next < offsets.end;) {
+    const auto batch = reader.next_batch(batch_codec_id);
+    if (!batch.has_value() || !*batch || !is_too_old(age_counts_from(**batch, total), total, now))
+      return false;
+    next = (*batch)->offsets.end;
+  }
+  return true;
 }
 
-}  // namespace
-
-bool undoes_deletion(const tier::Archive& archive, const LocalHistory& local,
-                     const Retention& total, Timestamp now) {
-  if (!local.begins_before(archive)) return false;
-  const OffsetRange held = archive.offsets();
-  std::uint64_t left = archive.bytes();
-  for (const SegmentInfo& segment : local.log.segments())
-    if (segment.offsets.end > held.end) left += segment.bytes;
-  return held.begin > local.stable || !retention_explains(local.log, held.begin, left, total, now);
+// For records below the archive's start. The broker's metadata normally says that they are deleted,
+// but not if they expired under release 0.1, or before the topic was tiered.
+bool have_expired(const Log& log, OffsetRange offsets, const tier::Archive& archive, Offset agreed,
+                  const Retention& total, Timestamp now) {
+  return (total.bytes != 0 && bytes_from(offsets.end, archive, agreed, log) >= total.bytes) ||
+         are_too_old(log, offsets, total, now);
 }
 
-OffsetRange unarchived_part(const tier::Archive& archive, const Log& log, OffsetRange offsets,
-                            const Retention& total, std::uint64_t segment_bytes, Timestamp now) {
-  const Offset deleted = std::min(archive.offsets().begin, offsets.end);
-  // The leader's active segment counts too, and may reach the limit alone.
-  const std::uint64_t left = archive.bytes() + segment_bytes / 2;
-  if (offsets.begin < deleted && retention_explains(log, deleted, left, total, now))
-    offsets.begin = deleted;
+// Objects that end after the result may have other records than the linked log.
+Offset end_shared_with(const ArchiveLink& link, const Fingerprints& fingerprints,
+                       const tier::Archive& newest) {
+  if (!link.history) return offset_max;
+  for (const tier::ArchiveHistory& one : newest.histories())
+    if (one.id == link.history && fingerprints.accepts_origin(link.origin)) return one.shared_end;
+  return {};
+}
 
+OffsetRange without_objects(OffsetRange offsets, const tier::Archive& archive, Offset trusted_end) {
   std::vector<tier::ArchivedSegment> objects = archive.segments();
+  std::erase_if(objects, [&](const auto& object) { return object.offsets.end > trusted_end; });
   if (!objects.empty())  // the start marker may be within the first
     objects[0].offsets.begin = std::max(objects[0].offsets.begin, archive.offsets().begin);
   for (const tier::ArchivedSegment& object : objects)
@@ -55,6 +78,41 @@ OffsetRange unarchived_part(const tier::Archive& archive, const Log& log, Offset
     if (objects[i].offsets.end >= offsets.end)
       offsets.end = std::min(offsets.end, objects[i].offsets.begin);
   return offsets.begin < offsets.end ? offsets : OffsetRange();
+}
+
+}  // namespace
+
+bool undoes_deletion(const HistoryMatch& match, const LocalHistory& local, const Retention& total,
+                     Timestamp now) {
+  if (!local.begins_before(match.archive)) return false;
+  const OffsetRange gone{std::max(local.start, local.deleted), match.archive.offsets().begin};
+  return gone.end > local.stable ||
+         !have_expired(local.log, gone, match.archive, match.agreed, total, now);
+}
+
+Result<OffsetRange> unarchived_part(const Context& broker, const Fingerprints& fingerprints,
+                                    const tier::Archive& newest, const Log& log,
+                                    const Deletions& deletions) {
+  VARVE_TRY_ASSIGN(const auto stored, read_link(log));
+  const ArchiveLink link = stored.value_or(ArchiveLink());
+  const OffsetRange held = newest.offsets();
+  const Offset shared = end_shared_with(link, fingerprints, newest);
+  const Offset released = std::max(link.verified, deletions.elsewhere);
+  OffsetRange offsets{std::max(log.start_offset(), deletions.start), log.end_offset()};
+
+  // The other replicas have all records after the end of an archive, unless that has gone back.
+  const bool was_erased = held.end == Offset{} && fingerprints.origin() == 0 &&
+                          broker.supports(Feature::archive_histories);
+  const bool has_lost_its_end = std::max(released, fingerprints.end_of(newest.history())) >
+                                std::max(held.end, deletions.start);
+  if (shared == offset_max && !was_erased && !has_lost_its_end)
+    offsets.end = std::min(offsets.end, held.end);
+
+  const OffsetRange gone{offsets.begin, std::min(held.begin, offsets.end)};
+  if (gone.begin < gone.end && have_expired(log, gone, newest, std::min(released, shared),
+                                            deletions.total, broker.options.environment->now()))
+    offsets.begin = gone.end;
+  return without_objects(offsets, newest, shared);
 }
 
 }  // namespace varve::inline v0::stream

@@ -82,7 +82,7 @@ Result<Uploader::Decision> Uploader::decide(Partition& partition, const Partitio
   if (match.rest != HistoryMatch::Rest::none || !match.newest)
     fork_at(match.agreed, "the log belongs to an earlier history");
   // A backup that was restored to undo a deletion must get its records archived again.
-  if (undoes_deletion(match.archive, local, total, context_.broker.options.environment->now())) {
+  if (undoes_deletion(match, local, total, context_.broker.options.environment->now())) {
     fork_at(std::min(match.agreed, local.start),
             fmt::format("it has deleted the offsets below {}", held.begin.value));
   }
@@ -128,7 +128,8 @@ Result<Uploader::Outcome> Uploader::upload(Partition& partition, tier::Archive& 
         segment.offsets.end <= as_offset(view.stable) && ++due <= segments_per_turn)
       until = segment.offsets.end;
   }
-  if (due == 0 && pushed_) return Outcome::done;
+  const bool lacks_origin = link_.origin == 0 && has_histories(context_);  // after an upgrade
+  if (due == 0 && pushed_ && !lacks_origin) return Outcome::done;
   auto pushed = push(partition, view, archive, until);
   if (!pushed && !is_outage(pushed.error()) && as_offset(deleted_) != deleted)
     return Outcome::more;  // DeleteRecords came

@@ -153,7 +153,7 @@ class S3(AnyService, unittest.TestCase):
             self.assertTrue(server.events("tier_unreachable"))
             self.assertEqual(kcat(server, "-C", "-o", "beginning", "-e"), b"local\n")
 
-    def restore_after_a_trim(self, lines, missed, before):
+    def restore_after_a_trim(self, lines, missed, before, moves=False):
         """Returns the leader, and a follower that has all of `lines` and none of `missed`."""
         cluster = self.enterContext(Cluster(3, {
             "tier.url": self.url, "tier.interval": "100ms",
@@ -176,6 +176,11 @@ class S3(AnyService, unittest.TestCase):
         produce(first, missed)
         topic("alter", "--config", "local.retention.bytes=1")
         wait_until(lambda: max(map(local_bytes, (first, second))) < LOCAL_BYTES // 2, "the uploads")
+        if moves:
+            kept = ",".join(map(str, replicas[:2]))
+            varve("partition", "reassign", first.listen, "events", 0, "--to", kept)
+            wait_until(lambda: len(cluster.partitions("--topic", "events")[0]["replicas"]) == 2,
+                       "the move")
         cluster.restart(lambda node: shutil.copytree(node.directory, node.root / "backup"))
         topic("trim", "--before", before)
         archive = f"{self.url}/partitions/{next(first.directory.glob('events-0.*')).name}"
@@ -189,6 +194,14 @@ class S3(AnyService, unittest.TestCase):
         _, late = self.restore_after_a_trim(lines, missed=lines, before=3000)
         (event,) = wait_until(lambda: late.events("replica_kept"), "the kept copy")
         self.assertIn("[0, 2000)", event["reason"])
+        saved = varve("read", late.directory / event["copy"], "--until", 1000).stdout.encode()
+        self.assertTrue(saved == b"".join(lines[:1000]))
+
+    def test_restored_records_of_a_moved_replica_are_kept(self):
+        lines = [b"%0999d\n" % number for number in range(2000)]
+        _, late = self.restore_after_a_trim(lines, missed=lines, before=3000, moves=True)
+        (event,) = wait_until(lambda: late.events("replica_kept"), "the kept copy")
+        self.assertIn("the archive lacks", event["reason"])
         saved = varve("read", late.directory / event["copy"], "--until", 1000).stdout.encode()
         self.assertTrue(saved == b"".join(lines[:1000]))
 

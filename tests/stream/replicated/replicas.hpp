@@ -117,6 +117,7 @@ class Replicas {
   Replicas& operator=(const Replicas&) = delete;
   ~Replicas() {
     confirmations.open();
+    deletions.open();
     if (script) script->results.open();
     for (std::size_t i = 0; i < count; ++i) stop(i);
   }
@@ -183,6 +184,7 @@ class Replicas {
     }));
     return found;
   }
+  const Context& context(std::size_t i) const { return *nodes_.at(i).context; }
   std::size_t follower() { return (leader() + 1) % count; }
 
   void make_leader(std::size_t i) {
@@ -270,6 +272,7 @@ class Replicas {
   std::atomic<Errc> rewinds{Errc::none};
   std::atomic<bool> owes_markers{true};
   Gate confirmations;
+  Gate deletions;
   // Which replicas answer a request for their producers. The others never reply.
   std::atomic<bool> leader_donates{true};
   std::atomic<bool> followers_donate{true};
@@ -313,10 +316,12 @@ class Replicas {
       done({rewinds.load()});
     };
     ports.store_start_offset = [this](auto&&, auto&&, std::int64_t offset, const auto& done) {
-      start_offset_ = offset;
-      for (std::size_t each = 0; each < count; ++each)
-        if (const auto partition = at(each)) partition->set_start_offset(offset);
-      done(Status());
+      deletions.pass([this, offset, done] {
+        start_offset_ = offset;
+        for (std::size_t each = 0; each < count; ++each)
+          if (const auto partition = at(each)) partition->set_start_offset(offset);
+        done(Status());
+      });
     };
     ports.fetch_producers = [this](const std::string& from, auto&&, auto&&, const auto& done) {
       const auto position = std::find(founders_.begin(), founders_.end(), from) - founders_.begin();
@@ -351,7 +356,7 @@ class Replicas {
         if (at(other)) return false;
       return at(i) != nullptr;
     };
-    return {scan, write, is_controller};
+    return {scan, write, is_controller, {}, [](const Done<Status>& done) { done({}); }};
   }
 
   const TopicPartition id_{"t", 0};

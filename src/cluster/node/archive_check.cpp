@@ -1,0 +1,77 @@
+#include "cluster/node/archive_check.hpp"
+
+#include <fmt/format.h>
+
+#include "cluster/node/replica_files.hpp"
+#include "stream/topic/topic_settings.hpp"
+#include "varve/detail/base/log_error.hpp"
+#include "varve/detail/base/system_error.hpp"
+#include "varve/detail/base/try.hpp"
+
+namespace varve::inline v0::cluster {
+namespace {
+
+constexpr int intervals_between_attempts = 5;
+
+}  // namespace
+
+ArchiveCheck::Verdict ArchiveCheck::advance(const LocalReplica& replica, InOutage in_outage) {
+  const auto entry = checks_.find(replica.group);
+  const TopicRecord* const topic = core_.metadata->topic(replica.group.topic);
+  const Assignment* const assignment = core_.metadata->assignment(replica.group);
+  if (entry == checks_.end() || !ports_.tiering || topic == nullptr || assignment == nullptr ||
+      !stream::is_tiered(topic->config))
+    return {};
+
+  const Check& check = *entry->second;
+  if (check.found && check.found->has_value()) {
+    const OffsetRange unique = **check.found;
+    if (stream::as_number(unique.end) <= assignment->start_offset) return {};
+    return {.keep_because = fmt::format("the archive lacks records that it has, within the offsets "
+                                        "[{}, {})",
+                                        unique.begin.value, unique.end.value)};
+  }
+  if (check.found && (check.unreadable || in_outage == InOutage::keep)) {
+    return {.keep_because = "it could not be compared with the archive: " +
+                            detail::without_advice(check.found->error().message())};
+  }
+  if (!check.running && Clock::now() >= check.retry_at) start(replica, entry->second);
+  return {.waiting = true};
+}
+
+void ArchiveCheck::start(const LocalReplica& replica, const std::shared_ptr<Check>& check) {
+  const Assignment& assignment = *core_.metadata->assignment(replica.group);
+  const auto settings = stream::resolve_settings(core_.metadata->topic(replica.group.topic)->config,
+                                                 core_.broker.options, assignment.factor);
+  const stream::Deletions deletions{stream::as_offset(assignment.start_offset),
+                                    settings ? settings->retention : Retention()};
+  const auto finish = core_.on_strand<Check>([this, replica, check](Check outcome) {
+    const GroupId group = replica.group;
+    if (!outcome.found->has_value()) {
+      if (!check->found) {
+        core_.broker.log(
+            LogLevel::warn, "tier_replica_unchecked",
+            {{"folder", folder_of(replica)}, {"error", outcome.found->error().message()}});
+      }
+      const Millis pause = intervals_between_attempts * core_.broker.options.tier.interval;
+      outcome.retry_at = Clock::now() + pause;
+      core_.post_after(pause, [this, group] { on_progress_(group); });
+    }
+    *check = std::move(outcome);
+    on_progress_(group);
+  });
+  const auto examine = [this, replica, deletions]() -> Check {
+    const auto log = open_for_reading(core_.broker, replica);
+    if (log) return {.found = ports_.tiering->find_unarchived(folder_of(replica), *log, deletions)};
+    if (!may_have_segments(core_.broker, replica)) return {.found = OffsetRange()};
+    return {.unreadable = !detail::is_transient(log.error()), .found = log.error()};
+  };
+  check->running = true;
+  ports_.tiering->post([this, examine, finish] {
+    Check outcome{.found = Error(std::make_error_code(std::errc::not_enough_memory))};
+    (void)detail::guarded([&] { outcome = examine(); });
+    if (!core_.broker.closed) finish(std::move(outcome));  // a stop is no reason to keep it
+  });
+}
+
+}  // namespace varve::inline v0::cluster
