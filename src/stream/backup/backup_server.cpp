@@ -221,8 +221,8 @@ Result<BackupAnswer> BackupServer::prepare_partition(const BackupStep& step,
   PreparedLog& log = *session->log;
   lock.unlock();
   return log.prepare(step, [&](const auto& to) -> Result<void> {
-    const std::int64_t evicted = held.hold ? held.hold->evicted_below() : 0;
-    auto written = write_partition(context_, view, step.partition, evicted, to);
+    const std::int64_t deleting = held.hold ? held.hold->deleting_below() : 0;
+    auto written = write_partition(context_, view, step.partition, deleting, to);
     // Without the hold, records that the copy lacks may have replaced earlier ones.
     const bool was_held =
         held.hold && held.token == step.partition.hold && held.hold->is_unbroken();

@@ -10,7 +10,7 @@
 namespace varve::inline v0::stream {
 
 PartitionHold::PartitionHold(const std::shared_ptr<Partition>& partition)
-    : partition_(partition), evicted_below_(partition->evicted_below()) {
+    : partition_(partition), deleting_below_(partition->deleting_below()) {
   ++partition->backups();
 }
 
@@ -39,7 +39,7 @@ bool PartitionHold::is_unbroken() const {
 }
 
 Result<void> write_partition(const Context& context, const PartitionView& view,
-                             const BackupPartition& wanted, std::int64_t evicted_below,
+                             const BackupPartition& wanted, std::int64_t deleting_below,
                              const std::shared_ptr<StorageBackend>& to) {
   // After a forced recovery, the same offsets may have other records.
   if (!view.log || find_epoch_end(view, wanted.leader_epoch).offset < wanted.end)
@@ -47,7 +47,7 @@ Result<void> write_partition(const Context& context, const PartitionView& view,
   VARVE_TRY_ASSIGN(const SnapshotReport taken,
                    view.log->core().snapshot(*to, {.time_percent = 100}));
   const Offset start = std::max(as_offset(wanted.start), taken.offsets.begin);
-  if (as_number(start) > std::max(wanted.start, std::min(evicted_below, wanted.end)))
+  if (as_number(start) > std::max(wanted.start, std::min(deleting_below, wanted.end)))
     return Error(backup_state_lost, "records were deleted before they were copied");
 
   Options options;

@@ -24,21 +24,22 @@ class PartitionHold {
   // Whether the replica has led ever since pin().
   bool is_unbroken() const;
 
-  // Partition::evicted_below() when the hold began. A replica deletes those records some seconds
+  // Partition::deleting_below() when the hold began. A replica deletes those records some seconds
   // later, and no pin stops that.
-  std::int64_t evicted_below() const { return evicted_below_; }
+  std::int64_t deleting_below() const { return deleting_below_; }
 
  private:
   const std::weak_ptr<Partition> partition_;
-  const std::int64_t evicted_below_;
+  const std::int64_t deleting_below_;
   std::int32_t leader_epoch_ = -1;
   std::optional<Pin> pin_;
 };
 
-// Makes `to` a closed, unreplicated log with the offsets of `wanted`. Those below `evicted_below`
+// Makes `to` a closed, unreplicated log with the offsets of `wanted`. Those below `deleting_below`
 // may be missing. Blocks. Errors: backup_state_lost if others are, or those of Log::snapshot().
 VARVE_EXPORT Result<void> write_partition(const Context& context, const PartitionView& view,
-                                          const BackupPartition& wanted, std::int64_t evicted_below,
+                                          const BackupPartition& wanted,
+                                          std::int64_t deleting_below,
                                           const std::shared_ptr<StorageBackend>& to);
 
 }  // namespace varve::inline v0::stream

@@ -1,4 +1,5 @@
 // Deletion, compaction and tiering in a replicated partition, and replicas that join afterwards.
+#include "stream/backup/partition_hold.hpp"
 #include "stream/replicated/replicas.hpp"
 #include "support/temp_dir.hpp"
 
@@ -42,6 +43,27 @@ TEST_CASE("replica: DeleteRecords holds on every replica", "[stream]") {
   CHECK(group.offset(ListOffset::earliest).offset == 7);
   CHECK(group.read().size() == 5);
   await_trimmed(group, 7);
+}
+
+TEST_CASE("replica: a backup that begins during a deletion copies the rest", "[stream]") {
+  Replicas group;
+  group.fill(12);
+  const std::size_t leader = group.leader();
+  const auto partition = group.at(leader);
+  group.deletions.close();
+  partition->handle(DeleteRecords{.offset = 7}, [](const OffsetResult&) {});
+  REQUIRE(comes_true([&] { return group.deletions.holds_any(); }));
+  PartitionHold hold(partition);
+  BackupPartition held;
+  hold.pin(partition->view(), held).value();
+  group.deletions.open();
+  await_trimmed(group, 7);
+  const auto copy = make_memory_storage();
+  write_partition(group.context(leader), partition->view(), held, hold.deleting_below(), copy)
+      .value();
+  const Log log = Log::open(copy).value();
+  CHECK(log.start_offset() == Offset{7});
+  CHECK(log.end_offset() == Offset{12});
 }
 
 TEST_CASE("replica: one that joins a trimmed log has the right producers and transactions",
