@@ -4,6 +4,8 @@
 #include "cluster/test_cluster.hpp"
 #include "cluster/unfinished_upgrade.hpp"
 #include "raft/protocol/envelope.hpp"
+#include "stream/transaction/restores.hpp"
+#include "varve/file_storage.hpp"
 
 namespace varve::cluster {
 namespace {
@@ -47,6 +49,38 @@ TEST_CASE("restore guard: a restore during an upgrade stops release 0.1", "[clus
   CHECK_FALSE(admits_first_release(nodes, nodes.join()));
 }
 
+TEST_CASE("restore guard: a coordinator without a stamp fences once", "[cluster][history]") {
+  TestCluster nodes;
+  nodes.start();
+  undo_upgrade(nodes);
+  nodes.stop_all();
+  std::vector<std::unique_ptr<StorageLock>> locks;  // so that there is no coordinator yet
+  for (const std::int32_t id : {1, 2, 3}) {
+    const std::filesystem::path directory = nodes.node(id).directory;
+    replace_by_copy(directory);
+    locks.push_back(open_file_storage(directory / "_coordinator", false).value()->lock().value());
+  }
+  nodes.start({1, 2, 3});
+  const auto noted = [&] {
+    int sum = 0;
+    for (const std::int32_t id : {1, 2, 3}) sum += nodes.node(id).events->count("restore_noted");
+    return sum;
+  };
+  const auto restart = [&] {
+    nodes.stop_all();
+    locks.clear();
+    const int before = noted();
+    for (const std::int32_t id : {1, 2, 3})
+      std::filesystem::remove_all(nodes.node(id).directory / "_stamp");
+    nodes.start({1, 2, 3});
+    REQUIRE(
+        comes_true([&] { return nodes.service(1).ask(stream::InitProducer{"id"}).status.ok(); }));
+    return noted() - before;
+  };
+  CHECK(restart() > 0);
+  CHECK(restart() == 0);
+}
+
 TEST_CASE("restore guard: a restart or one moved node keeps release 0.1", "[cluster][history]") {
   TestCluster nodes;
   nodes.start();
@@ -65,9 +99,10 @@ TEST_CASE("restore guard: a restart or one moved node keeps release 0.1", "[clus
 
 TEST_CASE("restore guard: its record and greeting keep their encoding", "[formats]") {
   const auto greeting = raft::encode(raft::Hello{7, "c", "a:1", 0, true});
-  check_golden(
-      {{"cluster", *put(ClusterRecord{3, 2}).value}, {"greeting", std::string(text(greeting))}},
-      "restore_guard_level2.txt");
+  check_golden({{"cluster", *put(ClusterRecord{3, 2}).value},
+                {"greeting", std::string(text(greeting))},
+                {stream::restore_entry().key, *stream::restore_entry().value}},
+               "restore_guard_level2.txt");
   Metadata metadata;
   REQUIRE(metadata.apply({put(ClusterRecord{3, 2})}, 1));
   CHECK(metadata.level_min() == 2);

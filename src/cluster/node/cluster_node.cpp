@@ -6,6 +6,7 @@
 #include "cluster/metadata/backup_metadata.hpp"
 #include "stream/node/disk_keeper.hpp"
 #include "stream/topic/topic_rules.hpp"
+#include "stream/transaction/restores.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::cluster {
@@ -37,6 +38,7 @@ stream::ReplicatedCoordinator::Ports ClusterNode::coordinator_ports() {
   ports.write_marker = std::bind_front(&Peers::write_marker, &peers_);
   ports.backup = [this](auto& sent, const auto& stores) { backups().serve(sent, stores); };
   ports.recoveries = [this] { return recoveries(coordinator_group); };
+  ports.was_restored = [this] { return !catalog_.scan(stream::restore_prefix).empty(); };
   return ports;
 }
 

@@ -6,6 +6,7 @@
 
 #include "cluster/metadata/record_format.hpp"
 #include "stream/base/unsupported.hpp"
+#include "stream/transaction/restores.hpp"
 
 namespace varve::inline v0::cluster {
 namespace {
@@ -144,7 +145,7 @@ void Controller::pump() {
     for (const JobPtr& job : std::exchange(jobs_, {})) job->done({not_controller()});
     return;
   }
-  if (writing_ || !found() || raise_level() || raise_level_min()) return;
+  if (writing_ || !found() || raise_level_min() || raise_level()) return;
   if (core_.ready && std::exchange(maintenance_due_, false)) {
     if (Plan plan = planner().maintain(); !plan.changes.empty())
       return write(std::move(plan), nullptr);
@@ -190,7 +191,10 @@ bool Controller::raise_level_min() {
   ClusterRecord cluster = *core_.metadata->cluster();
   if (*required == cluster.level_min) return false;
   cluster.level_min = *required;
-  write({{put(cluster)}}, nullptr);
+  Plan plan{{put(cluster)}};
+  // A node that ran release 0.1 has no stamp to tell it so, and may become the coordinator.
+  if (*required > core_.metadata->level()) plan.changes.push_back(stream::restore_entry());
+  write(std::move(plan), nullptr);
   return true;
 }
 

@@ -122,10 +122,11 @@ class ReplicatedCoordinator::Session : public std::enable_shared_from_this<Sessi
   void start() {
     const std::string recoveries = encode_recoveries(ports_.recoveries ? ports_.recoveries() : 0);
     const auto stored = table_->get(recoveries_key);
-    const auto restore = Restore::find(context_, *table_, shard_.transactions().size() != 0);
+    const auto restore = Restore::find(context_, *table_, shard_.transactions().size() != 0,
+                                       ports_.was_restored && ports_.was_restored());
     // Until these are stored, a successor fences the producers again.
     const auto on_fenced = [this, recoveries, stored, restore] {
-      if (restore.entry) table_->write(leadership_, {*restore.entry}, nullptr);
+      if (!restore.entries.empty()) table_->write(leadership_, restore.entries, nullptr);
       Restore::confirm(context_);
       if (stored != recoveries) table_->write(leadership_, {{recoveries_key, recoveries}}, nullptr);
     };

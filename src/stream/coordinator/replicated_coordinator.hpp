@@ -50,6 +50,8 @@ class VARVE_EXPORT ReplicatedCoordinator {
     std::function<std::uint32_t()> recoveries{};
     // Optional. BackupServer::serve.
     std::function<void(Sent<CoordinatorBackup>&, const CoordinatorStores&)> backup{};
+    // Optional. Whether the metadata has restore_entry().
+    std::function<bool()> was_restored{};
   };
 
   ReplicatedCoordinator(Context& context, Ports ports);

@@ -71,7 +71,7 @@ class LocalNode final : public BrokerNode {
     VARVE_TRY(shard_.load());
     const auto restore = Restore::find(context_, metadata_, shard_.transactions().size() != 0);
     shard_.transactions().start(restore.needs_fencing(), [this, restore] {
-      if (restore.entry) metadata_.write({*restore.entry}, nullptr);
+      if (!restore.entries.empty()) metadata_.write(restore.entries, nullptr);
       Restore::confirm(context_);
     });
     VARVE_TRY(start_disk_keeper(context_, [this] { return catalog_.partitions(); }));

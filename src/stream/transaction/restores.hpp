@@ -1,8 +1,8 @@
 // Restore: a start on data that may lack the beginning of the producers' transactions.
 #pragma once
 
-#include <optional>
 #include <string>
+#include <vector>
 
 #include "stream/base/context.hpp"
 #include "stream/format/wire.hpp"
@@ -12,16 +12,25 @@ namespace varve::inline v0::stream {
 
 inline constexpr const char* restore_prefix = "restore/";
 
+// Says that the producers were fenced for that restore. Without a name, it is for one that a cluster
+// has noticed during its upgrade. The same entry in the cluster's metadata asks for that.
+inline KeyValue restore_entry(const std::string& name = {}) {
+  return {restore_prefix + name, WireWriter::versioned().take()};
+}
+
 struct Restore {
   // There is one if the directory is a copy, or `table` lacks BrokerOptions::restore_name.
   // `has_producers`: there are transactional ids, which a restore could harm.
-  static Restore find(Context& context, const auto& table, bool has_producers) {
+  // `is_noticed`: the cluster's metadata has restore_entry().
+  static Restore find(Context& context, const auto& table, bool has_producers,
+                      bool is_noticed = false) {
     const std::string& name = context.options.restore_name;
-    const std::string key = restore_prefix + name;
     Restore found{context.stamp.is_copy()};
-    if (!name.empty() && !table.get(key)) found.entry = {key, WireWriter::versioned().take()};
+    const bool is_named = !name.empty() && !table.get(restore_entry(name).key);
+    if (is_named) found.entries.push_back(restore_entry(name));
+    if (is_noticed && !table.get(restore_entry().key)) found.entries.push_back(restore_entry());
     if (found.needs_fencing()) {
-      context.log(LogLevel::warn, "restore_noted", {{"name", found.entry ? name : std::string()}});
+      context.log(LogLevel::warn, "restore_noted", {{"name", is_named ? name : std::string()}});
     } else if (has_producers && !context.stamp.is_known()) {
       context.log(LogLevel::warn, "restore_unknown",
                   {{"advice",
@@ -31,7 +40,7 @@ struct Restore {
     return found;
   }
 
-  bool needs_fencing() const { return is_copy || entry; }
+  bool needs_fencing() const { return is_copy || !entries.empty(); }
 
   // Call it at every start of the transaction coordinator, once any fencing is stored.
   static void confirm(Context& context) {
@@ -39,7 +48,7 @@ struct Restore {
   }
 
   bool is_copy = false;
-  std::optional<KeyValue> entry{};  // to store once the producers are fenced
+  std::vector<KeyValue> entries{};  // to store once the producers are fenced
 };
 
 }  // namespace varve::inline v0::stream
