@@ -171,7 +171,8 @@ class S3(AnyService, unittest.TestCase):
         replicas = cluster.partitions("--topic", "events")[0]["replicas"]
         first, second, late = sorted(cluster.nodes, key=lambda n: replicas.index(cluster.id_of(n)))
         produce(first, lines)
-        wait_until(lambda: local_bytes(late) > 2_000_000, "the third copy")
+        wait_until(lambda: any(f"[0, {len(lines)})" in varve("info", folder, check=False).stdout
+                               for folder in late.directory.glob("events-0.*")), "the third copy")
         late.stop()
         produce(first, missed)
         topic("alter", "--config", "local.retention.bytes=1")
@@ -189,21 +190,23 @@ class S3(AnyService, unittest.TestCase):
         cluster.restart(restore)
         return first, late
 
+    def check_kept_copy(self, copy, lines):
+        varve("cluster", "recover", copy, "--yes")  # it may not have learned of the last commits
+        self.assertTrue(varve("read", copy).stdout.encode() == b"".join(lines))
+
     def test_restored_records_of_a_lagging_follower_are_kept(self):
         lines = [b"%0999d\n" % number for number in range(2000)]
         _, late = self.restore_after_a_trim(lines, missed=lines, before=3000)
         (event,) = wait_until(lambda: late.events("replica_kept"), "the kept copy")
         self.assertIn("[0, 2000)", event["reason"])
-        saved = varve("read", late.directory / event["copy"], "--until", 1000).stdout.encode()
-        self.assertTrue(saved == b"".join(lines[:1000]))
+        self.check_kept_copy(late.directory / event["copy"], lines)
 
     def test_restored_records_of_a_moved_replica_are_kept(self):
         lines = [b"%0999d\n" % number for number in range(2000)]
         _, late = self.restore_after_a_trim(lines, missed=lines, before=3000, moves=True)
         (event,) = wait_until(lambda: late.events("replica_kept"), "the kept copy")
         self.assertIn("the archive lacks", event["reason"])
-        saved = varve("read", late.directory / event["copy"], "--until", 1000).stdout.encode()
-        self.assertTrue(saved == b"".join(lines[:1000]))
+        self.check_kept_copy(late.directory / event["copy"], lines)
 
     def test_restored_records_of_a_follower_can_be_saved(self):
         lines = [b"%0999d\n" % number for number in range(2000)]
