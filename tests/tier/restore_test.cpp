@@ -202,6 +202,12 @@ TEST_CASE("restore: a size limit that the backup had not reached deletes nothing
   const std::string first = site.segments().at(0);
   SECTION("records were deleted") { site.delete_records(12); }
   SECTION("later records made them expire") { site.write("undone", 60); }
+  SECTION("the undone objects alone exceed it") {
+    site.alter(Site::tiered("-1"));
+    site.write("undone", 120);
+    site.await_archived();
+    site.delete_records(12);
+  }
   REQUIRE(comes_true([&] { return !site.has_all({first}); }));
   site.restore("old");
   site.start();
@@ -211,6 +217,8 @@ TEST_CASE("restore: a size limit that the backup had not reached deletes nothing
     });
   }));
   CHECK(site.read() == before);
+  // With a second fork, local retention could have deleted the records in between.
+  if (site.is_single()) CHECK(site.events("tier_history_forked") == 1);
 }
 
 TEST_CASE("restore: one old timestamp does not make earlier records expire", "[tier]") {
