@@ -9,8 +9,7 @@
 
 namespace varve::inline v0::stream {
 
-PartitionHold::PartitionHold(const std::shared_ptr<Partition>& partition)
-    : partition_(partition), deleting_below_(partition->deleting_below()) {
+PartitionHold::PartitionHold(const std::shared_ptr<Partition>& partition) : partition_(partition) {
   ++partition->backups();
 }
 
@@ -20,6 +19,8 @@ PartitionHold::~PartitionHold() {
 
 Result<void> PartitionHold::pin(const PartitionView& view, BackupPartition& held) {
   VARVE_TRY(view.status.result());
+  // The view has passed the partition's strand, so no deletion can begin any more.
+  if (const auto partition = partition_.lock()) deleting_below_ = partition->deleting_below();
   held.start = view.local_start;
   held.end = view.high_watermark;
   held.leader_epoch = leader_epoch_ = view.leader_epoch;

@@ -17,20 +17,20 @@ class PartitionHold {
   PartitionHold& operator=(const PartitionHold&) = delete;
   ~PartitionHold();
 
-  // Stops retention too, and fills in the offsets and the epoch of `held`. Call it once, with a view
-  // that is newer than this object.
+  // Stops retention too, and fills in the offsets and the epoch of `held`. Call it once, with a
+  // view from a Partition::with_view() that began after this object was created.
   Result<void> pin(const PartitionView& view, BackupPartition& held);
 
   // Whether the replica has led ever since pin().
   bool is_unbroken() const;
 
-  // Partition::deleting_below() when the hold began. A replica deletes those records some seconds
+  // Partition::deleting_below() at the time of pin(). A replica deletes those records some seconds
   // later, and no pin stops that.
   std::int64_t deleting_below() const { return deleting_below_; }
 
  private:
   const std::weak_ptr<Partition> partition_;
-  const std::int64_t deleting_below_;
+  std::int64_t deleting_below_ = 0;
   std::int32_t leader_epoch_ = -1;
   std::optional<Pin> pin_;
 };

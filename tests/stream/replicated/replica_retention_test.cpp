@@ -50,16 +50,22 @@ TEST_CASE("replica: a backup that begins during a deletion copies the rest", "[s
   group.fill(12);
   const std::size_t leader = group.leader();
   const auto partition = group.at(leader);
+  // The hold may also begin just after the deletion has found that there is none.
+  const bool is_racing = GENERATE(false, true);
+  std::optional<PartitionHold> hold;
+  if (is_racing) hold.emplace(partition);
   group.deletions.close();
+  if (is_racing) --partition->backups();
   partition->handle(DeleteRecords{.offset = 7}, [](const OffsetResult&) {});
   REQUIRE(comes_true([&] { return group.deletions.holds_any(); }));
-  PartitionHold hold(partition);
+  if (is_racing) ++partition->backups();
+  if (!is_racing) hold.emplace(partition);
   BackupPartition held;
-  hold.pin(partition->view(), held).value();
+  hold->pin(partition->view(), held).value();
   group.deletions.open();
   await_trimmed(group, 7);
   const auto copy = make_memory_storage();
-  write_partition(group.context(leader), partition->view(), held, hold.deleting_below(), copy)
+  write_partition(group.context(leader), partition->view(), held, hold->deleting_below(), copy)
       .value();
   const Log log = Log::open(copy).value();
   CHECK(log.start_offset() == Offset{7});
