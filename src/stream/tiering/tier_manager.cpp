@@ -105,14 +105,7 @@ class TierManager final : public Tiering {
 
   Result<OffsetRange> find_unarchived(const std::string& folder, const Log& log,
                                       const Deletions& deletions) override {
-    if (std::max(log.start_offset(), deletions.start) >= log.end_offset()) return OffsetRange();
-    const std::stop_token stop = context_.stop.get_token();
-    VARVE_TRY_ASSIGN(const auto fingerprints, Fingerprints::list(*context_.store, folder, stop));
-    VARVE_TRY_ASSIGN(const auto newest, open_archive(context_, folder, nullptr, stop));
-    VARVE_TRY_ASSIGN(const OffsetRange unique,
-                     unarchived_part(context_.broker, fingerprints, newest, log, deletions));
-    if (!unique.empty()) VARVE_TRY(context_.metadata->sync());
-    return unique;
+    return unarchived_part(context_, folder, log, deletions, context_.stop.get_token());
   }
 
   Result<std::optional<Continuation>> find_continuation(const std::string& folder,

@@ -174,8 +174,9 @@ Result<TieredPartition::Unchecked> TieredPartition::list(const std::string& fold
   return Unchecked{std::move(archive), drops};
 }
 
-Result<Fingerprints> TieredPartition::list_fingerprints() const {
-  return Fingerprints::list(*context_.store, folder_, stop_.get_token());
+Result<OffsetRange> TieredPartition::find_unarchived(const Log& log,
+                                                     const Deletions& deletions) const {
+  return unarchived_part(context_, folder_, log, deletions, stop_.get_token());
 }
 
 // Returns false if the listing is outdated. A reader's does not replace the leader's.
@@ -204,7 +205,8 @@ Result<TieredPartition::Matched> TieredPartition::list_and_match(Partition& part
                                                                  MatchDepth depth) {
   const PartitionView before = partition.replica_view();
   VARVE_TRY_ASSIGN(const Unchecked listed, list(folder_));
-  VARVE_TRY_ASSIGN(const auto fingerprints, list_fingerprints());
+  VARVE_TRY_ASSIGN(const auto fingerprints,
+                   Fingerprints::list(*context_.store, folder_, stop_.get_token()));
   const PartitionView view = partition.replica_view();
   if (!view.log || view.log != before.log) return varve::Errc::closed;
   VARVE_TRY_ASSIGN(const LocalHistory local, local_history(partition, view, deleted_));

@@ -74,10 +74,9 @@ class TieredPartition : public PartitionArchive,
     std::uint64_t drops = 0;  // see `listings_dropped_`
   };
   Result<Unchecked> list(const std::string& folder);
-  Result<Fingerprints> list_fingerprints() const;
+  Result<OffsetRange> find_unarchived(const Log& log, const Deletions& deletions) const;
 
   const Context& broker() const { return context_.broker; }
-  TierRecords& metadata() const { return *context_.metadata; }
   Retention total() const;
 
   std::mutex start_mutex_;  // to change `deleted_`, which is stored first

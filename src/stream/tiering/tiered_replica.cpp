@@ -5,7 +5,6 @@
 #include <fmt/format.h>
 
 #include "stream/tiering/kept_records.hpp"
-#include "stream/tiering/undone_deletion.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {
@@ -79,12 +78,8 @@ Result<bool> TieredReplica::adopt_history(const Partition& partition, const Part
 // The log may end in open transactions or in records that it does not know to be committed, which
 // cannot be uploaded. So the node keeps the whole replica, as it does one that has diverged.
 Result<void> TieredReplica::examine_before_reset(Partition& partition, const Log& log, Offset end) {
-  VARVE_TRY_ASSIGN(const auto fingerprints, list_fingerprints());
-  VARVE_TRY_ASSIGN(const Unchecked newest, list(folder()));
   const Deletions deletions{as_offset(partition.deleted_below()), total(), end};
-  VARVE_TRY_ASSIGN(const OffsetRange unique,
-                   unarchived_part(broker(), fingerprints, newest.archive, log, deletions));
-  if (!unique.empty()) VARVE_TRY(metadata().sync());  // they may have just expired
+  VARVE_TRY_ASSIGN(const OffsetRange unique, find_unarchived(log, deletions));
   // A closed log cannot tell the age of its records.
   const PartitionView after = partition.replica_view();
   if (!after.log || &after.log->core() != &log) return varve::Errc::closed;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "stream/tiering/continuation.hpp"
 #include "stream/tiering/overdue_retention.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/stream/codec.hpp"
@@ -90,9 +91,14 @@ bool undoes_deletion(const HistoryMatch& match, const LocalHistory& local, const
          !have_expired(local.log, gone, match.archive, match.agreed, total, now);
 }
 
-Result<OffsetRange> unarchived_part(const Context& broker, const Fingerprints& fingerprints,
-                                    const tier::Archive& newest, const Log& log,
-                                    const Deletions& deletions) {
+Result<OffsetRange> unarchived_part(const TierContext& context, const std::string& folder,
+                                    const Log& log, const Deletions& deletions,
+                                    const std::stop_token& stop) {
+  if (std::max(log.start_offset(), deletions.start) >= log.end_offset()) return OffsetRange();
+  const Context& broker = context.broker;
+  // In this order, so that an upload in between does not look like a lost object.
+  VARVE_TRY_ASSIGN(const auto fingerprints, Fingerprints::list(*context.store, folder, stop));
+  VARVE_TRY_ASSIGN(const auto newest, open_archive(context, folder, nullptr, stop));
   VARVE_TRY_ASSIGN(const auto stored, read_link(log));
   const ArchiveLink link = stored.value_or(ArchiveLink());
   const OffsetRange held = newest.offsets();
@@ -112,7 +118,9 @@ Result<OffsetRange> unarchived_part(const Context& broker, const Fingerprints& f
   if (gone.begin < gone.end && have_expired(log, gone, newest, std::min(released, shared),
                                             deletions.total, broker.options.environment->now()))
     offsets.begin = gone.end;
-  return without_objects(offsets, newest, shared);
+  const OffsetRange unique = without_objects(offsets, newest, shared);
+  if (!unique.empty()) VARVE_TRY(context.metadata->sync());
+  return unique;
 }
 
 }  // namespace varve::inline v0::stream

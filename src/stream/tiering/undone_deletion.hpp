@@ -1,7 +1,11 @@
 // Finds records that a restore has brought back to a log, and that its archive no longer has.
 #pragma once
 
+#include <stop_token>
+#include <string>
+
 #include "stream/tiering/history_match.hpp"
+#include "stream/tiering/tier_context.hpp"
 
 namespace varve::inline v0::stream {
 
@@ -11,9 +15,10 @@ bool undoes_deletion(const HistoryMatch& match, const LocalHistory& local, const
 
 // For a replica that is about to be emptied or deleted. Returns the smallest range with all of its
 // records that the other replicas may have deleted, that are in no object and that have not expired.
-// `fingerprints` must have been listed before `newest`. Errors: those of the log.
-Result<OffsetRange> unarchived_part(const Context& broker, const Fingerprints& fingerprints,
-                                    const tier::Archive& newest, const Log& log,
-                                    const Deletions& deletions);
+// They may have just expired, so the metadata is then up to date. Errors: those of the log, the
+// store and the metadata.
+Result<OffsetRange> unarchived_part(const TierContext& context, const std::string& folder,
+                                    const Log& log, const Deletions& deletions,
+                                    const std::stop_token& stop);
 
 }  // namespace varve::inline v0::stream
