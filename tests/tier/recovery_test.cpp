@@ -110,6 +110,26 @@ TEST_CASE("recovery: a survivor that is ahead of the archive keeps its records",
   CHECK(site.events("tier_log_continued") + site.events("tier_history_forked") == 0);
 }
 
+TEST_CASE("recovery: a survivor that is moved away is compared with the archive", "[tier]") {
+  Site site(5);
+  site.create(Site::tiered("-1"), {3, 4, 5});
+  site.write("old", 50);
+  site.await_archived();
+  for (const std::int32_t id : {4, 5}) site.nodes.wipe(id);
+  site.nodes.stop(3);
+  site.start();
+  recover_partition(site);
+  site.move_to({3, 4, 5});
+  site.store->go_down();
+  site.nodes.admin().reassign("t", 0, {4, 5}).value();
+  REQUIRE(comes_true(
+      [&] { return site.events("tier_replica_unchecked") > 0 || site.folder(3).empty(); }));
+  CHECK_FALSE(site.folder(3).empty());
+  site.store->before({});
+  CHECK(comes_true([&] { return site.folder(3).empty(); }));
+  CHECK(site.events("replica_kept") == 0);
+}
+
 TEST_CASE("recovery: old copies that end before the start offset accept no records", "[tier]") {
   const cluster::Ids replicas = GENERATE(cluster::Ids{1}, cluster::Ids{1, 2, 3});
   Site site(3);

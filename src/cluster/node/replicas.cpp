@@ -214,6 +214,7 @@ void Replicas::start_renew(const GroupId& group, Slot& slot, const Assignment& w
   }
   const bool recovers = record.generation < wanted.generation;
   const bool survives = recovers && wanted.survivor == core_.self();
+  const bool keeps_files = survives && !wanted.restarts_empty;
   ArchiveCheck::Verdict verdict{.keep_because = reason_to_keep(group, recovers)};
   // The partition lacks a replica until the rebuild, so that does not wait out an outage.
   if (!verdict.keep_because && !recovers)
@@ -225,22 +226,22 @@ void Replicas::start_renew(const GroupId& group, Slot& slot, const Assignment& w
   stream::Tiering* const tiering =
       topic != nullptr && stream::is_tiered(topic->config) ? ports_.tiering.get() : nullptr;
   // Each order leaves a state from which the work is repeated, or is not needed, after a crash.
-  const auto renew = [this, record, recovers, survives, tiering, empty = wanted.restarts_empty,
+  const auto renew = [this, record, recovers, survives, keeps_files, tiering,
                       verdict]() -> Result<void> {
     std::optional<std::string> reason = verdict.keep_because;
     if (!reason && recovers && !survives) reason = reason_to_keep_unchosen(core_.broker, record);
     if (!recovers) VARVE_TRY(core_.local.store(std::vector{record}));
-    VARVE_TRY(survives && !empty ? core_.kept.salvage_if_damaged(folder_of(record))
-                                 : dispose(record, reason));
-    if (survives) VARVE_TRY(make_sole_survivor(core_, record, empty, tiering));
+    VARVE_TRY(keeps_files ? core_.kept.salvage_if_damaged(folder_of(record))
+                          : dispose(record, reason));
+    if (survives) VARVE_TRY(make_sole_survivor(core_, record, !keeps_files, tiering));
     VARVE_TRY(core_.local.unmark_old(record.group));
     return recovers ? core_.local.store(std::vector{record}) : Result<void>();
   };
-  run(group, slot, renew, [this, record, survives](Slot& done) {
+  run(group, slot, renew, [this, record, survives, keeps_files](Slot& done) {
     done.record = record;
     done.discard = done.may_be_restored = false;
     done.keep_because.reset();
-    archive_check_.cancel(record.group);
+    if (!keeps_files) archive_check_.cancel(record.group);
     voter_check_.cancel(record.group);
     damage_.clear(record.group);
     if (!survives) log(LogLevel::warn, "replica_discarded", record);
