@@ -41,6 +41,7 @@ set(sources
     node/replica_files.cpp
     node/replicas.cpp
     node/restore_guard.cpp
+    node/restore_survey.cpp
     node/startup.cpp
     node/steward.cpp
     node/transport.cpp

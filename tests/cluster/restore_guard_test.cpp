@@ -1,6 +1,7 @@
 // The metadata stops release 0.1 after an upgrade or a restore. tests/integration/upgrade runs it.
 #include "cluster/golden_samples.hpp"
 #include "cluster/metadata/record_format.hpp"
+#include "cluster/node/restore_survey.hpp"
 #include "cluster/test_cluster.hpp"
 #include "cluster/unfinished_upgrade.hpp"
 #include "raft/protocol/envelope.hpp"
@@ -21,6 +22,12 @@ void replace_by_copy(const std::filesystem::path& directory) {
   const std::filesystem::path original = directory.string() + ".original";
   std::filesystem::rename(directory, original);
   std::filesystem::copy(original, directory, std::filesystem::copy_options::recursive);
+}
+
+int count_events(TestCluster& nodes, const std::string& name) {
+  int sum = 0;
+  for (const std::int32_t id : {1, 2, 3}) sum += nodes.node(id).events->count(name);
+  return sum;
 }
 
 }  // namespace
@@ -61,11 +68,7 @@ TEST_CASE("restore guard: a coordinator without a stamp fences once", "[cluster]
     locks.push_back(open_file_storage(directory / "_coordinator", false).value()->lock().value());
   }
   nodes.start({1, 2, 3});
-  const auto noted = [&] {
-    int sum = 0;
-    for (const std::int32_t id : {1, 2, 3}) sum += nodes.node(id).events->count("restore_noted");
-    return sum;
-  };
+  const auto noted = [&] { return count_events(nodes, "restore_noted"); };
   const auto restart = [&] {
     nodes.stop_all();
     locks.clear();
@@ -79,6 +82,48 @@ TEST_CASE("restore guard: a coordinator without a stamp fences once", "[cluster]
   };
   CHECK(restart() > 0);
   CHECK(restart() == 0);
+}
+
+TEST_CASE("restore guard: a controller without a stamp asks the others", "[cluster][history]") {
+  const bool is_restored = GENERATE(true, false);
+  TestCluster nodes;
+  nodes.start();
+  undo_upgrade(nodes);
+  const auto has_coordinator = [&] {
+    return nodes.service(3).ask(stream::InitProducer{"id"}).status.ok();
+  };
+  REQUIRE(comes_true(has_coordinator));
+  nodes.stop_all();
+  // Node 3 has stopped last, so it lacks no entry and can win the elections.
+  for (const std::int32_t id : {1, 2, 3}) {
+    if (is_restored) replace_by_copy(nodes.node(id).directory);
+    if (id != 3) nodes.node(id).options.election = 5s;
+    nodes.node(id).options.balance_delay = 1h;
+  }
+  std::filesystem::remove_all(nodes.node(3).directory / "_stamp");
+  nodes.start({1, 2, 3});
+  REQUIRE(comes_true(has_coordinator));
+  CHECK(admits_first_release(nodes, 3) == !is_restored);
+  CHECK((count_events(nodes, "restore_noted") > 0) == is_restored);
+  CHECK(count_events(nodes, "restore_unguarded") == 0);
+}
+
+TEST_CASE("restore guard: the controller needs a majority to rule out a restore", "[cluster]") {
+  using enum NodeStart::State;
+  const auto judge = [](const std::vector<NodeStart::State>& voters, NodeStart::State other) {
+    std::vector<NodeStart> nodes{{other, false}};
+    for (const NodeStart::State state : voters) nodes.push_back({state, true});
+    return judge_start(nodes);
+  };
+  CHECK(judge({unaware, guarding, silent}, silent) == ClusterStart::restored);
+  CHECK(judge({unaware, guarding, first_release}, silent) == ClusterStart::restored);
+  CHECK(judge({unaware, unaware, silent}, guarding) == ClusterStart::restored);
+  CHECK(judge({unaware, guarding, guarding}, ready) == ClusterStart::running);
+  CHECK(judge({unaware, unaware, silent}, silent) == ClusterStart::restarted);
+  CHECK(judge({unaware, first_release, first_release}, guarding) == ClusterStart::restarted);
+  CHECK(judge({unaware, silent, silent}, unaware) == ClusterStart::unknown);
+  CHECK(judge({unaware, guarding, first_release, silent, silent}, silent) == ClusterStart::unknown);
+  CHECK(judge({}, unaware) == ClusterStart::unknown);
 }
 
 TEST_CASE("restore guard: a restart or one moved node keeps release 0.1", "[cluster][history]") {
@@ -101,6 +146,7 @@ TEST_CASE("restore guard: its record and greeting keep their encoding", "[format
   const auto greeting = raft::encode(raft::Hello{7, "c", "a:1", 0, true});
   check_golden({{"cluster", *put(ClusterRecord{3, 2}).value},
                 {"greeting", std::string(text(greeting))},
+                {"question", std::string(text(encode_request({{}, message::IsGuarding{}})))},
                 {stream::restore_entry().key, *stream::restore_entry().value}},
                "restore_guard_level2.txt");
   Metadata metadata;

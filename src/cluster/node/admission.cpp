@@ -49,6 +49,12 @@ void Admission::wait(const std::string& reason) {
   });
 }
 
+void Admission::wait_for_controller(std::string reason) {
+  if (guard_.is_guarding() && core_.metadata->level() == stream::protocol_level_first)
+    reason += "; on restored data, nodes of release 0.1 do not count, so upgrade any of those";
+  wait(reason);
+}
+
 void Admission::start() {
   ++round_;
   const std::vector<std::string>& names = core_.options.join;
@@ -270,9 +276,7 @@ void Admission::enroll(const Contacts& contacts, const Uuid& cluster, std::uint3
     std::string reason = "there is no controller, which needs a majority of the metadata voters";
     for (const Contact& one : contacts)
       if (!one.reply.status.ok()) reason += "; cannot reach " + one.address;
-    if (guard_.is_guarding() && core_.metadata->level() == stream::protocol_level_first)
-      reason += "; on restored data, nodes of release 0.1 do not count, so upgrade any of those";
-    return wait(reason);
+    return wait_for_controller(reason);
   }
   const auto caught_up = in_round<Status>([this](const Status& status) {
     status.ok() ? ports_.on_ready() : wait("copying the metadata from the controller");
@@ -284,7 +288,8 @@ void Admission::enroll(const Contacts& contacts, const Uuid& cluster, std::uint3
         code == stream::Errc::duplicate_broker_registration ||
         code == stream::Errc::invalid_request)
       return ports_.on_refused(response.status.error());
-    if (!response.status.ok()) return wait("registering: " + response.status.message);
+    if (!response.status.ok())
+      return wait_for_controller("registering: " + response.status.message);
     if (ports_.is_damaged()) return ports_.follow_recovery(generation);
     if (core_.identity.is_member())
       return replica_.await(response.value.position, core_.node_timeout(), caught_up);

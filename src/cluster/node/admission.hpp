@@ -68,6 +68,7 @@ class Admission {
   void found(const Contacts& contacts);
   void enroll(const Contacts& contacts, const Uuid& cluster, std::uint32_t generation);
   void wait(const std::string& reason);
+  void wait_for_controller(std::string reason);
   Identity make_identity(const Uuid& cluster, NodeId node) const;
 
   NodeCore& core_;

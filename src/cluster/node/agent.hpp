@@ -124,6 +124,7 @@ class Agent {
               const Respond<stream::MetadataQuorum>& done);
   void handle(const std::string& from, const message::AskRelocation& ask,
               const Respond<raft::Relocation>& done);
+  void handle(const std::string& from, const message::IsGuarding& ask, const Respond<bool>& done);
   void probe_damaged(const GroupId& group, const Respond<ProbeResult>& done);
 
   const stream::PartitionPorts& ports_;
@@ -138,7 +139,7 @@ class Agent {
   Rebuilds rebuilds_;
   Detours detours_;
   StampCheck stamp_check_{core_, gossip_};
-  RestoreGuard restore_guard_{core_};
+  RestoreGuard restore_guard_{core_, steward_};
   MoveThrottle throttle_;
   MetadataReplica metadata_;
   Controller controller_;

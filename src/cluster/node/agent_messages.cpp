@@ -49,7 +49,7 @@ Status Agent::admit(const std::string& from, const Envelope& envelope) {
   if (is_report && (!core_.identity.is_member() || damage_.find(metadata_group) != nullptr))
     admission_.note_claim(from);
   if (failed_ || !core_.identity.is_member() ||
-      (!core_.ready && !is_report && !is_any_of<Execute, Discard, AskRoster>(kind))) {
+      (!core_.ready && !is_report && !is_any_of<Execute, Discard, AskRoster, IsGuarding>(kind))) {
     const NodeStatus status = views_.status();
     return {stream::Errc::broker_not_available,
             fmt::format("{} is not ready: {}", core_.address(),
@@ -250,6 +250,11 @@ void Agent::handle(const std::string& /*from*/, const message::DescribeQuorum& /
 void Agent::handle(const std::string& /*from*/, const message::AskRelocation& /*ask*/,
                    const Respond<raft::Relocation>& done) {
   done({{}, core_.identity.relocation});
+}
+
+void Agent::handle(const std::string& /*from*/, const message::IsGuarding& /*ask*/,
+                   const Respond<bool>& done) {
+  done({{}, restore_guard_.is_guarding()});
 }
 
 void Agent::describe_quorum(Done<Result<stream::MetadataQuorum>> done) {

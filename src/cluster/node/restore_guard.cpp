@@ -1,8 +1,11 @@
 #include "cluster/node/restore_guard.hpp"
 
 #include <algorithm>
+#include <string>
 #include <utility>
 #include <vector>
+
+#include "cluster/node/restore_survey.hpp"
 
 namespace varve::inline v0::cluster {
 namespace {
@@ -15,6 +18,7 @@ constexpr std::uint32_t restore_level = stream::protocol_level_first + 1;
 void RestoreGuard::open() {
   may_be_restored_ = core_.broker.stamp.is_copy() || !core_.broker.options.restore_name.empty();
   set_guarding(may_be_restored_);
+  undecided_ = true;
 }
 
 void RestoreGuard::set_guarding(bool guarding) {
@@ -22,8 +26,13 @@ void RestoreGuard::set_guarding(bool guarding) {
   core_.transport.exclude_first_release(guarding);
 }
 
-void RestoreGuard::note_ready() {
+void RestoreGuard::note_running_cluster() {
   set_guarding(false);
+  undecided_ = false;
+}
+
+void RestoreGuard::note_ready() {
+  note_running_cluster();
   if (!std::exchange(may_be_restored_, false) || core_.metadata->level_min() >= restore_level)
     return;
   core_.broker.log(LogLevel::warn, "restore_unguarded",
@@ -35,27 +44,36 @@ void RestoreGuard::note_ready() {
 
 std::optional<std::uint32_t> RestoreGuard::required_level(stream::Task retry) {
   const std::uint32_t level = std::max(core_.metadata->level(), core_.metadata->level_min());
-  if (!guarding_ || level >= restore_level) return level;
-  if (has_asked_) return restore_level;
-  if (!std::exchange(asking_, true)) look_for_ready_nodes(std::move(retry));
+  if (!undecided_ || level >= restore_level) return level;
+  if (is_restored_) return restore_level;
+  if (!std::exchange(asking_, true)) survey(std::move(retry));
   return std::nullopt;
 }
 
-// A node that was only moved can win an election before its admission has heard of the others.
-void RestoreGuard::look_for_ready_nodes(stream::Task retry) {
-  auto use = [this, retry = std::move(retry)](const std::vector<Response<Greeting>>& replies) {
+// A node that was only moved can win an election before its admission has heard of the others. So
+// can one that ran release 0.1 and therefore has no stamp to show that it was restored.
+void RestoreGuard::survey(stream::Task retry) {
+  auto use = [this, retry = std::move(retry)](const std::vector<NodeStart>& nodes) {
+    const ClusterStart start = judge_start(nodes);
+    if (start == ClusterStart::running) note_running_cluster();
+    is_restored_ = guarding_ || start == ClusterStart::restored;
+    if (!is_restored_ && start == ClusterStart::restarted) undecided_ = false;
+    if (!is_restored_ && undecided_) {
+      return core_.post_after(core_.tick(), [this, retry] {
+        asking_ = false;
+        retry();
+      });
+    }
     asking_ = false;
-    for (const Response<Greeting>& reply : replies)
-      if (reply.value.ready && reply.value.cluster == core_.identity.cluster)
-        note_running_cluster();
-    has_asked_ = true;
     retry();
-    has_asked_ = false;
+    is_restored_ = false;
   };
-  const stream::Gather<Response<Greeting>> all(core_.metadata->nodes().size(), std::move(use));
-  std::size_t index = 0;
-  for (const auto& [id, node] : core_.metadata->nodes())
-    core_.send(node.address, message::Hello{}, core_.node_timeout(), all.slot(index++));
+  std::vector<std::string> voters;
+  if (const Replication* const state = steward_.state(metadata_group, 0)) {
+    for (const Replication::Member& member : state->members)
+      if (member.votes) voters.push_back(member.address);
+  }
+  ask_node_starts(core_, voters, std::move(use));
 }
 
 }  // namespace varve::inline v0::cluster

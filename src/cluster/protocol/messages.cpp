@@ -80,6 +80,7 @@ void fields(auto& /*io*/, message::ListCopies& /*v*/) {}
 void fields(auto& /*io*/, message::IsConfirmed& /*v*/) {}
 void fields(auto& /*io*/, message::DescribeQuorum& /*v*/) {}
 void fields(auto& /*io*/, message::AskRelocation& /*v*/) {}
+void fields(auto& /*io*/, message::IsGuarding& /*v*/) {}
 
 void fields(auto& io, Outcome& v) { io(v.position, v.result); }
 void fields(auto& io, Greeting& v) {

@@ -234,16 +234,20 @@ struct DescribeQuorum {  // of the controller
 struct AskRelocation {  // by a new directory that a moved cluster has refused
   using Response = raft::Relocation;
 };
+struct IsGuarding {  // by the controller of a starting cluster: RestoreGuard::is_guarding
+  using Response = bool;
+};
 
 }  // namespace message
 
 // Add alternatives at the end: the index is on the wire.
-using Message = std::variant<message::Hello, message::Execute, message::Submit, message::Report,
-                             message::Discard, message::Elect, message::FetchProducers,
-                             message::Probe, message::Describe, message::ListPartitions,
-                             message::Recover, message::AskRelease, message::IsAwaited,
-                             message::AskRoster, message::ReportWithCopies, message::ListCopies,
-                             message::IsConfirmed, message::DescribeQuorum, message::AskRelocation>;
+using Message =
+    std::variant<message::Hello, message::Execute, message::Submit, message::Report,
+                 message::Discard, message::Elect, message::FetchProducers, message::Probe,
+                 message::Describe, message::ListPartitions, message::Recover, message::AskRelease,
+                 message::IsAwaited, message::AskRoster, message::ReportWithCopies,
+                 message::ListCopies, message::IsConfirmed, message::DescribeQuorum,
+                 message::AskRelocation, message::IsGuarding>;
 
 struct Envelope {
   Uuid cluster{};  // the sender's; none if it is no member

@@ -25,6 +25,17 @@ class OldCopies(unittest.TestCase):
     def test_a_copy_from_during_the_upgrade(self):
         self.check_restore(1, self.restore_upgraded)
 
+    def test_a_formerly_old_node_that_is_elected_learns_of_the_restore(self):
+        def restore_all():
+            old, *upgraded = self.cluster.nodes
+            old.command = None
+            for node in upgraded:
+                node.settings["cluster.election_timeout"] = "3s"
+            self.cluster.restart(restore)
+            self.assertFalse(any(node.events("restore_unknown") for node in self.cluster.nodes))
+
+        self.check_restore(1, restore_all)
+
     def test_an_old_node_that_starts_first_is_not_elected(self):
         def restore_all():
             old, second, third = self.cluster.nodes
