@@ -44,6 +44,7 @@ struct ReadCommand {
   std::optional<Place> until{};
   std::optional<std::uint64_t> max{};
   bool follow = false;
+  bool uncommitted = false;
   OutputFormat output{};
   std::shared_ptr<const Cipher> cipher{};
 };

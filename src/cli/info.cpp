@@ -32,6 +32,7 @@ void print_json(const Log& log, const std::vector<NamedPin>& pins, const std::st
                      {"start_offset", log.start_offset().value},
                      {"end_offset", log.end_offset().value},
                      {"durable_offset", log.durable_offset().value},
+                     {"high_watermark", log.high_watermark().value},
                      {"offset_count", log.end_offset() - log.start_offset()},
                      {"bytes", bytes_of(segments)},
                      {"epoch", log.epoch().value},
@@ -64,6 +65,8 @@ void print_text(const Log& log, const std::vector<NamedPin>& pins, Output& outpu
   output.line(fmt::format("offsets   [{}, {}), {} of them", log.start_offset().value,
                           log.end_offset().value, log.end_offset() - log.start_offset()));
   output.line(fmt::format("durable   {}", log.durable_offset().value));
+  if (log.high_watermark() < log.end_offset())
+    output.line(fmt::format("committed {}", log.high_watermark().value));
   output.line(fmt::format("bytes     {}", bytes_of(segments)));
   output.line(fmt::format("epoch     {}", log.epoch().value));
   print_recovery(log.recovery(), output);

@@ -59,7 +59,12 @@ void add_read(Command& varve) {
                  "First record to print (default: start)");
   command.option("--until", "POSITION", read.until, read_place, "Stop before this record");
   command.option("--max", "N", read.max, count_between(0, UINT64_MAX), "Stop after N records");
-  command.flag("-f,--follow", read.follow, "Wait for new records at the end, until interrupted");
+  const Flag follow = command.flag("-f,--follow", read.follow,
+                                   "Wait for new records at the end, until interrupted");
+  command
+      .flag("--uncommitted", read.uncommitted,
+            "Also print a replica's records that it does not know to be committed")
+      .excludes(follow);
   add_output_format(command, read.output);
   command.footer(
       "POSITION is an offset, start, end, -N for the last N records, or a time such as "

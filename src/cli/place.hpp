@@ -13,7 +13,8 @@ enum class Counting {
 };
 
 // Searching for a time and counting records can fail. An Offset is returned as it is, even outside
-// the log.
-Result<Offset> offset_of(const Log& log, const Place& place, Counting counting = Counting::exact);
+// the log. With Visible::appended, the end includes a replica's uncommitted records.
+Result<Offset> offset_of(const Log& log, const Place& place, Counting counting = Counting::exact,
+                         Visible visible = Visible::committed);
 
 }  // namespace varve::cli

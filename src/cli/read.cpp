@@ -34,12 +34,14 @@ class Printer {
   Next print(const RecordView& record);
   Next meet(const Error& error);
   void complain_of_lost();
+  void report_uncommitted();
   Next wait_for_more();
   bool at_until() const { return until_offset_ && reader_.next_offset() >= *until_offset_; }
 
   const Log& log_;
   const Offset from_;
   const ReadCommand& command_;
+  const Offset first_end_ = log_.end_offset();
   std::optional<Timestamp> from_time_{};  // until a record of it has come
   std::optional<Offset> until_offset_{};
   std::optional<Timestamp> until_time_{};
@@ -52,6 +54,10 @@ class Printer {
   Exit exit_ = Exit::ok;
 };
 
+Visible visible_to(const ReadCommand& command) {
+  return command.uncommitted ? Visible::appended : Visible::committed;
+}
+
 // Reads up to the end that the log has now, unless it is followed: a writer may be faster than us.
 std::optional<Offset> until_offset(const Log& log, Offset from, const ReadCommand& command) {
   std::optional<Offset> until;
@@ -59,7 +65,8 @@ std::optional<Offset> until_offset(const Log& log, Offset from, const ReadComman
   // A time is compared record by record. Any other position fails only where reading does.
   if (command.until && !std::holds_alternative<Timestamp>(*command.until))
     until = std::min(until.value_or(offset_max),
-                     offset_of(log, *command.until, Counting::estimate).value_or(offset_max));
+                     offset_of(log, *command.until, Counting::estimate, visible_to(command))
+                         .value_or(offset_max));
   return until;
 }
 
@@ -68,7 +75,7 @@ Printer::Printer(const Log& log, Offset from, const ReadCommand& command)
       from_(from),
       command_(command),
       until_offset_(until_offset(log, from, command)),
-      reader_(log.reader(from, {.until = until_offset_})) {
+      reader_(log.reader(from, {until_offset_, visible_to(command)})) {
   if (const auto* time = std::get_if<Timestamp>(&command.from)) from_time_ = *time;
   if (command.until)
     if (const auto* time = std::get_if<Timestamp>(&*command.until)) until_time_ = *time;
@@ -87,6 +94,7 @@ Exit Printer::run() {
     if (stop_ && stop_->requested()) next = Next::stop;
   }
   if (exit_ == Exit::ok && reader_.next_offset() >= log_.end_offset()) complain_of_lost();
+  report_uncommitted();
   return output_.finish(exit_);
 }
 
@@ -126,6 +134,20 @@ void Printer::complain_of_lost() {
       exit_ = worse(exit_, fail({Errc::corrupt, to_text(one)}));
 }
 
+// The other replicas may have committed them, and this may be the only copy that is left.
+void Printer::report_uncommitted() {
+  const Offset begin = reader_.next_offset();
+  Offset end = std::min(log_.end_offset(), command_.follow ? offset_max : first_end_);
+  if (command_.until && std::holds_alternative<Offset>(*command_.until))
+    end = std::min(end, std::get<Offset>(*command_.until));
+  if (command_.uncommitted || begin < log_.high_watermark() || begin >= end) return;
+  output_.flush();
+  complain(fmt::format(
+      "this replica also has the offsets [{}, {}), but does not know whether they are committed; "
+      "add --uncommitted to print them",
+      begin.value, end.value));
+}
+
 Printer::Next Printer::wait_for_more() {
   if (!command_.follow || at_until() || !output_.flush() || !output_.open()) return Next::stop;
   const Result<bool> more = reader_.wait(look_up_interval);
@@ -149,7 +171,7 @@ Exit run(const ReadCommand& command) {
   reading.cipher = command.cipher;
   const Result<Log> log = Log::open(command.directory, std::move(reading));
   if (!log) return fail(log.error());
-  Result<Offset> from = offset_of(*log, command.from, Counting::estimate);
+  Result<Offset> from = offset_of(*log, command.from, Counting::estimate, visible_to(command));
   Exit exit = Exit::ok;
   if (!from) {
     exit = fail(from.error());

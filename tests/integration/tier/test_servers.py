@@ -191,8 +191,8 @@ class S3(AnyService, unittest.TestCase):
         return first, late
 
     def check_kept_copy(self, copy, lines):
-        varve("cluster", "recover", copy, "--yes")  # it may not have learned of the last commits
-        self.assertTrue(varve("read", copy).stdout.encode() == b"".join(lines))
+        # It may not have learned of the last commits.
+        self.assertTrue(varve("read", copy, "--uncommitted").stdout.encode() == b"".join(lines))
 
     def test_restored_records_of_a_lagging_follower_are_kept(self):
         lines = [b"%0999d\n" % number for number in range(2000)]
