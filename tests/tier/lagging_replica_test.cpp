@@ -27,11 +27,12 @@ struct LaggingSite : Site {
 
 TEST_CASE("lagging replica: restored records that nobody else has are kept", "[tier]") {
   stream::TopicConfig config = Site::tiered();
-  config["retention.bytes"] = "200000";  // more than the topic has
+  config["retention.bytes"] = "280000";  // more than the topic's objects have
   LaggingSite site(config);
   site.back_up("old");
   site.nodes.start({1, 2});
   REQUIRE(site.end() == 100);
+  REQUIRE(site.offset(stream::ListOffset::earliest) == 0);
   const std::string first = site.segments().at(0);
   SECTION("they were deleted") { site.delete_records(50); }
   SECTION("later records made them expire") { site.write("undone", 100); }
