@@ -1,33 +1,10 @@
 // What continues while a store is down, hangs, or refuses to delete an object.
-#include <future>
-
+#include "hung_requests.hpp"
 #include "site.hpp"
 #include "stream/backup/backup_messages.hpp"
 
 namespace varve::test {
 namespace {
-
-using RequestFilter = std::function<bool(std::string_view operation, std::string_view key)>;
-
-// Makes those requests hang for as long as it lives.
-class HungRequests {
- public:
-  HungRequests(HookedStore& store, const RequestFilter& hangs) {
-    store.before(
-        [hangs, count = count_, ended = end_.get_future().share()](auto operation, auto key) {
-          if (hangs(operation, key)) {
-            ++*count;
-            ended.wait();
-          }
-          return Result<void>();
-        });
-  }
-  int count() const { return *count_; }
-
- private:
-  std::promise<void> end_;
-  std::shared_ptr<std::atomic<int>> count_ = std::make_shared<std::atomic<int>>(0);
-};
 
 void hold_object(HookedStore& store, const std::string& held) {
   store.before([held](std::string_view operation, std::string_view key) -> Result<void> {

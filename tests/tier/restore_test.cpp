@@ -1,4 +1,5 @@
 // Tiered topics whose logs go back in time, on a single node and in a cluster.
+#include "hung_requests.hpp"
 #include "site.hpp"
 #include "stream/tiering/kept_records.hpp"
 #include "varve/stream/codec.hpp"
@@ -32,6 +33,17 @@ Strings delete_beyond_backup(Site& site) {
   return values;
 }
 
+// A leader that is deposed while it forks adds a history, so no fork begins until leadership is in
+// place.
+void start_with_one_leader(Site& site) {
+  if (site.is_single()) return site.start();
+  const HungRequests comparisons(*site.store, [](std::string_view operation, std::string_view key) {
+    return operation == "list" && key.ends_with("/check_");
+  });
+  site.start();
+  site.move_to({1, 2, 3});
+}
+
 HookedStore::Hook refusing_forks(std::shared_ptr<std::atomic<int>> listings) {
   return [listings = std::move(listings)](std::string_view operation, std::string_view key) {
     *listings += operation == "list" ? 1 : 0;
@@ -54,7 +66,7 @@ TEST_CASE("restore: tiering continues in a new history, and the old one can come
   const Strings old_objects = site.segments();
 
   site.restore("old");
-  site.start();
+  start_with_one_leader(site);
   CHECK(site.read() == before);
   const Strings after = site.write("after", 120);
   site.await_trimmed();
@@ -64,7 +76,7 @@ TEST_CASE("restore: tiering continues in a new history, and the old one can come
   CHECK(site.has_all(old_objects));
 
   site.restore("new");
-  site.start();
+  start_with_one_leader(site);
   REQUIRE(comes_true([&] { return site.events("tier_history_forked") == 2; }));
   const Strings again = site.write("again", 40);
   site.await_archived();
