@@ -2,13 +2,14 @@
 # The stages of ./dev ci, ./dev soak and ./dev integration. Sourced by ./dev.
 # docs/internals/testing.md says which check belongs to which tier.
 
-ci_stages=(test format asan tsan lint)
+ci_stages=(test format lint)
+ci_named_stages=(asan tsan) # with them, a run from cold would take two cores well over an hour
 soak_stages=(long asan tsan clang noexcept shared analyze sim crash fuzz mutants unattended)
 
 passed=0
 failed=0
 failures=
-ahead= # the descriptor that work_ahead writes to
+ahead= # the descriptor that lint_ahead writes to
 
 # what_failed OUTPUT: prints the output of the failed tests, or the last lines if none failed.
 what_failed() {
@@ -40,7 +41,7 @@ ci_stage() {
     test) step ./dev test ;;
     format) step ./dev format --check ;;
     lint) await_ahead && step ./dev lint ;;
-    asan | tsan) await_ahead && step ./dev check "$1-quick" ;;
+    asan | tsan) step ./dev check "$1-quick" ;;
   esac
 }
 
@@ -77,31 +78,24 @@ run_tier() {
   ((failed == 0))
 }
 
-# Uses the CPU while tests wait: builds for the stages `asan` and `tsan`, then lints, and writes a line
-# after each. The stages repeat what failed here, and report it.
-work_ahead() {
-  local preset
-  for preset in asan-quick tsan-quick; do
-    nice -n 19 ./dev build "$preset" &>/dev/null || true
-    echo
-  done
+# Uses the CPU while tests wait. The stage `lint` repeats what failed here, and reports it.
+lint_ahead() {
   nice -n 19 /usr/bin/python3 scripts/lint.py --build build/dev --jobs "$(nproc)" &>/dev/null || true
   echo
 }
 
-# Waits for the next line of work_ahead, if it runs.
+# Waits for the end of lint_ahead, if it runs.
 await_ahead() {
   [[ -z $ahead ]] || read -r -u "$ahead" || true
 }
 
 ci() {
   if (($# == 0)); then
-    # Two installations cannot run at once.
-    prepare_lint
-    need "${sanitizer_packages[@]:?}"
-    exec {ahead}< <(work_ahead)
+    prepare_lint # two installations cannot run at once
+    exec {ahead}< <(lint_ahead)
+    set -- "${ci_stages[@]}"
   fi
-  run_tier ci "${ci_stages[*]}" "$@"
+  run_tier ci "${ci_stages[*]} ${ci_named_stages[*]}" "$@"
 }
 
 soak() { run_tier soak "${soak_stages[*]}" "$@"; }
