@@ -1,4 +1,5 @@
 // Archives that a restored log has forked.
+#include <algorithm>
 #include <fstream>
 
 #include "archive_rig.hpp"
@@ -95,6 +96,7 @@ TEST_CASE("archive: retention spares abandoned objects, and only prune deletes t
   tier::Archive third = first.fork(old.end).value();
   const std::uint64_t abandoned = third.abandoned_bytes();
   CHECK(abandoned == forked.bytes());
+  third.push(rig.log, {.until = Offset{}, .pin = "", .compare = false}).value();
   CHECK(third.prune().value() == abandoned);
   CHECK(rig.open().histories().size() == 2);
   CHECK(rig.open().abandoned_bytes() == 0);
@@ -102,13 +104,37 @@ TEST_CASE("archive: retention spares abandoned objects, and only prune deletes t
   CHECK(rig.open().verify().value().intact());
 }
 
+TEST_CASE("archive: a fork is pending until its first push, and holds up a prune", "[tier]") {
+  RestoredRig rig;
+  const OffsetRange old = rig.archive.offsets();
+  tier::Archive unused = rig.archive.fork(rig.pinned).value();
+  CHECK(rig.open().offsets() == old);
+  CHECK(rig.open().histories().front().pending);
+  CHECK(error_of(unused.prune()) == Errc::invalid_argument);
+  CHECK(rig.open().prune().value() == 0);
+  CHECK(rig.open().histories().size() == 2);
+
+  tier::Archive forked = rig.open().fork(rig.pinned).value();
+  CHECK(forked.history() >> 32 == 2);
+  CHECK(forked.push(rig.log, {.until = rig.pinned}).value().segments == 0);
+  CHECK(rig.open().history() == forked.history());
+  CHECK(std::ranges::none_of(rig.open().histories(), &tier::ArchiveHistory::pending));
+
+  // It needs the objects that the newest history has abandoned.
+  const tier::Archive back = rig.open({.history = 0}).fork(old.end).value();
+  CHECK(error_of(forked.prune()) == Errc::invalid_argument);
+  CHECK(letters_of(back.reader({0})) == std::string(old.size(), 'o'));
+}
+
 TEST_CASE("archive: a fork that has lost its record shares nothing", "[tier]") {
   RestoredRig rig;
   rig.append_new(20);
   rig.archive.fork(rig.pinned).value().push(rig.log).value();
   const auto objects = rig.store->list("history_", {}).value();
-  REQUIRE(objects.back().key.find("/fork_") != std::string::npos);
-  rig.store->remove(objects.back().key, {}).value();
+  const auto record = std::ranges::find_if(
+      objects, [](const auto& object) { return object.key.find("/fork_") != std::string::npos; });
+  REQUIRE(record != objects.end());
+  rig.store->remove(record->key, {}).value();
   CHECK(rig.open().verify().value().damage.at(0).offsets == OffsetRange{{0}, rig.pinned});
 }
 

@@ -6,26 +6,53 @@
 namespace varve::test {
 namespace {
 
+bool is_in_fork(std::string_view key, std::string_view name) {
+  return key.find(name, key.find("/history_")) != std::string_view::npos;
+}
+
 struct LateForkSite : Site {
   LateForkSite() : Site(3) {}
 
-  // Restores the backup "old". Node 3 begins a fork, and node 1 leads before the store has it.
-  void depose_during_fork() {
+  // Restores the backup "old". Node 3 begins a fork, and node 1 leads before the store has the first
+  // of its keys that contains `name`.
+  void depose_during_fork(const std::string& name = "/fork_") {
     restore("old");
     store->go_down();
     start();
     move_to({3, 1, 2});
-    const auto forks = std::make_shared<std::atomic<int>>(0);
-    late_fork.emplace(*store, [forks](std::string_view operation, std::string_view key) {
-      return operation == "put" && key.find("/fork_") != std::string_view::npos && ++*forks == 1;
+    const auto puts = std::make_shared<std::atomic<int>>(0);
+    late_request.emplace(*store, [puts, name](std::string_view operation, std::string_view key) {
+      return operation == "put" && is_in_fork(key, name) && ++*puts == 1;
     });
-    REQUIRE(comes_true([&] { return late_fork->count() > 0; }));
+    REQUIRE(comes_true([&] { return late_request->count() > 0; }));
     move_to({1, 2, 3});
   }
 
-  void deliver_fork() {
-    late_fork.reset();
-    REQUIRE(comes_true([&] { return nodes.node(3).events->count("tier_history_forked") > 0; }));
+  void deliver(const std::string& name = "/fork_") {
+    const auto before = count_keys(name);
+    late_request.reset();
+    REQUIRE(comes_true([&] { return count_keys(name) > before; }));
+  }
+
+  // Writes a backup "old" in which only node 3 has the records that are deleted afterwards. So node
+  // 3 has to fork, and node 1 does not. Returns the values that node 1 has.
+  Strings delete_after_backup() {
+    create(Site::tiered("-1"));
+    const Strings before = write("before", 80);
+    await_archived();
+    nodes.stop(3);
+    alter(Site::tiered());
+    await_trimmed();
+    back_up("old");
+    start();
+    delete_records(30);
+    REQUIRE(comes_true([&] { return segments().size() <= 5; }));
+    return {before.begin() + 30, before.end()};
+  }
+
+  std::ptrdiff_t count_keys(const std::string& name) const {
+    return std::ranges::count_if(store->list("partitions/", {}).value(),
+                                 [&](const auto& object) { return is_in_fork(object.key, name); });
   }
 
   tier::Archive newest() {
@@ -33,7 +60,7 @@ struct LateForkSite : Site {
     return tier::Archive::open(store, {.prefix = prefix}).value();
   }
 
-  std::optional<HungRequests> late_fork;
+  std::optional<HungRequests> late_request;
 };
 
 TEST_CASE("late fork: it does not replace the successor's fork", "[tier]") {
@@ -49,41 +76,49 @@ TEST_CASE("late fork: it does not replace the successor's fork", "[tier]") {
   site.await_archived_on(1);
   const std::uint64_t successors = site.newest().history();
 
-  site.deliver_fork();
-  CHECK(site.events("tier_history_forked") == 2);
+  site.deliver();
   CHECK(site.newest().history() == successors);
   CHECK(site.newest().prune().value() > 0);
   site.await_trimmed();
+  CHECK(site.events("tier_history_forked") == 1);
   site.with_each_leader([&] { CHECK(site.read() == before + after); });
 }
 
-TEST_CASE("late fork: a successor that needed none forks past it", "[tier]") {
+TEST_CASE("late fork: it does not replace the history that the successor continues", "[tier]") {
   LateForkSite site;
-  site.create(Site::tiered("-1"));
-  site.write("before", 80);
-  site.await_archived();
-  site.nodes.stop(3);
-  site.alter(Site::tiered());
-  site.await_trimmed();
-  site.back_up("old");  // only node 3 has the records that are deleted next
-  site.start();
-  site.delete_records(30);
-  REQUIRE(comes_true([&] { return site.segments().size() <= 5; }));
+  const Strings before = site.delete_after_backup();
   site.depose_during_fork();
   const Strings after = site.write("after", 40);
   site.await_archived_on(1);
-  REQUIRE(site.newest().history() == 0);
+  const Strings uploaded = site.segments();
 
-  site.deliver_fork();
   // A prune and a rebuild use the newest history.
-  CHECK(comes_true([&] { return site.newest().offsets().end >= Offset{100}; }, 90s));
+  site.deliver();
+  CHECK(site.newest().history() == 0);
+  CHECK(site.newest().prune().value() == 0);
   const Strings later = site.write("later", 20);
-  site.await_trimmed();  // node 3 too
+  site.await_trimmed();  // node 3 too, so it has finished its turn as the leader
   CHECK(site.events("tier_records_kept") == 1);
+  CHECK(site.newest().history() == 0);
+  CHECK(site.newest().prune().value() == 0);
+  CHECK(site.has_all(uploaded));
+  site.with_each_leader([&] { CHECK(site.read(30) == before + after + later); });
+}
+
+TEST_CASE("late fork: the successor forks past one whose first push is late", "[tier]") {
+  LateForkSite site;
+  const Strings before = site.delete_after_backup();
+  site.depose_during_fork("/start_");
+  const Strings after = site.write("after", 40);
+  site.await_archived_on(1);
+  const std::uint64_t successors = site.newest().history();
+
+  site.deliver("/start_");
+  CHECK(site.newest().history() == successors);
   site.newest().prune().value();
-  const Strings before = tagged("before", 80);
-  site.with_each_leader(
-      [&] { CHECK(site.read(30) == Strings(before.begin() + 30, before.end()) + after + later); });
+  const Strings later = site.write("later", 20);
+  site.await_trimmed();
+  site.with_each_leader([&] { CHECK(site.read(30) == before + after + later); });
 }
 
 }  // namespace

@@ -79,6 +79,11 @@ class Commands(unittest.TestCase):
         folder = self.root / "archive" / "history_00000001000000aa"
         folder.mkdir()
         (folder / f"fork_{0:016x}_{fork:020}").touch()
+        self.assertIn("00000001000000aa is pending", varve("archive", "list", self.url))
+        listed = json.loads(varve("archive", "list", self.url, "--json"))
+        self.assertEqual([one["pending"] for one in listed["histories"]], [True, False])
+        self.assertEqual(listed["offsets"], before["offsets"])
+        (folder / f"start_{0:020}").touch()
         listed = json.loads(varve("archive", "list", self.url, "--json"))
         self.assertEqual((listed["history"], listed["offsets"]["end"]), ("00000001000000aa", fork))
         self.assertIn(f"history {0:016x} has offsets [0, 600)", varve("archive", "list", self.url))

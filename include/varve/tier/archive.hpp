@@ -44,6 +44,9 @@ struct ArchiveHistory {
   // Compared with the history of the Archive that was asked:
   Offset shared_end{};                // both have the same objects below it; offset_max for itself
   std::uint64_t abandoned_bytes = 0;  // in its own objects that the Archive does not use
+
+  // It was forked after the newest history, and replaces that one if it is ever pushed to.
+  bool pending = false;
 };
 
 // An object in the cache. It stays there while the pointer to it is held.
@@ -210,15 +213,16 @@ class VARVE_EXPORT Archive {
   // Another history of the same listing, with the same cache. Errors: Errc::invalid_argument.
   Result<Archive> select(std::uint64_t history) const;
 
-  // Durably starts a new history, which becomes the newest, and returns it. It shares the objects
-  // of this one that end at or before `at`, and is continued by push(). Use it for a log that was
-  // restored from an old copy, with the offset of the copy's pin. Nothing is deleted or copied.
-  // Releases before 0.2 see only the first history. Errors: Errc::offset_out_of_range if `at` is
-  // beyond offsets().end.
+  // Durably starts a new history and returns it. It shares the objects of this one that end at or
+  // before `at`. It is pending until its first push(), which makes it the newest even if there is
+  // nothing to upload. Use it for a log that was restored from an old copy, with the offset of the
+  // copy's pin. Nothing is deleted or copied. Releases before 0.2 see only the first history.
+  // Errors: Errc::offset_out_of_range if `at` is beyond offsets().end.
   Result<Archive> fork(Offset at) const;
 
   // Lists the archive, and deletes the objects that only other histories use. Returns their bytes.
-  // It is safe to interrupt. Errors: Errc::invalid_argument unless this history is the newest.
+  // It is safe to interrupt. Errors: Errc::invalid_argument if this history is not the newest, or
+  // if there are such objects while a history is pending.
   Result<std::uint64_t> prune();
 
  private:

@@ -155,8 +155,14 @@ Exit run_archive_list(const ArchiveCommand& command) {
   for (const tier::ArchiveHistory& one : archive->histories()) {
     histories.push_back({{"id", history_text(one.id)},
                          {"offsets", json_of(one.offsets)},
-                         {"abandoned_bytes", one.abandoned_bytes}});
+                         {"abandoned_bytes", one.abandoned_bytes},
+                         {"pending", one.pending}});
     if (command.json || one.id == archive->history()) continue;
+    if (one.pending) {
+      output.line(fmt::format("history {} is pending: it was forked, but has had no push",
+                              history_text(one.id)));
+      continue;
+    }
     output.line(fmt::format("history {} has offsets {}, and {} bytes of its own after offset {}",
                             history_text(one.id), archive_range(one.offsets), one.abandoned_bytes,
                             one.shared_end.value));

@@ -15,9 +15,7 @@ namespace {
 constexpr std::size_t waiting_fetches_max = 1024;
 // For the whole node. Each worker may add one more, between find_locally() and post().
 constexpr std::uint64_t waiting_lookups_max = 4096;
-constexpr int turns_between_claims = 300;  // while there are abandoned objects
-constexpr int turns_before_relisting = 10;
-constexpr int relisting_backoff = 2;  // the next pause, in multiples of the time since the claim
+constexpr int turns_between_listings = 300;  // while there are abandoned objects
 
 // The object that has `offset`, or the gap that it is in.
 OffsetRange archived_range(const tier::Archive& archive, Offset offset, Offset trusted_end) {
@@ -364,25 +362,15 @@ Result<void> TieredPartition::take_turn(bool& more) {
 
 Result<tier::Archive> TieredPartition::claimed_archive(Partition& partition,
                                                        const PartitionView& view) {
-  const auto interval = context_.broker.options.tier.interval;
-  const auto known = listed();
-  const bool is_claimed = known && !known->local_start;
-  // The metric must notice when an operator has pruned abandoned objects.
-  const bool must_claim =
-      !is_claimed || (Clock::now() >= claimed_at_ + turns_between_claims * interval &&
-                      known->archive.abandoned_bytes() > 0);
-  if (!must_claim && (!view.replicated || Clock::now() < relist_at_)) return known->archive;
-
-  VARVE_TRY_ASSIGN(const Unchecked listed, list(folder_));
-  // A deposed leader's fork may arrive at any time, but is less likely the longer this one leads.
-  if (!must_claim && listed.archive.history() == known->archive.history()) {
-    relist_at_ = Clock::now() + relisting_backoff * (Clock::now() - claimed_at_);
-    return known->archive;
+  if (const auto known = listed(); known && !known->local_start) {
+    // The metric must notice when an operator has pruned them.
+    if (Clock::now() < relist_at_ || known->archive.abandoned_bytes() == 0) return known->archive;
   }
-  VARVE_TRY_ASSIGN(tier::Archive archive, uploader_.claim(partition, listed.archive, total()));
+  VARVE_TRY_ASSIGN(const Unchecked listed, list(folder_));
+  VARVE_TRY_ASSIGN(tier::Archive archive,
+                   uploader_.claim(partition, view.leader_epoch, listed.archive, total()));
   if (!install({archive}, listed.drops, view)) return varve::Errc::closed;
-  claimed_at_ = Clock::now();
-  relist_at_ = claimed_at_ + turns_before_relisting * interval;
+  relist_at_ = Clock::now() + turns_between_listings * context_.broker.options.tier.interval;
   return archive;
 }
 

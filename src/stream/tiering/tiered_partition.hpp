@@ -116,7 +116,6 @@ class TieredPartition : public PartitionArchive,
   ObjectTimes times_;
   OverdueRetention overdue_;
   Uploader uploader_;                     // for the turn
-  Clock::time_point claimed_at_{};        // for the turn
   Clock::time_point relist_at_{};         // for the turn
   std::atomic<std::int64_t> expired_{0};  // where the listing begins, or is about to
   std::mutex listing_mutex_;              // readers list one at a time

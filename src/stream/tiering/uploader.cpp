@@ -38,20 +38,19 @@ Result<void> check_tiering(Partition& partition, bool holds, std::string_view in
   return partition.ensure(holds, invariant) ? Result<void>() : varve::Errc::closed;
 }
 
-Result<tier::Archive> Uploader::claim(Partition& partition, const tier::Archive& listed,
-                                      const Retention& total) {
+Result<tier::Archive> Uploader::claim(Partition& partition, std::int32_t epoch,
+                                      const tier::Archive& listed, const Retention& total) {
   VARVE_TRY_ASSIGN(const auto fingerprints, Fingerprints::list(*context_.store, folder_, stop_));
   PartitionView view = partition.view();
   VARVE_TRY_ASSIGN(Decision decision, decide(partition, view, listed, fingerprints, total));
   if (decision.fork) {
     // To a deposed leader, its successor's uploads look like those of another history.
-    const Status leads =
-        wait_or_stop(stop_, [&](Done<Status> done) { partition.settle(std::move(done)); });
-    if (!leads.ok()) return varve::Errc::closed;
+    VARVE_TRY(confirm_leadership(partition, epoch));
     view = partition.view();
     VARVE_TRY_ASSIGN(decision, decide(partition, view, listed, fingerprints, total));
   }
-  VARVE_TRY_ASSIGN(tier::Archive archive, decision.fork ? fork(decision) : decision.match.archive);
+  VARVE_TRY_ASSIGN(tier::Archive archive,
+                   decision.fork ? fork(partition, epoch, decision) : decision.match.archive);
   // Otherwise records before the log that the history lacks are reported as missing.
   if (!decision.match.connected && !decision.match.expected)
     VARVE_TRY(expire(archive, decision.local_start));
@@ -79,6 +78,9 @@ Result<Uploader::Decision> Uploader::decide(Partition& partition, const Partitio
     at = std::min(offset, at.value_or(offset));
     if (match.reason.empty()) match.reason = std::move(reason);
   };
+  // Its writer's first push may still arrive, and must not replace the history of this leader.
+  if (std::ranges::any_of(listed.histories(), &tier::ArchiveHistory::pending))
+    fork_at(match.agreed, "an earlier fork was not completed");
   if (match.rest != HistoryMatch::Rest::none || !match.newest)
     fork_at(match.agreed, "the log belongs to an earlier history");
   // A backup that was restored to undo a deletion must get its records archived again.
@@ -93,7 +95,15 @@ Result<Uploader::Decision> Uploader::decide(Partition& partition, const Partitio
   return Decision{std::move(match), local.start, at};
 }
 
-Result<tier::Archive> Uploader::fork(const Decision& decision) const {
+Result<void> Uploader::confirm_leadership(Partition& partition, std::int32_t epoch) const {
+  const Status leads =
+      wait_or_stop(stop_, [&](Done<Status> done) { partition.settle(std::move(done)); });
+  if (!leads.ok() || partition.view().leader_epoch != epoch) return varve::Errc::closed;
+  return {};
+}
+
+Result<tier::Archive> Uploader::fork(Partition& partition, std::int32_t epoch,
+                                     const Decision& decision) const {
   const HistoryMatch& match = decision.match;
   if (!has_histories(context_)) {
     return Error(varve::Errc::invalid_argument,
@@ -102,6 +112,8 @@ Result<tier::Archive> Uploader::fork(const Decision& decision) const {
                              decision.fork->value, match.reason));
   }
   VARVE_TRY_ASSIGN(tier::Archive archive, match.archive.fork(*decision.fork));
+  // Now every later leader lists this fork. One that came too late for that must stay pending.
+  VARVE_TRY(confirm_leadership(partition, epoch));
   context_.broker.log(LogLevel::warn, "tier_history_forked",
                       {{"folder", folder_},
                        {"history", fmt::format("{:016x}", archive.history())},

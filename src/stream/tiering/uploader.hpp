@@ -36,8 +36,8 @@ class Uploader {
         times_(times) {}
 
   // Returns the history that this log may write to, which is the newest and has only its records.
-  // Forks one if there is none.
-  Result<tier::Archive> claim(Partition& partition, const tier::Archive& listed,
+  // Forks one if there is none. `epoch` is the leader epoch from before the listing.
+  Result<tier::Archive> claim(Partition& partition, std::int32_t epoch, const tier::Archive& listed,
                               const Retention& total);
 
   enum class Outcome : std::uint8_t {
@@ -65,7 +65,9 @@ class Uploader {
   Result<Decision> decide(Partition& partition, const PartitionView& view,
                           const tier::Archive& listed, const Fingerprints& fingerprints,
                           const Retention& total) const;
-  Result<tier::Archive> fork(const Decision& decision) const;
+  Result<void> confirm_leadership(Partition& partition, std::int32_t epoch) const;
+  Result<tier::Archive> fork(Partition& partition, std::int32_t epoch,
+                             const Decision& decision) const;
   Result<Outcome> push(Partition& partition, const PartitionView& view, tier::Archive& archive,
                        Offset until);
   Result<void> release(Partition& partition, const PartitionView& view,

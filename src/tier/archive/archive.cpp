@@ -62,8 +62,8 @@ Error ArchiveState::gap_error(OffsetRange offsets) const {
 
 Result<void> ArchiveState::mark_start(Offset start) {
   const std::lock_guard writer(writer_mutex);
-  if (start < catalog.offsets().begin || (catalog.is_marked() && start == catalog.offsets().begin))
-    return {};
+  const Offset begin = catalog.offsets().begin;
+  if (start < begin || (catalog.has_marker() && start == begin)) return {};
   VARVE_TRY(store->put(catalog.folder() + marker_name(start), Body(), options.stop));
   with_catalog([&](Catalog& changed) { changed.set_start(start); });
   return {};

@@ -59,6 +59,7 @@ std::vector<ArchiveHistory> Archive::histories() const {
     one.offsets =
         id == own.history() ? own.offsets() : Catalog(prefix, own.listing(), id).offsets();
     one.shared_end = all.shared_end(id, own.history());
+    one.pending = all.is_pending(id);
     for (const ObjectInfo& object : own.abandoned())
       if (split_history(std::string_view(object.key).substr(prefix.size())).history == id)
         one.abandoned_bytes += object.bytes;
@@ -80,7 +81,7 @@ Result<Archive> Archive::fork(Offset at) const {
                              state_->describe(), range_text(held), at.value));
   }
   const std::uint64_t number = state_->with_catalog(
-      [](const Catalog& catalog) { return history_number(catalog.histories().newest()) + 1; });
+      [](const Catalog& catalog) { return history_number(catalog.histories().highest_id()) + 1; });
   if (number >> 32 != 0)
     return Error(Errc::corrupt, state_->describe() + " has a history with the highest number");
   const std::uint64_t id = number << 32 | random_number() >> 32;
@@ -97,6 +98,14 @@ Result<std::uint64_t> Archive::prune() {
     return Error(Errc::invalid_argument,
                  fmt::format("history {:016x} is not the newest in {}; only that one can be kept",
                              catalog.history(), state_->describe()));
+  }
+  // The pending history may need abandoned objects, and its writer may be about to push.
+  if (all.is_pending(all.highest_id())) {
+    if (catalog.abandoned().empty()) return 0;
+    return Error(Errc::invalid_argument,
+                 fmt::format("history {:016x} in {} was forked but has had no push, so it may "
+                             "still become the newest; let its broker or program run, then retry",
+                             all.highest_id(), state_->describe()));
   }
   ObjectStore& store = *state_->store;
   const std::stop_token& stop = state_->options.stop;

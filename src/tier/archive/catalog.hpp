@@ -35,6 +35,7 @@ class Catalog {
 
   // Whether the start is known even without a segment: from a marker, or from a fork.
   bool is_marked() const { return marker_ || history_ != 0; }
+  bool has_marker() const { return marker_.has_value(); }
   OffsetRange offsets() const;
   std::uint64_t bytes() const { return bytes_; }
 

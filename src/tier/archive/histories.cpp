@@ -51,10 +51,12 @@ void Histories::add(HistoryKey key) {
   }
 }
 
-// Two forks have the same number if a deposed leader made one. Its successor's grows.
+// Two forks have the same number if neither writer saw the other's. The one that grows wins.
 std::uint64_t Histories::newest() const {
   const auto rank = [](const auto& item) {
-    return std::tuple(history_number(item.first), item.second.end, item.first);
+    const auto& [id, entry] = item;
+    const bool counts = id == 0 || entry.marker || entry.first;
+    return std::tuple(counts, history_number(id), entry.end, id);
   };
   return std::max_element(all_.begin(), all_.end(),
                           [&](const auto& a, const auto& b) { return rank(a) < rank(b); })

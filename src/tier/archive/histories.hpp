@@ -42,7 +42,12 @@ class Histories {
 
   // By id, so a parent precedes its forks. The first history is always there.
   const std::map<std::uint64_t, Entry>& all() const { return all_; }
+  // A fork counts only once it has a marker or an object.
   std::uint64_t newest() const;
+  // Whether `id` would replace the newest history if it counted.
+  bool is_pending(std::uint64_t id) const { return history_number(id) > history_number(newest()); }
+  // Of all histories, also the pending ones.
+  std::uint64_t highest_id() const { return all_.rbegin()->first; }
 
   // Below this offset, the two have the same objects. offset_max if they are the same history.
   Offset shared_end(std::uint64_t a, std::uint64_t b) const;
