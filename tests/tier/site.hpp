@@ -196,8 +196,8 @@ class Site {
     return pin ? static_cast<std::int64_t>(pin->offset.value) : -1;
   }
   // Waits until the running replicas have released all but their last two segments.
-  void await_archived() { await_replicas(&Site::released); }
-  void await_archived_on(std::int32_t id) { await_replica(id, &Site::released); }
+  void await_archived() { await_replicas(&Site::released_or_deleted); }
+  void await_archived_on(std::int32_t id) { await_replica(id, &Site::released_or_deleted); }
   // Waits until they have deleted them too. In a cluster that takes up to a checkpoint of 10 s.
   void await_trimmed() { await_replicas(&Site::local_start); }
 
@@ -227,13 +227,21 @@ class Site {
   cluster::TestCluster nodes;
 
  private:
+  // A follower's pin stays behind if the records expire before it has compared their objects.
+  std::int64_t released_or_deleted(std::int32_t id) {
+    const auto log = Log::open(folder(id), {.access = Access::read_only});
+    return std::max(released(id), log ? static_cast<std::int64_t>(log->start_offset().value) : -1);
+  }
   void await_replicas(std::int64_t (Site::*progress)(std::int32_t)) {
     for (const std::int32_t id : is_single() ? ids() : nodes.replicas("t"))
       if (nodes.node(id).broker) await_replica(id, progress);
   }
   void await_replica(std::int32_t id, std::int64_t (Site::*progress)(std::int32_t)) {
     const std::int64_t wanted = end() - 24;
-    REQUIRE(comes_true([&] { return (this->*progress)(id) >= wanted; }));
+    std::int64_t reached = 0;
+    const bool arrived = comes_true([&] { return (reached = (this->*progress)(id)) >= wanted; });
+    CAPTURE(id, reached, wanted);
+    REQUIRE(arrived);
   }
 
   TempDir backups_;
