@@ -191,9 +191,7 @@ class Site {
   // The offset below which that node lets its retention delete records.
   std::int64_t released(std::int32_t id) {
     const auto log = Log::open(folder(id), {.access = Access::read_only});
-    const auto pin =
-        log ? log->find_pin(tier::default_pin_name).value_or(std::nullopt) : std::nullopt;
-    return pin ? static_cast<std::int64_t>(pin->offset.value) : -1;
+    return log ? archive_pin(*log) : -1;
   }
   // Waits until the running replicas have released all but their last two segments.
   void await_archived() { await_replicas(&Site::released_or_deleted); }
@@ -227,10 +225,15 @@ class Site {
   cluster::TestCluster nodes;
 
  private:
+  static std::int64_t archive_pin(const Log& log) {
+    const auto pin = log.find_pin(tier::default_pin_name).value_or(std::nullopt);
+    return pin ? static_cast<std::int64_t>(pin->offset.value) : -1;
+  }
   // A follower's pin stays behind if the records expire before it has compared their objects.
   std::int64_t released_or_deleted(std::int32_t id) {
     const auto log = Log::open(folder(id), {.access = Access::read_only});
-    return std::max(released(id), log ? static_cast<std::int64_t>(log->start_offset().value) : -1);
+    if (!log) return -1;
+    return std::max(archive_pin(*log), static_cast<std::int64_t>(log->start_offset().value));
   }
   void await_replicas(std::int64_t (Site::*progress)(std::int32_t)) {
     for (const std::int32_t id : is_single() ? ids() : nodes.replicas("t"))
