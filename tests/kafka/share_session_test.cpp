@@ -78,6 +78,34 @@ TEST_CASE("kafka share sessions: a closed connection frees its session and its r
   CHECK(rig.server.statistics().share_sessions == 1);
 }
 
+TEST_CASE("kafka share sessions: only the mode record_limit splits a batch") {
+  using Offsets = std::vector<std::int64_t>;
+  constexpr std::int8_t batch_optimized = 0;
+  constexpr std::int8_t record_limit = 1;
+  KafkaShareRig rig;
+  const std::vector records(7, Record{.value = bytes("c")});
+  const auto batch = stream::encode_batch(records, Timestamp(std::chrono::seconds(1)), {}).value();
+  rig.client.call(produce_of(batch), 11);
+  std::int32_t epoch = 0;
+  const auto acquire = [&](std::int8_t mode, std::int32_t limit, const ShareBatches& batches = {}) {
+    auto request = rig.fetch("a", epoch++, batches);
+    request.acquire_mode = mode;
+    request.records_max = limit;
+    const auto response = rig.client.call(request);
+    Offsets offsets;
+    for (const auto& range : response.topics.at(0).partitions.at(0).acquired)
+      for (auto offset = range.first_offset; offset <= range.last_offset; ++offset)
+        offsets.push_back(offset);
+    return offsets;
+  };
+  CHECK(acquire(record_limit, 3) == Offsets{0, 1, 2});
+  CHECK(acquire(record_limit, 1) == Offsets{3});
+  CHECK(acquire(batch_optimized, 1) == Offsets{4, 5, 6, 7, 8});
+  const ShareBatches release{{4, 8, {2}}};
+  CHECK(acquire(record_limit, 2, release) == Offsets{4, 5});
+  CHECK(acquire(batch_optimized, 1) == Offsets{6, 7, 8});
+}
+
 TEST_CASE("kafka share sessions: fetching and acknowledging need Read on the topic") {
   KafkaShareRig rig;
   const auto access = auth::AccessControl::open(rig.broker, {true}).value();
