@@ -8,6 +8,10 @@ import org.apache.kafka.clients.consumer.*;
 import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.errors.*;
 
+/**
+ * If a response arrives during a poll, the Java client may fetch once more in the background. A
+ * member that has stopped polling can thus acquire the next available record, with Kafka too.
+ */
 final class ShareChecks extends Checks {
   private void createQueue(int partitions, String... groupSettings) throws Exception {
     createTopic(name, partitions);
@@ -21,13 +25,18 @@ final class ShareChecks extends Checks {
     return consumer;
   }
 
-  /** Returns at least `count` deliveries, each as its value followed by its delivery count. */
+  /** The record's value, followed by its delivery count. */
+  private static String delivery(ConsumerRecord<String, String> record) {
+    return record.value() + record.deliveryCount().get();
+  }
+
+  /** Returns at least `count` deliveries. */
   private static List<String> receive(ShareConsumer<String, String> consumer, int count,
       Function<String, AcknowledgeType> verdict) throws Exception {
     List<String> deliveries = new ArrayList<>();
     eventually(count, () -> {
       for (var record : consumer.poll(POLL)) {
-        deliveries.add(record.value() + record.deliveryCount().get());
+        deliveries.add(delivery(record));
         consumer.acknowledge(record, verdict.apply(record.value()));
       }
       for (var error : consumer.commitSync().values()) assertEquals(Optional.empty(), error);
@@ -41,16 +50,16 @@ final class ShareChecks extends Checks {
     assertEquals(List.of(deliveries), receive(consumer, deliveries.length, value -> ACCEPT));
   }
 
-  /** Returns the next delivery, which must be a single record, without acknowledging it. */
-  private static ConsumerRecord<String, String> hold(ShareConsumer<String, String> consumer)
-      throws Exception {
+  /** Returns the next delivery, which must have `count` records, without acknowledging it. */
+  private static List<ConsumerRecord<String, String>> hold(ShareConsumer<String, String> consumer,
+      int count) throws Exception {
     List<ConsumerRecord<String, String>> held = new ArrayList<>();
     eventually(false, () -> {
       consumer.poll(POLL).forEach(held::add);
       return held.isEmpty();
     });
-    assertEquals(1, held.size());
-    return held.get(0);
+    assertEquals(count, held.size());
+    return held;
   }
 
   @Check
@@ -72,11 +81,16 @@ final class ShareChecks extends Checks {
     createQueue(1, "share.record.lock.duration.ms=60000");
     send(name, List.of("a", "b", "c"));
     var holder = join("share.acquire.mode=record_limit", "max.poll.records=1");
-    assertEquals("a", hold(holder).value());
+    assertEquals("a", hold(holder, 1).get(0).value());
     var other = join();
-    accepts(other, "b1", "c1");
+    var shared = receive(other, 1, value -> ACCEPT);
     holder.close();
-    accepts(other, "a2");
+    if (shared.equals(List.of("c1"))) { // the holder fetched once more
+      accepts(other, "a2", "b2");
+    } else {
+      assertEquals(List.of("b1", "c1"), shared);
+      accepts(other, "a2");
+    }
   }
 
   @Check
@@ -109,13 +123,14 @@ final class ShareChecks extends Checks {
     createQueue(1, "share.record.lock.duration.ms=15000");
     send(name, List.of("a"));
     var slow = join();
-    var record = hold(slow);
+    var record = hold(slow, 1).get(0);
     assertEquals(Optional.of(15000), slow.acquisitionLockTimeoutMs());
-    var other = join();
-    assertEquals(2, (int) hold(other).deliveryCount().get());
+    int deliveries = hold(join(), 1).get(0).deliveryCount().get();
     slow.acknowledge(record);
     assertEquals(InvalidRecordStateException.class,
         slow.commitSync().values().iterator().next().get().getClass());
+    int fetchedAgain = slow.poll(POLL).count();
+    assertEquals(2 + fetchedAgain, deliveries);
   }
 
   @Check
@@ -159,9 +174,11 @@ final class ShareChecks extends Checks {
     var producer = own(clients.producer("linger.ms=1000")); // one batch, so one delivery
     send(producer, name, List.of("a", "b", "c"));
     var consumer = join();
-    assertEquals(List.of("a1", "b1", "c1"),
-        receive(consumer, 3, Map.of("a", RELEASE, "b", ACCEPT, "c", REJECT)::get));
-    consumer.close();
+    var held = hold(consumer, 3);
+    assertEquals(List.of("a1", "b1", "c1"), held.stream().map(ShareChecks::delivery).toList());
+    var verdicts = Map.of("a", RELEASE, "b", ACCEPT, "c", REJECT);
+    for (var record : held) consumer.acknowledge(record, verdicts.get(record.value()));
+    consumer.close(); // sends the verdicts; after an earlier commit it could fetch "a" again
     killEachNode();
     send(name, List.of("d"));
     accepts(join(), "a2", "d1");
