@@ -72,6 +72,9 @@ THIRD_PARTY = {f"{PUBLIC}/fmt.hpp": ("fmt/format.h",), ASIO_HEADER: ("asio/", "b
 # The implementations of RaftEngine. No other file includes libraft or one of their headers.
 LIBRAFT = "src/raft/consensus/libraft/"
 
+# The only files of the tests that include Catch2, whose headers differ between versions 2 and 3.
+CATCH_USERS = {"tests/support/catch.hpp", "tests/support/main.cpp"}
+
 INCLUDE = re.compile(r'^\s*#\s*include\s*([<"])([^">]+)[">]', re.MULTILINE)
 STANDARD = re.compile(r"[a-z_0-9]+")
 GENERATED = re.compile(r".*\.(pb\.h|inc)")
@@ -180,8 +183,19 @@ def check_file(path: str, errors: list[str]) -> list[str]:
     return targets
 
 
+def check_tests(errors: list[str]) -> None:
+    """Appends a fault for each test that would compile with only one version of Catch2."""
+    for file in sorted((ROOT / "tests").rglob("*.[ch]pp")):
+        path = str(file.relative_to(ROOT))
+        for _, name in INCLUDE.findall(file.read_text(encoding="utf-8")):
+            if name.startswith("catch2/") and path not in CATCH_USERS:
+                errors.append(f"{path}: includes {name}, which only one version of Catch2 has; "
+                              "include support/catch.hpp")
+
+
 def main() -> int:
     errors: list[str] = []
+    check_tests(errors)
     paths = sorted(str(path.relative_to(ROOT))
                    for folder in ("include", "src", "examples")
                    for path in (ROOT / folder).rglob("*.[ch]pp"))

@@ -4,9 +4,8 @@
 #include <string>
 #include <thread>
 
-#include <catch2/catch.hpp>
-
 #include "raft/node/shared.hpp"
+#include "support/catch.hpp"
 
 namespace varve::test {
 namespace {
