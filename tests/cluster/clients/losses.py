@@ -50,7 +50,10 @@ class Losses:
                 if not segments:
                     continue
                 content = segments[-1].read_bytes()
-                end = self.chance.randrange(HEADER_BYTES, len(content.rstrip(b"\0")) + 1)
+                used = len(content.rstrip(b"\0"))
+                # The loss of only the last frame looks most like a torn write.
+                first = self.chance.choice([HEADER_BYTES, max(HEADER_BYTES, used - 300)])
+                end = self.chance.randrange(first, used + 1)
                 size = self.chance.choice([end, len(content)])
                 segments[-1].write_bytes(content[:end].ljust(size, b"\0"))
 

@@ -9,7 +9,7 @@ import threading
 import time
 
 from common import Copier, create_topic, make_consumer, make_producer, read_all
-from confluent_kafka import OFFSET_BEGINNING, KafkaException, TopicPartition
+from confluent_kafka import OFFSET_BEGINNING, KafkaError, KafkaException, TopicPartition
 from varve_server import TIMEOUT, wait_until
 
 PARTITIONS = 3
@@ -23,6 +23,29 @@ QUICK = {"topic_metadata_refresh_interval_ms": 1000, "topic_metadata_refresh_fas
 
 def positions(messages):
     return sorted((one.partition(), one.offset(), one.value()) for one in messages)
+
+
+def acknowledged_positions(messages):
+    """As positions(), for delivery reports in their order. librdkafka reports no offset for a batch
+    that it takes as stored because the next one succeeded. Such a batch is just before that one."""
+    rows, following = [], {}
+    for one in reversed(messages):
+        offset = following[one.partition()] - 1 if one.offset() is None else one.offset()
+        following[one.partition()] = offset
+        rows.append((one.partition(), offset, one.value()))
+    return sorted(rows)
+
+
+def assert_same_records(test, rows, expected, message):
+    """Compares results of positions(). A failure shows the first and last that differ."""
+    def lacking(some, others):
+        short = [(index, offset, value.rstrip(b"."))
+                 for index, offset, value in (collections.Counter(some)
+                                              - collections.Counter(others))]
+        return f"{len(short)}: {short[:5]} to {short[-5:]}"
+
+    test.assertTrue(rows == expected, f"{message}\nmissing {lacking(expected, rows)}\n"
+                                      f"unexpected {lacking(rows, expected)}")
 
 
 def values_by_partition(rows):
@@ -126,8 +149,8 @@ class Workload:
         self.threads[0].join()
         test.assertEqual(self.errors, [])
         source = positions(read_all(self.address, "source", PARTITIONS))
-        test.assertTrue(source == positions(self.acknowledged["source"]),
-                        "'source' is not exactly the acknowledged records at their offsets")
+        assert_same_records(test, source, acknowledged_positions(self.acknowledged["source"]),
+                            "'source' is not exactly the acknowledged records at their offsets")
         for values in values_by_partition(source):
             numbers = [int(value.rstrip(b".").split(b":")[1]) for value in values]
             test.assertTrue(numbers == list(range(len(numbers))), "records are out of order")
@@ -147,8 +170,8 @@ class Workload:
         test.assertNotIn(b"aborted", {value for _, _, value in target})
         test.assertTrue(values_by_partition(target) == values_by_partition(source),
                         "'target' is not an exact copy of 'source'")
-        test.assertTrue(positions(self.followed) == target,
-                        "the consumer read something other than the committed records")
+        assert_same_records(test, positions(self.followed), target,
+                            "the consumer read something other than the committed records")
         written = read_all(self.address, "target", PARTITIONS, isolation_level="read_uncommitted")
         test.assertGreater(len(written), len(target))
         return f"{len(source)} records copied, {len(written) - len(target)} aborted"
@@ -156,9 +179,9 @@ class Workload:
     def _check_compacted(self, test):
         stored = read_all(self.address, "state")
         acknowledged = self.acknowledged["state"]
-        test.assertLessEqual(set(positions(stored)), set(positions(acknowledged)))
-        test.assertEqual({one.key(): one.offset() for one in stored},
-                         {one.key(): one.offset() for one in acknowledged})
+        test.assertLessEqual(set(positions(stored)), set(acknowledged_positions(acknowledged)))
+        test.assertEqual({one.key(): one.value() for one in stored},
+                         {one.key(): one.value() for one in acknowledged})
 
     def _describe_copy(self, source):
         """Shows whether records were not copied, not committed or not read, and which ones."""
@@ -176,7 +199,12 @@ class Workload:
         return "\n".join(lines)
 
     def _has_no_open_transaction(self):
-        stable, end = self._target_ends()
+        try:
+            stable, end = self._target_ends()
+        except KafkaException as error:  # librdkafka does not retry this request
+            if error.args[0].code() != KafkaError.NOT_LEADER_FOR_PARTITION:
+                raise
+            return False
         return stable == end
 
     def _target_ends(self):

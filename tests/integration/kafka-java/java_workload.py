@@ -7,7 +7,8 @@ its subscription. A share consumer accepts and releases the records of "source".
 from common import create_topic, read_all
 from jvm import Jvm
 from varve_server import wait_until
-from workload import PARTITIONS, SMALL_SEGMENTS, Workload, positions, values_by_partition
+from workload import (PARTITIONS, SMALL_SEGMENTS, Workload, acknowledged_positions, positions,
+                      values_by_partition)
 
 FEATURES = {"group.version": 1, "share.version": 1, "transaction.version": 2}
 
@@ -65,7 +66,7 @@ class JavaWorkload(Workload):
         wait_until(lambda: self._ask("describe")["epoch"] > first["epoch"] + 3,
                    "a new epoch for each transaction", pause=1)
         summary = super().check(test)
-        source = positions(self.acknowledged["source"])
+        source = acknowledged_positions(self.acknowledged["source"])
         self._wait(lambda now: now["processed"] == len(source), f"{len(source)} deliveries")
         self._wait(lambda _: len(self._copy()) >= len(source), "the end of the Java copy")
         test.assertTrue(values_by_partition(self._copy()) == values_by_partition(source),
