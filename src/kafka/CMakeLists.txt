@@ -41,6 +41,7 @@ set(sources
     presence.cpp
     produce_skimmer.cpp
     quota_table.cpp
+    refused_batches.cpp
     reporter.cpp
     server.cpp
     settings.cpp

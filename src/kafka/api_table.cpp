@@ -48,6 +48,9 @@ class TypedCall final : public Call {
 
   wire::Encoder encode([[maybe_unused]] std::int32_t throttle_ms) override {
     if constexpr (requires { response_.throttle_ms; }) response_.throttle_ms = throttle_ms;
+    // Here, because requests complete in any order but are encoded in that of their arrival.
+    if constexpr (std::is_same_v<Request, wire::ProduceRequest>)
+      session().refused.extend_refusals(response_);
     const int served = Request::api.serves(version()) ? version() : 0;
     wire::Encoder encoder = wire::begin_response(Request::api, served, header().correlation_id);
     encoder(response_);

@@ -8,6 +8,7 @@
 
 #include "kafka/fetch_state.hpp"
 #include "kafka/presence.hpp"
+#include "kafka/refused_batches.hpp"
 #include "kafka/reporter.hpp"
 #include "kafka/share_sessions.hpp"
 #include "net/mailbox.hpp"
@@ -65,6 +66,7 @@ struct Session {
 
   FetchState fetch{};
   Presence presence{};
+  RefusedBatches refused{};
   bool knows_old_versions = false;  // it was told the API versions during an upgrade
   bool encrypted = false;
 };

@@ -1,11 +1,12 @@
 """What clients see of a full disk and of a damaged partition."""
 
+import json
 import resource
 import unittest
 
 from common import create_topic, make_producer, numbered, read_all, send, values_of
 from confluent_kafka import KafkaError
-from varve_server import Server
+from varve_server import Server, wait_until
 
 
 class StorageFaults(unittest.TestCase):
@@ -32,6 +33,25 @@ class StorageFaults(unittest.TestCase):
         self.limit_file_size(resource.RLIM_INFINITY)
         self.assertEqual(send(producer, "topic", [b"after"]), [])
         self.assertEqual(values_of(read_all(self.address, "topic")), [b"before", large, b"after"])
+
+    def test_batches_behind_a_refused_one_are_retried_in_the_same_epoch(self):
+        """In a new epoch, a batch that was stored but not acknowledged would be stored again."""
+        reports = []
+        producer = make_producer(self.address, enable_idempotence=True, batch_num_messages=1,
+                                 statistics_interval_ms=50, stats_cb=reports.append)
+        self.assertEqual(send(producer, "topic", [b"before"]), [])
+        self.limit_file_size(200_000)
+        values = [b"x" * 500_000, *numbered(8)]
+        for value in values:
+            producer.produce("topic", value)
+        self.assertEqual(producer.flush(1), len(values))
+        self.limit_file_size(resource.RLIM_INFINITY)
+        self.assertEqual(send(producer, "topic", []), [])
+        self.assertEqual(values_of(read_all(self.address, "topic")), [b"before", *values])
+        producer.poll(0)
+        reports.clear()
+        wait_until(lambda: producer.poll(0.05) and reports, "the producer's statistics")
+        self.assertEqual(json.loads(reports[-1])["eos"]["producer_epoch"], 0)
 
     def test_a_damaged_partition_does_not_stop_the_others(self):
         create_topic(self.address, "topic", 2)
