@@ -1,6 +1,8 @@
 #include <chrono>
+#include <future>
 #include <memory>
 #include <string>
+#include <utility>
 
 #include "support/comes_true.hpp"
 #include "support/log_tools.hpp"
@@ -51,6 +53,29 @@ TEST_CASE("named pins: hold back retention from the moment the log opens", "[log
   REQUIRE(log.pin("outbox", {40}));
   REQUIRE(comes_true([&] { return log.start_offset() > Offset{20}; }));
   CHECK(log.start_offset() <= Offset{40});
+}
+
+TEST_CASE("named pins: retention follows a move during its own pass", "[log][pin]") {
+  struct Pause final : Observer {
+    std::promise<void> reached;
+    std::promise<void> moved;
+    bool first = true;
+    void on_removed(const SegmentInfo& /*segment*/) override {
+      if (!std::exchange(first, false)) return;
+      reached.set_value();
+      moved.get_future().wait();
+    }
+  };
+  const auto pause = std::make_shared<Pause>();
+  Options options = small_log();
+  options.background = Background::thread;
+  options.observer = pause;
+  Log log = open_log(storage_with_pin(), options);
+  REQUIRE(log.set_retention(retaining().retention));
+  pause->reached.get_future().wait();
+  CHECK(log.pin("outbox", {40}));
+  pause->moved.set_value();
+  CHECK(comes_true([&] { return log.start_offset() > Offset{20}; }));
 }
 
 TEST_CASE("named pins: are listed, moved both ways and removed", "[log][pin]") {

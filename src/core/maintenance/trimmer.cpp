@@ -23,6 +23,7 @@ Result<void> Trimmer::trim_when_due(Deadline& next) {
   const std::int64_t now = now_ms(core_.options.environment.get(), Precision::exact);
   Forgotten forgotten;
   std::optional<Held> held;
+  bool hold_changed = false;
   {
     const auto pins_stay = core_.pins.lock();
     const std::vector<SegmentMeta> sealed = structure_.sealed();
@@ -58,9 +59,11 @@ Result<void> Trimmer::trim_when_due(Deadline& next) {
     }
     const std::lock_guard lock(structure_.mutex);
     VARVE_TRY_ASSIGN(forgotten, forget_below(start));
+    // Before a pin can move again, because a move wakes maintenance only if is_held().
+    hold_changed = note_held(held);
   }
   tell_forgotten(forgotten, "retention");
-  tell_held(held);
+  if (held && hold_changed) core_.events.write(events::retention_held, held->pinned, held->wanted);
   return {};
 }
 
@@ -247,13 +250,10 @@ bool Trimmer::is_held() const {
   return told_held_.has_value();
 }
 
-// Once, however often retention is held.
-void Trimmer::tell_held(const std::optional<Held>& held) {
-  {
-    const std::lock_guard lock(mutex_);
-    if (std::exchange(told_held_, held) == held) return;
-  }
-  if (held) core_.events.write(events::retention_held, held->pinned, held->wanted);
+// Returns whether it differs from the last one, so that each is reported once.
+bool Trimmer::note_held(const std::optional<Held>& held) {
+  const std::lock_guard lock(mutex_);
+  return std::exchange(told_held_, held) != held;
 }
 
 // Everything that the manifest says is to go. Not what begins where the log's next segment might,

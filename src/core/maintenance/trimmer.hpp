@@ -94,7 +94,7 @@ class Trimmer {
   Result<Forgotten> forget_below(std::uint64_t new_start,
                                  const NewCheckpoint* replacement = nullptr);
   void tell_forgotten(const Forgotten& forgotten, std::string_view why) const;
-  void tell_held(const std::optional<Held>& held);
+  bool note_held(const std::optional<Held>& held);
   bool remove_some();
 
   LogStructure& structure_;
