@@ -1,10 +1,13 @@
 // RefusedBatches: the partitions that have just refused a batch of one connection.
 #pragma once
 
+#include <cstdint>
+#include <functional>
 #include <map>
+#include <string>
+#include <tuple>
 
 #include "kafka/wire/records.hpp"
-#include "stream/api/common.hpp"
 
 namespace varve::inline v0::kafka {
 
@@ -23,9 +26,10 @@ class RefusedBatches {
     int batches_behind = 0;  // how many more the producer may have sent before it read the error
   };
 
-  void extend_refusal(stream::TopicPartition to, wire::ProduceResponse::Partition& answer);
+  void extend_refusal(const std::string& topic, wire::ProduceResponse::Partition& answer);
 
-  std::map<stream::TopicPartition, Refusal> refusals_;
+  // By topic and partition. A lookup does not copy the name.
+  std::map<std::tuple<std::string, std::int32_t>, Refusal, std::less<>> refusals_;
 };
 
 }  // namespace varve::inline v0::kafka
