@@ -247,13 +247,13 @@ void Trimmer::tell_forgotten(const Forgotten& forgotten, std::string_view why) c
 
 bool Trimmer::is_held() const {
   const std::lock_guard lock(mutex_);
-  return told_held_.has_value();
+  return held_.has_value();
 }
 
 // Returns whether it differs from the last one, so that each is reported once.
 bool Trimmer::note_held(const std::optional<Held>& held) {
   const std::lock_guard lock(mutex_);
-  return std::exchange(told_held_, held) != held;
+  return std::exchange(held_, held) != held;
 }
 
 // Everything that the manifest says is to go. Not what begins where the log's next segment might,

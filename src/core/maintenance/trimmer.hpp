@@ -103,7 +103,7 @@ class Trimmer {
   std::mutex removing_;       // held while files are removed; after the structure's
   mutable std::mutex mutex_;  // taken after the structure's, never held while files are removed
   std::vector<DroppedSegment> removals_{};  // the next one last
-  std::optional<Held> told_held_{};
+  std::optional<Held> held_{};
   std::atomic<std::uint64_t> expired_below_{0};
   std::chrono::steady_clock::time_point next_removal_{};
 };
