@@ -36,7 +36,8 @@ class Uploader {
         times_(times) {}
 
   // Returns the history that this log may write to, which is the newest and has only its records.
-  // Forks one if there is none. `epoch` is the leader epoch from before the listing.
+  // Forks one if there is none; a fork becomes the newest with its first upload. `epoch` is the
+  // leader epoch from before the listing.
   Result<tier::Archive> claim(Partition& partition, std::int32_t epoch, const tier::Archive& listed,
                               const Retention& total);
 
