@@ -23,6 +23,8 @@ from pathlib import Path
 
 from varve_server import TIMEOUT, Server, wait_until
 
+FAST_ELECTIONS = {"cluster.election_timeout": "400ms", "cluster.heartbeat_interval": "40ms"}
+
 _used_ports = set()
 
 

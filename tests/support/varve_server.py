@@ -13,6 +13,7 @@ is in $VARVE_BROKER:
 
 import json
 import os
+import resource
 import signal
 import subprocess
 import sys
@@ -98,6 +99,10 @@ class Server:
     def stop(self):
         """Ends the server with SIGTERM. Raises unless it exits with status 0."""
         self._end(signal.SIGTERM, 0)
+
+    def limit_file_size(self, size):
+        """varve treats this limit, in bytes, as a full disk."""
+        resource.prlimit(self.process.pid, resource.RLIMIT_FSIZE, (size, resource.RLIM_INFINITY))
 
     def _end(self, signal_number, expected):
         process, self.process = self.process, None

@@ -14,10 +14,9 @@ import unittest
 import disks
 from losses import Losses
 from network import Network
-from varve_cluster import Cluster
+from varve_cluster import FAST_ELECTIONS, Cluster
 from workload import PARTITIONS, Workload
 
-SETTINGS = {"cluster.election_timeout": "400ms", "cluster.heartbeat_interval": "40ms"}
 KINDS = ["kill", "pause", "partition", "full_disk", "wipe", "reassign", "restart", "late_calls",
          "truncate", "lost_folder", "bad_manifest", "old_copy", "restore_all"]
 
@@ -116,7 +115,7 @@ class SeededFaults(unittest.TestCase):
             if self.owns_mounts:
                 disks.mount(node)
 
-        with Cluster(4, SETTINGS, prepare) as cluster:
+        with Cluster(4, FAST_ELECTIONS, prepare) as cluster:
             workload = self.workload_class(cluster)
             try:
                 self.inject(schedule, Faults(cluster, network, workload, chance))

@@ -5,19 +5,12 @@ import signal
 import unittest
 
 from common import create_topic, make_producer, numbered, read_all, send, values_of
-from varve_cluster import Cluster
-
-FAST = {"cluster.election_timeout": "400ms", "cluster.heartbeat_interval": "40ms"}
-
-
-def limit_file_size(node, size):
-    """varve treats this limit as a full disk."""
-    resource.prlimit(node.process.pid, resource.RLIMIT_FSIZE, (size, resource.RLIM_INFINITY))
+from varve_cluster import FAST_ELECTIONS, Cluster
 
 
 class Idempotence(unittest.TestCase):
     def test_a_full_disk_does_not_duplicate_a_batch_that_awaits_its_quorum(self):
-        cluster = self.enterContext(Cluster(3, FAST))
+        cluster = self.enterContext(Cluster(3, FAST_ELECTIONS))
         address = cluster.bootstrap
         create_topic(address, "waiting", config={"min.insync.replicas": "3"}, replicas=3)
         create_topic(address, "full")
@@ -35,12 +28,12 @@ class Idempotence(unittest.TestCase):
         producer.produce("waiting", b"once")
         self.assertEqual(producer.flush(1), 1)
         self.assertEqual(len(send(probe, "waiting", [b"probe"])), 1)  # both have timed out now
-        limit_file_size(leaders["full"], 400_000)
+        leaders["full"].limit_file_size(400_000)
         values = [b"x" * 900_000, *numbered(4)]
         for value in values:
             producer.produce("full", value)
         self.assertEqual(producer.flush(3), 1 + len(values))
-        limit_file_size(leaders["full"], resource.RLIM_INFINITY)
+        leaders["full"].limit_file_size(resource.RLIM_INFINITY)
         follower.process.send_signal(signal.SIGCONT)
 
         self.assertEqual(send(producer, "full", []), [])

@@ -13,10 +13,9 @@ from pathlib import Path
 from common import create_topic, exchange, kcat, make_consumer, make_producer, read_all, send
 from confluent_kafka import TopicPartition
 from network import Network, split
-from varve_cluster import Cluster, Node, free_address, json_lines, varve
+from varve_cluster import FAST_ELECTIONS, Cluster, Node, free_address, json_lines, varve
 from varve_server import TIMEOUT, Server, wait_until
 
-FAST = {"cluster.election_timeout": "400ms", "cluster.heartbeat_interval": "40ms"}
 LIST_GROUPS = struct.pack(">hhih", 16, 0, 0, -1)
 LIST_TRANSACTIONS = struct.pack(">hhih", 66, 0, 0, -1) + b"\0\1\1\0"
 LOAD_IN_PROGRESS = 14
@@ -72,7 +71,7 @@ def refusal(node):
 class RunningCluster(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        cls.cluster = cls.enterClassContext(Cluster(3, FAST))
+        cls.cluster = cls.enterClassContext(Cluster(3, FAST_ELECTIONS))
 
     def describe(self, name):
         return json.loads(topic_command(self.cluster, "describe", name, "--json").stdout)
@@ -123,14 +122,15 @@ class RunningCluster(unittest.TestCase):
             wait_until(lambda: brokers(node) == expected, "all nodes in the metadata")
 
     def test_a_node_with_another_cluster_name_is_refused(self):
-        node = Node(FAST).configure("--join", self.cluster.nodes[0].peer, "--cluster-name", "other")
+        node = Node(FAST_ELECTIONS).configure("--join", self.cluster.nodes[0].peer,
+                                              "--cluster-name", "other")
         self.assertIn("other", refusal(node))
         self.assertEqual(len(json_lines(self.cluster.admin("node", "list", "--json").stdout)), 3)
 
     def test_a_copied_directory_is_refused(self):
         original = self.cluster.nodes[2]
         original.stop()
-        copy = Node(FAST).configure("--join", self.cluster.nodes[0].peer)
+        copy = Node(FAST_ELECTIONS).configure("--join", self.cluster.nodes[0].peer)
         shutil.copytree(original.directory, copy.directory)
         original.start()
         self.assertIn(original.peer, refusal(copy))
@@ -138,7 +138,7 @@ class RunningCluster(unittest.TestCase):
 
 class Procedures(unittest.TestCase):
     def test_a_stopping_node_hands_over_before_it_closes_its_listener(self):
-        with Cluster(3, FAST) as cluster:
+        with Cluster(3, FAST_ELECTIONS) as cluster:
             create_topic(cluster.bootstrap, "orders", 1, replicas=3)
             cluster.wait_healthy()
             leader = cluster.partitions("--topic", "orders")[0]["leader"]
@@ -154,7 +154,7 @@ class Procedures(unittest.TestCase):
 
     def test_transactions_continue_while_one_link_is_cut(self):
         network = Network()
-        with Cluster(3, FAST, network.attach) as cluster:
+        with Cluster(3, FAST_ELECTIONS, network.attach) as cluster:
             create_topic(cluster.bootstrap, "orders", 3, replicas=3)
             cluster.wait_healthy()
             producer = make_producer(cluster.bootstrap, transactional_id="x")
@@ -178,7 +178,7 @@ class Procedures(unittest.TestCase):
             cluster.wait_healthy()
 
     def test_a_removal_that_leaves_replicas_missing_is_not_done(self):
-        with Cluster(3, FAST) as cluster:
+        with Cluster(3, FAST_ELECTIONS) as cluster:
             create_topic(cluster.bootstrap, "orders", 2, replicas=3)
             cluster.wait_healthy()
             cluster.nodes[2].kill()
@@ -190,7 +190,7 @@ class Procedures(unittest.TestCase):
             self.assertIn("partitions lack a replica (2)", result.stderr)
 
     def test_replacing_all_nodes_keeps_records_and_offsets(self):
-        with Cluster(3, FAST) as cluster:
+        with Cluster(3, FAST_ELECTIONS) as cluster:
             create_topic(cluster.bootstrap, "orders", 4, replicas=3)
             for old in list(cluster.nodes):
                 fill(cluster.bootstrap, "orders", 4)
@@ -217,7 +217,7 @@ class Procedures(unittest.TestCase):
             commit(single.address, "orders", 7)
             expected = contents(single.address, "orders", 2)
             single.stop()
-            cluster = Cluster(1, FAST)
+            cluster = Cluster(1, FAST_ELECTIONS)
             first = cluster.nodes[0]
             shutil.copytree(single.directory, first.directory)
         unconfirmed = varve("node", "import", first.directory, first.peer, check=False)
@@ -233,7 +233,7 @@ class Procedures(unittest.TestCase):
             self.assertEqual(committed(cluster.bootstrap, "orders"), 7)
 
     def test_recovery_from_a_lost_majority(self):
-        with Cluster(3, FAST) as cluster:
+        with Cluster(3, FAST_ELECTIONS) as cluster:
             create_topic(cluster.bootstrap, "orders", 2, {"write.quorum": "3"}, replicas=3)
             fill(cluster.bootstrap, "orders", 2)
             expected = contents(cluster.bootstrap, "orders", 2)
@@ -259,7 +259,7 @@ class Procedures(unittest.TestCase):
             self.assertEqual(len(contents(cluster.bootstrap, "orders", 2)), 2 * len(expected))
 
     def test_lists_are_not_empty_for_lack_of_a_coordinator(self):
-        with Cluster(3, FAST) as cluster:
+        with Cluster(3, FAST_ELECTIONS) as cluster:
             create_topic(cluster.bootstrap, "orders", replicas=3)
             commit(cluster.bootstrap, "orders", 0)
             make_producer(cluster.bootstrap, transactional_id="writer").init_transactions(TIMEOUT)
@@ -290,7 +290,7 @@ class Procedures(unittest.TestCase):
                 node.stop()
                 then(node)
 
-        with Cluster(3, FAST) as cluster:
+        with Cluster(3, FAST_ELECTIONS) as cluster:
             create_topic(cluster.bootstrap, "orders", 1, replicas=3)
             fill(cluster.bootstrap, "orders", 1, count=3)
             stop(lambda node: shutil.copytree(folder(node), node.root / "backup"))
@@ -334,7 +334,7 @@ class Security(unittest.TestCase):
                             "ec_paramgen_curve:prime256v1", "-nodes", "-subj", f"/CN={name}-{stem}",
                             "-keyout", f"{stem}.key", "-out", f"{stem}.pem", *more],
                            cwd=folder, check=True, capture_output=True)
-        return {**FAST, "cluster.certificate": folder / "node.pem",
+        return {**FAST_ELECTIONS, "cluster.certificate": folder / "node.pem",
                 "cluster.key": folder / "node.key", "cluster.authority": folder / "ca.pem"}
 
     def test_tls_between_nodes_and_replicated_users(self):

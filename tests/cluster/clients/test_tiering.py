@@ -7,8 +7,8 @@ import unittest
 from pathlib import Path
 
 from common import create_topic, make_producer, read_all, send, values_of
-from test_operations import FAST, topic_command
-from varve_cluster import Cluster
+from test_operations import topic_command
+from varve_cluster import FAST_ELECTIONS, Cluster
 from varve_server import wait_until
 
 TIERED = {"remote.storage.enable": "true", "local.retention.bytes": "1", "segment.bytes": "65536"}
@@ -30,7 +30,7 @@ class TieredCluster(unittest.TestCase):
 
     def setUp(self):
         self.store = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        settings = {**FAST, "tier.url": self.store.as_uri(), "tier.interval": "100ms"}
+        settings = {**FAST_ELECTIONS, "tier.url": self.store.as_uri(), "tier.interval": "100ms"}
         self.cluster = self.enterContext(Cluster(
             3, settings, prepare=lambda node: setattr(node, "command", self.command)))
         self.values = []

@@ -14,14 +14,12 @@ class Storage(GatewayTest):
     def test_a_full_disk(self):
         self.serve()
         self.produce("t", ["before"])
-        # varve treats this limit as a full disk.
-        pid, unlimited = self.server.process.pid, resource.RLIM_INFINITY
-        resource.prlimit(pid, resource.RLIMIT_FSIZE, (200_000, unlimited))
+        self.server.limit_file_size(200_000)
         large = "x" * 500_000
         self.refused(503, "storage_error", "POST", "/v1/topics/t/records", {"value": large})
         [reply] = self.talk({"action": "write", "topic": "t", "message": large})
         self.assertEqual(reply["error"]["code"], "storage_error")
-        resource.prlimit(pid, resource.RLIMIT_FSIZE, (unlimited, unlimited))
+        self.server.limit_file_size(resource.RLIM_INFINITY)
         self.produce("t", ["after"])
         self.assertEqual(self.values("t"), ["before", "after"])
 
@@ -56,8 +54,7 @@ class Storage(GatewayTest):
         self.create("t", 2)
         self.call("POST", "/v1/topics/t/records?partition=1", {"value": "first"})
         self.produce("t", ["first"])
-        resource.prlimit(self.server.process.pid, resource.RLIMIT_FSIZE,
-                         (200_000, resource.RLIM_INFINITY))
+        self.server.limit_file_size(200_000)
         records = [{"key": str(n), "value": str(n)} for n in range(20)]
         records[0]["value"] = "x" * 500_000
         placed = self.call("POST", "/v1/topics/t/records", records, status=503)["records"]

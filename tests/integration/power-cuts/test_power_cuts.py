@@ -11,12 +11,11 @@ import unittest
 
 import witnesses
 from loop_disk import LoopDisk
-from varve_cluster import Cluster, Node
+from varve_cluster import FAST_ELECTIONS, Cluster, Node
 from varve_server import TIMEOUT, wait_until
 
 CUTS = int(os.environ.get("CUTS", 50))
 SEED = int(os.environ.get("SEED", 1))
-FAST_ELECTIONS = {"cluster.election_timeout": "400ms", "cluster.heartbeat_interval": "40ms"}
 
 
 class PowerCuts(unittest.TestCase):

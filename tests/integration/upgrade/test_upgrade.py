@@ -11,13 +11,13 @@ from pathlib import Path
 from common import create_topic, exchange
 from java_workload import FEATURES, JavaWorkload
 from network import Network
-from varve_cluster import Cluster, varve
+from varve_cluster import FAST_ELECTIONS, Cluster, varve
 from varve_server import wait_until
 from workload import PARTITIONS, Workload
 
 RELEASED = os.environ["RELEASED"]
-FAST = {"cluster.election_timeout": "400ms", "cluster.heartbeat_interval": "40ms"}
-SETTINGS = {**FAST, "cluster.balance_delay": "1s", "topics.defaults.remote.storage.enable": "true",
+SETTINGS = {**FAST_ELECTIONS, "cluster.balance_delay": "1s",
+            "topics.defaults.remote.storage.enable": "true",
             "topics.defaults.local.retention.bytes": "1"}
 # ConsumerGroupHeartbeat, ShareGroupHeartbeat and ShareFetch.
 NEW_APIS = {68, 76, 78}
@@ -72,7 +72,7 @@ class Upgrade(unittest.TestCase):
 
     def test_late_calls_do_no_harm_once_the_last_old_node_has_stopped(self):
         network = Network()
-        self.cluster = Cluster(3, FAST, network.attach)
+        self.cluster = Cluster(3, FAST_ELECTIONS, network.attach)
         old = self.cluster.nodes[2]
         old.command = RELEASED
         self.enterContext(self.cluster)
@@ -92,7 +92,7 @@ class Upgrade(unittest.TestCase):
         self.assertFalse(self.is_upgraded())
 
     def test_an_old_node_is_obeyed_without_a_confirmation(self):
-        self.cluster = cluster = Cluster(3, FAST)
+        self.cluster = cluster = Cluster(3, FAST_ELECTIONS)
         new, _, old = cluster.nodes
         old.command = RELEASED
         self.enterContext(cluster)

@@ -14,15 +14,10 @@ class StorageFaults(unittest.TestCase):
         self.server = self.enterContext(Server())
         self.address = self.server.address
 
-    def limit_file_size(self, size):
-        """varve treats this limit as a full disk."""
-        resource.prlimit(self.server.process.pid, resource.RLIMIT_FSIZE,
-                         (size, resource.RLIM_INFINITY))
-
     def test_a_full_disk_is_retried_until_there_is_space(self):
         producer = make_producer(self.address, enable_idempotence=True)
         self.assertEqual(send(producer, "topic", [b"before"]), [])
-        self.limit_file_size(200_000)
+        self.server.limit_file_size(200_000)
         large = b"x" * 500_000
         (error,) = send(make_producer(self.address, retries=0), "topic", [large])
         self.assertEqual(error.code(), KafkaError.KAFKA_STORAGE_ERROR)
@@ -30,7 +25,7 @@ class StorageFaults(unittest.TestCase):
         producer.produce("topic", large)
         self.assertEqual(producer.flush(0.5), 1)
         self.assertEqual(values_of(read_all(self.address, "topic")), [b"before"])
-        self.limit_file_size(resource.RLIM_INFINITY)
+        self.server.limit_file_size(resource.RLIM_INFINITY)
         self.assertEqual(send(producer, "topic", [b"after"]), [])
         self.assertEqual(values_of(read_all(self.address, "topic")), [b"before", large, b"after"])
 
@@ -40,12 +35,12 @@ class StorageFaults(unittest.TestCase):
         producer = make_producer(self.address, enable_idempotence=True, batch_num_messages=1,
                                  statistics_interval_ms=50, stats_cb=reports.append)
         self.assertEqual(send(producer, "topic", [b"before"]), [])
-        self.limit_file_size(200_000)
+        self.server.limit_file_size(200_000)
         values = [b"x" * 500_000, *numbered(8)]
         for value in values:
             producer.produce("topic", value)
         self.assertEqual(producer.flush(1), len(values))
-        self.limit_file_size(resource.RLIM_INFINITY)
+        self.server.limit_file_size(resource.RLIM_INFINITY)
         self.assertEqual(send(producer, "topic", []), [])
         self.assertEqual(values_of(read_all(self.address, "topic")), [b"before", *values])
         producer.poll(0)
