@@ -4,6 +4,13 @@
 namespace varve::test {
 namespace {
 
+// Stops all nodes, and leaves the archive with only its first two objects.
+void lose_later_objects(Site& site) {
+  site.stop();
+  const Strings objects = site.segments();
+  for (std::size_t i = 2; i < objects.size(); ++i) site.store->remove(objects[i], {}).value();
+}
+
 // Node 3 is stopped with the first 40 records, and the others have deleted more from their disks.
 struct LaggingSite : Site {
   explicit LaggingSite(stream::TopicConfig later = tiered()) : Site(3) {
@@ -15,6 +22,12 @@ struct LaggingSite : Site {
     write("missed", 60);
     alter(std::move(later));
     await_trimmed();
+  }
+
+  // Otherwise node 3 may trim its log before the leader reaches it, and so keep a shorter copy.
+  void lift_local_limit(stream::TopicConfig config = tiered()) {
+    config.erase("local.retention.bytes");
+    alter(std::move(config));
   }
 
   void await_reset() {
@@ -29,6 +42,7 @@ TEST_CASE("lagging replica: restored records that nobody else has are kept", "[t
   stream::TopicConfig config = Site::tiered();
   config["retention.bytes"] = "280000";  // more than the topic's objects have
   LaggingSite site(config);
+  site.lift_local_limit(config);
   site.back_up("old");
   site.nodes.start({1, 2});
   REQUIRE(site.end() == 100);
@@ -48,11 +62,34 @@ TEST_CASE("lagging replica: restored records that nobody else has are kept", "[t
 
 TEST_CASE("lagging replica: it is kept if the object with its last records is lost", "[tier]") {
   LaggingSite site;
-  site.stop();
-  const Strings objects = site.segments();
-  for (std::size_t i = 2; i < objects.size(); ++i) site.store->remove(objects[i], {}).value();
+  site.lift_local_limit();
+  lose_later_objects(site);
   site.start();
   CHECK(Site::values_of(site.await_kept_copy(3)) == tagged("before", 40));
+}
+
+TEST_CASE("lagging replica: without a leader it trims only what the archive still has", "[tier]") {
+  Site site(5);
+  site.create(Site::tiered("40000"), {4, 5, 3});
+  site.write("before", 40);
+  // Without a leader, a replica trims only up to its stored commit index. This trim stores it.
+  REQUIRE(comes_true([&] { return site.local_start(3) > 0; }));
+  REQUIRE(comes_true([&] { return site.released(3) > 25; }));  // beyond two objects
+  site.nodes.stop(3);
+  const std::int64_t old_start = site.local_start(3);
+  site.write("missed", 60);
+  site.alter(Site::tiered());
+  site.await_trimmed();
+  lose_later_objects(site);
+  const std::string prefix = tier::find_archives(*site.store).value().at(0);
+  const auto archive = tier::Archive::open(site.store, {.prefix = prefix});
+  const auto archived = static_cast<int>(archive.value().offsets().end.value);
+
+  site.nodes.start({1, 2, 3});
+  REQUIRE(comes_true([&] { return site.local_start(3) > old_start; }));
+  site.start();
+  const Strings kept = Site::values_of(site.await_kept_copy(3));
+  CHECK(tagged("before", archived) + kept == tagged("before", 40));
 }
 
 TEST_CASE("lagging replica: one that reopens while it waits to be kept is not deleted", "[tier]") {
