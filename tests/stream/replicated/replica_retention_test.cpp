@@ -211,8 +211,9 @@ TEST_CASE("replica: leaders take turns uploading, and a new replica reads the ar
 TEST_CASE("replica: the archive learns of a deletion with each batch that is applied", "[stream]") {
   const test::TempDir dir;
   const auto store = tier::open_store("file://" + (dir.path() / "store").string()).value();
-  Replicas group(tiered_topic(), nullptr, {.store = store, .interval = 10ms});
-  const std::size_t behind = group.follower();
+  // As the leader, it would take a log that ends before the start offset for an old copy.
+  constexpr std::size_t behind = 2;
+  Replicas group(tiered_topic(), nullptr, {.store = store, .interval = 10ms}, behind);
   const std::shared_ptr<Partition> replica = group.at(behind);
   // A replica that is behind receives the deletion before the records, and may lead right after.
   constexpr std::int64_t deleted_below = 12;
@@ -223,7 +224,10 @@ TEST_CASE("replica: the archive learns of a deletion with each batch that is app
     group.await_applied(behind, end);
     // Waits for the task that applied the batch.
     wait_for<Status>([&](const auto& done) { replica->settle(done); });
-    CHECK(replica->replica_view().archive->start_offset() == std::min(end, deleted_below));
+    const PartitionView view = replica->replica_view();
+    CAPTURE(view.status.message);
+    REQUIRE(view.archive);
+    CHECK(view.archive->start_offset() == std::min(end, deleted_below));
   }
 }
 

@@ -99,8 +99,9 @@ class Replicas {
  public:
   static constexpr std::size_t count = 3;
 
+  // `never_leads`: a replica that starts no election.
   explicit Replicas(TopicConfig config = {}, std::shared_ptr<SubmitScript> submits = nullptr,
-                    const TierOptions& tier = {})
+                    const TierOptions& tier = {}, std::optional<std::size_t> never_leads = {})
       : script(std::move(submits)), config_(std::move(config)) {
     options_.environment = std::make_shared<TestClock>();
     options_.logger = events;
@@ -108,7 +109,8 @@ class Replicas {
     options_.topic_defaults = {{"segment.bytes", "16384"}};
     options_.tier = tier;
     for (Node& node : nodes_) {
-      node.raft.emplace(raft::Node::start({.election = 1s, .heartbeat = 50ms}).value());
+      const Millis election = never_leads == founders_.size() ? 10min : 1s;
+      node.raft.emplace(raft::Node::start({.election = election, .heartbeat = 50ms}).value());
       founders_.push_back(node.raft->address());
     }
     for (std::size_t i = 0; i < count; ++i) start(i);
