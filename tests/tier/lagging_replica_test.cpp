@@ -1,12 +1,12 @@
 // A tiered replica whose log ends before its leader's begins.
 #include "site.hpp"
+#include "troubled_volume.hpp"
 
 namespace varve::test {
 namespace {
 
-// Stops all nodes, and leaves the archive with only its first two objects.
+// Leaves the archive with only its first two objects.
 void lose_later_objects(Site& site) {
-  site.stop();
   const Strings objects = site.segments();
   for (std::size_t i = 2; i < objects.size(); ++i) site.store->remove(objects[i], {}).value();
 }
@@ -16,7 +16,7 @@ struct LaggingSite : Site {
   explicit LaggingSite(stream::TopicConfig later = tiered()) : Site(3) {
     create(tiered("-1"));
     write("before", 40);
-    REQUIRE(comes_true([&] { return values_of(folder(3)).size() == 40; }));
+    await_end(3, 40);
     await_archived();
     nodes.stop(3);
     write("missed", 60);
@@ -63,6 +63,7 @@ TEST_CASE("lagging replica: restored records that nobody else has are kept", "[t
 TEST_CASE("lagging replica: it is kept if the object with its last records is lost", "[tier]") {
   LaggingSite site;
   site.lift_local_limit();
+  site.stop();
   lose_later_objects(site);
   site.start();
   CHECK(Site::values_of(site.await_kept_copy(3)) == tagged("before", 40));
@@ -75,15 +76,15 @@ TEST_CASE("lagging replica: without a leader it trims only what the archive stil
   // Without a leader, a replica trims only up to its stored commit index. This trim stores it.
   REQUIRE(comes_true([&] { return site.local_start(3) > 0; }));
   REQUIRE(comes_true([&] { return site.released(3) > 25; }));  // beyond two objects
+  site.await_end(3, 40);
   site.nodes.stop(3);
   const std::int64_t old_start = site.local_start(3);
   site.write("missed", 60);
   site.alter(Site::tiered());
   site.await_trimmed();
+  site.stop();
   lose_later_objects(site);
-  const std::string prefix = tier::find_archives(*site.store).value().at(0);
-  const auto archive = tier::Archive::open(site.store, {.prefix = prefix});
-  const auto archived = static_cast<int>(archive.value().offsets().end.value);
+  const auto archived = static_cast<int>(site.archive(3).offsets().end.value);
 
   site.nodes.start({1, 2, 3});
   REQUIRE(comes_true([&] { return site.local_start(3) > old_start; }));
@@ -92,46 +93,58 @@ TEST_CASE("lagging replica: without a leader it trims only what the archive stil
   CHECK(tagged("before", archived) + kept == tagged("before", 40));
 }
 
+// Node 3 is never restarted, or it would compare its replica with the archive before any rebuild.
 TEST_CASE("lagging replica: one that reopens while it waits to be kept is not deleted", "[tier]") {
-  // The event is logged by the job that keeps a copy, so it stands for a slow disk.
-  struct SlowKeeping final : Logger {
-    void log(const LogEvent& event) override {
-      next->log(event);
-      if (event.name == "replica_kept") std::this_thread::sleep_for(450ms);
-    }
-    std::shared_ptr<Logger> next;
-  };
-  constexpr int count = 12;
   Site site(3);
-  site.create();
-  Strings topics = tagged("more", count - 1);
-  for (const std::string& topic : topics)
-    site.broker().create_topic(topic, {.config = Site::tiered()}).value();
-  topics.emplace_back("t");
-  site.nodes.settle();
-  const auto write_all = [&](int records) {
-    stream::Producer producer = site.broker().producer().value();
-    const std::string value(5000, 'x');
-    for (int i = 0; i < records; ++i)
-      for (const std::string& topic : topics)
-        producer.append(topic, {.value = bytes(value)}).value();
-  };
-  write_all(2);
-  site.nodes.settle();
-  site.nodes.stop(3);
-  write_all(10);
-  REQUIRE(comes_true([&] { return site.local_start(1) > 5 && site.local_start(2) > 5; }));
-  site.stop();
-  for (const std::string& key : site.segments()) site.store->remove(key, {}).value();
-  const auto slow = std::make_shared<SlowKeeping>();
-  slow->next = site.nodes.node(3).events;
-  site.nodes.node(3).broker_options.logger = slow;
-  site.nodes.node(3).broker_options.tier.interval = 900ms;  // how long it stays open
+  cluster::TestCluster::Node& third = site.nodes.node(3);
+  const auto disk = std::make_shared<TroubledVolume>(third.directory, "t-");
+  third.volume = disk;
+  third.broker_options.threads = 3;  // so that it opens, closes or deletes one replica at a time
+  site.create(Site::tiered("-1"));
+  site.write("before", 40);
+  site.await_end(3, 40);
+
+  disk->fail_writes();
+  site.write("missed", 60);
+  site.alter(Site::tiered());
+  REQUIRE(comes_true([&] { return site.local_start(1) > 60 && site.local_start(2) > 60; }));
+  site.alter(Site::tiered("-1"));
+  const cluster::Ids others{1, 2};
+  for (const std::int32_t id : others) site.nodes.stop(id);
+  lose_later_objects(site);
+
+  // A preview of a recovery closes the replica. It then has to ask the archive before a reset.
+  const std::filesystem::path folder = site.folder(3).filename();
+  for (const std::int32_t id : others) {
+    Site::copy(site.folder(id), site.backup_of("t", id));
+    std::filesystem::remove_all(site.folder(id));
+  }
+  disk->heal();
   site.start();
-  REQUIRE(comes_true([&] { return site.events("replica_discarded") > 0; }));
-  site.nodes.settle();
-  CHECK(
-      comes_true([&] { return site.events("replica_kept") == site.events("replica_discarded"); }));
+  REQUIRE(comes_true([&] {
+    const auto found = site.nodes.admin().recover_partitions(/*dry_run=*/true);
+    return found && found->size() == 1 && found->front().survivor == 3;
+  }));
+
+  site.broker().create_topic("other").value();
+  REQUIRE(comes_true([&] { return site.nodes.folders(3, "other") == 1; }));
+  {
+    const TroubledVolume::Stall stall = disk->stall_removals();
+    site.broker().remove_topic("other").value();
+    REQUIRE(comes_true([&] { return disk->is_stalled(); }));
+    for (const std::int32_t id : others) {
+      site.nodes.stop(id);
+      Site::copy(site.backup_of("t", id), site.nodes.node(id).directory / folder);
+    }
+    site.start();
+    // The second report shows that reopening has cleared the first.
+    REQUIRE(comes_true([&] { return third.events->count("replica_diverged") > 1; }));
+    // In an outage, it stays open and is not reported again.
+    const int errors = third.events->count("tier_failed");
+    site.store->go_down();
+    REQUIRE(comes_true([&] { return third.events->count("tier_failed") > errors; }));
+  }
+  CHECK_THAT(Site::values_of(site.await_kept_copy(3)), Catch::Contains(tagged("before", 40)));
 }
 
 TEST_CASE("lagging replica: expired records are not kept", "[tier]") {

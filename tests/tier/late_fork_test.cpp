@@ -1,7 +1,6 @@
 // A leader's fork that reaches the store after another replica has taken over.
 #include "hung_requests.hpp"
 #include "site.hpp"
-#include "stream/tiering/tier_context.hpp"
 
 namespace varve::test {
 namespace {
@@ -55,11 +54,6 @@ struct LateForkSite : Site {
                                  [&](const auto& object) { return is_in_fork(object.key, name); });
   }
 
-  tier::Archive newest() {
-    const std::string prefix = stream::archive_prefix(folder(1).filename().string());
-    return tier::Archive::open(store, {.prefix = prefix}).value();
-  }
-
   std::optional<HungRequests> late_request;
 };
 
@@ -74,11 +68,11 @@ TEST_CASE("late fork: it does not replace the successor's fork", "[tier]") {
   site.depose_during_fork();
   const Strings after = site.write("after", 60);
   site.await_archived_on(1);
-  const std::uint64_t successors = site.newest().history();
+  const std::uint64_t successors = site.archive().history();
 
   site.deliver();
-  CHECK(site.newest().history() == successors);
-  CHECK(site.newest().prune().value() > 0);
+  CHECK(site.archive().history() == successors);
+  CHECK(site.archive().prune().value() > 0);
   site.await_trimmed();
   CHECK(site.events("tier_history_forked") == 1);
   site.with_each_leader([&] { CHECK(site.read() == before + after); });
@@ -94,13 +88,13 @@ TEST_CASE("late fork: it does not replace the history that the successor continu
 
   // A prune and a rebuild use the newest history.
   site.deliver();
-  CHECK(site.newest().history() == 0);
-  CHECK(site.newest().prune().value() == 0);
+  CHECK(site.archive().history() == 0);
+  CHECK(site.archive().prune().value() == 0);
   const Strings later = site.write("later", 20);
   site.await_trimmed();  // node 3 too, so it has finished its turn as the leader
   CHECK(site.events("tier_records_kept") == 1);
-  CHECK(site.newest().history() == 0);
-  CHECK(site.newest().prune().value() == 0);
+  CHECK(site.archive().history() == 0);
+  CHECK(site.archive().prune().value() == 0);
   CHECK(site.has_all(uploaded));
   site.with_each_leader([&] { CHECK(site.read(30) == before + after + later); });
 }
@@ -111,11 +105,11 @@ TEST_CASE("late fork: the successor forks past one whose first push is late", "[
   site.depose_during_fork("/start_");
   const Strings after = site.write("after", 40);
   site.await_archived_on(1);
-  const std::uint64_t successors = site.newest().history();
+  const std::uint64_t successors = site.archive().history();
 
   site.deliver("/start_");
-  CHECK(site.newest().history() == successors);
-  site.newest().prune().value();
+  CHECK(site.archive().history() == successors);
+  site.archive().prune().value();
   const Strings later = site.write("later", 20);
   site.await_trimmed();
   site.with_each_leader([&] { CHECK(site.read(30) == before + after + later); });

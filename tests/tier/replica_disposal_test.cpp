@@ -10,7 +10,7 @@ struct DisposalSite : Site {
   explicit DisposalSite(bool moves) : Site(3) {
     create(tiered("-1"));
     write("before", 40);
-    REQUIRE(comes_true([&] { return values_of(folder(3)).size() == 40; }));
+    await_end(3, 40);
     await_archived();
     nodes.stop(3);
     if (moves) {

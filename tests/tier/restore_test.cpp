@@ -437,12 +437,10 @@ TEST_CASE("restore: a pin that release 0.1 moved over foreign objects is taken b
   site.stop();
   site.store->before({});
   {
-    const std::string prefix = "partitions/" + site.folder(1).filename().string();
     Log log = Log::open(site.folder(1)).value();
     const auto pins = log.pins().value();
     for (const NamedPin& pin : pins) log.unpin(pin.name).value();
-    const auto archive = tier::Archive::open(site.store, {.prefix = prefix}).value();
-    log.pin(tier::default_pin_name, archive.offsets().end).value();
+    log.pin(tier::default_pin_name, site.archive().offsets().end).value();
   }
   site.start();
   REQUIRE(comes_true([&] { return site.events("tier_history_forked") == 1; }));

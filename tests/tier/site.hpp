@@ -6,6 +6,7 @@
 
 #include "archive_rig.hpp"
 #include "cluster/test_cluster.hpp"
+#include "stream/tiering/tier_context.hpp"
 #include "support/log_tools.hpp"
 #include "varve/stream/codec.hpp"
 
@@ -169,6 +170,13 @@ class Site {
     for (std::string& value : values) value.resize(value.find(' '));
     return values;
   }
+  // A write is acknowledged before every replica has it.
+  void await_end(std::int32_t id, std::uint64_t end) {
+    REQUIRE(comes_true([&] {
+      const auto log = Log::open(folder(id), {.access = Access::read_only});
+      return log && log->high_watermark() == Offset{end};
+    }));
+  }
   std::filesystem::path await_kept_copy(std::int32_t id) {
     Strings copies;
     REQUIRE(comes_true([&] {
@@ -199,6 +207,11 @@ class Site {
   // Waits until they have deleted them too. In a cluster that takes up to a checkpoint of 10 s.
   void await_trimmed() { await_replicas(&Site::local_start); }
 
+  // The newest history of the partition's archive. That node must have a replica.
+  tier::Archive archive(std::int32_t id = 1) {
+    const std::string prefix = stream::archive_prefix(folder(id).filename().string());
+    return tier::Archive::open(store, {.prefix = prefix}).value();
+  }
   // The keys of the archived segments.
   Strings segments() const {
     Strings keys;
