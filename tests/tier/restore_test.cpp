@@ -2,6 +2,7 @@
 #include "hung_requests.hpp"
 #include "site.hpp"
 #include "stream/tiering/kept_records.hpp"
+#include "support/paths.hpp"
 #include "varve/stream/codec.hpp"
 
 namespace varve::test {

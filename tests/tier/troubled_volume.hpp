@@ -42,7 +42,7 @@ class TroubledVolume final : public stream::Volume {
 
   std::string describe() const override { return inner_->describe(); }
   Result<std::shared_ptr<StorageBackend>> open(std::string_view name, bool create) override {
-    VARVE_TRY_ASSIGN(const auto folder, inner_->open(name, create));
+    VARVE_TRY_ASSIGN(auto folder, inner_->open(name, create));
     if (!name.starts_with(prefix_)) return folder;
     const std::lock_guard lock(mutex_);
     const auto faulty = folders_.emplace_back(std::make_shared<FaultyStorage>(folder));
