@@ -1,6 +1,9 @@
 // A tiered replica whose log ends before its leader's begins.
+#include "raft/consensus/state_keeper.hpp"
 #include "site.hpp"
 #include "troubled_volume.hpp"
+#include "varve/detail/manifest/replica_state.hpp"
+#include "varve/file_storage.hpp"
 
 namespace varve::test {
 namespace {
@@ -9,6 +12,19 @@ namespace {
 void lose_later_objects(Site& site) {
   const Strings objects = site.segments();
   for (std::size_t i = 2; i < objects.size(); ++i) site.store->remove(objects[i], {}).value();
+}
+
+// The offset below which a replica knows its records to be committed after a restart.
+std::uint64_t stored_commit_offset(const std::filesystem::path& folder) {
+  const TempDir copy;  // opening the file may repair it
+  std::filesystem::copy(folder / "REPLICA", copy.path());
+  const auto storage = open_file_storage(copy.path(), false).value();
+  const auto file = detail::ReplicaState::open(*storage);
+  if (!file) return 0;
+  raft::PersistentState state;
+  raft::Decoder decoder((*file)->state());
+  decoder(state);
+  return state.offset;
 }
 
 // Node 3 is stopped with the first 40 records, and the others have deleted more from their disks.
@@ -71,12 +87,14 @@ TEST_CASE("lagging replica: it is kept if the object with its last records is lo
 
 TEST_CASE("lagging replica: without a leader it trims only what the archive still has", "[tier]") {
   Site site(5);
-  site.create(Site::tiered("40000"), {4, 5, 3});
+  site.create(Site::tiered("-1"), {4, 5, 3});
   site.write("before", 40);
-  // Without a leader, a replica trims only up to its stored commit index. This trim stores it.
+  site.await_end(3, 40);
+  // Without a leader, a replica trims only by its stored commit index. A trim stores that early.
+  site.alter(Site::tiered("40000"));
   REQUIRE(comes_true([&] { return site.local_start(3) > 0; }));
   REQUIRE(comes_true([&] { return site.released(3) > 25; }));  // beyond two objects
-  site.await_end(3, 40);
+  REQUIRE(comes_true([&] { return stored_commit_offset(site.folder(3)) == 40; }));
   site.nodes.stop(3);
   const std::int64_t old_start = site.local_start(3);
   site.write("missed", 60);
