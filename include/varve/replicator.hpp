@@ -191,6 +191,10 @@ class ReplicaLog {
   // or a crash. Errors (Errc::corrupt, Errc::no_space, or the system's) leave the log unchanged.
   virtual Result<void> receive_image(Bytes /*part*/) { return no_images(); }
 
+  // The start offset of the received image, once it is complete. Installing the image deletes the
+  // log's records below it. Do not call it concurrently with the other calls for that image.
+  virtual std::optional<Offset> received_image_start() const { return std::nullopt; }
+
   // Atomically and durably replaces all entries by the received image, which counts as committed.
   // The image's checkpoint replaces the log's. The start offset goes down only if the log's
   // checkpoint gives way to an earlier one, or to none. Errc::no_space and EBUSY (a snapshot is

@@ -1,4 +1,5 @@
 // A replica that catches up from a truncated log receives that log's first entry too.
+#include <algorithm>
 #include <cstdint>
 #include <string>
 #include <vector>
@@ -8,22 +9,33 @@
 namespace varve::test {
 namespace {
 
+// Entry 10, with the record "oldest".
+struct FirstEntry {
+  FirstEntry() {
+    const Record record{.value = bytes("oldest")};
+    const detail::RecordSize size = detail::measure(record);
+    packer.pack_stored({&record, 1}, {&size, 1}, size.total, 9000);
+  }
+  Fetched message(std::uint64_t epoch) const {
+    return {9, 0, {{static_cast<std::uint32_t>(epoch), 1, packer.check(), packer.body()}}};
+  }
+
+  detail::BatchPacker packer;
+};
+
 // Replica 3 leads. Its log starts after entry 9, at offset 29, with the record "oldest".
 struct TruncatedLeader {
   TruncatedLeader() {
     script.lose_disk();
     script.handle(3, InstallSnapshot{3, 20, 3, 1, script.founders});
     script.finish_storing();
-    const Record record{.value = bytes("oldest")};
-    const detail::RecordSize size = detail::measure(record);
-    packer.pack_stored({&record, 1}, {&size, 1}, size.total, 9000);
     forgotten = {10, 30, 3, 1, script.founders, 9000};
     script.handle(3, forgotten);
     script.finish_storing();
     REQUIRE(script.last<Fetch>(3)->index == 9);
   }
 
-  void send_first() { script.handle(3, Fetched{9, 0, {{3, 1, packer.check(), packer.body()}}}); }
+  void send_first() { script.handle(3, first.message(3)); }
 
   void check_has_first() {
     CHECK(script.log->start_offset() == Offset{29});
@@ -34,7 +46,7 @@ struct TruncatedLeader {
   }
 
   Script script;
-  detail::BatchPacker packer;
+  FirstEntry first;
   Forgotten forgotten;
 };
 
@@ -92,6 +104,97 @@ TEST_CASE("replica: a refused reset leaves the log and frees the budget", "[raft
     script.finish_storing();
   }
   CHECK(script.replicator->log().end().index == 10);
+}
+
+// It has three records that it does not know to be committed. Replica 3 has made it catch up.
+struct DeposedLeader {
+  DeposedLeader() {
+    for (const char* value : {"a", "b", "c"}) script.append(value);
+    script.finish_storing();
+    REQUIRE(log.end().offset == Offset{3});
+    REQUIRE(log.committed() == Offset{0});
+    offer();
+  }
+  void offer() {
+    script.handle(3, InstallSnapshot{term, 20, term, 1, script.founders});
+    script.finish_storing();
+  }
+
+  Script script;
+  const ReplicaLog& log = script.replicator->log();
+  const std::uint64_t term = script.be_elected() + 1;
+};
+
+TEST_CASE("replica: a reset names all records that may be committed", "[raft][replica]") {
+  const std::uint64_t source_start = GENERATE(2u, 30u);
+  DeposedLeader deposed;
+  Script& script = deposed.script;
+  const FirstEntry first;
+  const auto describe_start = [&] {
+    script.handle(3, Forgotten{10, source_start + 1, deposed.term, 1, script.founders, 9000});
+    script.finish_storing();
+  };
+  const auto send_first = [&] {
+    REQUIRE(script.last<Fetch>(3)->index == 9);
+    script.handle(3, first.message(deposed.term));
+    script.finish_storing();
+  };
+  script.allows_reset = false;
+  describe_start();
+  send_first();
+  CHECK(script.reset_end == Offset{source_start == 2 ? 2u : 3u});
+
+  deposed.offer();
+  describe_start();
+  CHECK(script.last<Fetch>(3)->index != 9);  // not again while the refusal holds
+  CHECK(script.catch_ups_left == 1);
+  CHECK(script.log->start_offset() == Offset{0});
+
+  script.allows_reset = true;
+  deposed.offer();
+  describe_start();
+  send_first();
+  CHECK(script.log->start_offset() == Offset{source_start});
+}
+
+TEST_CASE("replica: an image replaces the log only if the host allows it", "[raft][replica]") {
+  const ReplicaPoint start{10, {GENERATE(2u, 30u)}};
+  Script source;
+  source.replicator->log().restart(start).value();
+  DeposedLeader deposed;
+  Script& script = deposed.script;
+  const ReplicaPoint before = deposed.log.end();
+  const Forgotten end{start.index, start.offset.value, deposed.term, 1, script.founders};
+  script.allows_reset = false;
+  const auto data = source.replicator->log().image(start).value()->next(1u << 20).value();
+  const auto send_image = [&] {
+    script.handle(3, Compacted{end});
+    script.finish_storing();
+    script.handle(3, ImagePart{1, 0, true, deposed.term, end, data});
+    script.finish_storing();
+  };
+  send_image();
+  CHECK(script.reset_end == std::min(start.offset, before.offset));
+  CHECK(deposed.log.end() == before);
+
+  SECTION("it does so soon") {}
+  SECTION("it is too slow for the first image") {
+    constexpr std::uint64_t host_ms = 1050;
+    script.pass(host_ms);
+    script.finish_storing();
+    CHECK(deposed.log.end() == before);
+    CHECK_FALSE(deposed.log.received_image_start());
+    deposed.offer();
+    CHECK_FALSE(script.replica->installing());
+    script.now += 200;
+    deposed.offer();
+    send_image();
+    script.pass(host_ms);
+  }
+  script.allows_reset = true;
+  script.pass(10);
+  script.finish_storing();
+  CHECK(deposed.log.end() == start);
 }
 
 TEST_CASE("replica: a source without entries is followed all the same", "[raft][replica]") {

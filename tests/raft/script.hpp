@@ -75,7 +75,10 @@ class Script final : public ReplicaHost {
   }
 
   std::uint64_t term_floor() override { return floor; }
-  bool may_reset(Offset /*end*/) override { return allows_reset; }
+  bool may_reset(Offset end) override {
+    reset_end = end;
+    return allows_reset;
+  }
   bool begin_catch_up() override { return catch_ups_left > 0 && --catch_ups_left >= 0; }
   void end_catch_up() noexcept override { ++catch_ups_left; }
 
@@ -145,6 +148,7 @@ class Script final : public ReplicaHost {
   bool keeps_later = false;  // what is promised: when it has stored what came before
   int catch_ups_left = 1;
   bool allows_reset = true;
+  std::optional<Offset> reset_end;  // of the last may_reset()
   std::uint64_t floor = 0;
   std::uint64_t self = 0;
   std::uint64_t group = 0;  // of the others

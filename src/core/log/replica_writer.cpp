@@ -343,6 +343,11 @@ Result<void> ReplicaWriter::begin_image() {
   });
 }
 
+std::optional<Offset> ReplicaWriter::received_image_start() const {
+  if (!receiver_ || !receiver_->is_complete()) return std::nullopt;
+  return Offset{receiver_->start_offset()};
+}
+
 void ReplicaWriter::discard_image() {
   if (!receiver_) return;
   // After a failure the manifest may list the files. Opening the log decides.

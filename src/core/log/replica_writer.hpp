@@ -63,6 +63,7 @@ class ReplicaWriter final : public ReplicaLog {
   }
   Result<std::unique_ptr<ReplicaImage>> image(const ReplicaPoint& end) const override;
   Result<void> receive_image(Bytes part) override;
+  std::optional<Offset> received_image_start() const override;
   Result<void> install_image() override;
   void discard_image() override;
   std::optional<Offset> checkpoint_offset() const override;

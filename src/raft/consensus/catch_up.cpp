@@ -338,7 +338,7 @@ void CatchUp::receive(const Member& from, const Forgotten& message) {
     // requests to answer, but not this often: it reads for four at a time.
     constexpr int repeats_max = 8;
     if (!message.next.empty() || ++reset->repeats < repeats_max) return ask_for_first(from);
-    return continue_at(reset->after, true);
+    return reset_without_first(reset->after);
   }
   if (may_skip_to(from, message)) skip_deleted(from, message, false);
 }
@@ -387,17 +387,38 @@ void CatchUp::skip_deleted(const Member& from, const Forgotten& message, bool co
         const bool resets = entries.empty() || entries[0].epoch.value != others.epoch;
         if (resets && compacted) {
           copy_image(from, others.index);  // local entries from there on were never committed
-        } else if (resets && !context_.host.may_reset(context_.log.committed())) {
-          if (!damaged()) rejoin();  // frees the budget; the leader repeats its offer
         } else if (resets && others.offset > state_->offset) {
-          session_->reset = Reset{from.id, first_index, others};
-          ask_for_first(from);
+          // While the last refusal holds, the first entry is not fetched again.
+          if (!refused_start_ || try_reset(*refused_start_)) {
+            session_->reset = Reset{from.id, first_index, others};
+            ask_for_first(from);
+          }
+        } else if (resets) {
+          reset_without_first(others);
         } else {
-          continue_at(others, resets);
+          continue_at(others, false);
         }
         context_.control.settle();
       },
       false);
+}
+
+// Asks the host whether the log may begin again at `start`, and abandons this attempt if not. A
+// replica that has lagged or restarted does not know how many of its last entries were committed.
+bool CatchUp::try_reset(Offset start) {
+  const ReplicaLog& log = context_.log;
+  if (context_.host.may_reset(std::max(log.committed(), std::min(log.end().offset, start)))) {
+    refused_start_.reset();
+    return true;
+  }
+  refused_start_ = start;
+  session_->reset.reset();
+  if (!damaged()) rejoin();  // frees the budget; the leader repeats its offer
+  return false;
+}
+
+void CatchUp::reset_without_first(const Forgotten& position) {
+  if (try_reset({position.offset})) continue_at(position, true);
 }
 
 // An ordinary Fetch, so that every version answers it. Its offset is only a hint for the index.
@@ -412,9 +433,12 @@ void CatchUp::stage_first(const Fetched& message) {
   const std::optional<Reset>& reset = session_->reset;
   if (!takes_fetched() || !reset || message.index != reset->first_index) return;
   const std::uint64_t count = reset->after.index - reset->first_index;
-  if (message.entries.size() < count) return continue_at(reset->after, true);
+  if (message.entries.size() < count) return reset_without_first(reset->after);
   Fetched first = message;
   first.entries.resize(static_cast<std::size_t>(count));
+  std::uint64_t start = reset->after.offset;
+  for (const FetchedEntry& entry : first.entries) start -= entry.records;
+  if (!try_reset({start})) return;
   session_->first = encode_message(std::move(first));
   session_->busy = true;
   const auto staged = std::make_shared<Result<void>>();

@@ -111,6 +111,8 @@ class CatchUp {
   void repair_by_image();
   void copy_image(const Member& source, std::uint64_t least_index);
   void on_copied(bool installed);
+  bool try_reset(Offset start);
+  void reset_without_first(const Forgotten& position);
   void ask_for_first(const Member& from);
   void stage_first(const Fetched& message);
   void continue_at(const Forgotten& position, bool resets);
@@ -128,6 +130,7 @@ class CatchUp {
   EngineLifecycle& lifecycle_;
   ImageCopy copy_;
   std::unique_ptr<Session> session_;
+  std::optional<Offset> refused_start_;  // of the last reset, if the host has refused it
 };
 
 }  // namespace varve::inline v0::raft

@@ -58,14 +58,17 @@ void ImageCopy::tick() {
   if (!request_ || busy_) return;
   const std::uint64_t patience_ms = std::max<std::uint64_t>(250, context_.settings.election_ms);
   const std::uint64_t now_ms = context_.host.now_ms();
-  if (now_ms - waiting_since_ms_ > 4 * patience_ms)
+  if (now_ms - waiting_since_ms_ > 4 * patience_ms + (received_ ? refusal_ms_ : 0))
     give_up();
+  else if (received_)
+    install_if_allowed();
   else if (now_ms - asked_ms_ > patience_ms / 2)
     ask();
 }
 
 void ImageCopy::receive(const Member& from, const ImagePart& message) {
-  if (!request_ || busy_ || from.id != source_.id || message.part != request_->part) return;
+  if (!request_ || busy_ || received_ || from.id != source_.id || message.part != request_->part)
+    return;
   if (request_->image != 0 && message.image != request_->image) return;
   if (message.end.index < request_->least_index || message.end.members.empty() ||
       message.end.epoch > message.term)
@@ -83,17 +86,26 @@ void ImageCopy::receive(const Member& from, const ImagePart& message) {
         busy_ = false;
         waiting_since_ms_ = context_.host.now_ms();
         // After an I/O error the log may have failed, and would store no later image.
-        if (!*stored && stored->error() != Errc::no_space && stored->error() != Errc::corrupt)
+        if (!*stored && stored->error() != Errc::no_space && stored->error() != Errc::corrupt) {
           context_.control.fail(stored->error());
-        else if (!*stored)
+        } else if (!*stored) {
           give_up(*stored);
-        else if (last)
-          install(end, term);
-        else
+        } else if (last) {
+          received_ = Received{context_.log.received_image_start().value_or(Offset{}), end, term};
+          install_if_allowed();
+        } else {
           ask();
+        }
         context_.control.settle();
       },
       false);
+}
+
+// The image may begin later than this log does.
+void ImageCopy::install_if_allowed() {
+  if (!context_.host.may_reset(std::min(received_->start, context_.log.end().offset))) return;
+  const Received image = *std::exchange(received_, std::nullopt);
+  install(image.end, image.term);
 }
 
 // Two things are durable first. The source's term keeps an older leader from truncating the image.
@@ -141,18 +153,23 @@ void ImageCopy::note_installed(const Forgotten& end) {
                     false);
   request_.reset();
   space_error_.reset();
-  pause_ms_ = 0;
+  pause_ms_ = refusal_ms_ = 0;
   on_finished_(true);
 }
 
 void ImageCopy::give_up(const Result<void>& stored) {
-  if (!stored && stored.error() == Errc::no_space) {
-    constexpr std::uint64_t pause_elections_max = 512;
+  const auto pause_longer = [this](std::uint64_t& pause_ms, std::uint64_t elections_max) {
     const std::uint64_t election_ms = context_.settings.election_ms;
+    pause_ms = std::clamp(2 * pause_ms, 2 * election_ms, elections_max * election_ms);
+    resume_at_ms_ = context_.host.now_ms() + pause_ms;
+  };
+  constexpr std::uint64_t pause_elections_max = 512;
+  constexpr std::uint64_t refusal_elections_max = 64;
+  if (!stored && stored.error() == Errc::no_space) {
     space_error_ = stored.error();
-    pause_ms_ = std::clamp(2 * pause_ms_, 2 * election_ms, pause_elections_max * election_ms);
-    resume_at_ms_ = context_.host.now_ms() + pause_ms_;
+    pause_longer(pause_ms_, pause_elections_max);
   }
+  if (std::exchange(received_, std::nullopt)) pause_longer(refusal_ms_, refusal_elections_max);
   context_.host.run([this] { context_.log.discard_image(); }, [] {}, false);
   request_.reset();
   on_finished_(false);

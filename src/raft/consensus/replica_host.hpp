@@ -67,8 +67,8 @@ class ReplicaHost {
   // floor that rises with time keeps terms from repeating after all replicas were restored.
   virtual std::uint64_t term_floor() { return 0; }
 
-  // Asked before the log is emptied because its source has deleted the offsets below `end`, and
-  // entries after them. After false the log is unchanged, and the next catch-up asks again.
+  // Asked before the log is emptied, or replaced by an image. Its records below `end` may be
+  // committed, and deleted at the source. After false the log is unchanged, and it is asked again.
   virtual bool may_reset(Offset /*end*/) { return true; }
 
   // Budgets that the replicas of a node share.
