@@ -45,14 +45,39 @@ struct LaggingSite : Site {
     config.erase("local.retention.bytes");
     alter(std::move(config));
   }
-
-  void await_reset() {
-    REQUIRE(comes_true([&] {
-      const auto log = Log::open(folder(3), {.access = Access::read_only});
-      return log && log->start_offset() > Offset{40};
-    }));
-  }
 };
+
+// Node 3 has run from the beginning, but could store only the first 40 records. The others have
+// deleted more from their disks, and are stopped.
+struct FailedDiskSite : Site {
+  explicit FailedDiskSite(stream::TopicConfig at_first = tiered("-1")) : Site(3) {
+    third.volume = disk;
+    third.broker_options.threads = 3;  // so that it opens, closes or deletes one replica at a time
+    create(std::move(at_first));
+    write("before", 40);
+    await_end(3, 40);
+    disk->fail_writes();
+    write("missed", 60);
+    alter(tiered());
+    REQUIRE(comes_true([&] { return local_start(1) > 60 && local_start(2) > 60; }));
+    alter(tiered("-1"));
+    REQUIRE(comes_true([&] {  // or node 3 would trim its log once it can
+      return nodes.service(3).catalog().topic("t")->config.at("local.retention.bytes") == "-1";
+    }));
+    for (const std::int32_t id : {1, 2}) nodes.stop(id);
+  }
+
+  cluster::TestCluster::Node& third = nodes.node(3);
+  const std::shared_ptr<TroubledVolume> disk =
+      std::make_shared<TroubledVolume>(third.directory, "t-");
+};
+
+void await_reset(Site& site) {
+  REQUIRE(comes_true([&] {
+    const auto log = Log::open(site.folder(3), {.access = Access::read_only});
+    return log && log->start_offset() > Offset{40};
+  }));
+}
 
 TEST_CASE("lagging replica: restored records that nobody else has are kept", "[tier]") {
   stream::TopicConfig config = Site::tiered();
@@ -71,7 +96,7 @@ TEST_CASE("lagging replica: restored records that nobody else has are kept", "[t
   REQUIRE(comes_true([&] { return !site.has_all({first}); }));
   site.restore("old");
   site.start();
-  site.await_reset();
+  await_reset(site);
   CHECK(Site::values_of(site.await_kept_copy(3)) == tagged("before", 40));
   CHECK(site.events("replica_kept") == 1);
 }
@@ -111,58 +136,70 @@ TEST_CASE("lagging replica: without a leader it trims only what the archive stil
   CHECK(tagged("before", archived) + kept == tagged("before", 40));
 }
 
-// Node 3 is never restarted, or it would compare its replica with the archive before any rebuild.
-TEST_CASE("lagging replica: one that reopens while it waits to be kept is not deleted", "[tier]") {
-  Site site(3);
-  cluster::TestCluster::Node& third = site.nodes.node(3);
-  const auto disk = std::make_shared<TroubledVolume>(third.directory, "t-");
-  third.volume = disk;
-  third.broker_options.threads = 3;  // so that it opens, closes or deletes one replica at a time
-  site.create(Site::tiered("-1"));
-  site.write("before", 40);
-  site.await_end(3, 40);
-
-  disk->fail_writes();
-  site.write("missed", 60);
-  site.alter(Site::tiered());
-  REQUIRE(comes_true([&] { return site.local_start(1) > 60 && site.local_start(2) > 60; }));
-  site.alter(Site::tiered("-1"));
-  const cluster::Ids others{1, 2};
-  for (const std::int32_t id : others) site.nodes.stop(id);
+TEST_CASE("lagging replica: on a running node it is kept if its objects are lost", "[tier]") {
+  const bool tiered_later = GENERATE(false, true);
+  FailedDiskSite site(tiered_later ? stream::TopicConfig() : Site::tiered("-1"));
   lose_later_objects(site);
-
-  // A preview of a recovery closes the replica. It then has to ask the archive before a reset.
-  const std::filesystem::path folder = site.folder(3).filename();
-  for (const std::int32_t id : others) {
-    Site::copy(site.folder(id), site.backup_of("t", id));
-    std::filesystem::remove_all(site.folder(id));
-  }
-  disk->heal();
   site.start();
-  REQUIRE(comes_true([&] {
-    const auto found = site.nodes.admin().recover_partitions(/*dry_run=*/true);
-    return found && found->size() == 1 && found->front().survivor == 3;
-  }));
+  // Time for a wrong reset, while the log is open and not yet linked to its archive.
+  if (tiered_later) site.disk->delay_pins(3s);
+  site.disk->heal();
+  await_reset(site);
+  REQUIRE(site.events("replica_kept") == 1);
+  CHECK_THAT(Site::values_of(site.await_kept_copy(3)), Catch::Contains(tagged("before", 40)));
+}
 
+TEST_CASE("lagging replica: on a running node it is emptied if its objects exist", "[tier]") {
+  FailedDiskSite site;
+  site.start();
+  site.disk->heal();
+  await_reset(site);
+  site.move_to({3, 1, 2});
+  CHECK(site.read() == tagged("before", 40) + tagged("missed", 60));
+  CHECK(site.events("replica_diverged") + site.events("replica_kept") == 0);
+}
+
+TEST_CASE("lagging replica: it is kept if the store has gone back in time", "[tier]") {
+  const bool moves = GENERATE(false, true);
+  LaggingSite site;
+  site.lift_local_limit();
+  if (moves) site.drop_third_replica();
+  site.stop();
+  // Neither the store nor node 3 shows that later records were ever uploaded.
+  const auto objects = site.archive().segments();
+  for (const tier::ArchivedSegment& object : objects)
+    if (object.offsets.end >= Offset{40}) site.store->remove(object.key, {}).value();
+  const std::string prefix = stream::archive_prefix(site.folder(3).filename().string()) + "check_";
+  const auto checks = site.store->list(prefix, {}).value();
+  for (const tier::ObjectInfo& check : checks) {
+    const bool is_origin = check.key.find('_', prefix.size()) == std::string::npos;
+    if (!is_origin) site.store->remove(check.key, {}).value();
+  }
+  site.start();
+  CHECK(Site::values_of(site.await_kept_copy(3)) == tagged("before", 40));
+}
+
+TEST_CASE("lagging replica: one that reopens while it waits to be kept is not deleted", "[tier]") {
+  FailedDiskSite site;
+  cluster::NodeEvents& events = *site.third.events;
+  lose_later_objects(site);
+  site.start();
   site.broker().create_topic("other").value();
   REQUIRE(comes_true([&] { return site.nodes.folders(3, "other") == 1; }));
   {
-    const TroubledVolume::Stall stall = disk->stall_removals();
+    const TroubledVolume::Stall stall = site.disk->stall_removals();
     site.broker().remove_topic("other").value();
-    REQUIRE(comes_true([&] { return disk->is_stalled(); }));
-    for (const std::int32_t id : others) {
-      site.nodes.stop(id);
-      Site::copy(site.backup_of("t", id), site.nodes.node(id).directory / folder);
-    }
-    site.start();
+    REQUIRE(comes_true([&] { return site.disk->is_stalled(); }));
+    site.disk->heal();
     // The second report shows that reopening has cleared the first.
-    REQUIRE(comes_true([&] { return third.events->count("replica_diverged") > 1; }));
+    REQUIRE(comes_true([&] { return events.count("replica_diverged") > 1; }));
     // In an outage, it stays open and is not reported again.
-    const int errors = third.events->count("tier_failed");
+    const int errors = events.count("tier_failed");
     site.store->go_down();
-    REQUIRE(comes_true([&] { return third.events->count("tier_failed") > errors; }));
+    REQUIRE(comes_true([&] { return events.count("tier_failed") > errors; }));
   }
   CHECK_THAT(Site::values_of(site.await_kept_copy(3)), Catch::Contains(tagged("before", 40)));
+  CHECK(events.count("tier_replica_unchecked") == 0);  // the outage was not the reason
 }
 
 TEST_CASE("lagging replica: expired records are not kept", "[tier]") {
@@ -176,7 +213,7 @@ TEST_CASE("lagging replica: expired records are not kept", "[tier]") {
   REQUIRE(comes_true([&] { return site.offset(stream::ListOffset::earliest) > 40; }));
   site.stop();  // so that no leader has the missed records in memory
   site.start();
-  site.await_reset();
+  await_reset(site);
   CHECK(site.events("replica_kept") + site.events("tier_records_kept") == 0);
 }
 
@@ -190,7 +227,7 @@ TEST_CASE("lagging replica: in an outage it waits only while it has undeleted re
   CHECK(Site::values_of(site.folder(3)) == tagged("before", 40));
   SECTION("the store returns") { site.store->before({}); }
   SECTION("the records are deleted") { site.delete_records(40); }
-  site.await_reset();
+  await_reset(site);
   site.move_to({3, 1, 2});
   CHECK(site.read(100) == tagged("during", 20));
   CHECK(site.events("replica_kept") == 0);

@@ -1,4 +1,4 @@
-// A tiered replica that is moved away or rebuilt while it has records from before its node's start.
+// A tiered replica that is moved away or rebuilt.
 #include "site.hpp"
 #include "varve/salvage.hpp"
 
@@ -14,14 +14,32 @@ struct DisposalSite : Site {
     await_archived();
     nodes.stop(3);
     if (moves) {
-      nodes.admin().reassign("t", 0, {1, 2}).value();
-      REQUIRE(comes_true([&] { return nodes.replicas("t") == cluster::Ids{1, 2}; }));
+      drop_third_replica();
     } else {
       std::ofstream(folder(3) / "REPLICA") << "damaged";
     }
     stop();
   }
 };
+
+// Backs up five records as "old". A few more do not seal a segment, even after restarts.
+void back_up_unsealed_records(Site& site) {
+  stream::TopicConfig config = Site::tiered("-1");
+  config["segment.bytes"] = "65536";
+  site.create(std::move(config));
+  site.write("before", 5);
+  site.back_up("old");
+  site.start();
+}
+
+// Restores "old" after an upload. Node 3 stays stopped.
+void fork_archive(Site& site) {
+  site.write("undone", 70);
+  REQUIRE(comes_true([&] { return !site.segments().empty(); }));
+  site.restore("old");
+  site.nodes.start({1, 2});
+  REQUIRE(comes_true([&] { return site.archive().history() != 0; }));
+}
 
 TEST_CASE("replica disposal: one with records that the archive lacks is kept", "[tier]") {
   const bool moves = GENERATE(true, false);
@@ -31,6 +49,57 @@ TEST_CASE("replica disposal: one with records that the archive lacks is kept", "
   const std::filesystem::path copy = site.await_kept_copy(3);
   if (!moves) salvage(copy).value();
   CHECK(Site::values_of(copy) == tagged("before", 40));
+}
+
+TEST_CASE("replica disposal: a running one is kept only if an object is lost", "[tier]") {
+  const bool lost = GENERATE(true, false);
+  Site site(3);
+  site.create(Site::tiered("-1"));
+  site.write("before", 40);
+  site.await_end(3, 40);
+  site.await_archived();
+  if (lost) site.store->remove(site.segments().at(0), {}).value();
+  site.drop_third_replica();
+  REQUIRE(comes_true([&] { return site.events("replica_deleted") > 0; }));
+  REQUIRE(site.events("replica_kept") == (lost ? 1 : 0));
+  if (lost) CHECK(Site::values_of(site.await_kept_copy(3)) == tagged("before", 40));
+}
+
+TEST_CASE("replica disposal: one is not kept for records that await their upload", "[tier]") {
+  Site site(3);
+  SECTION("the leader has not written to the archive yet") {
+    site.store->before([](std::string_view operation, std::string_view key) -> Result<void> {
+      if (operation != "put" || !key.starts_with("partitions/")) return {};
+      return Error(std::make_error_code(std::errc::io_error), "the store is full");
+    });
+    site.create();
+    site.write("before", 5);
+  }
+  SECTION("the archive has forked since the replica last listed it") {
+    back_up_unsealed_records(site);
+    fork_archive(site);
+    site.start();
+  }
+  site.write("after", 1);
+  site.await_end(3, 6);
+  site.drop_third_replica();
+  REQUIRE(comes_true([&] { return site.events("replica_deleted") > 0; }));
+  CHECK(site.events("replica_kept") == 0);
+  CHECK(site.read() == tagged("before", 5) + tagged("after", 1));
+}
+
+TEST_CASE("replica disposal: one from a later backup than the others is kept", "[tier]") {
+  Site site(3);
+  back_up_unsealed_records(site);
+  const Strings all = tagged("before", 5) + site.write("later", 3);
+  site.await_end(3, 8);
+  site.back_up("later");
+  site.start();
+  fork_archive(site);
+  Site::copy(site.backup_of("later", 3) / site.folder(3).filename(), site.folder(3));
+  site.drop_third_replica();
+  site.start();
+  CHECK(Site::values_of(site.await_kept_copy(3)) == all);
 }
 
 TEST_CASE("replica disposal: one whose records are archived or deleted is not kept", "[tier]") {

@@ -77,6 +77,11 @@ class Site {
         [&] { return nodes.leader("t") == replicas[0] && nodes.replicas("t") == replicas; }));
     nodes.settle();
   }
+  // Node 3 need not be running.
+  void drop_third_replica() {
+    nodes.admin().reassign("t", 0, {1, 2}).value();
+    REQUIRE(comes_true([&] { return nodes.replicas("t") == cluster::Ids{1, 2}; }));
+  }
   // Calls `check` once with each of the first three nodes as the leader.
   void with_each_leader(const std::function<void()>& check) {
     if (is_single()) return check();

@@ -1,12 +1,15 @@
-// TroubledVolume: a node's directory in which writes can fail and removals can stall.
+// TroubledVolume: a node's directory in which writes can fail or be slow, and removals can stall.
 #pragma once
 
 #include <atomic>
+#include <chrono>
 #include <future>
 #include <mutex>
+#include <thread>
 #include <vector>
 
 #include "varve/detail/base/try.hpp"
+#include "varve/detail/store/filename.hpp"
 #include "varve/faulty_storage.hpp"
 #include "varve/stream/volume.hpp"
 
@@ -31,6 +34,9 @@ class TroubledVolume final : public stream::Volume {
     for (const auto& folder : folders_) folder->clear_faults();
   }
 
+  // The next change of a log's named pins takes that long.
+  void delay_pins(std::chrono::milliseconds delay) { pins_delay_ = delay; }
+
   // Removals of folders wait for as long as the result lives.
   [[nodiscard]] Stall stall_removals() {
     Stall stall;
@@ -46,6 +52,10 @@ class TroubledVolume final : public stream::Volume {
     if (!name.starts_with(prefix_)) return folder;
     const std::lock_guard lock(mutex_);
     const auto faulty = folders_.emplace_back(std::make_shared<FaultyStorage>(folder));
+    faulty->on_call([this](StorageOp op, std::string_view file) {
+      if (op == StorageOp::write && file == detail::pins_new_name)
+        std::this_thread::sleep_for(pins_delay_.exchange({}));
+    });
     if (failing_) faulty->inject(read_only());
     return std::shared_ptr<StorageBackend>(faulty);
   }
@@ -74,6 +84,7 @@ class TroubledVolume final : public stream::Volume {
   const std::shared_ptr<stream::Volume> inner_;
   const std::string prefix_;
   std::atomic<bool> stalled_{false};
+  std::atomic<std::chrono::milliseconds> pins_delay_{};
   std::mutex mutex_;
   std::vector<std::shared_ptr<FaultyStorage>> folders_;
   bool failing_ = false;

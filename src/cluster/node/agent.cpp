@@ -185,7 +185,7 @@ void Agent::apply(const Changes& changes, std::uint64_t position) {
 void Agent::observe(const GroupId& group, const Replication& state) {
   steward_.update(group, state);
   damage_.observe(group, state);
-  if (!state.members.empty()) replicas_.note_begun(group);
+  if (!state.members.empty()) replicas_.note_begun(group, !state.leader.empty());
 }
 
 // Registering again shows whether the other nodes have a controller without this one.

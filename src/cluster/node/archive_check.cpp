@@ -16,14 +16,15 @@ constexpr int intervals_between_attempts = 5;
 }  // namespace
 
 ArchiveCheck::Verdict ArchiveCheck::advance(const LocalReplica& replica, InOutage in_outage) {
-  const auto entry = checks_.find(replica.group);
   const TopicRecord* const topic = core_.metadata->topic(replica.group.topic);
   const Assignment* const assignment = core_.metadata->assignment(replica.group);
-  if (entry == checks_.end() || !ports_.tiering || topic == nullptr || assignment == nullptr ||
+  if (!ports_.tiering || topic == nullptr || assignment == nullptr ||
       !stream::is_tiered(topic->config))
     return {};
 
-  const Check& check = *entry->second;
+  std::shared_ptr<Check>& entry = checks_[replica.group];
+  if (!entry) entry = std::make_shared<Check>();
+  const Check& check = *entry;
   if (check.found && check.found->has_value()) {
     const OffsetRange unique = **check.found;
     if (stream::as_number(unique.end) <= assignment->start_offset) return {};
@@ -35,7 +36,7 @@ ArchiveCheck::Verdict ArchiveCheck::advance(const LocalReplica& replica, InOutag
     return {.keep_because = "it could not be compared with the archive: " +
                             detail::without_advice(check.found->error().message())};
   }
-  if (!check.running && Clock::now() >= check.retry_at) start(replica, entry->second);
+  if (!check.running && Clock::now() >= check.retry_at) start(replica, entry);
   return {.waiting = true};
 }
 
@@ -43,8 +44,9 @@ void ArchiveCheck::start(const LocalReplica& replica, const std::shared_ptr<Chec
   const Assignment& assignment = *core_.metadata->assignment(replica.group);
   const auto settings = stream::resolve_settings(core_.metadata->topic(replica.group.topic)->config,
                                                  core_.broker.options, assignment.factor);
-  const stream::Deletions deletions{stream::as_offset(assignment.start_offset),
-                                    settings ? settings->retention : Retention()};
+  const stream::Deletions deletions{.start = stream::as_offset(assignment.start_offset),
+                                    .total = settings ? settings->retention : Retention(),
+                                    .may_be_foreign = !led_.contains(replica.group)};
   const auto finish = core_.on_strand<Check>([this, replica, check](Check outcome) {
     const GroupId group = replica.group;
     if (!outcome.found->has_value()) {
@@ -60,18 +62,32 @@ void ArchiveCheck::start(const LocalReplica& replica, const std::shared_ptr<Chec
     *check = std::move(outcome);
     on_progress_(group);
   });
-  const auto examine = [this, replica, deletions]() -> Check {
-    const auto log = open_for_reading(core_.broker, replica);
-    if (log) return {.found = ports_.tiering->find_unarchived(folder_of(replica), *log, deletions)};
-    if (!may_have_segments(core_.broker, replica)) return {.found = OffsetRange()};
-    return {.unreadable = !detail::is_transient(log.error()), .found = log.error()};
+  // The leader is asked first, so that the listing has all that it has uploaded and deleted.
+  const auto compare = [this, replica, deletions,
+                        finish](const stream::OffsetResult& leader_start) {
+    if (core_.broker.closed) return;
+    ports_.tiering->post([=, this] {
+      Check outcome{.found = Error(std::make_error_code(std::errc::not_enough_memory))};
+      (void)detail::guarded([&] { outcome = examine(replica, deletions, leader_start); });
+      if (!core_.broker.closed) finish(std::move(outcome));  // a stop is no reason to keep it
+    });
   };
   check->running = true;
-  ports_.tiering->post([this, examine, finish] {
-    Check outcome{.found = Error(std::make_error_code(std::errc::not_enough_memory))};
-    (void)detail::guarded([&] { outcome = examine(); });
-    if (!core_.broker.closed) finish(std::move(outcome));  // a stop is no reason to keep it
-  });
+  ports_.find_local_start({replica.topic, replica.group.partition},
+                          core_.on_strand<stream::OffsetResult>(compare));
+}
+
+ArchiveCheck::Check ArchiveCheck::examine(const LocalReplica& replica, stream::Deletions deletions,
+                                          const stream::OffsetResult& leader_start) const {
+  const auto log = open_for_reading(core_.broker, replica);
+  if (!log) {
+    if (!may_have_segments(core_.broker, replica)) return {.found = OffsetRange()};
+    return {.unreadable = !detail::is_transient(log.error()), .found = log.error()};
+  }
+  if (deletions.cover(*log)) return {.found = OffsetRange()};
+  if (!leader_start.status.ok()) return {.found = leader_start.status.error()};
+  deletions.elsewhere = stream::as_offset(leader_start.offset);
+  return {.found = ports_.tiering->find_unarchived(folder_of(replica), *log, deletions)};
 }
 
 }  // namespace varve::inline v0::cluster

@@ -5,6 +5,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "cluster/node/node_core.hpp"
@@ -20,13 +21,14 @@ class ArchiveCheck {
                std::function<void(const GroupId&)> on_progress)
       : core_(core), ports_(ports), on_progress_(std::move(on_progress)) {}
 
-  // The replica's files predate this start.
-  void require(const GroupId& group) { checks_[group] = std::make_shared<Check>(); }
-  // It no longer has any of those records.
-  void cancel(const GroupId& group) { checks_.erase(group); }
+  // The replica has a leader, which notices if it has another history.
+  void note_leader(const GroupId& group) { led_.insert(group); }
   // Drops the result, because the replica is opened again.
-  void restart(const GroupId& group) {
-    if (checks_.contains(group)) require(group);
+  void restart(const GroupId& group) { checks_.erase(group); }
+  // The replica is deleted or replaced.
+  void cancel(const GroupId& group) {
+    restart(group);
+    led_.erase(group);
   }
 
   enum class InOutage : std::uint8_t { wait, keep };
@@ -46,11 +48,15 @@ class ArchiveCheck {
   };
 
   void start(const LocalReplica& replica, const std::shared_ptr<Check>& check);
+  // Blocks, so it is not for the strand.
+  Check examine(const LocalReplica& replica, stream::Deletions deletions,
+                const stream::OffsetResult& leader_start) const;
 
   NodeCore& core_;
   const stream::PartitionPorts& ports_;
   const std::function<void(const GroupId&)> on_progress_;
   std::map<GroupId, std::shared_ptr<Check>> checks_;
+  std::set<GroupId> led_;
 };
 
 }  // namespace varve::inline v0::cluster

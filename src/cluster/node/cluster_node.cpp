@@ -68,6 +68,7 @@ void ClusterNode::connect_partitions() {
     return agent_.replicas().replicate({topic, id.partition});
   };
   ports.guard_resets = &raft::NodeControl::guard_resets;
+  ports.find_local_start = std::bind_front(&Peers::find_local_start, &peers_);
   ports.confirm_transaction = std::bind_front(&Peers::check_transaction, &peers_);
   ports.join_transaction = std::bind_front(&Peers::join_transaction, &peers_);
   ports.fence_transaction = std::bind_front(&Peers::fence_transaction, &peers_);

@@ -48,7 +48,6 @@ Result<void> Replicas::load() {
   for (const LocalReplica& record : records) {
     slots_[record.group].record = record;
     slots_[record.group].may_be_restored = true;
-    archive_check_.require(record.group);
     if (record.has_begun && !core_.broker.volume->open(folder_of(record), false))
       log(LogLevel::warn, "replica_missing", record);
   }
@@ -75,10 +74,11 @@ void Replicas::reconcile_all() {
   drain();
 }
 
-void Replicas::note_begun(const GroupId& group) {
+void Replicas::note_begun(const GroupId& group, bool has_leader) {
   const auto found = slots_.find(group);
   if (found == slots_.end() || !found->second.record) return;
   if (damage_.find(group) == nullptr) note_current(group, found->second);
+  if (has_leader) archive_check_.note_leader(group);
   if (found->second.record->has_begun) return;
   found->second.has_begun = true;
   reconcile(group);
@@ -237,11 +237,11 @@ void Replicas::start_renew(const GroupId& group, Slot& slot, const Assignment& w
     VARVE_TRY(core_.local.unmark_old(record.group));
     return recovers ? core_.local.store(std::vector{record}) : Result<void>();
   };
-  run(group, slot, renew, [this, record, survives, keeps_files](Slot& done) {
+  run(group, slot, renew, [this, record, survives](Slot& done) {
     done.record = record;
     done.discard = done.may_be_restored = false;
     done.keep_because.reset();
-    if (!keeps_files) archive_check_.cancel(record.group);
+    archive_check_.cancel(record.group);
     voter_check_.cancel(record.group);
     damage_.clear(record.group);
     if (!survives) log(LogLevel::warn, "replica_discarded", record);
@@ -264,8 +264,6 @@ Result<void> Replicas::dispose(const LocalReplica& replica,
 }
 
 void Replicas::start_close(const GroupId& group, Slot& slot, Status reason) {
-  if (const PartitionPtr partition = find(group); partition && partition->reset_gate().is_open())
-    archive_check_.cancel(group);
   const auto close = [this, group, reason = std::move(reason)] {
     // The replica is closed even after an error, and the next opening reports what is wrong.
     if (const PartitionPtr partition = find(group)) {

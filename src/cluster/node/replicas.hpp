@@ -42,7 +42,7 @@ class Replicas {
   void reconcile(const GroupId& group);
   void reconcile_all();
   // Call it when a replica knows its members.
-  void note_begun(const GroupId& group);
+  void note_begun(const GroupId& group, bool has_leader);
   // Deletes the replica's files, or keeps them if it has diverged, and opens it again, empty.
   void discard(const GroupId& group);
   // Closes the replica for a moment to read how far it goes.

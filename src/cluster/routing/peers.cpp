@@ -90,6 +90,12 @@ void Peers::rewind_offsets(const stream::RewindOffsets& request,
                    {internal_retry_time, internal_retry_time});
 }
 
+void Peers::find_local_start(const stream::TopicPartition& partition,
+                             stream::Done<stream::OffsetResult> done) {
+  router_->request(partition, stream::ListOffset{partition, stream::ListOffset::earliest_local},
+                   std::move(done));
+}
+
 void Peers::new_producer_id(stream::Done<stream::InitProducerResult> done) {
   auto finish = [done = std::move(done)](stream::InitProducerResult result) {
     if (!result.status.ok()) result.status.code = stream::Errc::coordinator_load_in_progress;

@@ -87,6 +87,10 @@ class VARVE_EXPORT Peers {
                    stream::Done<Result<bool>> done);
   void rewind_offsets(const stream::RewindOffsets& request, stream::Done<stream::Status> done);
 
+  // For PartitionPorts::find_local_start.
+  void find_local_start(const stream::TopicPartition& partition,
+                        stream::Done<stream::OffsetResult> done);
+
   // For PartitionPorts::confirm_marker.
   void confirm_marker(const stream::MarkerRequest& marker, stream::Done<bool> done);
 

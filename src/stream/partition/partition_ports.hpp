@@ -49,6 +49,8 @@ struct PartitionPorts {
       replicate{};
   // Optional. Makes such a Replicator ask before it empties the log; see ResetGate.
   std::function<void(Replicator&, std::function<bool(Offset end)> may_reset)> guard_resets{};
+  // Returns the offset at which the log on the leader's disk begins. Needed only with `tiering`.
+  std::function<void(const TopicPartition&, Done<OffsetResult>)> find_local_start{};
 
   // As check_transaction, from the coordinator. A retriable code means that it was not reached.
   std::function<void(ProducerId, const TopicPartition&, Done<Errc>)> confirm_transaction{};

@@ -48,8 +48,11 @@ Result<void> ReplicatedPartition::load() {
   VARVE_TRY_ASSIGN(replicator_, ports().replicate(id(), topic_id()));
   VARVE_TRY(replicator_->set_write_quorum(settings().write_quorum));
   // The log is closed before the partition is destroyed.
-  if (ports().tiering && ports().guard_resets)
-    ports().guard_resets(*replicator_, [this](Offset end) { return reset_gate().try_pass(end); });
+  if (ports().tiering && ports().guard_resets) {
+    reset_gate().exempt_below({});  // the topic may have become tiered while the log was closed
+    ports().guard_resets(*replicator_,
+                         [this](Offset end) { return reset_gate().try_pass(end, Clock::now()); });
+  }
   const auto on_committed = [weak = std::weak_ptr(shared())](Offset) {
     const auto self = weak.lock();
     if (!self) return;
@@ -86,6 +89,7 @@ Result<void> ReplicatedPartition::apply_settings() {
   VARVE_TRY(replicator_->set_write_quorum(settings().write_quorum));
   auto applied = apply_policies();
   share_deletion();
+  if (applied) update_reset_gate();
   if (applied || !settings().compaction || applied.error() != varve::Errc::invalid_argument)
     return applied;
   // The replicator does not support it. Keeping all records is better than serving none.

@@ -161,11 +161,9 @@ void ReplicatedPartition::share_deletion() {
 }
 
 void ReplicatedPartition::update_reset_gate() {
-  if (reset_gate().is_open()) return;
-  if (!state().archive()) return reset_gate().open();
-  const Log& log = state().log()->core();
-  reset_gate().note_records(
-      {std::max(as_offset(state().deleted_below()), log.start_offset()), log.end_offset()});
+  if (!state().archive()) return reset_gate().exempt_below(offset_max);
+  const std::int64_t start = std::max(state().deleted_below(), state().log()->start_offset());
+  reset_gate().exempt_below(as_offset(start));
 }
 
 // The log keeps what replication still needs, and this replica may be behind, so it can take

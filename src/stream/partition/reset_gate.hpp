@@ -1,47 +1,67 @@
-// ResetGate: whether a replica may be emptied or deleted without a look at its archive.
+// ResetGate: makes replication wait for a look at the archive before it empties a tiered replica.
 #pragma once
 
-#include <algorithm>
 #include <atomic>
+#include <chrono>
 #include <mutex>
 #include <optional>
 
+#include "stream/base/executor.hpp"
 #include "varve/types.hpp"
 
 namespace varve::inline v0::stream {
 
-// After a restore, a tiered replica may hold the only copy of records that the leader takes for
-// archived. The gate is closed until that is ruled out, and then stays open. Any thread.
+// After a restore or a loss of objects, a replica may hold the only copy of records that the leader
+// takes for archived. The store can lose objects at any time, so a permit expires. Any thread.
 class ResetGate {
  public:
-  // Another replica has deleted at least the offsets below `end`. Ask again after `false`.
-  bool try_pass(Offset end) {
+  static constexpr Clock::duration permit_time = std::chrono::seconds(10);
+
+  // Records below `offset` need no permit: they are deleted, or the topic is not tiered.
+  void exempt_below(Offset offset) { exempt_below_ = offset; }
+
+  // Another replica may have deleted the offsets below `end`. Ask again after `false`.
+  bool try_pass(Offset end, Clock::time_point now) {
     const std::lock_guard lock(mutex_);
-    awaited_ = end;
-    return open_;
+    if (permit_ && permit_->end != end) permit_.reset();
+    if (permit_ && now >= permit_->expires) {
+      permit_.reset();
+      next_permit_time_ *= 2;  // with a long election timeout, attempts are further apart
+    }
+    if (!permit_ && end > exempt_below_.load()) {
+      awaited_ = end;
+      return false;
+    }
+    awaited_.reset();
+    next_permit_time_ = permit_time;
+    return true;
   }
 
-  // The last `end`, while the gate is closed.
+  // The `end` that waits for a permit.
   std::optional<Offset> awaited() const {
     const std::lock_guard lock(mutex_);
-    return open_ ? std::nullopt : awaited_;
+    return awaited_;
   }
 
-  // Opens the gate once the replica has none of the records of the first call.
-  void note_records(OffsetRange undeleted) {
+  // The archive has the replica's undeleted records below `end`.
+  void permit(Offset end, Clock::time_point now) {
     const std::lock_guard lock(mutex_);
-    old_end_ = std::min(old_end_, undeleted.end);
-    if (undeleted.begin >= old_end_) open();
+    if (awaited_ != end) return;
+    awaited_.reset();
+    permit_ = Permit{end, now + next_permit_time_};
   }
-
-  void open() { open_ = true; }
-  bool is_open() const { return open_; }
 
  private:
+  struct Permit {
+    Offset end;
+    Clock::time_point expires;
+  };
+
+  std::atomic<Offset> exempt_below_{Offset{}};
   mutable std::mutex mutex_;
   std::optional<Offset> awaited_;
-  Offset old_end_ = offset_max;
-  std::atomic<bool> open_{false};
+  std::optional<Permit> permit_;
+  Clock::duration next_permit_time_ = permit_time;
 };
 
 }  // namespace varve::inline v0::stream

@@ -1,6 +1,7 @@
 // What the broker knows of tiered storage. This header needs nothing of varve::tier.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -86,7 +87,14 @@ struct Continuation {
 struct Deletions {
   Offset start{};  // the metadata says that the records below it are deleted
   Retention total{};
-  Offset elsewhere{};  // another replica has removed the records below it from its disk
+  Offset elsewhere{};  // the leader may have removed the records below it from its disk
+  // The replica has met no leader since its node started, so it may be from another backup.
+  bool may_be_foreign = false;
+
+  // Whether that log has no undeleted records.
+  bool cover(const Log& log) const {
+    return std::max(log.start_offset(), start) >= log.end_offset();
+  }
 };
 
 class Tiering {

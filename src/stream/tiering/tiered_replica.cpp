@@ -89,7 +89,7 @@ Result<void> TieredReplica::examine_before_reset(Partition& partition, const Log
                                 "within the offsets [{}, {})",
                                 unique.begin.value, unique.end.value)});
   } else {
-    partition.reset_gate().open();
+    partition.reset_gate().permit(end, Clock::now());
   }
   return {};
 }

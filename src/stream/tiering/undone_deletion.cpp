@@ -67,6 +67,18 @@ Offset end_shared_with(const ArchiveLink& link, const Fingerprints& fingerprints
   return {};
 }
 
+// The same for a log whose link may be out of date: a follower renews it only when it has sealed a
+// segment. So a log that has met the leader belongs to the newest history, unless it contradicts it.
+Result<Offset> end_shared_with(const LocalHistory& local, bool may_be_foreign,
+                               const Fingerprints& fingerprints, const tier::Archive& newest) {
+  const Offset linked = end_shared_with(local.link, fingerprints, newest);
+  if (linked == offset_max || may_be_foreign) return linked;
+  VARVE_TRY_ASSIGN(const HistoryMatch match,
+                   match_history(newest, fingerprints, local, MatchDepth::recover));
+  const bool belongs = match.newest && match.connected && match.rest != HistoryMatch::Rest::differs;
+  return belongs ? offset_max : linked;
+}
+
 OffsetRange without_objects(OffsetRange offsets, const tier::Archive& archive, Offset trusted_end) {
   std::vector<tier::ArchivedSegment> objects = archive.segments();
   std::erase_if(objects, [&](const auto& object) { return object.offsets.end > trusted_end; });
@@ -94,25 +106,30 @@ bool undoes_deletion(const HistoryMatch& match, const LocalHistory& local, const
 Result<OffsetRange> unarchived_part(const TierContext& context, const std::string& folder,
                                     const Log& log, const Deletions& deletions,
                                     const std::stop_token& stop) {
-  if (std::max(log.start_offset(), deletions.start) >= log.end_offset()) return OffsetRange();
+  if (deletions.cover(log)) return OffsetRange();
   const Context& broker = context.broker;
   // In this order, so that an upload in between does not look like a lost object.
   VARVE_TRY_ASSIGN(const auto fingerprints, Fingerprints::list(*context.store, folder, stop));
   VARVE_TRY_ASSIGN(const auto newest, open_archive(context, folder, nullptr, stop));
   VARVE_TRY_ASSIGN(const auto stored, read_link(log));
-  const ArchiveLink link = stored.value_or(ArchiveLink());
+  const LocalHistory local{.log = log,
+                           .start = log.start_offset(),
+                           .stable = log.end_offset(),
+                           .deleted = deletions.start,
+                           .link = stored.value_or(ArchiveLink())};
+  VARVE_TRY_ASSIGN(const Offset shared,
+                   end_shared_with(local, deletions.may_be_foreign, fingerprints, newest));
   const OffsetRange held = newest.offsets();
-  const Offset shared = end_shared_with(link, fingerprints, newest);
-  const Offset released = std::max(link.verified, deletions.elsewhere);
-  OffsetRange offsets{std::max(log.start_offset(), deletions.start), log.end_offset()};
+  const Offset released = std::max(local.link.verified, deletions.elsewhere);
+  OffsetRange offsets{std::max(local.start, local.deleted), local.stable};
 
-  // The other replicas have all records after the end of an archive, unless that has gone back.
-  const bool was_erased = held.end == Offset{} && fingerprints.origin() == 0 &&
-                          broker.supports(Feature::archive_histories);
-  const bool has_lost_its_end = std::max(released, fingerprints.end_of(newest.history())) >
-                                std::max(held.end, deletions.start);
-  if (shared == offset_max && !was_erased && !has_lost_its_end)
-    offsets.end = std::min(offsets.end, held.end);
+  // The leader has the records of its own history that were never uploaded.
+  const Offset uploaded = std::max({held.end, released, fingerprints.end_of(newest.history())});
+  // An erased archive looks like one that is not begun yet, and shows nothing of a foreign log.
+  const bool is_blank = held.end == Offset{} && fingerprints.origin() == 0 &&
+                        broker.supports(Feature::archive_histories);
+  if (shared == offset_max && !(is_blank && deletions.may_be_foreign))
+    offsets.end = std::min(offsets.end, uploaded);
 
   const OffsetRange gone{offsets.begin, std::min(held.begin, offsets.end)};
   if (gone.begin < gone.end && have_expired(log, gone, newest, std::min(released, shared),

@@ -1,4 +1,4 @@
-// Finds records that a restore has brought back to a log, and that its archive no longer has.
+// Finds records that a log has and its archive no longer has, after a restore or a loss of objects.
 #pragma once
 
 #include <stop_token>

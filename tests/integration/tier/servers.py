@@ -74,9 +74,12 @@ class Minio(Service):
                 {"MINIO_UPDATE": "off", "MINIO_BROWSER": "off", "MINIO_CALLHOME_ENABLE": "off",
                  "MINIO_ROOT_USER": S3_KEY, "MINIO_ROOT_PASSWORD": S3_SECRET})
 
-    def create_bucket(self):
+    def request(self, method, path):
         return curl("--aws-sigv4", "aws:amz:us-east-1:s3", "--user", f"{S3_KEY}:{S3_SECRET}",
-                    "--request", "PUT", f"http://127.0.0.1:{self.port}/bucket")
+                    "--request", method, f"http://127.0.0.1:{self.port}/{path}")
+
+    def create_bucket(self):
+        return self.request("PUT", "bucket")
 
     def variables(self, port):
         endpoint = f"http://127.0.0.1:{port}"

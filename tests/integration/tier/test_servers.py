@@ -1,9 +1,11 @@
 """The store contract, the commands and a tiered broker, against real servers."""
 
 import contextlib
+import json
 import os
 import random
 import shutil
+import signal
 import socket
 import subprocess
 import sys
@@ -47,6 +49,22 @@ def local_bytes(server):
     with contextlib.suppress(FileNotFoundError):
         return sum(file.stat().st_size for file in server.directory.glob("events-0.*/0*.log"))
     return sys.maxsize
+
+
+def topic(node, command, *flags):
+    varve("topic", command, "events", *flags, "-b", node.address)
+
+
+def trim_disks(*nodes):
+    topic(nodes[0], "alter", "--config", "local.retention.bytes=1")
+    wait_until(lambda: max(map(local_bytes, nodes)) < LOCAL_BYTES // 2, "the uploads")
+
+
+def move_to(cluster, *nodes):
+    ids = ",".join(str(cluster.id_of(node)) for node in nodes)
+    varve("partition", "reassign", nodes[0].listen, "events", 0, "--to", ids)
+    wait_until(lambda: len(cluster.partitions("--topic", "events")[0]["replicas"]) == len(nodes),
+               "the move")
 
 
 class WithService:
@@ -153,38 +171,38 @@ class S3(AnyService, unittest.TestCase):
             self.assertTrue(server.events("tier_unreachable"))
             self.assertEqual(kcat(server, "-C", "-o", "beginning", "-e"), b"local\n")
 
-    def restore_after_a_trim(self, lines, missed, before, moves=False):
-        """Returns the leader, and a follower that has all of `lines` and none of `missed`."""
+    def cluster_with(self, lines):
+        """Returns a cluster, the partition's leader and its two followers."""
         cluster = self.enterContext(Cluster(3, {
             "tier.url": self.url, "tier.interval": "100ms",
             "topics.defaults.remote.storage.enable": "true",
             "topics.defaults.segment.bytes": LOCAL_BYTES // 4}))
-
-        def topic(command, *flags):
-            varve("topic", command, "events", *flags, "-b", cluster.bootstrap)
-
-        def restore(node):
-            shutil.rmtree(node.directory)
-            (node.root / "backup").rename(node.directory)
-
-        topic("create", "--partitions", 1)
+        topic(cluster.nodes[0], "create", "--partitions", 1)
         replicas = cluster.partitions("--topic", "events")[0]["replicas"]
         first, second, late = sorted(cluster.nodes, key=lambda n: replicas.index(cluster.id_of(n)))
         produce(first, lines)
         wait_until(lambda: any(f"[0, {len(lines)})" in varve("info", folder, check=False).stdout
                                for folder in late.directory.glob("events-0.*")), "the third copy")
+        return cluster, first, second, late
+
+    def archive_of(self, node):
+        return f"{self.url}/partitions/{next(node.directory.glob('events-0.*')).name}"
+
+    def restore_after_a_trim(self, lines, missed, before, moves=False):
+        """Returns the leader, and a follower that has all of `lines` and none of `missed`."""
+        def restore(node):
+            shutil.rmtree(node.directory)
+            (node.root / "backup").rename(node.directory)
+
+        cluster, first, second, late = self.cluster_with(lines)
         late.stop()
         produce(first, missed)
-        topic("alter", "--config", "local.retention.bytes=1")
-        wait_until(lambda: max(map(local_bytes, (first, second))) < LOCAL_BYTES // 2, "the uploads")
+        trim_disks(first, second)
         if moves:
-            kept = ",".join(map(str, replicas[:2]))
-            varve("partition", "reassign", first.listen, "events", 0, "--to", kept)
-            wait_until(lambda: len(cluster.partitions("--topic", "events")[0]["replicas"]) == 2,
-                       "the move")
+            move_to(cluster, first, second)
         cluster.restart(lambda node: shutil.copytree(node.directory, node.root / "backup"))
-        topic("trim", "--before", before)
-        archive = f"{self.url}/partitions/{next(first.directory.glob('events-0.*')).name}"
+        topic(first, "trim", "--before", before)
+        archive = self.archive_of(first)
         wait_until(lambda: "0" * 20 not in varve("archive", "list", archive, "--json").stdout,
                    "the deletion in the store")
         cluster.restart(restore)
@@ -206,6 +224,32 @@ class S3(AnyService, unittest.TestCase):
         _, late = self.restore_after_a_trim(lines, missed=lines, before=3000, moves=True)
         (event,) = wait_until(lambda: late.events("replica_kept"), "the kept copy")
         self.assertIn("the archive lacks", event["reason"])
+        self.check_kept_copy(late.directory / event["copy"], lines)
+
+    def test_a_paused_follower_is_kept_if_an_object_is_lost(self):
+        lines = [b"%0999d\n" % number for number in range(2000)]
+        cluster, first, second, late = self.cluster_with(lines)
+
+        def restart_others():
+            for node in (first, second):
+                node.kill()
+            cluster.start()
+
+        late.process.send_signal(signal.SIGSTOP)
+        try:
+            restart_others()  # so that no socket holds the next records
+            produce(first, lines)
+            trim_disks(first, second)
+            topic(first, "alter", "--config", "local.retention.bytes=-1")
+            archive = self.archive_of(first)
+            lost = json.loads(varve("archive", "list", archive, "--json").stdout)["segments"][1]
+            path = f"{archive.removeprefix('s3://')}/{lost['key']}"
+            self.assertTrue(self.service.request("DELETE", path))
+            restart_others()  # so that no leader has them in memory
+        finally:
+            late.process.send_signal(signal.SIGCONT)
+        (event,) = wait_until(lambda: late.events("replica_kept"), "the kept copy")
+        self.assertIn("[{begin}, {end})".format(**lost["offsets"]), event["reason"])
         self.check_kept_copy(late.directory / event["copy"], lines)
 
     def test_restored_records_of_a_follower_can_be_saved(self):
