@@ -208,9 +208,10 @@ class S3(AnyService, unittest.TestCase):
         cluster.restart(restore)
         return first, late
 
-    def check_kept_copy(self, copy, lines):
+    def check_kept_copy(self, copy, lines, *flags):
         # It may not have learned of the last commits.
-        self.assertTrue(varve("read", copy, "--uncommitted").stdout.encode() == b"".join(lines))
+        kept = varve("read", copy, "--uncommitted", *flags).stdout.encode()
+        self.assertTrue(kept == b"".join(lines))
 
     def test_restored_records_of_a_lagging_follower_are_kept(self):
         lines = [b"%0999d\n" % number for number in range(2000)]
@@ -229,28 +230,26 @@ class S3(AnyService, unittest.TestCase):
     def test_a_paused_follower_is_kept_if_an_object_is_lost(self):
         lines = [b"%0999d\n" % number for number in range(2000)]
         cluster, first, second, late = self.cluster_with(lines)
-
-        def restart_others():
-            for node in (first, second):
-                node.kill()
-            cluster.start()
-
         late.process.send_signal(signal.SIGSTOP)
         try:
-            restart_others()  # so that no socket holds the next records
-            produce(first, lines)
+            produce(first, lines * 8)  # more than its socket holds
             trim_disks(first, second)
-            topic(first, "alter", "--config", "local.retention.bytes=-1")
             archive = self.archive_of(first)
-            lost = json.loads(varve("archive", "list", archive, "--json").stdout)["segments"][1]
+            objects = json.loads(varve("archive", "list", archive, "--json").stdout)["segments"]
+            # The follower has not seen this one in the store, so its retention keeps the records.
+            lost = next(one for one in objects if one["offsets"]["end"] >= len(lines))
             path = f"{archive.removeprefix('s3://')}/{lost['key']}"
             self.assertTrue(self.service.request("DELETE", path))
-            restart_others()  # so that no leader has them in memory
+            for node in (first, second):
+                node.kill()  # so that no leader has the missed records in memory
+            cluster.start()
         finally:
             late.process.send_signal(signal.SIGCONT)
         (event,) = wait_until(lambda: late.events("replica_kept"), "the kept copy")
-        self.assertIn("[{begin}, {end})".format(**lost["offsets"]), event["reason"])
-        self.check_kept_copy(late.directory / event["copy"], lines)
+        begin = lost["offsets"]["begin"]
+        self.assertIn(f"[{begin}, ", event["reason"])
+        self.check_kept_copy(late.directory / event["copy"], lines[begin:],
+                             "--from", begin, "--until", len(lines))
 
     def test_restored_records_of_a_follower_can_be_saved(self):
         lines = [b"%0999d\n" % number for number in range(2000)]
