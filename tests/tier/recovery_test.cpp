@@ -124,6 +124,7 @@ TEST_CASE("recovery: a survivor that is moved away is compared with the archive"
   site.nodes.admin().reassign("t", 0, {4, 5}).value();
   REQUIRE(comes_true(
       [&] { return site.events("tier_replica_unchecked") > 0 || site.folder(3).empty(); }));
+  std::this_thread::sleep_for(1s);  // time for a wrong deletion
   CHECK_FALSE(site.folder(3).empty());
   site.store->before({});
   CHECK(comes_true([&] { return site.folder(3).empty(); }));

@@ -22,7 +22,13 @@ struct DisposalSite : Site {
   }
 };
 
-// Backs up five records as "old". A few more do not seal a segment, even after restarts.
+void delete_third_replica(Site& site) {
+  const int deleted = site.events("replica_deleted");
+  site.drop_third_replica();
+  REQUIRE(comes_true([&] { return site.events("replica_deleted") > deleted; }));
+}
+
+// Backs up five records as "old".
 void back_up_unsealed_records(Site& site) {
   stream::TopicConfig config = Site::tiered("-1");
   config["segment.bytes"] = "65536";
@@ -35,7 +41,7 @@ void back_up_unsealed_records(Site& site) {
 // Restores "old" after an upload. Node 3 stays stopped.
 void fork_archive(Site& site) {
   site.write("undone", 70);
-  REQUIRE(comes_true([&] { return !site.segments().empty(); }));
+  REQUIRE(comes_true([&] { return site.archive().offsets().end > Offset{40}; }));
   site.restore("old");
   site.nodes.start({1, 2});
   REQUIRE(comes_true([&] { return site.archive().history() != 0; }));
@@ -59,8 +65,7 @@ TEST_CASE("replica disposal: a running one is kept only if an object is lost", "
   site.await_end(3, 40);
   site.await_archived();
   if (lost) site.store->remove(site.segments().at(0), {}).value();
-  site.drop_third_replica();
-  REQUIRE(comes_true([&] { return site.events("replica_deleted") > 0; }));
+  delete_third_replica(site);
   REQUIRE(site.events("replica_kept") == (lost ? 1 : 0));
   if (lost) CHECK(Site::values_of(site.await_kept_copy(3)) == tagged("before", 40));
 }
@@ -75,15 +80,17 @@ TEST_CASE("replica disposal: one is not kept for records that await their upload
     site.create();
     site.write("before", 5);
   }
-  SECTION("the archive has forked since the replica last listed it") {
+  SECTION("the archive has forked, and a new replica has not listed it yet") {
     back_up_unsealed_records(site);
     fork_archive(site);
     site.start();
+    site.nodes.settle();
+    delete_third_replica(site);
+    site.move_to({1, 2, 3});
   }
   site.write("after", 1);
   site.await_end(3, 6);
-  site.drop_third_replica();
-  REQUIRE(comes_true([&] { return site.events("replica_deleted") > 0; }));
+  delete_third_replica(site);
   CHECK(site.events("replica_kept") == 0);
   CHECK(site.read() == tagged("before", 5) + tagged("after", 1));
 }
