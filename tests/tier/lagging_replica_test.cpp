@@ -4,6 +4,7 @@
 #include "troubled_volume.hpp"
 #include "varve/detail/manifest/replica_state.hpp"
 #include "varve/file_storage.hpp"
+#include "varve/salvage.hpp"
 
 namespace varve::test {
 namespace {
@@ -25,6 +26,15 @@ std::uint64_t stored_commit_offset(const std::filesystem::path& folder) {
   raft::Decoder decoder((*file)->state());
   decoder(state);
   return state.offset;
+}
+
+bool was_reset(Site& site) {
+  const auto log = Log::open(site.folder(3), {.access = Access::read_only});
+  return log && log->start_offset() > Offset{40};
+}
+
+void await_reset(Site& site) {
+  REQUIRE(comes_true([&] { return was_reset(site); }));
 }
 
 // Node 3 is stopped with the first 40 records, and the others have deleted more from their disks.
@@ -72,12 +82,40 @@ struct FailedDiskSite : Site {
       std::make_shared<TroubledVolume>(third.directory, "t-");
 };
 
-void await_reset(Site& site) {
-  REQUIRE(comes_true([&] {
-    const auto log = Log::open(site.folder(3), {.access = Access::read_only});
-    return log && log->start_offset() > Offset{40};
-  }));
-}
+// The same, but node 3 could not store metadata either, so it is unaware of the `later` settings.
+struct UninformedSite : Site {
+  explicit UninformedSite(stream::TopicConfig later) : Site(3) {
+    third.volume = disk;
+    third.options.request_timeout = 2s;
+    create({});
+    write("before", 40);
+    await_end(3, 40);
+    disk->fail_writes();
+    write("missed", 60);
+    metadata->fail_writes();
+    // Small entries go to the journal, so only an election writes to that folder.
+    for (const std::int32_t id : {1, 2}) nodes.stop(id);
+    REQUIRE(comes_true([&] { return nodes.service(3).catalog().cluster()->controller < 0; }));
+    nodes.start({1, 2});
+    REQUIRE(comes_true([&] { return events("table_failed") > 0; }));
+    alter(std::move(later));
+    REQUIRE(comes_true([&] { return local_start(1) > 60 && local_start(2) > 60; }));
+    for (const std::int32_t id : {1, 2}) nodes.stop(id);
+  }
+
+  void heal_partition() {
+    nodes.start({1, 2});
+    disk->heal();
+    // The second condition holds after a wrong reset or rebuild.
+    REQUIRE(comes_true([&] { return events("tier_replica_unchecked") > 0 || was_reset(*this); }));
+    REQUIRE_FALSE(nodes.service(3).catalog().topic("t")->config.contains("remote.storage.enable"));
+  }
+
+  cluster::TestCluster::Node& third = nodes.node(3);
+  const std::shared_ptr<TroubledVolume> metadata =
+      std::make_shared<TroubledVolume>(third.directory, "_cluster");
+  const std::shared_ptr<TroubledVolume> disk = std::make_shared<TroubledVolume>(metadata, "t-");
+};
 
 TEST_CASE("lagging replica: restored records that nobody else has are kept", "[tier]") {
   stream::TopicConfig config = Site::tiered();
@@ -157,6 +195,40 @@ TEST_CASE("lagging replica: on a running node it is emptied if its objects exist
   site.move_to({3, 1, 2});
   CHECK(site.read() == tagged("before", 40) + tagged("missed", 60));
   CHECK(site.events("replica_diverged") + site.events("replica_kept") == 0);
+}
+
+TEST_CASE("lagging replica: a rebuild on a running node keeps it if objects are lost", "[tier]") {
+  const bool lost = GENERATE(true, false);
+  FailedDiskSite site;
+  if (lost) lose_later_objects(site);
+  std::ofstream(site.folder(3) / "REPLICA") << "damaged";
+  site.start();
+  site.disk->heal();
+  await_reset(site);
+  CHECK(site.events("replica_discarded") == 1);
+  CHECK(site.events("replica_kept") == (lost ? 1 : 0));
+}
+
+TEST_CASE("lagging replica: with old metadata it is kept if the topic is tiered now", "[tier]") {
+  UninformedSite site(Site::tiered());
+  for (const std::string& key : site.segments()) site.store->remove(key, {}).value();
+  const bool rebuilt = GENERATE(false, true);
+  if (rebuilt) std::ofstream(site.folder(3) / "REPLICA") << "damaged";
+  site.heal_partition();
+  site.metadata->heal();
+  const std::filesystem::path copy = site.await_kept_copy(3);
+  if (rebuilt) salvage(copy).value();
+  CHECK_THAT(Site::values_of(copy), Catch::Contains(tagged("before", 40)));
+}
+
+TEST_CASE("lagging replica: with old metadata it is emptied if the topic is not tiered", "[tier]") {
+  UninformedSite site(stream::TopicConfig{{"retention.bytes", "1"}});
+  site.heal_partition();
+  CHECK_FALSE(was_reset(site));
+  site.metadata->heal();
+  await_reset(site);
+  CHECK(site.events("tier_replica_unchecked") == 1);
+  CHECK(site.events("replica_kept") == 0);
 }
 
 TEST_CASE("lagging replica: it is kept if the store has gone back in time", "[tier]") {

@@ -29,7 +29,7 @@ void delete_third_replica(Site& site) {
 }
 
 // Backs up five records as "old".
-void back_up_unsealed_records(Site& site) {
+void back_up_first_records(Site& site) {
   stream::TopicConfig config = Site::tiered("-1");
   config["segment.bytes"] = "65536";
   site.create(std::move(config));
@@ -81,7 +81,7 @@ TEST_CASE("replica disposal: one is not kept for records that await their upload
     site.write("before", 5);
   }
   SECTION("the archive has forked, and a new replica has not listed it yet") {
-    back_up_unsealed_records(site);
+    back_up_first_records(site);
     fork_archive(site);
     site.start();
     site.nodes.settle();
@@ -97,7 +97,7 @@ TEST_CASE("replica disposal: one is not kept for records that await their upload
 
 TEST_CASE("replica disposal: one from a later backup than the others is kept", "[tier]") {
   Site site(3);
-  back_up_unsealed_records(site);
+  back_up_first_records(site);
   const Strings all = tagged("before", 5) + site.write("later", 3);
   site.await_end(3, 8);
   site.back_up("later");
@@ -120,6 +120,21 @@ TEST_CASE("replica disposal: one whose records are archived or deleted is not ke
   REQUIRE(comes_true(
       [&] { return site.events("replica_deleted") + site.events("replica_discarded") > 0; }));
   CHECK(site.events("replica_kept") == 0);
+}
+
+TEST_CASE("replica disposal: one that is not tiered does not need the store", "[tier]") {
+  Site site(3);
+  site.create({});
+  site.write("before", 40);
+  site.await_end(3, 40);
+  site.nodes.stop(3);
+  std::ofstream(site.folder(3) / "REPLICA") << "damaged";
+  site.store->go_down();
+  site.start();
+  REQUIRE(comes_true([&] { return site.events("replica_discarded") > 0; }));
+  site.await_end(3, 40);
+  delete_third_replica(site);
+  CHECK(site.events("replica_kept") + site.events("tier_replica_unchecked") == 0);
 }
 
 TEST_CASE("replica disposal: in an outage a replica that has moved stays on disk", "[tier]") {

@@ -21,7 +21,9 @@ class TroubledVolume final : public stream::Volume {
 
   // Writes fail only in the folders whose names begin with `prefix`.
   TroubledVolume(const std::filesystem::path& directory, std::string prefix)
-      : inner_(stream::open_file_volume(directory).value()), prefix_(std::move(prefix)) {}
+      : TroubledVolume(stream::open_file_volume(directory).value(), std::move(prefix)) {}
+  TroubledVolume(std::shared_ptr<stream::Volume> inner, std::string prefix)
+      : inner_(std::move(inner)), prefix_(std::move(prefix)) {}
 
   void fail_writes() {
     const std::lock_guard lock(mutex_);

@@ -47,7 +47,9 @@ class ArchiveCheck {
     Clock::time_point retry_at{};
   };
 
-  void start(const LocalReplica& replica, const std::shared_ptr<Check>& check);
+  void confirm_not_tiered(const LocalReplica& replica, const std::shared_ptr<Check>& check);
+  void start_comparison(const LocalReplica& replica, const std::shared_ptr<Check>& check);
+  void finish(const LocalReplica& replica, Check& check, Check outcome);
   // Blocks, so it is not for the strand.
   Check examine(const LocalReplica& replica, stream::Deletions deletions,
                 const stream::OffsetResult& leader_start) const;

@@ -69,6 +69,18 @@ void ClusterNode::connect_partitions() {
   };
   ports.guard_resets = &raft::NodeControl::guard_resets;
   ports.find_local_start = std::bind_front(&Peers::find_local_start, &peers_);
+  ports.confirm_tiered = [this](const Uuid& id, const Done<Result<bool>>& done) {
+    catalog_.submit(command::Sync{}, [this, id, done](const Status& synced) {
+      if (!synced.ok()) {
+        return done(
+            Error(synced.code, "cannot confirm that the topic is not tiered: " + synced.message));
+      }
+      const MetadataPtr metadata = views().metadata();
+      const TopicRecord* const topic = metadata->topic(id);
+      if (topic == nullptr) return done(stream::unknown_topic(stream::to_text(id)).error());
+      done(stream::is_tiered(topic->config));
+    });
+  };
   ports.confirm_transaction = std::bind_front(&Peers::check_transaction, &peers_);
   ports.join_transaction = std::bind_front(&Peers::join_transaction, &peers_);
   ports.fence_transaction = std::bind_front(&Peers::fence_transaction, &peers_);

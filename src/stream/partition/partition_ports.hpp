@@ -51,6 +51,8 @@ struct PartitionPorts {
   std::function<void(Replicator&, std::function<bool(Offset end)> may_reset)> guard_resets{};
   // Returns the offset at which the log on the leader's disk begins. Needed only with `tiering`.
   std::function<void(const TopicPartition&, Done<OffsetResult>)> find_local_start{};
+  // Whether the topic is tiered, by metadata that is newer than this call. Needed with `tiering`.
+  std::function<void(const Uuid& topic_id, Done<Result<bool>>)> confirm_tiered{};
 
   // As check_transaction, from the coordinator. A retriable code means that it was not reached.
   std::function<void(ProducerId, const TopicPartition&, Done<Errc>)> confirm_transaction{};

@@ -49,9 +49,12 @@ Result<void> ReplicatedPartition::load() {
   VARVE_TRY(replicator_->set_write_quorum(settings().write_quorum));
   // The log is closed before the partition is destroyed.
   if (ports().tiering && ports().guard_resets) {
-    reset_gate().exempt_below({});  // the topic may have become tiered while the log was closed
-    ports().guard_resets(*replicator_,
-                         [this](Offset end) { return reset_gate().try_pass(end, Clock::now()); });
+    const auto on_refused = while_open<Offset>(&Self::permit_reset_unless_tiered);
+    ports().guard_resets(*replicator_, [this, on_refused](Offset end) {
+      if (reset_gate().try_pass(end, Clock::now())) return true;
+      on_refused(end);
+      return false;
+    });
   }
   const auto on_committed = [weak = std::weak_ptr(shared())](Offset) {
     const auto self = weak.lock();
@@ -133,6 +136,7 @@ Result<void> ReplicatedPartition::shut_down(const Status& reason) {
   pin_.reset();
   donation_.reset();
   donation_requested_ = false;
+  confirming_tiered_ = false;
   auto closed = log ? log->core().close() : Result<void>();
   replicator_.reset();
   return closed;

@@ -89,6 +89,7 @@ class ReplicatedPartition final : public Partition {
                     const Done<OffsetResult>& done) override;
   void share_deletion();
   void update_reset_gate();
+  void permit_reset_unless_tiered(const Offset& end);
   void trim(Millis retry_after);
   void request_donation();
   bool awaits_donors();
@@ -133,6 +134,8 @@ class ReplicatedPartition final : public Partition {
   std::optional<std::size_t> donors_awaited_;  // once this leadership has asked its followers
   std::atomic<bool> replay_failing_{false};
   bool trimming_ = false;
+  bool confirming_tiered_ = false;
+  bool confirmation_failing_ = false;
 
   AppendQueue queue_;
   Writes writes_ = Writes::open;

@@ -161,9 +161,26 @@ void ReplicatedPartition::share_deletion() {
 }
 
 void ReplicatedPartition::update_reset_gate() {
-  if (!state().archive()) return reset_gate().exempt_below(offset_max);
+  if (!ports().tiering) return;
   const std::int64_t start = std::max(state().deleted_below(), state().log()->start_offset());
   reset_gate().exempt_below(as_offset(start));
+}
+
+// The topic may have become tiered while this node was cut off. In that case the new settings
+// attach an archive, and TieredReplica gives the permit.
+void ReplicatedPartition::permit_reset_unless_tiered(const Offset& end) {
+  if (state().archive() || std::exchange(confirming_tiered_, true)) return;
+  const auto receive = [end](Self& self, const Result<bool>& tiered) {
+    self.confirming_tiered_ = false;
+    const bool was_failing = std::exchange(self.confirmation_failing_, !tiered.has_value());
+    if (tiered.has_value()) {
+      if (!*tiered) self.reset_gate().permit(end, Clock::now());
+    } else if (!was_failing && !self.context().closed) {
+      self.context().log(LogLevel::warn, "tier_replica_unchecked",
+                         {{"folder", self.state().folder()}, {"error", tiered.error().message()}});
+    }
+  };
+  ports().confirm_tiered(topic_id(), while_open<Result<bool>>(receive));
 }
 
 // The log keeps what replication still needs, and this replica may be behind, so it can take

@@ -17,8 +17,10 @@ class ResetGate {
  public:
   static constexpr Clock::duration permit_time = std::chrono::seconds(10);
 
-  // Records below `offset` need no permit: they are deleted, or the topic is not tiered.
-  void exempt_below(Offset offset) { exempt_below_ = offset; }
+  // Records below `offset` are deleted, so they need no permit.
+  void exempt_below(Offset offset) {
+    if (exempt_below_.load() != offset) exempt_below_ = offset;
+  }
 
   // Another replica may have deleted the offsets below `end`. Ask again after `false`.
   bool try_pass(Offset end, Clock::time_point now) {
@@ -43,7 +45,7 @@ class ResetGate {
     return awaited_;
   }
 
-  // The archive has the replica's undeleted records below `end`.
+  // The archive has the replica's undeleted records below `end`, or the topic is not tiered.
   void permit(Offset end, Clock::time_point now) {
     const std::lock_guard lock(mutex_);
     if (awaited_ != end) return;
