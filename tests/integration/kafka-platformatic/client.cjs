@@ -70,7 +70,11 @@ test('a group shares partitions and commits offsets', async (t) => {
   assert.ok((await admin.listGroups({ states: ['Stable'] })).has(topic));
   assert.ok(!(await admin.listGroups({ types: ['consumer'] })).has(topic));
 
-  for (const { consumer } of members) await consumer.close(true);
+  // The client emits an error if it is closed while it rejoins, so the takeover must end first.
+  await members[0].consumer.close(true);
+  await producerOf(t).send({ messages: [{ topic, partition: last.partition, value: 'taken over' }] });
+  await until(() => members[1].values().includes('taken over'));
+  await members[1].consumer.close(true);
   await admin.deleteGroups({ groups: [topic] });
   assert.ok(!(await admin.listGroups()).has(topic));
 });
