@@ -49,6 +49,18 @@ struct LateForkSite : Site {
     return {before.begin() + 30, before.end()};
   }
 
+  // Node 3 holds its restored records until, as a follower, it has seen the leader's history grow.
+  // Returns the values written to get it there.
+  Strings write_until_adopted() {
+    const std::int64_t old_end = end();
+    Strings written;
+    REQUIRE(comes_true([&] {
+      written = written + write(fmt::format("later{}", written.size()), 11);
+      return released(3) > old_end;
+    }));
+    return written;
+  }
+
   std::ptrdiff_t count_keys(const std::string& name) const {
     return std::ranges::count_if(store->list("partitions/", {}).value(),
                                  [&](const auto& object) { return is_in_fork(object.key, name); });
@@ -90,7 +102,7 @@ TEST_CASE("late fork: it does not replace the history that the successor continu
   site.deliver();
   CHECK(site.archive().history() == 0);
   CHECK(site.archive().prune().value() == 0);
-  const Strings later = site.write("later", 20);
+  const Strings later = site.write_until_adopted();
   site.await_trimmed();  // node 3 too, so it has finished its turn as the leader
   CHECK(site.events("tier_records_kept") == 1);
   CHECK(site.archive().history() == 0);
@@ -110,9 +122,37 @@ TEST_CASE("late fork: the successor forks past one whose first push is late", "[
   site.deliver("/start_");
   CHECK(site.archive().history() == successors);
   site.archive().prune().value();
-  const Strings later = site.write("later", 20);
+  const Strings later = site.write_until_adopted();
   site.await_trimmed();
   site.with_each_leader([&] { CHECK(site.read(30) == before + after + later); });
+}
+
+TEST_CASE("late fork: its writer joins the successor's history after a prune", "[tier]") {
+  LateForkSite site;
+  const Strings before = site.delete_after_backup();
+  site.depose_during_fork("/start_");
+  const Strings after = site.write("after", 40);
+  site.await_archived_on(1);
+  const std::string successors = fmt::format("{:016x}", site.archive().history());
+
+  // The prune deletes node 3's second object before node 3 has confirmed it.
+  Strings unseen;
+  {
+    const auto lists = std::make_shared<std::atomic<int>>(0);
+    const HungRequests check(*site.store, [=](std::string_view operation, std::string_view key) {
+      return operation == "list" && is_in_fork(key, ".segment") && !is_in_fork(key, successors) &&
+             ++*lists == 2;
+    });
+    site.deliver("/start_");
+    REQUIRE(comes_true([&] { return check.count() > 0; }));
+    CHECK(site.archive().prune().value() > 0);
+    unseen = site.write("unseen", 20);
+    site.await_archived_on(1);
+  }
+  const Strings later = site.write_until_adopted();
+  site.await_trimmed();
+  CHECK(site.events("tier_records_kept") == 1);
+  site.with_each_leader([&] { CHECK(site.read(30) == before + after + unseen + later); });
 }
 
 }  // namespace
