@@ -51,6 +51,12 @@ def local_bytes(server):
     return sys.maxsize
 
 
+def socket_bytes_max():
+    """The most that the kernel holds for a connection whose receiver is paused."""
+    return sum(int(Path("/proc/sys/net/ipv4", name).read_text().split()[-1])
+               for name in ("tcp_rmem", "tcp_wmem"))
+
+
 def topic(node, command, *flags):
     varve("topic", command, "events", *flags, "-b", node.address)
 
@@ -171,11 +177,11 @@ class S3(AnyService, unittest.TestCase):
             self.assertTrue(server.events("tier_unreachable"))
             self.assertEqual(kcat(server, "-C", "-o", "beginning", "-e"), b"local\n")
 
-    def cluster_with(self, lines):
+    def cluster_with(self, lines, tiered=True):
         """Returns a cluster, the partition's leader and its two followers."""
         cluster = self.enterContext(Cluster(3, {
             "tier.url": self.url, "tier.interval": "100ms",
-            "topics.defaults.remote.storage.enable": "true",
+            "topics.defaults.remote.storage.enable": json.dumps(tiered),
             "topics.defaults.segment.bytes": LOCAL_BYTES // 4}))
         topic(cluster.nodes[0], "create", "--partitions", 1)
         replicas = cluster.partitions("--topic", "events")[0]["replicas"]
@@ -228,11 +234,19 @@ class S3(AnyService, unittest.TestCase):
         self.check_kept_copy(late.directory / event["copy"], lines)
 
     def test_a_paused_follower_is_kept_if_an_object_is_lost(self):
+        self.lose_an_object_during_a_pause(tiered_before=True)
+
+    def test_a_follower_that_missed_the_start_of_tiering_is_kept(self):
+        self.lose_an_object_during_a_pause(tiered_before=False)
+
+    def lose_an_object_during_a_pause(self, tiered_before):
         lines = [b"%0999d\n" % number for number in range(2000)]
-        cluster, first, second, late = self.cluster_with(lines)
+        cluster, first, second, late = self.cluster_with(lines, tiered_before)
         late.process.send_signal(signal.SIGSTOP)
         try:
-            produce(first, lines * 8)  # more than its socket holds
+            produce(first, lines * (socket_bytes_max() // sum(map(len, lines)) + 2))
+            if not tiered_before:
+                topic(first, "alter", "--config", "remote.storage.enable=true")
             trim_disks(first, second)
             archive = self.archive_of(first)
             objects = json.loads(varve("archive", "list", archive, "--json").stdout)["segments"]
