@@ -16,6 +16,7 @@ varve_sim_test("replicas lose nothing that they acknowledged" sim --seed 1 --see
 varve_sim_test("a reader that is stuck at damage does not delay its repair" sim --seed 5005113)
 varve_sim_test("a replica whose last frame is cut fetches it again" sim --seed 6001314)
 varve_sim_test("a cut in a last frame before the restart point is repaired" sim --seed 8003506)
+varve_sim_test("a cut in a last frame is repaired after a compaction" sim --seed 2701025106)
 varve_sim_test("a damaged former leader loses its last entries before it asks for an image" sim --seed 8007825)
 varve_sim_test("a third voter is not committed when a disk is to be lost" sim --seed 9000143)
 varve_sim_test("appends continue after a slow repair by image" sim --seed 2612295311)

@@ -68,7 +68,7 @@ void World::check_keys(const Node& node) {
     apply(visible, record.offset.value);
   }
   if (const auto status = reader.status(); !status) {
-    if (weather_.rots && &node == nodes_.front().get() && status.error() == Errc::corrupt) return;
+    if (awaits_repair(node, reader)) return;
     violate(node.address() + " cannot read its compacted log: " + status.error().message());
   }
   State expected;

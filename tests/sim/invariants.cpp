@@ -125,15 +125,17 @@ void World::check(Node& node) {
       violate("offsets before " + std::to_string(record.offset.value) + " were never agreed on");
     node.seen = record.offset.value + 1;
   }
-  if (const auto status = reader.status(); !status) {
-    const bool rotten = weather_.rots && &node == nodes_.front().get();
-    // A cut within the last frame is found as damage, and that entry is fetched again: at once if a
-    // restart reads it, and otherwise by the scrubber.
-    const bool repairing = node.tampered && (installing || reader.next_offset() == node.cut_end);
-    if ((!rotten && !repairing) || status.error() != Errc::corrupt)
-      violate(node.address() + " cannot read what was agreed on: " + status.error().message());
-    return;  // until it is repaired
-  }
+  if (const auto status = reader.status(); !status && !awaits_repair(node, reader))
+    violate(node.address() + " cannot read what was agreed on: " + status.error().message());
+}
+
+// Whether the reader has stopped at damage that this run has caused. check_end() accepts none.
+bool World::awaits_repair(const Node& node, const Reader& reader) const {
+  if (reader.status().error() != Errc::corrupt) return false;
+  if (weather_.rots && &node == nodes_.front().get()) return true;
+  // A cut within the last frame is found as damage, and that entry is fetched again: at once if a
+  // restart reads it, and otherwise by the scrubber.
+  return node.tampered && (node.replica->installing() || reader.next_offset() == node.cut_end);
 }
 
 // Everybody has what was acknowledged, and the group goes on.

@@ -286,6 +286,7 @@ class World {
   void heal();
   void check_start(Node& node);
   void check_elected(const Node& leader) const;
+  bool awaits_repair(const Node& node, const Reader& reader) const;
   void check_end();
   void describe(const Node& node);
   Node* any_leader();
