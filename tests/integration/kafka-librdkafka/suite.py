@@ -4,7 +4,7 @@ usage: suite.py LIBRDKAFKA_DIRECTORY [PREFIX..]
 
 QUICK=1 selects librdkafka's quick mode, which leaves out parts of the tests. ONCE=1 does not
 repeat a test with an unexpected outcome. The output of each test is kept in
-LIBRDKAFKA_DIRECTORY/results.
+LIBRDKAFKA_DIRECTORY/results; that of a repetition ends in ".again.log".
 """
 
 import contextlib
@@ -104,9 +104,9 @@ def execute(source, run, log):
         output.write(server.log())
 
 
-def run_tests(source, run, expected):
+def run_tests(source, run, expected, suffix=".log"):
     """Returns the outcome of each name in `expected`, and prints it."""
-    log = source / "results" / ("-".join(filter(None, run)) + ".log")
+    log = source / "results" / ("-".join(filter(None, run)) + suffix)
     started = time.monotonic()
     try:
         execute(source, run, log)
@@ -146,7 +146,7 @@ def main(source, *prefixes):
     # Some tests assert times of a few milliseconds, which the parallel ones disturb.
     for run in [run for run in runs if results[run] != runs[run] and not os.environ.get("ONCE")]:
         print("once more, alone:")
-        results[run] = run_tests(source, run, runs[run])
+        results[run] = run_tests(source, run, runs[run], ".again.log")
     counts = defaultdict(Counter)
     for run, outcomes in results.items():
         counts[f"{run.protocol}, {'parts' if run.part else 'tests'}:"].update(outcomes.values())
