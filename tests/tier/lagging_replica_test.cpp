@@ -28,6 +28,12 @@ std::uint64_t stored_commit_offset(const std::filesystem::path& folder) {
   return state.offset;
 }
 
+Strings first_values(const std::filesystem::path& folder, std::size_t count) {
+  Strings values = Site::values_of(folder);
+  values.resize(count);
+  return values;
+}
+
 bool was_reset(Site& site) {
   const auto log = Log::open(site.folder(3), {.access = Access::read_only});
   return log && log->start_offset() > Offset{40};
@@ -184,7 +190,7 @@ TEST_CASE("lagging replica: on a running node it is kept if its objects are lost
   site.disk->heal();
   await_reset(site);
   REQUIRE(site.events("replica_kept") == 1);
-  CHECK_THAT(Site::values_of(site.await_kept_copy(3)), Catch::Contains(tagged("before", 40)));
+  CHECK(first_values(site.await_kept_copy(3), 40) == tagged("before", 40));
 }
 
 TEST_CASE("lagging replica: on a running node it is emptied if its objects exist", "[tier]") {
@@ -218,7 +224,7 @@ TEST_CASE("lagging replica: with old metadata it is kept if the topic is tiered 
   site.metadata->heal();
   const std::filesystem::path copy = site.await_kept_copy(3);
   if (rebuilt) salvage(copy).value();
-  CHECK_THAT(Site::values_of(copy), Catch::Contains(tagged("before", 40)));
+  CHECK(first_values(copy, 40) == tagged("before", 40));
 }
 
 TEST_CASE("lagging replica: with old metadata it is emptied if the topic is not tiered", "[tier]") {
@@ -270,7 +276,7 @@ TEST_CASE("lagging replica: one that reopens while it waits to be kept is not de
     site.store->go_down();
     REQUIRE(comes_true([&] { return events.count("tier_failed") > errors; }));
   }
-  CHECK_THAT(Site::values_of(site.await_kept_copy(3)), Catch::Contains(tagged("before", 40)));
+  CHECK(first_values(site.await_kept_copy(3), 40) == tagged("before", 40));
   CHECK(events.count("tier_replica_unchecked") == 0);  // the outage was not the reason
 }
 
