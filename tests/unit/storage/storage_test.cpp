@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include <array>
+#include <chrono>
 #include <csignal>
 #include <filesystem>
 #include <fstream>
@@ -209,6 +210,8 @@ TEST_CASE("storage: a file that is leased to somebody is opened once it was give
     const bool leased = ::fcntl(fd, F_SETLEASE, F_RDLCK) == 0;
     int signal = 0;
     if (!to_parent.send(leased) || !leased || ::sigwait(&asked_back, &signal) != 0) return 1;
+    // If the lease ended at once, an open that retries without waiting would also succeed.
+    std::this_thread::sleep_for(std::chrono::milliseconds(200));
     return ::fcntl(fd, F_SETLEASE, F_UNLCK);
   });
   if (!server.output().receive<bool>().value()) {
