@@ -1,6 +1,5 @@
-"""A cluster of the last release, $RELEASED, is upgraded one node at a time while clients run."""
+"""A cluster of release 0.1, $RELEASED, is upgraded one node at a time while clients run."""
 
-import os
 import random
 import struct
 import subprocess
@@ -11,14 +10,11 @@ from pathlib import Path
 from common import create_topic, exchange
 from java_workload import FEATURES, JavaWorkload
 from network import Network
+from rolling import RELEASED, SETTINGS, RollingUpgrade
 from varve_cluster import FAST_ELECTIONS, Cluster, varve
 from varve_server import wait_until
-from workload import PARTITIONS, Workload
+from workload import Workload
 
-RELEASED = os.environ["RELEASED"]
-SETTINGS = {**FAST_ELECTIONS, "cluster.balance_delay": "1s",
-            "topics.defaults.remote.storage.enable": "true",
-            "topics.defaults.local.retention.bytes": "1"}
 # ConsumerGroupHeartbeat, ShareGroupHeartbeat and ShareFetch.
 NEW_APIS = {68, 76, 78}
 
@@ -28,7 +24,7 @@ def new_apis(node):
     return NEW_APIS & {key for key, _, _ in struct.iter_unpack(">hhh", response[10:])}
 
 
-class Upgrade(unittest.TestCase):
+class Upgrade(RollingUpgrade):
     def test_nodes_are_replaced_one_at_a_time(self):
         store = Path(self.enterContext(tempfile.TemporaryDirectory()))
         settings = {**SETTINGS, "tier.url": f"file://{store}"}
@@ -116,38 +112,6 @@ class Upgrade(unittest.TestCase):
         new.start()
         cluster.wait_healthy()
         self.assertTrue(new.events("replica_discarded"))
-
-    def is_upgraded(self):
-        return any("cluster_upgraded" in node.history + node.log() for node in self.cluster.nodes)
-
-    def continue_in_health(self):
-        self.workload.wait_for_progress()
-        self.cluster.wait_healthy()
-
-    def replace(self, node, command):
-        self.workload.abandon_transaction()
-        node.stop()
-        self.workload.wait_for_progress()
-        node.command = command
-        node.start()
-        self.continue_in_health()
-
-    def let_each_node_lead(self):
-        """The controller and the coordinator move when their node is killed."""
-        ids = [self.cluster.id_of(node) for node in self.cluster.nodes]
-        for turn, node in enumerate(self.cluster.nodes):
-            order = ",".join(map(str, ids[turn:] + ids[:turn]))
-            for index in range(PARTITIONS):
-                self.cluster.admin("partition", "reassign", "target", index, "--to", order)
-            wait_until(lambda: all(row["leader"] == ids[turn]
-                                   for row in self.cluster.partitions("--topic", "target")),
-                       "the new leader", pause=0.2)
-            self.workload.abandon_transaction()
-            self.workload.wait_for_progress()
-            node.kill()
-            self.workload.wait_for_progress()
-            node.start()
-            self.continue_in_health()
 
 
 if __name__ == "__main__":
