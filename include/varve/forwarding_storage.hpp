@@ -84,6 +84,7 @@ class ForwardingStorage : public StorageBackend {
   Result<std::unique_ptr<StorageLock>> lock() override { return inner_->lock(); }
   bool was_replaced() const override { return inner_->was_replaced(); }
   void close_descriptors() noexcept override { inner_->close_descriptors(); }
+  bool has_running_writer() const override { return inner_->has_running_writer(); }
 
  private:
   std::shared_ptr<StorageBackend> inner_;

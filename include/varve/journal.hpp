@@ -9,6 +9,8 @@
 #include <filesystem>
 #include <functional>
 #include <memory>
+#include <optional>
+#include <vector>
 
 #include "varve/export.hpp"
 #include "varve/metrics.hpp"
@@ -39,6 +41,10 @@ struct JournalOptions {
 
   std::shared_ptr<Logger> logger{};            // receives the journal's warnings and errors
   std::shared_ptr<Environment> environment{};  // null: the system's clock and random numbers
+
+  // The permissions of the journal's files; see Options::file_mode. Other users need them only to
+  // read a log whose writer has crashed, and can then read the recent records of all its logs.
+  std::optional<std::uint32_t> file_mode{};
 };
 
 namespace detail {
@@ -72,10 +78,19 @@ class VARVE_EXPORT Journal {
   // unopened logs are kept. Errors: Errc::closed, Errc::failed, Errc::no_space or the system's.
   Result<void> write_back();
 
-  // Drops the entries of a log that is not open and is about to be deleted. If it was not closed
-  // cleanly, it then no longer opens. The journal never does this by itself, because a deleted log
-  // looks like a moved one. Errors: Errc::closed, and those of reading the log's manifest.
+  // Durably drops the entries of a log that is not open and is about to be deleted; the next
+  // write-back removes their bytes. If the log was not closed cleanly, it then no longer opens. The
+  // journal never does this by itself, because a deleted log looks like a moved one. Errors: those of
+  // write_back(), and those of reading the log's manifest.
   Result<void> release(StorageBackend& log);
+
+  // The last known directories of the logs whose records it keeps, although no log there needs them:
+  // they were moved, deleted, or recovered without the journal. Sorted. Errors: Errc::closed.
+  Result<std::vector<std::filesystem::path>> missing_logs() const;
+
+  // Like release(), for one of missing_logs(). If that log was only moved, it loses its last records.
+  // Errors: Errc::invalid_argument (it is not among them), and those of write_back().
+  Result<void> release_missing(const std::filesystem::path& directory);
 
   // Makes the open logs independent of the journal, and releases its lock. They stay usable.
   // Errors: those of Log::close.

@@ -163,6 +163,9 @@ class StorageLock {
   // Takes the lock again if another program has removed it. An error fails the log: another writer
   // may have had the lock in between.
   virtual Result<void> renew() { return {}; }
+
+  // Called once, when the writer has recovered the log. See StorageBackend::has_running_writer.
+  virtual void mark_recovered() noexcept {}
 };
 
 // A unique address for each class of storage, by which StorageBackend::kind() identifies it.
@@ -226,6 +229,10 @@ class StorageBackend {
   // A hint that the storage is idle and may close its descriptors until the next use. Its files,
   // mappings and lock stay valid. StorageFile::check_space must then reopen them or fail.
   virtual void close_descriptors() noexcept {}
+
+  // Returns whether any process holds the lock and has called StorageLock::mark_recovered; false if
+  // that is unknown. Readers then need no access to the log's journal. Must not take the lock.
+  virtual bool has_running_writer() const { return false; }
 };
 
 }  // namespace varve::inline v0

@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <filesystem>
 #include <string>
 #include <vector>
@@ -61,6 +62,14 @@ struct Machine {
     REQUIRE(append_text(log, "two", {}));
     cut_power();
     REQUIRE(read_file(path("a") / detail::segment_name({0})).find("two") == std::string::npos);
+  }
+
+  // Whether those of crash_with_records() outlast a write-back.
+  bool journal_has_records() const {
+    REQUIRE(journal->write_back());
+    return std::ranges::any_of(state_of(path("journal")), [](const auto& file) {
+      return file.second.bytes.find("two") != std::string::npos;
+    });
   }
 
   TempDir root;
@@ -201,6 +210,128 @@ TEST_CASE("journal: it releases a log when told to, but not the original of a co
     CHECK(log.error() == Errc::corrupt);
   else
     CHECK(journaled(log.value()) == Values{"one", "two"});
+}
+
+TEST_CASE("journal: it drops the records of a log that no longer needs them", "[journal]") {
+  Machine machine;
+  machine.crash_with_records();
+  machine.start();
+  REQUIRE(machine.journal_has_records());
+  SECTION("renamed and opened") {
+    fs::rename(machine.path("a"), machine.path("b"));
+    if (GENERATE(false, true)) REQUIRE(machine.open("a"));  // another log takes the name
+    CHECK(journaled(machine.open("b").value()) == Values{"one", "two"});
+  }
+  SECTION("renamed and released") {
+    fs::rename(machine.path("a"), machine.path("b"));
+    REQUIRE(machine.journal->release(*machine.disk("b")));
+  }
+  SECTION("recovered without the journal") {
+    REQUIRE(Log::open(machine.path("a")));
+    if (GENERATE(false, true))
+      REQUIRE(machine.open("a"));
+    else
+      REQUIRE(machine.journal->release(*machine.disk("a")));
+  }
+  SECTION("released with a damaged manifest") {
+    write_file(machine.path("a") / "MANIFEST", "damaged");
+    CHECK(machine.journal->release(*machine.disk("a")).error() == Errc::corrupt);
+  }
+  SECTION("released before a power loss") {
+    REQUIRE(machine.open("a"));
+    REQUIRE(machine.journal->release(*machine.disk("a")));
+    machine.cut_power();
+    machine.start();
+  }
+  CHECK_FALSE(machine.journal_has_records());
+}
+
+TEST_CASE("journal: another log at its path does not release a moved log", "[journal]") {
+  Machine machine;
+  Log& log = machine.join("a");
+  REQUIRE(snapshot(machine.path("a"), machine.path("backup")));
+  REQUIRE(append_text(log, "one", {}));
+  machine.cut_power();
+  fs::rename(machine.path("a"), machine.path("moved"));
+  SECTION("its older backup") {
+    fs::rename(machine.path("backup"), machine.path("a"));
+    REQUIRE(machine.open("a"));
+  }
+  SECTION("a new log that is deleted") {
+    REQUIRE(machine.join("a").close());
+    REQUIRE(machine.journal->release(*machine.disk("a")));
+  }
+  REQUIRE(machine.journal->write_back());
+  CHECK(journaled(machine.open("moved").value()) == Values{"one"});
+}
+
+TEST_CASE("journal: it reports a deleted log, and releases it by its path", "[journal]") {
+  struct Warnings final : Logger {
+    void log(const LogEvent& event) override { count += event.name == "journal_keeps_records"; }
+    int count = 0;
+  };
+  const auto warnings = std::make_shared<Warnings>();
+  Machine machine;
+  machine.settings.logger = warnings;
+  machine.crash_with_records();
+  machine.start();
+  const fs::path log = fs::canonical(machine.path("a"));
+  CHECK(machine.journal->missing_logs().value().empty());
+  CHECK(machine.journal->release_missing(log).error() == Errc::invalid_argument);
+  fs::remove_all(log);
+  for (int i = 0; i < 2; ++i) CHECK(machine.journal_has_records());
+  CHECK(warnings->count == 1);
+  CHECK(machine.journal->missing_logs().value() == std::vector{log});
+  REQUIRE(machine.journal->release_missing(log / ""));
+  CHECK_FALSE(machine.journal_has_records());
+}
+
+// The log as a container sees it that has mounted it elsewhere.
+class Sidecar final : public ForwardingStorage {
+ public:
+  Sidecar(const fs::path& log, fs::path mount)
+      : ForwardingStorage(open_file_storage(log, false).value()), mount_(std::move(mount)) {}
+  std::string describe() const override { return mount_; }
+
+ private:
+  const fs::path mount_;
+};
+
+TEST_CASE("journal: readers do not need it while the writer runs", "[journal]") {
+  Machine machine;
+  machine.start();
+  Options options = small_log();
+  options.journal = machine.journal;
+  Log log = open_log(machine.path("a"), options);
+  for (const char* value : {"x", "x", "x", "one"}) REQUIRE(append_text(log, value, {}));
+  if (GENERATE(false, true)) {
+    REQUIRE(machine.journal->write_back());
+    for (int i = 0; i < 3; ++i) log.close_idle_files();
+  }
+  const auto sidecar = std::make_shared<Sidecar>(machine.path("a"), machine.path("mounts/a"));
+  REQUIRE(has_lease(*sidecar));
+  CHECK(verify(*sidecar).value().intact());
+  const Log reader = open_log(sidecar, read_only());
+  CHECK(reader.recovery().lost.empty());
+  REQUIRE(reader.snapshot(machine.path("backup")));
+  CHECK(journaled(Log::open(machine.path("backup")).value()) == Values{"one"});
+  CHECK(Log::open(machine.path("a")).error() == Errc::locked);
+}
+
+TEST_CASE("journal: readers need it until a writer has replayed it", "[journal]") {
+  Machine machine;
+  machine.crash_with_records();
+  Sidecar sidecar(machine.path("a"), machine.path("mounts/a"));
+  const auto lock = open_file_storage(machine.path("a"), false).value()->lock().value();
+  CHECK(fails_with(snapshot(sidecar, *make_memory_storage()), Errc::corrupt, {"mount it"}));
+}
+
+TEST_CASE("journal: file_mode lets other users read it", "[journal]") {
+  const TempDir root;
+  REQUIRE(varve::Journal::open(root.path() / "journal", {.file_mode = 0640}));
+  const auto files = state_of(root.path() / "journal");
+  REQUIRE_FALSE(files.empty());
+  for (const auto& file : files) CHECK((file.second.mode & 0777) == 0640);
 }
 
 TEST_CASE("journal: readers and tools find it after a power loss", "[journal]") {

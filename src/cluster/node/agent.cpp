@@ -268,7 +268,7 @@ void Agent::open_metadata(const Identity& identity, bool discard) {
       joining.founding = false;
       VARVE_TRY(core_.local.store(joining));
       if (keep) VARVE_TRY(core_.kept.keep(metadata_folder, *keep));
-      VARVE_TRY(core_.broker.volume->remove(metadata_folder));
+      VARVE_TRY(core_.broker.journal.remove_log(core_.broker, metadata_folder));
     }
     VARVE_TRY(core_.local.store(identity));
     if (!old.is_member()) core_.broker.stamp.open(*core_.broker.volume, !identity.importing);

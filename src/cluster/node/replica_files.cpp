@@ -51,7 +51,7 @@ Result<void> continue_after_archive(NodeCore& core, const LocalReplica& replica,
                                     stream::Tiering& tiering) {
   stream::Volume& volume = *core.broker.volume;
   const std::string folder = folder_of(replica);
-  VARVE_TRY(volume.remove(folder + ".old"));
+  VARVE_TRY(core.broker.journal.remove_log(core.broker, folder + ".old"));
   VARVE_TRY_ASSIGN(const auto after, compare_with_archive(core.broker, replica, tiering));
   if (!after) return {};
   VARVE_TRY(create_empty_replica(volume, folder + ".new", &tiering, after));
@@ -60,7 +60,7 @@ Result<void> continue_after_archive(NodeCore& core, const LocalReplica& replica,
                                             "the archive goes further, but is not known to "
                                             "have all of its records"));
   VARVE_TRY(volume.rename(folder + ".new", folder));
-  return volume.remove(folder + ".old");
+  return core.broker.journal.remove_log(core.broker, folder + ".old");
 }
 
 }  // namespace
@@ -118,7 +118,10 @@ Result<void> make_sole_survivor(NodeCore& core, const LocalReplica& replica, boo
   if (empty && tiering != nullptr) {
     VARVE_TRY_ASSIGN(after, tiering->find_continuation(folder_of(replica), nullptr));
   }
-  if (empty) VARVE_TRY(create_empty_replica(volume, folder_of(replica), tiering, after));
+  if (empty) {
+    core.broker.journal.release(core.broker, folder_of(replica));
+    VARVE_TRY(create_empty_replica(volume, folder_of(replica), tiering, after));
+  }
   if (!empty && tiering != nullptr) VARVE_TRY(continue_after_archive(core, replica, *tiering));
   VARVE_TRY_ASSIGN(const auto path, path_of(volume, folder_of(replica)));
   // Clients and partitions reject an epoch below one that they have seen. Kafka's has 31 bits.

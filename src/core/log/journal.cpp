@@ -4,12 +4,14 @@
 #include <atomic>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <utility>
 
 #include "runtime/background_thread.hpp"
 #include "varve/detail/append/shared_flush.hpp"
 #include "varve/detail/base/log_error.hpp"
 #include "varve/detail/base/process.hpp"
+#include "varve/detail/journal/lease_release.hpp"
 #include "varve/detail/state/event_log.hpp"
 
 namespace varve::inline v0 {
@@ -67,6 +69,14 @@ Result<Log> open_journal_log(const std::shared_ptr<StorageBackend>& storage,
   return log;
 }
 
+std::filesystem::path resolved_directory(const std::filesystem::path& path) {
+  std::error_code error;
+  const auto resolved =
+      std::filesystem::weakly_canonical(std::filesystem::absolute(path, error), error);
+  if (error) return path;
+  return resolved.has_filename() ? resolved : resolved.parent_path();
+}
+
 }  // namespace
 
 struct Journal::Impl {
@@ -77,7 +87,9 @@ struct Journal::Impl {
 
   Result<void> write_back() {
     const std::lock_guard lock(writing_back);
-    return closed ? Errc::closed : shared.write_back();
+    if (closed) return Errc::closed;
+    warn_of_vacated_leases();
+    return shared.write_back();
   }
 
   Result<void> start() {
@@ -100,6 +112,27 @@ struct Journal::Impl {
         .write_error(events::background_failed, written.error());
   }
 
+  std::vector<JournalStore::Unused> vacated_leases() const {
+    auto leases =
+        store.unused([](std::uint64_t, const Lease& lease) { return !lease.offsets.empty(); });
+    std::erase_if(leases, [&](const auto& lease) { return !is_vacated(store, lease); });
+    return leases;
+  }
+
+  std::filesystem::path directory_of(const JournalStore::Unused& lease) const {
+    return resolved_directory(std::filesystem::path(store.storage().describe()) / lease.path);
+  }
+
+  // Not at opening, because most such leases go when their logs are opened.
+  void warn_of_vacated_leases() {
+    if (!store.options().logger) return;
+    for (const JournalStore::Unused& lease : vacated_leases()) {
+      if (!warned_of.insert(lease.id).second) continue;
+      EventLog(store.options().logger.get(), store.storage().describe())
+          .write(events::journal_keeps_records, directory_of(lease).string());
+    }
+  }
+
   void wake() const noexcept {
     if (task) task->notify();
   }
@@ -108,6 +141,7 @@ struct Journal::Impl {
   SharedFlush shared{store, [this] { wake(); }};
   const std::uint32_t process = process_generation();
   std::mutex writing_back;
+  std::set<std::uint64_t> warned_of;  // under writing_back
   std::atomic<bool> closed{false};
   std::chrono::steady_clock::time_point due{};
   std::shared_ptr<BackgroundThread> thread;
@@ -117,7 +151,7 @@ struct Journal::Impl {
 Result<std::shared_ptr<Journal>> Journal::open(const std::filesystem::path& directory,
                                                JournalOptions options) {
   VARVE_TRY(check_journal_options(options));
-  VARVE_TRY_ASSIGN(const auto storage, open_file_storage(directory, true));
+  VARVE_TRY_ASSIGN(const auto storage, open_file_storage(directory, true, options.file_mode));
   return open(storage, std::move(options));
 }
 
@@ -167,9 +201,36 @@ Result<void> Journal::write_back() {
 Result<void> Journal::release(StorageBackend& log) {
   VARVE_TRY(shared_flush());
   if (impl_->closed) return Errc::closed;
-  VARVE_TRY_ASSIGN(const auto manifest, load_manifest(log));
-  if (manifest) impl_->store.release_unused(manifest->journal.lease, log);
+  // Without a readable manifest, the segments still identify the log.
+  const auto manifest = load_manifest(log);
+  const std::uint64_t lease = manifest.has_value() && *manifest ? (*manifest)->journal.lease : 0;
+  release_leases_of(impl_->store, log, lease, LogFate::deleted);
+  VARVE_TRY(impl_->store.sync());  // also the release that closing the log has written
+  if (!manifest.has_value()) return manifest.error();
   return {};
+}
+
+Result<std::vector<std::filesystem::path>> Journal::missing_logs() const {
+  VARVE_TRY(shared_flush());
+  if (impl_->closed) return Errc::closed;
+  std::set<std::filesystem::path> directories;
+  for (const auto& lease : impl_->vacated_leases()) directories.insert(impl_->directory_of(lease));
+  return std::vector(directories.begin(), directories.end());
+}
+
+Result<void> Journal::release_missing(const std::filesystem::path& directory) {
+  VARVE_TRY(shared_flush());
+  if (impl_->closed) return Errc::closed;
+  auto leases = impl_->vacated_leases();
+  const std::filesystem::path wanted = resolved_directory(directory);
+  std::erase_if(leases, [&](const auto& lease) { return impl_->directory_of(lease) != wanted; });
+  if (leases.empty())
+    return Error(
+        Errc::invalid_argument,
+        directory.string() +
+            " is not among Journal::missing_logs; use Journal::release for a log that exists");
+  for (const auto& lease : leases) impl_->store.release(lease.id);
+  return impl_->store.sync();
 }
 
 Result<void> Journal::close() {

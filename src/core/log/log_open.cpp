@@ -10,6 +10,7 @@
 #include "read/reader_impl.hpp"
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/log_error.hpp"
+#include "varve/detail/journal/lease_release.hpp"
 #include "varve/detail/journal/replayed_view.hpp"
 #include "varve/detail/policy/compaction.hpp"
 #include "varve/detail/policy/retention.hpp"
@@ -162,7 +163,8 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
   VARVE_TRY_ASSIGN(const std::uint64_t lease,
                    replay_journal(*storage, journal ? &journal->store() : nullptr));
   VARVE_TRY_ASSIGN(Recovered recovered, recover_for_writing(*storage, options));
-  if (journal) journal->store().release_unused(lease, *storage);
+  lock->mark_recovered();
+  if (journal) release_leases_of(journal->store(), *storage, lease, LogFate::recovered);
   report = std::move(recovered.report);
   core = std::make_shared<LogCore>(std::move(storage), recovered.manifest.log, std::move(options));
 

@@ -34,6 +34,7 @@ constexpr EventInfo all_events[] = {
     info(all::compaction_failed),
     info(all::no_space),
     info(all::background_failed),
+    info(all::journal_keeps_records),
     info(all::failed),
     info(all::closed),
     info(all::close_failed),

@@ -15,6 +15,8 @@
 namespace varve::inline v0::detail {
 namespace {
 
+constexpr off_t recovered_lock_bytes = 1;
+
 struct flock whole_file(short type) noexcept {
   struct flock range {};
   range.l_type = type;
@@ -38,8 +40,9 @@ Error replaced_lock(const Directory& directory) {
                             "`varve verify`, and reopen the log"};
 }
 
-Result<void> lock_file(const Directory& directory, const Descriptor& file) {
+Result<void> lock_file(const Directory& directory, const Descriptor& file, bool recovered) {
   struct flock whole = whole_file(F_WRLCK);
+  if (recovered) whole.l_len = recovered_lock_bytes;
   if (retry([&] { return ::fcntl(file.get(), F_OFD_SETLK, &whole); }) == 0) return {};
   if (errno == EAGAIN || errno == EACCES) return locked(directory);
   return failure(directory.path_of(lock_name), "lock");
@@ -66,7 +69,7 @@ class FileLock final : public StorageLock, IdleDescriptors::Holder {
     if (marked_by_another()) return locked(*directory_);
     VARVE_TRY_ASSIGN(file_, open_or_create(*directory_, std::string(lock_name)));
     held_->watch(mark_fd(), file_.get());
-    VARVE_TRY(lock_file(*directory_, file_));
+    VARVE_TRY(lock_file(*directory_, file_, recovered_));
     // Where directories cannot be locked, LOCK and renew() remain.
     mark_directory();
     if (marked_by_another()) return locked(*directory_);
@@ -95,11 +98,19 @@ class FileLock final : public StorageLock, IdleDescriptors::Holder {
     // Every writer leaves a LOCK behind. If there is none, no other writer has been here.
     auto file = create_file(*directory_, name);
     if (!file && file.error().code() != std::errc::file_exists) return file.error();
-    if (!file || !lock_file(*directory_, *file)) return replaced_lock(*directory_);
+    if (!file || !lock_file(*directory_, *file, recovered_)) return replaced_lock(*directory_);
     held_->watch(mark_fd(), file->get());
     file_ = *std::move(file);
     unmap();
     return {};
+  }
+
+  void mark_recovered() noexcept override {
+    const auto use = directory_->try_use();
+    if (!use) return;
+    struct flock rest = whole_file(F_UNLCK);
+    rest.l_start = recovered_lock_bytes;
+    recovered_ = ::fcntl(file_.get(), F_OFD_SETLK, &rest) == 0;
   }
 
  private:
@@ -129,7 +140,7 @@ class FileLock final : public StorageLock, IdleDescriptors::Holder {
     (void)::madvise(page, 1, MADV_DONTFORK);
     held_->watch(mark_fd(), other.get());
     file_ = Descriptor(other.release());
-    const auto taken = lock_file(*directory_, file_);
+    const auto taken = lock_file(*directory_, file_, recovered_);
     needs_descriptor_ = taken || taken.error() != Errc::locked;
     return !needs_descriptor_;
   }
@@ -184,6 +195,7 @@ class FileLock final : public StorageLock, IdleDescriptors::Holder {
   bool needs_descriptor_ = false;
   bool uses_storage_fd_ = false;
   bool marked_ = false;
+  bool recovered_ = false;
   std::chrono::nanoseconds stamp_{};  // the directory's change time at the last call
   bool stamp_is_old_ = false;
 };
@@ -194,6 +206,13 @@ Result<std::unique_ptr<StorageLock>> lock_directory(std::shared_ptr<const Direct
   auto lock = std::make_unique<FileLock>(std::move(directory));
   VARVE_TRY(lock->acquire());
   return std::unique_ptr<StorageLock>(std::move(lock));
+}
+
+bool is_locked_and_recovered(const Directory& directory) {
+  const Descriptor file = open_at(directory, std::string(lock_name), O_RDONLY);
+  struct flock held = whole_file(F_RDLCK);
+  return file && ::fcntl(file.get(), F_OFD_GETLK, &held) == 0 && held.l_type == F_WRLCK &&
+         held.l_start == 0 && held.l_len == recovered_lock_bytes;
 }
 
 }  // namespace varve::inline v0::detail

@@ -2,7 +2,8 @@
 //
 // It has two parts. The write lock on the file LOCK decides between writers and is all that
 // version 0.1 knows. A read lock on the directory marks the writer's presence, so that deleting
-// LOCK does not let a second writer in.
+// LOCK does not let a second writer in. The length of the write lock tells readers whether the
+// writer has recovered the log.
 #pragma once
 
 #include <memory>
@@ -15,5 +16,8 @@ namespace varve::inline v0::detail {
 
 // Takes the lock without waiting. Returns Errc::locked if another writer holds it.
 Result<std::unique_ptr<StorageLock>> lock_directory(std::shared_ptr<const Directory> directory);
+
+// See StorageBackend::has_running_writer. Needs only the permission to read.
+bool is_locked_and_recovered(const Directory& directory);
 
 }  // namespace varve::inline v0::detail

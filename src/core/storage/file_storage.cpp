@@ -173,6 +173,11 @@ class FileStorage final : public StorageBackend {
            ::stat(directory_->path_of(manifest_name).c_str(), &named) == 0;
   }
 
+  bool has_running_writer() const override {
+    const auto use = directory_->try_use();
+    return use && is_locked_and_recovered(*directory_);
+  }
+
   void close_descriptors() noexcept override {
     (void)guarded([&] { directory_->idle.close(); });
   }

@@ -64,4 +64,9 @@ void BrokerJournal::release(const Context& context, const std::string& folder) {
   if (const auto journal = get(context).value_or(nullptr)) (void)journal->release(**storage);
 }
 
+Result<void> BrokerJournal::remove_log(const Context& context, const std::string& folder) {
+  release(context, folder);
+  return context.volume->remove(folder);
+}
+
 }  // namespace varve::inline v0::stream

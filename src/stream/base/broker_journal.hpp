@@ -23,6 +23,9 @@ class VARVE_EXPORT BrokerJournal {
   // Before the log in `folder` is deleted; see Journal::release. A failure only costs space.
   void release(const Context& context, const std::string& folder);
 
+  // Releases the log in `folder`, if there is one, and deletes the folder.
+  Result<void> remove_log(const Context& context, const std::string& folder);
+
   // See Journal::flush.
   void flush() const noexcept {
     if (is_open_) journal_->flush();

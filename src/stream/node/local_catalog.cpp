@@ -294,9 +294,9 @@ void LocalCatalog::write_values(std::string space, std::vector<KeyValue> changes
 void LocalCatalog::erase_files(const TopicMetadata& topic) {
   for (std::int32_t i = 0; i < std::ssize(topic.partitions); ++i) {
     const std::string folder = Partition::folder_name({topic.name, i}, topic.id);
-    context_.journal.release(context_, folder);
-    const auto removed = context_.volume->remove(folder).and_then(
-        [&] { return remove_producer_snapshot(*context_.volume, folder); });
+    const auto removed = context_.journal.remove_log(context_, folder).and_then([&] {
+      return remove_producer_snapshot(*context_.volume, folder);
+    });
     if (removed) continue;
     return context_.log(LogLevel::warn, "topic_files_kept",
                         {{"folder", folder}, {"error", removed.error().message()}});

@@ -60,8 +60,8 @@ class JournalStore {
     return synced.error();
   }
 
-  // No durable manifest has the lease any more. A lease that a power loss
-  // brings back only takes space.
+  // No durable manifest has the lease any more. A power loss can bring it back until the next
+  // sync; see release_leases_of().
   void release(std::uint64_t id) noexcept {
     const std::lock_guard lock(mutex_);
     leases_.erase(id);
@@ -74,10 +74,20 @@ class JournalStore {
     if (const auto found = leases_.find(id); found != leases_.end()) found->second.in_use = false;
   }
 
-  // `member` was recovered or is being deleted. If it is only a copy, the original still needs the lease.
-  void release_unused(std::uint64_t id, const StorageBackend& member) {
-    const auto lease = find(id);
-    if (lease && !lease->in_use && lease->path == path_between(*storage_, member)) release(id);
+  // A lease that no open log holds.
+  struct Unused {
+    std::uint64_t id = 0;
+    std::string path{};
+  };
+
+  // `wanted` is called under the lock, with the id and the lease.
+  template <class Wanted>
+  std::vector<Unused> unused(const Wanted& wanted) const {
+    std::vector<Unused> found;
+    const std::lock_guard lock(mutex_);
+    for (const auto& [id, lease] : leases_)
+      if (!lease.in_use && wanted(id, lease)) found.push_back({id, *lease.path});
+    return found;
   }
 
   // Nullopt if there is no such lease.

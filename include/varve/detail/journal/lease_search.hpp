@@ -9,6 +9,31 @@
 
 namespace varve::inline v0::detail {
 
+struct JournaledSegment {
+  std::unique_ptr<StorageFile> file{};
+  SegmentHeader header{};
+
+  // Segment ids repeat between logs, but a frame's checksum includes the segment's random salt.
+  bool is_origin_of(const JournalRecord& record) const noexcept {
+    if (record.data.size() < frame_header_bytes) return false;
+    alignas(frame_alignment) std::array<std::byte, frame_header_bytes> raw{};
+    std::copy_n(record.data.data(), raw.size(), raw.data());
+    const FrameHeader first = load_frame_header(raw.data());
+    return first.check == low32(header_hash(first, header.salt, {record.position}));
+  }
+};
+
+// The segment with the record's base offset and id, if it is readable.
+inline std::optional<JournaledSegment> open_journaled_segment(StorageBackend& storage,
+                                                              const JournalRecord& record) {
+  auto file = storage.open(segment_name({record.base_offset}), OpenMode::read);
+  std::array<std::byte, segment_header_bytes> block{};
+  if (!file || !(*file)->read_at({0}, block).has_value()) return std::nullopt;
+  const auto header = parse_segment_header(block, {});
+  if (!header || header->id != record.segment_id) return std::nullopt;
+  return JournaledSegment{*std::move(file), *header};
+}
+
 // Whether the frames were written for this file, and it has no others in their place. A lease whose
 // release was lost may be that of an earlier log, or have entries that were truncated since.
 inline bool frames_fit(const JournalRecord& record, const StorageFile& file, std::uint64_t salt) {
@@ -32,13 +57,11 @@ inline std::optional<LogId> log_of_lease(StorageBackend& storage, const Log& jou
                                          const Lease& lease) {
   std::optional<LogId> log;
   const auto check = [&](const JournalRecord& record) -> Result<void> {
-    const auto file = storage.open(segment_name({record.base_offset}), OpenMode::read);
-    std::array<std::byte, segment_header_bytes> block{};
-    if (!file || !(*file)->read_at({0}, block).has_value()) return {};
-    const auto header = parse_segment_header(block, {});
-    if (!header || header->id != record.segment_id) return {};
-    log = header->log;
-    return frames_fit(record, **file, header->salt) ? Result<void>() : Errc::corrupt;
+    const auto segment = open_journaled_segment(storage, record);
+    if (!segment) return {};
+    log = segment->header.log;
+    return frames_fit(record, *segment->file, segment->header.salt) ? Result<void>()
+                                                                    : Errc::corrupt;
   };
   return read_frames(journal, lease.offsets, check) ? log : std::nullopt;
 }

@@ -35,6 +35,8 @@ class JournaledFrames {
       bool trimmed = false;
       const auto read = frames.read(storage, open, trimmed);
       if (read) return frames;
+      // Frames reach the log's files first, so these lack none while their writer runs.
+      if (storage.has_running_writer()) return JournaledFrames();
       if ((trimmed || !frames.is_current(storage)) && attempt < attempts_beside_writer) continue;
       VARVE_TRY(frames.note_damage(read.error()));
       return frames;
@@ -150,7 +152,8 @@ class JournaledFrames {
         "the log was not closed, and needs its journal " + manifest_.journal.path + ": ";
     const bool missing = is_missing(error) || error == Errc::not_a_log;
     if (!missing && error != Errc::corrupt && error.code() != std::errc::not_supported)
-      return Error(error.code(), what + error.context());
+      return Error(error.code(), what + error.context() +
+                                     "; start the log's writer, or make the journal readable");
     damage_ = file_damage(manifest_name,
                           what + (missing ? "it is missing" : without_advice(error.context())));
     const Offset known{manifest_.segments.empty() ? manifest_.next_offset
@@ -196,9 +199,11 @@ class JournaledFrames {
 };
 
 inline Error journal_refusal(const Damage& damage) {
-  return damage_error(damage.file, damage.what +
-                                       "; restore that journal, but not from an older backup, or "
-                                       "run `varve salvage` to continue without it");
+  return damage_error(damage.file,
+                      damage.what +
+                          "; if it is only out of reach, mount it or start the log's writer. "
+                          "Otherwise restore that journal, but not from an older backup, or "
+                          "run `varve salvage` to continue without it");
 }
 
 // For the holder of the log's lock. Returns the log's lease, or 0.

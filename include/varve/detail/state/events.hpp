@@ -89,6 +89,9 @@ inline constexpr auto background_failed =
     event("background_failed", LogLevel::warn,
           "background maintenance failed and will be retried; appends may fail soon", "category",
           "code", "error");
+inline constexpr auto journal_keeps_records =
+    event("journal_keeps_records", LogLevel::warn,
+          "a journal has records of a log that was moved, deleted or recovered without it", "path");
 inline constexpr auto failed =
     event("failed", LogLevel::error, "the log accepts no appends until it is reopened", "category",
           "code", "error");
