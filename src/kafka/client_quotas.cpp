@@ -51,7 +51,7 @@ void ClientQuotas::refresh() {
   loaded_revision_ = current;
 }
 
-// A debt outlives its connections, so reconnecting gains nothing.
+// A debt outlives its connections, so reconnecting does not reset it.
 void ClientQuotas::remove_idle(TokenBucket::Time now) {
   if (now < next_removal_) return;
   next_removal_ = now + std::chrono::seconds(10);

@@ -37,6 +37,18 @@ int key_of(Bytes frame) noexcept {
   return std::to_integer<int>(frame[0]) * 256 + std::to_integer<int>(frame[1]);
 }
 
+// Whether `head` begins a Produce request whose client waits for a response.
+bool is_acknowledged_produce(Bytes head) {
+  const wire::Api& api = wire::ProduceRequest::api;
+  const auto header = wire::decode_header(head);
+  if (!header || header->key != api.key) return false;
+  wire::Decoder in(head, header->version, api.flexible(header->version));
+  wire::ProduceRequest request;
+  in.skip_tags();
+  in(request.transactional_id, 3), in(request.acks);
+  return in.ok() && request.acks != 0;
+}
+
 // Other protocols' first bytes read as a huge size. Name the usual mistakes.
 std::string describe_size(std::uint32_t size, std::size_t limit, bool before_login) {
   if (size >> 16U == 0x1603) return "the client uses TLS, but this listener is plain text";
@@ -152,7 +164,7 @@ void Connection::advance() {
   try {
     for (;;) {
       send_completed();
-      if (!stream_->is_open() || draining_ || !accept_size()) break;
+      if (!stream_->is_open() || draining_ || !accept_size() || drop_if_abandoned()) break;
       const auto frame = reader_.peek();
       // Reading only without a complete frame means that the end of the stream discards none.
       if (!frame && may_read()) read();
@@ -246,6 +258,15 @@ bool Connection::accept_size() {
   if (!size || *size <= limit || (!needs_login() && reader_.skim())) return true;
   drop(describe_size(*size, limit, needs_login()));
   return false;
+}
+
+// A producer that has timed out sends its records again, so storing these would duplicate them.
+bool Connection::drop_if_abandoned() {
+  if (!throttle_.has_delayed() || !is_acknowledged_produce(reader_.head()) ||
+      !stream_->has_peer_closed())
+    return false;
+  drop("the client gave up a throttled Produce request; raise its rate or its request timeout");
+  return true;
 }
 
 void Connection::read() {
@@ -378,7 +399,7 @@ void Connection::on_closed(const std::string& why) {
     context_.reporter.dropped(stream_->remote(), why);
   context_.reporter.disconnected();
   pause_timer_.cancel();
-  detail::guarded([this] { throttle_.cancel(); });
+  detail::guarded([this] { throttle_.close(SteadyClock::now()); });
   // Calls may end on another thread, where the exchange must not be destroyed.
   session_->exchange = nullptr;
   session_->fetch = {};  // a login that waits for an issuer's keys can outlive the broker

@@ -60,6 +60,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   void send_completed();
   void send(const InFlight& request);
   bool accept_size();
+  bool drop_if_abandoned();
   void read();
   bool may_read();
   bool may_start(Bytes frame);

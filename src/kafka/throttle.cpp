@@ -18,10 +18,7 @@ Traffic traffic_of(int api_key) noexcept {
 
 Throttle::Duration Throttle::Meter::wait(std::size_t amount, Time now) {
   if (!bucket) return {};
-  if (!turn) {
-    reserved = static_cast<double>(amount);
-    turn = bucket->spend(reserved, now);
-  }
+  if (!turn) turn = bucket->spend(static_cast<double>(amount), now);
   return bucket->time_until(*turn, now);
 }
 
@@ -32,6 +29,28 @@ Throttle::Duration Throttle::Meter::debt(std::size_t more, Time now) const {
 
 void Throttle::Meter::spend(std::size_t amount, Time now) const {
   if (bucket) bucket->spend(static_cast<double>(amount), now);
+}
+
+Throttle::Duration Throttle::Credit::wait(std::size_t amount, Time now) {
+  next_bytes = static_cast<double>(amount);
+  if (bucket && !turn) turn = bucket->first_turn(now);
+  return remaining(now);
+}
+
+Throttle::Duration Throttle::Credit::remaining(Time now) const {
+  return turn ? bucket->time_until(*turn, now) : Duration();
+}
+
+void Throttle::Credit::spend(Time now) {
+  if (!bucket) return;
+  last_bytes = next_bytes;
+  turn = bucket->spend(last_bytes, now) + last_bytes;
+}
+
+void Throttle::Credit::switch_to(std::shared_ptr<TokenBucket> next, Time now) {
+  if (next == bucket) return;
+  if (turn) bucket->abandon(*turn, last_bytes, now);
+  *this = {std::move(next)};
 }
 
 Throttle::Throttle(const Limits& limits, ClientQuotas& quotas, Time now) : quotas_(quotas) {
@@ -55,7 +74,7 @@ void Throttle::identify(const std::string& user, Bytes head, Time now) {
     auto bucket = quotas_.bucket(kind, user, client, now);
     if (bucket != meter.bucket) meter = {std::move(bucket)};
   };
-  select(bytes_of(Traffic::produce).quota, QuotaKind::produce);
+  produced_.switch_to(quotas_.bucket(QuotaKind::produce, user, client, now), now);
   select(bytes_of(Traffic::fetch).quota, QuotaKind::fetch);
   select(request_time_, QuotaKind::request_time);
   quotas_exist_ = !quotas_.table()->entries().empty();
@@ -69,8 +88,9 @@ Throttle::Duration Throttle::delay(Traffic traffic, std::size_t request_bytes, T
   const Time since = held_since_.value_or(now);
   const Duration hold_left = since + hold_max - now;
   const bool fetches = traffic == Traffic::fetch;
-  const Duration for_bytes = std::max(meters.connection.wait(request_bytes, now),
-                                      meters.quota.wait(fetches ? 0 : request_bytes, now));
+  const Duration for_quota =
+      traffic == Traffic::produce ? produced_.wait(request_bytes, now) : meters.quota.wait(0, now);
+  const Duration for_bytes = std::max(meters.connection.wait(request_bytes, now), for_quota);
   const Duration wait =
       std::max({requests_.wait(1, now), std::min(request_time_.wait(0, now), hold_left),
                 fetches ? std::min(for_bytes, hold_left) : for_bytes});
@@ -82,6 +102,7 @@ Throttle::Grant Throttle::start(Traffic traffic, Time now) {
   Grant grant{.delayed = std::exchange(held_since_, std::nullopt).has_value()};
   requests_.turn.reset();
   request_time_.turn.reset();
+  if (traffic == Traffic::produce) produced_.spend(now);
   ByteMeters& meters = bytes_of(traffic);
   if (traffic == Traffic::fetch) {
     for (Meter* meter : {&meters.connection, &meters.quota}) {
@@ -96,17 +117,14 @@ Throttle::Grant Throttle::start(Traffic traffic, Time now) {
   return grant;
 }
 
-void Throttle::cancel() {
-  Meter& meter = bytes_of(Traffic::produce).quota;
-  if (const auto turn = std::exchange(meter.turn, std::nullopt))
-    meter.bucket->refund(*turn, meter.reserved);
-}
+void Throttle::close(Time now) { produced_.switch_to(nullptr, now); }
 
 std::chrono::milliseconds Throttle::advice(Traffic traffic, std::size_t records_bytes,
                                            Time now) const {
   const ByteMeters& meters = bytes_.at(static_cast<std::size_t>(traffic));
-  Duration for_bytes =
-      std::max(meters.connection.debt(records_bytes, now), meters.quota.debt(records_bytes, now));
+  const Duration for_quota = traffic == Traffic::produce ? produced_.remaining(now)
+                                                         : meters.quota.debt(records_bytes, now);
+  Duration for_bytes = std::max(meters.connection.debt(records_bytes, now), for_quota);
   // A Java client sends nothing at all to this node while it pauses.
   if (traffic == Traffic::fetch) for_bytes = std::min<Duration>(for_bytes, hold_max);
   return std::chrono::ceil<std::chrono::milliseconds>(

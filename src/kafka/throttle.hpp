@@ -40,8 +40,10 @@ class VARVE_EXPORT Throttle {
   Duration delay(Traffic traffic, std::size_t request_bytes, Time now);
   // Call it for each request, after delay() has returned zero.
   Grant start(Traffic traffic, Time now);
-  // The connection has closed. Refunds a Produce request that was charged but has not started.
-  void cancel();
+  // Whether delay() has held back the next request.
+  bool has_delayed() const noexcept { return held_since_.has_value(); }
+  // The connection has closed.
+  void close(Time now);
 
   // How long the client should pause after a response with that many bytes of records.
   std::chrono::milliseconds advice(Traffic traffic, std::size_t records_bytes, Time now) const;
@@ -57,11 +59,23 @@ class VARVE_EXPORT Throttle {
 
     std::shared_ptr<TokenBucket> bucket{};
     std::optional<double> turn{};
-    double reserved = 0;  // with that turn
   };
   struct ByteMeters {
     Meter connection{};
-    Meter quota{};
+    Meter quota{};  // of fetches only
+  };
+  // The producer quota (KIP-219). A request is served on credit, and the connection's next one
+  // waits until that is paid for. So a client is told of each wait before it begins.
+  struct Credit {
+    Duration wait(std::size_t amount, Time now);
+    Duration remaining(Time now) const;
+    void spend(Time now);
+    void switch_to(std::shared_ptr<TokenBucket> next, Time now);
+
+    std::shared_ptr<TokenBucket> bucket{};
+    std::optional<double> turn{};  // of the next request
+    double next_bytes = 0;
+    double last_bytes = 0;
   };
 
   ByteMeters& bytes_of(Traffic traffic) { return bytes_.at(static_cast<std::size_t>(traffic)); }
@@ -74,6 +88,7 @@ class VARVE_EXPORT Throttle {
 
   Meter requests_;
   Meter request_time_;
+  Credit produced_;
   std::array<ByteMeters, 3> bytes_{};  // by Traffic
   std::optional<Time> held_since_;
 };

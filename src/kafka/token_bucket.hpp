@@ -3,8 +3,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <cstddef>
-#include <map>
 #include <mutex>
 
 namespace varve::inline v0::kafka {
@@ -15,6 +13,8 @@ namespace varve::inline v0::kafka {
 class TokenBucket {
  public:
   using Time = std::chrono::steady_clock::time_point;
+
+  static constexpr std::chrono::minutes abandoned_max{5};  // times the rate
 
   TokenBucket(double per_second, Time now) noexcept
       : rate_(per_second), earned_(per_second), updated_(now) {}
@@ -39,11 +39,19 @@ class TokenBucket {
     return turn;
   }
 
-  // Only later turns move up: earlier ones never waited for this amount.
-  void refund(double turn, double amount) {
-    constexpr std::size_t refunds_max = 1024;
+  // For a connection that has spent `amount` in advance, and leaves instead of waiting for `turn`.
+  void abandon(double turn, double amount, Time now) {
     const std::lock_guard lock(mutex_);
-    if (refunds_.size() < refunds_max) refunds_[turn] += amount;
+    earn(now);
+    abandoned_ += std::clamp(turn - earned_, 0.0, amount);
+  }
+
+  // The turn at which a new connection may spend in advance. It has come, unless too much was
+  // abandoned: otherwise a client with a connection for each request would have no limit.
+  double first_turn(Time now) {
+    const std::lock_guard lock(mutex_);
+    earn(now);
+    return earned_ + abandoned_ - rate_ * Seconds(abandoned_max).count();
   }
 
   // At most an hour.
@@ -51,11 +59,8 @@ class TokenBucket {
     const std::lock_guard lock(mutex_);
     earn(now);
     if (turn <= earned_) return {};
-    double missing = turn - earned_;
-    for (const auto& [at, amount] : refunds_)
-      if (at < turn) missing -= amount;
     return std::chrono::ceil<std::chrono::nanoseconds>(
-        Seconds(std::clamp(missing / rate_, 0.0, 3600.0)));
+        Seconds(std::min((turn - earned_) / rate_, 3600.0)));
   }
 
   bool is_full(Time now) {
@@ -69,12 +74,9 @@ class TokenBucket {
 
   void earn(Time now) noexcept {
     now = std::max(now, updated_);  // another thread may have read the clock later
-    earned_ += rate_ * Seconds(now - updated_).count();
-    while (!refunds_.empty() && refunds_.begin()->first <= earned_) {
-      earned_ += refunds_.begin()->second;
-      refunds_.erase(refunds_.begin());
-    }
-    earned_ = std::min(earned_, spent_ + rate_);
+    const double income = rate_ * Seconds(now - updated_).count();
+    earned_ = std::min(earned_ + income, spent_ + rate_);
+    abandoned_ = std::max(abandoned_ - income, 0.0);
     updated_ = now;
   }
 
@@ -82,8 +84,8 @@ class TokenBucket {
   double rate_;
   double earned_;
   double spent_ = 0;
+  double abandoned_ = 0;  // the part of the debt whose connections have left
   Time updated_;
-  std::map<double, double> refunds_;  // amounts, by the turn at which they are earned
 };
 
 }  // namespace varve::inline v0::kafka

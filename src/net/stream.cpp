@@ -3,6 +3,7 @@
 #include <netinet/tcp.h>
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
+#include <poll.h>
 #include <sys/socket.h>
 
 #include <algorithm>
@@ -185,6 +186,11 @@ bool Stream::certificate_names(const std::string& host) const {
   X509* const shown = SSL_get0_peer_certificate(tls_->stream.native_handle());
   return shown != nullptr &&
          (has_name(*shown, host, NameKind::dns) || has_name(*shown, host, NameKind::ip));
+}
+
+bool Stream::has_peer_closed() noexcept {
+  pollfd watched{socket_.native_handle(), POLLRDHUP, 0};
+  return ::poll(&watched, 1, 0) > 0;
 }
 
 std::string Stream::remote() const { return to_text(remote_); }

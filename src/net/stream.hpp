@@ -111,6 +111,8 @@ class Stream : public std::enable_shared_from_this<Stream> {
   // reported.
   void close_after_writes(std::string why);
   bool is_open() const noexcept { return open_; }
+  // Whether the end of the peer's stream has arrived, even behind unread data. A system call.
+  bool has_peer_closed() noexcept;
 
   bool is_encrypted() const noexcept { return tls_ != nullptr; }
   // The peer's verified certificate, if it presented one.

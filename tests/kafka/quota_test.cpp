@@ -111,13 +111,38 @@ TEST_CASE("kafka quotas: listeners share a quota, and a waiting producer holds n
   CHECK(first.call(produce_of(batch)).throttle_ms > 0);
 
   KafkaClient second(other);
+  // Its own bytes alone would cost a few minutes.
+  CHECK(second.call(produce_of(batch_of("small"))).throttle_ms == 3'600'000);
   second.send(produce_of(batch));
   for (int i = 0; i < 5; ++i) CHECK(KafkaClient(other).is_served());
   CHECK(other.statistics().request_memory_bytes < batch.size());
-  CHECK(rig.broker.topics()->at(0).partitions.at(0).end == Offset{1});
+  CHECK(rig.broker.topics()->at(0).partitions.at(0).end == Offset{2});
   quota.changes[0].remove = true;
   alter_quotas(first, {quota});
   CHECK(errors_of(second.receive<wire::ProduceRequest>()).empty());
+}
+
+TEST_CASE("kafka quotas: a request whose client has left is stored only with acks=0") {
+  const int version = GENERATE(7, 12);
+  const auto batch = batch_of(std::string(GENERATE(5'000U, 20'000U), 'a'));
+  KafkaRig rig;
+  KafkaClient admin(rig.server);
+  QuotaEntry quota = quota_of({{"user"}}, "producer_byte_rate", 1);
+  alter_quotas(admin, {quota});
+  {
+    KafkaClient waiting(rig.server);
+    KafkaClient unacknowledged(rig.server);
+    CHECK(waiting.call(produce_of(batch)).throttle_ms > 0);
+    CHECK(unacknowledged.call(produce_of(batch)).throttle_ms > 0);
+    unacknowledged.send(produce_of(batch, 0), version);
+    waiting.send(produce_of(batch), version);
+  }
+  REQUIRE(comes_true([&] { return rig.server.statistics().connections_dropped == 1; }));
+  quota.changes[0].remove = true;
+  alter_quotas(admin, {quota});
+  REQUIRE(comes_true([&] { return rig.server.statistics().connections == 1; }));
+  CHECK(admin.call(produce_of(batch)).topics.at(0).partitions.at(0).base_offset == 3);
+  CHECK(rig.server.statistics().connections_dropped == 1);
 }
 
 TEST_CASE("kafka quotas: a tiny share of time slows a client, but does not lock it out") {

@@ -28,6 +28,12 @@ struct ThrottleRig {
     throttle.identify("alice", bytes(head).subspan(4), now);
     return throttle.delay(traffic, size, now).count() == 0;
   }
+  // Starts a Produce request unless it has to wait.
+  bool produce(Throttle& throttle, std::size_t size) const {
+    if (!may_start(throttle, Traffic::produce, size)) return false;
+    throttle.start(Traffic::produce, now);
+    return true;
+  }
 
   stream::Broker broker = memory_broker();
   stream::Catalog& catalog = broker.service()->catalog();
@@ -110,7 +116,7 @@ TEST_CASE("kafka throttle: a debt survives a reconnection, but not a higher quot
     Throttle first = rig.connect();
     CHECK(rig.may_start(first, Traffic::produce, 100'000));
     first.start(Traffic::produce, rig.now);
-    first.cancel();
+    first.close(rig.now);
   }
   rig.now += 1min;
   Throttle second = rig.connect();
@@ -128,24 +134,57 @@ TEST_CASE("kafka throttle: a request that never arrives in full costs nothing") 
   Throttle first = rig.connect();
   Throttle second = rig.connect();
   CHECK(rig.may_start(first, Traffic::produce, 100'000));
-  CHECK_FALSE(rig.may_start(second, Traffic::produce, 1));
-  first.cancel();
-  CHECK(rig.may_start(second, Traffic::produce, 1));
+  first.close(rig.now);
+  CHECK(rig.produce(second, 1));
+  CHECK(second.advice(Traffic::produce, 0, rig.now) == 0s);
 }
 
-TEST_CASE("kafka throttle: a refund shortens only the waits behind it") {
+TEST_CASE("kafka throttle: a producer is served at once, and then waits as long as it was told") {
+  ThrottleRig rig;
+  rig.set({each_name}, QuotaKind::produce, 1000);
+  std::vector<Throttle> producers(1000, rig.connect());
+  auto pause = 0s;
+  for (Throttle& producer : producers) {
+    REQUIRE(rig.produce(producer, 1000));
+    REQUIRE(producer.advice(Traffic::produce, 0, rig.now) == pause++);
+  }
+  for (std::size_t i = 0; i + 1 < producers.size(); ++i, rig.now += 1s) {
+    REQUIRE(rig.produce(producers[i], 1000));
+    REQUIRE(rig.may_start(producers[i], Traffic::other, 1000));
+    REQUIRE_FALSE(rig.produce(producers[i + 1], 1000));
+  }
+}
+
+TEST_CASE("kafka throttle: a request that is given up while it waits costs nothing") {
   ThrottleRig rig;
   rig.set({each_name}, QuotaKind::produce, 10);
-  std::vector<Throttle> queue(4, rig.connect());
-  CHECK(rig.may_start(queue[0], Traffic::produce, 100));
-  CHECK_FALSE(rig.may_start(queue[1], Traffic::produce, 10));
-  CHECK_FALSE(rig.may_start(queue[2], Traffic::produce, 100'000));
-  CHECK_FALSE(rig.may_start(queue[3], Traffic::produce, 10));
-  queue[2].cancel();
-  CHECK_FALSE(rig.may_start(queue[1], Traffic::produce, 10));
-  CHECK(queue[3].advice(Traffic::produce, 0, rig.now) == 11s);
+  Throttle first = rig.connect();
+  CHECK(rig.produce(first, 100));
+  CHECK_FALSE(rig.produce(first, 100'000));
+  first.close(rig.now);
+  Throttle second = rig.connect();
+  CHECK(rig.produce(second, 10));
+  CHECK(second.advice(Traffic::produce, 0, rig.now) == 10s);
+}
+
+TEST_CASE("kafka throttle: a connection for each request gains only five minutes' worth") {
+  ThrottleRig rig;
+  rig.set({each_name}, QuotaKind::produce, 1000);
+  const auto produce_until_held = [&] {
+    int count = 0;
+    for (; count < 1000; ++count) {
+      Throttle throttle = rig.connect();
+      const bool started = rig.produce(throttle, 1000);
+      throttle.close(rig.now);
+      if (!started) break;
+    }
+    return count;
+  };
+  CHECK(produce_until_held() == 302);  // with the burst, and the request that exceeds the limit
   rig.now += 10s;
-  CHECK(rig.may_start(queue[3], Traffic::produce, 10));
+  CHECK(produce_until_held() == 10);
+  rig.now += 1h;
+  CHECK(produce_until_held() == 302);
 }
 
 TEST_CASE("kafka throttle: the request rate delays every kind of request") {

@@ -5,7 +5,7 @@ import subprocess
 import tempfile
 import unittest
 
-from common import exchange, kcat, make_producer, read_all, send
+from common import create_topic, exchange, kcat, make_producer, read_all, send
 from mock_issuer import Issuer
 from varve_server import TIMEOUT, Server, wait_until
 
@@ -35,6 +35,14 @@ class SharedBroker(unittest.TestCase):
         server = self.enterContext(Server(settings))
         return [server], server.start
 
+    def set_producer_rate(self, address, user, rate):
+        """Returns the encoded quota."""
+        one = struct.pack(">i", 1)
+        entity = one + string("user") + string(user)
+        quota = one + entity + one + string("producer_byte_rate") + struct.pack(">d", rate)
+        self.assertEqual(call(address, 49, quota + bytes(2))[4:6], bytes(2))
+        return quota
+
     def test_inside_and_outside_clients_share_a_broker(self):
         issuer = self.enterContext(Issuer())
         pem, key = certificate(self.enterContext(tempfile.TemporaryDirectory()), "node", "/CN=node")
@@ -42,10 +50,7 @@ class SharedBroker(unittest.TestCase):
             **issuer.settings, "auth.mechanisms": "[]", OUTSIDE + "listen": "127.0.0.1:0",
             OUTSIDE + "advertise": "localhost", OUTSIDE + "auth.mechanisms": "OAUTHBEARER",
             OUTSIDE + "tls.certificate": pem, OUTSIDE + "tls.key": key})
-        one = struct.pack(">i", 1)
-        entity = one + string("user") + string("alice")
-        quota = one + entity + one + string("producer_byte_rate") + struct.pack(">d", 500)
-        self.assertEqual(call(nodes[0].address, 49, quota + bytes(2))[4:6], bytes(2))
+        quota = self.set_producer_rate(nodes[0].address, "alice", 500)
         for node in nodes:
             node.kill()
         restart()
@@ -67,6 +72,22 @@ class SharedBroker(unittest.TestCase):
             producer.poll(0)
             self.assertEqual(bool(throttles), listener == "outside")
         self.assertEqual(len(read_all(nodes[0].addresses["outside"], "t", **login)), 2)
+
+    def test_producers_that_share_a_quota_are_answered_before_they_wait(self):
+        nodes, _ = self.deploy({})
+        address = nodes[0].address
+        quota = self.set_producer_rate(address, "ANONYMOUS", 10)
+        for node in nodes:
+            wait_until(lambda: call(node.address, 48, bytes(5)).endswith(quota), "the quota")
+        create_topic(address, "t")
+        self.assertEqual(read_all(address, "t"), [])  # it has a leader, so no request is repeated
+        throttles = []
+        producers = [make_producer(address, throttle_cb=throttles.append) for _ in range(4)]
+        for producer in producers:
+            self.assertEqual(send(producer, "t", [b"x" * 20_000]), [])  # half an hour's worth
+            producer.poll(0)
+        self.assertEqual(sum(one.throttle_time > 0 for one in throttles), 4)
+        self.assertEqual(len(read_all(address, "t")), 4)
 
 
 class Subjects(unittest.TestCase):
