@@ -59,6 +59,7 @@ inline void check_leaked_transactional_ids(ServiceCalls& rig, TestClock& clock,
   open.write("open");
   clock.advance(11min);
   TransactionalClient zombie(rig, "leak-1001", 1min);
+  REQUIRE(rig.ask(AddOffsetsToTransaction{zombie.ref, "g"}) == Errc::none);
   rig.init("leak-1001", 1min);
   clock.advance(1s);
   const auto init = [&](const std::string& id, ProducerId current = {}) {
@@ -79,6 +80,8 @@ inline void check_leaked_transactional_ids(ServiceCalls& rig, TestClock& clock,
     if (restarts) restart();
     CHECK(zombie.add(0) == Errc::invalid_producer_id_mapping);
     CHECK(zombie.produce("zombie") == Errc::invalid_producer_id_mapping);
+    CHECK(zombie.end(true) == Errc::producer_fenced);
+    CHECK(rig.ask(EndTransactionEpoch{zombie.ref, true}).status.code == Errc::producer_fenced);
     CHECK(init("leak-1001", zombie.ref.producer).code == Errc::producer_fenced);
     CHECK(rig.ask(ListTransactions{}).items.size() == 18);
   }

@@ -77,4 +77,41 @@ inline void check_fencing(ServiceCalls& rig, const std::function<void()>& outlas
   CHECK(rig.committed("g").offset == -1);
 }
 
+// Flink's sink aborts its leftovers by initializing one id after another, until it gets epoch 0.
+inline void check_used_ids(ServiceCalls& rig, const std::function<void()>& restart) {
+  rig.create();
+  CHECK(rig.init("empty").epoch == 0);
+  TransactionalClient committed(rig, "committed");
+  committed.write("a");
+  REQUIRE(committed.end(true) == Errc::none);
+  TransactionalClient open(rig, "open");
+  open.write("leftover");
+  restart();
+  for (const char* id : {"empty", "committed", "open"}) CHECK(rig.init(id).epoch > 0);
+  CHECK(rig.init("unused").epoch == 0);
+  CHECK(open.end(true) == Errc::producer_fenced);
+  CHECK(rig.read() == Strings{"a"});
+}
+
+// A transaction ends in version 2, and a recovering client commits it in version 1.
+inline void check_repeated_commit(ServiceCalls& rig, const std::function<void()>& restart) {
+  rig.create();
+  TransactionalClient committed(rig, "committed");
+  TransactionalClient aborted(rig, "aborted");
+  committed.write("a");
+  aborted.write("b");
+  REQUIRE(rig.ask(EndTransactionEpoch{committed.ref, true}).status.ok());
+  const ProducerId next = rig.ask(EndTransactionEpoch{aborted.ref, false}).producer;
+  CHECK(aborted.end(true) == Errc::producer_fenced);
+  REQUIRE(rig.ask(JoinTransaction{{"aborted", next}, {}, "g"}) == Errc::none);
+  REQUIRE(rig.ask(EndTransactionEpoch{{"aborted", next}, true}).status.ok());
+  for (const bool restarts : {false, true}) {
+    if (restarts) restart();
+    CHECK(committed.end(true) == Errc::none);
+    CHECK(committed.end(false) == Errc::producer_fenced);
+    CHECK(aborted.end(true) == Errc::producer_fenced);
+  }
+  CHECK(rig.read() == Strings{"a"});
+}
+
 }  // namespace varve::stream::suite

@@ -29,6 +29,16 @@ TEST_CASE("transactions: a new producer or the timeout aborts and fences the old
   });
 }
 
+TEST_CASE("transactions: only an unused id gets epoch 0") {
+  Rig rig;
+  suite::check_used_ids(rig, [&] { rig.cut_power(); });
+}
+
+TEST_CASE("transactions: a commit of version 2 can be repeated in version 1") {
+  Rig rig;
+  suite::check_repeated_commit(rig, [&] { rig.cut_power(); });
+}
+
 TEST_CASE("transactions: a decided transaction completes although a marker failed") {
   Rig rig;
   rig.create("t", 2);
@@ -73,6 +83,7 @@ TEST_CASE("transactions: an idle id expires, and an open transaction does not") 
   rig.clock->advance(8 * 24h);
   CHECK(comes_true([&] { return rig.service().ask(ListTransactions{}).items.size() == 1; }));
   CHECK(idle.add(0) == Errc::invalid_producer_id_mapping);
+  CHECK(idle.end(true) == Errc::producer_fenced);
   CHECK(busy.end(true) == Errc::none);
   CHECK(rig.read() == Strings{"a"});
 }

@@ -45,6 +45,19 @@ bool is_in_time(const SentAfter& sent_after, Clock::time_point& from) {
   return true;
 }
 
+// The outcome of a transaction is deleted with its id, so a commit cannot succeed. Clients give up
+// a fenced commit, whereas Flink restarts forever on an unknown id.
+Errc end_refusal(Errc error, const auto& request) {
+  const bool is_deleted =
+      error == Errc::invalid_producer_id_mapping && request.transaction.producer.id >= 0;
+  return is_deleted && request.commit ? Errc::producer_fenced : error;
+}
+
+// A commit of version 2 ended the caller's epoch. Flink repeats it in version 1 when it recovers.
+bool repeats_commit(const EndTransaction& request, const TransactionRecord& record) {
+  return request.commit && record.is_commit() && request.transaction.producer == record.previous;
+}
+
 }  // namespace
 
 Result<void> TransactionCoordinator::load() {
@@ -294,7 +307,8 @@ void TransactionCoordinator::init_entry(Iterator entry, const InitProducer& requ
   if (known && !inherited && record.producer.epoch < TransactionRecord::epoch_max) {
     ++next.producer.epoch;
   } else if (const auto id = ids_.take()) {
-    next.producer = {*id, 0};
+    // Epoch 0 tells a client that the transactional id is unused. Flink ends its cleanup there.
+    next.producer = {*id, static_cast<std::int16_t>(known ? 1 : 0)};
   } else {
     return after.add(
         [this, again] { ids_.reserve([again](const Status& status) { again(status.code); }); });
@@ -362,8 +376,11 @@ void TransactionCoordinator::handle(const EndTransaction& request, Done<Errc> do
   when_idle(request.transaction.transactional_id,
             [this, request, done = std::move(done)](Iterator entry, Deferred& after) mutable {
               const Errc error = admit(entry, request.transaction);
+              if (error == Errc::producer_fenced && !entry->second.revoked &&
+                  repeats_commit(request, entry->second.record))
+                return after.reply(done, Errc::none);
               if (error != Errc::none && error != Errc::concurrent_transactions)
-                return after.reply(done, error);
+                return after.reply(done, end_refusal(error, request));
               const TransactionRecord& record = entry->second.record;
               const auto decided = request.commit ? TransactionState::prepare_commit
                                                   : TransactionState::prepare_abort;
@@ -453,7 +470,8 @@ void TransactionCoordinator::end_epoch(Iterator entry, const EndTransactionEpoch
       next.epoch > TransactionRecord::epoch_max ? handle(request, done) : done({{}, next});
     };
   };
-  if (const Errc error = admit_epoch(entry); error != Errc::none) return refuse(error);
+  if (const Errc error = admit_epoch(entry); error != Errc::none)
+    return refuse(end_refusal(error, request));
   const TransactionRecord& record = entry->second.record;
   const ProducerId caller = request.transaction.producer;
   if (caller.id < 0 || caller != record.previous || record.state == TransactionState::empty) {

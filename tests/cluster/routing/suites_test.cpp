@@ -166,6 +166,17 @@ TEST_CASE("cluster suite: requests out of turn are refused", "[cluster][suite]")
   suite::check_out_of_turn(rig);
 }
 
+TEST_CASE("cluster suite: only an unused transactional id gets epoch 0", "[cluster][suite]") {
+  ClusterRig rig;
+  suite::check_used_ids(rig, [&] { rig.restart(); });
+}
+
+TEST_CASE("cluster suite: a commit of version 2 can be repeated in version 1", "[cluster][suite]") {
+  ClusterRig rig;
+  REQUIRE(comes_true([&] { return rig.supports(Feature::transactions_v2); }));
+  suite::check_repeated_commit(rig, [&] { rig.restart(); });
+}
+
 TEST_CASE("cluster suite: a new producer or the timeout fences the old one", "[cluster][suite]") {
   ClusterRig rig;
   suite::check_fencing(rig, [&] {
