@@ -136,6 +136,19 @@ END
   export CLASSPATH="$prefix/lib/*${CLASSPATH:+:$CLASSPATH}"
 }
 
+# need_classes SOURCE..: compiles Java files against CLASSPATH and adds the classes to it.
+need_classes() {
+  command -v javac >/dev/null || need default-jdk-headless
+  local classes
+  classes=$VARVE_TOOLS/java/$(cat "$@" - <<<"$CLASSPATH" | sha256sum | cut -c1-16)
+  if [[ ! -f $classes/compiled ]]; then
+    say "compiling the Java clients"
+    javac -J-XX:TieredStopAtLevel=1 -proc:none -d "$classes" "$@" || die "javac failed"
+    touch "$classes/compiled"
+  fi
+  CLASSPATH=$classes:$CLASSPATH
+}
+
 # need_pypi PACKAGE==VERSION..: installs wheels for /usr/bin/python3 and adds them to PYTHONPATH,
 # where they take precedence over Debian's packages.
 need_pypi() {
