@@ -228,11 +228,12 @@ TEST_CASE("append_async: a replicator needs only append()", "[async]") {
   replicator->leads = false;
   REQUIRE(queue_text(log, "b", completed.handler()));
   REQUIRE(log.tick());
+  replicator->leads = true;
   REQUIRE(queue_text(log, "c", completed.handler()));
   REQUIRE(log.close());
   const auto results = completed.results();
   REQUIRE(results.size() == 3);
   CHECK(results[0].value() == OffsetRange{{0}, {1}});
   CHECK(fails_with(results[1], Errc::not_leader));
-  CHECK(fails_with(results[2], Errc::closed));
+  CHECK(results[2].value() == OffsetRange{{1}, {2}});
 }

@@ -219,6 +219,23 @@ TEST_CASE("checkpoint: a log continues beyond its end", "[checkpoint]") {
   CHECK(verify(directory.path()).value().intact());
 }
 
+TEST_CASE("checkpoint: one beyond the end never drops what keep_from keeps", "[checkpoint]") {
+  HundredRecords one;
+  CHECK(fails_with(one.log.checkpoint({200}, bytes("state"), {Offset{99}}), Errc::invalid_argument,
+                   {"keep_from", "ends at 100"}));
+  const auto append_meanwhile = [&](CheckpointWriter&) {
+    append_until(one.log, 101);
+    return Result<void>();
+  };
+  CHECK(fails_with(one.log.checkpoint({200}, append_meanwhile, {Offset{100}}),
+                   Errc::invalid_argument));
+  CHECK(checkpoint_files(*one.storage).empty());
+  CHECK(read_values(one.log, {0}).size() == 101);
+  REQUIRE(one.log.checkpoint({200}, bytes("state"), {Offset{101}}));
+  one.reopen();
+  CHECK(checkpoint_text(one.log) == "200:state");
+}
+
 TEST_CASE("checkpoint: skip_to within the log truncates the prefix", "[checkpoint]") {
   HundredRecords one;
   REQUIRE(one.log.skip_to({60}));

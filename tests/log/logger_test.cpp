@@ -17,6 +17,7 @@
 #include <variant>
 #include <vector>
 
+#include "support/comes_true.hpp"
 #include "support/log_tools.hpp"
 #include "support/lone_replicator.hpp"
 #include "support/paths.hpp"
@@ -115,6 +116,37 @@ struct Logged {
 
   Log open() const { return open_log(storage, options); }
 };
+
+TEST_CASE("logger: a checkpoint beyond the end warns of what it drops", "[log][logger]") {
+  const Logged world;
+  Log log = world.open();
+  REQUIRE(log.append(std::vector<Record>(10)));
+  REQUIRE(log.checkpoint({2}, bytes("state")));
+  REQUIRE(log.pin("outbox", {7}));
+  REQUIRE(log.checkpoint({20}, bytes("state")));
+  const Heard heard = world.logger->only("checkpoint_beyond_end");
+  CHECK(heard.level == LogLevel::warn);
+  CHECK(heard.numbers ==
+        std::map<std::string, std::int64_t>{
+            {"offset", 20}, {"begin_offset", 2}, {"end_offset", 10}, {"pinned_records", 3}});
+}
+
+TEST_CASE("logger: a replay whose handler throws is reported", "[log][logger]") {
+  const bool restores = GENERATE(false, true);
+  const Logged world;
+  Log log = world.open();
+  REQUIRE(append_text(log, "a"));
+  if (restores) REQUIRE(log.checkpoint({1}, bytes("state")));
+  const auto restore = [](CheckpointReader&) -> Result<void> {
+    throw std::runtime_error("bad state");
+  };
+  const auto apply = [](const RecordView&) -> bool { throw std::runtime_error("bad record"); };
+  const Subscription replay = log.replay({0}, restore, apply).value();
+  REQUIRE(comes_true([&] { return !replay.active(); }));
+  const Heard heard = world.logger->only("subscription_failed");
+  CHECK(heard.texts.at("error").find(restores ? "bad state" : "bad record") != std::string::npos);
+  CHECK(world.logger->all_in_table());
+}
 
 TEST_CASE("logger: hears of opening, flushes, rolls, truncation and closing", "[log][logger]") {
   const Logged world;

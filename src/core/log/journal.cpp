@@ -9,6 +9,7 @@
 
 #include "runtime/background_thread.hpp"
 #include "varve/detail/append/shared_flush.hpp"
+#include "varve/detail/base/dispose.hpp"
 #include "varve/detail/base/log_error.hpp"
 #include "varve/detail/base/process.hpp"
 #include "varve/detail/journal/lease_release.hpp"
@@ -90,6 +91,20 @@ struct Journal::Impl {
     if (closed) return Errc::closed;
     warn_of_vacated_leases();
     return shared.write_back();
+  }
+
+  void flush() noexcept {
+    shared.flush([] { return false; }, std::nullopt, /*gathers=*/false);
+  }
+
+  Result<void> close() {
+    const std::lock_guard lock(writing_back);
+    if (!closed.exchange(true)) {
+      store.stop();
+      flush();                    // waits for a round that is running
+      (void)shared.write_back();  // what it cannot delete stays valid
+    }
+    return store.log().close();
   }
 
   Result<void> start() {
@@ -175,12 +190,15 @@ Result<std::shared_ptr<Journal>> Journal::open(const std::shared_ptr<StorageBack
 Journal::Journal(std::unique_ptr<Impl> impl) noexcept : impl_(std::move(impl)) {}
 
 Journal::~Journal() {
-  // As with a Log: the parent's threads own it after fork(), and the task if its logger called exit().
-  if (!impl_->here() || (impl_->task && impl_->task->runs_here())) {
+  // As with a Log, the parent's threads own it after fork().
+  if (!impl_->here()) {
     [[maybe_unused]] const Impl* const kept = impl_.release();
     return;
   }
-  (void)guarded([&] { (void)close(); });
+  if (impl_->task && impl_->task->runs_here())
+    dispose_later(impl_, [](Impl& journal) { (void)journal.close(); });
+  else
+    (void)guarded([&] { (void)close(); });
 }
 
 Result<SharedFlush*> Journal::shared_flush() const {
@@ -190,7 +208,7 @@ Result<SharedFlush*> Journal::shared_flush() const {
 }
 
 void Journal::flush() noexcept {
-  if (impl_->here()) impl_->shared.flush([] { return false; }, std::nullopt, /*gathers=*/false);
+  if (impl_->here()) impl_->flush();
 }
 
 Result<void> Journal::write_back() {
@@ -233,16 +251,7 @@ Result<void> Journal::release_missing(const std::filesystem::path& directory) {
   return impl_->store.sync();
 }
 
-Result<void> Journal::close() {
-  if (!impl_->here()) return {};
-  const std::lock_guard lock(impl_->writing_back);
-  if (!impl_->closed.exchange(true)) {
-    impl_->store.stop();
-    flush();                           // waits for a round that is running
-    (void)impl_->shared.write_back();  // what it cannot delete stays valid
-  }
-  return impl_->store.log().close();
-}
+Result<void> Journal::close() { return impl_->here() ? impl_->close() : Result<void>(); }
 
 Metrics Journal::metrics() const noexcept { return impl_->store.log().metrics(); }
 

@@ -40,7 +40,7 @@ Result<void> in_time(const Result<bool>& came) {
 // ---- durability and maintenance ----------------------------------------------------------------
 
 Result<void> Log::sync() {
-  VARVE_TRY(impl_->check_writable());
+  VARVE_TRY(impl_->begin_change());
   return impl_->report_failure(impl_->appender->flusher().sync());
 }
 
@@ -48,6 +48,7 @@ Result<void> Log::wait(Offset offset, Ack ack, std::chrono::milliseconds timeout
   if (!impl_->here()) return impl_->check_open().error();  // it might flush
   LogCore& core = *impl_->core;
   const Deadline deadline = deadline_after(timeout);
+  if (timeout > timeout.zero()) impl_->write_queued();
   if (ack == Ack::os) return in_time(wait_visible(core, offset.value, Visible::appended, deadline));
   if (ack == Ack::quorum && core.replicated)
     return in_time(wait_visible(core, offset.value, Visible::committed, deadline));
@@ -59,19 +60,20 @@ Result<void> Log::wait(Offset offset, Ack ack, std::chrono::milliseconds timeout
 }
 
 Result<void> Log::wait(Offset offset, std::chrono::milliseconds timeout) const {
+  if (timeout > timeout.zero()) impl_->write_queued();
   return in_time(
       wait_visible(*impl_->core, offset.value, Visible::committed, deadline_after(timeout)));
 }
 
 Result<void> Log::truncate_prefix(Offset new_start) {
-  VARVE_TRY(impl_->check_writable());
+  VARVE_TRY(impl_->begin_change(new_start));
   return impl_->report_failure(impl_->replica
                                    ? impl_->replica->truncate_prefix(new_start)
                                    : impl_->chores->truncate_prefix(new_start, new_start));
 }
 
 Result<void> Log::truncate_suffix(Offset new_end) {
-  VARVE_TRY(impl_->check_writable());
+  VARVE_TRY(impl_->begin_change());
   if (impl_->replica)
     return Error(
         Errc::invalid_argument,
@@ -81,7 +83,7 @@ Result<void> Log::truncate_suffix(Offset new_end) {
 }
 
 Result<Offset> Log::roll() {
-  VARVE_TRY(impl_->check_writable());
+  VARVE_TRY(impl_->begin_change());
   return impl_->report_failure(impl_->chores->roll());
 }
 
@@ -95,11 +97,13 @@ Result<CompactionReport> Log::compact(const CompactOptions& options) {
     return Error(Errc::invalid_argument,
                  "the replicator of this log does not support compaction; use Options::retention");
   if (!impl_->appender) return preview_compaction(*impl_->core, options.progress);
+  VARVE_TRY(impl_->await_queued());
+  const auto alive = impl_->in_use.lock();
   return impl_->report_failure(impl_->chores->compact(options));
 }
 
 Result<Pin> Log::pin(Offset from) const {
-  VARVE_TRY(impl_->check_writable());
+  VARVE_TRY(impl_->begin_change(from));
   const std::shared_ptr<LogCore>& core = impl_->core;
   const auto lock = core->pins.lock();
   VARVE_TRY(impl_->check_in_range(from));
@@ -122,6 +126,7 @@ Result<SnapshotReport> Log::snapshot(StorageBackend& to, const SnapshotOptions& 
   const std::shared_ptr<LogCore>& core = impl_->core;
   std::unique_ptr<Pin::Impl> kept;
   VARVE_TRY(impl_->check_open());
+  VARVE_TRY(impl_->await_queued());
   SnapshotOptions how = options;
   if (how.logger == nullptr) how.logger = core->options.logger.get();
   if (impl_->appender) {
@@ -152,15 +157,18 @@ Result<void> Log::Impl::prepare_snapshot() const {
 }
 
 Result<void> Log::tick() {
-  if (!impl_->appender || !impl_->here() || impl_->core->closed.load()) return {};
-  impl_->run_async_appends();
-  impl_->complete_submissions();
+  Impl& log = *impl_;
+  if (!log.appender || !log.here() || log.core->closed.load()) return {};
+  const auto alive = log.in_use.lock();  // a handler may destroy this Log
+  log.run_async_appends();
+  log.complete_submissions();
+  if (log.core->closed.load()) return {};
   Deadline ignored;
-  auto prepared = impl_->chores->prepare();
-  auto done = impl_->chores->run(ignored);
-  if (auto compacted = impl_->chores->compact_when_due(ignored, Pace::free); done)
+  auto prepared = log.chores->prepare();
+  auto done = log.chores->run(ignored);
+  if (auto compacted = log.chores->compact_when_due(ignored, Pace::free); done)
     done = std::move(compacted);
-  return impl_->report_failure(prepared ? std::move(done) : std::move(prepared));
+  return log.report_failure(prepared ? std::move(done) : std::move(prepared));
 }
 
 void Log::close_idle_files() noexcept {
@@ -170,6 +178,7 @@ void Log::close_idle_files() noexcept {
 // ---- reading -----------------------------------------------------------------------------------
 
 Reader Log::reader(Offset from, ReadOptions options) const {
+  impl_->show_queued();
   return Reader(std::make_unique<Reader::Impl>(impl_->core, from, options));
 }
 
@@ -177,6 +186,7 @@ Result<Subscription> Log::subscribe(Offset from, RecordHandler handler,
                                     const SubscribeOptions& options) const {
   VARVE_TRY(impl_->check_open());
   if (!handler) return Error(Errc::invalid_argument, "Log::subscribe: the handler is empty");
+  VARVE_TRY(impl_->await_queued(from));
   std::optional<Pin> kept;
   if (options.pin) {
     VARVE_TRY_ASSIGN(kept, pin(from));
@@ -198,6 +208,7 @@ Result<Subscription> Log::replay(Offset from, RestoreHandler restore, RecordHand
     return Error(Errc::invalid_argument,
                  "Log::replay: SubscribeOptions::skip_lost would leave the state incomplete");
   const std::shared_ptr<LogCore>& core = impl_->core;
+  VARVE_TRY(impl_->await_queued(from));
   refresh(*core);
   std::optional<Pin> kept;
   {
@@ -222,6 +233,7 @@ Offset Log::start_offset() const noexcept {
 }
 
 Offset Log::end_offset() const noexcept {
+  impl_->show_queued();
   refresh(*impl_->core);
   return {impl_->core->visible_end(Visible::appended)};
 }
@@ -232,6 +244,7 @@ Offset Log::durable_offset() const noexcept {
 }
 
 Offset Log::high_watermark() const noexcept {
+  impl_->show_queued();
   refresh(*impl_->core);
   return {impl_->core->visible_end(Visible::committed)};
 }
@@ -254,10 +267,17 @@ Result<Offset> Log::read_barrier(std::chrono::milliseconds timeout) const {
     return Error(
         Errc::read_only,
         "a read-only replica has no read barrier; call Log::read_barrier in the leader's process");
-  return impl_->core->options.replicator->read_barrier(timeout);
+  const Deadline deadline = deadline_after(timeout);
+  impl_->write_queued();
+  VARVE_TRY(impl_->await_replicator(Impl::all_records, Visible::committed, deadline));
+  if (deadline)
+    timeout =
+        std::chrono::ceil<std::chrono::milliseconds>(*deadline - std::chrono::steady_clock::now());
+  return impl_->core->options.replicator->read_barrier(std::max(timeout, timeout.zero()));
 }
 
 std::vector<SegmentInfo> Log::segments() const {
+  impl_->show_queued();
   refresh(*impl_->core);
   return list_segments(*impl_->core, impl_->follower.get());
 }

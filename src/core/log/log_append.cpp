@@ -62,17 +62,19 @@ Result<OffsetRange> Log::Impl::replicate(const MeasuredBatch& batch, const Appen
 Result<Offset> Log::append(const Record& record, AppendOptions options) {
   Impl& log = *impl_;
   if (options.ack == Ack::os && options.compression == nullptr && log.appender && !log.replica &&
-      log.here() && (record.key || !log.core->policies.compacts())) {
+      !log.async_queue.has_unfinished() && log.here() &&
+      (record.key || !log.core->policies.compacts())) {
     Offset offset;
     const auto joined = log.appender->try_join(record, offset);
     if (!joined.has_value()) [[unlikely]]
       return first_offset_of(log.settle_failed(joined.error(), {&record, 1}, options));
     if (*joined) return offset;
   }
-  return first_offset_of(log.append({&record, 1}, options));
+  return first_offset_of(append(std::span(&record, 1), options));
 }
 
 Result<OffsetRange> Log::append(std::span<const Record> records, AppendOptions options) {
+  VARVE_TRY(impl_->await_queued());
   return impl_->append(records, options);
 }
 

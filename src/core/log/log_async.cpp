@@ -43,7 +43,7 @@ Result<void> Log::Impl::enqueue(const MeasuredBatch& batch, AsyncQueue::Requests
   const std::lock_guard controlling(async_control);
   // A task of its own, so that these appends do not wait for retention or for a manifest update.
   if (!async_writer.place && recorder.thread && !async_queue.is_closed()) {
-    async_writer.place = recorder.thread->add([this]() -> Deadline {
+    async_writer.place = add_task(recorder, [this]() -> Deadline {
       run_async_appends();
       return std::nullopt;
     });
@@ -54,26 +54,50 @@ Result<void> Log::Impl::enqueue(const MeasuredBatch& batch, AsyncQueue::Requests
 }
 
 void Log::Impl::run_async_appends() noexcept {
-  async_queue.run([this](AsyncQueue::Requests& round, std::span<const Record> records) {
-    if (!replica) return append_round(round, records);
-    for (AsyncQueue::Request& one : round) {
+  async_queue.run([this] { write_async_appends(); },
+                  [this](AsyncQueue::Requests& round) { return !replica && sync_round(round); });
+}
+
+void Log::Impl::write_async_appends() noexcept {
+  if (!here()) return;
+  const auto alive = in_use.lock();
+  async_queue.write([this](AsyncQueue::Request& one, std::span<const Record> records) {
+    if (replica) {
       Result<void> proposed = Error(std::make_error_code(std::errc::not_enough_memory));
-      (void)guarded([&] { proposed = propose(one, records.subspan(one.first, one.count)); });
+      (void)guarded([&] { proposed = propose(one, records); });
       if (!proposed) finish_proposal(one, std::move(proposed).error());
+      return;
     }
-    return false;
+    Result<OffsetRange> range = Error(std::make_error_code(std::errc::not_enough_memory));
+    (void)guarded([&] { range = append(records, {Ack::os, one.options().compression}); });
+    async_queue.finish(one, std::move(range));
   });
 }
 
-// Appends all requests, and then syncs once. Returns whether any request needed that.
-bool Log::Impl::append_round(AsyncQueue::Requests& round,
-                             std::span<const Record> records) noexcept {
-  for (AsyncQueue::Request& one : round) {
-    Result<OffsetRange> range = Error(std::make_error_code(std::errc::not_enough_memory));
-    const AppendOptions unsynced{Ack::os, one.options().compression};
-    (void)guarded([&] { range = append(records.subspan(one.first, one.count), unsynced); });
-    async_queue.finish(one, std::move(range));
+Result<void> Log::Impl::await_replicator(Offset needed, Visible visible, const Deadline& deadline) {
+  if (!here() || needed.value <= core->visible_end(visible)) return {};
+  const std::uint64_t last = pending_submits.last_ticket();
+  const auto lacks_submitted = [&] {
+    return std::min(needed.value, pending_submits.end_through(last)) > core->visible_end(visible);
+  };
+  if (!async_queue.has_unfinished() && !lacks_submitted()) return {};
+  if (thread_role() == ThreadRole::replicator || async_queue.writes_here())
+    return Error(std::make_error_code(std::errc::resource_deadlock_would_occur),
+                 "this call must wait for earlier appends, which the calling thread replicates; "
+                 "make it outside the callback");
+  const auto too_late = [] { return Error(Errc::timed_out, "earlier appends are not committed"); };
+  if (!async_queue.await_results(deadline)) return too_late();
+  // A submission that the replicator refuses wakes nobody.
+  constexpr std::chrono::milliseconds recheck{5};
+  for (auto end = core->visible_end(visible); lacks_submitted(); end = core->visible_end(visible)) {
+    if (deadline && std::chrono::steady_clock::now() >= *deadline) return too_late();
+    VARVE_TRY(wait_visible(*core, end, visible, deadline_after(recheck)));
   }
+  return {};
+}
+
+// The first request that needs a sync starts one for all. Returns whether any did.
+bool Log::Impl::sync_round(AsyncQueue::Requests& round) noexcept {
   bool synced = false;
   for (AsyncQueue::Request& one : round) {
     if (one.ack == Ack::os || !*one.result) continue;
@@ -93,7 +117,7 @@ bool Log::Impl::append_round(AsyncQueue::Requests& round,
 }
 
 Result<void> Log::Impl::propose(AsyncQueue::Request& request, std::span<const Record> records) {
-  if (async_queue.is_closed()) return Errc::closed;  // the replicator may have stopped
+  if (replicator_stopped) return Errc::closed;
   VARVE_TRY(encoder->with_measured(
       records, /*needs_keys=*/false, [&](const MeasuredBatch& batch) -> Result<OffsetRange> {
         ThreadBuffer<BatchPacker> packer;
@@ -119,8 +143,19 @@ void Log::Impl::finish_proposal(AsyncQueue::Request& request, Result<OffsetRange
   if (async_writer.place) async_writer.place->notify();
 }
 
+// The queue is closed. Without a majority, its appends must not hold up closing for long.
+void Log::Impl::stop_replicator() {
+  if (replicator_stopped) return;
+  // Otherwise the task writes them: Replicator::append_async may block until stop().
+  if (!recorder.thread || async_queue.runs_here()) write_queued();
+  async_queue.await_results(deadline_after(std::chrono::seconds(2)));
+  replicator_stopped = true;
+  core->options.replicator->stop();
+}
+
 // The queue is closed, and the replicator has reported all results.
 void Log::Impl::end_async_appends() noexcept {
+  if (async_queue.writes_here()) return;  // an observer has called exit(); the task waits for it
   Helper ending;
   {
     const std::lock_guard controlling(async_control);

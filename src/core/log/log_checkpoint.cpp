@@ -15,7 +15,7 @@ using namespace detail;
 
 Result<CheckpointInfo> Log::checkpoint(Offset offset, const SaveHandler& save,
                                        const CheckpointOptions& options) {
-  VARVE_TRY(impl_->check_writable());
+  VARVE_TRY(impl_->begin_change(offset, Visible::committed));
   LogCore& core = *impl_->core;
   if (!save) return Error(Errc::invalid_argument, "Log::checkpoint: the handler is empty");
   if (impl_->replica && !core.options.replicator->supports_checkpoints())
@@ -26,6 +26,7 @@ Result<CheckpointInfo> Log::checkpoint(Offset offset, const SaveHandler& save,
     return check_checkpoint_offset(core, *impl_->manifest, offset, truncations);
   };
   VARVE_TRY(impl_->report_failure(check()));
+  VARVE_TRY(check_checkpoint_keeps(core, offset, options.keep_from.value_or(offset)));
 
   Environment* const environment = core.options.environment.get();
   VARVE_TRY(impl_->encoder->check_cipher());
@@ -74,7 +75,7 @@ Result<void> Log::remove_checkpoint() {
 }
 
 Result<void> Log::skip_to(Offset new_start) {
-  VARVE_TRY(impl_->check_writable());
+  VARVE_TRY(impl_->begin_change());
   if (impl_->replica)
     return Error(Errc::invalid_argument,
                  "cannot skip offsets in a replicated log; use Log::truncate_prefix");

@@ -16,7 +16,9 @@
 #include "read/follower.hpp"
 #include "runtime/background_thread.hpp"
 #include "varve/detail/append/async_queue.hpp"
+#include "varve/detail/append/pending_submits.hpp"
 #include "varve/detail/append/submit_queue.hpp"
+#include "varve/detail/base/dispose.hpp"
 #include "varve/detail/base/process.hpp"
 #include "varve/detail/base/runner.hpp"
 #include "varve/detail/base/try.hpp"
@@ -48,6 +50,8 @@ struct Log::Impl {
   Helper compactor{};
   Helper completer{};  // flushes for submit() and calls its handlers; started by the first call
   detail::SubmitQueue submissions{};
+  detail::PendingSubmits pending_submits{};  // of a replica
+  std::atomic<bool> replicator_stopped{false};
   // Held by submit() and by changes of the policies, which use and start helpers. Closing takes it
   // once after it has set `closed`. Taken before the appender's lock.
   std::mutex control{};
@@ -64,7 +68,7 @@ struct Log::Impl {
 
   std::uint32_t process = detail::process_generation();
 
-  Impl() noexcept { detail::watch_forks(); }
+  Impl() { detail::watch_forks(); }
   Impl(const Impl&) = delete;
   Impl& operator=(const Impl&) = delete;
   ~Impl() { stop_background(); }  // in the process that opened it; see Log::~Log()
@@ -82,9 +86,24 @@ struct Log::Impl {
 
   std::mutex closing;                         // several threads may close it
   std::optional<Result<void>> closed_with{};  // once all that closing does was done
-  // A callback closed it, by exit() where the Log is global. What its thread was about is not over,
-  // so that the parts are never destroyed, nor is the log another's before the process ends.
+  // A callback closed it, and the work that called it is not over.
   bool closed_within = false;
+
+  // Keeps this alive when a callback destroys the Log. Work that runs callbacks locks `in_use`.
+  struct Remains {
+    ~Remains() { detail::dispose(impl); }
+    std::unique_ptr<Impl> impl{};
+  };
+  std::shared_ptr<Remains> remains = std::make_shared<Remains>();
+  const std::weak_ptr<Remains> in_use{remains};
+
+  template <class Task>
+  std::unique_ptr<detail::BackgroundThread::Registration> add_task(const Helper& on, Task task) {
+    return on.thread->add([this, task]() -> detail::Deadline {
+      const auto alive = in_use.lock();
+      return task();
+    });
+  }
 
   // Whether close() is under way and this is a callback that it waits for, which called exit().
   detail::Runner closer{};
@@ -112,6 +131,29 @@ struct Log::Impl {
   Result<void> check_writable() const {
     VARVE_TRY(check_open());
     return appender ? Result<void>() : Errc::read_only;
+  }
+
+  static constexpr Offset all_records{~std::uint64_t{0}};
+
+  // These three make a call act after the appends that the log has accepted. This one writes the
+  // queued appends, or passes them to the replicator.
+  void write_queued() noexcept {
+    if (async_queue.has_unfinished()) [[unlikely]]
+      write_async_appends();
+  }
+  // For calls that only look. A replica shows how far replication has got, and does not wait.
+  void show_queued() noexcept {
+    if (!replica) write_queued();
+  }
+  // Also waits for the replicator, unless the records below `needed` are visible already.
+  Result<void> await_queued(Offset needed = all_records, Visible visible = Visible::appended) {
+    write_queued();
+    return replica ? await_replicator(needed, visible) : Result<void>();
+  }
+  // The start of each call that changes the log.
+  Result<void> begin_change(Offset needed = all_records, Visible visible = Visible::appended) {
+    VARVE_TRY(check_writable());
+    return await_queued(needed, visible);
   }
 
   // Whether something may begin at that offset.
@@ -148,13 +190,19 @@ struct Log::Impl {
   void note_refused(const Error& error);
   Result<void> submit(std::span<const detail::FrameBody> frames,
                       detail::SubmitQueue::Submissions& submission);
+  Result<void> submit_replicated(std::span<const EncodedBatch> batches, Offset expected_end,
+                                 SubmitHandler done);
   Result<void> start_completer();
   void complete_submissions() noexcept;
 
   // See log_async.cpp.
   Result<void> enqueue(const detail::MeasuredBatch& batch, detail::AsyncQueue::Requests& request);
   void run_async_appends() noexcept;
-  bool append_round(detail::AsyncQueue::Requests& round, std::span<const Record> records) noexcept;
+  void write_async_appends() noexcept;
+  bool sync_round(detail::AsyncQueue::Requests& round) noexcept;
+  Result<void> await_replicator(Offset needed, Visible visible,
+                                const detail::Deadline& deadline = {});
+  void stop_replicator();
   Result<void> propose(detail::AsyncQueue::Request& request, std::span<const Record> records);
   void finish_proposal(detail::AsyncQueue::Request& request, Result<OffsetRange> range) noexcept;
   void end_async_appends() noexcept;
@@ -172,6 +220,7 @@ struct Log::Impl {
   Result<std::unique_ptr<detail::ReplicaState>> open_replica_state();
   Result<void> close();
   void end() noexcept;
+  static void destroy(std::unique_ptr<Impl>& impl) noexcept;
   Result<void> close_writer();
   Result<void> prepare_snapshot() const;
 };

@@ -100,6 +100,7 @@ class TimeSearch {
 }  // namespace
 
 Result<Offset> Log::find(Timestamp time) const {
+  impl_->show_queued();
   LogCore& core = *impl_->core;
   if (core.refresher) VARVE_TRY(core.refresher->refresh());
   for (int attempt = 1;;) {
@@ -119,6 +120,7 @@ Result<Offset> Log::find(Timestamp time) const {
 }
 
 Result<OwnedRecord> Log::read(Offset offset) const {
+  VARVE_TRY(impl_->await_queued(offset + 1, Visible::committed));
   const OffsetRange held{start_offset(), high_watermark()};
   const auto absent = [&](const std::string& why) {
     return Error(Errc::offset_out_of_range, "offset " + std::to_string(offset.value) + why);

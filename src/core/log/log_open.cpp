@@ -159,7 +159,9 @@ Result<std::unique_ptr<Log::Impl>> Log::Impl::open(std::shared_ptr<StorageBacken
 Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Options options,
                                     std::shared_ptr<SharedFlush> journal) {
   VARVE_TRY(check_place(*storage, options));  // a lock is a file, too
-  VARVE_TRY_ASSIGN(lock, storage->lock());
+  auto locked = storage->lock();
+  if (!locked && locked.error() == Errc::locked && await_disposals()) locked = storage->lock();
+  VARVE_TRY_ASSIGN(lock, std::move(locked));
   VARVE_TRY_ASSIGN(const std::uint64_t lease,
                    replay_journal(*storage, journal ? &journal->store() : nullptr));
   VARVE_TRY_ASSIGN(Recovered recovered, recover_for_writing(*storage, options));
@@ -229,11 +231,11 @@ Result<void> Log::Impl::start_background() {
   VARVE_TRY_ASSIGN(ahead.thread, BackgroundThread::shared(BackgroundThread::Kind::ahead));
   VARVE_TRY_ASSIGN(recorder.thread, BackgroundThread::shared(BackgroundThread::Kind::recorder));
   // What matters of their errors is told to the observer and to appends.
-  ahead.place = ahead.thread->add([this]() -> Deadline {
+  ahead.place = add_task(ahead, [this]() -> Deadline {
     if (guarded([&] { (void)report_failure(chores->prepare()); })) return std::nullopt;
     return std::chrono::steady_clock::now() + retry_after;
   });
-  recorder.place = recorder.thread->add([this]() -> Deadline {
+  recorder.place = add_task(recorder, [this]() -> Deadline {
     Deadline next;
     if (!guarded([&] { (void)report_failure(chores->run(next)); }))
       next = std::chrono::steady_clock::now() + retry_after;
@@ -251,7 +253,7 @@ Result<void> Log::Impl::start_background() {
 Result<void> Log::Impl::start_compactor() {
   if (compactor.place || core->options.background == Background::manual) return {};
   VARVE_TRY_ASSIGN(compactor.thread, BackgroundThread::shared(BackgroundThread::Kind::compactor));
-  compactor.place = compactor.thread->add([this]() -> Deadline {
+  compactor.place = add_task(compactor, [this]() -> Deadline {
     Deadline next;
     if (!guarded([&] { (void)report_failure(chores->compact_when_due(next, Pace::limited)); }))
       next = std::chrono::steady_clock::now() + retry_after;
@@ -276,6 +278,7 @@ Result<void> Log::set_retention(const Retention& retention) {
 
 Result<void> Log::set_compaction(std::optional<Compaction> compaction) {
   VARVE_TRY(impl_->check_writable());
+  impl_->write_queued();  // they were accepted without a check for keys
   Options changed;
   changed.compaction = std::move(compaction);
   changed.replicator = impl_->core->options.replicator;
@@ -329,6 +332,7 @@ bool Log::Impl::watch_removals() {
 
 Result<void> Log::Impl::close() {
   if (!here()) return {};
+  const auto alive = in_use.lock();
   const std::lock_guard one_by_one(closing);
   if (closed_with) return *closed_with;
   const Runner::Scope closes(closer);
@@ -351,7 +355,7 @@ void Log::Impl::end() noexcept {
 
 Result<void> Log::Impl::close_writer() {
   async_queue.close();
-  if (replica && !core->closed.load()) core->options.replicator->stop();  // once, however often
+  if (replica) stop_replicator();
   end_async_appends();
   auto closed = appender->close();
   { const std::lock_guard in_progress(control); }  // later calls see that the log is closed
@@ -364,29 +368,35 @@ Result<void> Log::Impl::close_writer() {
   if (closed) closed = std::move(retired);
   appender->discard_spare();
   if (JournalMember* const member = appender->flusher().member()) member->close();
-  if (!closed_within) lock.reset();
+  // Only a handler is known to have interrupted no work on the files.
+  if (!closed_within || async_queue.handles_here() || submissions.handles_here()) lock.reset();
   return report_failure(std::move(closed));
+}
+
+// Closes the log in place, because the handlers of queued appends may still call their Log.
+void Log::Impl::destroy(std::unique_ptr<Impl>& impl) noexcept {
+  // The copy that fork() made is left alone: the log and its threads are the parent's, and the
+  // numbers of its descriptors may be others' by now.
+  if (!impl || !impl->here()) return (void)impl.release();
+  if (impl->replica && !impl->core->closed.load() && thread_role() == ThreadRole::replicator)
+    return dispose_later(impl, [](Impl& log) { log.end(); });
+  const bool is_closing = impl->closes_here();
+  if (!is_closing) impl->end();
+  if (!impl || (!is_closing && !impl->closed_within)) return impl.reset();
+  const std::shared_ptr<Remains> owner = std::move(impl->remains);
+  owner->impl = std::move(impl);
 }
 
 Log::Log(std::unique_ptr<Impl> impl) noexcept : impl_(std::move(impl)) {}
 Log::Log(Log&&) noexcept = default;
 Log& Log::operator=(Log&& other) noexcept {
   if (this != &other) {
-    // First in place, because the handlers of queued appends may still call this Log.
-    if (impl_ && impl_->here() && !impl_->closes_here()) impl_->end();
-    { const Log ended(std::move(*this)); }
+    Impl::destroy(impl_);
     impl_ = std::move(other.impl_);
   }
   return *this;
 }
-Log::~Log() {
-  if (!impl_) return;
-  // The copy that fork() made is left alone: the log and its threads are the parent's, and the
-  // numbers of its descriptors may be others' by now.
-  const bool ours = impl_->here() && !impl_->closes_here();
-  if (ours) impl_->end();
-  if (!ours || impl_->closed_within) (void)impl_.release();
-}
+Log::~Log() { Impl::destroy(impl_); }
 
 Result<void> Log::close() { return impl_->close(); }
 

@@ -10,7 +10,7 @@
 namespace varve::inline v0 {
 
 Result<NamedPin> Log::pin(std::string_view name, Offset offset, const PinOptions& options) {
-  VARVE_TRY(impl_->check_writable());
+  VARVE_TRY(impl_->begin_change(offset, Visible::committed));
   return impl_->report_failure(impl_->chores->pin(name, offset, options));
 }
 

@@ -1,5 +1,6 @@
 // Log::submit: appends encoded batches and reports durability through a callback.
 #include <chrono>
+#include <memory>
 #include <mutex>
 #include <utility>
 #include <vector>
@@ -12,39 +13,45 @@ namespace varve::inline v0 {
 
 using namespace detail;
 
-namespace {
-
 // The Replicator stores the entries through ReplicaWriter, on this replica as on the others.
-Result<void> submit_replicated(LogCore& core, const BatchEncoder& encoder,
-                               std::span<const EncodedBatch> batches, Offset expected_end,
-                               SubmitHandler done) {
+Result<void> Log::Impl::submit_replicated(std::span<const EncodedBatch> batches,
+                                          Offset expected_end, SubmitHandler done) {
   const auto called = std::chrono::steady_clock::now();
   ThreadBuffer<EncodedFrames> buffer;
-  VARVE_TRY_ASSIGN(const auto frames, encoder.wrap(*buffer, batches));
+  VARVE_TRY_ASSIGN(const auto frames, encoder->wrap(*buffer, batches));
   std::vector<ReplicaEntry> entries;
   entries.reserve(frames.size());
-  for (const FrameBody& frame : frames)
+  std::uint64_t end = expected_end.value;
+  for (const FrameBody& frame : frames) {
     entries.push_back({{}, frame.records, frame.check, frame.bytes});
-  // No callback runs after Replicator::stop(), so `core` outlives this one.
-  return core.options.replicator->submit(
-      entries, expected_end,
-      [&core, called, done = std::move(done)](const Result<OffsetRange>& offsets) {
-        if (offsets)
-          core.counters.durable_append_time.add(std::chrono::steady_clock::now() - called);
-        else
-          core.counters.refused.fetch_add(1, std::memory_order_relaxed);
-        if (done) done(offsets);
-      });
+    end += frame.records;
+  }
+  // The ticket is removed again if the replicator refuses the call or throws.
+  const std::uint64_t ticket = pending_submits.add(end);
+  const auto remove = [ticket](PendingSubmits* from) { from->remove(ticket); };
+  std::unique_ptr<PendingSubmits, decltype(remove)> removal(&pending_submits, remove);
+  // No callback runs after Replicator::stop(), so `this` outlives this one.
+  auto finish = [this, ticket, called,
+                 done = std::move(done)](const Result<OffsetRange>& offsets) mutable {
+    const ThreadRoleScope role(ThreadRole::replicator);
+    pending_submits.remove(ticket);
+    if (offsets)
+      core->counters.durable_append_time.add(std::chrono::steady_clock::now() - called);
+    else
+      core->counters.refused.fetch_add(1, std::memory_order_relaxed);
+    if (const SubmitHandler handler = std::exchange(done, nullptr)) handler(offsets);
+  };
+  VARVE_TRY(core->options.replicator->submit(entries, expected_end, std::move(finish)));
+  [[maybe_unused]] const PendingSubmits* const accepted = removal.release();
+  return {};
 }
-
-}  // namespace
 
 Result<void> Log::submit(std::span<const EncodedBatch> batches, Offset expected_end, Ack ack,
                          SubmitHandler done) {
   VARVE_TRY(impl_->check_writable());
+  impl_->write_queued();
   if (impl_->replica) {
-    auto submitted =
-        submit_replicated(*impl_->core, *impl_->encoder, batches, expected_end, std::move(done));
+    auto submitted = impl_->submit_replicated(batches, expected_end, std::move(done));
     if (!submitted) impl_->note_refused(submitted.error());
     return submitted;
   }
@@ -82,7 +89,7 @@ Result<void> Log::Impl::submit(std::span<const FrameBody> frames,
 Result<void> Log::Impl::start_completer() {
   if (completer.place || core->options.background == Background::manual) return {};
   VARVE_TRY_ASSIGN(completer.thread, BackgroundThread::shared(BackgroundThread::Kind::recorder));
-  completer.place = completer.thread->add([this]() -> Deadline {
+  completer.place = add_task(completer, [this]() -> Deadline {
     complete_submissions();
     return std::nullopt;
   });
@@ -90,12 +97,13 @@ Result<void> Log::Impl::start_completer() {
 }
 
 void Log::Impl::complete_submissions() noexcept {
-  submissions.complete([this](const SubmitQueue::Submission& one) -> Result<void> {
+  const auto make_durable = [this](const SubmitQueue::Submission& one) -> Result<void> {
     VARVE_TRY(report_failure(
         appender->flusher().wait_durable(one.offsets.end.value, std::nullopt, /*appended=*/true)));
     core->counters.durable_append_time.add(std::chrono::steady_clock::now() - one.called);
     return {};
-  });
+  };
+  submissions.complete(make_durable, closer.runs_here());
 }
 
 }  // namespace varve::inline v0

@@ -1,4 +1,5 @@
 // Chores: changes of the checkpoint, and moves of the start beyond the end.
+#include <algorithm>
 #include <mutex>
 #include <optional>
 #include <shared_mutex>
@@ -45,12 +46,17 @@ Result<void> Chores::skip_to(Offset new_start) {
 Result<bool> Chores::restart_at(Offset new_start, const std::optional<CheckpointMeta>& checkpoint,
                                 const Check& check) {
   if (core_.replicated || new_start.value <= core_.marks.end.load()) return false;
+  const std::uint64_t pinned_from = trimmer_.allowed_start(new_start.value);
   const auto restart = [&](TailEditor& editor) -> Result<TailEditor::Changes> {
     VARVE_TRY(check());
     return editor.restart(new_start.value, checkpoint);
   };
   VARVE_TRY_ASSIGN(const TailEditor::Changes changes, edit_tail(restart));
   if (changes.old_end >= new_start.value) return false;
+  if (checkpoint)
+    core_.events.write(
+        events::checkpoint_beyond_end, new_start, changes.old_start, changes.old_end,
+        changes.old_end - std::clamp(pinned_from, changes.old_start, changes.old_end));
   core_.events.write(events::records_forgotten, checkpoint ? "checkpoint" : "skip_to",
                      changes.old_start, new_start, std::uint64_t{changes.removed.size()});
   tell_edited(changes);

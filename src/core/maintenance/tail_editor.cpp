@@ -52,6 +52,8 @@ Result<TailEditor::Changes> TailEditor::restart(std::uint64_t new_start,
     changes.old_end = tail.end.next_offset;
     changes.edited = new_start > changes.old_end;
     if (!changes.edited) return {};
+    if (checkpoint)
+      VARVE_TRY(check_checkpoint_keeps(core_, {new_start}, {checkpoint->trim_offset}));
     changes.removed = all_segments(tail);
     tail.end.next_offset = new_start;
     VARVE_TRY(commit({}, changes.removed, tail, [&](Manifest& manifest) {

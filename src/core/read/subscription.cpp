@@ -8,6 +8,7 @@
 
 #include "read/reader_impl.hpp"
 #include "read/subscription_impl.hpp"
+#include "varve/detail/base/dispose.hpp"
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
@@ -74,7 +75,7 @@ void Subscription::Impl::stop() noexcept {
   stopping_.store(true);
   core_->marks.appended.notify_all();
   core_->marks.synced.notify_all();
-  if (runner_.load() == std::this_thread::get_id()) return;  // it ends when the handler is back
+  if (runs_here()) return;  // it ends when the handler is back
   const std::lock_guard lock(stop_mutex_);
   thread_.reset();
 }
@@ -85,6 +86,7 @@ Result<void> Subscription::Impl::status() const {
 
 void Subscription::Impl::run() noexcept {
   runner_.store(std::this_thread::get_id());
+  const ThreadRoleScope role(ThreadRole::application);
   for (;;) {
     Result<Step> step = Step::end;
     const bool came_back = guarded([&] {
@@ -95,11 +97,21 @@ void Subscription::Impl::run() noexcept {
       const auto met = meet(std::make_error_code(std::errc::not_enough_memory));
       step = met ? Result<Step>(Step::go_on) : met.error();
     }
-    if (!step) failure_.set(step.error());
+    if (!step) fail(step.error());
     if (!step || *step == Step::end) break;
   }
   pin_.reset();
   active.store(false);
+  runner_.store({});  // a later thread may get this id
+  if (orphan) dispose_later(orphan);
+}
+
+// An application that never asks for status() would not notice that its state falls behind.
+void Subscription::Impl::fail(const Error& error) noexcept {
+  failure_.set(error);
+  if (error == Errc::closed) return;
+  (void)guarded(
+      [&] { core_->events.write_error(events::subscription_failed, error, Offset{next.load()}); });
 }
 
 Result<bool> Subscription::Impl::call_handler() {
@@ -243,6 +255,10 @@ Subscription::~Subscription() {
   // In a forked child it is left alone: what the parent's thread was about when it was copied
   // nobody knows.
   if (impl_ && !impl_->here()) (void)impl_.release();
+  if (!impl_ || !impl_->runs_here()) return;
+  Impl& running = *impl_;
+  running.stop();
+  running.orphan = std::move(impl_);
 }
 
 void Subscription::stop() noexcept { impl_->stop(); }

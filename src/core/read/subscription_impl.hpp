@@ -37,10 +37,12 @@ struct Subscription::Impl {
   Result<void> start();
   void stop() noexcept;
   bool here() const noexcept { return process_ == detail::process_generation(); }
+  bool runs_here() const noexcept { return runner_.load() == std::this_thread::get_id(); }
 
   std::atomic<std::uint64_t> next;
   std::atomic<std::uint64_t> skipped{0};
   std::atomic<bool> active{true};
+  std::unique_ptr<Impl> orphan{};  // itself, once its handler has destroyed the Subscription
 
   Result<void> status() const;
 
@@ -48,6 +50,7 @@ struct Subscription::Impl {
   enum class Step : std::uint8_t { go_on, end };
 
   void run() noexcept;
+  void fail(const Error& error) noexcept;
   Result<Step> drain();
   Result<void> meet(const Error& error);
   Result<Step> wait();

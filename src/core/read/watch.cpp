@@ -7,6 +7,7 @@
 #include "read/reader_impl.hpp"
 #include "varve/detail/base/per_process.hpp"
 #include "varve/detail/base/service_thread.hpp"
+#include "varve/detail/base/thread_role.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0 {
@@ -21,6 +22,7 @@ struct WatchService {
     const std::lock_guard lock(starting);
     if (thread) return {};
     const auto serve = [this] {
+      const ThreadRoleScope role(ThreadRole::application);
       for (;;) hub.serve();
     };
     VARVE_TRY_ASSIGN(thread, ServiceThread::start("varve-watch", serve));

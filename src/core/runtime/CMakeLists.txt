@@ -8,6 +8,7 @@ target_sources(
   checksum_avx2.cpp
   checksum_avx512.cpp
   clock.cpp
+  dispose.cpp
   doorbell.cpp
   error.cpp
   event_count.cpp

@@ -31,6 +31,7 @@ struct Job {
   BackgroundThread::Task task;
   bool wanted = false;
   bool gone = false;
+  bool removed_itself = false;
   std::thread::id runner{};         // none unless it runs
   Timers::node_type unset_timer{};  // empty while `timer` is set
   Timers::iterator timer{};
@@ -93,7 +94,8 @@ class Worker final : public BackgroundThread {
     job->gone = true;
     cancel_timer(*job);
     if (job->wanted && !job->running()) jobs_.splice(jobs_.end(), ready_, job);
-    if (job->runner == std::this_thread::get_id()) return;  // the task may go on after this
+    job->removed_itself = job->runner == std::this_thread::get_id();
+    if (job->removed_itself) return;  // the task may go on after this
     finished_.wait(lock, [&] { return !job->running(); });
     jobs_.erase(job);
   }
@@ -143,7 +145,10 @@ class Worker final : public BackgroundThread {
       ready->runner = {};
       --running_;
       finished_.notify_all();
-      if (ready->gone) continue;
+      if (ready->gone) {
+        if (ready->removed_itself) jobs_.erase(ready);
+        continue;
+      }
       if (ready->wanted) {
         line_up(ready);
       } else if (due) {

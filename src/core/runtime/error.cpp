@@ -1,5 +1,7 @@
 #include "varve/error.hpp"
 
+#include "varve/detail/base/never_destroyed.hpp"
+
 namespace varve::inline v0 {
 namespace {
 
@@ -60,8 +62,8 @@ class Category final : public std::error_category {
 }  // namespace
 
 const std::error_category& error_category() noexcept {
-  static const Category category;
-  return category;
+  static detail::NeverDestroyed<Category> category;
+  return *category;
 }
 
 std::error_code make_error_code(Errc code) noexcept {

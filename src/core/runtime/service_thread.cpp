@@ -7,10 +7,13 @@
 #include <utility>
 
 #include "varve/detail/base/system_error.hpp"
+#include "varve/detail/base/thread_role.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::detail {
 namespace {
+
+thread_local ThreadRole current_role = ThreadRole::application;
 
 class PosixThread final : public ServiceThread {
  public:
@@ -35,6 +38,7 @@ class PosixThread final : public ServiceThread {
 
  private:
   static void* main(void* self) {
+    current_role = ThreadRole::service;
     static_cast<PosixThread*>(self)->work_();
     return nullptr;
   }
@@ -45,6 +49,12 @@ class PosixThread final : public ServiceThread {
 };
 
 }  // namespace
+
+ThreadRole thread_role() noexcept { return current_role; }
+
+ThreadRoleScope::ThreadRoleScope(ThreadRole role) noexcept
+    : previous_(std::exchange(current_role, role)) {}
+ThreadRoleScope::~ThreadRoleScope() { current_role = previous_; }
 
 Result<std::unique_ptr<ServiceThread>> ServiceThread::start(const char* name,
                                                             std::function<void()> work) {

@@ -1,8 +1,13 @@
 // AsyncQueue: the calls of Log::append_async, from the copy of their records until their handlers
 // have run. Its lock is never held during I/O, so adding to it does not wait for the disk.
+//
+// A request is written, synced and handled. Any call of the Log may do the first step, so that it
+// acts after the request without waiting for a background thread, a sync or a handler.
 #pragma once
 
+#include <atomic>
 #include <chrono>
+#include <condition_variable>
 #include <cstddef>
 #include <cstdint>
 #include <list>
@@ -16,6 +21,7 @@
 #include "varve/batch_view.hpp"
 #include "varve/detail/append/batch_encoder.hpp"
 #include "varve/detail/append/gathering.hpp"
+#include "varve/detail/base/deadline.hpp"
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/runner.hpp"
 #include "varve/options.hpp"
@@ -32,6 +38,7 @@ class AsyncQueue {
     std::chrono::steady_clock::time_point called{};
     std::size_t first = 0;  // its records within those of its round
     std::size_t count = 0;
+    std::uint64_t number = 0;                     // in the order of the calls, from 1
     std::uint64_t bytes = 0;                      // its share of the limit
     std::optional<Result<OffsetRange>> result{};  // see finish()
 
@@ -54,6 +61,8 @@ class AsyncQueue {
     one.first = records_.size();
     for (const Record& record : batch.records) records_.add(record);
     bytes_ += one.bytes;
+    one.number = ++last_number_;
+    ++unfinished_;
     waiting_.splice(waiting_.end(), request);
     gathering_.arrive();
     return {};
@@ -69,30 +78,84 @@ class AsyncQueue {
     return closed_;
   }
 
-  // Sets the result of a request that run() has started. Its handler runs in this or the next run().
+  // Whether a request has no result yet. Costs one load.
+  bool has_unfinished() const noexcept { return unfinished_.load(std::memory_order_acquire) != 0; }
+
+  // Sets the result of a written request. Its handler runs in this or the next run().
   void finish(Request& request, Result<OffsetRange> result) noexcept {
     const std::lock_guard lock(mutex_);
+    const bool is_first = !request.result;  // a failed sync replaces it
     request.result = std::move(result);
+    if (!is_first) return;
+    --unfinished_;
+    for (Waiter& waiter : waiters_)
+      if (request.number <= waiter.last_number && --waiter.missing == 0) finished_.notify_all();
   }
 
-  // Calls start(requests, records) with all waiting requests, and then, in order, the handlers of
-  // those that are finished. `start` must not throw, and must see to it that each request is
-  // finished, now or later. It returns whether it waited for a sync. Does nothing in a handler.
-  template <class Start>
-  void run(const Start& start) noexcept {
-    if (runner_.runs_here()) return;
+  // Waits until the requests that were added so far have their results, and returns whether they do.
+  bool await_results(const Deadline& deadline) {
+    if (!has_unfinished()) return true;
+    std::unique_lock lock(mutex_);
+    const auto waiter = waiters_.insert(waiters_.end(), Waiter{last_number_, unfinished_.load()});
+    const auto has_all = [&] { return waiter->missing == 0; };
+    if (deadline)
+      finished_.wait_until(lock, *deadline, has_all);
+    else
+      finished_.wait(lock, has_all);
+    const bool in_time = has_all();
+    waiters_.erase(waiter);
+    return in_time;
+  }
+
+  // Calls write_one(request, records) for each waiting request. On return, this or another thread
+  // has done so for all earlier ones. `write_one` must not throw, and must see to it that the
+  // request is finished, now or later.
+  template <class Write>
+  void write(const Write& write_one) noexcept {
+    if (writes_here()) return;
+    const std::lock_guard one_at_a_time(writing_);
+    const Runner::Scope writing(writer_);
+    Requests round;
+    Batch batch;
+    {
+      const std::lock_guard lock(mutex_);
+      round.swap(waiting_);
+      std::swap(batch, records_);
+    }
+    const std::span<const Record> records = batch.records();
+    for (Request& one : round) write_one(one, records.subspan(one.first, one.count));
+    const std::lock_guard lock(mutex_);
+    written_.splice(written_.end(), round);
+  }
+
+  // Calls write_waiting(), which uses write(), then sync(written requests), and then, in order, the
+  // handlers of those that are finished. Neither may throw; `sync` returns whether it waited for the
+  // disk. In a handler this does nothing, unless that handler closes the log.
+  template <class WriteWaiting, class Sync>
+  void run(const WriteWaiting& write_waiting, const Sync& sync) noexcept {
+    const auto round = [&] {
+      start_round(write_waiting, sync);
+      call_handlers();
+    };
+    if (runs_here()) {
+      if (handles_here() && is_closed()) round();
+      return;
+    }
     const std::lock_guard one_at_a_time(running_);
     const Runner::Scope running(runner_);
-    start_waiting(start);
-    for (Requests finished = take_finished(); !finished.empty(); finished.pop_front()) {
-      const Request& one = finished.front();
-      if (one.done) (void)guarded([&] { one.done(*one.result); });
-    }
+    round();
   }
 
-  bool runs_here() const noexcept { return runner_.runs_here(); }
+  bool writes_here() const noexcept { return writer_.runs_here(); }
+  bool runs_here() const noexcept { return runner_.runs_here() || writes_here(); }
+  bool handles_here() const noexcept { return runner_.runs_here() && handling_ && !writes_here(); }
 
  private:
+  struct Waiter {
+    std::uint64_t last_number = 0;
+    std::size_t missing = 0;
+  };
+
   [[gnu::cold]] Error full(std::uint64_t bytes_max) const {
     return {std::make_error_code(std::errc::resource_unavailable_try_again),
             std::to_string(bytes_) + " bytes of appends are in flight, and the limit is " +
@@ -100,44 +163,64 @@ class AsyncQueue {
                 "; try again after a handler has run, or raise Options::async_bytes_max"};
   }
 
-  template <class Start>
-  void start_waiting(const Start& start) noexcept {
+  template <class WriteWaiting, class Sync>
+  void start_round(const WriteWaiting& write_waiting, const Sync& sync) noexcept {
     // The application usually appends again when its handlers have run. Those appends should share
     // one sync.
     if (synced_) gathering_.wait();
-    Requests round;
-    Batch records;
-    {
-      const std::lock_guard lock(mutex_);
-      if (waiting_.empty()) return;
-      round.swap(waiting_);
-      std::swap(records, records_);
-      gathering_.begin();
-    }
+    std::unique_lock lock(mutex_);
+    if (last_started_ == last_number_) return;
+    gathering_.begin();
+    lock.unlock();
     const auto begin = std::chrono::steady_clock::now();
-    synced_ = start(round, records.records());
+    write_waiting();
+    Requests round;
+    lock.lock();
+    round.swap(written_);
+    lock.unlock();
+    last_started_ += round.size();
+    synced_ = sync(round);
     gathering_.end(std::chrono::steady_clock::now() - begin);
     started_.splice(started_.end(), round);
   }
 
-  // Frees their share first, so that a handler can append again.
-  Requests take_finished() noexcept {
-    Requests finished;
-    const std::lock_guard lock(mutex_);
-    while (!started_.empty() && started_.front().result) {
-      bytes_ -= started_.front().bytes;
-      finished.splice(finished.end(), started_, started_.begin());
+  void call_handlers() noexcept {
+    {
+      // Frees their share first, so that a handler can append again.
+      const std::lock_guard lock(mutex_);
+      while (!started_.empty() && started_.front().result) {
+        bytes_ -= started_.front().bytes;
+        due_.splice(due_.end(), started_, started_.begin());
+      }
     }
-    return finished;
+    const bool was_handling = std::exchange(handling_, true);
+    while (!due_.empty()) {
+      Requests next;  // calling or destroying a handler may close the log, which calls the others
+      next.splice(next.end(), due_, due_.begin());
+      const Request& one = next.front();
+      if (one.done) (void)guarded([&] { one.done(*one.result); });
+    }
+    handling_ = was_handling;
   }
 
-  std::mutex running_;  // taken before mutex_
+  std::mutex running_;  // taken before writing_
   Runner runner_;
   Requests started_;
+  Requests due_;
+  std::uint64_t last_started_ = 0;
   Gathering gathering_;
   bool synced_ = false;  // the last round did
+  bool handling_ = false;
+
+  std::mutex writing_;  // taken before mutex_
+  Runner writer_;
 
   mutable std::mutex mutex_;  // also protects Request::result
+  std::condition_variable finished_;
+  std::list<Waiter> waiters_;
+  std::atomic<std::size_t> unfinished_{0};
+  std::uint64_t last_number_ = 0;
+  Requests written_;
   Requests waiting_;
   Batch records_;  // of waiting_
   std::uint64_t bytes_ = 0;

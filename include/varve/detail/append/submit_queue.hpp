@@ -33,32 +33,49 @@ class SubmitQueue {
   }
 
   // Completes all waiting submissions in order. make_durable(submission) returns Result<void>; the
-  // first call flushes the later submissions too. Does nothing when called from a handler.
+  // first call flushes the later submissions too. In a handler this does nothing, unless
+  // that handler is `closing` the log.
   template <class MakeDurable>
-  void complete(const MakeDurable& make_durable) {
-    if (runner_.runs_here()) return;
+  void complete(const MakeDurable& make_durable, bool closing) {
+    if (runner_.runs_here()) {
+      if (handling_ && closing) complete_waiting(make_durable);
+      return;
+    }
     const std::lock_guard completing(completing_);
     const Runner::Scope running(runner_);
-    Submissions taken;
+    complete_waiting(make_durable);
+  }
+
+  bool runs_here() const noexcept { return runner_.runs_here(); }
+  bool handles_here() const noexcept { return runs_here() && handling_; }
+
+ private:
+  template <class MakeDurable>
+  void complete_waiting(const MakeDurable& make_durable) {
     {
       const std::lock_guard lock(mutex_);
-      taken.swap(waiting_);
+      taken_.splice(taken_.end(), waiting_);
     }
-    for (const Submission& one : taken) {
+    while (!taken_.empty()) {
+      Submissions next;
+      next.splice(next.end(), taken_, taken_.begin());
+      const Submission& one = next.front();
       Result<OffsetRange> result = one.offsets;
       const auto flush = [&] {
         if (const Result<void> durable = make_durable(one); !durable) result = durable.error();
       };
       if (one.needs_flush && !guarded(flush)) result = Error(Errc::failed);
+      const bool was_handling = std::exchange(handling_, true);
       if (one.done && !one.refused) (void)guarded([&] { one.done(result); });
+      next.clear();  // the handler may own the Log
+      handling_ = was_handling;
     }
   }
 
-  bool runs_here() const noexcept { return runner_.runs_here(); }
-
- private:
   std::mutex completing_;  // taken before mutex_
   Runner runner_;
+  Submissions taken_;
+  bool handling_ = false;
   std::mutex mutex_;
   Submissions waiting_;
 };

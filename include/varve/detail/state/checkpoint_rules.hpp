@@ -39,6 +39,20 @@ inline Result<void> check_checkpoint_offset(const LogCore& core, const ManifestK
   return {};
 }
 
+// Whether a checkpoint at `offset` can keep the records from `keep_from` on. One beyond the end
+// keeps none. A replica has no such checkpoints.
+inline Result<void> check_checkpoint_keeps(const LogCore& core, Offset offset, Offset keep_from) {
+  const std::uint64_t first = std::max(keep_from.value, core.marks.start.load());
+  const std::uint64_t end = core.marks.end.load();
+  if (offset.value <= end || first >= end) return {};
+  return Error(Errc::invalid_argument,
+               "cannot store a checkpoint at offset " + std::to_string(offset.value) +
+                   " and keep the records from offset " + std::to_string(first) +
+                   ": the log ends at " + std::to_string(end) +
+                   ", and a checkpoint beyond the end drops all records; choose an offset up to "
+                   "the end, or leave CheckpointOptions::keep_from unset");
+}
+
 // Whether the log may start at `new_start`.
 inline Result<void> check_start_keeps_checkpoint(const LogCore& core, Offset new_start) {
   const auto checkpoint = core.checkpoint.get();

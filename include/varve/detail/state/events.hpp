@@ -64,12 +64,20 @@ inline constexpr auto records_skipped =
 inline constexpr auto checkpoint_stored =
     event("checkpoint_stored", LogLevel::info, "a checkpoint is complete and durable", "offset",
           "bytes", "took_seconds");
+inline constexpr auto checkpoint_beyond_end =
+    event("checkpoint_beyond_end", LogLevel::warn,
+          "a checkpoint above the end offset dropped all records, pinned ones too", "offset",
+          "begin_offset", "end_offset", "pinned_records");
 inline constexpr auto checkpoint_received =
     event("checkpoint_received", LogLevel::info, "a replica installed another replica's checkpoint",
           "offset", "bytes");
 inline constexpr auto checkpoint_damaged =
     event("checkpoint_damaged", LogLevel::error, "the checkpoint is missing or unreadable", "file",
           "category", "code", "error");
+inline constexpr auto subscription_failed =
+    event("subscription_failed", LogLevel::error,
+          "a subscription or replay has ended: its handler threw, or reading or restoring failed",
+          "next_offset", "category", "code", "error");
 inline constexpr auto clock_skew =
     event("clock_skew", LogLevel::warn,
           "the log's append time is ahead of the clock: the clock was ahead, or is behind now",
