@@ -62,8 +62,10 @@ class WatchedCredentials final : public WrappedCredentials<::grpc::ServerCredent
     const auto pem = self.tls_.pem();
     if (std::exchange(self.given_, pem) == pem) return GRPC_SSL_CERTIFICATE_CONFIG_RELOAD_UNCHANGED;
     const grpc_ssl_pem_key_cert_pair own{pem->key.c_str(), pem->certificate.c_str()};
-    *config = grpc_ssl_server_certificate_config_create(
-        pem->authority.empty() ? nullptr : pem->authority.c_str(), &own, 1);
+    // gRPC asserts that there are roots, also if it asks for no client certificate and never uses
+    // them. In any other case TlsWatch has an authority.
+    const std::string& roots = pem->authority.empty() ? pem->certificate : pem->authority;
+    *config = grpc_ssl_server_certificate_config_create(roots.c_str(), &own, 1);
     return GRPC_SSL_CERTIFICATE_CONFIG_RELOAD_NEW;
   }
 
