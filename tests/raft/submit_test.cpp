@@ -4,6 +4,7 @@
 #include <thread>
 
 #include "brokers.hpp"
+#include "varve/detail/base/dispose.hpp"
 
 namespace varve::test {
 namespace {
@@ -61,6 +62,56 @@ TEST_CASE("raft: append_async commits in the order of the calls, and ends at clo
   CHECK(comes_true([&] { return leader.log->end_offset() == Offset{65}; }));
   REQUIRE(leader.log->close());
   CHECK(fails_with(uncommitted.get(), Errc::indeterminate));
+}
+
+TEST_CASE("raft: calls act after earlier callback appends and submissions", "[raft][submit]") {
+  Hosts hosts;
+  hosts.all[0].background = GENERATE(Background::thread, Background::manual);
+  hosts.found();
+  REQUIRE(hosts.all[0].barrier());
+  Log& log = *hosts.all[0].log;
+  const Encoded one(Encoded::Pairs{{"a", "1"}});
+  const bool ends_with_submit = GENERATE(false, true);
+  const Offset end{ends_with_submit ? 40u : 41u};
+  for (Offset next; next < end; ++next) {
+    REQUIRE((next.value % 2 == 0 ? log.append_async(Record(), {}, {})
+                                 : log.submit(std::vector{one.batch()}, next, Ack::quorum)));
+  }
+  SECTION("append") { CHECK(append_text(log, "last").value() == end); }
+  SECTION("checkpoint") { CHECK(log.checkpoint(end, bytes("state"))); }
+  SECTION("read_barrier") { CHECK(log.read_barrier(std::chrono::seconds(30)).value() == end); }
+  SECTION("sync, also after a submission that is refused") {
+    REQUIRE(log.submit(std::vector{one.batch()}, {1000}, Ack::quorum));
+    REQUIRE(log.sync());
+    CHECK(log.durable_offset() == end);
+  }
+}
+
+TEST_CASE("raft: a handler on the node's thread may destroy the log and the node",
+          "[raft][submit]") {
+  Hosts hosts;
+  hosts.found();
+  Host& leader = hosts.all[0];
+  REQUIRE(leader.barrier());
+  const Encoded one(Encoded::Pairs{{"a", "1"}});
+  const Outcome<void> synced;
+  std::atomic<bool> returned = false;
+  const auto accepted =
+      one.submit(*leader.log, Ack::quorum, [&, report = synced.done()](const auto&) {
+        returned.wait(false);
+        (void)leader.log->append_async(Record(), {}, {});
+        const Result<void> result = leader.log->sync();
+        leader.stop();
+        report(result);
+      });
+  returned = true;
+  returned.notify_all();
+  REQUIRE(accepted);
+  CHECK(fails_with(synced.get(), std::errc::resource_deadlock_would_occur));
+  REQUIRE(detail::await_disposals());
+  const Log closed = open_log(leader.storage, read_only(with_app_codec()));
+  CHECK(closed.recovery().clean);
+  CHECK(closed.end_offset() == Offset{2});
 }
 
 TEST_CASE("raft: submit appends only on the leader, and only at the expected end",

@@ -148,7 +148,7 @@ void Log::Impl::stop_replicator() {
   if (replicator_stopped) return;
   // Otherwise the task writes them: Replicator::append_async may block until stop().
   if (!recorder.thread || async_queue.runs_here()) write_queued();
-  async_queue.await_results(deadline_after(std::chrono::seconds(2)));
+  (void)guarded([this] { async_queue.await_results(deadline_after(std::chrono::seconds(2))); });
   replicator_stopped = true;
   core->options.replicator->stop();
 }

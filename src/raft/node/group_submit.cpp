@@ -47,7 +47,9 @@ void GroupSubmissions::set_open(bool open) {
 }
 
 void GroupSubmissions::fail_queued() {
-  for (const Replica::Proposal& one : std::exchange(proposals_, {})) one.done(closed_error());
+  const auto round = std::exchange(round_, nullptr);
+  if (!round) return;
+  for (const Replica::Proposal& one : std::exchange(*round, {})) one.done(closed_error());
 }
 
 Result<OffsetRange> GroupSubmissions::append(const ReplicaEntry& batch, Ack ack) {
@@ -65,16 +67,21 @@ bool GroupSubmissions::queue_if_open(Replica::Proposal& proposal) {
   if (!open_) return false;
   // Whoever comes until the node's thread has looked goes along. Not posted later: stop() may
   // have answered by then, and this be gone.
-  if (proposals_.empty()) asio::post(core_.shared->io, [this] { take_proposals(); });
-  proposals_.push_back(std::move(proposal));
+  if (!round_) {
+    auto round = std::make_shared<std::vector<Replica::Proposal>>();
+    asio::post(core_.shared->io, [this, round] { take_proposals(*round); });
+    round_ = std::move(round);
+  }
+  round_->push_back(std::move(proposal));
   return true;
 }
 
-void GroupSubmissions::take_proposals() {
+void GroupSubmissions::take_proposals(std::vector<Replica::Proposal>& round) {
   std::vector<Replica::Proposal> proposals;
   {
     const std::lock_guard lock(mutex_);
-    proposals.swap(proposals_);
+    proposals.swap(round);
+    if (round_.get() == &round) round_ = nullptr;
   }
   propose(std::move(proposals));
 }

@@ -1,6 +1,7 @@
 // GroupSubmissions: carries appends and barriers from the hosts' threads to the node's thread.
 #pragma once
 
+#include <memory>
 #include <mutex>
 #include <vector>
 
@@ -31,6 +32,7 @@ class GroupSubmissions {
   bool post_if_open(auto job) {
     const std::lock_guard lock(mutex_);
     if (!open_) return false;
+    round_ = nullptr;  // later appends must not overtake the job
     asio::post(core_.shared->io, [this, job = std::move(job)]() mutable {
       core_.drive(job);
       core_.tell_changes(false);
@@ -40,13 +42,13 @@ class GroupSubmissions {
 
  private:
   bool queue_if_open(Replica::Proposal& proposal);
-  void take_proposals();
+  void take_proposals(std::vector<Replica::Proposal>& round);
   void propose(std::vector<Replica::Proposal> proposals);
 
   const GroupCore& core_;
   const GroupOrigin& origin_;
   std::mutex mutex_;
-  std::vector<Replica::Proposal> proposals_;  // until the node's thread has looked
+  std::shared_ptr<std::vector<Replica::Proposal>> round_;  // until the node's thread has looked
   bool open_ = false;
 };
 

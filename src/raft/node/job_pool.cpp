@@ -3,6 +3,8 @@
 #include <chrono>
 #include <utility>
 
+#include "varve/detail/base/thread_role.hpp"
+
 namespace varve::inline v0::raft {
 namespace {
 
@@ -128,6 +130,7 @@ void JobPool::run_next(std::unique_lock<std::mutex>& lock) {
 }
 
 void JobPool::work() {
+  const detail::ThreadRoleScope role(detail::ThreadRole::replicator);
   std::unique_lock lock(mutex_);
   while (!stopped_) {
     await_work(lock);

@@ -14,6 +14,7 @@
 #include "raft/node/group.hpp"
 #include "raft/node/node_control.hpp"
 #include "raft/node/shared.hpp"
+#include "varve/detail/base/dispose.hpp"
 #include "varve/detail/base/service_thread.hpp"
 
 namespace varve::inline v0::raft {
@@ -36,6 +37,7 @@ struct Node::Impl {
   void start() {
     shared.start();
     const auto run = [this] {
+      const detail::ThreadRoleScope role(detail::ThreadRole::replicator);
       for (;;) {
         try {
           shared.io.run();
@@ -99,7 +101,9 @@ Result<Node> Node::start(NodeOptions options) {
     // Threads and connections are this process's. What a child of it has is a copy, and stays as it
     // is.
     const std::shared_ptr<Impl> impl(new Impl(std::move(options)), [](const Impl* one) {
-      if (::getpid() == one->shared.process) delete one;
+      if (::getpid() != one->shared.process) return;
+      std::unique_ptr<const Impl> last(one);
+      if (detail::thread_role() == detail::ThreadRole::replicator) detail::dispose_later(last);
     });
     if (auto listening = impl->shared.mesh.listen(); !listening) return listening.error();
     impl->start();
