@@ -48,6 +48,19 @@ TEST_CASE("cluster clients: an event loop works at any node", "[cluster]") {
   stream::check_event_loop_clients(nodes[GENERATE(true, false) ? leader : other_than(leader)]);
 }
 
+TEST_CASE("cluster clients: calls keep their order, and handlers may own clients", "[cluster]") {
+  TestCluster nodes;
+  nodes.start();
+  for (const char* topic : {"t", "u"}) nodes[1].create_topic(topic).value();
+  nodes.settle();
+  const bool at_leader = GENERATE(true, false);
+  const auto node_for = [&](const char* topic) {
+    return at_leader ? nodes.leader(topic) : other_than(nodes.leader(topic));
+  };
+  stream::check_producer_order(nodes[node_for("t")], "t");
+  stream::check_handler_owns_clients(nodes[node_for("u")], "u");
+}
+
 TEST_CASE("cluster clients: records in flight survive their leader once and in order",
           "[cluster]") {
   TestCluster nodes;

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <algorithm>
+#include <atomic>
 #include <future>
 #include <memory>
 
@@ -75,6 +76,60 @@ inline void check_event_loop_clients(Broker& broker) {
   CHECK_FALSE(member->try_next().value());
   producer.append("t", {.value = bytes("last")}).value();
   CHECK(member->next(patience).value().value().record.offset == Offset{100});
+}
+
+// The topic has one partition and no records, or is created at its first use.
+inline void check_producer_order(Broker& broker, const std::string& topic) {
+  std::atomic<int> pending = 0;
+  Producer producer = broker.producer().value();
+  Strings sent;
+  for (const char call : std::string_view("ccscascsscbccsacc")) {
+    const Record record{.value = bytes(sent.emplace_back(std::to_string(sent.size())))};
+    if (call == 's') producer.send(topic, record).value();
+    if (call == 'a') producer.append(topic, record).value();
+    if (call == 'b') producer.append_batch(topic, {&record, 1}).value();
+    if (call != 'c') continue;
+    ++pending;
+    producer.append_async(topic, record, [&](const auto&) { --pending; }).value();
+  }
+  producer.flush().value();
+  CHECK(pending == 0);
+  Consumer consumer = broker.consumer({topic}).value();
+  CHECK(follow(consumer, sent.size()) == sent);
+}
+
+// The topic has one partition and no records.
+inline void check_handler_owns_clients(Broker& broker, const std::string& topic) {
+  struct Session {
+    Producer producer;
+    Consumer member;
+    ShareConsumer worker;
+    Transaction transaction;
+  };
+  Producer transactional = broker.producer({.transactional_id = "owned"}).value();
+  auto session = std::make_shared<Session>(Session{
+      broker.producer().value(), broker.consumer({topic}, {.group = "members"}).value(),
+      broker.share_consumer({topic}, {.group = "workers"}).value(), transactional.begin().value()});
+  transactional.send(topic, {.value = bytes("aborted")}).value();
+  session->producer.append(topic, {.value = bytes("a")}).value();
+  CHECK(follow(session->member, 1) == Strings{"a"});
+
+  std::future<Result<void>> flushed;
+  Producer& producer = session->producer;
+  auto end = [&topic, last = std::move(session),
+              report = handler_of(flushed)](const auto&) mutable {
+    (void)last->producer.send(topic, {.value = bytes("c")});
+    const Result<void> refused = last->producer.flush();
+    last.reset();
+    report(refused);
+  };
+  producer.append_async(topic, {.value = bytes("b")}, std::move(end)).value();
+  const Result<void> refused = get_in_time(flushed);
+  REQUIRE_FALSE(refused);
+  CHECK(refused.error().code() == std::errc::resource_deadlock_would_occur);
+  transactional.begin().value().commit().value();
+  Consumer consumer = broker.consumer({topic}).value();
+  CHECK(follow(consumer, 3) == Strings{"a", "b", "c"});
 }
 
 }  // namespace varve::stream

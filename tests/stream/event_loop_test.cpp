@@ -31,6 +31,42 @@ TEST_CASE("event loop: records are appended, followed and committed through call
   check_event_loop_clients(*rig.broker);
 }
 
+TEST_CASE("event loop: all kinds of append keep the order of the calls") {
+  Rig rig([](BrokerOptions& options) { options.auto_create_topics = true; });
+  if (GENERATE(true, false)) rig.create();
+  check_producer_order(*rig.broker, "t");
+}
+
+TEST_CASE("event loop: a handler may hold the last reference to any client") {
+  Rig rig;
+  rig.create();
+  check_handler_owns_clients(*rig.broker, "t");
+}
+
+TEST_CASE("event loop: a handler may hold the last reference to the broker") {
+  struct Application {
+    Broker broker;
+    Producer producer = broker.producer().value();
+  };
+  const auto volume = make_memory_volume();
+  auto application = std::make_shared<Application>(Application{Broker::open(volume).value()});
+  for (const char* topic : {"t", "other"}) application->broker.create_topic(topic).value();
+  Producer& producer = application->producer;
+  producer.send("t", {.value = bytes("batched")}).value();
+  std::future<Result<void>> ended;
+  auto end = [last = std::move(application), report = handler_of(ended)](const auto&) mutable {
+    last.reset();
+    report({});
+  };
+  // The second fails inside the call.
+  producer.append_async(GENERATE(as<std::string>(), "other", "no name"), {}, std::move(end))
+      .value();
+  get_in_time(ended).value();
+  Broker reopened = Broker::open(volume).value();
+  Consumer consumer = reopened.consumer({"t"}).value();
+  CHECK(follow(consumer, 1) == Strings{"batched"});
+}
+
 TEST_CASE("event loop: a stalled disk causes EAGAIN, and a new topic keeps the order") {
   const auto volume = std::make_shared<GatedVolume>();
   BrokerOptions options;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "stream/api/common.hpp"
+#include "varve/detail/base/never_destroyed.hpp"
 
 namespace varve::inline v0::stream {
 namespace {
@@ -101,8 +102,8 @@ class StreamCategory final : public std::error_category {
 }  // namespace
 
 const std::error_category& error_category() noexcept {
-  static const StreamCategory category;
-  return category;
+  static detail::NeverDestroyed<StreamCategory> category;
+  return *category;
 }
 
 std::error_code make_error_code(Errc code) noexcept {

@@ -1,5 +1,6 @@
 #include "stream/client/async_appends.hpp"
 
+#include <algorithm>
 #include <atomic>
 #include <thread>
 #include <utility>
@@ -9,6 +10,7 @@
 #include "stream/base/context.hpp"
 #include "stream/format/records.hpp"
 #include "varve/detail/base/guard.hpp"
+#include "varve/detail/base/thread_role.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {
@@ -29,7 +31,7 @@ class AsyncAppends::Call {
   Call(const Call&) = delete;
   Call& operator=(const Call&) = delete;
   ~Call() {
-    done_ = nullptr;  // it was refused
+    refused_ = true;
     finish(Error(Errc::none));
   }
 
@@ -44,8 +46,9 @@ class AsyncAppends::Call {
                                "after a handler has run, or raise ProducerOptions::async_bytes_max",
                                owner_.bytes_, limit));
     }
+    number_ = ++owner_.last_number_;
+    owner_.calls_.insert(owner_.calls_.end(), number_);
     owner_.bytes_ += bytes_;
-    ++owner_.calls_;
     in_flight_ = true;
     return {};
   }
@@ -55,18 +58,22 @@ class AsyncAppends::Call {
     if (!std::exchange(in_flight_, false)) return;
     std::unique_lock lock(owner_.mutex_);
     owner_.bytes_ -= bytes_;  // first, so that the handler can append again
+    owner_.note_sent(number_);
     lock.unlock();
+    // Also on the application's thread: the handler may own the Producer, which waits for it.
+    const detail::ThreadRoleScope role(
+        std::max(detail::thread_role(), detail::ThreadRole::service));
     const bool was_in_handler = std::exchange(in_append_handler, true);
     (void)detail::guarded([&] {
       if (!result && handler_thread_.load() == std::this_thread::get_id())
         refusal_ = result.error();
-      else if (done_)
+      else if (done_ && !refused_)
         done_(result);
     });
-    in_append_handler = was_in_handler;
     done_ = nullptr;
+    in_append_handler = was_in_handler;
     lock.lock();
-    --owner_.calls_;
+    owner_.calls_.erase(number_);
     owner_.ended_.notify_all();
   }
 
@@ -77,6 +84,8 @@ class AsyncAppends::Call {
     return std::move(refusal_);
   }
 
+  std::uint64_t number() const noexcept { return number_; }
+
   const Timestamp now;
 
  private:
@@ -85,7 +94,9 @@ class AsyncAppends::Call {
   AsyncAppends& owner_;
   const std::uint64_t bytes_;
   AppendHandler done_;
+  std::uint64_t number_ = 0;
   bool in_flight_ = false;
+  bool refused_ = false;
   std::atomic<std::thread::id> handler_thread_{in_append_handler ? std::this_thread::get_id()
                                                                  : std::thread::id()};
   Result<void> refusal_{};  // only for the thread of append()
@@ -94,7 +105,35 @@ class AsyncAppends::Call {
 void AsyncAppends::close() {
   std::unique_lock lock(mutex_);
   closing_ = true;
-  ended_.wait(lock, [&] { return calls_ == 0 && held_.empty(); });
+  ended_.wait(lock, [&] { return calls_.empty() && held_.empty(); });
+}
+
+Result<void> AsyncAppends::check_may_wait() {
+  if (!in_append_handler && detail::thread_role() != detail::ThreadRole::replicator) return {};
+  return Error(std::make_error_code(std::errc::resource_deadlock_would_occur),
+               "a handler cannot wait for the broker; use append_async, or make this call on "
+               "another thread");
+}
+
+Result<void> AsyncAppends::await_sent() {
+  if (!has_unsent_) return {};
+  VARVE_TRY(check_may_wait());
+  await_earlier(unsent_);
+  return {};
+}
+
+void AsyncAppends::await_handlers() { await_earlier(calls_); }
+
+void AsyncAppends::await_earlier(const Numbers& calls) {
+  std::unique_lock lock(mutex_);
+  ended_.wait(lock, [&, last = last_number_] { return calls.empty() || *calls.begin() > last; });
+}
+
+// Requires the lock.
+void AsyncAppends::note_sent(std::uint64_t number) noexcept {
+  if (unsent_.erase(number) == 0) return;
+  has_unsent_ = !unsent_.empty();
+  ended_.notify_all();
 }
 
 Result<void> AsyncAppends::append(std::string_view topic, const Record& record,
@@ -122,6 +161,8 @@ Result<void> AsyncAppends::start(std::string_view topic, const Record& record,
   }
   Held held{{}, call};
   held.record.add(record);
+  unsent_.insert(call->number());
+  has_unsent_ = true;
   if (earlier != held_.end()) {
     earlier->second.push_back(std::move(held));
     return {};
@@ -143,6 +184,7 @@ Result<void> AsyncAppends::produce(const TopicMetadata& topic, const Record& rec
                                    const std::shared_ptr<Call>& call) {
   VARVE_TRY_ASSIGN(const std::int32_t partition, partitioner_.choose(record, topic));
   VARVE_TRY_ASSIGN(Buffer batch, encode_batch({&record, 1}, call->now, {options_.compression}));
+  send_earlier_(topic.name, partition);
   service_.produce(make_produce_request({topic.name, partition}, std::move(batch), options_.ack),
                    [call, name = topic.name, partition](const ProduceResult& result) mutable {
                      if (!result.status.ok()) return call->finish(result.status.error());
@@ -175,6 +217,8 @@ void AsyncAppends::release_held(const std::string& topic, const TopicResult& res
     (void)detail::guarded(
         [&] { started = produce(*resolved.topic, *next.record.begin(), next.call); });
     if (!started) next.call->finish(std::move(started).error());
+    const std::lock_guard sent(mutex_);
+    note_sent(next.call->number());
   }
 }
 

@@ -11,6 +11,7 @@
 #include "stream/client/topic_replication.hpp"
 #include "stream/node/local_node.hpp"
 #include "stream/share/group_settings.hpp"
+#include "varve/detail/base/dispose.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {
@@ -23,6 +24,12 @@ std::int32_t partition_count_of(const TopicOptions& options) {
 
 Offset public_offset(std::int64_t offset) {
   return {static_cast<std::uint64_t>(std::max<std::int64_t>(offset, 0))};
+}
+
+// A producer that a handler has destroyed may still be flushing.
+Result<void> close_after_clients(Service& service) {
+  detail::await_disposals();
+  return service.close();
 }
 
 }  // namespace
@@ -50,7 +57,7 @@ Broker& Broker::operator=(Broker&& other) noexcept {
 
 Broker::~Broker() {
   if (service_ && service_->is_inherited()) abandon(service_);
-  if (service_) (void)detail::guarded([&] { (void)close(); });
+  detail::dispose(service_, [](Service& service) { (void)close_after_clients(service); });
 }
 
 TierMetrics Broker::tier_metrics() const {
@@ -59,7 +66,7 @@ TierMetrics Broker::tier_metrics() const {
 
 Result<void> Broker::close() {
   VARVE_TRY(service_->check_process());
-  return service_->close();
+  return close_after_clients(*service_);
 }
 
 Result<void> Broker::create_topic(std::string_view name, const TopicOptions& options) {

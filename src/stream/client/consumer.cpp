@@ -4,6 +4,7 @@
 
 #include "stream/base/context.hpp"
 #include "stream/client/consumer_impl.hpp"
+#include "varve/detail/base/dispose.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {
@@ -311,6 +312,7 @@ Consumer& Consumer::operator=(Consumer&& other) noexcept {
 }
 Consumer::~Consumer() {
   if (impl_ && impl_->service()->is_inherited()) abandon(impl_);
+  detail::dispose(impl_);
 }
 
 Result<std::optional<Message>> Consumer::next(Millis timeout) & {

@@ -72,10 +72,11 @@ Result<void> Consumer::Impl::commit_async(std::function<void(const Result<void>&
       done(result.error == Errc::none ? Result<void>() : commit_error(result.error, group));
     });
   };
+  const std::shared_ptr<Service> service = service_;  // `done` may destroy the consumer
   if (request.offsets.empty())
     finish({});
   else
-    service_->send(std::move(request), std::move(finish));
+    service->send(std::move(request), std::move(finish));
   return {};
 }
 

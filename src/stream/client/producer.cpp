@@ -6,6 +6,7 @@
 #include "stream/client/producer_impl.hpp"
 #include "stream/topic/topic_rules.hpp"
 #include "stream/topic/topic_settings.hpp"
+#include "varve/detail/base/dispose.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {
@@ -17,6 +18,12 @@ constexpr std::size_t in_flight_bytes_max = 16u << 20;
 
 Error transaction_ended() { return {Errc::invalid_txn_state, "the transaction has ended"}; }
 
+// In place, because its handlers may still call the Producer.
+void end_producer(std::shared_ptr<Producer::Impl>& impl) noexcept {
+  if (impl && impl->is_inherited()) abandon(impl);
+  detail::dispose(impl, [](Producer::Impl& producer) { producer.close(); });
+}
+
 }  // namespace
 
 Producer::Impl::Impl(std::shared_ptr<Service> service, ProducerOptions options)
@@ -24,8 +31,20 @@ Producer::Impl::Impl(std::shared_ptr<Service> service, ProducerOptions options)
       options_(std::move(options)),
       transaction_{options_.transactional_id} {}
 
-Producer::Impl::~Impl() {
-  (void)detail::guarded([&] { (void)flush(); });
+void Producer::Impl::close() {
+  async_.close();
+  (void)flush();
+}
+
+Result<std::unique_lock<std::mutex>> Producer::Impl::enter() {
+  VARVE_TRY(service_->check_process());
+  VARVE_TRY(async_.await_sent());
+  std::unique_lock lock(mutex_);
+  if (abandoned_) {
+    abandoned_ = false;
+    (void)roll_back(nullptr);
+  }
+  return lock;
 }
 
 Error Producer::Impl::error_of(Errc code, std::string context) const {
@@ -55,13 +74,19 @@ Result<std::pair<Producer::Impl::Topic*, std::int32_t>> Producer::Impl::route(
     return Error(Errc::invalid_txn_state, "call begin() first: the producer is transactional");
   TopicPtr metadata = service_->catalog().topic(name);
   if (!metadata) {
+    VARVE_TRY(AsyncAppends::check_may_wait());
     const auto resolved = wait_for<TopicResult>([&](auto done) {
       service_->catalog().resolve_topic(std::string(name), true, std::move(done));
     });
     VARVE_TRY(resolved.status.result());
     metadata = resolved.topic;
   }
-  Topic& topic = topics_[metadata->name];
+  auto known = topics_.find(metadata->name);
+  if (known == topics_.end()) {
+    const std::lock_guard batches(batches_mutex_);
+    known = topics_.try_emplace(metadata->name).first;
+  }
+  Topic& topic = known->second;
   if (topic.metadata != metadata) {
     VARVE_TRY_ASSIGN(const auto settings,
                      resolve_settings(metadata->config, service_->options(), any_replicas));
@@ -114,9 +139,13 @@ void Producer::Impl::note_error(const Error& error) {
   if (!in_flight_->error) in_flight_->error = error;
 }
 
-void Producer::Impl::reserve(std::size_t bytes) {
+void Producer::Impl::await_room() {
   std::unique_lock lock(in_flight_->mutex);
   in_flight_->changed.wait(lock, [&] { return in_flight_->bytes < in_flight_bytes_max; });
+}
+
+void Producer::Impl::reserve(std::size_t bytes) {
+  const std::lock_guard lock(in_flight_->mutex);
   in_flight_->bytes += bytes;
 }
 
@@ -136,6 +165,7 @@ std::future<ProduceResult> Producer::Impl::start_append(TopicPartition to, Batch
     }
     tell(std::move(result));
   };
+  await_room();
   reserve(size);
   if (request) {
     service_->produce(*std::move(request), std::move(done));
@@ -160,7 +190,16 @@ void Producer::Impl::write(TopicPartition to, BatchBuilder& builder) {
   });
 }
 
+void Producer::Impl::write_batch_of(const std::string& topic, std::int32_t partition) {
+  const std::lock_guard batches(batches_mutex_);
+  const auto known = topics_.find(topic);
+  if (known == topics_.end()) return;
+  const auto batch = known->second.batches.find(partition);
+  if (batch != known->second.batches.end()) write({topic, partition}, batch->second);
+}
+
 void Producer::Impl::write_all() {
+  const std::lock_guard batches(batches_mutex_);
   if (buffered_bytes_ == 0) return;
   std::vector<TopicPartition> partitions;
   for (const auto& [name, topic] : topics_) {
@@ -172,11 +211,11 @@ void Producer::Impl::write_all() {
 }
 
 Result<void> Producer::Impl::send(std::string_view name, const Record& record) {
-  VARVE_TRY(service_->check_process());
-  const std::lock_guard lock(mutex_);
+  VARVE_TRY_ASSIGN(const auto lock, enter());
   VARVE_TRY_ASSIGN(const auto target, route(name, record));
   if (!in_transaction_) senders_.insert(std::this_thread::get_id());
   Topic& topic = *target.first;
+  std::unique_lock batches(batches_mutex_);
   BatchBuilder& builder = topic.batches[target.second];
   if (builder.size_bytes() + BatchBuilder::bytes_max(record) > topic.batch_bytes)
     write({topic.metadata->name, target.second}, builder);
@@ -184,12 +223,15 @@ Result<void> Producer::Impl::send(std::string_view name, const Record& record) {
   builder.add(record, now());
   buffered_bytes_ += builder.size_bytes() - before;
   if (buffered_bytes_ > buffered_bytes_max) write_all();
+  const bool is_new_batch = builder.count() <= 1;
+  batches.unlock();
+  if (is_new_batch && AsyncAppends::check_may_wait()) await_room();
   return {};
 }
 
 Result<Location> Producer::Impl::append(std::string_view name, const Record& record) {
-  VARVE_TRY(service_->check_process());
-  std::unique_lock lock(mutex_);
+  VARVE_TRY(AsyncAppends::check_may_wait());
+  VARVE_TRY_ASSIGN(auto lock, enter());
   VARVE_TRY_ASSIGN(const auto target, route(name, record));
   BatchBuilder builder;
   builder.add(record, now());
@@ -206,7 +248,7 @@ Result<Location> Producer::Impl::append(std::string_view name, const Record& rec
 
 Result<std::vector<Location>> Producer::Impl::append_batch(std::string_view name,
                                                            std::span<const Record> records) {
-  VARVE_TRY(service_->check_process());
+  VARVE_TRY(AsyncAppends::check_may_wait());
   struct Part {
     BatchBuilder builder{};
     std::future<ProduceResult> stored{};
@@ -214,7 +256,7 @@ Result<std::vector<Location>> Producer::Impl::append_batch(std::string_view name
   };
   std::map<std::uint32_t, Part> parts;
   std::vector<Location> locations;  // at first, with offsets within their parts
-  std::unique_lock lock(mutex_);
+  VARVE_TRY_ASSIGN(auto lock, enter());
   for (const Record& record : records) {
     VARVE_TRY_ASSIGN(const auto target, route(name, record));
     const auto partition = static_cast<std::uint32_t>(target.second);
@@ -259,7 +301,9 @@ Result<void> Producer::Impl::drain() {
 // A batch may hold records of any sender, and none of them must take its loss for success.
 Result<void> Producer::Impl::flush() {
   VARVE_TRY(service_->check_process());
-  const std::lock_guard lock(mutex_);
+  VARVE_TRY(AsyncAppends::check_may_wait());
+  async_.await_handlers();
+  VARVE_TRY_ASSIGN(const auto lock, enter());
   const std::thread::id caller = std::this_thread::get_id();
   if (const auto drained = drain(); !drained) {
     senders_.insert(caller);
@@ -272,8 +316,7 @@ Result<void> Producer::Impl::flush() {
 }
 
 Result<void> Producer::Impl::begin() {
-  VARVE_TRY(service_->check_process());
-  const std::lock_guard lock(mutex_);
+  VARVE_TRY_ASSIGN(const auto lock, enter());
   if (options_.transactional_id.empty())
     return Error(Errc::invalid_txn_state, "set ProducerOptions::transactional_id");
   if (in_transaction_) return Error(Errc::invalid_txn_state, "a transaction is already open");
@@ -343,15 +386,12 @@ Result<void> Producer::Impl::end(bool commit) {
 Producer::Producer(std::shared_ptr<Impl> impl) noexcept : impl_(std::move(impl)) {}
 Producer::Producer(Producer&&) noexcept = default;
 Producer& Producer::operator=(Producer&& other) noexcept {
-  // First, because its handlers may still call this Producer.
-  if (this != &other && impl_ && !impl_->is_inherited()) impl_->async().close();
-  const Producer replaced(std::exchange(impl_, std::move(other.impl_)));
+  if (this == &other) return *this;
+  end_producer(impl_);
+  impl_ = std::move(other.impl_);
   return *this;
 }
-Producer::~Producer() {
-  if (impl_ && impl_->is_inherited()) abandon(impl_);
-  if (impl_) impl_->async().close();
-}
+Producer::~Producer() { end_producer(impl_); }
 
 Result<Location> Producer::append(std::string_view topic, const Record& record) {
   return impl_->append(topic, record);
@@ -362,7 +402,8 @@ Result<std::vector<Location>> Producer::append_batch(std::string_view topic,
 }
 Result<void> Producer::append_async(std::string_view topic, const Record& record,
                                     AppendHandler done) {
-  return impl_->async().append(topic, record, std::move(done));
+  const std::shared_ptr<Impl> impl = impl_;  // `done` may destroy this Producer inside the call
+  return impl->async().append(topic, record, std::move(done));
 }
 Result<void> Producer::send(std::string_view topic, const Record& record) {
   return impl_->send(topic, record);
@@ -379,7 +420,8 @@ Transaction::Transaction(std::shared_ptr<Producer::Impl> producer) noexcept
 Transaction::Transaction(Transaction&&) noexcept = default;
 Transaction::~Transaction() {
   if (producer_ && producer_->is_inherited()) abandon(producer_);
-  if (producer_) (void)detail::guarded([&] { (void)abort(); });
+  if (producer_) producer_->abandon_transaction();
+  detail::dispose(producer_, [](Producer::Impl& producer) { producer.abort_abandoned(); });
 }
 
 Result<void> Transaction::commit() {

@@ -1,6 +1,7 @@
 // The state of a Producer and of its transaction.
 #pragma once
 
+#include <atomic>
 #include <condition_variable>
 #include <future>
 #include <map>
@@ -27,10 +28,11 @@ struct Producer::Impl {
   Impl(std::shared_ptr<Service> service, ProducerOptions options);
   Impl(const Impl&) = delete;
   Impl& operator=(const Impl&) = delete;
-  ~Impl();
 
   // Gets the next epoch of the transactional id, if there is one.
   Result<void> init();
+  // Waits for the handlers of append_async(), and flushes.
+  void close();
 
   Result<Location> append(std::string_view topic, const Record& record);
   Result<std::vector<Location>> append_batch(std::string_view topic,
@@ -42,6 +44,9 @@ struct Producer::Impl {
   Result<void> begin();
   Result<void> commit(Consumer::Impl* consumer);
   Result<void> abort(Consumer::Impl* consumer);
+  // Has the next call, or abort_abandoned(), abort the transaction. Does not wait.
+  void abandon_transaction() noexcept { abandoned_ = true; }
+  void abort_abandoned() { (void)enter(); }
 
   bool is_inherited() const noexcept { return service_->is_inherited(); }
 
@@ -61,15 +66,21 @@ struct Producer::Impl {
     std::optional<Status> transaction_error;  // the first of an append in a transaction
   };
 
+  // Takes the lock, after all that earlier calls have left to do.
+  Result<std::unique_lock<std::mutex>> enter();
+  // These do not wait for the broker outside a transaction. write() requires batches_mutex_.
+  void write_batch_of(const std::string& topic, std::int32_t partition);
+  void write(TopicPartition to, BatchBuilder& builder);
+  Result<ProduceRequest> seal(TopicPartition to, BatchBuilder& builder);
+  void reserve(std::size_t bytes);
+  void note_error(const Error& error);
+
   // The members below require the lock.
   Result<std::pair<Topic*, std::int32_t>> route(std::string_view name, const Record& record);
   Result<void> enlist(std::vector<TopicPartition> partitions);
-  Result<ProduceRequest> seal(TopicPartition to, BatchBuilder& builder);
-  void reserve(std::size_t bytes);
+  void await_room();
   std::future<ProduceResult> start_append(TopicPartition to, BatchBuilder& builder);
-  void write(TopicPartition to, BatchBuilder& builder);
   void write_all();
-  void note_error(const Error& error);
   Result<void> drain();
   Result<void> roll_back(Consumer::Impl* consumer);
   Result<void> commit_offsets(Consumer::Impl& consumer);
@@ -80,9 +91,15 @@ struct Producer::Impl {
   const std::shared_ptr<Service> service_;
   ProducerOptions options_;
   SharedPartitioner partitioner_{std::move(options_.partitioner)};
-  AsyncAppends async_{*service_, options_, partitioner_};
+  AsyncAppends async_{*service_, options_, partitioner_,
+                      [this](const std::string& topic, std::int32_t partition) {
+                        write_batch_of(topic, partition);
+                      }};
 
   std::mutex mutex_;  // the broker's threads never take it
+  // For the batches, and to add a topic. Taken after mutex_, or alone by append_async(). Recursive,
+  // because the broker may call a handler inside produce().
+  std::recursive_mutex batches_mutex_;
   std::map<std::string, Topic, std::less<>> topics_;
   std::size_t buffered_bytes_ = 0;
   const std::shared_ptr<InFlight> in_flight_ = std::make_shared<InFlight>();
@@ -91,6 +108,7 @@ struct Producer::Impl {
 
   TransactionRef transaction_;
   bool in_transaction_ = false;
+  std::atomic<bool> abandoned_{false};
   bool begun_ = false;            // the coordinator knows of the transaction
   bool needs_init_ = false;       // after an error, the sequences are unknown
   std::optional<Error> failure_;  // of a record of the transaction

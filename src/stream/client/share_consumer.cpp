@@ -7,6 +7,7 @@
 
 #include "stream/base/context.hpp"
 #include "stream/client/acquired_records.hpp"
+#include "varve/detail/base/dispose.hpp"
 #include "varve/stream/broker.hpp"
 
 namespace varve::inline v0::stream {
@@ -208,7 +209,7 @@ ShareConsumer& ShareConsumer::operator=(ShareConsumer&& other) noexcept {
 }
 ShareConsumer::~ShareConsumer() {
   if (impl_ && impl_->service().is_inherited()) abandon(impl_);
-  if (impl_) (void)detail::guarded([&] { impl_->leave(); });
+  detail::dispose(impl_, [](Impl& consumer) { consumer.leave(); });
 }
 
 Result<std::optional<SharedMessage>> ShareConsumer::next(Millis timeout) & {

@@ -3,6 +3,7 @@
 #include "stream/base/executor.hpp"
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/per_process.hpp"
+#include "varve/detail/base/thread_role.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {
@@ -48,6 +49,7 @@ class Wakeup::Waiter : public std::enable_shared_from_this<Waiter> {
   // Only the first call that is due reaches the handler.
   Executor::Timer call_at(Clock::time_point when) {
     return timers_.at(when, [self = shared_from_this()] {
+      const detail::ThreadRoleScope role(detail::ThreadRole::application);
       const std::lock_guard lock(self->calling_);
       if (const WatchHandler ready = self->take()) ready({});
     });

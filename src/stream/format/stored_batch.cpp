@@ -7,6 +7,7 @@
 #include "stream/format/records.hpp"
 #include "varve/batch_compactor.hpp"
 #include "varve/detail/base/endian.hpp"
+#include "varve/detail/base/never_destroyed.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/stream/codec.hpp"
 
@@ -245,8 +246,8 @@ class StoredBatchCodec final : public Codec {
 }  // namespace
 
 std::shared_ptr<const Codec> batch_codec() {
-  static const auto codec = std::make_shared<const StoredBatchCodec>();
-  return codec;
+  static detail::NeverDestroyed codec(std::make_shared<const StoredBatchCodec>());
+  return *codec;
 }
 
 EncodedBatch StoredBatch::encoded() const {
