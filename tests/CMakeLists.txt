@@ -58,6 +58,10 @@ if(TARGET varve_raft AND (NOT VARVE_TEST_FOLDERS OR "processes" IN_LIST VARVE_TE
   add_subdirectory(processes)
 endif()
 
+if(NOT VARVE_TEST_FOLDERS OR "lifetimes" IN_LIST VARVE_TEST_FOLDERS)
+  add_subdirectory(lifetimes)
+endif()
+
 find_package(Catch2 REQUIRED)
 include(Catch)
 

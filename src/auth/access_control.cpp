@@ -10,6 +10,7 @@
 #include "options/checks.hpp"
 #include "stream/api/service.hpp"
 #include "stream/base/features.hpp"
+#include "varve/detail/base/dispose.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/stream/broker.hpp"
 
@@ -81,7 +82,7 @@ Result<std::shared_ptr<AccessControl>> AccessControl::open(stream::Broker& broke
 }
 
 AccessControl::AccessControl(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
-AccessControl::~AccessControl() = default;
+AccessControl::~AccessControl() { detail::dispose(impl_); }
 
 void AccessControl::Impl::refresh() {
   if (!replicated || revision == service->catalog().values_revision()) return;

@@ -5,6 +5,8 @@
 #include <openssl/hmac.h>
 #include <sys/random.h>
 
+#include "varve/detail/base/keep_openssl.hpp"
+
 namespace varve::inline v0::auth {
 namespace {
 

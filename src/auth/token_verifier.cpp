@@ -9,6 +9,7 @@
 #include "auth/jwt.hpp"
 #include "auth/key_source.hpp"
 #include "options/checks.hpp"
+#include "varve/detail/base/dispose.hpp"
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/service_thread.hpp"
 #include "varve/detail/base/try.hpp"
@@ -179,7 +180,7 @@ Result<std::shared_ptr<TokenVerifier>> TokenVerifier::open(TokenOptions options)
 }
 
 TokenVerifier::TokenVerifier(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
-TokenVerifier::~TokenVerifier() = default;
+TokenVerifier::~TokenVerifier() { detail::dispose(impl_); }
 
 void TokenVerifier::check(std::string_view token, std::function<void(TokenCheck)> done) {
   impl_->check(token, std::move(done));

@@ -5,6 +5,7 @@
 
 #include "codec_error.hpp"
 #include "varve/compress/codecs.hpp"
+#include "varve/detail/base/never_destroyed.hpp"
 
 namespace varve::inline v0::compress {
 namespace {
@@ -115,8 +116,8 @@ class Gzip final : public Codec {
 }  // namespace
 
 std::shared_ptr<const Codec> gzip() {
-  static const auto codec = std::make_shared<const Gzip>();
-  return codec;
+  static detail::NeverDestroyed codec(std::make_shared<const Gzip>());
+  return *codec;
 }
 
 }  // namespace varve::inline v0::compress

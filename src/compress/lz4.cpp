@@ -5,6 +5,7 @@
 #include "codec_error.hpp"
 #include "context_pool.hpp"
 #include "varve/compress/codecs.hpp"
+#include "varve/detail/base/never_destroyed.hpp"
 
 namespace varve::inline v0::compress {
 namespace {
@@ -98,8 +99,8 @@ class Lz4 final : public Codec {
 }  // namespace
 
 std::shared_ptr<const Codec> lz4() {
-  static const auto codec = std::make_shared<const Lz4>();
-  return codec;
+  static detail::NeverDestroyed codec(std::make_shared<const Lz4>());
+  return *codec;
 }
 
 }  // namespace varve::inline v0::compress

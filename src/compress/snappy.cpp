@@ -5,6 +5,7 @@
 
 #include "codec_error.hpp"
 #include "varve/compress/codecs.hpp"
+#include "varve/detail/base/never_destroyed.hpp"
 
 namespace varve::inline v0::compress {
 namespace {
@@ -92,8 +93,8 @@ class Snappy final : public Codec {
 }  // namespace
 
 std::shared_ptr<const Codec> snappy() {
-  static const auto codec = std::make_shared<const Snappy>();
-  return codec;
+  static detail::NeverDestroyed codec(std::make_shared<const Snappy>());
+  return *codec;
 }
 
 }  // namespace varve::inline v0::compress

@@ -6,6 +6,7 @@
 #include "codec_error.hpp"
 #include "context_pool.hpp"
 #include "varve/compress/codecs.hpp"
+#include "varve/detail/base/never_destroyed.hpp"
 
 namespace varve::inline v0::compress {
 namespace {
@@ -57,8 +58,8 @@ class Zstd final : public Codec {
 }  // namespace
 
 std::shared_ptr<const Codec> zstd() {
-  static const auto codec = std::make_shared<const Zstd>();
-  return codec;
+  static detail::NeverDestroyed codec(std::make_shared<const Zstd>());
+  return *codec;
 }
 
 }  // namespace varve::inline v0::compress

@@ -7,6 +7,8 @@
 #include <climits>
 #include <string>
 
+#include "varve/detail/base/keep_openssl.hpp"
+
 namespace varve::inline v0::encrypt {
 namespace {
 

@@ -13,6 +13,7 @@
 #include "grpc/failure.hpp"
 #include "grpc/wire.hpp"
 #include "net/address.hpp"
+#include "varve/detail/base/keep_openssl.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/v1/broker.pb.h"
 

@@ -4,6 +4,7 @@
 
 #include "net/log_event.hpp"
 #include "net/tls_context.hpp"
+#include "varve/detail/base/thread_role.hpp"
 
 namespace varve::inline v0::grpc {
 
@@ -46,6 +47,7 @@ std::optional<CertificateIdentity> Context::identify(const std::string& certific
 void Context::report(LogLevel level, std::string_view name,
                      std::initializer_list<LogField> fields) {
   if (const std::lock_guard lock(mutex_); !reports_.try_spend(SteadyClock::now())) return;
+  const detail::ThreadRoleScope role(detail::ThreadRole::service);  // stop() waits for this thread
   net::log_event(options.logger.get(), level, name, fields);
 }
 

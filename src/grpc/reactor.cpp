@@ -13,6 +13,7 @@
 #include "grpc/wire.hpp"
 #include "net/log_event.hpp"
 #include "varve/detail/base/guard.hpp"
+#include "varve/detail/base/thread_role.hpp"
 
 namespace varve::inline v0::grpc {
 namespace {
@@ -190,6 +191,8 @@ class Reactor final : public Call,
 
   // Reports a unary call, or one response of a stream.
   void note_exchange(grpc_status_code code) noexcept {
+    const detail::ThreadRoleScope role(
+        detail::ThreadRole::service);  // stop() waits for this thread
     const auto now = SteadyClock::now();
     const auto latency = now - std::exchange(started_, now);
     if (const auto& observer = context.options.observer)

@@ -4,6 +4,7 @@
 
 #include "http/gateway.hpp"
 #include "http/json_connection.hpp"
+#include "varve/detail/base/dispose.hpp"
 
 namespace varve::inline v0::http {
 
@@ -30,8 +31,11 @@ Result<JsonServer> JsonServer::start(stream::Broker& broker, const JsonServerOpt
 
 JsonServer::JsonServer(std::unique_ptr<Impl> impl) noexcept : impl_(std::move(impl)) {}
 JsonServer::JsonServer(JsonServer&&) noexcept = default;
-JsonServer& JsonServer::operator=(JsonServer&&) noexcept = default;
-JsonServer::~JsonServer() = default;
+JsonServer& JsonServer::operator=(JsonServer&& other) noexcept {
+  const JsonServer replaced(std::exchange(impl_, std::move(other.impl_)));
+  return *this;
+}
+JsonServer::~JsonServer() { detail::dispose(impl_); }
 
 void JsonServer::stop() noexcept {  // NOLINT(bugprone-exception-escape)
   if (impl_) impl_->gateway.stop();

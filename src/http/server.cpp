@@ -6,6 +6,7 @@
 #include "http/gateway.hpp"
 #include "http/http_connection.hpp"
 #include "net/address.hpp"
+#include "varve/detail/base/dispose.hpp"
 
 namespace varve::inline v0::http {
 namespace {
@@ -63,8 +64,11 @@ Result<Server> Server::start(stream::Broker& broker, const ServerOptions& option
 
 Server::Server(std::unique_ptr<Impl> impl) noexcept : impl_(std::move(impl)) {}
 Server::Server(Server&&) noexcept = default;
-Server& Server::operator=(Server&&) noexcept = default;
-Server::~Server() = default;
+Server& Server::operator=(Server&& other) noexcept {
+  const Server replaced(std::exchange(impl_, std::move(other.impl_)));
+  return *this;
+}
+Server::~Server() { detail::dispose(impl_); }
 
 void Server::stop() noexcept {  // NOLINT(bugprone-exception-escape)
   if (!impl_) return;

@@ -9,6 +9,7 @@
 #include "kafka/handlers/features.hpp"
 #include "kafka/handlers/support.hpp"
 #include "kafka/wire/apis.hpp"
+#include "varve/detail/base/never_destroyed.hpp"
 
 namespace varve::inline v0::kafka {
 namespace {
@@ -107,7 +108,7 @@ std::shared_ptr<Call> make_call_of(Call::Setup setup) {
 }  // namespace
 
 std::span<const ApiEntry> api_table() {
-  static const std::vector<ApiEntry> table = [] {
+  static detail::NeverDestroyed table([] {
     std::vector<ApiEntry> entries;
     const auto add = [&]<class Request>(std::type_identity<Request>) {
       entries.push_back({Request::api, make_call_of<TypedCall<Request>>});
@@ -115,8 +116,8 @@ std::span<const ApiEntry> api_table() {
     wire::Requests::for_each(add);
     wire::RequestList<wire::VarveBackupRequest, wire::VarveSearchRequest>::for_each(add);
     return entries;
-  }();
-  return table;
+  }());
+  return *table;
 }
 
 const ApiEntry* find_api(int key) {

@@ -1,10 +1,13 @@
 #include "kafka/client_quotas.hpp"
 
+#include "varve/detail/base/never_destroyed.hpp"
+
 namespace varve::inline v0::kafka {
 
 std::shared_ptr<ClientQuotas> ClientQuotas::of(const stream::Catalog& catalog) {
   static std::mutex mutex;
-  static std::map<const stream::Catalog*, std::weak_ptr<ClientQuotas>> all;
+  static detail::NeverDestroyed<std::map<const stream::Catalog*, std::weak_ptr<ClientQuotas>>> kept;
+  auto& all = *kept;
   const std::lock_guard lock(mutex);
   std::erase_if(all, [](const auto& entry) { return entry.second.expired(); });
   auto quotas = all[&catalog].lock();

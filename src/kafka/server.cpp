@@ -17,6 +17,7 @@
 #include "net/tls_watch.hpp"
 #include "options/checks.hpp"
 #include "stream/base/memory_shares.hpp"
+#include "varve/detail/base/dispose.hpp"
 #include "varve/detail/base/service_thread.hpp"
 #include "varve/detail/base/try.hpp"
 
@@ -188,8 +189,11 @@ Result<Server> Server::start(stream::Broker& broker, ServerOptions options) {
 
 Server::Server(std::unique_ptr<Impl> impl) noexcept : impl_(std::move(impl)) {}
 Server::Server(Server&&) noexcept = default;
-Server& Server::operator=(Server&&) noexcept = default;
-Server::~Server() = default;
+Server& Server::operator=(Server&& other) noexcept {
+  const Server replaced(std::exchange(impl_, std::move(other.impl_)));
+  return *this;
+}
+Server::~Server() { detail::dispose(impl_); }
 
 void Server::stop() noexcept {
   if (impl_) impl_->stop();

@@ -17,6 +17,7 @@
 #include "net/socket.hpp"
 #include "net/tls_context.hpp"
 #include "varve/detail/base/guard.hpp"
+#include "varve/detail/base/keep_openssl.hpp"
 
 namespace varve::inline v0::net {
 namespace {
@@ -25,6 +26,18 @@ constexpr std::size_t parts_per_write = 64;  // Asio's limit for one system call
 constexpr std::size_t tls_write_bytes = std::size_t{64} << 10;
 constexpr std::size_t tls_buffer_kept_bytes = std::size_t{16} << 10;
 constexpr std::chrono::milliseconds linger_max{2000};
+
+// Asio creates these at their first use. Created before the application's globals, they are
+// destroyed after them.
+[[gnu::constructor(102)]] void create_asio_statics() {
+  const asio::ssl::detail::openssl_init<> init;  // its end unloads OpenSSL's configuration
+  (void)asio::system_category();
+  (void)asio::error::get_netdb_category();
+  (void)asio::error::get_addrinfo_category();
+  (void)asio::error::get_misc_category();
+  (void)asio::error::get_ssl_category();
+  (void)asio::ssl::error::get_stream_category();
+}
 
 // Explains why the certificate under verification is rejected.
 std::string describe(X509_STORE_CTX& checked, const std::string& host) {

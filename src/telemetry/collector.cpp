@@ -11,6 +11,7 @@
 
 #include "options/text_encoding.hpp"
 #include "varve/detail/base/guard.hpp"
+#include "varve/detail/base/keep_openssl.hpp"
 #include "varve/version.hpp"
 
 namespace varve::inline v0::telemetry {

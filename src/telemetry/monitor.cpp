@@ -10,6 +10,7 @@
 #include "telemetry/broker_metrics.hpp"
 #include "telemetry/request_metrics.hpp"
 #include "telemetry/tracer.hpp"
+#include "varve/detail/base/dispose.hpp"
 #include "varve/detail/base/guard.hpp"
 
 namespace varve::inline v0::telemetry {
@@ -34,6 +35,7 @@ class BrokerMonitor final : public Monitor {
   BrokerMonitor(std::weak_ptr<stream::Service> service, MetricsOptions options,
                 std::unique_ptr<Tracer> tracer)
       : service_(std::move(service)), options_(options), tracer_(std::move(tracer)) {}
+  ~BrokerMonitor() override { detail::dispose(tracer_); }
 
   void completed(const stream::CompletedRequest& request) noexcept override {
     detail::guarded([&] {
@@ -81,7 +83,7 @@ class BrokerMonitor final : public Monitor {
   // Weak, because a gateway may release the monitor on a thread of the broker.
   const std::weak_ptr<stream::Service> service_;
   const MetricsOptions options_;
-  const std::unique_ptr<Tracer> tracer_;  // null if tracing is off
+  std::unique_ptr<Tracer> tracer_;  // null if tracing is off
   std::atomic<bool> identified_{false};
   RequestMetrics requests_;
   mutable std::mutex mutex_;

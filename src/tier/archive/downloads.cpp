@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "tier/store/text.hpp"
+#include "varve/detail/base/dispose.hpp"
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
@@ -40,13 +41,18 @@ Result<void> download_into(const Download& download, StorageFile& file,
   return file.resize(expected);
 }
 
+thread_local const Downloads* downloads_here = nullptr;
+
 }  // namespace
 
 Cache::Cache(CacheOptions options) {
   if (!options.storage) options.storage = make_memory_storage();
   downloads_ = std::make_unique<Downloads>(std::move(options));
 }
-Cache::~Cache() = default;
+// Elsewhere it waits: a broker relies on no `ready` running after this.
+Cache::~Cache() {
+  if (downloads_here == downloads_.get()) detail::dispose_later(downloads_);
+}
 CacheStatistics Cache::statistics() const { return downloads_->statistics(); }
 
 Downloads::Downloads(CacheOptions options) : options_(std::move(options)) {}
@@ -170,6 +176,7 @@ Result<void> Downloads::start_worker() {
 }
 
 void Downloads::work() {
+  downloads_here = this;
   const std::stop_token stop = stop_.get_token();
   std::unique_lock lock(mutex_);
   for (;;) {
@@ -200,10 +207,11 @@ void Downloads::run(Entry& entry, std::unique_lock<std::mutex>& lock, const std:
   }
   entry.result = std::move(result);
   entry.keep_until = Clock::now() + recent;
-  const auto waiters = std::move(entry.waiters);
+  auto waiters = std::move(entry.waiters);
   changed_.notify_all();
   lock.unlock();
   for (const auto& ready : waiters) (void)detail::guarded(ready);
+  waiters.clear();  // they may own readers, which take the lock
   lock.lock();
 }
 

@@ -10,6 +10,7 @@
 
 #include "tier/store/text.hpp"
 #include "varve/detail/base/guard.hpp"
+#include "varve/detail/base/keep_openssl.hpp"
 #include "varve/version.hpp"
 
 namespace varve::inline v0::tier {

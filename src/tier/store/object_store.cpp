@@ -10,6 +10,7 @@
 #include <fmt/format.h>
 
 #include "tier/store/text.hpp"
+#include "varve/detail/base/keep_openssl.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::tier {
