@@ -32,7 +32,12 @@
 namespace varve::inline v0 {
 
 // The log. All members may be called from any thread, also while another one calls close(): they
-// finish or answer Errc::closed. Moving and destroying must not run beside anything.
+// finish or answer Errc::closed. Moving and destroying must not run beside anything, but a handler
+// of append_async() or submit() may destroy the Log.
+//
+// Calls act after the appends that append_async() and submit() have accepted, without waiting for
+// their handlers. On a replica they wait for the replicator, or return EDEADLK on its own thread;
+// the offsets, segments(), find() and reader() of a replica do not wait.
 //
 // After fork() a Log belongs to the parent: in the child, appends answer Errc::closed, and
 // destroying it does nothing to the log. Call nothing else there: another thread may have held a
@@ -91,15 +96,15 @@ class VARVE_EXPORT Log {
   Result<OffsetRange> append(std::span<const Record> records, AppendOptions options = {});
 
   // Like append(), but copies the records and returns without waiting for the disk or for replicas.
-  // A background thread appends them, in the order of these calls. Until `done` is called they may
-  // not be in the log: append(), sync() and end_offset() do not wait for them.
+  // A background thread appends them, in the order of these calls. A later call such as sync() or
+  // end_offset() appends them first if necessary. Only `done` acknowledges them.
   //
   // If this succeeds, `done` (which may be empty) is called exactly once, in the order of the calls:
   // with the offsets when they are as safe as `options.ack` asks for, or with an error of append().
   // A failed append does not stop later ones. `done` runs on a background thread, in tick() with
   // Background::manual, or in close(); never inside this call. It may call append_async(), but must
-  // not block, call tick(), or close or destroy the Log. close() finishes the queued appends, but on
-  // a replica it fails those that are not committed, with Errc::closed or Errc::indeterminate.
+  // not block, call tick(), or call close(). close() finishes the queued appends. A replica fails
+  // those that are not committed within two seconds, with Errc::closed or Errc::indeterminate.
   //
   // Errors, after which nothing is appended and `done` is not called: EAGAIN (more than
   // Options::async_bytes_max would be in flight; try again after a handler has run),
@@ -115,7 +120,7 @@ class VARVE_EXPORT Log {
   // If submit succeeds, `done` (which may be empty) is called exactly once, in the order of
   // submission: with the offsets when they are as safe as `ack` asks for, or with Errc::failed. It
   // runs on a background thread, in tick() with Background::manual, or in close(); never inside
-  // submit. It may submit again, but must not block, call tick(), or close or destroy the Log.
+  // submit. It may submit again, but must not block, call tick(), or call close().
   //
   // If submit fails, `done` is not called. Errors: EAGAIN (the log ends elsewhere),
   // Errc::invalid_argument (a batch is malformed, or its codec is not among Options::codecs),
@@ -230,15 +235,16 @@ class VARVE_EXPORT Log {
   // Records that a pin protects or replication still needs are removed later in the background.
   // From now on nothing removes or compacts the records from `offset` on, and truncate_suffix()
   // cannot go below it. If `offset` is above end_offset(), the log continues there as after
-  // skip_to().
+  // skip_to(): it drops all records, pinned ones too, and logs the warning `checkpoint_beyond_end`.
   //
   // Each replica of a replicated log stores checkpoints of its own, at any offsets up to its
   // high_watermark(). A replica that lacks removed records receives the checkpoint instead.
   //
   // Errors that leave the log unchanged: those of `save`, Errc::offset_out_of_range (`offset` is
   // below start_offset() or above a replica's high_watermark(), or truncate_suffix() went below it
-  // meanwhile), Errc::invalid_argument (the log is compacted beyond `offset`, or its replicator
-  // does not support checkpoints), Errc::no_space, Errc::closed, Errc::read_only. After
+  // meanwhile), Errc::invalid_argument (the log is compacted beyond `offset`, its replicator does
+  // not support checkpoints, or `offset` is above the end and `keep_from` asks for existing
+  // records), Errc::no_space, Errc::closed, Errc::read_only. After
   // Errc::failed or an I/O error, reopen the log to see the outcome.
   Result<CheckpointInfo> checkpoint(Offset offset, const SaveHandler& save,
                                     const CheckpointOptions& options = {});

@@ -314,9 +314,9 @@ class Replicator {
 
   // The members below do not block. Their callbacks run on the replicator's thread, which may serve
   // many logs, so they should only pass the result to another thread. They may call these members,
-  // but must not block, call the members above (as Log::append, Log::replication and Log::close
-  // do), or destroy the Log. No callback runs after stop() has returned. The default
-  // implementations report ENOTSUP.
+  // but must not block or call the members above (as Log::append, Log::replication and Log::close
+  // do). With varve::raft they may destroy the Log, which then closes in the background. No
+  // callback runs after stop() has returned. The default implementations report ENOTSUP.
 
   // NOLINTBEGIN(performance-unnecessary-value-param): implementations keep the callbacks
   using OffsetHandler = std::function<void(const Result<Offset>&)>;

@@ -16,7 +16,7 @@ namespace varve::inline v0 {
 
 // Called with one record after the other, in order of their offsets, on the subscription's own
 // thread; the record is valid during the call. Returns whether it wants more. It may append, to
-// this log too, but not destroy its own subscription.
+// this log too, and destroy its own subscription, which makes that call the last.
 using RecordHandler = std::function<bool(const RecordView&)>;
 
 struct SubscribeOptions {
@@ -64,7 +64,8 @@ class VARVE_EXPORT Subscription {
 
   // Why it ended: fine if the handler or stop() wanted so, or if it goes on; Errc::closed when all
   // was handed over of a log that was closed; otherwise what reading met, or ECANCELED if the
-  // handler threw. Its context then contains the exception's message.
+  // handler threw. Its context then contains the exception's message. Errors other than
+  // Errc::closed are also logged as `subscription_failed`.
   Result<void> status() const;
 
  private:

@@ -73,13 +73,14 @@ class VARVE_EXPORT Producer {
                                              std::span<const Record> records);
 
   // Like append(), but copies the record and returns without waiting for the disk, the network or
-  // another call. Records for one partition are stored in the order of these calls. They are
-  // independent of send(), append() and flush(), which do not wait for them.
+  // another call. Records for one partition are stored in the order of the calls, including those
+  // of send(), append() and append_batch().
   //
   // If this succeeds, `done` (which may be empty) is called exactly once, with the location or an
   // error of append(). Handlers run in any order and possibly at the same time: on the broker's
-  // threads, or before this call returns. They may call append_async(), but must not block, close
-  // the Broker or destroy the Producer.
+  // threads, or before this call returns. They may call append_async(), but must not block or close
+  // the Broker: append(), append_batch() and flush() return EDEADLK there. They may destroy the
+  // Producer or the Broker, which then ends in the background and still calls the other handlers.
   //
   // Errors, after which nothing is stored and `done` is not called: EAGAIN (more than
   // ProducerOptions::async_bytes_max would be in flight; try again after a handler has run),
@@ -94,6 +95,7 @@ class VARVE_EXPORT Producer {
 
   // Writes all batches, waits for them, and returns the first error since the last flush(). If
   // several threads have sent records since then, each gets that error from its own next flush().
+  // Also waits for the handlers of earlier append_async() calls, which get their own errors.
   Result<void> flush();
 
   // Begins a transaction, which contains all records until it ends. Errors:

@@ -187,7 +187,7 @@ class VARVE_EXPORT Archive {
   Result<std::shared_ptr<const LoadedSegment>> load(Offset offset) const;
 
   // The same without waiting: returns null unless the object is cached. `ready` is called on a
-  // thread of the cache when the download has ended, and must not destroy the cache. If the cache
+  // thread of the cache when the download has ended, and may destroy the cache. If the cache
   // is full of objects in use, nothing is started and `ready` is not called: try again later.
   Result<std::shared_ptr<const LoadedSegment>> try_load(Offset offset,
                                                         std::function<void()> ready) const;
