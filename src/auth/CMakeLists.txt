@@ -15,6 +15,7 @@ varve_add_component(
   SOURCES access_control.cpp
           accounts.cpp
           acl.cpp
+          acl_rules.cpp
           audit.cpp
           bearer_message.cpp
           credential.cpp

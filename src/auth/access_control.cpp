@@ -4,6 +4,8 @@
 #include <utility>
 
 #include "auth/access_state.hpp"
+#include "auth/acl_names.hpp"
+#include "auth/acl_rules.hpp"
 #include "auth/crypto.hpp"
 #include "auth/session_token.hpp"
 #include "auth/stored_format.hpp"
@@ -20,6 +22,8 @@ namespace {
 constexpr std::size_t users_max = 100'000;
 constexpr std::size_t acls_max = 100'000;
 constexpr std::size_t removal_bytes_max = std::size_t{128} << 10;  // of one atomic write
+constexpr const char* acls_are_off =
+    "ACLs are stored but not enforced; set auth.acls and auth.super_users";
 
 Result<void> store(stream::Service& service, std::vector<stream::KeyValue> changes,
                    std::string_view space = stored::space) {
@@ -39,16 +43,6 @@ Result<void> load_all(const stream::Service& service, UserSet& users, AclSet& ac
 
 Error not_found(std::string context) {
   return {std::make_error_code(std::errc::no_such_file_or_directory), std::move(context)};
-}
-
-std::vector<Operation> operations_on(ResourceType type) {
-  using enum Operation;
-  if (type == ResourceType::topic)
-    return {read, write, create, remove, alter, describe, describe_configs, alter_configs};
-  if (type == ResourceType::group) return {read, remove, describe};
-  if (type == ResourceType::transactional_id) return {write, describe};
-  return {create,           alter,         describe,        cluster_action,
-          describe_configs, alter_configs, idempotent_write};
 }
 
 }  // namespace
@@ -256,6 +250,9 @@ Result<std::vector<Acl>> AccessControl::remove_acls(const AclFilter& filter) {
   const std::lock_guard changing(impl_->change_mutex);
   VARVE_TRY(impl_->check_current());
   std::vector<Acl> found = acls(filter);
+  // Such a filter may still select an ACL that an earlier release has stored.
+  if (const std::string why = why_unmatchable(filter); found.empty() && !why.empty())
+    return Error(Errc::invalid_argument, "no ACL matches: " + why);
   // A large removal takes several writes. Denies go last, so that an interruption grants nothing.
   std::stable_partition(found.begin(), found.end(),
                         [](const Acl& acl) { return acl.permission == Permission::allow; });
@@ -282,12 +279,37 @@ std::vector<Acl> AccessControl::acls(const AclFilter& filter) const {
 bool AccessControl::enforces_acls() const noexcept { return impl_->enforce_acls; }
 
 std::string AccessControl::why_unenforced(const Acl& acl) const {
-  if (!impl_->enforce_acls)
-    return "ACLs are stored but not enforced; set auth.acls and auth.super_users";
-  if (acl.permission == Permission::deny && acl.principal.starts_with("User:") &&
-      impl_->super_users.contains(acl.principal.substr(5)))
+  if (const auto valid = validate(acl); !valid) return valid.error().context();
+  const std::string user = acl.principal.substr(user_prefix.size());
+  std::string why = why_doubtful_resource(acl);
+  if (why.empty() && principal_of(user, "").account == Accounts::unknown)
+    why = why_doubtful_principal(user);
+  if (!impl_->enforce_acls) return why + (why.empty() ? "" : ". ") + acls_are_off;
+  if (acl.permission == Permission::deny && impl_->super_users.contains(user))
     return "a deny is not enforced for the super user " + acl.principal +
            "; change auth.super_users or auth.admin";
+  return why;
+}
+
+std::string AccessControl::why_unrevoked(const AclFilter& filter,
+                                         std::span<const Acl> removed) const {
+  constexpr std::size_t examined_max = 1000;  // each may take a pass through all ACLs
+  if (removed.empty())
+    return "no ACL matches " + filter_text(filter) + "; compare it with the list of ACLs";
+  for (const Acl& acl : removed.first(std::min(removed.size(), examined_max))) {
+    if (acl.permission != Permission::allow || !validate(acl)) continue;
+    if (!impl_->enforce_acls) return acls_are_off;
+    const Principal who{Principal::Kind::user, acl.principal.substr(user_prefix.size()), acl.host};
+    if (impl_->is_exempt(who))
+      return "the super user " + quoted_name(acl.principal) +
+             " needs no ACL; change auth.super_users or auth.admin";
+    for (const Operation operation : operations_on(acl.resource_type))
+      if ((acl.operation == operation || acl.operation == Operation::all) &&
+          allows(who, operation, acl.resource_type, acl.resource_name))
+        return "another ACL still allows " + acl_name(operation) + " on the " +
+               acl_name(acl.resource_type) + " " + quoted_name(acl.resource_name) + " for " +
+               quoted_name(acl.principal) + "; delete that too, or add a deny";
+  }
   return {};
 }
 

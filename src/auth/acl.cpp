@@ -1,42 +1,25 @@
-#include <arpa/inet.h>
-
 #include <algorithm>
-#include <array>
 #include <iterator>
 
+#include "auth/acl_rules.hpp"
 #include "auth/acl_set.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::auth {
 namespace {
 
-constexpr std::string_view user_prefix = "User:";
 constexpr std::size_t acl_text_bytes_max = 1024;
 
-// An address has several spellings: Java writes "::1" as "0:0:0:0:0:0:0:1".
-std::optional<std::array<unsigned char, 16>> parse_ip(const std::string& text) {
-  std::array<unsigned char, 16> bytes{};
-  const std::string bare = text.substr(0, text.find('%'));
-  const std::string v6 = bare.find(':') == std::string::npos ? "::ffff:" + bare : bare;
-  if (v6.find('\0') != std::string::npos || ::inet_pton(AF_INET6, v6.c_str(), bytes.data()) != 1)
-    return std::nullopt;
-  return bytes;
+bool is_same_host(std::string_view a, std::string_view b) noexcept {
+  if (a == b) return true;
+  const auto address = parse_ip(a);
+  return address && address == parse_ip(b);
 }
 
 bool applies_to(const Acl& acl, const Principal& principal) {
   const std::string_view name = std::string_view(acl.principal).substr(user_prefix.size());
   if (name != "*" && name != principal.name) return false;
-  return acl.host == "*" || acl.host == principal.host ||
-         parse_ip(acl.host) == parse_ip(principal.host);
-}
-
-bool covers(const Acl& acl, Operation wanted) {
-  const Operation has = acl.operation;
-  if (has == wanted || has == Operation::all) return true;
-  if (acl.permission != Permission::allow) return false;
-  if (wanted == Operation::describe_configs) return has == Operation::alter_configs;
-  return wanted == Operation::describe && (has == Operation::read || has == Operation::write ||
-                                           has == Operation::remove || has == Operation::alter);
+  return acl.host == "*" || is_same_host(acl.host, principal.host);
 }
 
 // `last` is an enumerator, or the number of a value that only Kafka has.
@@ -50,7 +33,7 @@ Result<void> check_range(const char* field, Enum value, Enum first, Last last) {
 
 }  // namespace
 
-Result<void> validate(const Acl& acl) {
+Result<void> validate_form(const Acl& acl) {
   VARVE_TRY(check_range("resource type", acl.resource_type, ResourceType::topic,
                         ResourceType::transactional_id));
   VARVE_TRY(
@@ -71,6 +54,13 @@ Result<void> validate(const Acl& acl) {
   return {};
 }
 
+Result<void> validate(const Acl& acl) {
+  VARVE_TRY(validate_form(acl));
+  const std::string why = why_unmatchable(acl);
+  if (why.empty()) return {};
+  return Error(Errc::invalid_argument, "the ACL can never match: " + why);
+}
+
 Result<void> validate(const AclFilter& filter) {
   // Kafka also has delegation tokens and users as resources, and two operations on tokens. A filter
   // may ask for them, and finds nothing.
@@ -86,7 +76,8 @@ bool matches(const AclFilter& filter, const Acl& acl) noexcept {
     return wanted == decltype(wanted)::any || wanted == has;
   };
   if (!same(filter.resource_type, acl.resource_type) || !same(filter.operation, acl.operation) ||
-      !same(filter.permission, acl.permission) || (filter.host && *filter.host != acl.host) ||
+      !same(filter.permission, acl.permission) ||
+      (filter.host && !is_same_host(*filter.host, acl.host)) ||
       (filter.principal && *filter.principal != acl.principal))
     return false;
   const auto& name = filter.resource_name;

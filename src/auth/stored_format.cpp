@@ -3,6 +3,7 @@
 #include <array>
 #include <cstdint>
 
+#include "auth/acl_rules.hpp"
 #include "auth/crypto.hpp"
 #include "varve/detail/base/varint.hpp"
 
@@ -77,7 +78,7 @@ bool load_user(std::string_view name, FieldReader& value, UserSet& users) {
 bool load_acl(FieldReader key, AclSet& acls) {
   Acl acl;
   acl_fields(key, acl);
-  if (!key.done() || !validate(acl)) return false;
+  if (!key.done() || !validate_form(acl)) return false;
   acls.insert(acl);
   return true;
 }

@@ -54,7 +54,8 @@ class Exchange final : public Call {
   const Site& site;
   Request request{};
   NamedValues variables{};
-  NamedValues query{};
+  NamedValues query{};            // '+' is a space, as URL libraries write it
+  NamedValues query_with_plus{};  // '+' is itself, as people type it in a time zone or a name
   void (*handler)(Exchange&) = nullptr;
   bool admitted = false;
   bool is_read = false;  // to its end; otherwise the response closes the connection

@@ -33,10 +33,10 @@ std::vector<std::string_view> split_at(std::string_view text, char separator) {
   }
 }
 
-std::string percent_decoded(std::string_view text) {
+std::string percent_decoded(std::string_view text, char plus) {
   std::string decoded;
   for (std::size_t i = 0; i < text.size(); ++i) {
-    auto byte = static_cast<unsigned char>(text[i]);
+    auto byte = static_cast<unsigned char>(text[i] == '+' ? plus : text[i]);
     if (byte == '%') {
       const char* const digits = text.data() + i + 1;
       if (text.size() - i < 3 || std::from_chars(digits, digits + 2, byte, 16).ptr != digits + 2)

@@ -34,7 +34,7 @@ std::string lower_case(std::string_view text);  // ASCII only
 
 std::vector<std::string_view> split_at(std::string_view text, char separator);
 
-// Decodes %XX and leaves '+' alone, which time zones contain. Throws a Failure.
-std::string percent_decoded(std::string_view text);
+// Decodes %XX, and replaces an unescaped '+' with `plus`. Throws a Failure.
+std::string percent_decoded(std::string_view text, char plus = '+');
 
 }  // namespace varve::inline v0::http

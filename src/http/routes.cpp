@@ -78,7 +78,7 @@ std::optional<NamedValues> match_path(std::string_view pattern,
 }
 
 // A mistyped parameter must not silently select the default. An empty one does select it.
-NamedValues parse_query(const Route& route, std::string_view query) {
+NamedValues parse_query(const Route& route, std::string_view query, char plus) {
   const std::vector<std::string_view> known = split_at(route.parameters, ',');
   NamedValues values;
   for (const std::string_view item : split_at(query, '&')) {
@@ -90,7 +90,7 @@ NamedValues parse_query(const Route& route, std::string_view query) {
                                            route.parameters.empty() ? "none" : route.parameters));
     if (find_value(values, key)) throw invalid_field(key, "occurs twice");
     if (equals + 1 < item.size())
-      values.emplace_back(key, percent_decoded(item.substr(equals + 1)));
+      values.emplace_back(key, percent_decoded(item.substr(equals + 1), plus));
   }
   return values;
 }
@@ -117,8 +117,10 @@ const Route& match_route(Exchange& exchange) {
     exchange.name = route.name;
     exchange.handler = route.handler;
     exchange.variables = *std::move(variables);
-    if (path.starts_with("/v1/") && mark < target.size())
-      exchange.query = parse_query(route, target.substr(mark + 1));
+    if (path.starts_with("/v1/") && mark < target.size()) {
+      exchange.query = parse_query(route, target.substr(mark + 1), ' ');
+      exchange.query_with_plus = parse_query(route, target.substr(mark + 1), '+');
+    }
     return route;
   }
   if (allowed.empty())

@@ -84,15 +84,21 @@ class VARVE_EXPORT AccessControl {
   // is then allowed nothing, and gateways end its connections. A new password revokes nothing.
   bool is_revoked(const Principal& principal) const;
 
-  // Adds all of them, up to 256 KiB, or none. Adding an existing ACL is not an error.
+  // Adds all of them, up to 256 KiB, or none. Adding an existing ACL is not an error. Returns
+  // Errc::invalid_argument for one that validate() refuses.
   Result<void> add_acls(std::span<const Acl> acls);
   // Returns the ACLs that it removed. Removing more than a thousand or so takes several writes, and
-  // an error may then leave some of them.
+  // an error may then leave some of them. Returns Errc::invalid_argument if nothing matches and the
+  // filter has a name, principal or host that no valid ACL can have.
   Result<std::vector<Acl>> remove_acls(const AclFilter& filter);
   std::vector<Acl> acls(const AclFilter& filter = {}) const;
   bool enforces_acls() const noexcept;
-  // Why this ACL would not be enforced, with the remedy; empty if it would be.
+  // Why this ACL would not be enforced, with the remedy; empty if it would be. Also reports a
+  // legal name that is probably a mistake, such as the group "a,b".
   std::string why_unenforced(const Acl& acl) const;
+  // Why a call of remove_acls() has left access in place, with the remedy; empty if it has not. It
+  // examines the first 1,000 of the ACLs that the call returned.
+  std::string why_unrevoked(const AclFilter& filter, std::span<const Acl> removed) const;
 
   // Whether the principal may do this. A matching deny wins over any allow. An allow of read, write,
   // remove or alter implies describe, and one of alter_configs implies describe_configs.

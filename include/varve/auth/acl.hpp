@@ -69,7 +69,8 @@ struct AclFilter {
 };
 
 // Returns Errc::invalid_argument, naming the field, unless the value is valid. An enumerator may
-// have been cast from any byte.
+// have been cast from any byte. An ACL that no request can match is not valid, such as one for the
+// topic "a,b".
 VARVE_EXPORT Result<void> validate(const Acl& acl);
 VARVE_EXPORT Result<void> validate(const AclFilter& filter);
 

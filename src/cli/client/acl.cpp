@@ -6,6 +6,7 @@
 #include <sstream>
 
 #include "auth/acl_names.hpp"
+#include "auth/acl_rules.hpp"
 #include "cli/parse.hpp"
 #include "commands.hpp"
 #include "kafka/wire/acls.hpp"
@@ -95,6 +96,35 @@ void print_acls(std::vector<Acl> acls, Report& report) {
               {"principal", "permission", "operation", "resource", "name", "pattern", "host"});
 }
 
+// The messages of the outcomes that succeeded. Returns whether there were any.
+bool print_acl_warnings(const auto& outcomes) {
+  std::set<std::string> warnings;
+  for (const auto& outcome : outcomes)
+    if (outcome.error == wire::Code::none && outcome.message && !outcome.message->empty())
+      warnings.insert(*outcome.message);
+  for (const std::string& warning : warnings) complain("warning: " + warning);
+  return !warnings.empty();
+}
+
+// With several types of resource, an operation goes to those that have it. Each operation and each
+// resource must be used. This is checked here because the broker would create the valid ones.
+Result<void> keep_matchable(std::vector<Acl>& acls) {
+  std::set<Operation> used_operations;
+  std::set<ResourceType> used_types;
+  for (const Acl& acl : acls) {
+    if (!auth::has_usable_operation(acl)) continue;
+    used_operations.insert(acl.operation);
+    used_types.insert(acl.resource_type);
+  }
+  std::erase_if(acls, [&](const Acl& acl) {
+    return !auth::has_usable_operation(acl) && used_operations.contains(acl.operation) &&
+           used_types.contains(acl.resource_type);
+  });
+  for (const Acl& acl : acls)
+    if (!auth::why_unmatchable(acl).empty()) return auth::validate(acl);
+  return {};
+}
+
 Result<void> create_acl(WireClient& client, const AclRequest& request, Report& report) {
   if (!request.principal || request.operations.empty() ||
       (request.resources.empty() && !request.cluster))
@@ -110,6 +140,7 @@ Result<void> create_acl(WireClient& client, const AclRequest& request, Report& r
     acls.push_back({filter.resource_type, filter.resource_name.value_or(""), filter.pattern_type,
                     *request.principal, request.host.value_or("*"), filter.operation,
                     request.deny ? Permission::deny : Permission::allow});
+  VARVE_CLI_TRY(keep_matchable(acls));
   wire::CreateAclsRequest creation;
   for (const Acl& acl : acls) creation.bindings.push_back(wire::to_message<wire::AclBinding>(acl));
   const auto response = client.call(std::move(creation), acl_version);
@@ -123,11 +154,7 @@ Result<void> create_acl(WireClient& client, const AclRequest& request, Report& r
     else
       all = std::move(one);
   }
-  std::set<std::string> warnings;
-  for (const auto& outcome : response->outcomes)
-    if (outcome.error == wire::Code::none && outcome.message && !outcome.message->empty())
-      warnings.insert(*outcome.message);
-  for (const std::string& warning : warnings) complain("warning: " + warning);
+  print_acl_warnings(response->outcomes);
   if (!created.empty()) print_acls(created, report);
   return all;
 }
@@ -146,6 +173,8 @@ Result<void> list_acls(WireClient& client, const AclRequest& request, Report& re
             wire::AclBinding{resource.type, resource.name, resource.pattern, entry.principal,
                              entry.host, entry.operation, entry.permission}));
   }
+  for (const std::string& warning : auth::unmatchable_acl_warnings(acls))
+    complain("warning: " + warning);
   print_acls(acls, report);
   return {};
 }
@@ -161,16 +190,19 @@ Result<void> delete_acl(WireClient& client, const AclRequest& request, Report& r
   const auto response = client.call(std::move(deletion), acl_version);
   if (!response) return response.error();
   std::vector<Acl> deleted;
+  Result<void> all;
   for (const auto& outcome : response->outcomes) {
-    VARVE_CLI_TRY(check_outcome(outcome, what));
+    if (all) all = check_outcome(outcome, what);
     for (const wire::DeletedAcl& match : outcome.deleted) {
       VARVE_CLI_TRY(check_outcome(match, what));
       deleted.push_back(wire::from_message<Acl>(match.binding));
     }
   }
-  if (deleted.empty()) complain("warning: no ACL matches; see 'varve acl list'");
+  if (!all && deleted.empty()) return all;
+  if (!print_acl_warnings(response->outcomes) && deleted.empty())
+    complain("warning: no ACL matches; see 'varve acl list'");
   print_acls(deleted, report);
-  return {};
+  return all;
 }
 
 void add_acl_flags(Command& command, AclRequest& request) {

@@ -3,6 +3,7 @@
 #include <future>
 #include <memory>
 
+#include "auth/acl_rules.hpp"
 #include "config_file.hpp"
 #include "options/checks.hpp"
 #include "server_log.hpp"
@@ -233,6 +234,7 @@ Result<void> SecuritySettings::initialize(auth::AccessControl& access, Logger& l
   if (has_acls && !enforce) warn("ACLs exist but are not enforced; set auth.acls");
   if (enforce && !has_acls && super_users_.empty())
     warn("every request will be denied; set auth.super_users");
+  for (const std::string& advice : auth::unmatchable_acl_warnings(access.acls())) warn(advice);
   if (listener_.insecure) warn("'insecure' is set, so TLS and authentication are not mandatory");
   return {};
 }

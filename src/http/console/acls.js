@@ -78,7 +78,7 @@ export function createAcls(principal, changed) {
 
 /** @type {(filter: Acl | {principal: string}, acls: Acl[], self: string, changed: Changed) => void} */
 function deleteAcls(filter, acls, self, changed) {
-  // URLSearchParams would write a space as '+', which the server keeps.
+  // URLSearchParams would write a space as '+', which is ambiguous in a name.
   const query = Object.entries(filter).map(([key, value]) => `${key}=${encodeURIComponent(value)}`).join('&');
   confirmAction(`Delete ${howMany(acls)} of ${filter.principal}`, {
     content: [...acls.slice(0, 10).map(rule), acls.length > 10 ? `and ${count(acls.length - 10)} more` : '',
@@ -86,7 +86,8 @@ function deleteAcls(filter, acls, self, changed) {
       [self, 'User:*'].includes(filter.principal) ? h('div', { class: 'alert' }, 'This can change your own access.') : ''],
     action: 'Delete',
     async apply() {
-      changed(`Deleted ${howMany((await request(`v1/acls?${query}`, { method: 'DELETE' })).acls)}.`);
+      const reply = await request(`v1/acls?${query}`, { method: 'DELETE' });
+      changed(`Deleted ${howMany(reply.acls)}.`, reply.warnings);
     },
   });
 }

@@ -35,6 +35,7 @@ export function securityPage(signal, self, tab, principal = '') {
         content.replaceChildren(
           reply.enforced === false ? caution('ACLs are not enforced. Set auth.acls and auth.super_users.') : '',
           reply.login_required === false ? caution('This server asks for no password. Set auth.mechanisms.') : '',
+          ...(reply.warnings ?? []).map(caution),
           section === 'acls' ? aclList(reply.acls, wanted, self, changed) : userList(reply.users, wanted, self, changed));
       };
     } catch (error) {

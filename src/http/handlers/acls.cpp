@@ -5,6 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "auth/acl_names.hpp"
+#include "auth/acl_rules.hpp"
 #include "http/fields.hpp"
 #include "http/handlers/access_change.hpp"
 #include "http/handlers/handlers.hpp"
@@ -66,25 +67,46 @@ auth::Acl acl_in(const InputJson& item, const std::string& path) {
   return acl;
 }
 
-auth::AclFilter acl_filter_in(const Exchange& exchange) {
-  const auto part = [&exchange](const char* key, auto any) {
-    return acl_part(key, exchange.parameter(key).value_or("any"), any);
+auth::AclFilter acl_filter_in(const NamedValues& query) {
+  const auto part = [&query](const char* key, auto any) {
+    return acl_part(key, find_value(query, key).value_or("any"), any);
   };
   auth::AclFilter filter;
-  if (const auto given = exchange.parameter("principal")) filter.principal = acl_principal(*given);
+  if (const auto given = find_value(query, "principal")) filter.principal = acl_principal(*given);
   filter.permission = part("permission", auth::Permission::any);
   filter.operation = part("operation", Operation::any);
   filter.resource_type = part("resource", ResourceType::any);
-  filter.resource_name = exchange.parameter("name");
+  filter.resource_name = find_value(query, "name");
   filter.pattern_type = part("pattern", auth::PatternType::any);
-  filter.host = exchange.parameter("host");
+  filter.host = find_value(query, "host");
   return filter;
 }
 
+// Names have both spaces and plus signs, so the stored ACLs decide what a '+' in a query means.
+class AclQuery {
+ public:
+  explicit AclQuery(const Exchange& exchange) : with_space_(acl_filter_in(exchange.query)) {
+    if (exchange.query != exchange.query_with_plus)
+      with_plus_ = acl_filter_in(exchange.query_with_plus);
+  }
+
+  auth::AclFilter filter(const auth::AccessControl& access) const {
+    if (!with_plus_ || access.acls(*with_plus_).empty()) return with_space_;
+    if (access.acls(with_space_).empty() || access.acls(with_space_) == access.acls(*with_plus_))
+      return *with_plus_;
+    throw Failure(400, "invalid_request",
+                  "ACLs match both with '+' as a space and as itself; write %20 or %2B");
+  }
+
+ private:
+  auth::AclFilter with_space_;
+  std::optional<auth::AclFilter> with_plus_;
+};
+
 // Elsewhere an empty parameter selects the default. Here a script's unset variable would then
 // delete more than it should.
-void require_narrow_deletion(const Exchange& exchange, const auth::AclFilter& filter) {
-  if (!filter.principal && !filter.resource_name)
+void require_narrow_deletion(const Exchange& exchange) {
+  if (!exchange.parameter("principal") && !exchange.parameter("name"))
     throw invalid_field("principal", "or 'name' must select the ACLs to delete");
   const std::string_view target = exchange.request.target;
   if (std::ranges::count(target.substr(target.find('?')), '&') >= std::ssize(exchange.query))
@@ -95,9 +117,12 @@ void require_narrow_deletion(const Exchange& exchange, const auth::AclFilter& fi
 
 void list_acls(Exchange& exchange) {
   const auth::AccessControl& access = authorize_access(exchange, Operation::describe);
-  respond_from(*exchange.context().worker, exchange, [&access, filter = acl_filter_in(exchange)] {
-    return Response{200, to_line({{"acls", acls_json(access.acls(filter))},
-                                  {"enforced", access.enforces_acls()}})};
+  respond_from(*exchange.context().worker, exchange, [&access, query = AclQuery(exchange)] {
+    const std::vector<auth::Acl> acls = access.acls(query.filter(access));
+    Json reply{{"acls", acls_json(acls)}, {"enforced", access.enforces_acls()}};
+    for (const std::string& warning : auth::unmatchable_acl_warnings(acls))
+      reply["warnings"].push_back(warning);
+    return Response{200, to_line(reply)};
   });
 }
 
@@ -126,15 +151,21 @@ void create_acls(Exchange& exchange) {
 
 void delete_acls(Exchange& exchange) {
   auth::AccessControl& access = authorize_access(exchange, Operation::alter);
-  const auth::AclFilter filter = acl_filter_in(exchange);
-  require_narrow_deletion(exchange, filter);
-  change_access(exchange, [&access, filter](const auth::Audit& audit) {
+  const AclQuery query(exchange);
+  require_narrow_deletion(exchange);
+  change_access(exchange, [&access, query](const auth::Audit& audit) {
+    const auth::AclFilter filter = query.filter(access);
     const auto removed = access.remove_acls(filter);
     const stream::Status status = access_status(removed);
     if (!removed) audit.acl_deletion_failed(filter, status);
     require_ok(status);
     for (const auth::Acl& acl : *removed) audit.acl_deleted(acl);
-    return Response{200, to_line({{"acls", acls_json(*removed)}})};
+    Json reply{{"acls", acls_json(*removed)}};
+    if (const std::string warning = access.why_unrevoked(filter, *removed); !warning.empty()) {
+      audit.warn(warning);
+      reply["warnings"].push_back(warning);
+    }
+    return Response{200, to_line(reply)};
   });
 }
 

@@ -23,7 +23,8 @@ struct From {
   std::int64_t value = 0;
 };
 
-From parse_from(const std::string& given) {
+From parse_from(const Exchange& exchange, const char* fallback) {
+  const std::string given = find_value(exchange.query_with_plus, "from").value_or(fallback);
   if (given == "start") return {};
   if (given == "end") return {From::Kind::before_end, 0};
   if (const auto number = to_integer(given); number && *number != INT64_MIN)
@@ -143,7 +144,7 @@ void tail(Exchange& exchange, bool whole_topic) {
     throw Failure(410, "stream_ended",
                   "the topic was deleted and created again; start a new stream", "topic_id");
   const auto resumed = parse_event_id(exchange.request.header("last-event-id").value_or(""));
-  const From from = parse_from(exchange.parameter("from").value_or("end"));
+  const From from = parse_from(exchange, "end");
   const auto located = [&exchange, topic, resumed, whole_topic](Cursors cursors) {
     for (EventStream::Cursor& cursor : cursors)
       if (const auto found = resumed.find(cursor.partition); found != resumed.end())
@@ -241,8 +242,7 @@ void read_records(Exchange& exchange) {
         request,
         exchange.then<PagePtr>([&exchange](const PagePtr& page) { send_page(exchange, *page); }));
   };
-  locate(exchange, {request.from}, parse_from(exchange.parameter("from").value_or("start")),
-         located);
+  locate(exchange, {request.from}, parse_from(exchange, "start"), located);
 }
 
 void tail_partition(Exchange& exchange) { tail(exchange, false); }

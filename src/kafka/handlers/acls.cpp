@@ -30,6 +30,35 @@ void create_acls(auth::AccessControl& access, const auth::Audit& audit,
   for (const std::string& warning : warnings) audit.warn(warning);
 }
 
+// As in Kafka, a filter without matches succeeds. Few clients show its message, so it is logged too.
+void delete_acls(auth::AccessControl& access, const auth::Audit& audit,
+                 const wire::DeleteAclsRequest& request, wire::DeleteAclsResponse& response) {
+  std::map<std::size_t, std::vector<auth::Acl>> removed_by_filter;
+  for (std::size_t i = 0; i < request.filters.size(); ++i) {
+    auto& outcome = response.outcomes[i];
+    const auto filter = wire::from_message<auth::AclFilter>(request.filters[i]);
+    auto removed = access.remove_acls(filter);
+    if (!removed) {
+      set_status(outcome, acl_status(removed.error()));
+      audit.acl_deletion_failed(filter, {outcome.error});
+      continue;
+    }
+    for (const auth::Acl& acl : *removed) {
+      audit.acl_deleted(acl);
+      outcome.deleted.push_back({.binding = wire::to_message<wire::AclBinding>(acl)});
+    }
+    removed_by_filter[i] = *std::move(removed);
+  }
+  // Only now, because a later filter may remove the access that an earlier one leaves.
+  std::set<std::string> warnings;
+  for (const auto& [i, removed] : removed_by_filter) {
+    const auto filter = wire::from_message<auth::AclFilter>(request.filters[i]);
+    const std::string warning = access.why_unrevoked(filter, removed);
+    set_status(response.outcomes[i], {Code::none, warning});
+    if (!warning.empty() && warnings.insert(warning).second) audit.warn(warning);
+  }
+}
+
 }  // namespace
 
 void handle(Call& call, wire::DescribeAclsRequest& request, wire::DescribeAclsResponse& response) {
@@ -71,24 +100,7 @@ void handle(Call& call, wire::DeleteAclsRequest& request, wire::DeleteAclsRespon
     return;
   }
   call.offload([&access = *call.context().options.security.access, audit = audit_of(call), &request,
-                &response] {
-    for (std::size_t i = 0; i < request.filters.size(); ++i) {
-      auto& outcome = response.outcomes[i];
-      const auto filter = wire::from_message<auth::AclFilter>(request.filters[i]);
-      set_status(outcome, acl_status(validate(filter)));
-      if (outcome.error != Code::none) continue;
-      const auto removed = access.remove_acls(filter);
-      if (!removed) {
-        set_status(outcome, acl_status(removed.error()));
-        audit.acl_deletion_failed(filter, {outcome.error});
-        continue;
-      }
-      for (const auth::Acl& acl : *removed) {
-        audit.acl_deleted(acl);
-        outcome.deleted.push_back({.binding = wire::to_message<wire::AclBinding>(acl)});
-      }
-    }
-  });
+                &response] { delete_acls(access, audit, request, response); });
 }
 
 }  // namespace varve::inline v0::kafka

@@ -99,6 +99,25 @@ class AccessSuite:
         useless = {**prefix, "principal": "admin", "permission": "deny", "name": "x"}
         self.assertIn("super user", self.grant(useless)["warnings"][0])
 
+    def test_a_revocation_takes_effect_or_says_why_not(self):
+        def revoke(query):
+            return [acl["principal"] for acl in self.call("DELETE", "/v1/acls?" + query)["acls"]]
+
+        rule = {"operation": "read", "resource": "topic", "name": "pay"}
+        self.refused(*INVALID, "POST", "/v1/acls",
+                     {"acls": [{**rule, "principal": "a", "name": "a,b"}]})
+        names = ["User:O=a b", "User:O=a+b"]
+        for name in names:
+            for query in [urlencode({"principal": name}), "principal=" + quote(name, safe="+")]:
+                self.grant({**rule, "principal": name})
+                self.assertEqual(len(self.call("GET", "/v1/acls?" + query)["acls"]), 1)
+                self.assertEqual(revoke(query), [name])
+        self.grant(*({**rule, "principal": name} for name in names))
+        for query in ["principal=O=a+b", "resource=topic&name=pay,x", "name=pay&host=localhost"]:
+            self.refused(*INVALID, "DELETE", "/v1/acls?" + query)
+        self.assertIn("no ACL matches", self.call("DELETE", "/v1/acls?name=%FF")["warnings"][0])
+        self.assertEqual(revoke("name=pay"), names)
+
     def test_a_logout_ends_the_session_and_its_streams(self):
         self.add_user("carol")
         self.produce("news", ["a"])
