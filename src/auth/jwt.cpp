@@ -47,6 +47,64 @@ bool member_has(const Json& object, const std::string& name, const std::string& 
                            : is_wanted(*found);
 }
 
+// Names may have dots of their own, as in "kubernetes.io.namespace".
+const Json* find_claim(const Json& object, const std::string& path) {
+  if (const auto found = object.find(path); found != object.end()) return &*found;
+  for (auto dot = path.find('.'); dot != std::string::npos; dot = path.find('.', dot + 1))
+    if (const auto outer = object.find(path.substr(0, dot)); outer != object.end())
+      if (const Json* const inner = find_claim(*outer, path.substr(dot + 1))) return inner;
+  return nullptr;
+}
+
+bool has_claim(const Json& claims, const std::string& name,
+               const std::vector<std::string>& values) {
+  const auto is_listed = [&](const Json& one) {
+    if (one.is_structured() || one.is_null()) return false;
+    const std::string text = one.is_string() ? one.get<std::string>() : one.dump();
+    return std::ranges::any_of(values, [&](const std::string& value) {
+      if (name != "scope" && name != "scp") return text == value;
+      return (" " + text + " ").find(" " + value + " ") != std::string::npos;
+    });
+  };
+  const Json* const claim = find_claim(claims, name);
+  if (claim == nullptr) return false;
+  return claim->is_array() ? std::any_of(claim->begin(), claim->end(), is_listed)
+                           : is_listed(*claim);
+}
+
+// Issuers have many names for an access token, so this knows the other kinds. `type` is the
+// header's media type, or the claim `token_use` (Cognito) or `typ` (Keycloak).
+bool is_other_token_type(std::string type) {
+  for (char& c : type)
+    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
+  if (type.starts_with("application/")) type.erase(0, type.find('/') + 1);
+  constexpr std::string_view others[] = {"id",           "refresh",    "offline",      "logout",
+                                         "id_token+jwt", "logout+jwt", "secevent+jwt", "dpop+jwt"};
+  return std::ranges::count(others, type) > 0;
+}
+
+// The same keys sign tokens for other purposes. Empty if this one is meant for the broker.
+std::string why_not_for_broker(const Json& claims, const TokenOptions& options) {
+  const bool is_named = has_claim(claims, "aud", options.audiences);
+  if (!is_named && std::ranges::count(options.audiences, "*") == 0)
+    return "the token's audience (aud) does not name this broker";
+  for (const auto& [name, values] : options.required_claims)
+    if (!has_claim(claims, name, values))
+      return "the token's claim '" + name + "' has none of the values in required_claims";
+  for (const std::string name : {"token_use", "typ"})
+    if (!options.required_claims.contains(name) && is_other_token_type(text_member(claims, name)))
+      return "the token's claim '" + name + "' marks another kind of token; send an access token";
+  // Some issuers put these hashes in access tokens too.
+  if (!is_named && (claims.contains("at_hash") || claims.contains("c_hash")))
+    return "the token is an ID token for another audience; send an access token";
+  if (const Json* const events = find_claim(claims, "events"); events && events->is_object())
+    return "the token reports a logout or another event; send an access token";
+  if (claims.contains("cnf"))
+    return "the token is bound to a certificate or key (cnf), which this broker does not verify; "
+           "send a bearer token";
+  return {};
+}
+
 std::optional<SigningKey> to_signing_key(const Json& key) {
   if (key.contains("use") && !member_has(key, "use", "sig")) return std::nullopt;
   if (key.contains("key_ops") && !member_has(key, "key_ops", "verify")) return std::nullopt;
@@ -91,11 +149,18 @@ Result<WebToken> parse_web_token(std::string_view token) {
   if (!header.is_object()) return malformed();
   if (header.contains("crit"))
     return Error(Errc::invalid_argument, "the token has a critical extension; none is supported");
+  if (is_other_token_type(text_member(header, "typ")))
+    return Error(Errc::invalid_argument,
+                 "the token's header (typ) marks another kind of token; send an access token");
   std::string algorithm = text_member(header, "alg");
   if (!is_signature_algorithm(algorithm))
     return Error(Errc::invalid_argument, "the token's algorithm must be RSA, ECDSA or EdDSA");
   return WebToken{std::move(algorithm), text_member(header, "kid"),
                   std::string(token.substr(0, last)), *std::move(signature), *std::move(claims)};
+}
+
+std::string claimed_issuer(const WebToken& token) {
+  return text_member(Json::parse(std::string_view(token.claims), nullptr, false), "iss");
 }
 
 bool is_signed_by(const WebToken& token, const WebKeys& keys) {
@@ -113,11 +178,8 @@ TokenCheck check_claims(std::string_view claims, const TokenOptions& options,
   const Json all = Json::parse(claims, nullptr, false);
   if (text_member(all, "iss") != options.issuer)
     return {.error = "the token's issuer (iss) is not " + options.issuer};
-  const auto is_named = [&](const std::string& one) {
-    return one == "*" || member_has(all, "aud", one);
-  };
-  if (std::ranges::none_of(options.audiences, is_named))
-    return {.error = "the token's audience (aud) does not name this broker"};
+  if (std::string why = why_not_for_broker(all, options); !why.empty())
+    return {.error = std::move(why)};
 
   const Seconds time = now.time_since_epoch();
   const Seconds skew = options.clock_skew;
@@ -129,8 +191,8 @@ TokenCheck check_claims(std::string_view claims, const TokenOptions& options,
   if (start ? Seconds(*start) - skew > time : all.contains("nbf"))
     return {.error = "the token is not valid yet (nbf); check the clocks"};
 
-  std::string user = text_member(all, options.principal_claim);
-  if (!validate_user_name(user))
+  std::string user = options.principal_prefix + text_member(all, options.principal_claim);
+  if (user == options.principal_prefix || !validate_user_name(user))
     return {.error =
                 "the token's claim '" + options.principal_claim + "' is not a valid user name"};
   return {TokenCheck::Status::accepted, std::move(user),

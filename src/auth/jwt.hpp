@@ -34,6 +34,9 @@ struct WebToken {
 // Errors: Errc::invalid_argument, with a message for the client.
 Result<WebToken> parse_web_token(std::string_view token);
 
+// Unverified, so it may only select the keys.
+std::string claimed_issuer(const WebToken& token);
+
 bool is_signed_by(const WebToken& token, const WebKeys& keys);
 
 // Call it only for a token with a valid signature.

@@ -3,6 +3,7 @@
 #include <arpa/inet.h>
 #include <curl/curl.h>
 
+#include <algorithm>
 #include <array>
 #include <fstream>
 #include <system_error>
@@ -11,6 +12,7 @@
 #include "options/checks.hpp"
 #include "options/text_encoding.hpp"
 #include "varve/detail/base/guard.hpp"
+#include "varve/detail/base/try.hpp"
 #include "varve/version.hpp"
 
 namespace varve::inline v0::auth {
@@ -21,6 +23,17 @@ constexpr const char* key_set_too_large = "the key set is larger than 1 MiB";
 
 Error key_source_error(std::string why) {
   return {std::make_error_code(std::errc::io_error), std::move(why)};
+}
+
+Result<std::string> read_small_file(const std::filesystem::path& file) {
+  std::error_code error;  // also for a pipe, which could block forever
+  const auto size = std::filesystem::file_size(file, error);
+  if (error) return key_source_error(error.message());
+  if (size > key_set_bytes_max) return key_source_error("the file is larger than 1 MiB");
+  std::string content(size, '\0');
+  if (std::ifstream(file, std::ios::binary).read(content.data(), std::ssize(content)))
+    return content;
+  return key_source_error("the file cannot be read; check its permissions");
 }
 
 // Empty if the URL is malformed or has no such part.
@@ -63,6 +76,7 @@ CURLcode run_download(CURL* easy, const std::atomic<bool>& cancelled) {
 Result<std::string> download_key_set(const TokenOptions& options,
                                      const std::atomic<bool>& cancelled) {
   [[maybe_unused]] static const CURLcode initialized = curl_global_init(CURL_GLOBAL_DEFAULT);
+  VARVE_TRY_ASSIGN(const std::string token, read_key_set_token(options));
   std::string body;
   std::array<char, CURL_ERROR_SIZE> message{};
   const CHandle<CURL, curl_easy_cleanup> easy(curl_easy_init());
@@ -79,6 +93,10 @@ Result<std::string> download_key_set(const TokenOptions& options,
   set(CURLOPT_WRITEDATA, &body);
   set(CURLOPT_ERRORBUFFER, message.data());
   if (is_loopback_url(options.jwks_url)) set(CURLOPT_PROXY, "");
+  if (!token.empty()) {
+    set(CURLOPT_HTTPAUTH, CURLAUTH_BEARER);
+    set(CURLOPT_XOAUTH2_BEARER, token.c_str());
+  }
   if (!options.authority.empty()) {
     set(CURLOPT_CAINFO, options.authority.c_str());
     set(CURLOPT_CAPATH, static_cast<const char*>(nullptr));
@@ -90,7 +108,9 @@ Result<std::string> download_key_set(const TokenOptions& options,
   long status = 0;
   curl_easy_getinfo(easy.get(), CURLINFO_RESPONSE_CODE, &status);
   if (status == 200) return body;
-  return key_source_error("the issuer returned HTTP status " + std::to_string(status));
+  const char* const advice =
+      status == 401 || status == 403 ? "; put a token that it accepts in jwks_token_file" : "";
+  return key_source_error("the issuer returned HTTP status " + std::to_string(status) + advice);
 }
 
 }  // namespace
@@ -113,14 +133,25 @@ Result<std::string> read_key_set(const TokenOptions& options, const std::atomic<
       !narrow)
     return key_source_error(narrow.error().context());
   if (options.jwks_file.empty()) return download_key_set(options, cancelled);
-  std::error_code error;  // also for a pipe, which could block forever
-  const auto size = std::filesystem::file_size(options.jwks_file, error);
-  if (error) return key_source_error(error.message());
-  if (size > key_set_bytes_max) return key_source_error(key_set_too_large);
-  std::string content(size, '\0');
-  if (std::ifstream(options.jwks_file, std::ios::binary).read(content.data(), std::ssize(content)))
-    return content;
-  return key_source_error("the file cannot be read; check its permissions");
+  return read_small_file(options.jwks_file);
+}
+
+Result<std::string> read_key_set_token(const TokenOptions& options) {
+  if (options.jwks_token_file.empty()) return std::string();
+  const auto refuse = [&](const std::string& why) {
+    return Error(Errc::invalid_argument,
+                 "jwks_token_file " + options.jwks_token_file.string() + ": " + why);
+  };
+  auto content = read_small_file(options.jwks_token_file);
+  if (!content) return refuse(content.error().context());
+  if (const auto wide = WideEncoding::of(*content)) return refuse(wide->refusal("the file"));
+  std::string& token = *content;
+  if (token.starts_with("\xEF\xBB\xBF")) token.erase(0, 3);
+  token.erase(token.find_last_not_of(" \t\r\n") + 1);
+  token.erase(0, token.find_first_not_of(" \t\r\n"));
+  if (token.empty() || std::ranges::any_of(token, [](char c) { return c <= ' ' || c > '~'; }))
+    return refuse("expected one token and nothing else");
+  return content;
 }
 
 }  // namespace varve::inline v0::auth

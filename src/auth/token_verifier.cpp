@@ -3,11 +3,13 @@
 #include <algorithm>
 #include <atomic>
 #include <condition_variable>
+#include <deque>
 #include <mutex>
 #include <utility>
 
 #include "auth/jwt.hpp"
 #include "auth/key_source.hpp"
+#include "auth/user_set.hpp"
 #include "options/checks.hpp"
 #include "varve/detail/base/dispose.hpp"
 #include "varve/detail/base/guard.hpp"
@@ -15,13 +17,15 @@
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::auth {
+namespace {
 
-class TokenVerifier::Impl {
+// One issuer's keys, and the checks that wait for them.
+class TokenIssuer {
  public:
-  explicit Impl(TokenOptions options) : options_(std::move(options)) {}
-  Impl(const Impl&) = delete;
-  Impl& operator=(const Impl&) = delete;
-  ~Impl() {
+  explicit TokenIssuer(TokenOptions options) : options_(std::move(options)) {}
+  TokenIssuer(const TokenIssuer&) = delete;
+  TokenIssuer& operator=(const TokenIssuer&) = delete;
+  ~TokenIssuer() {
     {
       const std::lock_guard lock(mutex_);
       stopping_ = true;
@@ -37,24 +41,29 @@ class TokenVerifier::Impl {
         return Error(Errc::invalid_argument, "jwks_file " + source() + ": " + why);
       };
       if (const auto loaded = load(); !loaded) return refuse(loaded.error().context());
-      if (keys()->empty())
-        return refuse("expected a signing key: RSA of at least 2,048 bits, ECDSA or Ed25519");
+      if (keys()->empty()) return refuse(no_usable_key);
     }
+    if (const auto token = read_key_set_token(options_); !token) return token.error();
+    if (std::ranges::count(options_.audiences, "*") > 0 && options_.required_claims.empty())
+      log(LogLevel::warn, "security_warning",
+          {"advice",
+           "the audience '*' admits tokens that were issued for other applications; "
+           "name the audiences or set required_claims"});
     VARVE_TRY_ASSIGN(thread_, detail::ServiceThread::start("varve-jwks", [this] { run(); }));
     return {};
   }
 
-  void check(std::string_view encoded, std::function<void(TokenCheck)> done) {
-    auto token = parse_web_token(encoded);
-    if (!token) return done({.error = token.error().context()});
-    if (auto checked = check_if_signed(*token)) return done(*std::move(checked));
+  const std::string& name() const noexcept { return options_.issuer; }
+
+  void check(WebToken token, std::function<void(TokenCheck)> done) {
+    if (auto checked = check_if_signed(token)) return done(*std::move(checked));
     std::unique_lock lock(mutex_);
     if (waiting_.size() >= waiting_max) {
       lock.unlock();
       return done({.status = TokenCheck::Status::busy,
                    .error = "too many logins are waiting for the issuer's keys"});
     }
-    waiting_.push_back({*std::move(token), std::move(done)});
+    waiting_.push_back({std::move(token), std::move(done)});
     wake_.notify_one();
   }
 
@@ -66,6 +75,8 @@ class TokenVerifier::Impl {
 
  private:
   static constexpr std::size_t waiting_max = 256;
+  static constexpr const char* no_usable_key =
+      "expected a signing key: RSA of at least 2,048 bits, ECDSA or Ed25519";
 
   struct Waiter {
     WebToken token{};
@@ -94,6 +105,12 @@ class TokenVerifier::Impl {
     VARVE_TRY_ASSIGN(std::string document, read_key_set(options_, stopping_));
     if (document == document_) return {};
     VARVE_TRY_ASSIGN(WebKeys parsed, parse_web_keys(document));
+    // An empty reply is a fault of the issuer. Emptying the file is how its last key is revoked.
+    if (parsed.empty() && options_.jwks_file.empty())
+      return Error(Errc::invalid_argument, no_usable_key);
+    if (parsed.empty() && !keys()->empty())
+      log(LogLevel::warn, "security_warning",
+          {"advice", "jwks_file has no usable key, so every token is refused; add a signing key"});
     const auto next = std::make_shared<const WebKeys>(std::move(parsed));
     document_ = std::move(document);
     {
@@ -155,17 +172,32 @@ class TokenVerifier::Impl {
   std::unique_ptr<detail::ServiceThread> thread_;
 };
 
+}  // namespace
+
+class TokenVerifier::Impl {
+ public:
+  std::deque<TokenIssuer> issuers;
+};
+
 Result<void> TokenOptions::check() const {
   using std::chrono::hours;
   const auto is_interval = [](std::chrono::milliseconds one) {
     return one.count() > 0 && one <= hours(24);
   };
+  for (const auto& [name, values] : required_claims)
+    if (name.empty() || values.empty() || std::ranges::count(values, std::string()) > 0)
+      return Error(
+          Errc::invalid_argument,
+          "required_claims needs a name and values that are not empty; correct '" + name + "'");
   VARVE_TRY(check_rules(
       {{jwks_file.empty() != jwks_url.empty(), "jwks_url or jwks_file must be set, but not both"},
        {!issuer.empty(), "issuer must be set to the 'iss' claim of the tokens"},
        {!audiences.empty() && std::ranges::count(audiences, std::string()) == 0,
         "audiences must list the accepted 'aud' claims, or '*' for any"},
        {!principal_claim.empty(), "principal_claim must not be empty"},
+       {principal_prefix.size() <= 128 && validate_user_name(principal_prefix + "x"),
+        "principal_prefix must have at most 128 bytes and no control characters"},
+       {jwks_token_file.empty() || !jwks_url.empty(), "jwks_token_file needs jwks_url"},
        {clock_skew.count() >= 0 && clock_skew <= hours(1), "clock_skew must be from 0 to 1 hour"},
        {is_interval(refresh_interval), "refresh_interval must be from 1 ms to 1 day"},
        {is_interval(refresh_interval_min), "refresh_interval_min must be from 1 ms to 1 day"}}));
@@ -173,9 +205,25 @@ Result<void> TokenOptions::check() const {
 }
 
 Result<std::shared_ptr<TokenVerifier>> TokenVerifier::open(TokenOptions options) {
-  VARVE_TRY(options.check());
-  auto impl = std::make_unique<Impl>(std::move(options));
-  VARVE_TRY(impl->start());
+  return open_all({std::move(options)});
+}
+
+Result<void> TokenVerifier::check_issuers(const std::vector<TokenOptions>& issuers) {
+  if (issuers.empty() || issuers.size() > 64)
+    return Error(Errc::invalid_argument, "there must be 1 to 64 OAuth issuers");
+  for (const TokenOptions& one : issuers) {
+    VARVE_TRY(one.check());
+    if (std::ranges::count(issuers, one.issuer, &TokenOptions::issuer) > 1)
+      return Error(Errc::invalid_argument,
+                   "the OAuth issuer " + one.issuer + " is configured twice; remove one");
+  }
+  return {};
+}
+
+Result<std::shared_ptr<TokenVerifier>> TokenVerifier::open_all(std::vector<TokenOptions> issuers) {
+  VARVE_TRY(check_issuers(issuers));
+  auto impl = std::make_unique<Impl>();
+  for (TokenOptions& one : issuers) VARVE_TRY(impl->issuers.emplace_back(std::move(one)).start());
   return std::shared_ptr<TokenVerifier>(new TokenVerifier(std::move(impl)));
 }
 
@@ -183,10 +231,28 @@ TokenVerifier::TokenVerifier(std::unique_ptr<Impl> impl) : impl_(std::move(impl)
 TokenVerifier::~TokenVerifier() { detail::dispose(impl_); }
 
 void TokenVerifier::check(std::string_view token, std::function<void(TokenCheck)> done) {
-  impl_->check(token, std::move(done));
+  auto parsed = parse_web_token(token);
+  if (!parsed) return done({.error = parsed.error().context()});
+  auto& issuers = impl_->issuers;
+  // A single issuer names itself in the refusal, once the signature is verified.
+  const auto issuer = issuers.size() == 1
+                          ? issuers.begin()
+                          : std::ranges::find(issuers, claimed_issuer(*parsed), &TokenIssuer::name);
+  if (issuer == issuers.end())
+    return done({.error = "the token's issuer (iss) is not one of this broker's issuers"});
+  issuer->check(*std::move(parsed), std::move(done));
 }
 
-std::uint64_t TokenVerifier::key_count() const { return impl_->keys()->size(); }
-std::uint64_t TokenVerifier::failed_loads() const { return impl_->failed_loads(); }
+std::uint64_t TokenVerifier::key_count() const {
+  std::uint64_t count = 0;
+  for (const TokenIssuer& issuer : impl_->issuers) count += issuer.keys()->size();
+  return count;
+}
+
+std::uint64_t TokenVerifier::failed_loads() const {
+  std::uint64_t count = 0;
+  for (const TokenIssuer& issuer : impl_->issuers) count += issuer.failed_loads();
+  return count;
+}
 
 }  // namespace varve::inline v0::auth

@@ -72,6 +72,21 @@ TEST_CASE("serve listeners: mistakes are refused when the settings load", "[serv
                      Errc::invalid_argument, {words}));
 }
 
+TEST_CASE("serve oauth: named issuers come from files and variables", "[serve]") {
+  const std::string printed = printed_settings(R"({"auth.oauth.issuers": {"k-1": {"issuer": "i",
+      "jwks_file": "f", "audiences": ["a"], "required_claims": {"x.io": {"Role": ["r"]}}}}})")
+                                  .value();
+  const auto issuers = nlohmann::json::parse(printed).at("auth.oauth.issuers");
+  CHECK(issuers.at("k-1.required_claims").dump() == R"({"x.io.Role":["r"]})");
+  CHECK(printed_settings(printed).value() == printed);
+
+  cli::serve::Settings table;
+  cli::serve::OAuthSettings settings;
+  settings.declare(table);
+  REQUIRE(table.apply_variables({"VARVE_AUTH_OAUTH_ISSUERS_A_REQUIRED_CLAIMS_CLIENT_ID=x,y"}));
+  CHECK(settings.issuers().at(0).required_claims.at("client_id").size() == 2);
+}
+
 // Loading the settings reads no URL.
 TEST_CASE("serve oauth: an incomplete or unsafe set-up is refused", "[serve]") {
   const std::string with_url = R"("issuer": "i", "audiences": "a", "jwks_url": )";
@@ -79,6 +94,12 @@ TEST_CASE("serve oauth: an incomplete or unsafe set-up is refused", "[serve]") {
       {R"("issuer": "i")", "auth.oauth.jwks_url"},
       {R"("jwks_file": "f", "audiences": "a")", "auth.oauth.issuer"},
       {R"("jwks_file": "f", "issuer": "i")", "auth.oauth.audiences"},
+      {R"("issuers.a.issuer": "i")", "auth.oauth.issuers.a.jwks_url"},
+      {R"("issuers.a.isuer": "i")", "did you mean 'auth.oauth.issuers.a.issuer'"},
+      {R"("issuers.a_b.issuer": "i")", "NAME.KEY"},
+      {R"("required_claims.scope": [])", "auth.oauth.required_claims.scope"},
+      {with_url + R"("", "jwks_file": "f", "jwks_token_file": "t")", "needs jwks_url"},
+      {with_url + R"("http://[::1]", "issuers.a": {)" + with_url + R"("http://[::1]"})", "twice"},
       {with_url + R"("keys.json")", "must be a URL"},
       {with_url + R"("https://a:b@issuer.invalid/")", "credentials"},
       {with_url + R"("http://127.0.0.1.invalid/")", "needs https"}};

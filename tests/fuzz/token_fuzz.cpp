@@ -27,7 +27,8 @@ std::map<std::string, fuzz::Buffer> fuzz::seeds() {
                               std::string(86, 'Q') + "\001x=1\001\001";
   put_bytes(seeds["seed-message"], bytes(message));
   put_bytes(seeds["seed-keys"], bytes(sample_key_set()));
-  put_bytes(seeds["seed-claims"], bytes(R"({"iss":"i","aud":["a"],"sub":"b","nbf":0,"exp":1e9})"));
+  put_bytes(seeds["seed-claims"],
+            bytes(R"({"iss":"i","aud":["a"],"sub":"b","nbf":0,"exp":1e9,"x":{"y":[1]}})"));
   return seeds;
 }
 
@@ -44,7 +45,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   if (const auto parsed = auth::parse_web_keys(input))
     for (const auth::WebKey& one : *parsed)
       fuzz::must(!one.key.verifies(one.algorithm, input, ""), "an empty signature is invalid");
-  const auto checked = auth::check_claims(input, {.issuer = "i", .audiences = {"a"}}, {});
+  const auto checked = auth::check_claims(
+      input, {.issuer = "i", .audiences = {"a"}, .required_claims = {{"x.y", {"1"}}}}, {});
   fuzz::must(checked.status == auth::TokenCheck::Status::accepted
                  ? !checked.user.empty() && checked.lifetime.count() > 0
                  : !checked.error.empty(),

@@ -13,6 +13,8 @@ from cryptography.hazmat.primitives.asymmetric import ec
 class Handler(BaseHTTPRequestHandler):
     def do_GET(self):
         self.server.loads += 1
+        if self.headers["Authorization"] != self.server.authorization:
+            return self.reply(403, "")
         self.reply(*(self.server.fault or (200, self.server.key_set())))
 
     def reply(self, status, body):
@@ -48,6 +50,7 @@ class Issuer(ThreadingHTTPServer):
         self.published = {}  # by key id
         self.lifetime = 3600
         self.fault = None  # the status and body that replace the key set
+        self.authorization = None  # the header that a download must have
         self.loads = 0
         self.add_key("first")
         threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()

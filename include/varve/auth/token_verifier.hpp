@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <filesystem>
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -42,8 +43,17 @@ struct VARVE_EXPORT TokenOptions {
   // Allows an http URL off loopback. Whoever can alter that traffic can log in as anyone.
   bool insecure = false;
 
-  // Receives changes of the keys and failures to load them. May be null.
+  // Receives changes of the keys, failures to load them, and warnings. May be null.
   std::shared_ptr<Logger> logger{};
+
+  // A token must have each of these claims, with one of the listed values. An array needs one such
+  // element, and `scope` or `scp` one such word. "a.b" also names the member `b` of the claim `a`.
+  // Listing a value of `token_use` or `typ` admits that kind of token, such as an ID token.
+  std::map<std::string, std::vector<std::string>> required_claims{};
+  // Precedes each user's name, to keep the users of several issuers apart. At most 128 bytes.
+  std::string principal_prefix{};
+  // Holds a bearer token for `jwks_url`, as Kubernetes requires. It is read for each download.
+  std::filesystem::path jwks_token_file{};
 
   // Returns Errc::invalid_argument, naming the field. Reads no file and no URL.
   Result<void> check() const;
@@ -61,14 +71,19 @@ struct TokenCheck {
   std::string error{};                    // safe to send and to log: it never quotes the token
 };
 
-// Thread-safe. It has one thread, which loads the keys. Several listeners may share it.
+// Thread-safe. It has one thread per issuer, which loads the keys. Several listeners may share it.
 class VARVE_EXPORT TokenVerifier {
  public:
   // Reads a file before it returns. A URL is loaded in the background, so that a broker can start
-  // while its issuer is down. When a later load fails, the previous keys stay in use.
+  // while its issuer is down. When a later load fails, or a download has no usable key, the previous
+  // keys stay in use.
   //
   // Errors: Errc::invalid_argument, also for a file that is unreadable or has no usable key.
   static Result<std::shared_ptr<TokenVerifier>> open(TokenOptions options);
+  // The same for 1 to 64 different issuers. A token's `iss` selects the keys and the options.
+  static Result<std::shared_ptr<TokenVerifier>> open_all(std::vector<TokenOptions> issuers);
+  // The check of the options with which open_all() begins. Reads no file and no URL.
+  static Result<void> check_issuers(const std::vector<TokenOptions>& issuers);
   TokenVerifier(const TokenVerifier&) = delete;
   TokenVerifier& operator=(const TokenVerifier&) = delete;
   ~TokenVerifier();  // waiting checks end as `busy`
@@ -77,7 +92,7 @@ class VARVE_EXPORT TokenVerifier {
   // load if no current key has signed the token. `done` must not own this object.
   void check(std::string_view token, std::function<void(TokenCheck)> done);
 
-  std::uint64_t key_count() const;     // the usable keys now
+  std::uint64_t key_count() const;     // the usable keys now, of all issuers
   std::uint64_t failed_loads() const;  // since open()
 
  private:

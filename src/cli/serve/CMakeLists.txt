@@ -20,6 +20,7 @@ target_sources(
           kafka_listener.cpp
           kafka_settings.cpp
           memory_defaults.cpp
+          oauth_settings.cpp
           security_settings.cpp
           serve.cpp
           server_log.cpp

@@ -100,26 +100,12 @@ void SecuritySettings::declare(Settings& settings) {
   declare_listener_security(settings, "", listener_, tls_, mechanisms_);
   settings.add_bool("auth.acls", acls_);
   declare_users(settings);
-  declare_oauth(settings);
-}
-
-void SecuritySettings::declare_oauth(Settings& settings) {
-  settings.add_text("auth.oauth.jwks_url", oauth_.jwks_url);
-  settings.add_path("auth.oauth.jwks_file", oauth_.jwks_file);
-  settings.add_text("auth.oauth.issuer", oauth_.issuer);
-  settings.add_list("auth.oauth.audiences", oauth_.audiences);
-  settings.add_text("auth.oauth.principal_claim", oauth_.principal_claim);
-  settings.add_duration("auth.oauth.clock_skew", oauth_.clock_skew, {});
-  settings.add_duration("auth.oauth.refresh_interval", oauth_.refresh_interval);
-  settings.add_duration("auth.oauth.refresh_interval_min", oauth_.refresh_interval_min);
-  settings.add_path("auth.oauth.authority", oauth_.authority);
-  settings.add_bool("auth.oauth.insecure", oauth_.insecure);
+  oauth_.declare(settings);
 }
 
 // Any sign of it counts, so that an incomplete set-up is an error and not an open listener.
 bool SecuritySettings::uses_oauth() const noexcept {
-  return !oauth_.jwks_url.empty() || !oauth_.jwks_file.empty() || !oauth_.issuer.empty() ||
-         !oauth_.audiences.empty() ||
+  return oauth_.is_used() ||
          (mechanisms_ && std::ranges::count(*mechanisms_, auth::Mechanism::oauth_bearer) > 0);
 }
 
@@ -173,7 +159,7 @@ Result<void> SecuritySettings::resolve(const Settings& settings) {
   };
   if (auto resolved = resolve_tls(listener_, tls_); !resolved) return resolved;
   if (uses_oauth())
-    if (auto checked = settings.explain("auth.oauth.", oauth_.check()); !checked) return checked;
+    if (auto checked = oauth_.check(settings); !checked) return checked;
 
   if (!admin_password_file_.empty()) {
     if (!admin_password_.empty())
@@ -202,15 +188,15 @@ Result<void> SecuritySettings::resolve(const Settings& settings) {
 }
 
 Result<auth::ListenerSecurity> SecuritySettings::open(stream::Broker& broker,
-                                                      std::shared_ptr<Logger> logger) const {
+                                                      const std::shared_ptr<Logger>& logger) const {
   auto opened = auth::AccessControl::open(broker, {acls_.value_or(false), super_users_});
   if (!opened) return opened.error();
   auth::ListenerSecurity security = listener_;
   security.access = *std::move(opened);
   if (!uses_oauth()) return security;
-  auth::TokenOptions options = oauth_;
-  options.logger = std::move(logger);
-  auto tokens = auth::TokenVerifier::open(std::move(options));
+  std::vector<auth::TokenOptions> issuers = oauth_.issuers();
+  for (auth::TokenOptions& one : issuers) one.logger = logger;
+  auto tokens = auth::TokenVerifier::open_all(std::move(issuers));
   if (!tokens) return tokens.error();
   security.tokens = *std::move(tokens);
   return security;
@@ -232,6 +218,12 @@ Result<void> SecuritySettings::initialize(auth::AccessControl& access, Logger& l
   if (!has_users && !uses_oauth() && !listener_.mechanisms.empty())
     warn("a login is required but no user exists; use --admin-password-file");
   if (has_acls && !enforce) warn("ACLs exist but are not enforced; set auth.acls");
+  if (uses_oauth() && !enforce)
+    warn(
+        "ACLs are not enforced, so every accepted token has full access; set auth.super_users and "
+        "auth.acls");
+  if (oauth_.shares_principals())
+    warn("one OAuth issuer can log in as the users of another; give each its own principal_prefix");
   if (enforce && !has_acls && super_users_.empty())
     warn("every request will be denied; set auth.super_users");
   for (const std::string& advice : auth::unmatchable_acl_warnings(access.acls())) warn(advice);

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "oauth_settings.hpp"
 #include "settings.hpp"
 #include "varve/auth/listener_security.hpp"
 #include "varve/logger.hpp"
@@ -30,22 +31,21 @@ class SecuritySettings {
 
   const auth::ListenerSecurity& listener() const noexcept { return listener_; }  // without `access`
 
-  // Loads the broker's users and ACLs, and the keys of the OAuth issuer.
+  // Loads the broker's users and ACLs, and the keys of the OAuth issuers.
   Result<auth::ListenerSecurity> open(stream::Broker& broker,
-                                      std::shared_ptr<Logger> logger = nullptr) const;
+                                      const std::shared_ptr<Logger>& logger = nullptr) const;
 
   // Stores the configured passwords, and warns of unsafe settings. The broker must be ready.
   Result<void> initialize(auth::AccessControl& access, Logger& logger) const;
 
  private:
   void declare_users(Settings& settings);
-  void declare_oauth(Settings& settings);
   bool uses_oauth() const noexcept;
   Result<void> check_users(const Settings& settings) const;
 
   auth::ListenerSecurity listener_;
   Tls tls_;
-  auth::TokenOptions oauth_;
+  OAuthSettings oauth_;
   std::optional<std::vector<auth::Mechanism>> mechanisms_;
   std::optional<bool> acls_;
   std::vector<std::string> super_users_;

@@ -67,6 +67,9 @@ class OAuth(unittest.TestCase):
     def log_in(self, token):
         return self.link().log_in(bearer(token))
 
+    def await_event(self, words, event="security_warning"):
+        wait_until(lambda: words in str(self.server.events(event)), words)
+
     def client(self):
         return {"security.protocol": "SASL_PLAINTEXT", **self.issuer.client_settings}
 
@@ -128,6 +131,63 @@ class OAuth(unittest.TestCase):
             self.assertRegex(self.link().log_in(message), outcome)
         self.assertNotIn("eyJ", self.server.log())
 
+    def test_other_kinds_of_token_are_refused(self):
+        self.serve({"auth.oauth.audiences": "kafka,*"})
+        self.await_event("other applications")
+        self.await_event("full access")
+        for claims in [{"aud": None, "token_use": "access"}, {"typ": "Bearer", "nonce": "n"},
+                       {"at_hash": "h"}, {"signer": {"headers": {"typ": "at+jwt"}}}]:
+            self.assertEqual(self.log_in(self.issuer.token(**claims)), "ok")
+        for claims in [{"token_use": "id"}, {"typ": "ID"}, {"typ": "Refresh"},
+                       {"aud": "shop", "at_hash": "h"}, {"events": {"logout": {}}},
+                       {"cnf": {"x5t#S256": "h"}},
+                       {"signer": {"headers": {"typ": "application/Logout+JWT"}}}]:
+            self.assertRegex(self.log_in(self.issuer.token(**claims)), "^58.*; send a")
+
+    def test_required_claims(self):
+        required = {"token_use": "id", "scope": "read,write", "isStaff": "true",
+                    "kubernetes.io.namespace": "shop", "groups": "ops"}
+        self.serve({"auth.oauth.audiences": "*", "auth.super_users": "alice",
+                    **{"auth.oauth.required_claims." + name: required[name] for name in required}})
+        good = {"token_use": "id", "scope": "email write", "isStaff": True,
+                "kubernetes.io": {"namespace": "shop"}, "groups": ["dev", "ops"]}
+        self.assertEqual(self.log_in(self.issuer.token(**good)), "ok")
+        for name in good:
+            for wrong in [None, False, "rewrite ops", [["ops"]], {"namespace": "x"}]:
+                self.assertIn(name, self.log_in(self.issuer.token(**{**good, name: wrong})))
+        self.assertEqual(self.server.events("security_warning"), [])
+
+    def test_each_issuer_has_its_own_keys_and_users(self):
+        other, down = self.enterContext(Issuer()), self.enterContext(Issuer())
+        down.fault = (503, "")
+        self.serve({"auth.super_users": "b:alice", "auth.oauth.issuers.b.principal_prefix": "b:",
+                    **{key.replace("oauth", "oauth.issuers." + name): value
+                       for name, one in [("b", other), ("c", down)]
+                       for key, value in one.settings.items()}})
+        self.await_event("principal_prefix")
+        for token, outcome in [(down.token(), "closed"), (other.token(sub=None), "user name"),
+                               (other.token(iss=self.issuer.url), "signature"),
+                               (other.token(iss="unknown"), "issuers")]:
+            self.assertIn(outcome, self.log_in(token))
+        for self.issuer, codes in [(self.issuer, [KafkaError.TOPIC_AUTHORIZATION_FAILED]),
+                                   (other, [])]:
+            errors = send(make_producer(self.server.address, **self.client()), "t", [b"a"])
+            self.assertEqual([error.code() for error in errors], codes)
+
+    def test_a_key_set_behind_a_rotating_token(self):
+        file = Path(self.enterContext(tempfile.TemporaryDirectory())) / "token"
+        file.write_text("first-secret")
+        self.issuer.authorization = "Bearer second-secret"
+        self.serve({"auth.oauth.jwks_token_file": file})
+        self.await_event("jwks_token_file", "token_keys_failed")
+        file.write_bytes("second-secret\r\n".encode("utf-8-sig"))
+        self.assertEqual(self.log_in(self.issuer.token()), "ok")
+        self.assertNotIn("-secret", self.server.log())
+        self.server.stop()
+        for content, error in [(b"a\r\nb", "one token"), ("ab".encode("utf-16"), "UTF-16")]:
+            file.write_bytes(content)
+            self.assertRaisesRegex(RuntimeError, error, self.server.start)
+
     def test_a_key_that_leaves_the_file_stops_working(self):
         file = Path(self.enterContext(tempfile.TemporaryDirectory())) / "keys.json"
         file.write_text(self.issuer.key_set())
@@ -138,6 +198,7 @@ class OAuth(unittest.TestCase):
         self.assertEqual(self.log_in(token), "ok")
         file.write_text('{"keys": []}')
         wait_until(lambda: "signature" in self.log_in(token), "the key's removal")
+        self.await_event("no usable key")
         self.server.stop()
         self.assertRaisesRegex(RuntimeError, "expected a signing key", self.server.start)
 
@@ -148,7 +209,8 @@ class OAuth(unittest.TestCase):
         self.assertEqual(self.log_in(old), "closed")
         self.issuer.fault = None
         self.assertEqual(self.log_in(old), "ok")
-        for fault in [(500, '{"keys": []}'), (200, "<html>"), (200, " " * 2**21 + '{"keys": []}')]:
+        for fault in [(500, '{"keys": []}'), (200, "<html>"), (200, " " * 2**21 + '{"keys": []}'),
+                      (200, '{"keys": []}'), (200, '{"keys": [{"kty": "oct"}]}')]:
             self.issuer.fault = fault
             self.issuer.add_key("second")
             self.assertEqual(self.log_in(self.issuer.token()), "closed")
