@@ -26,6 +26,7 @@ varve_add_component(
           password_checker.cpp
           sasl.cpp
           scram.cpp
+          session_signer.cpp
           session_token.cpp
           signing_key.cpp
           stored_format.cpp

@@ -140,8 +140,9 @@ Result<void> AccessControl::Impl::store_user(std::string_view user,
   VARVE_TRY(store(*service, std::move(changes)));
   // If this fails, the mark stays until the next creation replaces it.
   if (marks && deletes) static_cast<void>(store(*service, {{name}}, Accounts::mark_space));
-  if (deletes && service->catalog().value(logout_space, name))
-    static_cast<void>(store(*service, {{name}}, logout_space));
+  std::optional<std::string> session_key;
+  if (!deletes && !credentials[0].session_key.empty())
+    session_key = session_key_value(credentials[0]);
   publish([&] {
     if (deletes) {
       accounts.remove(name);
@@ -152,6 +153,11 @@ Result<void> AccessControl::Impl::store_user(std::string_view user,
     }
   });
   passwords.invalidate(name);
+  for (const std::string_view space : {logout_space, session_key_space})
+    if (deletes && service->catalog().value(space, name))
+      static_cast<void>(store(*service, {{name}}, space));
+  // If this fails, the next login to the console stores it.
+  if (session_key) static_cast<void>(store(*service, {{name, session_key}}, session_key_space));
   return {};
 }
 

@@ -4,6 +4,7 @@
 #include <system_error>
 
 #include "auth/crypto.hpp"
+#include "auth/session_signer.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::auth {
@@ -78,9 +79,12 @@ Result<Credential> credential_from_salted_password(Mechanism mechanism,
   if (salted_password.size() != digest_size(mechanism))
     return Error(Errc::invalid_argument, "the salted password must have " +
                                              std::to_string(digest_size(mechanism)) + " bytes");
-  Credential credential{mechanism, iterations, std::string(salt),
+  Credential credential{mechanism,
+                        iterations,
+                        std::string(salt),
                         stored_key_of(mechanism, salted_password),
-                        hmac(mechanism, salted_password, "Server Key")};
+                        hmac(mechanism, salted_password, "Server Key"),
+                        SessionSigner(salted_password).public_key()};
   VARVE_TRY(validate(credential));
   return credential;
 }

@@ -1,10 +1,11 @@
-// An OAUTHBEARER message, a key set or a token's claims: any bytes. No token has a valid signature,
-// and claims that are accepted name a user and expire.
+// An OAUTHBEARER message, a key set, a token's claims or a session token: any bytes. No token has a
+// valid signature, and claims that are accepted name a user and expire.
 #include <cstdint>
 #include <string>
 
 #include "auth/bearer_message.hpp"
 #include "auth/jwt.hpp"
+#include "auth/session_token.hpp"
 #include "fuzz/fuzz.hpp"
 
 namespace varve {
@@ -29,6 +30,7 @@ std::map<std::string, fuzz::Buffer> fuzz::seeds() {
   put_bytes(seeds["seed-keys"], bytes(sample_key_set()));
   put_bytes(seeds["seed-claims"],
             bytes(R"({"iss":"i","aud":["a"],"sub":"b","nbf":0,"exp":1e9,"x":{"y":[1]}})"));
+  put_bytes(seeds["seed-session"], bytes("2.2000000000.YWxpY2U=.AAAA"));
   return seeds;
 }
 
@@ -45,6 +47,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   if (const auto parsed = auth::parse_web_keys(input))
     for (const auth::WebKey& one : *parsed)
       fuzz::must(!one.key.verifies(one.algorithm, input, ""), "an empty signature is invalid");
+  if (const auto session = auth::parse_session_token(input))
+    fuzz::must(!session->user.empty() && input.starts_with(session->claims),
+               "a session token starts with its claims and names a user");
   const auto checked = auth::check_claims(
       input, {.issuer = "i", .audiences = {"a"}, .required_claims = {{"x.y", {"1"}}}}, {});
   fuzz::must(checked.status == auth::TokenCheck::Status::accepted

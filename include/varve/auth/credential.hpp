@@ -35,8 +35,14 @@ struct Credential {
   std::string salt{};
   std::string stored_key{};
   std::string server_key{};
+  // The public key that verifies the user's console sessions. If it is empty, the first login to
+  // the console stores it. Comparisons ignore it.
+  std::string session_key{};
 
-  friend bool operator==(const Credential&, const Credential&) = default;
+  friend bool operator==(const Credential& a, const Credential& b) noexcept {
+    return a.mechanism == b.mechanism && a.iterations == b.iterations && a.salt == b.salt &&
+           a.stored_key == b.stored_key && a.server_key == b.server_key;
+  }
 };
 
 // Hashes a password of 1 to 1,024 bytes with a random salt. Takes milliseconds. As in Kafka, the

@@ -12,17 +12,19 @@ namespace {
 constexpr std::chrono::hours session_lifetime{12};
 
 void start_session(Exchange& exchange, const std::string& user, const std::string& password) {
-  const auto made = std::make_shared<std::optional<std::string>>();
+  const auto made = std::make_shared<std::optional<auth::NewSession>>();
   const auto make = [made, service = exchange.shared_service(), user, password] {
-    *made = auth::make_session_token(service->catalog(), user, password,
-                                     session_time() + session_lifetime);
+    *made =
+        auth::make_session(service->catalog(), user, password, session_time() + session_lifetime);
   };
   exchange.offload(*exchange.context().worker, make, [&exchange, made] {
-    const std::string token = made->value_or("");
-    if (token.empty()) throw Failure(401, "unauthenticated", "the password has just been changed");
-    set_session_cookie(exchange, token);
-    exchange.audit().logged_in();
-    get_session(exchange);
+    if (!*made) throw Failure(401, "unauthenticated", "the password has just been changed");
+    const auto issued = [&exchange](const std::string& token) {
+      set_session_cookie(exchange, token);
+      exchange.audit().logged_in();
+      get_session(exchange);
+    };
+    auth::issue_session_token(exchange.catalog(), **made, exchange.then<std::string>(issued));
   });
 }
 
