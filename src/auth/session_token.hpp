@@ -48,7 +48,7 @@ struct SessionToken {
   std::string user{};
   std::string proof{};
 };
-std::optional<SessionToken> parse_session_token(std::string_view token);
+VARVE_EXPORT std::optional<SessionToken> parse_session_token(std::string_view token);
 
 // Returns the token's user, without a host. Returns nothing after the expiry, a logout, a new
 // password or the user's deletion. Uses memory only.

@@ -21,7 +21,7 @@ HttpConnection::HttpConnection(Context& context, std::shared_ptr<net::Stream> so
 void HttpConnection::tick(SteadyClock::time_point now) {
   if (state_ == State::events && events_->is_revoked()) resume();
   if (state_ == State::events && !events_session_.empty() &&
-      !session_user(context_, events_session_))
+      !session_continues(context_, events_session_, session_revision_))
     return socket_->close("");
   if (state_ == State::events && !is_sending() && now - last_sent() >= heartbeat_interval)
     send(":\n\n");

@@ -36,6 +36,7 @@ class HttpConnection final : public Connection {
   std::shared_ptr<Exchange> exchange_;
   std::shared_ptr<EventStream> events_;
   std::string events_session_;  // the token that opened the stream, if any
+  std::optional<std::uint64_t> session_revision_;
 };
 
 }  // namespace varve::inline v0::http

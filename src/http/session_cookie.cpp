@@ -55,6 +55,14 @@ std::optional<auth::Principal> session_user(const Context& context, std::string_
                                     session_time());
 }
 
+bool session_continues(const Context& context, std::string_view token,
+                       std::optional<std::uint64_t>& revision) {
+  const std::uint64_t current = context.service->catalog().values_revision();
+  if (std::exchange(revision, current) != current) return session_user(context, token).has_value();
+  const auto parts = auth::parse_session_token(token);
+  return parts && parts->expiry > session_time().time_since_epoch().count();
+}
+
 bool admit_by_session(Exchange& exchange, bool is_public) {
   const std::optional<std::string> token = find_session_cookie(exchange);
   // A Basic challenge would open the browser's own prompt.

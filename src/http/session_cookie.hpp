@@ -19,6 +19,11 @@ std::chrono::sys_seconds session_time();
 // The user of a valid token, without a host.
 std::optional<auth::Principal> session_user(const Context& context, std::string_view token);
 
+// Whether a token that was valid still is. Verifies its signature again only if the stored values
+// have changed since `revision`, which it updates.
+bool session_continues(const Context& context, std::string_view token,
+                       std::optional<std::uint64_t>& revision);
+
 // For a caller that has to log in. Returns true if the request may proceed, as the user of its
 // session or on a public route, and false if HTTP Basic decides. Throws if the session has ended.
 bool admit_by_session(Exchange& exchange, bool is_public);

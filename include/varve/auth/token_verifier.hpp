@@ -75,8 +75,8 @@ struct TokenCheck {
 class VARVE_EXPORT TokenVerifier {
  public:
   // Reads a file before it returns. A URL is loaded in the background, so that a broker can start
-  // while its issuer is down. When a later load fails, or a download has no usable key, the previous
-  // keys stay in use.
+  // while its issuer is down. When a later load fails, or a download has no usable key, the
+  // previous keys stay in use.
   //
   // Errors: Errc::invalid_argument, also for a file that is unreadable or has no usable key.
   static Result<std::shared_ptr<TokenVerifier>> open(TokenOptions options);
