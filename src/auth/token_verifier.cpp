@@ -17,7 +17,6 @@
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::auth {
-namespace {
 
 // One issuer's keys, and the checks that wait for them.
 class TokenIssuer {
@@ -171,8 +170,6 @@ class TokenIssuer {
   std::vector<Waiter> waiting_;
   std::unique_ptr<detail::ServiceThread> thread_;
 };
-
-}  // namespace
 
 class TokenVerifier::Impl {
  public:
