@@ -60,7 +60,7 @@ FOLDERS = {
 # client and the server must agree.
 CLI_MAY_INCLUDE = {"src/auth/crypto.hpp", "src/stream/topic/quorum_preset.hpp",
                    "src/stream/base/memory_shares.hpp", "src/auth/acl_names.hpp",
-                   "src/auth/acl_rules.hpp"}
+                   "src/auth/acl_rules.hpp", "src/stream/topic/deletion_warnings.hpp"}
 
 # The only detail headers that public headers include.
 PUBLIC_MAY_INCLUDE = {f"{DETAIL}/base/varint.hpp", f"{DETAIL}/store/record_cursor.hpp"}

@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include "commands.hpp"
+#include "deletion.hpp"
 #include "json.hpp"
 #include "terminal.hpp"
 #include "varve/raft/node.hpp"
@@ -88,7 +89,14 @@ Exit run_cluster_join(const ClusterCommand& command) {
 }
 
 Exit run_cluster_remove(const ClusterCommand& command) {
-  return exit_for(cluster_of(command).remove(command.log, command.member));
+  announce(command.dry_run, fmt::format("remove member {} from log '{}'; its files stay",
+                                        command.member, command.log));
+  if (!command.dry_run) return exit_for(cluster_of(command).remove(command.log, command.member));
+  const Result<Replication> status = cluster_of(command).status(command.log);
+  if (!status) return fail(status.error());
+  for (const Replication::Member& member : status->members)
+    if (member.address == command.member) return Exit::ok;
+  return fail(bad_value(command.member, "is not a member; see 'varve cluster status'"));
 }
 
 Exit run_cluster_transfer(const ClusterCommand& command) {
@@ -96,7 +104,10 @@ Exit run_cluster_transfer(const ClusterCommand& command) {
 }
 
 Exit run(const RecoverCommand& command) {
-  if (command.yes) return exit_for(raft::recover_alone(command.directory));
+  if (command.yes || command.dry_run)
+    announce(command.dry_run, fmt::format("make {} the only member; entries that it lacks are lost",
+                                          command.directory.string()));
+  if (command.yes && !command.dry_run) return exit_for(raft::recover_alone(command.directory));
   const Result<raft::LastEntry> last = raft::last_entry(command.directory);
   if (!last) return fail(last.error());
   complain(fmt::format(
@@ -104,7 +115,7 @@ Exit run(const RecoverCommand& command) {
       "that are lost, and no other replica may restart with its old data. Run this command on each "
       "surviving replica, choose the highest epoch and then the highest entry, and add --yes there",
       command.directory.string(), last->epoch.value, last->index));
-  return Exit::usage;
+  return command.dry_run ? Exit::ok : Exit::usage;
 }
 
 }  // namespace varve::cli

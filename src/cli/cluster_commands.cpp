@@ -5,6 +5,7 @@
 #include "command_line.hpp"
 #include "commands.hpp"
 #include "common_flags.hpp"
+#include "deletion.hpp"
 
 namespace varve::cli {
 namespace {
@@ -40,6 +41,7 @@ void add_cluster_recover(Command& cluster) {
   command.flag("--yes", recover.yes,
                "Confirm, although committed records may be lost. Without it, the command only "
                "reports the last entry of the replica");
+  add_dry_run(command, recover.dry_run);
   command.on_run([&recover] { return run(recover); });
 }
 
@@ -56,8 +58,9 @@ void add_cluster_commands(Command& varve) {
                 "HOST:PORT of the node to add");
 
   Command& remove = cluster.add_command("remove", "Remove a member; its files are not deleted");
-  remove.argument("MEMBER", add_node_request(remove, run_cluster_remove).member,
-                  "HOST:PORT of the member to remove");
+  ClusterCommand& removal = add_node_request(remove, run_cluster_remove);
+  remove.argument("MEMBER", removal.member, "HOST:PORT of the member to remove");
+  add_dry_run(remove, removal.dry_run);
 
   Command& transfer = cluster.add_command("transfer", "Transfer leadership to another member");
   transfer

@@ -178,6 +178,10 @@ void Command::footer(const std::string& text) { app_->footer(text); }
 
 void Command::on_run(std::function<Exit()> run) { run_ = std::move(run); }
 
+void Command::before_run(std::function<Result<void>()> step) {
+  before_run_.push_back(std::move(step));
+}
+
 CommandInfo Command::describe() const {
   CommandInfo info{.name = app_->get_name(),
                    .path = path_,
@@ -231,6 +235,12 @@ Exit Command::run(int argc, const char* const* argv) {
                          chosen().usage_error(error.get_exit_code(), error.what()),
                          chosen().path_));
     return Exit::usage;
+  }
+  for (const auto& step : chosen().before_run_) {
+    if (const Result<void> done = step(); !done) {
+      complain(done.error().context());
+      return Exit::usage;
+    }
   }
   return chosen().run_();
 }

@@ -113,13 +113,18 @@ class Command {
   template <class Target, class Parse>
   Flag option(const std::string& names, const std::string& form, Target& target, Parse parse,
               const std::string& help) {
-    const Setter set = [&target, parse](const std::string& text) -> Result<void> {
+    return option(names, form, parse_into(target, std::move(parse)), help);
+  }
+
+  // A setter that stores what `parse` returns.
+  template <class Target, class Parse>
+  static Setter parse_into(Target& target, Parse parse) {
+    return [&target, parse = std::move(parse)](const std::string& text) -> Result<void> {
       auto parsed = parse(text);
       if (!parsed.has_value()) return parsed.error();
       target = *std::move(parsed);
       return {};
     };
-    return option(names, form, set, help);
   }
 
   // Text after the flags in the help. Each line is wrapped by itself and keeps its indentation.
@@ -127,6 +132,10 @@ class Command {
 
   // What the command does after all its flags were parsed.
   void on_run(std::function<Exit()> run);
+
+  // Adds a step that runs before that, once the whole command line is valid. A setter may call it.
+  // An error of the step ends the command with Exit::usage.
+  void before_run(std::function<Result<void>()> step);
 
   // Everything that was declared, without hidden flags.
   CommandInfo describe() const;
@@ -145,6 +154,7 @@ class Command {
   std::string path_;  // "varve topic create"
   std::vector<std::unique_ptr<Command>> commands_;
   std::vector<std::shared_ptr<void>> states_;
+  std::vector<std::function<Result<void>()>> before_run_;
   std::function<Exit()> run_;
 };
 

@@ -116,15 +116,18 @@ struct ClusterCommand {
   bool insecure = false;
   std::chrono::milliseconds timeout{5000};
   bool json = false;
+  bool dry_run = false;  // remove
 };
 
 struct RecoverCommand {
   std::filesystem::path directory{};
   bool yes = false;
+  bool dry_run = false;
 };
 
 struct SalvageCommand {
   std::filesystem::path directory{};
+  bool dry_run = false;
 };
 
 Exit run(const AppendCommand& command);

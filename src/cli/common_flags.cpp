@@ -11,6 +11,10 @@
 namespace varve::cli {
 namespace {
 
+Timestamp wall_clock_time() {
+  return std::chrono::floor<std::chrono::milliseconds>(std::chrono::system_clock::now());
+}
+
 bool local_zone_is_utc(Timestamp time) {
   const std::time_t seconds =
       std::chrono::floor<std::chrono::seconds>(time).time_since_epoch().count();
@@ -26,10 +30,6 @@ void add_directory(Command& command, std::filesystem::path& directory) {
 
 Flag add_json(Command& command, bool& json) {
   return command.flag("--json", json, "Print JSON, one object per line");
-}
-
-Flag add_dry_run(Command& command, bool& dry_run) {
-  return command.flag("--dry-run", dry_run, "Report what would be deleted, and change nothing");
 }
 
 void add_input_format(Command& command, InputFormat& format) {
@@ -59,9 +59,14 @@ std::pair<Flag, Flag> add_output_format(Command& command, OutputFormat& format) 
   return {json, keys.excludes(json)};
 }
 
+Readings current_place_readings(std::string_view text) {
+  return place_readings(text, wall_clock_time());
+}
+
 Result<Place> read_place(std::string_view text) {
-  const auto now = std::chrono::floor<std::chrono::milliseconds>(std::chrono::system_clock::now());
-  const Result<ParsedPlace> parsed = parse_place(text, now);
+  const Readings readings = current_place_readings(text);
+  if (!readings.conventional) complain("warning: " + readings.explain(text));
+  const Result<ParsedPlace> parsed = parse_place(readings.preferred(text), wall_clock_time());
   if (!parsed) return parsed.error();
   if (const auto* time = std::get_if<Timestamp>(&parsed->place);
       time != nullptr && parsed->assumed_utc && !local_zone_is_utc(*time))

@@ -7,6 +7,7 @@
 #include "broker_folder.hpp"
 #include "codecs.hpp"
 #include "commands.hpp"
+#include "deletion.hpp"
 #include "json.hpp"
 #include "terminal.hpp"
 #include "varve/log.hpp"
@@ -74,6 +75,11 @@ Exit run(const CompactCommand& command) {
   Result<Log> log = Log::open(command.directory, options);
   if (!log) return fail(log.error());
   if (!command.dry_run) complain_of_torn(log->recovery());
+  announce(command.dry_run,
+           fmt::format("delete all but the latest record of each key in {} segments of {}, and "
+                       "tombstones after {}; records without a key stay",
+                       command.all ? "all" : "the sealed", command.directory.string(),
+                       in_words(compaction.delete_retention)));
   if (command.all)
     if (const Result<Offset> rolled = log->roll(); !rolled) return fail(rolled.error());
   const Result<CompactionReport> report = [&] {

@@ -8,6 +8,7 @@
 #include "command_line.hpp"
 #include "commands.hpp"
 #include "common_flags.hpp"
+#include "deletion.hpp"
 
 namespace varve::cli {
 namespace {
@@ -101,7 +102,9 @@ void add_salvage(Command& varve) {
       "Make a damaged log or broker writable again, and keep copies of the damaged files");
   auto& salvage = command.state<SalvageCommand>();
   add_directory(command, salvage.directory);
-  command.footer("Run 'varve verify DIR' first to see which records are lost.");
+  add_dry_run(command, salvage.dry_run);
+  command.footer(
+      "--dry-run lists the damage as 'varve verify' does, and exits with 4 if there is any.");
   command.on_run([&salvage] { return run(salvage); });
 }
 
@@ -110,7 +113,9 @@ void add_trim(Command& varve) {
   auto& trim = command.state<TrimCommand>();
   add_directory(command, trim.directory);
   const Flag before =
-      command.option("--before", "POSITION", trim.before, read_trim_place,
+      command.option("--before", "POSITION",
+                     clarified(command, "--before", current_place_readings,
+                               Command::parse_into(trim.before, read_trim_place)),
                      "Delete the records before this offset or time; -N keeps the last N records");
   command
       .option("--keep-bytes", "SIZE", trim.keep_bytes, size_between(1, UINT64_MAX),
@@ -138,9 +143,11 @@ void add_compact(Command& varve) {
       "Seal the active segment first. Without this, only sealed segments are compacted");
   command.option("--key-map-bytes", "SIZE", compact.key_map_bytes, size_between(1, UINT64_MAX),
                  "Memory for keys; with less, compaction takes more passes (default: 64MiB)");
+  const auto set_retention = Command::parse_into(
+      compact.delete_retention, duration_between({}, std::chrono::seconds(1'000'000'000)));
   command.option(
-      "--delete-retention", "DURATION", compact.delete_retention,
-      duration_between({}, std::chrono::seconds(1'000'000'000)),
+      "--delete-retention", "DURATION",
+      clarified(command, "--delete-retention", retention_readings, set_retention),
       "How long to keep a tombstone (a key without a value) after the first compaction that sees "
       "it (default: 1d)");
   command.option("--join", "SIZE", compact.join_bytes, parse_segment_bytes,

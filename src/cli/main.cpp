@@ -14,11 +14,13 @@ namespace {
 
 constexpr const char* footer = R"(Run 'varve COMMAND --help' for the flags of a command.
 
-Values (in any letter case):
+Values:
   SIZE      4096, 64MiB, 1.5g. K, M, G and KiB, MiB, GiB are powers of 1024; KB, MB, GB of 1000.
-  DURATION  500ms, 90s, 1h30m, 7d. A number without a unit is seconds.
+  DURATION  500ms, 90s, 1h30m, 7d, 6mo (months of 30 days). A number without a unit is seconds.
   TIME      2024-02-29T12:30:00Z, '2024-02-29 13:30 +0100', '2h ago', @1709209800. A time without
             a zone is UTC.
+
+A command that can delete prints its plan on standard error, and has --dry-run.
 
 Exit codes:
   0  success

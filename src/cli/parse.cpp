@@ -88,6 +88,7 @@ std::uint64_t duration_unit(std::string_view unit) {
   if (is_one_of(unit, {"h", "hr", "hrs", "hour", "hours"})) return 3'600'000;
   if (is_one_of(unit, {"d", "day", "days"})) return 86'400'000;
   if (is_one_of(unit, {"w", "week", "weeks"})) return 604'800'000;
+  if (is_one_of(unit, {"mo", "mos", "mon", "month", "months"})) return 2'592'000'000;
   return is_one_of(unit, {"y", "year", "years"}) ? 31'536'000'000 : 0;
 }
 
@@ -172,7 +173,7 @@ Result<std::chrono::milliseconds> parse_duration(std::string_view text,
                                    ? static_cast<std::uint64_t>(bare_unit.count())
                                    : duration_unit(take_any_of(rest, "abcdefghijklmnopqrstuvwxyz"));
     if (!number || unit == 0)
-      return bad_value(text, "is not a duration such as 500ms, 90s, 1h30m or 7d");
+      return bad_value(text, "is not a duration such as 500ms, 90s, 1h30m, 7d or 6mo");
     const std::optional<std::uint64_t> part = number->times(unit);
     if (!part || *part > longest - total) return bad_value(text, "is longer than 1000 years");
     total += *part;

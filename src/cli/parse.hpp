@@ -29,8 +29,9 @@ Result<std::uint64_t> parse_count(std::string_view text, std::uint64_t min, std:
 Result<std::uint64_t> parse_size(std::string_view text, std::uint64_t min = 0,
                                  std::uint64_t max = UINT64_MAX);
 
-// "500ms", "90s", "1.5h", "1h30m", "7 days", "2w"; at most 1,000 years. A number alone counts
-// `bare_unit`s. If that is zero, only "0" may lack a unit.
+// "500ms", "90s", "1.5h", "1h30m", "7 days", "2w", "6mo" (of 30 days); at most 1,000 years. A number
+// alone counts `bare_unit`s. If that is zero, only "0" may lack a unit. "m" and "M" are minutes
+// here; see readings.hpp.
 Result<std::chrono::milliseconds> parse_duration(
     std::string_view text, std::chrono::milliseconds bare_unit = std::chrono::seconds(1));
 
@@ -89,6 +90,7 @@ struct ParsedPlace {
 };
 
 // "start", "end", an offset, "-N", or a time. A time that is only digits needs a leading "@".
+// Letter case matters in one form: "-1M" is a million records, and "-1m" a minute ago.
 Result<ParsedPlace> parse_place(std::string_view text, Timestamp now);
 
 }  // namespace varve::cli

@@ -181,6 +181,10 @@ Result<ParsedPlace> parse_place(std::string_view text, Timestamp now) {
     if (!offset) return offset.error();
     return last ? ParsedPlace{Last{offset->value}} : ParsedPlace{*offset};
   }
+  if (last && text.find('m') == std::string_view::npos &&
+      number.find_first_of("kmg") != std::string::npos)
+    if (const auto count = parse_count(number, 0, offset_max.value); count.has_value())
+      return ParsedPlace{Last{*count}};
   const Result<ParsedTime> time = parse_time(text, now);
   if (time) return ParsedPlace{time->time, time->assumed_utc};
   if (!time.error().context().ends_with(time_examples)) return time.error();

@@ -12,6 +12,7 @@
 #include "codecs.hpp"
 #include "commands.hpp"
 #include "common_flags.hpp"
+#include "deletion.hpp"
 #include "json.hpp"
 #include "place.hpp"
 #include "terminal.hpp"
@@ -25,6 +26,7 @@ struct PinSettings {
   Place position = Start{};
   PinOptions options{};
   bool json = false;
+  bool dry_run = false;
 };
 
 std::uint64_t lag_of(const NamedPin& pin, const Log& log) {
@@ -45,10 +47,10 @@ Exit list_pins(const PinSettings& settings) {
 // Opens the log for a change of the pin. A mistyped name must not pass for a success.
 Result<Log> open_for_pin(const PinSettings& settings, bool must_exist) {
   Options options = looking();
-  options.access = Access::read_write;
+  if (!settings.dry_run) options.access = Access::read_write;
   Result<Log> log = Log::open(settings.directory, options);
   if (!log) return log;
-  complain_of_torn(log->recovery());
+  if (!settings.dry_run) complain_of_torn(log->recovery());
   const auto pin = log->find_pin(settings.name);
   if (!pin.has_value()) return pin.error();
   if (must_exist && !*pin)
@@ -57,11 +59,36 @@ Result<Log> open_for_pin(const PinSettings& settings, bool must_exist) {
   return log;
 }
 
+void announce_pin(const PinSettings& settings, Offset offset) {
+  std::string plan =
+      fmt::format("set pin '{}' to {}; it does not protect the records before offset {}",
+                  settings.name, in_words(settings.position), offset.value);
+  if (const auto expiry = settings.options.expire_after; expiry && expiry->count() > 0)
+    plan += ", or any if it is not moved for " + in_words(*expiry);
+  announce(settings.dry_run, plan);
+}
+
+Exit preview_pin(const PinSettings& settings, const Log& log, Offset offset) {
+  if (offset < log.start_offset() || offset > log.end_offset())
+    return fail({Errc::offset_out_of_range,
+                 fmt::format("cannot pin offset {}; give one from {} to {}", offset.value,
+                             log.start_offset().value, log.end_offset().value)});
+  const Json json = {{"name", json_of(std::string_view(settings.name))},
+                     {"offset", offset.value},
+                     {"dry_run", true}};
+  Output output;
+  output.line(settings.json ? json.dump()
+                            : fmt::format("would set {} to {}", settings.name, offset.value));
+  return output.finish(Exit::ok);
+}
+
 Exit set_pin(const PinSettings& settings, bool must_exist) {
   Result<Log> log = open_for_pin(settings, must_exist);
   if (!log) return fail(log.error());
   const Result<Offset> offset = offset_of(*log, settings.position);
   if (!offset) return fail(offset.error());
+  announce_pin(settings, *offset);
+  if (settings.dry_run) return preview_pin(settings, *log, *offset);
   const auto pin = log->pin(settings.name, *offset, settings.options);
   if (!pin) return fail(pin.error());
   if (const auto closed = log->close(); !closed) return fail(closed.error());
@@ -73,6 +100,11 @@ Exit set_pin(const PinSettings& settings, bool must_exist) {
 Exit remove_pin(const PinSettings& settings) {
   Result<Log> log = open_for_pin(settings, /*must_exist=*/true);
   if (!log) return fail(log.error());
+  announce(
+      settings.dry_run,
+      fmt::format("remove pin '{}' of {}; retention may then delete the records that it protects",
+                  settings.name, settings.directory.string()));
+  if (settings.dry_run) return Exit::ok;
   if (const auto removed = log->unpin(settings.name); !removed) return fail(removed.error());
   const auto closed = log->close();
   return closed ? Exit::ok : fail(closed.error());
@@ -82,18 +114,15 @@ void add_set_pin(Command& command, bool must_exist) {
   auto& settings = command.state<PinSettings>();
   add_directory(command, settings.directory);
   command.argument("NAME", settings.name, "Name of the pin");
-  const auto set_position = [&settings](const std::string& text) -> Result<void> {
-    const Result<Place> place = read_place(text);
-    if (!place) return place.error();
-    settings.position = *place;
-    return {};
-  };
-  command.argument("POSITION", set_position,
+  const auto set_position = Command::parse_into(settings.position, read_place);
+  const auto set_expiry = Command::parse_into(
+      settings.options.expire_after, [](std::string_view text) { return parse_duration(text); });
+  command.argument("POSITION", clarified(command, "POSITION", current_place_readings, set_position),
                    "First record to keep: start, end, an offset or a time");
-  command.option(
-      "--expire-after", "DURATION", settings.options.expire_after,
-      [](std::string_view text) { return parse_duration(text); },
-      "Let retention ignore the pin if it is not moved for this long; 0 means never");
+  command.option("--expire-after", "DURATION",
+                 clarified(command, "--expire-after", retention_readings, set_expiry),
+                 "Let retention ignore the pin if it is not moved for this long; 0 means never");
+  add_dry_run(command, settings.dry_run);
   add_json(command, settings.json);
   command.on_run([&settings, must_exist] { return set_pin(settings, must_exist); });
 }
@@ -129,7 +158,7 @@ std::string to_text(const NamedPin& pin, const Log& log) {
 
 void add_pin_commands(Command& varve) {
   Command& pin = varve.add_command("pin", "Manage the named pins that hold back retention");
-  pin.footer("Only 'list' works on a replica or while a writer is running.");
+  pin.footer("Only 'list' and --dry-run work on a replica or while a writer is running.");
 
   Command& list = pin.add_command("list", "Print each pin with its offset and lag");
   auto& listing = list.state<PinSettings>();
@@ -144,6 +173,7 @@ void add_pin_commands(Command& varve) {
   auto& removal = remove.state<PinSettings>();
   add_directory(remove, removal.directory);
   remove.argument("NAME", removal.name, "Name of the pin");
+  add_dry_run(remove, removal.dry_run);
   remove.on_run([&removal] { return remove_pin(removal); });
 }
 

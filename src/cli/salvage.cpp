@@ -8,6 +8,7 @@
 
 #include "broker_tools.hpp"
 #include "commands.hpp"
+#include "deletion.hpp"
 #include "json.hpp"
 #include "terminal.hpp"
 
@@ -27,6 +28,10 @@ void print(const SalvageReport& report, Output& output) {
 }  // namespace
 
 Exit run(const SalvageCommand& command) {
+  announce(command.dry_run,
+           fmt::format("drop what is damaged in {}, and keep copies of the damaged files",
+                       command.directory.string()));
+  if (command.dry_run) return run_verify({command.directory});
   if (const auto exit = salvage_if_broker(command.directory)) return *exit;
   Output output;
   Result<SalvageReport> report = [&] {

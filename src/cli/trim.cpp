@@ -8,6 +8,7 @@
 #include "broker_folder.hpp"
 #include "codecs.hpp"
 #include "commands.hpp"
+#include "deletion.hpp"
 #include "json.hpp"
 #include "pin.hpp"
 #include "place.hpp"
@@ -95,6 +96,15 @@ void leave_out(Trimmed& trimmed, const std::vector<SegmentInfo>& kept) {
   });
 }
 
+void announce_trim(const TrimCommand& command, OffsetRange deleted, Offset end) {
+  const std::string kept =
+      command.before ? in_words(*command.before)
+                     : "the segments with the last " + counted(*command.keep_bytes, "byte");
+  announce(command.dry_run,
+           fmt::format("delete the records of {} before {}: {} of {}", command.directory.string(),
+                       kept, deleted.end - deleted.begin, counted(end - deleted.begin, "offset")));
+}
+
 void print(const Trimmed& trimmed, const TrimCommand& command, Output& output) {
   if (command.json) {
     const Json json = {{"dry_run", command.dry_run},
@@ -139,6 +149,7 @@ Exit run(const TrimCommand& command) {
   if (!command.ignore_pins)
     if (const auto allowed = check_pins_allow(*log, *start); !allowed) return fail(allowed.error());
   Trimmed trimmed = expected(*log, *start, command.dry_run);
+  announce_trim(command, trimmed.offsets, log->end_offset());
   if (!command.dry_run) {
     const auto done = log->truncate_prefix(*start);
     if (!done) return fail(done.error());

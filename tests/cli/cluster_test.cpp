@@ -115,6 +115,8 @@ TEST_CASE("cli: cluster join takes in who waits for it, transfer and remove do a
     run_varve({"cluster", "transfer", asked, "test", next});
     return trio.leader().address == next;
   }));
+  until_done({"cluster", "remove", asked, "test", more.address, "--dry-run"});
+  CHECK(json_of(run_varve({"cluster", "status", asked, "test", "--json"}))["members"].size() == 4);
   until_done({"cluster", "remove", asked, "test", more.address});
   const json status = json_of(run_varve({"cluster", "status", asked, "test", "--json"}));
   CHECK(status["members"].size() == 3);
@@ -150,6 +152,8 @@ TEST_CASE("cli: cluster recover wants to be told twice", "[cli][cluster]") {
   const varve::raft::LastEntry has = varve::raft::last_entry(directory).value();
   CHECK(asked.err.find("epoch " + std::to_string(has.epoch.value) + ", entry " +
                        std::to_string(has.index)) != std::string::npos);
+  check_complaint(run_varve({"cluster", "recover", directory, "--yes", "--dry-run"}), ok);
+  CHECK(varve::raft::last_entry(directory).value().index == has.index);
   CHECK(run_varve({"cluster", "recover", directory, "--yes"}).exit == ok);
   left.start();
   left.open({.founders = trio.founders});

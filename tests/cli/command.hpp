@@ -108,6 +108,14 @@ inline std::vector<std::string> lines_of(const std::string& text) {
   return lines;
 }
 
+// Standard error without the plan that a command that can delete prints.
+inline std::string without_plan(const std::string& err) {
+  std::string rest;
+  for (const std::string& line : lines_of(err))
+    if (!line.starts_with("varve: plan")) rest += line + '\n';
+  return rest;
+}
+
 // A command that runs beside the test, which talks to it through pipes.
 class RunningVarve {
  public:

@@ -71,7 +71,7 @@ TEST_CASE("cli: compact says why it left the active segment, and --all includes 
   check_complaint(sealed_only, ok);
   CHECK_THAT(sealed_only.err, Catch::Contains("[0, 5)") && Catch::Contains("--all"));
   const Outcome all = run_varve({"compact", dir.path(), "--all", "--json"});
-  CHECK(all.err.empty());
+  CHECK(without_plan(all.err).empty());
   CHECK(json_of(all)["records_removed"] == 2);
   CHECK(run_varve({"read", dir.path()}).out == "3\n4\n5\n");
 }

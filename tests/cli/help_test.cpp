@@ -91,6 +91,17 @@ TEST_CASE("cli: all help is wrapped at 100 columns", "[cli][help]") {
   }
 }
 
+TEST_CASE("cli: every command whose help speaks of deleting has --dry-run", "[cli][help]") {
+  std::map<std::string, std::string> helps;
+  collect_help({}, helps);
+  for (const auto& [name, help] : helps) {
+    if (help.find("\nCommands:\n") != std::string::npos) continue;
+    INFO(name);
+    for (const char* word : {"Delete ", "delete ", "Remove ", " lost."})
+      if (help.find(word) != std::string::npos) CHECK(flags_in_help(help).contains("--dry-run"));
+  }
+}
+
 TEST_CASE("cli: the reference has every command with exactly its flags", "[cli][help]") {
   std::map<std::string, std::string> helps;
   collect_help({}, helps);

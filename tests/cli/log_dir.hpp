@@ -91,7 +91,7 @@ inline void check_complaint(const Outcome& outcome, int exit) {
   CAPTURE(outcome.out, outcome.err);
   CHECK(outcome.exit == exit);
   CHECK(outcome.err.starts_with("varve: "));
-  CHECK(lines_of(outcome.err).size() == 1);
+  CHECK(lines_of(without_plan(outcome.err)).size() == 1);
 }
 
 inline nlohmann::json json_of(const Outcome& outcome) {

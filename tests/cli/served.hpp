@@ -47,12 +47,12 @@ class Served {
     return run_varve(command(arguments), input);
   }
 
-  // The output of a command that must succeed silently.
+  // The output of a command that must succeed without a warning.
   std::string out(const Arguments& arguments, std::string_view input = "") const {
     const Outcome outcome = run(arguments, input);
     CAPTURE(arguments, outcome.err);
     REQUIRE(outcome.exit == 0);
-    CHECK(outcome.err.empty());
+    CHECK(without_plan(outcome.err).empty());
     return outcome.out;
   }
 

@@ -11,3 +11,12 @@ if(TARGET varve_cluster AND TARGET varve_kafka AND TARGET varve_tier)
     PROPERTIES LABELS cli TIMEOUT 900 ENVIRONMENT
                "VARVE=$<TARGET_FILE:varve_cli>;PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/support")
 endif()
+
+if(TARGET varve_cluster AND TARGET varve_kafka AND TARGET varve_tier AND TARGET varve_http)
+  add_test(NAME "cli: plans, dry runs and questions"
+           COMMAND Python3::Interpreter -B "${folder}/test_deletion.py" -v)
+  set_tests_properties(
+    "cli: plans, dry runs and questions"
+    PROPERTIES LABELS cli TIMEOUT 900 ENVIRONMENT
+               "VARVE=$<TARGET_FILE:varve_cli>;PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/support")
+endif()

@@ -53,10 +53,12 @@ TEST_CASE("cli: durations take units", "[cli][parse]") {
     CHECK(cli::parse_duration(text).value() == 90min);
   CHECK(cli::parse_duration("0.25").value() == 250ms);
   CHECK(cli::parse_duration("2w").value() == 14 * 24h);
+  for (const char* text : {"6mo", "6 Months", "5 month 30d"})
+    CHECK(cli::parse_duration(text).value() == 180 * 24h);
   CHECK(cli::parse_duration("250", 1ms).value() == 250ms);
   CHECK(cli::parse_duration("0", {}).value() == 0ms);
   CHECK(!cli::parse_duration("5", {}));
-  for (const char* text : {"", "h", "-1h", "1h30", "1 month", "1001y", "99999999999999999999s"}) {
+  for (const char* text : {"", "h", "-1h", "1h30", "1 moon", "1001y", "99999999999999999999s"}) {
     CAPTURE(text);
     CHECK(!cli::parse_duration(text));
   }
@@ -113,6 +115,8 @@ TEST_CASE("cli: a position is a name, an offset, a count or a time", "[cli][pars
   CHECK(std::get<varve::Offset>(typed_place("20240229")).value == 20'240'229);
   CHECK(std::get<varve::Offset>(typed_place("1,000")).value == 1000);
   CHECK(std::get<cli::Last>(typed_place("-10")).records == 10);
+  for (const char* text : {"-1M", "-1000k", "-0.001g"})
+    CHECK(std::get<cli::Last>(typed_place(text)).records == 1'000'000);
   CHECK(std::get<varve::Timestamp>(typed_place("-10m")) == typed_at - 10min);
   CHECK(std::get<varve::Timestamp>(typed_place("@2024-02-29")) == leap_day);
   for (const char* text : {"", "-", "42x", "@42", "@2024-02-30"})

@@ -8,7 +8,10 @@
 #include "../codecs.hpp"
 #include "../commands.hpp"
 #include "../common_flags.hpp"
+#include "../deletion.hpp"
 #include "../json.hpp"
+#include "../pin.hpp"
+#include "../segments.hpp"
 #include "../terminal.hpp"
 #include "varve/tier/stores.hpp"
 
@@ -23,6 +26,7 @@ struct ArchiveCommand {
   std::optional<Offset> from{};
   std::optional<std::uint64_t> history{};
   bool yes = false;
+  bool dry_run = false;
   bool roll = false;
   bool allow_gap = false;
   std::shared_ptr<const Cipher> cipher{};
@@ -91,16 +95,74 @@ Result<tier::PushReport> push_log(const ArchiveCommand& command, tier::Archive& 
   return report;
 }
 
+// The log's start after push_log(): retention stops at the checkpoint and at the first pin.
+Result<Offset> start_after_push(const ArchiveCommand& command, const Log& log, Offset archived) {
+  Offset start = log.start_offset();
+  if (!command.keep_bytes) return start;
+  const auto pins = log.pins();
+  if (!pins) return pins.error();
+  const auto checkpoint = log.last_checkpoint();
+  if (!checkpoint.has_value()) return checkpoint.error();
+  Offset limit = *checkpoint ? std::min(archived, (*checkpoint)->info().offset) : archived;
+  for (const NamedPin& pin : *pins)
+    if (!has_expired(pin)) limit = std::min(limit, pin.offset);
+  const std::vector<SegmentInfo> segments = log.segments();
+  std::uint64_t kept = bytes_of(segments);
+  // Retention also counts the header of the segment that follows a sealed one. This is an upper
+  // bound with the frames of a roll, so that the estimate never understates the deletion.
+  constexpr std::uint64_t roll_bytes_max = 4096 + 256;
+  if (command.roll || (!segments.empty() && segments.back().sealed)) kept += roll_bytes_max;
+  for (const SegmentInfo& segment : segments) {
+    kept -= segment.bytes;
+    if (kept < std::max<std::uint64_t>(*command.keep_bytes, 1) || segment.offsets.end > limit)
+      break;
+    start = std::max(start, segment.offsets.end);
+  }
+  return start;
+}
+
+Exit preview_archive_push(const ArchiveCommand& command, const Log& log) {
+  const auto store = open_named_store(command);
+  Offset first = log.start_offset();
+  // A push would create a missing directory.
+  if (store || store.error().code() != std::errc::no_such_file_or_directory) {
+    const auto archive =
+        store ? tier::Archive::open(*store, {.cipher = command.cipher}) : store.error();
+    if (!archive) return fail_archive(archive.error());
+    first = std::max(first, archive->offsets().end);
+  }
+  OffsetRange uploaded{first, first};
+  for (const SegmentInfo& segment : log.segments())
+    if ((segment.sealed || command.roll) && segment.offsets.end <= log.high_watermark())
+      uploaded.end = std::max(uploaded.end, segment.offsets.end);
+  const Result<Offset> start = start_after_push(command, log, uploaded.end);
+  if (!start) return fail(start.error());
+  const Json json = {{"uploaded", json_of(uploaded)},
+                     {"local", json_of(OffsetRange{*start, log.end_offset()})},
+                     {"dry_run", true}};
+  Output output;
+  output.line(command.json ? json.dump()
+                           : fmt::format("would upload offsets {}, and delete the local offsets {}",
+                                         archive_range(uploaded),
+                                         archive_range({log.start_offset(), *start})));
+  return output.finish(Exit::ok);
+}
+
 Exit run_archive_push(ArchiveCommand& command) {
   Options options = looking();
   options.cipher = command.cipher;
   options.create = false;
   options.background = Background::manual;
-  if (command.roll || command.keep_bytes) options.access = Access::read_write;
+  if ((command.roll || command.keep_bytes) && !command.dry_run) options.access = Access::read_write;
   auto log = Log::open(command.directory, options);
   if (!log) return fail(log.error());
   if (const Exit lost = fail_if_lost(log->recovery()); lost != Exit::ok) return lost;
   if (options.access == Access::read_write) complain_of_torn(log->recovery());
+  if (command.keep_bytes)
+    announce(command.dry_run,
+             fmt::format("upload, then delete the archived segments of {} but keep at least {}",
+                         command.directory.string(), counted(*command.keep_bytes, "byte")));
+  if (command.dry_run) return preview_archive_push(command, *log);
   command.store.create = true;
   const auto store = open_named_store(command);
   auto archive =
@@ -221,15 +283,18 @@ Exit run_archive_restore(const ArchiveCommand& command) {
 Exit run_archive_prune(const ArchiveCommand& command) {
   auto archive = open_existing_archive(command);
   if (!archive) return fail_archive(archive.error());
-  const Result<std::uint64_t> bytes = command.yes ? archive->prune() : archive->abandoned_bytes();
-  if (!bytes) return fail_archive(bytes.error());
+  const bool deletes = command.yes && !command.dry_run;
   const std::string kept = history_text(archive->history());
+  announce(!deletes, fmt::format("delete the objects that history {} does not use: {}", kept,
+                                 counted(archive->abandoned_bytes(), "byte")));
+  const Result<std::uint64_t> bytes = deletes ? archive->prune() : archive->abandoned_bytes();
+  if (!bytes) return fail_archive(bytes.error());
   Output output;
   if (command.json) {
-    output.line(Json({{"history", kept}, {"bytes", *bytes}, {"deleted", command.yes}}).dump());
+    output.line(Json({{"history", kept}, {"bytes", *bytes}, {"deleted", deletes}}).dump());
   } else {
     output.line(fmt::format("{} {} bytes that history {} does not use{}",
-                            command.yes ? "deleted" : "would delete", *bytes, kept,
+                            deletes ? "deleted" : "would delete", *bytes, kept,
                             command.yes || *bytes == 0 ? "" : "; add --yes to delete them"));
   }
   return output.finish(Exit::ok);
@@ -278,6 +343,7 @@ void add_archive_commands(Command& varve) {
   push.flag("--allow-gap", settings.allow_gap,
             "Continue although records were deleted before they were archived");
   add_key_file(push, settings.cipher);
+  add_dry_run(push, settings.dry_run);
   push.on_run([&settings] { return run_archive_push(settings); });
 
   Command& list = archive.add_command("list", "List the segments of an archive");
@@ -300,6 +366,7 @@ void add_archive_commands(Command& varve) {
   Command& prune = archive.add_command("prune", "Delete the objects of abandoned histories");
   add_archive_url(prune, settings);
   prune.flag("--yes", settings.yes, "Delete them; without it, only their size is shown");
+  add_dry_run(prune, settings.dry_run);
   prune.on_run([&settings] { return run_archive_prune(settings); });
 }
 

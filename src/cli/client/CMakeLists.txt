@@ -32,6 +32,7 @@ add_library(
   search.cpp
   topic.cpp
   topic_configs.cpp
+  topic_plan.cpp
   topic_replicas.cpp
   topic_selection.cpp
   topic_trim.cpp

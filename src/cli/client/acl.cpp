@@ -5,8 +5,11 @@
 #include <set>
 #include <sstream>
 
+#include <fmt/format.h>
+
 #include "auth/acl_names.hpp"
 #include "auth/acl_rules.hpp"
+#include "cli/deletion.hpp"
 #include "cli/parse.hpp"
 #include "commands.hpp"
 #include "kafka/wire/acls.hpp"
@@ -34,6 +37,7 @@ struct AclRequest {
   bool deny = false;
   bool allow = false;
   bool all = false;
+  bool dry_run = false;
 };
 
 Result<void> add_operations(std::vector<Operation>& operations, const std::string& text) {
@@ -80,7 +84,7 @@ std::vector<AclFilter> filters_of(const AclRequest& request) {
   return filters;
 }
 
-void print_acls(std::vector<Acl> acls, Report& report) {
+void print_acls(std::vector<Acl> acls, Report& report, bool dry_run = false) {
   std::sort(acls.begin(), acls.end());
   acls.erase(std::unique(acls.begin(), acls.end()), acls.end());
   Json rows = Json::array();
@@ -92,6 +96,8 @@ void print_acls(std::vector<Acl> acls, Report& report) {
                     {"name", json_of(acl.resource_name)},
                     {"pattern", auth::acl_name(acl.pattern_type)},
                     {"host", json_of(acl.host)}});
+  if (dry_run)
+    for (Json& row : rows) row["dry_run"] = true;
   report.list(rows,
               {"principal", "permission", "operation", "resource", "name", "pattern", "host"});
 }
@@ -159,10 +165,9 @@ Result<void> create_acl(WireClient& client, const AclRequest& request, Report& r
   return all;
 }
 
-Result<void> list_acls(WireClient& client, const AclRequest& request, Report& report) {
+Result<std::vector<Acl>> matching_acls(WireClient& client, const std::vector<AclFilter>& filters) {
   std::vector<Acl> acls;
-  for (AclFilter& filter : filters_of(request)) {
-    if (filter.pattern_type == PatternType::literal) filter.pattern_type = PatternType::match;
+  for (const AclFilter& filter : filters) {
     const auto response = client.call(
         wire::DescribeAclsRequest{wire::to_message<wire::AclFilter>(filter)}, acl_version);
     if (!response) return response.error();
@@ -173,9 +178,40 @@ Result<void> list_acls(WireClient& client, const AclRequest& request, Report& re
             wire::AclBinding{resource.type, resource.name, resource.pattern, entry.principal,
                              entry.host, entry.operation, entry.permission}));
   }
-  for (const std::string& warning : auth::unmatchable_acl_warnings(acls))
+  return acls;
+}
+
+Result<void> list_acls(WireClient& client, const AclRequest& request, Report& report) {
+  std::vector<AclFilter> filters = filters_of(request);
+  for (AclFilter& filter : filters)
+    if (filter.pattern_type == PatternType::literal) filter.pattern_type = PatternType::match;
+  const auto acls = matching_acls(client, filters);
+  if (!acls) return acls.error();
+  for (const std::string& warning : auth::unmatchable_acl_warnings(*acls))
     complain("warning: " + warning);
-  print_acls(acls, report);
+  print_acls(*acls, report);
+  return {};
+}
+
+std::string acl_deletion_plan(const AclFilter& filter) {
+  std::string conditions;
+  const auto add = [&](std::string_view field, const std::string& value) {
+    conditions += fmt::format("{} {} '{}'", conditions.empty() ? " with" : ",", field, value);
+  };
+  if (filter.principal) add("principal", *filter.principal);
+  if (filter.permission != Permission::any) add("permission", auth::acl_name(filter.permission));
+  if (filter.operation != Operation::any) add("operation", auth::acl_name(filter.operation));
+  if (filter.resource_name) add(auth::acl_name(filter.resource_type), *filter.resource_name);
+  if (filter.pattern_type != PatternType::any) add("pattern", auth::acl_name(filter.pattern_type));
+  if (filter.host) add("host", *filter.host);
+  return "delete all ACLs" + conditions;
+}
+
+Result<void> preview_acl_deletion(WireClient& client, const AclRequest& request, Report& report) {
+  const auto acls = matching_acls(client, filters_of(request));
+  if (!acls) return acls.error();
+  if (acls->empty()) complain("warning: no ACL matches; see 'varve acl list'");
+  print_acls(*acls, report, /*dry_run=*/true);
   return {};
 }
 
@@ -183,6 +219,9 @@ Result<void> delete_acl(WireClient& client, const AclRequest& request, Report& r
   if (!request.all && !request.principal && request.resources.empty() && !request.cluster)
     return Error(Errc::invalid_argument,
                  "give --principal or a resource such as --topic, or --all to delete without them");
+  for (const AclFilter& filter : filters_of(request))
+    announce(request.dry_run, acl_deletion_plan(filter));
+  if (request.dry_run) return preview_acl_deletion(client, request, report);
   constexpr std::string_view what = "cannot delete the ACLs";
   wire::DeleteAclsRequest deletion;
   for (const AclFilter& filter : filters_of(request))
@@ -257,6 +296,7 @@ void add_acl_commands(Command& varve) {
   Command& remove = acl.add_command("delete", "Delete and print the ACLs that match all flags");
   add_acl_flags(remove, request);
   remove.flag("--all", request.all, "Allow deleting without --principal or a resource");
+  add_dry_run(remove, request.dry_run);
   on_client(remove, request, delete_acl);
 }
 

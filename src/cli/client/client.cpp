@@ -69,6 +69,11 @@ int accept_partial_chain(rd_kafka_t*, const char*, std::int32_t, int* error, int
 
 }  // namespace
 
+void set_validate_only(rd_kafka_AdminOptions_t* options, bool dry_run) {
+  std::array<char, 256> why{};
+  rd_kafka_AdminOptions_set_validate_only(options, dry_run ? 1 : 0, why.data(), why.size());
+}
+
 KafkaPartitions to_kafka(const PartitionOffsets& offsets) {
   KafkaPartitions list(rd_kafka_topic_partition_list_new(static_cast<int>(offsets.size())));
   for (const auto& [id, offset] : offsets)

@@ -66,6 +66,9 @@ KafkaPartitions to_kafka(const PartitionOffsets& offsets);
 Result<PartitionOffsets> from_kafka(const rd_kafka_topic_partition_list_t* list,
                                     std::string_view what);
 
+// With `dry_run`, the broker checks a request to create or alter a topic, and changes nothing.
+void set_validate_only(rd_kafka_AdminOptions_t* options, bool dry_run);
+
 // For one thread. Objects made from a client must be destroyed before it.
 class Client {
  public:
@@ -90,7 +93,7 @@ class Client {
   bool take_disconnected();
 
   // Sends the admin request that `send` makes, and waits for its result. `what` starts errors.
-  using Send = std::function<void(const rd_kafka_AdminOptions_t*, rd_kafka_queue_t*)>;
+  using Send = std::function<void(rd_kafka_AdminOptions_t*, rd_kafka_queue_t*)>;
   Result<KafkaEvent> request(std::string_view what, const Send& send) const;
   // Its two halves, for several requests at once.
   KafkaQueue start(const Send& send) const;

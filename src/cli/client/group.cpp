@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "cli/common_flags.hpp"
+#include "cli/deletion.hpp"
 #include "client.hpp"
 #include "commands.hpp"
 #include "positions.hpp"
@@ -292,6 +293,9 @@ Result<void> reset_group(const Client& client, const GroupRequest& request, Repo
   const Result<PartitionOffsets> offsets =
       resolve_place_within(client, *ranges, request.to, "--to");
   if (!offsets) return offsets.error();
+  announce(request.dry_run,
+           fmt::format("move group '{}' to {} in {}", request.name, in_words(request.to),
+                       counted(offsets->size(), "partition")));
   if (!request.dry_run) VARVE_CLI_TRY(commit_for_group(client, request.name, *offsets, what));
   Json rows = Json::array();
   for (const auto& [id, offset] : *offsets)
@@ -305,9 +309,31 @@ Result<void> reset_group(const Client& client, const GroupRequest& request, Repo
   return {};
 }
 
+Result<void> preview_group_deletion(const Client& client, const std::string& name,
+                                    const std::string& what, Report& report) {
+  const Result<GroupMembers> group = members_of(client, name);
+  if (!group) return group.error();
+  if (!group->members.empty())
+    return kafka_error(what, RD_KAFKA_RESP_ERR_NON_EMPTY_GROUP, "it has active members");
+  const Result<PartitionOffsets> committed = committed_offsets(client, name);
+  if (!committed) return committed.error();
+  if (group->state == RD_KAFKA_CONSUMER_GROUP_STATE_DEAD && committed->empty())
+    return kafka_error(what, RD_KAFKA_RESP_ERR_GROUP_ID_NOT_FOUND, "it does not exist");
+  report.preview(
+      {{"group", json_of(name)}, {"deleted", false}},
+      fmt::format("delete group {} with {}", name, counted(committed->size(), "committed offset")));
+  return {};
+}
+
 Result<void> delete_groups(const Client& client, const GroupRequest& request, Report& report) {
   for (const std::string& name : request.names) {
     const std::string what = fmt::format("cannot delete group '{}'", name);
+    announce(request.dry_run, fmt::format("delete group '{}' at {} with its committed offsets",
+                                          name, client.connection().broker_list()));
+    if (request.dry_run) {
+      VARVE_CLI_TRY(preview_group_deletion(client, name, what, report));
+      continue;
+    }
     const Owned<rd_kafka_DeleteGroup_t, rd_kafka_DeleteGroup_destroy> group(
         rd_kafka_DeleteGroup_new(name.c_str()));
     const auto event = client.request(what, [&](auto* options, auto* queue) {
@@ -339,7 +365,9 @@ void add_group_commands(Command& varve) {
       group.add_command("reset", "Set the committed offsets of a group that has no active members");
   reset.argument("GROUP", request.name, "Name of the group");
   reset
-      .option("--to", "POSITION", request.to, read_place,
+      .option("--to", "POSITION",
+              clarified(reset, "--to", current_place_readings,
+                        Command::parse_into(request.to, read_place)),
               "An offset, start, end, -N for N offsets before the end, or a time")
       .required();
   reset
@@ -347,11 +375,12 @@ void add_group_commands(Command& varve) {
               "Reset this topic; repeatable (default: all topics with committed offsets)")
       .repeatable();
   add_partition_flag(reset, request.partition, "Reset only this partition");
-  reset.flag("--dry-run", request.dry_run, "Print the new offsets, and change nothing");
+  add_dry_run(reset, request.dry_run);
   on_client(reset, request, reset_group);
 
   Command& remove = group.add_command("delete", "Delete groups and their committed offsets");
   remove.argument("GROUP", append_to(request.names), "Names of the groups").repeatable();
+  add_dry_run(remove, request.dry_run);
   on_client(remove, request, delete_groups);
 }
 

@@ -6,6 +6,7 @@
 
 #include "admin_request.hpp"
 #include "cli/common_flags.hpp"
+#include "cli/deletion.hpp"
 #include "cli/parse.hpp"
 #include "commands.hpp"
 #include "varve/cluster/broker.hpp"
@@ -22,6 +23,7 @@ struct NodeRequest {
   std::filesystem::path directory{};
   cluster::Options options{};
   bool yes = false;
+  bool dry_run = false;
   std::string old_addresses{};
   std::string new_addresses{};
 };
@@ -67,16 +69,24 @@ Result<void> list_nodes(const cluster::Admin& admin, Report& report) {
   return {};
 }
 
-Result<std::int32_t> node_id(const cluster::Admin& admin, const std::string& name) {
+Result<cluster::NodeDescription> find_named_node(const cluster::Admin& admin,
+                                                 const std::string& name) {
   const auto all = admin.describe();
   if (!all) return all.error();
   for (const cluster::NodeDescription& node : all->nodes)
-    if (name == node.address || name == std::to_string(node.id)) return node.id;
+    if (name == node.address || name == std::to_string(node.id)) return node;
   return broker_error(fmt::format("the cluster has no node '{}'; see 'varve node list'", name));
 }
 
 Result<void> decommission(const cluster::Admin& admin, const NodeRequest& request, Report& report,
-                          std::int32_t id) {
+                          const cluster::NodeDescription& target) {
+  const std::int32_t id = target.id;
+  announce(request.dry_run, fmt::format("move {} off node {} at {}",
+                                        counted(target.replicas, "replica"), id, target.address));
+  if (request.dry_run) {
+    report.preview({{"node", id}, {"state", target.state}}, fmt::format("drain node {}", id));
+    return {};
+  }
   VARVE_CLI_TRY(admin.decommission_node(id));
   report.item({{"node", id}, {"state", "draining"}},
               fmt::format("node {} is draining; stop it once it is decommissioned", id));
@@ -89,7 +99,8 @@ Result<void> decommission(const cluster::Admin& admin, const NodeRequest& reques
 }
 
 Result<void> recommission(const cluster::Admin& admin, const NodeRequest& /*request*/,
-                          Report& report, std::int32_t id) {
+                          Report& report, const cluster::NodeDescription& target) {
+  const std::int32_t id = target.id;
   VARVE_CLI_TRY(admin.recommission_node(id));
   report.item({{"node", id}, {"state", "active"}},
               fmt::format("node {} is active; 'varve partition rebalance' gives it replicas", id));
@@ -110,7 +121,22 @@ Result<void> check_replica_counts(const cluster::Admin& admin) {
 }
 
 Result<void> remove_node(const cluster::Admin& admin, const NodeRequest& request, Report& report,
-                         std::int32_t id) {
+                         const cluster::NodeDescription& target) {
+  const std::int32_t id = target.id;
+  announce(
+      request.dry_run,
+      fmt::format(
+          "remove node {} at {}, which is {} and {}, with its {}; it cannot return with its data",
+          id, target.address, target.state, target.alive ? "up" : "down",
+          counted(target.replicas, "replica")));
+  for (const std::string& folder : target.kept_copies)
+    announce(request.dry_run, "stop reporting its kept copy " + folder);
+  if (request.dry_run) {
+    if (target.alive && target.state != "decommissioned")
+      return broker_error(fmt::format("node {} is up; decommission it or stop it first", id));
+    report.preview({{"node", id}, {"removed", false}}, fmt::format("remove node {}", id));
+    return {};
+  }
   VARVE_CLI_TRY(admin.remove_node(id, request.force));
   report.item({{"node", id}, {"removed", true}}, fmt::format("removed node {}", id));
   if (!request.wait) return {};
@@ -121,8 +147,8 @@ Command& add_node_change(Command& parent, const std::string& name, const std::st
                          NodeRequest& request, decltype(&remove_node) change) {
   Command& command = parent.add_command(name, summary);
   on_admin(command, [&request, change](const cluster::Admin& admin, Report& report) {
-    const Result<std::int32_t> id = node_id(admin, request.node);
-    return id ? change(admin, request, report, *id) : Result<void>(id.error());
+    const auto node = find_named_node(admin, request.node);
+    return node ? change(admin, request, report, *node) : Result<void>(node.error());
   });
   command.argument("NODE", request.node, "The node's id or cluster address");
   return command;
@@ -151,7 +177,10 @@ Exit recover_directory(const NodeRequest& request) {
   Report report(false);
   report.line(fmt::format("metadata position: recoveries {}, epoch {}, index {}",
                           position->recoveries, position->epoch, position->index));
-  if (!request.yes) {
+  const bool dry_run = request.dry_run || !request.yes;
+  announce(dry_run, fmt::format("make {} the only metadata voter; changes that it lacks are lost",
+                                request.directory.string()));
+  if (dry_run) {
     report.line("nothing was changed; add --yes on the survivor with the greatest position");
     return report.finish({});
   }
@@ -205,6 +234,7 @@ void add_offline_node_commands(Command& node, NodeRequest& request) {
   recover.flag("--yes", request.yes,
                "Confirm, although recent changes may be lost. Without it, the command only reports "
                "how recent the node's metadata is");
+  add_dry_run(recover, request.dry_run);
   recover.on_run([&request] { return recover_directory(request); });
 }
 
@@ -215,14 +245,17 @@ void add_node_commands(Command& varve) {
   auto& request = node.state<NodeRequest>();
   const std::string wait_help = "Show the progress until all replicas have moved";
   on_admin(node.add_command("list", "Show the nodes and their health"), list_nodes);
-  add_node_change(node, "decommission", "Move all replicas off a node", request, decommission)
-      .flag("--wait", request.wait, wait_help);
+  Command& drain =
+      add_node_change(node, "decommission", "Move all replicas off a node", request, decommission);
+  drain.flag("--wait", request.wait, wait_help);
+  add_dry_run(drain, request.dry_run);
   add_node_change(node, "recommission", "Cancel a node's decommissioning", request, recommission);
   Command& remove =
       add_node_change(node, "remove", "Delete a node that is decommissioned or down for good",
                       request, remove_node);
   remove.flag("--force", request.force, "Also if a partition then has no majority");
   remove.flag("--wait", request.wait, wait_help);
+  add_dry_run(remove, request.dry_run);
   add_offline_node_commands(node, request);
 }
 

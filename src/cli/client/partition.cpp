@@ -2,8 +2,10 @@
 #include <algorithm>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "admin_request.hpp"
+#include "cli/deletion.hpp"
 #include "cli/parse.hpp"
 #include "commands.hpp"
 
@@ -21,6 +23,7 @@ struct PartitionRequest {
   bool cancel = false;
   bool wait = false;
   bool yes = false;
+  bool dry_run = false;
 };
 
 Result<std::vector<std::int32_t>> parse_node_ids(std::string text) {
@@ -86,11 +89,50 @@ Result<void> list_partitions(const cluster::Admin& admin, const PartitionRequest
   return {};
 }
 
+Result<void> preview_reassignment(const cluster::Admin& admin, const PartitionRequest& request,
+                                  std::int32_t index, Report& report) {
+  const auto partitions = admin.partitions(request.topic);
+  if (!partitions) return partitions.error();
+  const auto found =
+      std::ranges::find(*partitions, index, &cluster::PartitionDescription::partition);
+  if (found == partitions->end())
+    return broker_error(fmt::format("topic '{}' has no partition {}; see 'varve partition list'",
+                                    request.topic, index));
+  std::vector<std::int32_t> removing;
+  for (const cluster::ReplicaDescription& replica : found->replicas)
+    if (request.cancel ? replica.adding : std::ranges::count(request.nodes, replica.node) == 0)
+      removing.push_back(replica.node);
+  report.preview({{"topic", json_of(request.topic)}, {"partition", index}, {"removing", removing}},
+                 removing.empty()
+                     ? "delete no replica"
+                     : fmt::format("delete the replicas on nodes {}", fmt::join(removing, ",")));
+  return {};
+}
+
+Result<void> preview_replication(const cluster::Admin& admin, const PartitionRequest& request,
+                                 Report& report) {
+  const auto partitions = admin.partitions(request.topic);
+  if (!partitions) return partitions.error();
+  std::uint64_t surplus = 0;
+  for (const cluster::PartitionDescription& one : *partitions)
+    if (one.replicas.size() > request.replicas) surplus += one.replicas.size() - request.replicas;
+  report.preview({{"topic", json_of(request.topic)}, {"replication_factor", request.replicas}},
+                 fmt::format("delete {} of {}", counted(surplus, "replica"), request.topic));
+  return {};
+}
+
 Result<void> reassign_replicas(const cluster::Admin& admin, const PartitionRequest& request,
                                Report& report) {
   if (!request.cancel && request.nodes.empty())
     return Error(Errc::invalid_argument, "give the nodes with --to, or use --cancel");
   const auto index = static_cast<std::int32_t>(request.partition);
+  const std::string target = request.cancel
+                                 ? "its previous nodes"
+                                 : fmt::format("nodes {}", fmt::join(request.nodes, ","));
+  announce(request.dry_run,
+           fmt::format("move partition {} of topic '{}' to {}, and delete its other replicas",
+                       index, request.topic, target));
+  if (request.dry_run) return preview_reassignment(admin, request, index, report);
   VARVE_CLI_TRY(request.cancel ? admin.cancel_reassignment(request.topic, index)
                                : admin.reassign(request.topic, index, request.nodes));
   report.item(
@@ -102,6 +144,10 @@ Result<void> reassign_replicas(const cluster::Admin& admin, const PartitionReque
 
 Result<void> replicate_topic(const cluster::Admin& admin, const PartitionRequest& request,
                              Report& report) {
+  announce(request.dry_run,
+           fmt::format("keep {} of each partition of topic '{}', and delete any others",
+                       counted(request.replicas, "replica"), request.topic));
+  if (request.dry_run) return preview_replication(admin, request, report);
   VARVE_CLI_TRY(admin.set_replicas(request.topic, static_cast<std::uint32_t>(request.replicas)));
   report.item({{"topic", json_of(request.topic)}, {"replication_factor", request.replicas}},
               fmt::format("changing {} to {} replicas", request.topic, request.replicas));
@@ -118,19 +164,23 @@ Result<void> rebalance_replicas(const cluster::Admin& admin, const PartitionRequ
 
 Result<void> recover_partitions(const cluster::Admin& admin, const PartitionRequest& request,
                                 Report& report) {
-  const auto lost = admin.recover_partitions(!request.yes);
+  const bool dry_run = request.dry_run || !request.yes;
+  announce(dry_run,
+           "restart each partition that has lost a majority from its best replica; records that "
+           "this replica lacks are lost");
+  const auto lost = admin.recover_partitions(dry_run);
   if (!lost) return lost.error();
   Json rows = Json::array();
   for (const cluster::PartitionRecovery& one : *lost)
     rows.push_back({{"topic", one.topic},
                     {"partition", one.partition},
                     {"survivor", node_json(one.survivor)},
-                    {"recovered", request.yes}});
+                    {"recovered", !dry_run}});
   report.list(rows, {"topic", "partition", "survivor"});
-  if (!request.yes && !rows.empty() && !report.json())
+  if (dry_run && !rows.empty() && !report.json())
     report.line("\nnothing was changed; with --yes, a partition without a survivor starts empty");
   const auto all = admin.describe();
-  if (!request.yes && all && all->leaderless > rows.size() && !report.json())
+  if (dry_run && all && all->leaderless > rows.size() && !report.json())
     report.line(
         "more partitions lack a leader, but may have a replica on a node that is down; if that "
         "node is lost, run 'varve node remove --force' first");
@@ -142,7 +192,7 @@ Command& add_partition_command(Command& parent, const std::string& name, const s
   Command& command = parent.add_command(name, summary);
   on_admin(command, [&request, run](const cluster::Admin& admin, Report& report) {
     const Result<void> done = run(admin, request, report);
-    return done && request.wait ? wait_for_moves(admin, report) : done;
+    return done && request.wait && !request.dry_run ? wait_for_moves(admin, report) : done;
   });
   if (run != list_partitions)
     command.flag("--wait", request.wait, "Show the progress until all replicas have moved");
@@ -179,6 +229,7 @@ void add_partition_commands(Command& varve) {
       reassign.option("--to", "ID,ID,..", request.nodes, parse_node_ids,
                       "The nodes of all its replicas; the first is the preferred leader");
   reassign.flag("--cancel", request.cancel, "Cancel a move that is in progress").excludes(to);
+  add_dry_run(reassign, request.dry_run);
 
   Command& replicate = add_partition_command(
       parent, "replicate", "Change the replication factor of a topic", request, replicate_topic);
@@ -187,16 +238,18 @@ void add_partition_commands(Command& varve) {
       .option("--replicas", "N", request.replicas, count_between(1, 1000),
               "Copies of each partition")
       .required();
+  add_dry_run(replicate, request.dry_run);
 
   add_partition_command(parent, "rebalance", "Even out replicas and leaders over the nodes",
                         request, rebalance_replicas);
 
-  add_partition_command(parent, "recover",
-                        "Restart partitions that have lost a majority from their best replica",
-                        request, recover_partitions)
-      .flag("--yes", request.yes,
-            "Confirm, although acknowledged records may be lost. Without it, the command only "
-            "lists the partitions");
+  Command& recover = add_partition_command(
+      parent, "recover", "Restart partitions that have lost a majority from their best replica",
+      request, recover_partitions);
+  recover.flag("--yes", request.yes,
+               "Confirm, although acknowledged records may be lost. Without it, the command only "
+               "lists the partitions");
+  add_dry_run(recover, request.dry_run);
 }
 
 }  // namespace varve::cli

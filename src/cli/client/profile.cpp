@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "cli/common_flags.hpp"
+#include "cli/deletion.hpp"
 #include "commands.hpp"
 #include "connection_flags.hpp"
 #include "positions.hpp"
@@ -18,6 +19,7 @@ struct ProfileRequest {
   std::vector<std::string> resets{};
   bool none = false;
   bool json = false;
+  bool dry_run = false;
 };
 
 Result<void> save_profile(Profiles& profiles, const std::string& name, const ConnectionFlags& flags,
@@ -59,7 +61,9 @@ Result<std::string> alter_profile(Profiles& profiles, const ProfileRequest& requ
     if (old->erase(flag) == 0)
       return bad_value(flag, "is not in the profile; see 'varve profile list'");
   VARVE_CLI_TRY(save_profile(profiles, request.name, flags, *old));
-  return "altered profile " + request.name;
+  for (const std::string& flag : request.resets)
+    announce(request.dry_run, fmt::format("remove --{} from profile '{}'", flag, request.name));
+  return (request.dry_run ? "would alter profile " : "altered profile ") + request.name;
 }
 
 Result<std::string> use_profile(Profiles& profiles, const ProfileRequest& request) {
@@ -70,11 +74,15 @@ Result<std::string> use_profile(Profiles& profiles, const ProfileRequest& reques
   return request.none ? "there is no current profile" : "the current profile is " + request.name;
 }
 
-Result<std::string> delete_profile(Profiles& profiles, const std::string& name) {
+Result<std::string> delete_profile(Profiles& profiles, const ProfileRequest& request) {
+  const std::string& name = request.name;
   VARVE_CLI_TRY(profiles.find(name));
+  announce(request.dry_run,
+           fmt::format("delete profile '{}'{}", name,
+                       profiles.current == name ? ", which is the current one" : ""));
   profiles.all.erase(name);
   if (profiles.current == name) profiles.current.clear();
-  return "deleted profile " + name;
+  return (request.dry_run ? "would delete profile " : "deleted profile ") + name;
 }
 
 void warn_if_profile_is_overridden(const Profiles& profiles) {
@@ -100,11 +108,19 @@ Result<void> list_profiles(Report& report) {
   return {};
 }
 
+Result<void> try_on_profiles(const std::function<Result<void>(Profiles&)>& change) {
+  Result<Profiles> profiles = load_profiles();
+  if (!profiles) return profiles.error();
+  return change(*profiles);
+}
+
 // `change` returns what to print once the file is written.
-void on_profiles(Command& command, std::function<Result<std::string>(Profiles&)> change) {
-  command.on_run([change = std::move(change)] {
+void on_profiles(Command& command, const ProfileRequest& request,
+                 std::function<Result<std::string>(Profiles&)> change) {
+  command.on_run([&request, change = std::move(change)] {
     Result<std::string> outcome = std::string();
-    const Result<void> saved = change_profiles([&](Profiles& profiles) -> Result<void> {
+    const auto apply = request.dry_run ? try_on_profiles : change_profiles;
+    const Result<void> saved = apply([&](Profiles& profiles) -> Result<void> {
       outcome = change(profiles);
       if (!outcome) return outcome.error();
       warn_if_profile_is_overridden(profiles);
@@ -128,9 +144,10 @@ void add_profile_commands(Command& varve) {
 
   Command& create = profile.add_command("create", "Save a profile and make it the current one");
   create.argument("NAME", request.name, "Letters, digits, '.', '_' and '-'");
-  on_profiles(create, [&request, &flags = ConnectionFlags::add_to(create)](Profiles& profiles) {
-    return create_profile(profiles, request.name, flags);
-  });
+  on_profiles(create, request,
+              [&request, &flags = ConnectionFlags::add_to(create)](Profiles& profiles) {
+                return create_profile(profiles, request.name, flags);
+              });
 
   Command& alter = profile.add_command("alter", "Change the flags of a profile");
   alter.argument("NAME", request.name, "Name of the profile");
@@ -138,14 +155,17 @@ void add_profile_commands(Command& varve) {
       .option("--reset", "FLAG", append_to(request.resets),
               "Remove a flag, such as tls-ca; repeatable")
       .repeatable();
-  on_profiles(alter, [&request, &flags = ConnectionFlags::add_to(alter)](Profiles& profiles) {
-    return alter_profile(profiles, request, flags);
-  });
+  add_dry_run(alter, request.dry_run);
+  on_profiles(alter, request,
+              [&request, &flags = ConnectionFlags::add_to(alter)](Profiles& profiles) {
+                return alter_profile(profiles, request, flags);
+              });
 
   Command& use = profile.add_command("use", "Make a profile the current one");
   use.argument("NAME", request.name, "Name of the profile").optional();
   use.flag("--none", request.none, "Have no current profile");
-  on_profiles(use, [&request](Profiles& profiles) { return use_profile(profiles, request); });
+  on_profiles(use, request,
+              [&request](Profiles& profiles) { return use_profile(profiles, request); });
 
   Command& list = profile.add_command("list", "List the profiles with their flags");
   add_json(list, request.json);
@@ -156,8 +176,9 @@ void add_profile_commands(Command& varve) {
 
   Command& remove = profile.add_command("delete", "Delete a profile");
   remove.argument("NAME", request.name, "Name of the profile");
-  on_profiles(remove,
-              [&request](Profiles& profiles) { return delete_profile(profiles, request.name); });
+  add_dry_run(remove, request.dry_run);
+  on_profiles(remove, request,
+              [&request](Profiles& profiles) { return delete_profile(profiles, request); });
 }
 
 }  // namespace varve::cli

@@ -85,6 +85,11 @@ void Report::item(const Json& json, const std::string& text) {
   output_.line(json_ ? json.dump() : text);
 }
 
+void Report::preview(Json json, const std::string& text) {
+  json["dry_run"] = true;
+  item(json, "would " + text);
+}
+
 void Report::list(const Json& objects, const std::vector<std::string>& columns) {
   if (json_) {
     for (const Json& object : objects) output_.line(object.dump());

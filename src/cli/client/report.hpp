@@ -41,6 +41,9 @@ class Report {
   // Prints one of the two, according to --json.
   void item(const Json& json, const std::string& text);
 
+  // The same in a dry run: adds "dry_run" to the object, and "would " before the text.
+  void preview(Json json, const std::string& text);
+
   // Prints the objects as they are with --json. Otherwise prints the named fields as a table.
   void list(const Json& objects, const std::vector<std::string>& columns);
 

@@ -153,7 +153,9 @@ Exit TopicSearch::run() {
 }
 
 Result<std::int64_t> read_search_time(std::string_view given) {
-  const Result<Place> place = read_place(given);
+  // The @ rules out that "-1M" is a count.
+  const bool relative = normalized(given).starts_with('-');
+  const Result<Place> place = read_place((relative ? "@" : "") + std::string(given));
   if (!place) return place.error();
   if (const auto* time = std::get_if<Timestamp>(&*place)) return time->time_since_epoch().count();
   return bad_value(given, "is not a time; write a Unix time with a leading @");

@@ -9,12 +9,14 @@
 #include <fmt/format.h>
 
 #include "cli/common_flags.hpp"
+#include "cli/deletion.hpp"
 #include "client.hpp"
 #include "commands.hpp"
 #include "offset_queries.hpp"
 #include "positions.hpp"
 #include "report.hpp"
 #include "topic_configs.hpp"
+#include "topic_plan.hpp"
 #include "topic_replicas.hpp"
 #include "topic_selection.hpp"
 
@@ -37,20 +39,23 @@ struct TopicRequest {
 
 void add_config_flags(Command& command, TopicRequest& request) {
   TopicConfigs& configs = request.configs;
-  command.option(
-      "--retention", "DURATION",
-      [&configs](const std::string& text) {
-        const bool bare = parse_count(text, 0, UINT64_MAX) && !parse_duration(text, {});
-        return set_config(configs, "retention.ms", bare ? text + "s" : text);
-      },
-      "Delete records older than this, or 'forever' (retention.ms)");
-  command.option(
-      "--retention-bytes", "SIZE",
-      [&configs](const std::string& text) { return set_config(configs, "retention.bytes", text); },
-      "Delete the oldest records of a partition beyond this size, or 'unlimited' "
-      "(retention.bytes)");
+  const auto set_age = [&configs](const std::string& text) {
+    const bool bare =
+        normalized(text).find_first_not_of("0123456789.,_") == std::string::npos && !text.empty();
+    return set_config(configs, "retention.ms", bare ? text + "s" : text);
+  };
+  const auto set_bytes = [&configs](const std::string& text) {
+    return set_config(configs, "retention.bytes", text);
+  };
+  command.option("--retention", "DURATION",
+                 clarified(command, "--retention", topic_retention_readings, set_age),
+                 "Delete records older than this, or 'forever' (retention.ms)");
+  command.option("--retention-bytes", "SIZE",
+                 clarified(command, "--retention-bytes", topic_bytes_readings, set_bytes),
+                 "Delete the oldest records of a partition beyond this size, or 'unlimited' "
+                 "(retention.bytes)");
   command.flag("--compact", request.compact,
-               "Keep only the latest record of each key (cleanup.policy)");
+               "Keep only the latest record of each key, and none without a key (cleanup.policy)");
   const Flag quorum = command.option(
       "--write-quorum", "W",
       [&configs](const std::string& text) -> Result<void> {
@@ -69,9 +74,11 @@ void add_config_flags(Command& command, TopicRequest& request) {
     return set_config(configs, normalized(text.substr(0, equals)), text.substr(equals + 1));
   };
   command
-      .option("--config", "KEY=VALUE", set_pair,
+      .option("--config", "KEY=VALUE",
+              clarified(command, "--config", topic_config_readings, set_pair),
               "A topic setting by its Kafka name; repeatable. Times and sizes take units")
       .repeatable();
+  add_dry_run(command, request.dry_run);
 }
 
 TopicConfigs requested_configs(const TopicRequest& request, std::int64_t replicas) {
@@ -133,10 +140,13 @@ Result<void> create_topic(const Client& client, const TopicRequest& request, Rep
   const Owned<rd_kafka_NewTopic_t, rd_kafka_NewTopic_destroy> topic(rd_kafka_NewTopic_new(
       request.name.c_str(), or_default(request.partitions), replicas, why.data(), why.size()));
   if (!topic) return Error(Errc::invalid_argument, fmt::format("{}: {}", what, why.data()));
-  for (const auto& [key, value] : requested_configs(request, replicas))
+  const TopicConfigs configs = requested_configs(request, replicas);
+  announce_deletions(request.dry_run, {}, configs);
+  for (const auto& [key, value] : configs)
     rd_kafka_NewTopic_set_config(topic.get(), key.c_str(), value.c_str());
   const auto event = client.request(what, [&](auto* options, auto* queue) {
     auto* one = topic.get();
+    set_validate_only(options, request.dry_run);
     rd_kafka_CreateTopics(client.handle(), &one, 1, options, queue);
   });
   if (!event.has_value()) return event.error();
@@ -144,6 +154,11 @@ Result<void> create_topic(const Client& client, const TopicRequest& request, Rep
       span_of(rd_kafka_CreateTopics_result_topics, event->get()), what,
       request.idempotent ? RD_KAFKA_RESP_ERR_TOPIC_ALREADY_EXISTS : RD_KAFKA_RESP_ERR_NO_ERROR);
   if (!created.has_value()) return created.error();
+  if (request.dry_run && *created) {
+    report.preview({{"topic", json_of(request.name)}, {"created", false}},
+                   "create topic " + request.name);
+    return {};
+  }
   report.item({{"topic", json_of(request.name)}, {"created", *created}},
               *created ? "created topic " + request.name : "topic " + request.name + " exists");
   if (*created) report_missing_copies(client, request, report);
@@ -266,10 +281,18 @@ Result<void> alter_configs(const Client& client, const TopicRequest& request) {
   if (!metadata.has_value()) return metadata.error();
   TopicConfigs configs = requested_configs(request, replication_factor(*(*metadata)->topics));
   configs.merge(current->own);
-  return replace_configs(client, request.name, configs, what);
+  TopicConfigs effective = configs;
+  effective.merge(current->inherited);
+  announce_changes(request.dry_run, request.name, current->all, effective);
+  announce_deletions(request.dry_run, current->all, effective);
+  if (!request.dry_run && is_compacted(effective) && !is_compacted(current->all))
+    VARVE_CLI_TRY(confirm_if_typed("Compact the topic, and delete its records without a key?"));
+  return replace_configs(client, request.name, configs, what, request.dry_run);
 }
 
-Result<void> add_partitions(const Client& client, const std::string& name, std::size_t total) {
+Result<void> add_partitions(const Client& client, const std::string& name, std::size_t total,
+                            bool dry_run) {
+  if (dry_run) announce(dry_run, fmt::format("grow topic '{}' to {} partitions", name, total));
   const std::string what = fmt::format("cannot add partitions to topic '{}'", name);
   std::array<char, 256> why{};
   const Owned<rd_kafka_NewPartitions_t, rd_kafka_NewPartitions_destroy> partitions(
@@ -277,6 +300,7 @@ Result<void> add_partitions(const Client& client, const std::string& name, std::
   if (!partitions) return Error(Errc::invalid_argument, fmt::format("{}: {}", what, why.data()));
   const auto event = client.request(what, [&](auto* options, auto* queue) {
     auto* one = partitions.get();
+    set_validate_only(options, dry_run);
     rd_kafka_CreatePartitions(client.handle(), &one, 1, options, queue);
   });
   if (!event.has_value()) return event.error();
@@ -298,9 +322,14 @@ Result<void> alter_topic(const Client& client, const TopicRequest& request, Repo
                     "removed; create a new topic and copy the records",
                     total, request.name, existing->size()));
   if (configures) VARVE_CLI_TRY(alter_configs(client, request));
-  if (total > existing->size()) VARVE_CLI_TRY(add_partitions(client, request.name, total));
-  report.item({{"topic", json_of(request.name)}, {"altered", true}},
-              "altered topic " + request.name);
+  if (total > existing->size())
+    VARVE_CLI_TRY(add_partitions(client, request.name, total, request.dry_run));
+  if (request.dry_run)
+    report.preview({{"topic", json_of(request.name)}, {"altered", false}},
+                   "alter topic " + request.name);
+  else
+    report.item({{"topic", json_of(request.name)}, {"altered", true}},
+                "altered topic " + request.name);
   return {};
 }
 
@@ -317,8 +346,7 @@ Result<void> preview_topic_deletion(const Client& client, const TopicRequest& re
       if (request.idempotent) continue;
       if (const auto found = client.topic(name); !found.has_value()) return found.error();
     }
-    report.item({{"topic", json_of(name)}, {"deleted", false}, {"dry_run", true}},
-                "would delete topic " + name);
+    report.preview({{"topic", json_of(name)}, {"deleted", false}}, "delete topic " + name);
   }
   return {};
 }
@@ -326,6 +354,9 @@ Result<void> preview_topic_deletion(const Client& client, const TopicRequest& re
 Result<void> delete_topics(const Client& client, const TopicRequest& request, Report& report) {
   const auto names = request.selection.resolve(client, request.idempotent);
   if (!names) return names.error();
+  for (const std::string& name : *names)
+    announce(request.dry_run, fmt::format("delete topic '{}' at {} with all its records", name,
+                                          client.connection().broker_list()));
   if (request.dry_run) return preview_topic_deletion(client, request, *names, report);
   for (const std::string& name : *names) {
     const std::string what = fmt::format("cannot delete topic '{}'", name);

@@ -63,12 +63,21 @@ Result<DescribedConfigs> configs_of(const Client& client, const std::string& nam
     configs.all[rd_kafka_ConfigEntry_name(entry)] = value;
     if (rd_kafka_ConfigEntry_source(entry) == RD_KAFKA_CONFIG_SOURCE_DYNAMIC_TOPIC_CONFIG)
       configs.own[rd_kafka_ConfigEntry_name(entry)] = value;
+    else
+      configs.inherited[rd_kafka_ConfigEntry_name(entry)] = value;
+    // Synonyms are in the order of their precedence.
+    for (const auto* synonym : span_of(rd_kafka_ConfigEntry_synonyms, entry)) {
+      const char* const fallback = rd_kafka_ConfigEntry_value(synonym);
+      if (fallback != nullptr &&
+          rd_kafka_ConfigEntry_source(synonym) != RD_KAFKA_CONFIG_SOURCE_DYNAMIC_TOPIC_CONFIG)
+        configs.inherited.emplace(rd_kafka_ConfigEntry_name(entry), fallback);
+    }
   }
   return configs;
 }
 
 Result<void> replace_configs(const Client& client, const std::string& name,
-                             const TopicConfigs& configs, const std::string& what) {
+                             const TopicConfigs& configs, const std::string& what, bool dry_run) {
   const ConfigResource resource(rd_kafka_ConfigResource_new(RD_KAFKA_RESOURCE_TOPIC, name.c_str()));
   for (const auto& [key, value] : configs)
     if (rd_kafka_ConfigResource_set_config(resource.get(), key.c_str(), value.c_str()) !=
@@ -76,6 +85,7 @@ Result<void> replace_configs(const Client& client, const std::string& name,
       return Error(Errc::invalid_argument, "--config: the KEY of KEY=VALUE is empty");
   const auto event = client.request(what, [&](auto* options, auto* queue) {
     auto* one = resource.get();
+    set_validate_only(options, dry_run);
     rd_kafka_AlterConfigs(client.handle(), &one, 1, options, queue);
   });
   if (!event.has_value()) return event.error();

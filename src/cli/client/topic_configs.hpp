@@ -12,7 +12,8 @@ using TopicConfigs = std::map<std::string, std::string>;
 
 struct DescribedConfigs {
   TopicConfigs all{};
-  TopicConfigs own{};  // set on the topic, not inherited
+  TopicConfigs own{};        // set on the topic, not inherited
+  TopicConfigs inherited{};  // what applies without `own`
 };
 
 // Stores a value from the command line. Times and sizes may have units.
@@ -22,6 +23,6 @@ Result<DescribedConfigs> configs_of(const Client& client, const std::string& nam
 
 // Settings that are not in `configs` return to their defaults. `what` starts errors.
 Result<void> replace_configs(const Client& client, const std::string& name,
-                             const TopicConfigs& configs, const std::string& what);
+                             const TopicConfigs& configs, const std::string& what, bool dry_run);
 
 }  // namespace varve::cli

@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include "cli/common_flags.hpp"
+#include "cli/deletion.hpp"
 #include "commands.hpp"
 #include "leader_retry.hpp"
 #include "positions.hpp"
@@ -53,6 +54,22 @@ Result<void> delete_records_before(const Client& client, const PartitionOffsets&
   }
 }
 
+void announce_topic_trim(const TopicTrimRequest& request, const PartitionRanges& ranges,
+                         const PartitionOffsets& before) {
+  std::int64_t deleted = 0;
+  std::int64_t held = 0;
+  for (const auto& [id, offset] : before) {
+    deleted += offset - ranges.start.at(id);
+    held += std::max(offset, ranges.end.at(id)) - ranges.start.at(id);
+  }
+  const std::string scope =
+      request.partition ? fmt::format("partition {}", *request.partition) : "each partition";
+  announce(request.dry_run,
+           fmt::format("delete the records before {} in {} of topic '{}': {} of {}",
+                       in_words(request.before), scope, request.topic, deleted,
+                       counted(static_cast<std::uint64_t>(held), "offset")));
+}
+
 Result<void> trim_topic(const Client& client, const TopicTrimRequest& request, Report& report) {
   const Result<PartitionOffsets> partitions = client.partitions({request.topic}, request.partition);
   if (!partitions) return partitions.error();
@@ -67,6 +84,7 @@ Result<void> trim_topic(const Client& client, const TopicTrimRequest& request, R
           offset, id.partition, id.topic, ranges->end.at(id)));
     offset = std::max(offset, ranges->start.at(id));
   }
+  announce_topic_trim(request, *ranges, *before);
   PartitionOffsets trimmed;
   Result<void> done;
   if (request.dry_run)
@@ -93,7 +111,9 @@ void add_topic_trim_command(Command& topic) {
   Command& trim = topic.add_command("trim", "Delete the oldest records of a topic");
   auto& request = trim.state<TopicTrimRequest>();
   trim.argument("TOPIC", request.topic, "Name of the topic");
-  trim.option("--before", "POSITION", request.before, read_place,
+  trim.option("--before", "POSITION",
+              clarified(trim, "--before", current_place_readings,
+                        Command::parse_into(request.before, read_place)),
               "First record to keep in each partition: an offset, a time, -N to keep the last N "
               "offsets, or end to keep none")
       .required();

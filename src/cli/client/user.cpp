@@ -3,6 +3,7 @@
 
 #include <fmt/format.h>
 
+#include "cli/deletion.hpp"
 #include "cli/parse.hpp"
 #include "commands.hpp"
 #include "kafka/wire/security.hpp"
@@ -16,6 +17,7 @@ struct UserRequest {
   std::string name{};
   std::filesystem::path password_file{};
   std::uint64_t iterations = 4096;
+  bool dry_run = false;
 };
 
 // The hashes that each user has a credential for, with their iterations.
@@ -111,6 +113,13 @@ Result<void> delete_user(WireClient& client, const UserRequest& request, Report&
   if (!users) return users.error();
   if (!users->contains(request.name))
     return broker_error(what + ": it does not exist; see 'varve user list'");
+  announce(request.dry_run, fmt::format("delete user '{}' at {}; its ACLs stay", request.name,
+                                        client.connection().broker_list()));
+  if (request.dry_run) {
+    report.preview({{"user", json_of(request.name)}, {"deleted", false}},
+                   "delete user " + request.name);
+    return {};
+  }
   for (const auto& credential : users->at(request.name)) {
     wire::AlterUserScramCredentialsRequest deletion;
     deletion.deletions.push_back({request.name, static_cast<wire::Int8>(credential.first)});
@@ -146,6 +155,7 @@ void add_user_commands(Command& varve) {
 
   Command& remove = user.add_command("delete", "Delete a user; its ACLs stay");
   remove.argument("NAME", request.name, "Name of the user");
+  add_dry_run(remove, request.dry_run);
   on_client(remove, request, delete_user);
 }
 

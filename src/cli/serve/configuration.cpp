@@ -39,8 +39,14 @@ void declare_topics(Settings& settings, stream::BrokerOptions& broker) {
     for (const auto& [name, text] : broker.topic_defaults) all[name] = text;
     return all;
   };
-  settings.add({"topics.defaults", set_default, get_defaults, Setting::Shape::map, '.'}).field =
-      "broker.topic_defaults";
+  Setting& defaults =
+      settings.add({"topics.defaults", set_default, get_defaults, Setting::Shape::map, '.'});
+  defaults.field = "broker.topic_defaults";
+  defaults.readings = [](const Value& value) {
+    const std::string name = normalized(value.name);
+    return name.ends_with(".ms") ? duration_readings(*value.text, use_of_topic_setting(name))
+                                 : Readings{};
+  };
 }
 
 void declare_coordinators(Settings& settings, stream::BrokerOptions& broker) {
@@ -50,7 +56,7 @@ void declare_coordinators(Settings& settings, stream::BrokerOptions& broker) {
   settings.add_duration("groups.session_timeout_max", groups.session_timeout_max);
   settings.add_duration("groups.consumer_session_timeout", groups.consumer_session_timeout);
   settings.add_duration("groups.consumer_heartbeat_interval", groups.consumer_heartbeat_interval);
-  settings.add_duration("groups.offset_retention", groups.offset_retention);
+  settings.add_retention("groups.offset_retention", groups.offset_retention);
   settings.add_size("groups.offset_metadata_bytes_max", groups.offset_metadata_bytes_max, 0,
                     INT16_MAX);
   settings.add_count("groups.members_max", groups.members_max, 1);
@@ -59,8 +65,8 @@ void declare_coordinators(Settings& settings, stream::BrokerOptions& broker) {
   settings.add_count("groups.share_partitions_max", groups.share_partitions_max);
   stream::TransactionLimits& transactions = broker.transactions;
   settings.add_duration("transactions.timeout_max", transactions.timeout_max);
-  settings.add_duration("transactions.id_expiration", transactions.id_expiration);
-  settings.add_duration("transactions.producer_expiration", transactions.producer_expiration);
+  settings.add_retention("transactions.id_expiration", transactions.id_expiration);
+  settings.add_retention("transactions.producer_expiration", transactions.producer_expiration);
   settings.add_count("transactions.ids_max", transactions.ids_max, 1);
   settings.add_size("transactions.memory_bytes", transactions.memory_bytes);
   settings.add_size("transactions.producer_memory_bytes", transactions.producer_memory_bytes);

@@ -147,6 +147,8 @@ Result<void> run_server(const std::filesystem::path& directory, Configuration& c
           {"descriptor_limit", static_cast<std::int64_t>(*descriptors)}});
   for (const std::string& name : configuration.unknown_variables)
     report(logger, LogLevel::warn, "unknown_variable", {{"name", name}});
+  for (const auto& [key, reading] : configuration.settings.ambiguities())
+    report(logger, LogLevel::warn, "ambiguous_setting", {{"name", key}, {"reading", reading}});
 
   auto broker = open_unless_stopped(directory, configuration, signals);
   if (!broker) return broker.error();
@@ -172,6 +174,8 @@ Exit run_serve(ServeCommand& command) {
     return Exit::usage;
   }
   if (command.print_config) {
+    for (const auto& [key, reading] : configuration.settings.ambiguities())
+      complain(fmt::format("warning: {}: {}", key, reading));
     Output output;
     output.lines(configuration.to_json());
     return output.finish(Exit::ok);

@@ -90,12 +90,6 @@ Result<std::string> parse_listen_address(std::string_view given) {
   return text;
 }
 
-Result<void> set_checked(const Setting& setting, const Value& value) {
-  if (value.items && setting.shape != Setting::Shape::list && !setting.has_list_entries)
-    return Error(Errc::invalid_argument, "takes one value, not an array");
-  return value.text || value.items ? setting.set(value) : Result<void>();
-}
-
 Result<void> naming(std::string_view name, const Result<void>& result) {
   if (result) return result;
   return Error(Errc::invalid_argument, fmt::format("{}: {}", name, result.error().context()));
@@ -162,7 +156,19 @@ Setting& Settings::add_duration(std::string key, std::chrono::milliseconds& targ
       return duration;
     return bad_value(text, "is not between " + duration_text(min) + " and 3650d");
   };
-  return add_parsed(std::move(key), target, parse, duration_text);
+  Setting& added = add_parsed(std::move(key), target, parse, duration_text);
+  added.readings = [](const Value& value) {
+    return duration_readings(*value.text, DurationUse::other);
+  };
+  return added;
+}
+
+Setting& Settings::add_retention(std::string key, std::chrono::milliseconds& target) {
+  Setting& added = add_duration(std::move(key), target);
+  added.readings = [](const Value& value) {
+    return duration_readings(*value.text, DurationUse::retention);
+  };
+  return added;
 }
 
 Setting& Settings::add_address(std::string key, std::string& target) {
@@ -176,6 +182,20 @@ bool Settings::is_section(std::string_view key) const {
     return setting.key.starts_with(canonical + ".") ||
            (setting.shape == Setting::Shape::map && setting.key == canonical);
   });
+}
+
+Result<void> Settings::set_checked(const Setting& setting, Value value) {
+  if (value.items && setting.shape != Setting::Shape::list && !setting.has_list_entries)
+    return Error(Errc::invalid_argument, "takes one value, not an array");
+  if (value.text && setting.readings) {
+    const std::string key = setting.key + (value.name.empty() ? "" : "." + normalized(value.name));
+    ambiguities_.erase(key);
+    if (const Readings readings = setting.readings(value); !readings.conventional) {
+      ambiguities_[key] = readings.explain(*value.text);
+      value.text = readings.preferred(*value.text);
+    }
+  }
+  return value.text || value.items ? setting.set(value) : Result<void>();
 }
 
 Result<void> Settings::apply(std::string_view key, Value value) {
@@ -216,7 +236,7 @@ Result<bool> Settings::apply_variable(const std::string& name, const std::string
     if (is_map) value.name = normalized(name.substr(variable.size() + 1));
     std::ranges::replace(value.name, '_', setting.name_separator);
     typed_[is_map ? setting.key + "." + value.name : setting.key] = {name, value.source};
-    if (auto set = naming(name, setting.set(value)); !set) return set.error();
+    if (auto set = naming(name, set_checked(setting, value)); !set) return set.error();
     return true;
   }
   if (is_foreign_variable(name) || (name.ends_with("_PORT") && text.starts_with("tcp://")))

@@ -1,0 +1,85 @@
+#include "topic_plan.hpp"
+
+#include <fmt/format.h>
+
+#include "cli/deletion.hpp"
+#include "stream/topic/deletion_warnings.hpp"
+
+namespace varve::cli {
+namespace {
+
+// Zero means "no limit" in many other settings.
+Readings zero_limit_readings(const std::string& unit, const std::string& unlimited) {
+  return {{{"0" + unit, "a limit of zero, which keeps no records"}, {unlimited, "no limit"}}};
+}
+
+// Other settings are left out, because the broker may have some that this build refuses.
+Result<stream::TopicSettings> deletion_settings(const TopicConfigs& configs) {
+  stream::TopicConfig relevant;
+  for (const char* key :
+       {"cleanup.policy", "retention.ms", "retention.bytes", "retention.timestamp.type",
+        "delete.retention.ms", "min.compaction.lag.ms"})
+    if (const auto found = configs.find(key); found != configs.end()) relevant.insert(*found);
+  auto settings = stream::resolve_settings(relevant, {});
+  if (settings) settings->tiered = stream::is_tiered({configs.begin(), configs.end()});
+  return settings;
+}
+
+std::string setting_in_words(const TopicConfigs& configs, const std::string& key) {
+  const auto found = configs.find(key);
+  if (found == configs.end()) return "the default";
+  const std::string& value = found->second;
+  if (value == "-1" && key.find("retention.") != std::string::npos) return "-1 (no limit)";
+  const auto duration = parse_duration(value, std::chrono::milliseconds(1));
+  if (key.ends_with(".ms") && duration) return fmt::format("{} ({})", value, in_words(*duration));
+  return value.empty() ? "''" : value;
+}
+
+}  // namespace
+
+Readings topic_retention_readings(std::string_view text) {
+  return normalized(text) == "0" ? zero_limit_readings("s", "forever") : retention_readings(text);
+}
+
+Readings topic_bytes_readings(std::string_view text) {
+  return normalized(text) == "0" ? zero_limit_readings("b", "unlimited") : Readings{};
+}
+
+Readings topic_config_readings(std::string_view pair) {
+  const std::size_t equals = pair.find('=');
+  const std::string key = normalized(pair.substr(0, equals));
+  if (equals == std::string_view::npos || !key.ends_with(".ms")) return {};
+  const DurationUse use = use_of_topic_setting(key);
+  Readings readings = duration_readings(pair.substr(equals + 1), use);
+  if (use == DurationUse::other && readings.conventional) return {};
+  for (Reading& reading : readings.all) reading.spelling.insert(0, key + "=");
+  return readings;
+}
+
+void announce_changes(bool dry_run, const std::string& topic, const TopicConfigs& before,
+                      const TopicConfigs& after) {
+  TopicConfigs both = before;
+  both.insert(after.begin(), after.end());
+  for (const auto& entry : both) {
+    const std::string from = setting_in_words(before, entry.first);
+    const std::string to = setting_in_words(after, entry.first);
+    if (from != to)
+      announce(dry_run,
+               fmt::format("change {} of topic '{}' from {} to {}", entry.first, topic, from, to));
+  }
+}
+
+void announce_deletions(bool dry_run, const TopicConfigs& before, const TopicConfigs& after) {
+  const auto old_settings = deletion_settings(before);
+  const auto new_settings = deletion_settings(after);
+  if (!old_settings || !new_settings) return;  // the broker reports an invalid value
+  for (const std::string& warning : stream::deletion_warnings(*old_settings, *new_settings))
+    announce(dry_run, warning);
+}
+
+bool is_compacted(const TopicConfigs& configs) {
+  const auto settings = deletion_settings(configs);
+  return settings && settings->compaction.has_value();
+}
+
+}  // namespace varve::cli
