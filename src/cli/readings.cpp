@@ -15,6 +15,8 @@ namespace {
 
 // A longer time is not offered as a second reading.
 constexpr std::chrono::days plausible_age_max{3650};
+// The exception is a retention that is written like months, as in "180M".
+constexpr std::chrono::days plausible_months_max{30 * 365};
 
 // The index of the unit "m" in a valid duration, if it stands where months would: after nothing but
 // years, and before nothing but weeks and days.
@@ -94,8 +96,13 @@ Readings duration_readings(std::string_view text, DurationUse use) {
   Readings readings{.conventional = alone && text.find('M') == std::string_view::npos};
   for (const char* unit : {"min", "mo"})
     add_if_plausible(readings, std::string(lower).replace(*letter, 1, unit));
-  if (!readings.conventional && use == DurationUse::retention)
+  if (!readings.conventional && use == DurationUse::retention) {
     std::reverse(readings.all.begin(), readings.all.end());
+    const std::string months = std::string(lower).replace(*letter, 1, "mo");
+    const auto length = parse_duration(months);
+    if (length && *length > plausible_age_max && *length <= plausible_months_max)
+      readings.all.push_back({months, in_words(*length)});
+  }
   return if_several(std::move(readings));
 }
 

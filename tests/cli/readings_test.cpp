@@ -27,6 +27,9 @@ TEST_CASE("cli: a retention with M is first read as months", "[cli][parse]") {
   CHECK(read(" 1.5 M ") == "!1.5 mo|1.5 min");
   CHECK(read("1y6m") == "!1y6mo|1y6min");
   CHECK(read("6M15D") == "!6mo15d|6min15d");
+  CHECK(read("120M") == "!120mo|120min");
+  CHECK(read("180M") == "!180min|180mo");
+  CHECK(read("180m").empty());
   CHECK(read("6m") == "6min|6mo");
   CHECK(read("7") == "7s|7d");
   CHECK(read("604800000") == "604800000s|604800000ms");
