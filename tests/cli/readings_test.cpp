@@ -41,6 +41,14 @@ TEST_CASE("cli: a retention with M is first read as months", "[cli][parse]") {
   CHECK(spellings_of(cli::duration_readings("6M", cli::DurationUse::other)) == "!6min|6mo");
 }
 
+TEST_CASE("cli: a local retention with M is first read as minutes", "[cli][parse]") {
+  const auto read = [](const char* name) {
+    return spellings_of(cli::duration_readings("30M", cli::use_of_topic_setting(name)));
+  };
+  CHECK(read("local.retention.ms") == "!30min|30mo");
+  CHECK(read("retention.ms") == "!30mo|30min");
+}
+
 TEST_CASE("cli: a position with M is first read as a count", "[cli][parse]") {
   const auto read = [](const char* text) {
     return spellings_of(cli::place_readings(text, std::chrono::sys_days(2024y / 3 / 1)));
