@@ -87,6 +87,16 @@ TEST_CASE("serve oauth: named issuers come from files and variables", "[serve]")
   CHECK(settings.issuers().at(0).required_claims.at("client_id").size() == 2);
 }
 
+TEST_CASE("serve oauth: a rule that applies to no issuer is refused", "[serve]") {
+  const std::string named =
+      R"({"auth.oauth": {"issuers.a": {"issuer": "i", "jwks_file": "f", "audiences": "a"})";
+  REQUIRE(printed_settings(named + "}}").has_value());
+  for (const char* rule : {R"("principal_claim": "email")", R"("authority": "ca.pem")",
+                           R"("clock_skew": "1s")", R"("refresh_interval": "10s")"})
+    CHECK(fails_with(printed_settings(named + ", " + rule + "}}"), Errc::invalid_argument,
+                     {"inherit none"}));
+}
+
 // Loading the settings reads no URL.
 TEST_CASE("serve oauth: an incomplete or unsafe set-up is refused", "[serve]") {
   const std::string with_url = R"("issuer": "i", "audiences": "a", "jwks_url": )";

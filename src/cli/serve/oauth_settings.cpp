@@ -80,6 +80,14 @@ nlohmann::json OAuthSettings::printed() const {
 }
 
 Result<void> OAuthSettings::check(const Settings& settings) const {
+  const auth::TokenOptions unset;
+  if (!has_main() && !named_.empty() &&
+      (main_.principal_claim != unset.principal_claim || !main_.authority.empty() ||
+       main_.clock_skew != unset.clock_skew || main_.refresh_interval != unset.refresh_interval ||
+       main_.refresh_interval_min != unset.refresh_interval_min))
+    return Error(Errc::invalid_argument,
+                 "auth.oauth has settings but no issuer, and named issuers inherit none; move "
+                 "them to auth.oauth.issuers.NAME");
   if (has_main() || named_.empty())
     if (auto checked = settings.explain("auth.oauth.", main_.check()); !checked) return checked;
   for (const auto& [prefix, named] : named_)
