@@ -15,21 +15,16 @@
 namespace varve::cli {
 namespace {
 
-enum class StartedBy : std::uint8_t {
-  script,
-  wrapper,  // ssh -t, docker exec -it or sudo, which hide whether a script or a user ran them
-  user,
-};
-
 // A script inherits the terminal that it is started on, so a terminal alone proves nothing. An
-// interactive shell also makes each command the leader of the foreground process group.
-StartedBy started_by() {
+// interactive shell also makes each command the leader of the foreground process group. ssh -t, docker exec -it
+// and sudo hide who started it, so they count as scripts.
+bool is_typed() {
   for (const int stream : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO})
-    if (!is_terminal(stream)) return StartedBy::script;
-  if (::tcgetpgrp(STDIN_FILENO) != ::getpid()) return StartedBy::script;
+    if (!is_terminal(stream)) return false;
+  if (::tcgetpgrp(STDIN_FILENO) != ::getpid()) return false;
   // NOLINTNEXTLINE(concurrency-mt-unsafe): nothing changes the environment
   const bool under_sudo = std::getenv("SUDO_COMMAND") != nullptr;
-  return under_sudo || ::getsid(0) == ::getpid() ? StartedBy::wrapper : StartedBy::user;
+  return !under_sudo && ::getsid(0) != ::getpid();
 }
 
 // Empty at the end of input. Text that was typed or pasted before the question is not an answer.
@@ -65,8 +60,7 @@ Result<std::string> choose_reading(const std::vector<Reading>& all) {
 
 Result<void> settle_reading(const std::string& name, const std::string& text,
                             const Readings& readings, const Command::Setter& set) {
-  const StartedBy starter = started_by();
-  if (starter == StartedBy::script || (starter == StartedBy::wrapper && readings.conventional)) {
+  if (!is_typed()) {
     complain(readings.conventional
                  ? fmt::format("plan: read {} '{}' as {}", name, text, readings.all[0].meaning)
                  : fmt::format("warning: {} {}", name, readings.explain(text)));
@@ -110,7 +104,7 @@ Command::Setter clarified(Command& command, const std::string& name,
 }
 
 Result<void> confirm_if_typed(std::string_view question) {
-  if (started_by() != StartedBy::user) return {};
+  if (!is_typed()) return {};
   const std::string answer = answer_to(fmt::format("{} [y/N] ", question));
   if (answer == "y" || answer == "yes") return {};
   return cancellation();

@@ -117,9 +117,10 @@ class Logs(DeletionTest):
         self.assertIn("as 30 minutes ago", shell.type(f"SUDO_COMMAND=varve {self.trim} -30m\n"))
         self.assertEqual(self.count(), 0)
 
-    def test_a_remote_terminal_is_asked_only_about_unusual_values(self):
+    def test_a_remote_terminal_may_run_a_script_and_is_not_asked(self):
         trim = [os.environ["VARVE"], "trim", self.log, "--before"]
-        Terminal(self, *trim, "-1M").type("", QUESTION)
+        self.assertEqual(Terminal(self, *trim, "-1M").process.wait(TIMEOUT), 0)
+        self.assertEqual(self.count(), 10)
         self.assertEqual(Terminal(self, *trim, "-1m").process.wait(TIMEOUT), 0)
 
     def test_trim_and_pins(self):
