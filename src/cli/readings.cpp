@@ -85,8 +85,7 @@ std::string Readings::explain(std::string_view text) const {
 DurationUse use_of_topic_setting(std::string_view name) {
   // It deletes only copies of archived records, and months of them would fill the disk.
   if (name == "local.retention.ms") return DurationUse::other;
-  const bool keeps = name.ends_with("retention.ms") || name.ends_with("compaction.lag.ms");
-  return keeps ? DurationUse::retention : DurationUse::other;
+  return name.ends_with("retention.ms") ? DurationUse::retention : DurationUse::other;
 }
 
 Readings duration_readings(std::string_view text, DurationUse use) {

@@ -46,6 +46,7 @@ TEST_CASE("cli: a local retention with M is first read as minutes", "[cli][parse
     return spellings_of(cli::duration_readings("30M", cli::use_of_topic_setting(name)));
   };
   CHECK(read("local.retention.ms") == "!30min|30mo");
+  CHECK(read("min.compaction.lag.ms") == "!30min|30mo");
   CHECK(read("retention.ms") == "!30mo|30min");
 }
 

@@ -65,8 +65,8 @@ void declare_coordinators(Settings& settings, stream::BrokerOptions& broker) {
   settings.add_count("groups.share_partitions_max", groups.share_partitions_max);
   stream::TransactionLimits& transactions = broker.transactions;
   settings.add_duration("transactions.timeout_max", transactions.timeout_max);
-  settings.add_retention("transactions.id_expiration", transactions.id_expiration);
-  settings.add_retention("transactions.producer_expiration", transactions.producer_expiration);
+  settings.add_duration("transactions.id_expiration", transactions.id_expiration);
+  settings.add_duration("transactions.producer_expiration", transactions.producer_expiration);
   settings.add_count("transactions.ids_max", transactions.ids_max, 1);
   settings.add_size("transactions.memory_bytes", transactions.memory_bytes);
   settings.add_size("transactions.producer_memory_bytes", transactions.producer_memory_bytes);
