@@ -80,7 +80,9 @@ Exit run(const CompactCommand& command) {
                        "tombstones after {}; records without a key stay",
                        command.all ? "all" : "the sealed", command.directory.string(),
                        in_words(compaction.delete_retention)));
-  if (command.all)
+  if (command.all && command.dry_run)
+    complain("a dry run does not seal the active segment, so the real run may delete more");
+  if (command.all && !command.dry_run)
     if (const Result<Offset> rolled = log->roll(); !rolled) return fail(rolled.error());
   const Result<CompactionReport> report = [&] {
     ProgressLine progress("compacting");

@@ -138,9 +138,8 @@ void add_compact(Command& varve) {
       "compact", "Keep only the latest record of each key; offsets do not change");
   auto& compact = command.state<CompactCommand>();
   add_directory(command, compact.directory);
-  const Flag all = command.flag(
-      "--all", compact.all,
-      "Seal the active segment first. Without this, only sealed segments are compacted");
+  command.flag("--all", compact.all,
+               "Seal the active segment first. Without this, only sealed segments are compacted");
   command.option("--key-map-bytes", "SIZE", compact.key_map_bytes, size_between(1, UINT64_MAX),
                  "Memory for keys; with less, compaction takes more passes (default: 64MiB)");
   const auto set_retention = Command::parse_into(
@@ -153,7 +152,7 @@ void add_compact(Command& varve) {
   command.option("--join", "SIZE", compact.join_bytes, parse_segment_bytes,
                  "Merge adjacent segments up to this size. Retention deletes whole segments, so "
                  "merged records stay longer (default: do not merge)");
-  add_dry_run(command, compact.dry_run).excludes(all);
+  add_dry_run(command, compact.dry_run);
   add_json(command, compact.json);
   add_key_file(command, compact.cipher);
   command.on_run([&compact] { return run(compact); });

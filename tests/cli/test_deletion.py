@@ -136,6 +136,7 @@ class Logs(DeletionTest):
     def test_compact(self):
         self.varve(f"append {self.log} --segment-bytes 16k --key-separator =", "k=value\n" * 4000)
         self.rehearse(f"compact {self.log} --delete-retention 1M", "after 30 days", self.files)
+        self.rehearse(f"compact {self.log} --all", "in all segments", self.files)
 
     def test_salvage(self):
         self.varve(f"salvage {self.log} --dry-run")
