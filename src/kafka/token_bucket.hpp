@@ -14,7 +14,8 @@ class TokenBucket {
  public:
   using Time = std::chrono::steady_clock::time_point;
 
-  static constexpr std::chrono::minutes abandoned_max{5};  // times the rate
+  // Times the rate. Other connections wait that long, and Java's producer gives up after two minutes.
+  static constexpr std::chrono::minutes abandoned_max{1};
 
   TokenBucket(double per_second, Time now) noexcept
       : rate_(per_second), earned_(per_second), updated_(now) {}

@@ -167,7 +167,7 @@ TEST_CASE("kafka throttle: a request that is given up while it waits costs nothi
   CHECK(second.advice(Traffic::produce, 0, rig.now) == 10s);
 }
 
-TEST_CASE("kafka throttle: a connection for each request gains only five minutes' worth") {
+TEST_CASE("kafka throttle: a connection for each request gains only a minute's worth") {
   ThrottleRig rig;
   rig.set({each_name}, QuotaKind::produce, 1000);
   const auto produce_until_held = [&] {
@@ -180,11 +180,11 @@ TEST_CASE("kafka throttle: a connection for each request gains only five minutes
     }
     return count;
   };
-  CHECK(produce_until_held() == 302);  // with the burst, and the request that exceeds the limit
+  CHECK(produce_until_held() == 62);  // with the burst, and the request that exceeds the limit
   rig.now += 10s;
   CHECK(produce_until_held() == 10);
   rig.now += 1h;
-  CHECK(produce_until_held() == 302);
+  CHECK(produce_until_held() == 62);
 }
 
 TEST_CASE("kafka throttle: the request rate delays every kind of request") {
