@@ -99,9 +99,9 @@ std::string why_not_for_broker(const Json& claims, const TokenOptions& options) 
     return "the token is an ID token for another audience; send an access token";
   if (const Json* const events = find_claim(claims, "events"); events && events->is_object())
     return "the token reports a logout or another event; send an access token";
-  if (claims.contains("cnf"))
+  if (claims.contains("cnf") && !options.accept_bound_tokens)
     return "the token is bound to a certificate or key (cnf), which this broker does not verify; "
-           "send a bearer token";
+           "send a bearer token, or set accept_bound_tokens";
   return {};
 }
 

@@ -54,6 +54,8 @@ struct VARVE_EXPORT TokenOptions {
   std::string principal_prefix{};
   // Holds a bearer token for `jwks_url`, as Kubernetes requires. It is read for each download.
   std::filesystem::path jwks_token_file{};
+  // Admits tokens that are bound to a certificate or key (`cnf`). The binding is not verified.
+  bool accept_bound_tokens = false;
 
   // Returns Errc::invalid_argument, naming the field. Reads no file and no URL.
   Result<void> check() const;

@@ -20,6 +20,7 @@ void declare_issuer(Settings& settings, const std::string& prefix, auth::TokenOp
   settings.add_bool(prefix + "insecure", options.insecure);
   settings.add_path(prefix + "jwks_token_file", options.jwks_token_file);
   settings.add_text(prefix + "principal_prefix", options.principal_prefix);
+  settings.add_bool(prefix + "accept_bound_tokens", options.accept_bound_tokens);
   const auto set_claim = [&options](const Value& value) {
     options.required_claims[value.name] = items_of(value);
     return Result<void>();
@@ -43,7 +44,8 @@ void OAuthSettings::declare(Settings& settings) {
 bool OAuthSettings::has_main() const noexcept {
   return !main_.jwks_url.empty() || !main_.jwks_file.empty() || !main_.issuer.empty() ||
          !main_.audiences.empty() || !main_.required_claims.empty() ||
-         !main_.principal_prefix.empty() || !main_.jwks_token_file.empty();
+         !main_.principal_prefix.empty() || !main_.jwks_token_file.empty() ||
+         main_.accept_bound_tokens;
 }
 
 // A variable has '_' for each '.'.

@@ -144,6 +144,10 @@ class OAuth(unittest.TestCase):
                        {"signer": {"headers": {"typ": "application/Logout+JWT"}}}]:
             self.assertRegex(self.log_in(self.issuer.token(**claims)), "^58.*; send a")
 
+    def test_bound_tokens_are_admitted_on_request(self):
+        self.serve({"auth.oauth.accept_bound_tokens": "true"})
+        self.assertEqual(self.log_in(self.issuer.token(cnf={"x5t#S256": "h"})), "ok")
+
     def test_required_claims(self):
         required = {"token_use": "id", "scope": "read,write", "isStaff": "true",
                     "kubernetes.io.namespace": "shop", "groups": "ops"}
