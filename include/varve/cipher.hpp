@@ -1,13 +1,24 @@
 // Cipher: the interface for encryption at rest. varve::encrypt implements it on OpenSSL.
 #pragma once
 
+#include <compare>
 #include <cstddef>
+#include <cstdint>
+#include <optional>
 #include <span>
+#include <vector>
 
 #include "varve/result.hpp"
 #include "varve/types.hpp"
 
 namespace varve::inline v0 {
+
+// Names an encryption key without revealing it.
+struct CipherKeyName {
+  std::uint32_t id = 0;     // chosen by the user
+  std::uint32_t check = 0;  // a one-way function of the secret, to tell two secrets apart
+  friend auto operator<=>(const CipherKeyName&, const CipherKeyName&) = default;
+};
 
 // Authenticated encryption of record batches and checkpoints: see Options::cipher. A message must
 // name its key and carry its nonce. The members may be called from any number of threads at once,
@@ -39,6 +50,17 @@ class Cipher {
   // right but `message` or `associated` was changed. The log treats the latter as damage.
   virtual Result<void> decrypt(Bytes message, Bytes associated,
                                std::span<std::byte> plain) const = 0;
+
+  // Implement both of these or neither. With them, logs and archives list the keys of their data,
+  // and refuse another secret under a listed id even after that data was deleted.
+
+  // The keys that decrypt() has.
+  virtual std::vector<CipherKeyName> held_key_names() const { return {}; }
+
+  // The key that encrypted `message`, held or not. `message` has at least overhead_bytes() bytes.
+  virtual std::optional<CipherKeyName> key_name_of(Bytes /*message*/) const noexcept {
+    return std::nullopt;
+  }
 };
 
 }  // namespace varve::inline v0

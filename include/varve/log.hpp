@@ -327,6 +327,10 @@ class VARVE_EXPORT Log {
   Result<std::optional<NamedPin>> find_pin(std::string_view name) const;
   Result<std::vector<NamedPin>> pins() const;
 
+  // The encryption keys that this log's data has used, in order of their ids. Needs no cipher, and
+  // lists the directory on each call. Errors: Errc::closed, or the system's.
+  Result<std::vector<CipherKeyName>> key_names() const;
+
   // Writes a copy of this log, with every record appended before the call, to `directory`, which
   // must be empty and is created if it is missing. The copy is a log of its own. Makes those
   // records durable here first, and holds back Options::retention until it is done. Appends go on.

@@ -259,9 +259,10 @@ struct Options {
   bool keep_batch_ends = false;
 
   // Encrypts every new batch and checkpoint, after compression, and decrypts stored ones; see
-  // varve/encrypt/keys.hpp. Reads that lack the key fail with Errc::unsupported_format, and so does opening for writing if the cipher lacks the key of the last record. So do
-  // appends and checkpoints without a cipher, once the log was opened for writing with one that
-  // encrypts. Give every replica the same keys.
+  // varve/encrypt/keys.hpp. Reads that lack the key fail with Errc::unsupported_format. So does
+  // opening for writing with a cipher that cannot decrypt the last record or the checkpoint, or has
+  // another secret for one of Log::key_names(). So do appends and checkpoints without a cipher,
+  // once the log was opened for writing with one that encrypts. Give every replica the same keys.
   std::shared_ptr<const Cipher> cipher{};
 
   // Shares its syncs with the journal's other logs; see journal.hpp. Null: the log syncs its own

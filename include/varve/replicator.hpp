@@ -217,6 +217,13 @@ class ReplicaLog {
   // Whether retention or truncate_prefix waits for release() to delete records. Any thread.
   virtual bool awaits_release() const noexcept { return false; }
 
+  // Options::cipher, or null. The log owns it.
+  virtual const Cipher* configured_cipher() const noexcept { return nullptr; }
+
+  // Fails with Errc::unsupported_format while this replica lacks the key of its newest data. It
+  // still stores entries, but its Log refuses appends, so it should not lead. Does not block.
+  virtual Result<void> key_status() const { return {}; }
+
  protected:
   ~ReplicaLog() = default;
 

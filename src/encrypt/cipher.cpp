@@ -132,6 +132,18 @@ class Keyring final : public Cipher {
     return refuse(Errc::corrupt, " is right, but the data was changed after it was encrypted");
   }
 
+  std::vector<CipherKeyName> held_key_names() const override {
+    std::vector<CipherKeyName> names;
+    names.reserve(keys_.size());
+    for (const KeyPool& key : keys_) names.push_back({key.id(), key.check()});
+    return names;
+  }
+
+  std::optional<CipherKeyName> key_name_of(Bytes message) const noexcept override {
+    return CipherKeyName{detail::load_le<std::uint32_t>(message.data()),
+                         detail::load_le<std::uint32_t>(message.data() + 4)};
+  }
+
  private:
   const KeyPool* find(std::uint32_t id, std::uint32_t check) const {
     for (const KeyPool& key : keys_)

@@ -40,6 +40,11 @@ bool same(const Manifest& a, const Manifest& b) {
 }
 
 void check(Bytes file) {
+  // The other list in a log's directory: the names of its key markers.
+  const std::string marker = std::string(key_marker_prefix).append(text(file));
+  if (const auto key = parse_key_marker(marker))
+    must(key_marker(*key) == marker && is_varve_name(marker), "a key has one marker");
+
   const auto decoded = decode_manifest(file);
   if (!decoded) {
     must(decoded.error() == Errc::corrupt || decoded.error() == Errc::unsupported_format,

@@ -61,6 +61,7 @@ class Joiner {
     joined_.next_segment_id = std::max(joined_.next_segment_id, part->next_segment_id);
     joined_.append_time_ms = std::max(joined_.append_time_ms, part->append_time_ms);
     joined_.encrypted = part->encrypted;
+    VARVE_TRY(copy_key_markers(from, to_));
     next_epoch_ = std::max(next_epoch_, part->epoch());
     for (const EpochStart& epoch : part->epochs) {
       if (epoch.offset < part->next_offset && epoch.epoch > joined_.epoch())

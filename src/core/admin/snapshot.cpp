@@ -431,6 +431,7 @@ class Snapshotter {
     manifest_.replicated = manifest_.truncating = false;
     report_.offsets = {{manifest_.start_offset}, {manifest_.next_offset}};
     if (!options_.offsets) VARVE_TRY(copy_pins(from_, to_, manifest_.log, report_.offsets.end));
+    VARVE_TRY(copy_key_markers(from_, to_));
     VARVE_TRY(to_.sync_names());
     return store_manifest(to_, manifest_);
   }

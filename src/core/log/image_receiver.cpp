@@ -58,7 +58,12 @@ Result<void> ImageReceiver::add_frame(const Frame& frame, const SegmentState& af
   }
   if (!output_) VARVE_TRY(begin_segment(header));
   epoch_ = std::max(epoch_, header.epoch);
-  has_encrypted_frame_ = has_encrypted_frame_ || is_encrypted(frame, core_.options.codecs);
+  if (is_encrypted(frame, core_.options.codecs)) {
+    has_encrypted_frame_ = true;
+    const auto& cipher = core_.options.cipher;
+    if (const auto key = cipher ? key_name_of_body(*cipher, frame.body) : std::nullopt)
+      add_key_name(key_names_, *key);
+  }
   return output_->append(FrameFields::like(header, header.flags), frame.body, frame.count,
                          header.is_compacted() ? header.sync_lag : sync_lag_unknown,
                          after.newest_ms);

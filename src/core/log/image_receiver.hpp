@@ -41,6 +41,8 @@ class ImageReceiver {
   bool has_encrypted_data() const noexcept {
     return has_encrypted_frame_ || (checkpoint_ && checkpoint_->meta().is_encrypted());
   }
+  // Of its frames. Empty if the log has no cipher.
+  const KeyNames& key_names() const noexcept { return key_names_; }
 
   // Gives the files their final names, durably. The manifest must list them already.
   Result<void> name_files();
@@ -61,6 +63,7 @@ class ImageReceiver {
   bool follows_checkpoint_ = false;      // the next part is the first with frames
   std::optional<SegmentState> state_{};  // after the last frame
   std::uint32_t epoch_ = 0;
+  KeyNames key_names_{};
   bool has_encrypted_frame_ = false;
   LogEnd end_{};                         // after the last finished segment
   std::vector<SegmentMeta> segments_{};  // the last is being written if there is an output_

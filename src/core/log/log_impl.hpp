@@ -37,6 +37,7 @@ struct Log::Impl {
 
   // Open for writing.
   std::shared_ptr<detail::ManifestKeeper> manifest{};
+  std::shared_ptr<detail::KeyGuard> keys{};  // null without a cipher
   std::optional<detail::BatchEncoder> encoder{};
   std::unique_ptr<detail::Appender> appender{};
   std::unique_ptr<detail::Chores> chores{};
@@ -216,7 +217,8 @@ struct Log::Impl {
   Result<void> start_background();
   Result<void> start_compactor();
   bool watch_removals();
-  Result<void> check_keys() const;
+  Result<void> guard_cipher(const std::shared_ptr<StorageBackend>& storage, Options& options);
+  Result<void> try_keys(bool unrelated) const;
   Result<std::unique_ptr<detail::ReplicaState>> open_replica_state();
   Result<void> close();
   void end() noexcept;

@@ -7,7 +7,6 @@
 #include <utility>
 
 #include "log/log_impl.hpp"
-#include "read/reader_impl.hpp"
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/log_error.hpp"
 #include "varve/detail/journal/lease_release.hpp"
@@ -124,17 +123,6 @@ Result<Log> Log::open(std::shared_ptr<StorageBackend> storage, Options options) 
   return Log(*std::move(impl));
 }
 
-// A writer with the wrong keys would leave a log that no reader has all keys for.
-Result<void> Log::Impl::check_keys() const {
-  const std::uint64_t end = core->marks.end.load();
-  if (!core->options.cipher || end <= core->marks.start.load()) return {};
-  Reader last(std::make_unique<Reader::Impl>(core, Offset{end - 1},
-                                             ReadOptions{.visible = Visible::appended}));
-  const auto read = last.next();
-  if (!read.has_value() && is_key_error(read.error())) return read.error();
-  return {};
-}
-
 Result<std::unique_ptr<Log::Impl>> Log::Impl::open(std::shared_ptr<StorageBackend> storage,
                                                    Options options) {
   VARVE_TRY(check(options));
@@ -168,6 +156,7 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
   lock->mark_recovered();
   if (journal) release_leases_of(journal->store(), *storage, lease, LogFate::recovered);
   report = std::move(recovered.report);
+  VARVE_TRY(guard_cipher(storage, options));
   core = std::make_shared<LogCore>(std::move(storage), recovered.manifest.log, std::move(options));
 
   std::shared_ptr<SegmentWriter> active;
@@ -188,7 +177,7 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
   core->marks.end.store(recovered.end.next_offset);
   core->cleaned.store(recovered.manifest.cleaned_offset);
   core->checkpoint.set(recovered.manifest.checkpoint);
-  VARVE_TRY(check_keys());
+  if (keys) VARVE_TRY(keys->verify());
 
   manifest = std::make_shared<ManifestKeeper>(*core->storage, std::move(recovered.manifest));
   const bool was_encrypted = manifest->look([](const ManifestFacts& now) { return now.encrypted; });
@@ -198,7 +187,8 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
   // Salvage cannot tell an application's own codec with that id from encryption.
   const bool has_own_codec = find_codec(core->options.codecs, encrypted_codec) != nullptr;
   encoder.emplace(core->options,
-                  /*lacks_cipher=*/was_encrypted && !core->options.cipher && !has_own_codec);
+                  /*lacks_cipher=*/was_encrypted && !core->options.cipher && !has_own_codec,
+                  core->options.replicator ? keys.get() : nullptr);
   appender = std::make_unique<Appender>(core, manifest, *encoder, recovered.end, std::move(active),
                                         std::move(journal));
   chores = std::make_unique<Chores>(core, manifest, *appender);
@@ -207,8 +197,8 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
   if (core->options.replicator) {
     core->replicated = true;
     VARVE_TRY_ASSIGN(auto state, open_replica_state());
-    replica = std::make_unique<ReplicaWriter>(core, manifest, *encoder, *appender, *chores,
-                                              std::move(state));
+    replica = std::make_unique<ReplicaWriter>(core, manifest, *encoder, keys.get(), *appender,
+                                              *chores, std::move(state));
     appender->mark_end();
   }
   appender->file_watch().start(*lock);

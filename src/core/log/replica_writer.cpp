@@ -40,11 +40,12 @@ LogEnd end_of(const SegmentMeta& meta, std::int64_t append_time_ms) {
 
 ReplicaWriter::ReplicaWriter(std::shared_ptr<LogCore> core,
                              std::shared_ptr<ManifestKeeper> manifest, BatchEncoder& encoder,
-                             Appender& appender, Chores& chores,
+                             KeyGuard* keys, Appender& appender, Chores& chores,
                              std::unique_ptr<ReplicaState> state)
     : core_(std::move(core)),
       manifest_(std::move(manifest)),
       encoder_(encoder),
+      keys_(keys),
       appender_(appender),
       chores_(chores),
       state_(std::move(state)),
@@ -126,14 +127,38 @@ Result<void> ReplicaWriter::note_encrypted_data() {
   return {};
 }
 
+Result<void> ReplicaWriter::list_keys(std::span<const ReplicaEntry> entries) {
+  for (const ReplicaEntry& entry : entries)
+    if (entry.records > 0 && is_encrypted(entry.body, core_->options.codecs))
+      VARVE_TRY(keys_->list(key_name_of_body(keys_->configured(), entry.body)));
+  return {};
+}
+
+// An epoch has one leader, and so one cipher.
+void ReplicaWriter::verify_keys_after(std::span<const ReplicaEntry> entries) {
+  const auto last = std::find_if(entries.rbegin(), entries.rend(),
+                                 [](const ReplicaEntry& entry) { return entry.records > 0; });
+  if (last == entries.rend() || verified_epoch_ == last->epoch) return;
+  verify_keys();
+  verified_epoch_ = last->epoch;
+}
+
+// A replica stores what it cannot read, so that it still counts towards the majority.
+void ReplicaWriter::verify_keys() {
+  verified_epoch_.reset();
+  if (keys_ != nullptr) (void)keys_->verify();
+}
+
 Result<void> ReplicaWriter::append(std::span<const ReplicaEntry> entries) {
   const auto has_cipher_text = [&](const ReplicaEntry& entry) {
     return entry.records > 0 && is_encrypted(entry.body, core_->options.codecs);
   };
   if (expects_plain_text() && std::ranges::any_of(entries, has_cipher_text))
     VARVE_TRY(note_encrypted_data());
+  if (keys_ != nullptr) VARVE_TRY(answer_state(list_keys(entries)));
   const auto stored = appender_.append_entries(entries);
   auto appended = answer(stored);
+  if (appended && keys_ != nullptr) verify_keys_after(entries);
   const bool lacked_room =
       std::exchange(lacks_room_, !appended && appended.error() == Errc::no_space);
   if (lacks_room_) {
@@ -158,9 +183,11 @@ Result<void> ReplicaWriter::truncate(std::uint64_t index) {
     VARVE_TRY(answer_state(state_->lower_synced_index(index)));
   if (index >= end().index) return {};
   const std::lock_guard lock(request_mutex_);
-  return answer(chores_.exclusively([&] {
+  VARVE_TRY(answer(chores_.exclusively([&] {
     return appender_.change_end([&](bool& begun) { return truncate_after(index, begun); });
-  }));
+  })));
+  verify_keys();
+  return {};
 }
 
 Result<void> ReplicaWriter::restart(const ReplicaPoint& start) {
@@ -174,6 +201,7 @@ Result<void> ReplicaWriter::restart(const ReplicaPoint& start) {
       return appender_.change_end([&](bool& begun) { return begin_at(start, gone, begun); });
     })));
   }
+  verify_keys();
   tell_skipped(committed_before);
   tell_removed(gone);
   return {};
@@ -369,6 +397,7 @@ Result<void> ReplicaWriter::install_received() {
     return Error(std::make_error_code(std::errc::device_or_resource_busy),
                  "a snapshot is in progress");
   if (expects_plain_text() && receiver_->has_encrypted_data()) VARVE_TRY(note_encrypted_data());
+  for (const CipherKeyName key : receiver_->key_names()) VARVE_TRY(answer_state(keys_->list(key)));
   VARVE_TRY(answer_state(state_->lower_synced_index(receiver_->end().next_sequence)));
   std::vector<SegmentMeta> gone;
   const Offset committed_before = committed();
@@ -382,6 +411,7 @@ Result<void> ReplicaWriter::install_received() {
   state_->raise_synced_index(end().index);
   const auto received = receiver_->checkpoint();
   receiver_.reset();
+  verify_keys();
   chores_.resume_compaction(true);
   if (received) core_->events.write(events::checkpoint_received, received->offset, received->bytes);
   tell_skipped(committed_before);

@@ -24,7 +24,7 @@ namespace varve::inline v0::detail {
 class ReplicaWriter final : public ReplicaLog {
  public:
   ReplicaWriter(std::shared_ptr<LogCore> core, std::shared_ptr<ManifestKeeper> manifest,
-                BatchEncoder& encoder, Appender& appender, Chores& chores,
+                BatchEncoder& encoder, KeyGuard* keys, Appender& appender, Chores& chores,
                 std::unique_ptr<ReplicaState> state);
   ReplicaWriter(const ReplicaWriter&) = delete;
   ReplicaWriter& operator=(const ReplicaWriter&) = delete;
@@ -68,6 +68,10 @@ class ReplicaWriter final : public ReplicaLog {
   void discard_image() override;
   std::optional<Offset> checkpoint_offset() const override;
   Result<void> verify_checkpoint(std::size_t bytes_max) const override;
+  const Cipher* configured_cipher() const noexcept override {
+    return keys_ != nullptr ? &keys_->configured() : nullptr;
+  }
+  Result<void> key_status() const override { return encoder_.check_cipher(); }
 
   // See Log::truncate_prefix. Any thread.
   Result<void> truncate_prefix(Offset new_start);
@@ -80,6 +84,9 @@ class ReplicaWriter final : public ReplicaLog {
                                     bool& begun);
   bool expects_plain_text() const noexcept;
   Result<void> note_encrypted_data();
+  Result<void> list_keys(std::span<const ReplicaEntry> entries);
+  void verify_keys_after(std::span<const ReplicaEntry> entries);
+  void verify_keys();
   Result<void> begin_image();
   Result<void> install_received();
   Result<Appender::NewEnd> replace_by_image(std::vector<SegmentMeta>& gone, bool& begun);
@@ -93,6 +100,7 @@ class ReplicaWriter final : public ReplicaLog {
   const std::shared_ptr<LogCore> core_;
   const std::shared_ptr<ManifestKeeper> manifest_;
   BatchEncoder& encoder_;
+  KeyGuard* const keys_;  // null without a cipher
   Appender& appender_;
   Chores& chores_;
   const std::unique_ptr<ReplicaState> state_;
@@ -103,6 +111,7 @@ class ReplicaWriter final : public ReplicaLog {
   std::mutex request_mutex_;
   std::unique_ptr<ImageReceiver> receiver_{};  // compaction is suspended while there is one
   bool lacks_room_ = false;                    // since the last append
+  std::optional<Epoch> verified_epoch_{};      // of the records that the keys were last tried on
 };
 
 }  // namespace varve::inline v0::detail

@@ -14,6 +14,7 @@
 #include "varve/detail/base/thread_buffer.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/segment/segment_writer.hpp"
+#include "varve/detail/state/key_guard.hpp"
 #include "varve/detail/store/batch_packer.hpp"
 #include "varve/options.hpp"
 #include "varve/replicator.hpp"
@@ -32,10 +33,14 @@ struct MeasuredBatch {
 // Thread-safe. The options must outlive it.
 class BatchEncoder {
  public:
-  // With `lacks_cipher` it refuses all records.
-  explicit BatchEncoder(const Options& options, bool lacks_cipher = false)
+  // With `lacks_cipher` it refuses all records. A replica with a cipher passes its `keys`.
+  explicit BatchEncoder(const Options& options, bool lacks_cipher = false,
+                        const KeyGuard* keys = nullptr)
       : options_(options),
-        cipher_(encrypting(options.cipher)),
+        keys_(keys),
+        cipher_(keys != nullptr && keys->configured().encrypts_new_data()
+                    ? &keys->proposal_cipher()
+                    : encrypting(options.cipher)),
         lacks_cipher_(lacks_cipher),
         is_plain_(!options.compression.codec && cipher_ == nullptr && !lacks_cipher),
         body_bytes_max_(greatest_body(options)),
@@ -59,6 +64,7 @@ class BatchEncoder {
   }
 
   Result<void> check_cipher() const {
+    if (keys_ != nullptr) return keys_->status();
     return lacks_cipher() ? missing_cipher("the log is") : Result<void>();
   }
   bool lacks_cipher() const noexcept { return lacks_cipher_.load(std::memory_order_relaxed); }
@@ -125,6 +131,7 @@ class BatchEncoder {
   // its own base time, so every replica stores the same bytes.
   Result<ReplicaEntry> encode_entry(BatchPacker& packer, const MeasuredBatch& batch,
                                     const Compression* how, std::int64_t base_time_ms) const {
+    VARVE_TRY(check_cipher());
     if (how != nullptr) VARVE_TRY(check_compression(*how));
     VARVE_TRY(pack_with_prefix(packer, batch, how, base_time_ms));
     return ReplicaEntry{{}, batch.count(), packer.check(), packer.body()};
@@ -199,6 +206,7 @@ class BatchEncoder {
   }
 
   const Options& options_;
+  const KeyGuard* const keys_;
   const Cipher* const cipher_;
   std::atomic<bool> lacks_cipher_;
   const bool is_plain_;

@@ -46,4 +46,11 @@ inline bool is_key_error(const Error& error) {
          (says("no key was given") || says("cannot be decrypted"));
 }
 
+// The error of a read if it is about a key. Damage is left to the readers of that data.
+template <class T>
+Result<void> key_error_of(const Result<T>& read) {
+  if (!read.has_value() && is_key_error(read.error())) return read.error();
+  return {};
+}
+
 }  // namespace varve::inline v0::detail

@@ -68,6 +68,12 @@ inline bool is_encrypted(const Frame& frame, Codecs codecs) noexcept {
   return frame.header.is_compressed() && is_encrypted(frame.body, codecs);
 }
 
+// The key of an encrypted body, if the cipher names its keys.
+inline std::optional<CipherKeyName> key_name_of_body(const Cipher& cipher, Bytes body) noexcept {
+  if (body.size() < encrypted_body_bytes(cipher, 0)) return std::nullopt;
+  return cipher.key_name_of(body.subspan(encrypted_head_bytes));
+}
+
 // Returns a verified frame with the compressed body that it wraps, in `scratch`, or as it is if it
 // is not encrypted. Errors: Errc::unsupported_format (the key is missing or wrong), Errc::corrupt.
 inline Result<Frame> decrypt_frame(Frame frame, const std::string& file, Codecs codecs,

@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 
+#include "varve/detail/base/key_names.hpp"
 #include "varve/types.hpp"
 
 namespace varve::inline v0::detail {
@@ -101,7 +102,8 @@ inline bool is_varve_name(std::string_view name) {
          name.find(salvaged_mark) != std::string_view::npos ||
          parse_offset_name(name, segment_suffix) || parse_offset_name(name, index_suffix) ||
          parse_offset_name(name, index_new_suffix) || parse_offset_name(name, salvage_new_suffix) ||
-         parse_offset_name(name, compact_suffix) || is_checkpoint_name(name);
+         parse_offset_name(name, compact_suffix) || is_checkpoint_name(name) ||
+         parse_key_marker(name);
 }
 
 }  // namespace varve::inline v0::detail
