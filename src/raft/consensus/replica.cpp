@@ -35,7 +35,10 @@ Replica::Replica(ReplicaHost& host, ReplicaLog& log, ReplicaSettings settings)
           [this] {
             return Outbox::Standing{engine_->running() ? term() : 0, engine_->role()};
           },
-          [this](const Member& to) { losses_.remind(to); }),
+          [this](const Member& to) {
+            losses_.remind(to);
+            keys_.send_sample(to);
+          }),
       writes_(host, log, state_, *this, *this),
       context_{host,  log,         settings_, *this,   completions_, state_,
                tail_, membership_, contacts_, outbox_, writes_},
@@ -46,6 +49,7 @@ Replica::Replica(ReplicaHost& host, ReplicaLog& log, ReplicaSettings settings)
       barriers_(tail_, completions_, patient_elections * settings_.election_ms),
       leaders_(context_, *engine_),
       changes_(context_, *engine_, leaders_),
+      keys_(context_, *engine_, changes_),
       fetch_server_(context_, *engine_),
       image_server_(context_, *engine_),
       scrubber_(context_, *engine_, leaders_, changes_, *this),
@@ -254,6 +258,7 @@ void Replica::tick() {
     state_.persist_if_old(tail_, membership_, stored());
     release_window_if_idle();
     losses_.tick();
+    keys_.tick();
   }
   scrubber_.tick();
   if (leads()) quiescence_.tick(quiet());
@@ -460,6 +465,7 @@ bool Replica::quiet() const {
       installing() || damage() || engine_->transferring())
     return false;
   if (!leads()) return !leader().empty();
+  if (keys_.lacks_key()) return false;
   if (proposals_.has_queued() || !quorum_.empty() || !barriers_.empty() ||
       changes_.has_postponed() || engine_->changing_members())
     return false;

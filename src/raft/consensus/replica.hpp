@@ -18,6 +18,7 @@
 #include "raft/consensus/catch_up.hpp"
 #include "raft/consensus/fetch_server.hpp"
 #include "raft/consensus/image_server.hpp"
+#include "raft/consensus/key_watch.hpp"
 #include "raft/consensus/loss_watch.hpp"
 #include "raft/consensus/proposal_queue.hpp"
 #include "raft/consensus/quiescence.hpp"
@@ -124,6 +125,8 @@ class Replica final : private ReplicaControl,
   }
   // Why an image of another replica's log did not fit on the disk, until one does.
   const std::optional<Error>& image_error() const noexcept { return catch_up_.image_error(); }
+  Result<void> key_status() const { return log_.key_status(); }
+  const KeyWatch::Mismatches& key_mismatches() const noexcept { return keys_.mismatches(); }
   // The address of the last replica of another group that sent a message; empty: none.
   const std::string& stranger() const noexcept { return stranger_; }
   // The leader that reports that this replica was removed; empty: none.
@@ -203,6 +206,7 @@ class Replica final : private ReplicaControl,
   void handle(const Member& from, const Sleep& message);
   void handle(const Member& from, const Asleep& message);
   void handle(const Member& from, const Throttled& /*message*/) { note_throttled(from.id); }
+  void handle(const Member& from, const KeySample& message) { keys_.receive(from, message); }
 
   ReplicaHost& host_;
   ReplicaLog& log_;
@@ -225,6 +229,7 @@ class Replica final : private ReplicaControl,
   ReadBarriers barriers_;
   LeaderTracker leaders_;
   MemberChanges changes_;
+  KeyWatch keys_;
   FetchServer fetch_server_;
   ImageServer image_server_;
   Scrubber scrubber_;

@@ -86,15 +86,16 @@ void Replica::handle(const Member& from, const AppendResult& message) {
 }
 
 void Replica::handle(const Member& from, const RequestVote& message) {
-  if (engine_->running() && leaders_.admits(from, message)) engine_->receive(from, message);
+  if (engine_->running() && leaders_.admits(from, message) && keys_.may_vote_for(from))
+    engine_->receive(from, message);
 }
 
 void Replica::handle(const Member& from, const VoteResult& message) {
-  if (engine_->running()) engine_->receive(from, message);
+  if (engine_->running() && keys_.may_count_vote_of(from)) engine_->receive(from, message);
 }
 
 void Replica::handle(const Member& from, const TimeoutNow& message) {
-  if (engine_->running() && !damage()) engine_->receive(from, message);
+  if (engine_->running() && !damage() && !keys_.lacks_key()) engine_->receive(from, message);
 }
 
 void Replica::handle(const Member& from, const Confirm& message) {

@@ -5,6 +5,7 @@ set(consensus_sources
   consensus/fetch_server.cpp
   consensus/image_copy.cpp
   consensus/image_server.cpp
+  consensus/key_watch.cpp
   consensus/leader_tracker.cpp
   consensus/log_scan.cpp
   consensus/loss_watch.cpp

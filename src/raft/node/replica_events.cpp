@@ -6,6 +6,22 @@
 
 namespace varve::inline v0::raft {
 
+void ReplicaEvents::tell_keys(Logger* logger, std::string_view log, const Replica& replica,
+                              const Relocation& relocation) {
+  if (const auto keys = replica.key_status(); !std::exchange(lacks_key_, !keys) && !keys)
+    net::log_event(logger, LogLevel::error, "replication_key_missing",
+                   {{"log", log}, {"error", std::string_view(keys.error().context())}});
+  const KeyWatch::Mismatches& mismatches = replica.key_mismatches();
+  std::erase_if(other_keys_, [&](std::uint64_t id) { return !mismatches.contains(id); });
+  for (const auto& [id, mismatch] : mismatches) {
+    if (!other_keys_.insert(id).second) continue;
+    net::log_event(logger, LogLevel::error, "replication_key_mismatch",
+                   {{"log", log},
+                    {"peer", std::string_view(relocation.current(mismatch.address))},
+                    {"error", std::string_view(mismatch.reason)}});
+  }
+}
+
 void ReplicaEvents::tell(Logger* logger, std::string_view log, const Replica& replica, bool begun,
                          const Relocation& relocation) {
   if (const auto& failure = replica.failure(); failure && !std::exchange(failed_, true))
@@ -44,6 +60,7 @@ void ReplicaEvents::tell(Logger* logger, std::string_view log, const Replica& re
                      {{"log", log}, {"leader", std::string_view(relocation.current(by))}});
   }
   if (logger == nullptr || !begun) return;
+  tell_keys(logger, log, replica, relocation);
   std::string leader = replica.leader();
   if (leader == leader_) return;
   leader_ = std::move(leader);

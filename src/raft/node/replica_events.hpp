@@ -20,9 +20,14 @@ class ReplicaEvents {
             const Relocation& relocation);
 
  private:
+  void tell_keys(Logger* logger, std::string_view log, const Replica& replica,
+                 const Relocation& relocation);
+
   // What was told last:
   bool failed_ = false;
   bool lacks_space_ = false;
+  bool lacks_key_ = false;
+  std::set<std::uint64_t> other_keys_{};  // member ids
   std::string damaged_{};
   std::uint64_t repaired_ = 0;
   std::uint64_t differences_ = 0;

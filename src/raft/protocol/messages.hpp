@@ -234,11 +234,17 @@ void io(auto& archive, Asleep& message) { archive(message.term, message.index, m
 struct Throttled {};
 void io(auto& /*archive*/, Throttled& /*message*/) {}
 
+// Precedes the RequestVote and VoteResult of a replica that encrypts. Releases before 0.3 ignore it.
+struct KeySample {
+  std::string sample{};  // from detail::make_key_sample
+};
+void io(auto& archive, KeySample& message) { archive(message.sample); }
+
 // The order is that of the bytes that stand for them: only ever add at the end.
 using Message =
     std::variant<AppendEntries, AppendResult, RequestVote, VoteResult, InstallSnapshot, TimeoutNow,
                  Fetch, Fetched, Confirm, Confirmed, Compare, Differs, Removed, Forgotten, Ended,
-                 Compacted, FetchImage, ImagePart, Holdings, Sleep, Asleep, Throttled>;
+                 Compacted, FetchImage, ImagePart, Holdings, Sleep, Asleep, Throttled, KeySample>;
 
 // Whether an encoded message claims to be one of these.
 template <class... Kinds>
