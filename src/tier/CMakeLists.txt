@@ -17,6 +17,7 @@ varve_add_component(
   SOURCES archive/archive.cpp
           archive/archive_admin.cpp
           archive/archive_histories.cpp
+          archive/archive_keys.cpp
           archive/archive_reader.cpp
           archive/catalog.cpp
           archive/downloads.cpp

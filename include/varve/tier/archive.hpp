@@ -64,7 +64,7 @@ struct ArchiveOptions {
   std::vector<std::shared_ptr<const Codec>> codecs{};  // as Options::codecs
   std::stop_token stop{};                              // ends transfers with ECANCELED
   std::optional<std::uint64_t> history{};              // nullopt: the newest at open()
-  std::shared_ptr<const Cipher> cipher{};  // as Options::cipher; only reading records needs it
+  std::shared_ptr<const Cipher> cipher{};  // as Options::cipher; to read or compare records
 };
 
 struct PushOptions {
@@ -153,13 +153,22 @@ class VARVE_EXPORT Archive {
   std::uint64_t bytes() const;
   std::uint64_t abandoned_bytes() const;  // in the objects that only other histories use
 
+  // The encryption keys of the logs that were pushed, in order of their ids. Sends no request.
+  std::vector<CipherKeyName> key_names() const;
+
+  // Checks that a new log with ArchiveOptions::cipher may continue this archive. Unless the cipher
+  // has all key_names(), and there are some, it downloads the last object. Errors:
+  // Errc::unsupported_format if a key is wrong, or the key of the last record is missing.
+  Result<void> check_keys() const;
+
   // Verifies and uploads, in order, the sealed and committed segments that the archive lacks. Call
   // it periodically; call Log::roll first to include the active segment. It is safe to interrupt.
   // Holds up to two segments in memory. Appends and reads continue meanwhile.
   //
   // Errors: Errc::invalid_argument (the archive holds another log, or is ahead of this one),
   // Errc::offset_out_of_range (see PushOptions::allow_gap), Errc::corrupt (a local segment is
-  // damaged). Segments before the failure stay archived.
+  // damaged), Errc::unsupported_format (the log has other keys than the archive, or none).
+  // Segments before the failure stay archived.
   Result<PushReport> push(Log& log, const PushOptions& options = {});
 
   // Durably deletes the records below `new_start`, and then the objects that hold no others.

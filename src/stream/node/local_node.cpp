@@ -60,10 +60,11 @@ class LocalNode final : public BrokerNode {
         VARVE_TRY(require_folder(*context_.volume, "_metadata"));
     VARVE_TRY(metadata_.open(true));  // its lock is the broker's
     context_.stamp.open(*context_.volume);
-    VARVE_TRY(catalog_.load_cluster_id());
     VARVE_TRY(group_table_.open(false));
     VARVE_TRY(transaction_table_.open(false));
     VARVE_TRY_ASSIGN(partition_ports_.tiering, open_tiering(context_, metadata_));
+    // Not earlier: a rebuild that is refused for its keys must have written nothing with them.
+    VARVE_TRY(catalog_.load_cluster_id());
     VARVE_TRY(catalog_.load());
     for (const TopicPtr& one : catalog_.topics())
       stored_partitions_[one->id] = one->partitions.size();

@@ -242,6 +242,11 @@ Result<void> Bucket::restore_topics() {
     return wrong_store(context_.broker.volume->describe() +
                        " already has topics; rebuild into an empty directory");
   }
+  std::vector<std::string> folders;
+  for (const TopicMetadata& topic : topics)
+    for (std::int32_t i = 0; i < std::ssize(topic.partitions); ++i)
+      folders.push_back(Partition::folder_name({topic.name, i}, topic.id));
+  VARVE_TRY(check_archive_keys(context_, folders));
   for (const TopicMetadata& topic : topics) {
     for (std::int32_t i = 0; i < std::ssize(topic.partitions); ++i)
       VARVE_TRY(restore_partition(Partition::folder_name({topic.name, i}, topic.id)));

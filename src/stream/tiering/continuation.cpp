@@ -1,6 +1,7 @@
 #include "stream/tiering/continuation.hpp"
 
 #include <algorithm>
+#include <map>
 
 #include <fmt/format.h>
 
@@ -19,6 +20,25 @@ Result<tier::Archive> open_archive(const TierContext& context, const std::string
   options.codecs.push_back(batch_codec());
   options.cipher = context.broker.options.cipher;
   return tier::Archive::open(context.store, std::move(options));
+}
+
+// A check can cost a download. One broker wrote all archives, so among those that list the same keys
+// the one that was written last stands for the others.
+Result<void> check_archive_keys(const TierContext& context,
+                                const std::vector<std::string>& folders) {
+  std::map<std::vector<CipherKeyName>, std::pair<Timestamp, std::string>> newest;
+  for (const std::string& folder : folders) {
+    VARVE_TRY_ASSIGN(const auto archive, open_archive(context, folder, nullptr, {}));
+    const auto segments = archive.segments();
+    auto& chosen = newest[archive.key_names()];
+    const Timestamp written = segments.empty() ? Timestamp::min() : segments.back().last_append;
+    if (chosen.second.empty() || chosen.first < written) chosen = {written, folder};
+  }
+  for (const auto& entry : newest) {
+    VARVE_TRY_ASSIGN(const auto archive, open_archive(context, entry.second.second, nullptr, {}));
+    VARVE_TRY(archive.check_keys());
+  }
+  return {};
 }
 
 Result<std::optional<Continuation>> find_continuation(const TierContext& context,

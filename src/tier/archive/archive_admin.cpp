@@ -101,7 +101,10 @@ Result<SnapshotReport> Archive::restore(const std::filesystem::path& directory,
     return current->files;
   };
   VARVE_TRY_ASSIGN(const auto target, open_file_storage(directory, true));
-  return join_snapshots(source, *target, from);
+  VARVE_TRY_ASSIGN(const SnapshotReport report, join_snapshots(source, *target, from));
+  // The log is complete without them: its first writer lists the key of the last record.
+  (void)detail::store_key_markers(*target, key_names());
+  return report;
 }
 
 }  // namespace varve::inline v0::tier

@@ -20,6 +20,7 @@ struct ArchiveState {
   mutable std::mutex mutex{};
   Catalog catalog{};
   std::optional<std::uint64_t> history{};  // under `writer_mutex`; fixed by the first listing
+  bool cipher_checked = false;             // under `push_mutex`: Archive::check_keys() has passed
 
   template <class Use>
   auto with_catalog(Use use) {
@@ -39,5 +40,8 @@ struct ArchiveState {
   // Errc::corrupt for offsets that no object holds.
   Error gap_error(OffsetRange offsets) const;
 };
+
+// Checks that the segments of `log` may be added, and lists its keys. Under `push_mutex`.
+Result<void> admit_keys(const Archive& archive, ArchiveState& state, const Log& log);
 
 }  // namespace varve::inline v0::tier

@@ -21,6 +21,8 @@ Catalog::Catalog(std::string prefix, std::vector<ObjectInfo> listing,
     const auto [owner, name] = split_key(object.key);
     if (const auto start = parse_marker_name(name)) {
       if (owner == history_ && start < marker_) expired_.push_back(std::move(object.key));
+    } else if (const auto key = detail::parse_key_marker(name)) {
+      add_key_name(*key);
     } else if (auto segment = parse_object_name(name)) {
       if (segment->offsets.end > histories_.inherited_end(history_, owner)) {
         abandoned_.push_back(std::move(object));
@@ -50,6 +52,7 @@ HistoryKey Catalog::split_key(std::string_view key) const {
 
 std::vector<ObjectInfo> Catalog::listing() const {
   std::vector<ObjectInfo> all = abandoned_;
+  for (const CipherKeyName key : key_names_) all.push_back({prefix_ + detail::key_marker(key)});
   for (const auto* list : {&segments_, &duplicates_})
     for (const ArchivedSegment& segment : *list) all.push_back({segment.key, segment.bytes});
   for (const auto& [id, entry] : histories_.all()) {

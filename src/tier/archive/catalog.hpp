@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "tier/archive/histories.hpp"
+#include "varve/detail/base/key_names.hpp"
 #include "varve/tier/archive.hpp"
 
 namespace varve::inline v0::tier {
@@ -46,6 +47,10 @@ class Catalog {
   // The segments that only other histories have.
   const std::vector<ObjectInfo>& abandoned() const { return abandoned_; }
 
+  // The encryption keys of all histories.
+  const detail::KeyNames& key_names() const { return key_names_; }
+  void add_key_name(CipherKeyName key) { detail::add_key_name(key_names_, key); }
+
   // Keys that can be deleted: old markers, and objects below the start.
   const std::vector<std::string>& expired() const { return expired_; }
   std::vector<std::string> take_expired() { return std::exchange(expired_, {}); }
@@ -65,6 +70,7 @@ class Catalog {
   std::vector<ArchivedSegment> duplicates_;  // within another one, after concurrent uploads
   std::vector<ObjectInfo> abandoned_;
   std::vector<std::string> expired_;
+  detail::KeyNames key_names_;
 };
 
 }  // namespace varve::inline v0::tier

@@ -56,6 +56,7 @@ class Pusher {
           !segment.offsets.empty())
         due.push_back(segment);
     }
+    if (!due.empty()) VARVE_TRY(admit_keys(archive_, state_, log_));
     return upload_all(due, begin);
   }
 
