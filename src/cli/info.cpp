@@ -23,7 +23,8 @@ std::optional<CheckpointInfo> checkpoint_of(const Log& log) {
   return checkpoint ? std::optional(checkpoint->info()) : std::nullopt;
 }
 
-void print_json(const Log& log, const std::vector<NamedPin>& pins, const std::string& directory,
+void print_json(const Log& log, const std::vector<NamedPin>& pins,
+                const std::vector<CipherKeyName>& keys, const std::string& directory,
                 Output& output) {
   Json pins_json = Json::array();
   for (const NamedPin& pin : pins) pins_json.push_back(json_of(pin, log));
@@ -39,6 +40,7 @@ void print_json(const Log& log, const std::vector<NamedPin>& pins, const std::st
                      {"segments", json_of(segments)},
                      {"recovery", json_of(log.recovery())},
                      {"pins", pins_json},
+                     {"keys", json_of(keys)},
                      {"checkpoint", json_of(checkpoint_of(log))}};
   output.line(json.dump());
 }
@@ -59,7 +61,8 @@ void print_recovery(const RecoveryReport& report, Output& output) {
   for (const std::string& file : report.unknown_files) output.line("unknown   " + file);
 }
 
-void print_text(const Log& log, const std::vector<NamedPin>& pins, Output& output) {
+void print_text(const Log& log, const std::vector<NamedPin>& pins,
+                const std::vector<CipherKeyName>& keys, Output& output) {
   const std::vector<SegmentInfo> segments = log.segments();
   // Of which some may have no record: compaction and salvage leave gaps. Verifying counts records.
   output.line(fmt::format("offsets   [{}, {}), {} of them", log.start_offset().value,
@@ -71,6 +74,7 @@ void print_text(const Log& log, const std::vector<NamedPin>& pins, Output& outpu
   output.line(fmt::format("epoch     {}", log.epoch().value));
   print_recovery(log.recovery(), output);
   if (const auto checkpoint = checkpoint_of(log)) output.line("state     " + to_text(*checkpoint));
+  for (const CipherKeyName key : keys) output.line("key       " + to_text(key));
   for (const NamedPin& pin : pins) output.line("pin       " + to_text(pin, log));
   for (const SegmentInfo& segment : segments)
     output.line(fmt::format("segment   {} [{}, {}) {} bytes, newest {}, {}", segment.file,
@@ -84,13 +88,15 @@ void print_text(const Log& log, const std::vector<NamedPin>& pins, Output& outpu
 Exit run_info(const LookCommand& command) {
   const Result<Log> log = Log::open(command.directory, looking());
   if (!log) return fail(log.error());
+  const auto keys = log->key_names();
+  if (!keys) return fail(keys.error());
   const auto pins = log->pins();
   const std::vector<NamedPin> shown = pins.value_or(std::vector<NamedPin>());
   Output output;
   if (command.json)
-    print_json(*log, shown, command.directory.string(), output);
+    print_json(*log, shown, *keys, command.directory.string(), output);
   else
-    print_text(*log, shown, output);
+    print_text(*log, shown, *keys, output);
   if (!pins) return output.finish(fail(pins.error()));
   return output.finish(log->recovery().lost.empty() ? Exit::ok : Exit::corrupt);
 }

@@ -10,6 +10,14 @@ Json json_of(OffsetRange offsets) {
   return {{"begin", offsets.begin.value}, {"end", offsets.end.value}};
 }
 
+Json json_of(CipherKeyName key) {
+  return {{"id", key.id}, {"check", fmt::format("{:08x}", key.check)}};
+}
+
+std::string to_text(CipherKeyName key) {
+  return fmt::format("{}, check {:08x}", key.id, key.check);
+}
+
 Json json_of(const SegmentInfo& segment) {
   return {{"file", json_of(segment.file)},
           {"offsets", json_of(segment.offsets)},

@@ -9,6 +9,7 @@
 #include <nlohmann/json.hpp>
 
 #include "record_json.hpp"
+#include "varve/cipher.hpp"
 #include "varve/inspect.hpp"
 #include "varve/observer.hpp"
 #include "varve/record.hpp"
@@ -18,6 +19,7 @@
 namespace varve::cli {
 
 Json json_of(OffsetRange offsets);
+Json json_of(CipherKeyName key);
 Json json_of(const SegmentInfo& segment);
 Json json_of(const Damage& damage);
 Json json_of(const RecoveryReport& report);
@@ -36,6 +38,9 @@ Json json_of(const std::vector<T>& items) {
 
 // A time for people: RFC 3339, or "@" and milliseconds since 1970.
 std::string to_text(Timestamp time);
+
+// The id and the check value.
+std::string to_text(CipherKeyName key);
 
 // One line: offset, size and time.
 std::string to_text(const CheckpointInfo& checkpoint);

@@ -229,9 +229,12 @@ Exit run_archive_list(const ArchiveCommand& command) {
                             history_text(one.id), archive_range(one.offsets), one.abandoned_bytes,
                             one.shared_end.value));
   }
+  if (!command.json)
+    for (const CipherKeyName key : archive->key_names()) output.line("key " + to_text(key));
   const Json json = {{"offsets", json_of(archive->offsets())},
                      {"bytes", archive->bytes()},
                      {"segments", std::move(objects)},
+                     {"keys", json_of(archive->key_names())},
                      {"history", history_text(archive->history())},
                      {"histories", std::move(histories)}};
   output.line(command.json ? json.dump()
