@@ -117,6 +117,13 @@ Samples make_level_2_samples() {
 
 }  // namespace
 
+TEST_CASE("formats: the comparison of keys keeps its encoding", "[formats]") {
+  Samples all;
+  all["ask"] = text(encode_request({{}, message::CompareKeys{"a"}}));
+  all["reply"] = text(encode_response(Response<KeyComparison>{{}, {"b", "c"}}));
+  check_golden(all, "keys_v1.txt");
+}
+
 TEST_CASE("cluster: records and messages keep their version 1 encoding", "[formats]") {
   check_golden(make_samples(), "control_v1.txt");
 }

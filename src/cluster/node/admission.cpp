@@ -5,6 +5,8 @@
 
 #include <fmt/format.h>
 
+#include "varve/detail/base/key_sample.hpp"
+
 namespace varve::inline v0::cluster {
 namespace {
 
@@ -266,7 +268,64 @@ void Admission::found(const Contacts& contacts) {
   ports_.become_member(std::move(identity));
 }
 
+// Empty if each of the two nodes can read what the other writes.
+std::string Admission::key_conflict(const std::string& address, const KeyComparison& reply) const {
+  const std::string own =
+      detail::key_sample_objection(core_.broker.options.cipher.get(), reply.sample);
+  if (!own.empty())
+    return fmt::format("this node cannot decrypt what {} writes ({}); give it that node's keys",
+                       address, own);
+  if (reply.objection.empty()) return {};
+  return fmt::format(
+      "{} could not decrypt what this node would write ({:.300}); keep the new key at the end of "
+      "this node's key file, or below 'none', until every node has restarted with it",
+      address, reply.objection);
+}
+
+// A node that serves clients is right. Among starting nodes, the majority goes first.
+bool Admission::accept_keys(const Contacts& peers,
+                            const std::vector<Response<KeyComparison>>& replies,
+                            std::size_t nodes) {
+  std::string obstacle;
+  std::size_t agreeing = 1;
+  for (std::size_t i = 0; i < peers.size(); ++i) {
+    const Status& status = replies[i].status;
+    // An earlier release refuses the request, and has no objection.
+    if (!status.ok() && status.code != stream::Errc::invalid_request) {
+      if (core_.broker.options.cipher)
+        obstacle = fmt::format("comparing keys with {}: {}", peers[i].address, status.message);
+    } else if (auto conflict = key_conflict(peers[i].address, replies[i].value); conflict.empty()) {
+      ++agreeing;
+    } else if (peers[i].reply.value.ready) {
+      ports_.on_refused({varve::Errc::unsupported_format, std::move(conflict)});
+      return false;
+    } else {
+      obstacle = std::move(conflict);
+    }
+  }
+  if (obstacle.empty() || 2 * agreeing > nodes) return true;
+  wait(obstacle);
+  return false;
+}
+
 void Admission::enroll(const Contacts& contacts, const Uuid& cluster, std::uint32_t generation) {
+  Contacts peers = contacts;
+  std::erase_if(peers, [&](const Contact& one) {
+    return !one.reply.status.ok() || (one.is_member() && one.reply.value.cluster != cluster);
+  });
+  using Replies = std::vector<Response<KeyComparison>>;
+  const auto use = [this, contacts, peers, cluster, generation](const Replies& replies) {
+    if (accept_keys(peers, replies, contacts.size() + 1))
+      register_node(contacts, cluster, generation);
+  };
+  const stream::Gather<Response<KeyComparison>> all(peers.size(), in_round<Replies>(use));
+  const message::CompareKeys ask{detail::make_key_sample(core_.broker.options.cipher.get())};
+  for (std::size_t i = 0; i < peers.size(); ++i)
+    core_.send(peers[i].address, ask, Millis(1000), all.slot(i), peers[i].host);
+}
+
+void Admission::register_node(const Contacts& contacts, const Uuid& cluster,
+                              std::uint32_t generation) {
   std::set<std::string> named{ports_.controller()};
   for (const Contact& one : contacts)
     if (one.reply.value.cluster == cluster && one.reply.value.generation == generation)

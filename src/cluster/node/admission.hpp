@@ -67,6 +67,10 @@ class Admission {
   void as_newcomer(const Contacts& contacts);
   void found(const Contacts& contacts);
   void enroll(const Contacts& contacts, const Uuid& cluster, std::uint32_t generation);
+  std::string key_conflict(const std::string& address, const KeyComparison& reply) const;
+  bool accept_keys(const Contacts& peers, const std::vector<Response<KeyComparison>>& replies,
+                   std::size_t nodes);
+  void register_node(const Contacts& contacts, const Uuid& cluster, std::uint32_t generation);
   void wait(const std::string& reason);
   void wait_for_controller(std::string reason);
   Identity make_identity(const Uuid& cluster, NodeId node) const;

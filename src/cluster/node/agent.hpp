@@ -125,6 +125,8 @@ class Agent {
   void handle(const std::string& from, const message::AskRelocation& ask,
               const Respond<raft::Relocation>& done);
   void handle(const std::string& from, const message::IsGuarding& ask, const Respond<bool>& done);
+  void handle(const std::string& from, const message::CompareKeys& ask,
+              const Respond<KeyComparison>& done);
   void probe_damaged(const GroupId& group, const Respond<ProbeResult>& done);
 
   const stream::PartitionPorts& ports_;

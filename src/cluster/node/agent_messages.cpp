@@ -6,6 +6,7 @@
 #include "cluster/node/agent.hpp"
 #include "cluster/node/recovery.hpp"
 #include "stream/topic/topic_rules.hpp"
+#include "varve/detail/base/key_sample.hpp"
 
 namespace varve::inline v0::cluster {
 namespace {
@@ -45,6 +46,7 @@ Status Agent::admit(const std::string& from, const Envelope& envelope) {
   const bool for_operators = is_any_of<Submit, Describe, ListPartitions, Recover, ListCopies>(kind);
   if (!for_operators && from.empty())
     return {stream::Errc::invalid_request, "only a node may send this request"};
+  if (is_any_of<CompareKeys>(kind)) return {};
   const bool is_report = is_any_of<Report, ReportWithCopies>(kind);
   if (is_report && (!core_.identity.is_member() || damage_.find(metadata_group) != nullptr))
     admission_.note_claim(from);
@@ -68,6 +70,12 @@ void Agent::handle(const std::string& from, const message::Hello& /*hello*/,
   if (const NodeRecord* node = core_.metadata->node_at(from); node != nullptr && core_.ready)
     gossip_.check(node->id);
   done({{}, make_greeting(core_, from, controller_address())});
+}
+
+void Agent::handle(const std::string& /*from*/, const message::CompareKeys& ask,
+                   const Respond<KeyComparison>& done) {
+  const Cipher* const cipher = core_.broker.options.cipher.get();
+  done({{}, {detail::key_sample_objection(cipher, ask.sample), detail::make_key_sample(cipher)}});
 }
 
 void Agent::handle(const std::string& from, const message::Execute& execute,

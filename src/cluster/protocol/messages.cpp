@@ -80,6 +80,7 @@ void fields(auto& /*io*/, message::ListCopies& /*v*/) {}
 void fields(auto& /*io*/, message::IsConfirmed& /*v*/) {}
 void fields(auto& /*io*/, message::DescribeQuorum& /*v*/) {}
 void fields(auto& /*io*/, message::AskRelocation& /*v*/) {}
+void fields(auto& io, message::CompareKeys& v) { io(v.sample); }
 void fields(auto& /*io*/, message::IsGuarding& /*v*/) {}
 
 void fields(auto& io, Outcome& v) { io(v.position, v.result); }
@@ -89,6 +90,7 @@ void fields(auto& io, Greeting& v) {
 }
 void fields(auto& io, Roster& v) { io(v.members, v.high_watermark, v.may_lack_entries); }
 void fields(auto& io, NodeCopies& v) { io(v.node, v.folders); }
+void fields(auto& io, KeyComparison& v) { io(v.objection, v.sample); }
 void fields(auto& io, Release& v) { io(v.level); }
 void fields(auto& io, ReportAck& v) { io(v.sequence); }
 void fields(auto& io, ProbeResult& v) {
@@ -186,6 +188,7 @@ Response<T> decode_response(const Result<stream::Buffer>& reply) {
 VARVE_RESPONSE(bool);
 VARVE_RESPONSE(std::string);
 VARVE_RESPONSE(Greeting);
+VARVE_RESPONSE(KeyComparison);
 VARVE_RESPONSE(Outcome);
 VARVE_RESPONSE(Release);
 VARVE_RESPONSE(Roster);

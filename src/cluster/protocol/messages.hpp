@@ -144,6 +144,11 @@ struct Release {
   std::uint32_t level = 0;  // the latest protocol level that the node supports
 };
 
+struct KeyComparison {
+  std::string objection{};  // why the node cannot decrypt the sender's sample; empty if it can
+  std::string sample{};     // its own
+};
+
 // Each message names the type of its result. A Status comes with it.
 namespace message {
 
@@ -237,6 +242,11 @@ struct AskRelocation {  // by a new directory that a moved cluster has refused
 struct IsGuarding {  // by the controller of a starting cluster: RestoreGuard::is_guarding
   using Response = bool;
 };
+// Release 0.2 refuses the messages from here on.
+struct CompareKeys {  // by a starting node
+  using Response = KeyComparison;
+  std::string sample{};  // from detail::make_key_sample
+};
 
 }  // namespace message
 
@@ -247,7 +257,7 @@ using Message =
                  message::Describe, message::ListPartitions, message::Recover, message::AskRelease,
                  message::IsAwaited, message::AskRoster, message::ReportWithCopies,
                  message::ListCopies, message::IsConfirmed, message::DescribeQuorum,
-                 message::AskRelocation, message::IsGuarding>;
+                 message::AskRelocation, message::IsGuarding, message::CompareKeys>;
 
 struct Envelope {
   Uuid cluster{};  // the sender's; none if it is no member

@@ -1,8 +1,10 @@
 """Brokers with a key file store no plain text, on one node and in a cluster."""
 
+import json
 import subprocess
 import tempfile
 import unittest
+from contextlib import closing
 from pathlib import Path
 
 from common import create_topic, make_consumer, make_producer, read_all, send, values_of
@@ -34,6 +36,16 @@ class Encryption:
         self.assertEqual(send(producer, topic, values, key=b"SECRET key",
                               headers={"SECRET name": b"SECRET header"}), [])
         return values
+
+    def assert_refuses_other_keys(self, node):
+        for text, words in [(SECOND, "key 1 is missing"), ("1 " + "c3" * 32, "not the secret"),
+                            (None, "no key was given")]:
+            self.keys.write_text(text or FIRST)
+            node.settings["broker.key_file"] = self.keys if text else ""
+            with self.assertRaisesRegex(RuntimeError, words):
+                node.start()
+            self.assertNotIn("damaged", node.log())
+        node.settings["broker.key_file"] = self.keys
 
     def test_nothing_is_stored_in_plain_text(self):
         create_topic(self.address, "tiered", 1, TIERED, replicas=len(self.nodes))
@@ -69,14 +81,7 @@ class Encryption:
         folder = next(node.directory.glob("plain-0*"))
         self.assertIn("no key was given", varve("read", folder, check=False).stderr)
         self.assertIn("SECRET 000000", varve("read", folder, "--key-file", self.keys).stdout)
-        for text, words in [(SECOND, "key 1 is missing"), ("1 " + "c3" * 32, "not the secret"),
-                            (None, "no key was given")]:
-            self.keys.write_text(text or FIRST)
-            node.settings["broker.key_file"] = self.keys if text else ""
-            with self.assertRaisesRegex(RuntimeError, words):
-                node.start()
-            self.assertNotIn("damaged", node.log())
-        node.settings["broker.key_file"] = self.keys
+        self.assert_refuses_other_keys(node)
         self.start()
         self.assertEqual(values_of(read_all(self.address, "plain")), values)
 
@@ -98,6 +103,24 @@ class OneNode(Encryption, unittest.TestCase):
             self.assertIn("no key was given", varve("node", *command, "--yes", check=False).stderr)
             varve("node", *command, "--yes", "--key-file", self.keys)
         self.assertEqual(subprocess.run(["grep", "-rq", "SECRET", directory]).returncode, 1)
+
+    def test_a_rebuild_needs_the_keys_of_the_archive(self):
+        create_topic(self.address, "tiered", 1, TIERED)
+        values = self.write("tiered", 0, 200)
+        wait_until(lambda: any(self.shared.rglob("*.segment")), "an upload")
+        self.stop()
+        folder = next(self.nodes[0].directory.glob("tiered-0*"))
+        archive = next(self.shared.rglob("*.segment")).parent
+        for command in (["info", folder], ["archive", "list", archive.as_uri()]):
+            [key] = json.loads(varve(*command, "--json").stdout)["keys"]
+            self.assertRegex(varve(*command).stdout, f"key +1, check {key['check']}")
+
+        rebuilt = self.enterContext(closing(Server(self.nodes[0].settings, ["--tier-restore"])))
+        self.assert_refuses_other_keys(rebuilt)
+        next(archive.glob("key_*")).unlink()  # as release 0.2 wrote it
+        self.assert_refuses_other_keys(rebuilt)
+        rebuilt.start()
+        self.assertEqual(values_of(read_all(rebuilt.address, "tiered"))[0], values[0])
 
     def test_commands_delete_nothing_without_the_keys(self):
         keys, url = ["--key-file", self.keys], (self.shared / "archive").as_uri()
@@ -121,6 +144,40 @@ class ThreeNodes(Encryption, unittest.TestCase):
     def start(self):
         self.cluster.start()
         self.cluster.wait_healthy()
+
+    def test_an_early_key_is_refused_and_a_rotation_succeeds(self):
+        create_topic(self.address, "plain", replicas=3)
+        values = self.write("plain", 0, 3)
+        self.nodes[2].stop()
+        self.keys.write_text(f"{SECOND}\n{FIRST}\n")
+        with self.assertRaisesRegex(RuntimeError, "key 2 is missing.*until every node"):
+            self.nodes[2].start()
+        values += self.write("plain", 3, 3)
+        self.keys.write_text(FIRST)
+        self.start()
+        for text in (f"{FIRST}\n{SECOND}\n", f"{SECOND}\n{FIRST}\n"):
+            self.keys.write_text(text)
+            for node in self.nodes:
+                node.stop()
+                self.start()
+                values += self.write("plain", len(values), 3)
+        self.assertEqual(values_of(read_all(self.address, "plain")), values)
+
+    def test_the_majority_starts_without_a_node_that_has_an_early_key(self):
+        self.stop()
+        early, keys = self.nodes[0], self.shared / "early"
+        keys.write_text(f"{SECOND}\n{FIRST}\n")
+        early.settings["broker.key_file"] = keys
+        early.launch()
+        self.cluster.start()
+        self.assertFalse(early.wait_ready())
+        create_topic(self.address, "plain", replicas=2)
+        self.write("plain", 0, 3)
+
+    def test_a_node_with_other_keys_does_not_join(self):
+        node = self.cluster.make_node().configure("--join", self.nodes[0].peer)
+        self.assert_refuses_other_keys(node)
+        self.start()
 
 
 if __name__ == "__main__":
