@@ -114,6 +114,7 @@ TEST_CASE("order: a call does not wait for a handler", "[async][order]") {
   queue_deposits(log, 9);
   CHECK(log.sync());
   CHECK(log.durable_offset() == Offset{10});
+  CHECK(log.tick());  // it leaves the handlers to the background thread
   resume.set_value();
 }
 

@@ -160,8 +160,13 @@ Result<void> Log::tick() {
   Impl& log = *impl_;
   if (!log.appender || !log.here() || log.core->closed.load()) return {};
   const auto alive = log.in_use.lock();  // a handler may destroy this Log
-  log.run_async_appends();
-  log.complete_submissions();
+  if (log.core->options.background == Background::manual) {
+    log.run_async_appends();
+    log.complete_submissions();
+  } else {
+    // A handler that closed the log here would wait for the task, and the task for this call.
+    log.write_queued();
+  }
   if (log.core->closed.load()) return {};
   Deadline ignored;
   auto prepared = log.chores->prepare();
