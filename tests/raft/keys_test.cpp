@@ -58,6 +58,19 @@ TEST_CASE("raft: a candidate gets no vote from a member that lacks its key", "[r
   CHECK(script.last<KeySample>(2).value().sample == toy_sample(11).sample);
 }
 
+TEST_CASE("raft: a candidate asks for no vote without its key sample", "[raft][keys]") {
+  Script script;
+  restart_with_keys(script, {21});
+  script.refuses = [](Bytes message) {
+    return std::holds_alternative<KeySample>(decode_message(message).value());
+  };
+  script.pass(500);
+  CHECK_FALSE(script.last<RequestVote>(2));
+  script.refuses = nullptr;
+  script.pass(500);
+  CHECK(script.last<RequestVote>(2));
+}
+
 TEST_CASE("raft: a candidate without keys counts no vote of a member that encrypts",
           "[raft][keys]") {
   Script script;

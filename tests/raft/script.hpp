@@ -62,6 +62,7 @@ class Script final : public ReplicaHost {
   std::uint64_t now_ms() override { return now; }
   std::uint64_t random() override { return 20; }
   bool send(const Member& to, std::vector<std::byte> message) override {
+    if (refuses && refuses(message)) return false;
     sent.emplace_back(to.id, std::move(message));
     return true;
   }
@@ -145,7 +146,8 @@ class Script final : public ReplicaHost {
   }
 
   std::uint64_t now = 1000;
-  bool keeps_later = false;  // what is promised: when it has stored what came before
+  bool keeps_later = false;              // what is promised: when it has stored what came before
+  std::function<bool(Bytes)> refuses{};  // to send a message
   int catch_ups_left = 1;
   bool allows_reset = true;
   std::optional<Offset> reset_end;  // of the last may_reset()

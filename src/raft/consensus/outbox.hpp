@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -23,7 +24,7 @@ class Outbox {
   static constexpr std::size_t held_max = 1000;
 
   // `standing` returns the replica's current term and role. `remind` may send a message that goes first. It
-  // is called before a member is asked for its vote, given one, or told to catch up.
+  // is called before a member is asked for its vote, given one, or told to catch up. If the host refuses that message, the one after it is not sent: a connection keeps their order, so the second never arrives alone.
   Outbox(ReplicaHost& host, const ReplicaControl& control, const StateStore& state,
          std::function<Standing()> standing, std::function<void(const Member&)> remind = {})
       : host_(host),
@@ -44,16 +45,25 @@ class Outbox {
     const bool campaigns =
         std::holds_alternative<RequestVote>(message) && standing_().role == EngineRole::candidate;
     if (remind_ && (campaigns || std::holds_alternative<VoteResult>(message) ||
-                    std::holds_alternative<InstallSnapshot>(message)))
+                    std::holds_alternative<InstallSnapshot>(message))) {
+      was_refused_ = false;
       remind_(to);
-    return send_encoded(to, encode_message(std::move(message)));
+      if (was_refused_) return false;
+    }
+    const bool sent = send_encoded(to, encode_message(std::move(message)));
+    if (!sent) was_refused_ = true;
+    return sent;
   }
 
   // Sends the held messages of the current term and role. Others are dropped: a candidate that has
   // since followed a leader may no longer have the entries that it claimed.
   void release() {
-    for (Held& one : std::exchange(held_, {}))
-      if (one.standing == standing_()) (void)host_.send(one.to, std::move(one.message));
+    std::optional<std::uint64_t> refused;  // the member of the last message
+    for (Held& one : std::exchange(held_, {})) {
+      if (one.standing != standing_() || refused == one.to.id) continue;
+      refused =
+          host_.send(one.to, std::move(one.message)) ? std::nullopt : std::optional(one.to.id);
+    }
   }
 
  private:
@@ -69,6 +79,7 @@ class Outbox {
   std::function<Standing()> standing_;
   std::function<void(const Member&)> remind_;
   std::vector<Held> held_;
+  bool was_refused_ = false;
 };
 
 }  // namespace varve::inline v0::raft
