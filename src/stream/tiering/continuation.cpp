@@ -37,6 +37,11 @@ Result<void> check_archive_keys(const TierContext& context,
   for (const auto& entry : newest) {
     VARVE_TRY_ASSIGN(const auto archive, open_archive(context, entry.second.second, nullptr, {}));
     VARVE_TRY(archive.check_keys());
+    // Retention may have left no record to decrypt.
+    if (!entry.first.empty() && !context.broker.options.cipher)
+      return Error(varve::Errc::unsupported_format,
+                   "the archive of " + entry.second.second +
+                       " is encrypted, but no key was given; pass the broker's key file");
   }
   return {};
 }

@@ -117,6 +117,13 @@ class OneNode(Encryption, unittest.TestCase):
 
         rebuilt = self.enterContext(closing(Server(self.nodes[0].settings, ["--tier-restore"])))
         self.assert_refuses_other_keys(rebuilt)
+        expired = {path: path.read_bytes() for path in archive.glob("*.segment")}
+        for path in expired:
+            path.unlink()
+        rebuilt.settings["broker.key_file"] = ""
+        self.assertRaisesRegex(RuntimeError, "no key was given", rebuilt.start)
+        for path, contents in expired.items():
+            path.write_bytes(contents)
         next(archive.glob("key_*")).unlink()  # as release 0.2 wrote it
         self.assert_refuses_other_keys(rebuilt)
         rebuilt.start()
