@@ -256,6 +256,7 @@ TEST_CASE("journal: another log at its path does not release a moved log", "[jou
   SECTION("its older backup") {
     fs::rename(machine.path("backup"), machine.path("a"));
     REQUIRE(machine.open("a"));
+    REQUIRE(machine.journal->release(*machine.disk("a")));
   }
   SECTION("a new log that is deleted") {
     REQUIRE(machine.join("a").close());

@@ -221,8 +221,9 @@ Result<void> Journal::release(StorageBackend& log) {
   if (impl_->closed) return Errc::closed;
   // Without a readable manifest, the segments still identify the log.
   const auto manifest = load_manifest(log);
-  const std::uint64_t lease = manifest.has_value() && *manifest ? (*manifest)->journal.lease : 0;
-  release_leases_of(impl_->store, log, lease, LogFate::deleted);
+  std::optional<std::uint64_t> lease;
+  if (manifest.has_value() && *manifest) lease = (*manifest)->journal.lease;
+  release_leases_of(impl_->store, log, lease);
   VARVE_TRY(impl_->store.sync());  // also the release that closing the log has written
   if (!manifest.has_value()) return manifest.error();
   return {};

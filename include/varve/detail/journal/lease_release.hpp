@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -42,12 +43,11 @@ inline FrameEvidence compare_frames(const JournalStore& store, std::uint64_t lea
   return read ? found : FrameEvidence();
 }
 
-enum class LogFate : std::uint8_t { recovered, deleted };
-
 // Drops the leases that `log` no longer needs. `listed` is the one that its manifest had, or 0. It may
 // have earlier ones: a power loss can undo a release, and tools recover a log without the journal.
-inline void release_leases_of(JournalStore& store, StorageBackend& log, std::uint64_t listed,
-                              LogFate fate) {
+// Nullopt: the log has no readable manifest, and is about to be deleted.
+inline void release_leases_of(JournalStore& store, StorageBackend& log,
+                              std::optional<std::uint64_t> listed) {
   const std::string path = path_between(store.storage(), log);
   const auto may_be_its = [&](std::uint64_t id, const Lease& lease) {
     return id == listed || lease.path == path;
@@ -57,7 +57,7 @@ inline void release_leases_of(JournalStore& store, StorageBackend& log, std::uin
       // If `log` is only a copy, the original still needs the lease.
       if (lease.path == path || is_vacated(store, lease)) store.release(lease.id);
     } else if (const FrameEvidence found = compare_frames(store, lease.id, log);
-               found.names_segment && (fate == LogFate::deleted || !found.lacks_frames)) {
+               found.names_segment && (!listed || !found.lacks_frames)) {
       store.release(lease.id);
     }
   }
