@@ -9,7 +9,7 @@
 
 namespace varve::inline v0::stream {
 
-class DiscardingService final : public Service {
+class DiscardingService final : public DirectService {
  public:
   // Affects the gateways that are started afterwards.
   static void install(Broker& broker) {
@@ -30,7 +30,6 @@ class DiscardingService final : public Service {
   BrokerCounters counters() const override { return real_->counters(); }
   TierMetrics tier_metrics() const override { return real_->tier_metrics(); }
   Catalog& catalog() const override { return real_->catalog(); }
-  Service& direct() override { return *this; }
   Cancel fetch(FetchRequest request, Done<FetchResult> done) override {
     return real_->fetch(std::move(request), std::move(done));
   }

@@ -63,7 +63,7 @@ class Call : public std::enable_shared_from_this<Call> {
   const wire::Api& api() const noexcept { return *setup_.api; }
   const wire::RequestHeader& header() const noexcept { return setup_.header; }
   Context& context() const noexcept { return *setup_.context; }
-  stream::Service& service() const noexcept { return *context().service; }
+  stream::DirectService& service() const noexcept { return *context().service; }
   stream::Catalog& catalog() const { return service().catalog(); }
   Session& session() const noexcept { return *setup_.session; }
   const std::shared_ptr<RequestBuffer>& buffer() const noexcept { return setup_.buffer; }

@@ -31,7 +31,7 @@ class ClientQuotas;
 // Owned by the server. Callbacks never own it: the broker must not be destroyed on its own thread.
 struct Context {
   Reporter reporter;
-  std::shared_ptr<stream::Service> service{};
+  std::shared_ptr<stream::DirectService> service{};
   ServerOptions options{};
   std::shared_ptr<ClientQuotas> quotas{};
   std::shared_ptr<Mailbox> mailbox{};

@@ -89,8 +89,8 @@ TEST_CASE("capacity: partitions and connections never claim the same descriptors
   Rig rig([](BrokerOptions& options) { options.descriptors_max = 1024; });
   std::vector<std::shared_ptr<void>> connections;
   const auto connect_all = [&] {
-    while (!rig.service().has_excess_connections())
-      connections.push_back(rig.service().count_connection());
+    while (!rig.service().direct().has_excess_connections())
+      connections.push_back(rig.service().direct().count_connection());
     connections.pop_back();
     return connections.size();
   };

@@ -51,7 +51,7 @@ class RoutingService final : public stream::Service {
   stream::BrokerCounters counters() const override { return direct_->counters(); }
   stream::TierMetrics tier_metrics() const override { return direct_->tier_metrics(); }
   stream::Catalog& catalog() const override { return direct_->catalog(); }
-  Service& direct() override { return *direct_; }
+  stream::DirectService& direct() override { return direct_->direct(); }
 
   void produce(stream::ProduceRequest request, Done<stream::ProduceResult> done) override {
     lanes_->produce(std::move(request), std::move(done));

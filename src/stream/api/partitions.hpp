@@ -113,7 +113,7 @@ struct FetchRequest {
   std::int32_t bytes_min = 1;
   std::int32_t bytes_max = 16 << 20;
   bool may_borrow = false;  // allows FetchedPartition::borrowed; it is not sent between nodes
-  // From Service::open_replica_selector(), for one fetch at a time. Null: only leaders serve.
+  // From DirectService::open_replica_selector(), for one fetch at a time. Null: only leaders serve.
   std::shared_ptr<ReplicaSelector> selector{};
 
   void fields(auto& io) { io(partitions, isolation, wait, bytes_min, bytes_max); }

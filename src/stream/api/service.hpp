@@ -25,6 +25,8 @@ T wait_for(Start&& start) {
   return future.get();
 }
 
+class DirectService;
+
 // Every member may be called from any thread and, except for close() and ask(), never waits for the
 // disk. Members that return a value read memory only. The others call `done` exactly once, also
 // after close() (with an error): either before they return, or later on a thread of the broker. No
@@ -49,32 +51,20 @@ class VARVE_EXPORT Service {
   virtual Result<void> close() = 0;
   virtual bool is_closed() const = 0;
   const BrokerOptions& options() const { return catalog().options(); }
-  virtual std::string location() const = 0;                           // the directory
-  virtual void disk_space(const Done<DiskSpace>& done) { done({}); }  // ask direct()
+  virtual std::string location() const = 0;  // the directory
   virtual BrokerCounters counters() const = 0;
   virtual TierMetrics tier_metrics() const = 0;
-
-  // Ask direct(). A client's connection counts against the node's file descriptors while the result
-  // lives, which may outlast this object. A server refuses the connection that causes an excess.
-  virtual std::shared_ptr<void> count_connection() { return nullptr; }
-  virtual bool has_excess_connections() const { return false; }
 
   // These two live as long as this object.
   virtual Catalog& catalog() const = 0;
   // The same broker for clients that find leaders themselves: requests for a partition or the
   // coordinator on another node fail instead of being forwarded.
-  virtual Service& direct() = 0;
+  virtual DirectService& direct() = 0;
 
   // No request creates a topic. Batches for one partition are appended in the order of the calls;
   // their callbacks may run in another order.
   virtual void produce(ProduceRequest request, Done<ProduceResult> done) = 0;
   virtual Cancel fetch(FetchRequest request, Done<FetchResult> done) = 0;
-  // State for the fetches of one client of direct(); release it before this object. Null: fetch
-  // without it.
-  virtual std::shared_ptr<FetchSession> open_fetch_session() { return nullptr; }
-  virtual std::shared_ptr<ReplicaSelector> open_replica_selector(const std::string& /*rack*/) {
-    return nullptr;
-  }
 
   // Any request of requests.hpp.
   template <class R>
@@ -94,6 +84,25 @@ class VARVE_EXPORT Service {
 
  private:
   const std::uint32_t process_ = detail::process_generation();
+};
+
+// The Service of one node, with what only that node can answer.
+class VARVE_EXPORT DirectService : public Service {
+ public:
+  DirectService& direct() final { return *this; }
+
+  virtual void disk_space(const Done<DiskSpace>& done) { done({}); }
+
+  // A client's connection counts against the node's file descriptors while the result lives, which
+  // may outlast this object. A server refuses the connection that causes an excess.
+  virtual std::shared_ptr<void> count_connection() { return nullptr; }
+  virtual bool has_excess_connections() const { return false; }
+
+  // State for the fetches of one client; release it before this object. Null: fetch without it.
+  virtual std::shared_ptr<FetchSession> open_fetch_session() { return nullptr; }
+  virtual std::shared_ptr<ReplicaSelector> open_replica_selector(const std::string& /*rack*/) {
+    return nullptr;
+  }
 };
 
 // Resets an owner of something inherited, without destroying what it owns.

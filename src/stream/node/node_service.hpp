@@ -10,7 +10,7 @@
 namespace varve::inline v0::stream {
 
 // In a cluster it refuses the requests that belong to another node. It is a member of its node.
-class VARVE_EXPORT NodeService final : public Service {
+class VARVE_EXPORT NodeService final : public DirectService {
  public:
   explicit NodeService(BrokerNode& node) : node_(node) {}
 
@@ -25,7 +25,6 @@ class VARVE_EXPORT NodeService final : public Service {
   bool has_excess_connections() const override;
   TierMetrics tier_metrics() const override;
   Catalog& catalog() const override { return node_.catalog(); }
-  Service& direct() override { return *this; }
 
   void produce(ProduceRequest request, Done<ProduceResult> done) override;
   Cancel fetch(FetchRequest request, Done<FetchResult> done) override;

@@ -84,7 +84,7 @@ class Network final : public ServiceCalls {
                const std::function<void(Result<Buffer>)>& done);
 
   // The direct service of a node, and its catalog.
-  class Node final : public Service, public Catalog {
+  class Node final : public DirectService, public Catalog {
    public:
     Node(Network& network, std::int32_t id, Millis retry_time)
         : Catalog(network.store.service().options()),
@@ -131,7 +131,6 @@ class Network final : public ServiceCalls {
     void dispatch(CoordinatorRequest sent) override { coordinator.dispatch(std::move(sent)); }
     bool is_closed() const override { return real().is_closed(); }
     Catalog& catalog() const override { return *catalog_; }
-    Service& direct() override { return *this; }
     TopicPtr topic(const Uuid& id) const override { return real().catalog().topic(id); }
 
     // Routing does not use these.
