@@ -71,6 +71,16 @@ if(TARGET varve_raft AND NOT BUILD_SHARED_LIBS AND (NOT VARVE_TEST_FOLDERS OR "s
   add_subdirectory(sim)
 endif()
 
+# The simulation switches threads in a way that needs x86-64, and that sanitizers do not follow.
+if(TARGET varve_cluster AND CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64" AND NOT BUILD_SHARED_LIBS
+   AND NOT CMAKE_CXX_FLAGS MATCHES "-fsanitize")
+  add_subdirectory(simos)
+  if(TARGET varve_tier AND TARGET varve_encrypt AND (NOT VARVE_TEST_FOLDERS OR "cluster_sim" IN_LIST
+                                                     VARVE_TEST_FOLDERS))
+    add_subdirectory(cluster_sim)
+  endif()
+endif()
+
 # What all test programs share.
 add_library(varve_test_support OBJECT support/paths.cpp)
 target_include_directories(

@@ -22,6 +22,17 @@ class Watcher {
  public:
   virtual ~Watcher() = default;
   virtual void wake() = 0;
+
+  // An order by address would differ between runs of a simulation.
+  struct OldestFirst {
+    bool operator()(const std::shared_ptr<Watcher>& a,
+                    const std::shared_ptr<Watcher>& b) const noexcept {
+      return std::pair(a->created_, a.get()) < std::pair(b->created_, b.get());
+    }
+  };
+
+ private:
+  const Clock::time_point created_ = Clock::now();
 };
 
 // A local partition applies a batch when it appends it, and publishes it after a sync. A replica
@@ -157,7 +168,7 @@ class VARVE_EXPORT PartitionState {
   std::int64_t end_when_compacted_ = 0;
   bool transactions_stale_ = false;  // changes under both locks
   std::uint64_t aborted_revision_ = 0;
-  std::set<std::shared_ptr<Watcher>> watchers_;
+  std::set<std::shared_ptr<Watcher>, Watcher::OldestFirst> watchers_;
   std::atomic<int> backups_{0};
   std::atomic<bool> watched_{false};
   std::atomic<std::int64_t> end_{0};

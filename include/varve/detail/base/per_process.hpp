@@ -19,13 +19,14 @@ T& per_process() {
     T value{};
   };
   static constinit std::atomic<Instance*> current{nullptr};
-  Instance* known = current.load();
-  while (known == nullptr || known->process != process_generation()) {
+  for (Instance* known = current.load();;) {
+    // Only a simulation, whose processes share their memory, finds one beyond the first.
+    for (Instance* one = known; one != nullptr; one = one->inherited)
+      if (one->process == process_generation()) return one->value;
     auto own = std::make_unique<Instance>();
     own->inherited = known;
     if (current.compare_exchange_strong(known, own.get())) return own.release()->value;
   }
-  return known->value;
 }
 
 }  // namespace varve::inline v0::detail

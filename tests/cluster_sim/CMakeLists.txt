@@ -1,0 +1,18 @@
+# Whole brokers on the simulated operating system. See docs/internals/cluster-simulator.md.
+add_executable(varve_cluster_sim audit.cpp clients.cpp custody.cpp ledger.cpp losses.cpp main.cpp
+                                 node.cpp operations.cpp outages.cpp plan.cpp store.cpp timeline.cpp
+                                 world.cpp)
+target_link_libraries(varve_cluster_sim PRIVATE varve_simos varve::cluster varve::tier varve::encrypt
+                                                varve::compress fmt::fmt)
+target_include_directories(varve_cluster_sim PRIVATE "${PROJECT_SOURCE_DIR}/src")
+set_target_properties(varve_cluster_sim PROPERTIES CXX_EXTENSIONS OFF)
+varve_set_warnings(varve_cluster_sim)
+
+function(varve_cluster_sim_test name)
+  add_test(NAME "cluster sim: ${name}" COMMAND varve_cluster_sim ${ARGN})
+  set_tests_properties("cluster sim: ${name}" PROPERTIES LABELS cluster_sim TIMEOUT 900)
+endfunction()
+
+varve_cluster_sim_test("brokers keep their promises through faults" --seed 2 --seeds 5)
+varve_cluster_sim_test("a seed repeats exactly" --seed 1 --steps 1,2,3,4,5,6 --twice)
+varve_cluster_sim_test("a restored cluster keeps to its segment size" --seed 12)

@@ -1,0 +1,22 @@
+// The actions of a plan's steps.
+#pragma once
+
+#include "cluster_sim/world.hpp"
+
+namespace varve::cluster_sim {
+
+struct Scene {
+  World& world;
+  Node& node;
+  Random random;
+};
+
+// Returns false if its precondition does not hold, or the cluster has refused it.
+using Action = std::function<bool(Scene&)>;
+using ActionTable = std::map<std::string_view, Action>;
+
+ActionTable outage_actions();
+ActionTable operator_actions();
+ActionTable loss_actions();
+
+}  // namespace varve::cluster_sim

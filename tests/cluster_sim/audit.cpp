@@ -1,0 +1,171 @@
+#include "cluster_sim/audit.hpp"
+
+#include "cluster_sim/clients.hpp"
+#include "cluster_sim/custody.hpp"
+#include "varve/cluster/admin.hpp"
+
+namespace varve::cluster_sim {
+namespace {
+
+constexpr Time patience = 3min;
+constexpr const char* makes_progress = "the cluster makes progress once the faults stop";
+
+// `find_problem` returns an empty text once there is none.
+void require_soon(std::string_view rule, const std::function<std::string()>& find_problem) {
+  std::string problem;
+  if (!await(patience, [&] { return (problem = find_problem()).empty(); })) violate(rule, problem);
+}
+
+void require_success(World& world, const std::string& what,
+                     const std::function<Result<void>(stream::Broker&)>& task) {
+  require_soon(makes_progress, [&] { return world.operate(task) ? "" : what + " fails"; });
+}
+
+// Each attempt closes the replicas without a leader, so it must leave time for elections.
+void recover_if_due(World& world, stream::Broker& broker) {
+  if (scheduler().now() < world.forced_recovery_at) return;
+  (void)cluster::Admin(broker).recover_partitions();
+  world.forced_recovery_at = scheduler().now() + 15s;
+}
+
+std::string health_problem(World& world, stream::Broker& broker) {
+  if (const auto failure = cluster::status(broker).failure) return failure->message();
+  const cluster::Admin admin(broker);
+  recover_if_due(world, broker);
+  const auto partitions = admin.partitions();
+  if (!partitions) return partitions.error().message();
+  for (const cluster::PartitionDescription& one : *partitions) {
+    std::string problem = one.leader < 0 ? " has no leader" : one.moving ? " is moving" : "";
+    if (one.replicas.size() < one.replication_factor) problem += " lacks replicas";
+    for (const cluster::ReplicaDescription& replica : one.replicas)
+      if (!replica.in_sync) problem += fmt::format(" lags on {}", replica.node);
+    if (!problem.empty()) return fmt::format("{}-{}{}", one.topic, one.partition, problem);
+  }
+  return {};
+}
+
+// A fetch may fail where the archive has lost records.
+std::int64_t next_readable(const Ledger& ledger, PartitionId in, std::int64_t from,
+                           std::int64_t end) {
+  const Fetched& records = ledger.partitions()[in].records;
+  for (auto at = records.lower_bound(from); at != records.end(); ++at)
+    if (ledger.must_be_readable(at->second)) return at->first;
+  return end;
+}
+
+void read_all(World& world, PartitionId id) {
+  const std::int64_t end = world.ledger.partitions()[id].end();
+  std::int64_t from = 0;
+  const auto read_on = [&](stream::Broker& broker) -> Result<void> {
+    while (from < end) {
+      const auto next = read_once(world, broker, id, from);
+      const std::int64_t before = from;
+      if (next.has_value()) from = *next;
+      if (!next.has_value() && world.ledger.has_excuses())
+        from = next_readable(world.ledger, id, from, end);
+      if (from == before) return next.has_value() ? Result<void>() : next.error();
+    }
+    return {};
+  };
+  require_soon("every acknowledged record is readable", [&] {
+    world.operate(read_on);
+    return from >= end ? ""
+                       : fmt::format("{} stops at {} of {}", world.ledger.partitions()[id].name(),
+                                     from, end);
+  });
+}
+
+std::int64_t segment_bytes_in(const fs::path& folder) {
+  std::error_code missing;
+  std::uintmax_t total = 0;
+  for (const auto& file : fs::directory_iterator(folder, missing))
+    if (file.path().extension() == ".log") total += file.file_size();
+  return static_cast<std::int64_t>(total);
+}
+
+std::string disk_problem(World& world) {
+  constexpr std::int64_t slack_bytes = 100'000;
+  for (const Topic& topic : world.topics) {
+    const std::int64_t limit =
+        topic.is_tiered && topic.local_bytes >= 0 ? topic.local_bytes : topic.retention_bytes;
+    for (int index = 0; index < topic.partitions; ++index) {
+      const PartitionId id = world.ledger.find(topic.name, static_cast<std::uint32_t>(index));
+      int replicas = 0;
+      for (const Node& node : world.nodes) {
+        const fs::path folder = world.folder_of(node.disk.root(), id);
+        if (folder.empty()) continue;
+        if (++replicas > topic.replicas)
+          return fmt::format("{}-{} has too many folders", topic.name, index);
+        if (limit >= 0 && segment_bytes_in(folder) > 2 * limit + slack_bytes)
+          return fmt::format("{} has {} bytes", folder.string(), segment_bytes_in(folder));
+      }
+    }
+  }
+  return {};
+}
+
+}  // namespace
+
+void check_budgets(World& world) {
+  for (const Node& node : world.nodes) {
+    if (node.descriptors() > World::descriptors_max)
+      violate("budgets hold",
+              fmt::format("node {} has {} descriptors", node.host.id, node.descriptors()));
+    // Its files are preallocated, and a write-back copies what unopened logs need.
+    const std::int64_t journal = segment_bytes_in(node.disk.root() / "_journal");
+    if (journal > 12 * static_cast<std::int64_t>(World::journal_bytes))
+      violate("budgets hold",
+              fmt::format("node {} has a journal of {} bytes", node.host.id, journal));
+  }
+}
+
+void await_health(World& world) {
+  world.heal_all();
+  const auto find_problem = [&] {
+    for (Node& node : world.nodes) {
+      std::string problem = node.answers() ? "" : "it is not ready: " + node.last_failure;
+      if (problem.empty() && node.membership)
+        node.call([&](stream::Broker& broker) { problem = health_problem(world, broker); });
+      if (!problem.empty()) return fmt::format("node {}: {}", node.host.id, problem);
+    }
+    return std::string();
+  };
+  // A node's view can be some seconds old.
+  require_soon(makes_progress, find_problem);
+  scheduler().sleep(3s);
+  require_soon(makes_progress, find_problem);
+}
+
+void settle(World& world) {
+  await_health(world);
+  for (PartitionId id = 0; id < world.ledger.partitions().size(); ++id) {
+    const std::string name = world.ledger.partitions()[id].name();
+    require_success(world, "writing to " + name, [&](stream::Broker& broker) {
+      recover_if_due(world, broker);
+      return write_once(world, broker, id);
+    });
+    read_all(world, id);
+    require_success(world, "the group's offset of " + name,
+                    [&](stream::Broker& broker) { return check_group_offset(world, broker, id); });
+  }
+  world.ledger.check_transactions();
+  check_custody(world);
+  world.has_unrepaired_loss = false;
+  world.forced_recovery_at = simos::never;
+}
+
+void audit_finally(World& world) {
+  settle(world);
+  world.clients_write = false;
+  if (!world.endangered.empty()) scheduler().sleep(20s);  // time for a wrong deletion
+  check_custody(world);
+  // Consumers stop at records that the archive has lost, and replicas keep them.
+  if (world.ledger.has_excuses()) return;
+  require_soon("disk use levels off", [&] { return disk_problem(world); });
+  require_soon(makes_progress, [&] {
+    const auto missed = world.ledger.first_undelivered(world.features);
+    return missed ? "a group does not get " + world.ledger.describe(*missed) : "";
+  });
+}
+
+}  // namespace varve::cluster_sim

@@ -1,0 +1,20 @@
+// Checks of the whole cluster.
+#pragma once
+
+#include "cluster_sim/world.hpp"
+
+namespace varve::cluster_sim {
+
+// At any time.
+void check_budgets(World& world);
+
+// Ends all faults, and waits until every node sees all replicas in place and in sync.
+void await_health(World& world);
+
+// Also writes to every partition, and reads all of it.
+void settle(World& world);
+
+// Also stops the producers, and checks that consumers catch up and disk use levels off.
+void audit_finally(World& world);
+
+}  // namespace varve::cluster_sim

@@ -1,0 +1,215 @@
+#include "cluster_sim/clients.hpp"
+
+#include "stream/api/service.hpp"
+#include "stream/format/records.hpp"
+#include "varve/compress/codecs.hpp"
+#include "varve/detail/base/try.hpp"
+
+namespace varve::cluster_sim {
+namespace {
+
+using stream::Broker;
+
+Random& dice() { return scheduler().random(); }
+
+PartitionId any_partition(const World& world) {
+  return dice().below(world.ledger.partitions().size());
+}
+
+stream::TopicPartition address_of(const World& world, PartitionId id) {
+  const Ledger::Partition& partition = world.ledger.partitions()[id];
+  return {partition.topic.name, partition.index};
+}
+
+std::vector<std::string> topic_names(const World& world) {
+  std::vector<std::string> names;
+  names.reserve(world.topics.size());
+  for (const Topic& topic : world.topics) names.push_back(topic.name);
+  return names;
+}
+
+// The whole cluster then acts about once in `interval`.
+void pace(const World& world, Time interval) {
+  do {
+    scheduler().sleep(scheduler().vary(interval * world.features.nodes));
+  } while (!world.clients_write);
+}
+
+Result<stream::Producer> producer_of(const World& world, Broker& broker,
+                                     std::string transactional_id = {}) {
+  stream::ProducerOptions options{.transactional_id = std::move(transactional_id),
+                                  .transaction_timeout = 10s};
+  options.partitioner = [](const Record& record, std::uint32_t) {
+    return static_cast<std::uint32_t>(text(*record.key).front() - '0');
+  };
+  if (world.features.compression) options.compression.codec = compress::lz4();
+  return broker.producer(std::move(options));
+}
+
+Result<void> append(World& world, stream::Producer& producer, WriteId write, PartitionId to) {
+  const stream::TopicPartition address = address_of(world, to);
+  // Rare keys stay the latest of their kind, so that a loss shows in a compacted topic too.
+  const int key = pick_number(dice(), 1, dice().one_in(4) ? 1000 : 10);
+  const RecordId id = world.ledger.send(write, to, key);
+  const std::string name = fmt::format("{}/{}", address.partition, key);
+  const std::string value = value_of(id);
+  VARVE_TRY_ASSIGN(const auto place, producer.append(address.topic, {bytes(name), bytes(value)}));
+  world.ledger.place(id, static_cast<std::int64_t>(place.offset.value));
+  return {};
+}
+
+Result<void> append_alone(World& world, stream::Producer& producer, PartitionId to) {
+  const WriteId write = world.ledger.begin_write(false);
+  VARVE_TRY(append(world, producer, write, to));
+  world.ledger.acknowledge(write);
+  count("client.appended");
+  return {};
+}
+
+Result<void> produce(World& world, Broker& broker, int /*node*/) {
+  VARVE_TRY_ASSIGN(auto producer, producer_of(world, broker));
+  for (;;) {
+    pace(world, 200ms);
+    const auto appended = append_alone(world, producer, any_partition(world));
+    if (!appended && dice().one_in(3)) return appended.error();
+  }
+}
+
+Result<void> transact(World& world, Broker& broker, int node) {
+  // Sometimes it fences the producer of another node.
+  const int owner = dice().one_in(4) ? pick_number(dice(), 1, world.features.nodes) : node;
+  VARVE_TRY_ASSIGN(auto producer, producer_of(world, broker, fmt::format("writer{}", owner)));
+  for (;;) {
+    pace(world, 700ms);
+    VARVE_TRY_ASSIGN(auto transaction, producer.begin());
+    const WriteId write = world.ledger.begin_write(true);
+    for (int left = pick_number(dice(), 1, 4); left > 0; --left) {
+      VARVE_TRY(append(world, producer, write, any_partition(world)));
+      scheduler().sleep(scheduler().vary(100ms));
+    }
+    if (dice().one_in(4)) {
+      VARVE_TRY(transaction.abort());
+      count("client.aborted");
+      continue;
+    }
+    world.ledger.request_commit(write);
+    VARVE_TRY(transaction.commit());
+    world.ledger.acknowledge(write);
+    count("client.committed");
+  }
+}
+
+Result<void> read_around(World& world, Broker& broker, int /*node*/) {
+  for (;;) {
+    pace(world, 500ms);
+    const PartitionId partition = any_partition(world);
+    const auto end = static_cast<int>(world.ledger.partitions()[partition].end());
+    const int from = pick_number(dice(), dice().one_in(3) ? 0 : std::max(0, end - 5), end);
+    VARVE_TRY(read_once(world, broker, partition, from));
+    if (world.features.consumer_group) VARVE_TRY(check_group_offset(world, broker, partition));
+  }
+}
+
+template <class Message>
+RecordId see(Ledger& ledger, const Message& message) {
+  return ledger.see(ledger.find(message.topic, message.partition),
+                    static_cast<std::int64_t>(message.record.offset.value),
+                    text(message.record.value.value_or(Bytes())));
+}
+
+Result<void> consume(World& world, Broker& broker, int /*node*/) {
+  VARVE_TRY_ASSIGN(auto consumer, broker.consumer(topic_names(world),
+                                                  {.group = "readers", .session_timeout = 8s}));
+  for (;;) {
+    VARVE_TRY_ASSIGN(const auto message, consumer.next(2s));
+    if (!message) continue;
+    world.ledger.see_in_group(see(world.ledger, *message));
+    if (!dice().one_in(6)) continue;
+    const auto positions = consumer.positions();
+    if (!consumer.commit()) continue;
+    count("client.offsets_committed");
+    for (const stream::Location& one : positions)
+      world.ledger.commit_offset(world.ledger.find(one.topic, one.partition),
+                                 static_cast<std::int64_t>(one.offset.value));
+  }
+}
+
+Result<void> share(World& world, Broker& broker, int /*node*/) {
+  // With more, next() may return a record whose lock has long ended.
+  VARVE_TRY_ASSIGN(auto consumer, broker.share_consumer(topic_names(world),
+                                                        {.group = "workers", .records_max = 1}));
+  for (;;) {
+    const Time asked_at = scheduler().now();
+    VARVE_TRY_ASSIGN(const auto message, consumer.next(2s));
+    if (!message) continue;
+    const RecordId id = see(world.ledger, *message);
+    world.ledger.see_in_share_group(id, asked_at);
+    const bool accepts = !dice().one_in(10);
+    VARVE_TRY(consumer.acknowledge(
+        message->location(), accepts ? stream::Disposition::accept : stream::Disposition::release));
+    VARVE_TRY(consumer.commit());
+    if (accepts) world.ledger.accept(id);
+    count("client.shared");
+  }
+}
+
+}  // namespace
+
+std::vector<Node::Task> clients_of(World& world, int node) {
+  std::vector<Node::Task> clients;
+  const auto add = [&](const char* name, Result<void> (*client)(World&, Broker&, int)) {
+    clients.emplace_back([&world, node, name, client](Broker& broker) {
+      note(Detail::events,
+           fmt::format("{}: {}", name, client(world, broker, node).error().message()));
+    });
+  };
+  add("producer", produce);
+  add("reader", read_around);
+  if (world.features.transactions) add("transaction", transact);
+  if (world.features.consumer_group && node <= 3) add("consumer", consume);
+  if (world.features.share_group && node <= 2) add("share consumer", share);
+  return clients;
+}
+
+Result<void> write_once(World& world, Broker& broker, PartitionId to) {
+  VARVE_TRY_ASSIGN(auto producer, producer_of(world, broker));
+  return append_alone(world, producer, to);
+}
+
+Result<std::int64_t> read_once(World& world, Broker& broker, PartitionId in, std::int64_t from) {
+  const stream::FetchRequest request{
+      {{address_of(world, in), from, 16'000}}, stream::Isolation::read_committed, 500ms};
+  auto all = stream::wait_for<stream::FetchResult>(
+      [&](const auto& done) { broker.service()->fetch(request, done); });
+  stream::FetchedPartition& fetched = all.at(0);
+  if (const std::int64_t start = fetched.log_start_offset; start > from) {
+    world.ledger.see_range(in, from, start, {});
+    return start;
+  }
+  VARVE_TRY(fetched.status.result());
+  stream::FetchedRecords records(std::move(fetched), from);
+  Fetched found;
+  while (const auto record = records.next().value()) {
+    const auto offset = static_cast<std::int64_t>(record->offset.value);
+    found[offset] = world.ledger.see(in, offset, text(record->value.value_or(Bytes())));
+  }
+  world.ledger.see_range(in, from, records.next_offset(), found);
+  count("client.fetched");
+  return records.next_offset();
+}
+
+Result<void> check_group_offset(World& world, Broker& broker, PartitionId of) {
+  const std::int64_t promised = world.ledger.partitions()[of].group_offset;
+  const auto reply =
+      broker.service()->ask(stream::FetchOffsets{"readers", {{address_of(world, of)}}});
+  VARVE_TRY(stream::Status{reply.error}.result());
+  const stream::CommittedOffset& stored = reply.offsets.at(0);
+  VARVE_TRY(stream::Status{stored.error}.result());
+  if (stored.offset < promised)
+    violate("offsets do not go back",
+            fmt::format("the group has committed {} of {}, but gets {}", promised,
+                        world.ledger.partitions()[of].name(), stored.offset));
+  return {};
+}
+
+}  // namespace varve::cluster_sim

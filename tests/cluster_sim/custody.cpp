@@ -1,0 +1,83 @@
+#include "cluster_sim/custody.hpp"
+
+#include "varve/log.hpp"
+#include "varve/stream/codec.hpp"
+
+namespace varve::cluster_sim {
+namespace {
+
+// The records of a segment object, or those below a start marker.
+std::set<RecordId> excuse_object(Ledger& ledger, const std::string& key) {
+  const std::string file = fs::path(key).filename();
+  for (PartitionId id = 0; id < ledger.partitions().size(); ++id) {
+    if (!key.starts_with("partitions/" + ledger.partitions()[id].name() + ".")) continue;
+    const auto second_number = [&] { return std::stoll(file.substr(file.find('_') + 1)); };
+    if (file.starts_with("start_")) return ledger.excuse(id, 0, second_number());
+    if (file.ends_with(".segment")) return ledger.excuse(id, std::stoll(file), second_number());
+  }
+  return {};
+}
+
+void note_endangered(World& world, const Node& node, const std::set<RecordId>& lost) {
+  Options options{.access = Access::read_only, .background = Background::manual};
+  options.codecs = {stream::batch_codec()};
+  for (PartitionId partition = 0; partition < world.ledger.partitions().size(); ++partition) {
+    const auto log = Log::open(world.folder_of(node.disk.root(), partition), options);
+    if (!log) continue;
+    Reader reader = log->reader(log->start_offset());
+    for (const RecordView& record : reader) {
+      for (const RecordId id : records_in(text(record.value.value_or(Bytes())))) {
+        if (!lost.contains(id) || !world.ledger.is_owed(id)) continue;
+        if (world.endangered.insert(id).second) count("check.endangered");
+      }
+    }
+  }
+}
+
+}  // namespace
+
+void check_custody(World& world) {
+  if (world.endangered.empty()) return;
+  std::set<RecordId> present;
+  for (const auto& object : world.store->objects) present.merge(records_in(object.second.bytes));
+  for (const Node& node : world.nodes) {
+    for (const auto& file : fs::recursive_directory_iterator(node.disk.root())) {
+      const std::string folder = file.path().parent_path().filename();
+      if (file.is_regular_file() && (!folder.starts_with('_') || folder.starts_with("_kept")))
+        present.merge(records_in(simos::contents_of(file.path())));
+    }
+  }
+  for (const RecordId id : world.endangered)
+    if (!present.contains(id) && world.ledger.is_owed(id))
+      violate("the last copy of a record is never deleted", world.ledger.describe(id));
+}
+
+void note_restored_archive(World& world) {
+  std::set<RecordId> lost;
+  for (const std::string& key : world.store->erased) lost.merge(excuse_object(world.ledger, key));
+  for (const auto& object : world.store->objects)
+    if (!object.first.ends_with(".segment")) lost.merge(excuse_object(world.ledger, object.first));
+  world.endangered.clear();
+  if (!world.features.archive_faults) return;
+  for (const Node& node : world.nodes) note_endangered(world, node, lost);
+}
+
+bool lose_objects(World& world, Node& node) {
+  const auto cut = world.store->cut_since.find(node.host.id);
+  if (cut == world.store->cut_since.end()) return false;
+  check_custody(world);
+  std::vector<std::string> keys;
+  for (const auto& [key, object] : world.store->objects)
+    if (key.ends_with(".segment") && object.stored_at > cut->second + 1s) keys.push_back(key);
+  std::set<RecordId> lost;
+  for (const std::string& key : keys) {
+    note(Detail::events, "lose " + key);
+    world.store->erase(key);
+    lost.merge(excuse_object(world.ledger, key));
+  }
+  world.endangered.clear();
+  note_endangered(world, node, lost);
+  return !keys.empty();
+}
+
+}  // namespace varve::cluster_sim

@@ -1,0 +1,218 @@
+#include "cluster_sim/ledger.hpp"
+
+#include <algorithm>
+#include <charconv>
+
+namespace varve::cluster_sim {
+namespace {
+
+constexpr std::string_view value_mark = "<record ";
+constexpr const char* nothing_is_lost = "nothing acknowledged is lost";
+constexpr const char* transactions_are_whole = "transactions are whole";
+
+}  // namespace
+
+std::string value_of(RecordId id) {
+  std::string value = fmt::format("{}{}>", value_mark, id);
+  value.resize(500 + test::split_mix(id) % 1000, static_cast<char>('a' + id % 26));
+  return value;
+}
+
+std::set<RecordId> records_in(std::string_view bytes) {
+  std::set<RecordId> found;
+  for (std::size_t at = 0; (at = bytes.find(value_mark, at)) != std::string_view::npos;) {
+    at += value_mark.size();
+    RecordId id = 0;
+    if (std::from_chars(bytes.data() + at, bytes.data() + bytes.size(), id).ec == std::errc())
+      found.insert(id);
+  }
+  return found;
+}
+
+Ledger::Ledger(const std::vector<Topic>& topics) {
+  for (const Topic& topic : topics)
+    for (int index = 0; index < topic.partitions; ++index) partitions_.push_back({topic, index});
+}
+
+PartitionId Ledger::find(std::string_view topic, std::uint32_t index) const {
+  PartitionId first = 0;
+  while (partitions_.at(first).topic.name != topic) ++first;
+  return first + index;
+}
+
+std::string Ledger::describe(RecordId id) const {
+  const Record& record = records_[id];
+  return fmt::format("record {} (offset {} of {}, sent at {} ms)", id, record.offset,
+                     partitions_[record.partition].name(),
+                     (record.sent_at - simos::boot_time) / 1ms);
+}
+
+WriteId Ledger::begin_write(bool is_transaction) {
+  writes_.push_back(is_transaction ? Fate::open : Fate::unknown);
+  return writes_.size() - 1;
+}
+
+RecordId Ledger::send(WriteId write, PartitionId to, int key) {
+  records_.push_back({write, to, key, scheduler().now(), partitions_[to].end()});
+  return records_.size() - 1;
+}
+
+void Ledger::place(RecordId id, std::int64_t offset) {
+  Record& record = records_[id];
+  if (record.offset >= 0 && record.offset != offset)
+    violate("no record is repeated", fmt::format("{} is also at {}", describe(id), offset));
+  record.offset = offset;
+  const RecordId owner = partitions_[record.partition].records.emplace(offset, id).first->second;
+  if (owner != id) violate(nothing_is_lost, describe(id) + " replaces " + describe(owner));
+  if (offset < record.offset_min)
+    violate("offsets do not go back",
+            fmt::format("{} is below {}", describe(id), record.offset_min));
+}
+
+void Ledger::request_commit(WriteId write) {
+  if (writes_[write] == Fate::open) writes_[write] = Fate::unknown;
+}
+
+void Ledger::acknowledge(WriteId write) {
+  if (std::exchange(writes_[write], Fate::stored) == Fate::dropped)
+    violate(transactions_are_whole, "a reader has passed over a transaction that then committed");
+}
+
+RecordId Ledger::see(PartitionId in, std::int64_t offset, std::string_view value) {
+  const std::set<RecordId> named = records_in(value);
+  const RecordId id = named.empty() ? records_.size() : *named.begin();
+  if (id >= records_.size() || value != value_of(id) || records_[id].partition != in)
+    violate("records are unchanged",
+            fmt::format("offset {} of {}", offset, partitions_[in].name()));
+  if (records_[id].is_disregarded) return id;
+  Fate& fate = writes_[records_[id].write];
+  if (fate == Fate::open || fate == Fate::dropped)
+    violate("open, aborted and undone writes stay hidden",
+            fmt::format("{} is at {}", describe(id), offset));
+  fate = Fate::stored;
+  place(id, offset);
+  return id;
+}
+
+void Ledger::see_range(PartitionId in, std::int64_t begin, std::int64_t end, const Fetched& found) {
+  const Fetched& known = partitions_[in].records;
+  for (auto at = known.lower_bound(begin); at != known.end() && at->first < end; ++at) {
+    const Record& record = records_[at->second];
+    if (found.contains(at->first) || record.is_excused || may_be_gone(at->second)) continue;
+    if (std::exchange(writes_[record.write], Fate::dropped) == Fate::stored)
+      violate(nothing_is_lost, fmt::format("[{}, {}) lacks {}", begin, end, describe(at->second)));
+  }
+}
+
+void Ledger::commit_offset(PartitionId of, std::int64_t offset) {
+  Partition& partition = partitions_[of];
+  for (auto at = partition.records.lower_bound(partition.group_offset);
+       at != partition.records.end() && at->first < offset; ++at)
+    if (!records_[at->second].was_consumed && must_be_readable(at->second))
+      violate("a group skips no record", describe(at->second));
+  partition.group_offset = std::max(partition.group_offset, offset);
+}
+
+void Ledger::see_in_share_group(RecordId id, Time asked_at) {
+  if (records_[id].accepted_at < asked_at)
+    violate("an accepted record is not delivered again", describe(id));
+  records_[id].was_shared = true;
+}
+
+void Ledger::allow_deletion(PartitionId in, std::int64_t end) {
+  for (Record& record : records_)
+    if (record.partition == in && std::max(record.offset, record.offset_min) < end)
+      record.may_be_deleted = true;
+}
+
+std::set<RecordId> Ledger::excuse(PartitionId in, std::int64_t begin, std::int64_t end) {
+  std::set<RecordId> excused;
+  for (RecordId id = 0; id < records_.size(); ++id) {
+    Record& record = records_[id];
+    const bool within =
+        record.offset < 0 ? record.offset_min < end : record.offset >= begin && record.offset < end;
+    if (record.partition != in || !within) continue;
+    record.is_excused = true;
+    if (record.offset >= 0) excused.insert(id);
+  }
+  return excused;
+}
+
+void Ledger::disregard(PartitionId id) {
+  for (Record& record : records_)
+    if (record.partition == id)
+      record.is_disregarded = record.may_be_deleted = record.is_excused = true;
+  partitions_[id].records.clear();
+}
+
+void Ledger::keep_promises_of(const Ledger& earlier) {
+  for (WriteId write = 0; write < writes_.size(); ++write) {
+    const bool was_stored =
+        write < earlier.writes_.size() && earlier.writes_[write] == Fate::stored;
+    if (writes_[write] == Fate::stored && !was_stored) writes_[write] = Fate::unknown;
+  }
+  for (RecordId id = 0; id < records_.size(); ++id) {
+    const Record before = id < earlier.records_.size() ? earlier.records_[id] : Record();
+    records_[id].offset = before.offset;
+    records_[id].accepted_at = before.accepted_at;
+  }
+  partitions_ = earlier.partitions_;
+}
+
+void Ledger::go_back_to(Ledger copy) {
+  copy.writes_.resize(writes_.size() + 1, Fate::dropped);
+  for (RecordId id = copy.records_.size(); id < records_.size(); ++id)
+    copy.records_.push_back({writes_.size(), records_[id].partition, 0, records_[id].sent_at});
+  *this = std::move(copy);
+}
+
+bool Ledger::may_be_superseded(RecordId id) const {
+  const Record& old = records_[id];
+  return std::any_of(records_.rbegin(), records_.rend(), [&](const Record& other) {
+    const Fate fate = writes_[other.write];
+    return &other != &old && other.partition == old.partition && other.key == old.key &&
+           (other.offset < 0 || other.offset > old.offset) &&
+           (fate == Fate::stored || fate == Fate::unknown);
+  });
+}
+
+bool Ledger::may_be_gone(RecordId id) const {
+  // With the headers of its batch and segment, and its share of the entries without a record.
+  constexpr std::int64_t offset_bytes_max = 4000;
+  constexpr std::int64_t unknown_offsets_max = 8;
+  const Record& record = records_[id];
+  const Partition& partition = partitions_[record.partition];
+  const Topic& topic = partition.topic;
+  const std::int64_t later = partition.end() - record.offset + unknown_offsets_max;
+  return record.may_be_deleted ||
+         (topic.retention_ms >= 0 &&
+          scheduler().now() - record.sent_at >= (topic.retention_ms - 2) * 1ms) ||
+         (topic.retention_bytes >= 0 && later * offset_bytes_max >= topic.retention_bytes) ||
+         (topic.is_compacted && may_be_superseded(id));
+}
+
+bool Ledger::is_owed(RecordId id) const {
+  return writes_[records_[id].write] == Fate::stored && !may_be_gone(id);
+}
+
+bool Ledger::has_excuses() const {
+  return std::any_of(records_.begin(), records_.end(),
+                     [](const Record& one) { return one.is_excused; });
+}
+
+void Ledger::check_transactions() const {
+  for (RecordId id = 0; id < records_.size(); ++id)
+    if (records_[id].offset < 0 && must_be_readable(id))
+      violate(transactions_are_whole, "a committed one lacks " + describe(id));
+}
+
+std::optional<RecordId> Ledger::first_undelivered(const Features& features) const {
+  for (RecordId id = 0; id < records_.size(); ++id)
+    if (((features.share_group && !records_[id].was_shared) ||
+         (features.consumer_group && !records_[id].was_consumed)) &&
+        must_be_readable(id))
+      return id;
+  return std::nullopt;
+}
+
+}  // namespace varve::cluster_sim

@@ -1,0 +1,104 @@
+// Ledger: what clients have sent, were promised and have seen. It uses no code of the broker.
+#pragma once
+
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "cluster_sim/plan.hpp"
+
+namespace varve::cluster_sim {
+
+using RecordId = std::size_t;
+using WriteId = std::size_t;  // a transaction, or a record outside one
+using PartitionId = std::size_t;
+using Fetched = std::map<std::int64_t, RecordId>;  // by offset
+
+std::string value_of(RecordId id);
+// The records whose values begin somewhere in `bytes`.
+std::set<RecordId> records_in(std::string_view bytes);
+
+// Each member reports a contradiction with violate(). All reads are of committed records.
+class Ledger {
+ public:
+  struct Partition {
+    Topic topic{};
+    int index = 0;
+    Fetched records{};
+    std::int64_t group_offset = -1;  // the highest acknowledged commit
+
+    std::string name() const { return fmt::format("{}-{}", topic.name, index); }
+    std::int64_t end() const { return records.empty() ? 0 : records.rbegin()->first + 1; }
+  };
+
+  explicit Ledger(const std::vector<Topic>& topics);
+
+  const std::vector<Partition>& partitions() const { return partitions_; }
+  PartitionId find(std::string_view topic, std::uint32_t index) const;
+  std::string describe(RecordId id) const;
+
+  // Producers.
+  WriteId begin_write(bool is_transaction);
+  RecordId send(WriteId write, PartitionId to, int key);
+  void place(RecordId id, std::int64_t offset);
+  void request_commit(WriteId write);
+  void acknowledge(WriteId write);
+
+  // Readers.
+  RecordId see(PartitionId in, std::int64_t offset, std::string_view value);
+  void see_range(PartitionId in, std::int64_t begin, std::int64_t end, const Fetched& found);
+  void see_in_group(RecordId id) { records_[id].was_consumed = true; }
+  void commit_offset(PartitionId of, std::int64_t offset);
+  void see_in_share_group(RecordId id, Time asked_at);
+  void accept(RecordId id) { records_[id].accepted_at = scheduler().now(); }
+
+  // Operators and faults.
+  void allow_deletion(PartitionId in, std::int64_t end);
+  // These records may have become unreadable. Returns them.
+  std::set<RecordId> excuse(PartitionId in, std::int64_t begin, std::int64_t end);
+  // Nothing is known any more of the partition's earlier records.
+  void disregard(PartitionId id);
+  // For a copy that took from `earlier` until now: only the promises of `earlier` hold.
+  void keep_promises_of(const Ledger& earlier);
+  void go_back_to(Ledger copy);
+
+  // Whether varve has to keep the record, and whether it also has to serve it.
+  bool is_owed(RecordId id) const;
+  bool must_be_readable(RecordId id) const { return is_owed(id) && !records_[id].is_excused; }
+  bool has_excuses() const;
+  // After every partition was read to its end.
+  void check_transactions() const;
+  std::optional<RecordId> first_undelivered(const Features& features) const;
+
+ private:
+  enum class Fate : std::uint8_t {
+    open,     // not to be seen unless its commit is requested
+    unknown,  // the first reader decides
+    stored,
+    dropped,
+  };
+  struct Record {
+    WriteId write = 0;
+    PartitionId partition = 0;
+    int key = 0;
+    Time sent_at{};
+    std::int64_t offset_min = 0;
+    std::int64_t offset = -1;
+    bool may_be_deleted = false;
+    bool is_excused = false;
+    bool is_disregarded = false;
+    bool was_consumed = false;
+    bool was_shared = false;
+    Time accepted_at = simos::never;
+  };
+
+  bool may_be_gone(RecordId id) const;
+  bool may_be_superseded(RecordId id) const;
+
+  std::vector<Partition> partitions_;
+  std::vector<Fate> writes_;
+  std::vector<Record> records_;
+};
+
+}  // namespace varve::cluster_sim

@@ -1,0 +1,227 @@
+// Lost and damaged disks, copies of the cluster, and restores.
+#include <algorithm>
+#include <fstream>
+
+#include "cluster_sim/actions.hpp"
+#include "cluster_sim/audit.hpp"
+#include "cluster_sim/custody.hpp"
+#include "varve/cluster/restore.hpp"
+#include "varve/detail/base/try.hpp"
+
+namespace varve::cluster_sim {
+namespace {
+
+void copy_tree(const fs::path& from, const fs::path& to) {
+  fs::remove_all(to);
+  fs::copy(from, to, fs::copy_options::recursive);
+}
+
+void wipe(Node& node) {
+  node.kill();
+  fs::remove_all(node.disk.root());
+  fs::create_directory(node.disk.root());
+  node.disk.settle(true);
+}
+
+void replace_disk(Node& node, const fs::path& copy) {
+  node.kill();
+  copy_tree(copy, node.disk.root());
+  node.disk.settle(true);
+}
+
+bool wipe_disk(Scene& scene) {
+  if (std::exchange(scene.world.has_unrepaired_loss, true)) return false;
+  wipe(scene.node);
+  return true;
+}
+
+bool damage_file(Scene& scene) {
+  if (std::exchange(scene.world.has_unrepaired_loss, true)) return false;
+  scene.random.one_in(2) ? scene.node.stop() : scene.node.kill();
+  std::vector<fs::path> files;
+  for (const auto& file : fs::recursive_directory_iterator(scene.node.disk.root())) {
+    // Damage to this folder needs an operator.
+    const bool is_identity = file.path().parent_path().filename() == "_node";
+    if (file.is_regular_file() && file.file_size() != 0 && !is_identity)
+      files.push_back(file.path());
+  }
+  if (files.empty()) return false;
+  std::sort(files.begin(), files.end());
+  const fs::path file = pick(scene.random, files);
+  std::string contents = simos::contents_of(file);
+  const std::size_t used = std::max<std::size_t>(1, contents.find_last_not_of('\0') + 1);
+  // The last bytes may be a checksum, which differs between runs with OpenSSL's random numbers.
+  const std::size_t at = scene.random.below(std::min(contents.size(), (used + 63) / 64 * 64));
+  const bool deletes = scene.random.one_in(4);
+  note(Detail::steps, deletes ? "delete " + file.string()
+                              : fmt::format("change byte {} of {}", at, file.string()));
+  contents[at] = static_cast<char>(~contents[at]);
+  std::ofstream(file, std::ios::binary) << contents;
+  if (deletes) fs::remove(file);
+  scene.node.disk.settle(false);
+  return true;
+}
+
+bool copy_disk(Scene& scene) {
+  copy_tree(scene.node.disk.root(), scene.world.root / "disk");
+  return scene.world.has_disk_copy = true;
+}
+
+// Only the other nodes can tell that a disk is outdated, so they must be running.
+bool revert_disk(Scene& scene) {
+  World& world = scene.world;
+  if (!std::exchange(world.has_disk_copy, false)) return false;
+  settle(world);
+  replace_disk(scene.node, world.root / "disk");
+  settle(world);
+  return true;
+}
+
+// Two of five disks are lost while all replicas are in sync, so a forced recovery loses nothing.
+bool lose_majority(Scene& scene) {
+  World& world = scene.world;
+  const auto has_few_replicas = [](const Topic& topic) { return topic.replicas < 3; };
+  if (world.features.fragile_node != 0 ||
+      std::any_of(world.topics.begin(), world.topics.end(), has_few_replicas))
+    return false;
+  world.clients_write = false;
+  settle(world);
+  scheduler().sleep(35s);  // for the retries of the last writes
+  await_health(world);
+  const int first = pick_number(scene.random, 1, 4);
+  wipe(world.node(first));
+  wipe(world.node(pick_number(scene.random, first + 1, 5)));
+  world.clients_write = true;
+  world.forced_recovery_at = scheduler().now() + 10s;
+  settle(world);
+  return true;
+}
+
+bool copy_directories(Scene& scene) {
+  World& world = scene.world;
+  if (world.has_unrepaired_loss) return false;
+  for (Node& node : world.nodes) node.stop();
+  for (const Node& node : world.nodes) copy_tree(node.disk.root(), world.copy_path(node.host.id));
+  world.copy = Copy{Copy::Kind::directories, world.ledger, world.topics};
+  return true;
+}
+
+bool copy_while_running(World& world, Copy::Kind kind, const std::function<bool()>& copy) {
+  const Ledger before = world.ledger;
+  world.copy.reset();
+  if (world.has_unrepaired_loss || !copy()) return false;
+  world.copy = Copy{kind, world.ledger, world.topics};
+  world.copy->ledger.keep_promises_of(before);
+  return true;
+}
+
+bool back_up(Scene& scene) {
+  World& world = scene.world;
+  return copy_while_running(world, Copy::Kind::backup, [&] {
+    fs::remove_all(world.copy_path(1));
+    return world.operate([&](stream::Broker& broker) -> Result<void> {
+      VARVE_TRY(stream::backup(broker, world.copy_path(1)));
+      return {};
+    });
+  });
+}
+
+bool snapshot_disks(Scene& scene) {
+  World& world = scene.world;
+  return copy_while_running(world, Copy::Kind::snapshots, [&] {
+    for (const Node& node : world.nodes) {
+      copy_tree(node.disk.root(), world.copy_path(node.host.id));
+      scheduler().sleep(pick_number(scene.random, 0, 5000) * 1ms);
+    }
+    return true;
+  });
+}
+
+void restore_backup(World& world) {
+  for (Node& node : world.nodes) wipe(node);
+  Node& first = world.node(1);
+  if (first.membership) {
+    first.membership->peers = {first.membership->listen};
+    first.membership->join.clear();
+  }
+  const auto restored = first.membership
+                            ? cluster::restore_cluster(world.copy_path(1), first.disk.root(),
+                                                       *first.membership, first.options.cipher)
+                            : stream::restore_broker(world.copy_path(1), first.disk.root());
+  if (!restored) violate("a backup can be restored", restored.error().message());
+  first.disk.settle(true);
+  if (world.nodes.size() == 1) return;
+  for (Node& node : world.nodes) {
+    node.membership->peers.clear();
+    node.membership->join.clear();
+    for (const Node& other : world.nodes)
+      if (&other != &node) node.membership->join.push_back(other.membership->listen);
+  }
+}
+
+// Leaves all nodes stopped.
+bool restore(Scene& scene) {
+  World& world = scene.world;
+  const std::optional<Copy> copy = std::exchange(world.copy, std::nullopt);
+  if (!copy) return false;
+  check_custody(world);
+  world.kill_all();
+  world.store->heal();
+  scheduler().sleep(30s);  // for the messages that are under way
+  if (copy->kind == Copy::Kind::backup) {
+    restore_backup(world);
+  } else {
+    for (Node& node : world.nodes) replace_disk(node, world.copy_path(node.host.id));
+  }
+  if (copy->kind == Copy::Kind::snapshots)
+    for (Node& node : world.nodes)
+      node.options.restore_name = std::to_string(scheduler().now() / 1s);
+  world.ledger.go_back_to(copy->ledger);
+  world.topics = copy->topics;
+  world.has_unrepaired_loss = true;
+  world.has_disk_copy = false;
+  note_restored_archive(world);
+  return true;
+}
+
+// All replicas of one partition go back. That is beyond the fault model, but what the cluster
+// acknowledges afterwards must be safe.
+bool restore_partition(Scene& scene) {
+  World& world = scene.world;
+  if (!world.copy || world.copy->kind != Copy::Kind::directories) return false;
+  world.copy.reset();
+  await_health(world);
+  const auto copy_of = [&](const Node& node) {
+    return world.folder_of(world.copy_path(node.host.id), 0);
+  };
+  for (const Node& node : world.nodes)
+    if (copy_of(node).filename() != world.folder_of(node.disk.root(), 0).filename()) return false;
+  for (Node& node : world.nodes) node.stop();
+  for (Node& node : world.nodes) {
+    if (!copy_of(node).empty())
+      copy_tree(copy_of(node), node.disk.root() / copy_of(node).filename());
+    node.disk.settle(false);
+  }
+  world.ledger.disregard(0);
+  if (world.features.is_cluster) world.forced_recovery_at = scheduler().now() + 10s;
+  settle(world);
+  return true;
+}
+
+}  // namespace
+
+ActionTable loss_actions() {
+  return {{"wipe_disk", wipe_disk},
+          {"damage_file", damage_file},
+          {"copy_disk", copy_disk},
+          {"revert_disk", revert_disk},
+          {"lose_majority", lose_majority},
+          {"lose_objects", [](Scene& s) { return lose_objects(s.world, s.node); }},
+          {"copy_directories", copy_directories},
+          {"back_up", back_up},
+          {"snapshot_disks", snapshot_disks},
+          {"restore", restore},
+          {"restore_partition", restore_partition}};
+}
+
+}  // namespace varve::cluster_sim

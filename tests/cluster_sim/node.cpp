@@ -1,0 +1,93 @@
+#include "cluster_sim/node.hpp"
+
+#include <variant>
+
+namespace varve::cluster_sim {
+namespace {
+
+class TimelineLogger final : public Logger {
+ public:
+  void log(const LogEvent& event) override {
+    count(fmt::format("event.{}", event.name));
+    const Detail detail = event.level >= LogLevel::warn ? Detail::steps : Detail::events;
+    const bool is_violation = event.name == "invariant_violated";
+    if (!shows(detail) && !is_violation) return;
+    std::string line(event.name);
+    for (const LogField& field : event.fields)
+      std::visit([&](auto value) { line += fmt::format(" {}={}", field.name, value); },
+                 field.value);
+    if (is_violation) violate("the broker's invariants hold", line);
+    note(detail, line);
+  }
+};
+
+}  // namespace
+
+Node::Node(int number, const std::filesystem::path& directory)
+    : disk(directory), host{.id = number, .disk = &disk} {
+  options.logger = std::make_shared<TimelineLogger>();
+}
+
+void Node::start() {
+  host.has_power = true;
+  if (is_running()) return scheduler().resume(*process_);
+  process_ = &scheduler().start_process(host);
+  scheduler().spawn(*process_, [this] {
+    // As a service manager does.
+    for (;; scheduler().sleep(5s)) {
+      serve();
+      note(Detail::steps, "cannot start: " + last_failure);
+    }
+  });
+}
+
+// Returns only if the broker does not become ready.
+void Node::serve() {
+  last_failure = "it is still opening";
+  auto opened = membership ? cluster::open_broker(disk.root(), options, *membership)
+                           : stream::Broker::open(disk.root(), options);
+  if (!opened) return void(last_failure = opened.error().message());
+  for (;; scheduler().sleep(100ms)) {
+    const cluster::NodeStatus status = cluster::status(*opened);
+    last_failure = status.failure ? status.failure->message() : status.waiting_for;
+    if (status.failure) return;
+    if (status.id >= 0) id = status.id;
+    if (status.ready) break;
+  }
+  broker_ = &*opened;
+  for (const Task& client : clients) {
+    scheduler().spawn(*process_, [this, &client] {
+      for (;; scheduler().sleep(1s)) client(*broker_);
+    });
+  }
+  for (;;) scheduler().wait(nullptr);
+}
+
+void Node::pause() {
+  if (is_running()) process_->is_paused = true;
+}
+
+void Node::stop() {
+  if (answers()) call([](stream::Broker& broker) { (void)broker.close(); });
+  kill();
+}
+
+void Node::kill() {
+  broker_ = nullptr;
+  if (is_running()) scheduler().kill(*std::exchange(process_, nullptr));
+}
+
+void Node::cut_power(double keep) {
+  host.has_power = false;
+  kill();
+  disk.cut_power(keep);
+}
+
+void Node::call(const Task& task) {
+  simos::Thread& thread = scheduler().spawn(*process_, [&] { task(*broker_); });
+  if (!scheduler().wait(&thread, scheduler().now() + 10min))
+    violate("every call returns", fmt::format("one hangs on node {}", host.id));
+  scheduler().join(thread);
+}
+
+}  // namespace varve::cluster_sim

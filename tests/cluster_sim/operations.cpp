@@ -1,0 +1,114 @@
+// What an operator does to a running cluster.
+#include <algorithm>
+
+#include <fmt/ranges.h>
+
+#include "cluster_sim/actions.hpp"
+#include "stream/api/service.hpp"
+#include "varve/cluster/admin.hpp"
+#include "varve/detail/base/try.hpp"
+#include "varve/tier/archive.hpp"
+
+namespace varve::cluster_sim {
+namespace {
+
+bool reassign(Scene& scene, const Node* avoided) {
+  const Topic topic = pick(scene.random, scene.world.topics);
+  const int partition = pick_number(scene.random, 0, topic.partitions - 1);
+  std::vector<std::int32_t> ids;
+  for (const Node& node : scene.world.nodes)
+    if (&node != avoided)
+      ids.insert(ids.begin() + pick_number(scene.random, 0, static_cast<int>(ids.size())), node.id);
+  if (std::ssize(ids) < topic.replicas) return false;
+  ids.resize(static_cast<std::size_t>(topic.replicas));
+  note(Detail::steps, fmt::format("{}-{} goes to {}", topic.name, partition, fmt::join(ids, ",")));
+  return scene.world.operate([&](stream::Broker& broker) {
+    return cluster::Admin(broker).reassign(topic.name, partition, ids);
+  });
+}
+
+bool rebalance(Scene& scene) {
+  return scene.world.operate([](stream::Broker& broker) -> Result<void> {
+    VARVE_TRY(cluster::Admin(broker).rebalance());
+    return {};
+  });
+}
+
+bool delete_records(Scene& scene) {
+  Ledger& ledger = scene.world.ledger;
+  return scene.world.operate([&](stream::Broker& broker) -> Result<void> {
+    for (PartitionId id = 0; id < ledger.partitions().size(); ++id) {
+      if (id != 0 && scene.random.one_in(2)) continue;
+      const Ledger::Partition& partition = ledger.partitions()[id];
+      if (partition.topic.is_compacted) continue;
+      const std::int64_t end = partition.end() * pick_number(scene.random, 1, 10) / 10;
+      note(Detail::steps, fmt::format("delete {} below {}", partition.name(), end));
+      ledger.allow_deletion(id, end);
+      const stream::DeleteRecords request{{partition.topic.name, partition.index}, end};
+      VARVE_TRY(broker.service()->ask(request).status.result());
+    }
+    return {};
+  });
+}
+
+// Enables tiering, or lowers the local retention.
+bool alter_tiering(Scene& scene) {
+  for (Topic& topic : scene.world.topics) {
+    if (topic.is_tiered ? topic.local_bytes == 1 : !topic.becomes_tiered) continue;
+    Topic altered = topic;
+    altered.is_tiered = true;
+    altered.local_bytes = 1;
+    const bool done = scene.world.operate([&](stream::Broker& broker) {
+      return broker.alter_topic(topic.name, options_of(altered));
+    });
+    if (done) topic = altered;
+    return done;
+  }
+  return false;
+}
+
+// Deletes a topic and creates it again. None of its records may come back.
+bool replace_topic(Scene& scene) {
+  const int replicas = std::min(3, scene.world.features.nodes);
+  const Topic topic{"scratch", 1, replicas, replicas / 2 + 1, false, scene.world.features.store};
+  return scene.world.operate([&](stream::Broker& broker) -> Result<void> {
+    (void)broker.remove_topic(topic.name);
+    VARVE_TRY(broker.create_topic(topic.name, options_of(topic)));
+    VARVE_TRY_ASSIGN(auto producer, broker.producer());
+    const std::string value(4000, 's');
+    for (std::uint64_t expected = 0; expected < 8; ++expected) {
+      VARVE_TRY_ASSIGN(const auto place, producer.append(topic.name, {.value = bytes(value)}));
+      if (place.offset.value != expected)
+        violate("a new topic is empty",
+                fmt::format("record {} has offset {}", expected, place.offset.value));
+    }
+    return {};
+  });
+}
+
+bool prune(Scene& scene) {
+  std::set<std::string> prefixes;
+  for (const auto& object : scene.world.store->objects)
+    if (const auto at = object.first.find("history_"); at != std::string::npos)
+      prefixes.insert(object.first.substr(0, at));
+  bool pruned = false;
+  for (const std::string& prefix : prefixes) {
+    auto archive = tier::Archive::open(scene.world.store, {.prefix = prefix});
+    if (archive && archive->prune().value_or(0) != 0) pruned = true;
+  }
+  return pruned;
+}
+
+}  // namespace
+
+ActionTable operator_actions() {
+  return {{"move", [](Scene& s) { return reassign(s, nullptr); }},
+          {"move_away", [](Scene& s) { return reassign(s, &s.node); }},
+          {"rebalance", rebalance},
+          {"delete_records", delete_records},
+          {"alter_tiering", alter_tiering},
+          {"replace_topic", replace_topic},
+          {"prune", prune}};
+}
+
+}  // namespace varve::cluster_sim

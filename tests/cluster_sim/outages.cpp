@@ -1,0 +1,143 @@
+// Faults that destroy nothing which was synced.
+#include "cluster_sim/actions.hpp"
+#include "cluster_sim/audit.hpp"
+#include "simos/network.hpp"
+
+namespace varve::cluster_sim {
+namespace {
+
+int other_node(Scene& scene) {
+  const int nodes = scene.world.features.nodes;
+  return (scene.node.host.id + pick_number(scene.random, 0, std::max(0, nodes - 2))) % nodes + 1;
+}
+
+// Most instants have nothing unsynced, and no message under way.
+void await_activity(Scene& scene) {
+  if (scene.random.one_in(4)) return;
+  scheduler().wait(&scene.node.disk, scheduler().now() + 1s);
+  const Features& features = scene.world.features;
+  scheduler().sleep((features.sync_latency + features.link_latency) *
+                    pick_number(scene.random, 0, 30) / 10);
+}
+
+double kept_share(Scene& scene) { return scene.random.one_in(2) ? 0 : scene.random.fraction(); }
+
+void kill_node(Scene& scene) {
+  await_activity(scene);
+  scene.node.kill();
+}
+
+void cut_power(Scene& scene) {
+  await_activity(scene);
+  scene.node.cut_power(kept_share(scene));
+}
+
+void cut_all_power(Scene& scene) {
+  await_activity(scene);
+  for (Node& node : scene.world.nodes) node.cut_power(kept_share(scene));
+}
+
+void pause_node(Scene& scene) {
+  await_activity(scene);
+  scene.node.pause();
+}
+
+void cut_link(Scene& scene) {
+  const int other = other_node(scene);
+  scene.world.cut_link(scene.node.host.id, other);
+  if (!scene.random.one_in(3)) scene.world.cut_link(other, scene.node.host.id);
+}
+
+void slow_link(Scene& scene) {
+  simos::network().link(other_node(scene), scene.node.host.id) = {.latency = 80ms,
+                                                                  .bytes_per_second = 500'000};
+}
+
+void crawl(Scene& scene) {
+  scene.node.disk.sync_latency = 500ms;
+  simos::network().link(other_node(scene), scene.node.host.id).bytes_per_second = 10'000;
+}
+
+void delay_messages(Scene& scene) {
+  simos::network().stall_connections(scene.node.host, pick_number(scene.random, 1, 20) * 1s);
+}
+
+void reset_connections(Scene& scene) {
+  simos::network().stall_connections(scene.node.host, 2s);
+  scheduler().sleep(900ms);
+  simos::network().reset_connections(scene.node.host, pick_number(scene.random, 0, 10'000) * 1ms);
+}
+
+void shift_clock(Scene& scene) {
+  for (Node& node : scene.world.nodes) node.host.clock_error = {};
+  scene.node.host.clock_error = pick<Time>(scene.random, {-25h, -2min, 2min, 25h, 200h});
+}
+
+// A node is cut off while its request is on the way to the store.
+void hold_request(Scene& scene) {
+  World& world = scene.world;
+  world.store->held_text =
+      pick<const char*>(scene.random, {"partitions/", "/fork_", "/start_", ".segment"});
+  world.store->on_hold = [&world](int host) {
+    note(Detail::steps, "is isolated during a request to the store");
+    world.isolate(world.node(host));
+  };
+}
+
+void heal_node(Scene& scene) {
+  scene.world.store->is_down = scene.world.store->is_shaky = false;
+  scene.world.heal(scene.node);
+}
+
+void heal_link(Scene& scene) { scene.world.heal_link(scene.node.host.id, other_node(scene)); }
+
+void start_all(Scene& scene) {
+  for (Node& node : scene.world.nodes) node.start();
+}
+
+void cut_store(Scene& scene) {
+  scene.world.store->cut_since.emplace(scene.node.host.id, scheduler().now());
+}
+
+}  // namespace
+
+ActionTable outage_actions() {
+  const std::map<std::string_view, void (*)(Scene&)> all{
+      {"wait", [](Scene&) {}},
+      {"stop", [](Scene& s) { s.node.stop(); }},
+      {"kill", kill_node},
+      {"kill_all", [](Scene& s) { s.world.kill_all(); }},
+      {"cut_power", cut_power},
+      {"cut_all_power", cut_all_power},
+      {"pause", pause_node},
+      {"isolate", [](Scene& s) { s.world.isolate(s.node); }},
+      {"cut_link", cut_link},
+      {"slow_link", slow_link},
+      {"delay_messages", delay_messages},
+      {"reset_connections", reset_connections},
+      {"fill_disk", [](Scene& s) { s.node.disk.is_full = true; }},
+      {"slow_disk", [](Scene& s) { s.node.disk.sync_latency = 60ms; }},
+      {"hang_disk", [](Scene& s) { s.node.disk.hangs = true; }},
+      {"fail_disk", [](Scene& s) { s.node.disk.has_failed = true; }},
+      {"crawl", crawl},
+      {"shift_clock", shift_clock},
+      {"cut_store", cut_store},
+      {"stop_store", [](Scene& s) { s.world.store->is_down = true; }},
+      {"shake_store", [](Scene& s) { s.world.store->is_shaky = true; }},
+      {"hold_request", hold_request},
+      {"heal", heal_node},
+      {"heal_link", heal_link},
+      {"heal_all", [](Scene& s) { s.world.heal_all(); }},
+      {"start_all", start_all},
+      {"settle", [](Scene& s) { settle(s.world); }}};
+  ActionTable table;
+  for (const auto& one : all) {
+    table[one.first] = [act = one.second](Scene& scene) {
+      act(scene);
+      return true;
+    };
+  }
+  return table;
+}
+
+}  // namespace varve::cluster_sim

@@ -1,0 +1,221 @@
+#include "cluster_sim/plan.hpp"
+
+#include <algorithm>
+
+namespace varve::cluster_sim {
+namespace {
+
+using Actions = std::vector<std::string_view>;
+
+// A plan is a series of episodes. Each begins a fault, lets other things happen, and ends the fault.
+class Planner {
+ public:
+  Planner(std::uint64_t seed, const Switches& switches)
+      : random_(seed), switches_(switches), plan_{seed} {}
+
+  Plan draw() {
+    draw_features();
+    for (int i = archive_ ? 1 : pick_number(random_, 1, 3); i > 0; --i) draw_topic();
+    add("wait", 1, 10s);
+    for (int left = pick_number(random_, 2, 4); left > 0; --left) episode();
+    return plan_;
+  }
+
+ private:
+  bool chance(std::uint64_t one_in = 2) { return random_.one_in(one_in); }
+  int any_node() { return pick_number(random_, 1, features_.nodes); }
+  Time any_pause() { return pick<Time>(random_, {5ms, 100ms, 1s, 3s, 8s, 20s}); }
+
+  void draw_features() {
+    Features& drawn = features_;
+    drawn.nodes =
+        archive_ ? pick_number(random_, 3, 5) : pick<int>(random_, {1, 1, 2, 3, 3, 3, 3, 4, 5, 5});
+    drawn.is_cluster = drawn.nodes > 1 || chance(4);
+    if (drawn.nodes >= 3 && !archive_ && chance()) drawn.fragile_node = any_node();
+    drawn.archive_faults = archive_;
+    drawn.journal = !chance(3);
+    // The search for the last copy of a record needs plain text.
+    drawn.encryption = !archive_ && chance(3);
+    drawn.compression = !archive_ && chance(5);
+    drawn.store = archive_ || chance();
+    drawn.transactions = chance(archive_ ? 4 : 2);
+    drawn.consumer_group = !archive_ && chance();
+    drawn.share_group = !archive_ && chance(3);
+    drawn.self_healing = chance(3);
+    drawn.sync_latency = pick<Time>(random_, {200us, 2ms, 10ms});
+    drawn.link_latency = pick<Time>(random_, {100us, 1ms, 8ms});
+  }
+
+  void draw_topic() {
+    Topic topic{fmt::format("t{}", features_.topics.size()), pick_number(random_, 1, 2)};
+    const bool survives_loss = features_.fragile_node != 0 || archive_;
+    topic.replicas = chance() ? std::min(3, features_.nodes)
+                              : pick_number(random_, survives_loss ? 3 : 1, features_.nodes);
+    topic.write_quorum = archive_ || !chance(3)
+                             ? topic.replicas / 2 + 1
+                             : pick_number(random_, survives_loss ? 2 : 1, topic.replicas);
+    if (features_.store && (archive_ || chance())) {
+      topic.becomes_tiered = chance(3);
+      topic.is_tiered = !topic.becomes_tiered;
+      topic.local_bytes = pick<std::int64_t>(random_, {1, 1, 40'000, -2});
+    } else {
+      topic.is_compacted = chance(3);
+    }
+    if (!topic.is_compacted && chance(archive_ ? 8 : 3)) {
+      if (chance())
+        topic.retention_ms = pick_number(random_, 20'000, 90'000);
+      else
+        topic.retention_bytes = pick_number(random_, 50'000, 300'000);
+    }
+    features_.topics.push_back(topic);
+  }
+
+  void add(std::string_view action, int node, Time pause) {
+    const std::uint64_t seed = random_.bits();
+    plan_.steps.push_back({action, node, seed, pause + pause * pick_number(random_, 0, 50) / 100,
+                           static_cast<int>(plan_.steps.size()) + 1});
+  }
+  void add(std::string_view action, int node) { add(action, node, any_pause()); }
+  void add_one_of(const Actions& actions, int node) { add(pick(random_, actions), node); }
+
+  void episode() {
+    if (archive_) return chance() ? lost_objects() : restore();
+    switch (random_.below(10)) {
+      case 0:
+      case 1:
+        return restore();
+      case 2:
+      case 3:
+      case 4:
+        return features_.fragile_node != 0 ? lost_disk() : outage(2);
+      case 5:
+        add_one_of({"kill_all", "cut_all_power"}, 1);
+        return add("heal_all", 1);
+      case 6:
+        return forced_recovery();
+      default:
+        return outage(2);
+    }
+  }
+
+  void outage(int depth) {
+    Actions faults{"stop", "kill", "cut_power", "cut_power", "pause", "fill_disk", "slow_disk"};
+    if (features_.nodes > 1)
+      faults.insert(faults.end(), {"isolate", "isolate", "cut_link", "slow_link", "delay_messages",
+                                   "reset_connections"});
+    if (features_.store) faults.insert(faults.end(), {"cut_store", "stop_store", "shake_store"});
+    if (switches_.contains("sick-nodes"))
+      faults.insert(faults.end(), {"hang_disk", "fail_disk", "crawl"});
+    if (switches_.contains("wrong-clocks")) faults.insert(faults.end(), 3, "shift_clock");
+    const int node = any_node();
+    add_one_of(faults, node);
+    meanwhile(depth);
+    add("heal", node);
+  }
+
+  void meanwhile(int depth) {
+    Actions changes{"delete_records", "replace_topic"};
+    if (features_.nodes > 1)
+      changes.insert(changes.end(), {"move", "move", "move_away", "rebalance"});
+    if (features_.store) changes.emplace_back("alter_tiering");
+    for (int left = pick_number(random_, 0, 2); left > 0; --left) {
+      if (depth > 0 && !chance(3))
+        outage(depth - 1);
+      else
+        add_one_of(changes, any_node());
+    }
+  }
+
+  void lost_disk() {
+    const int node = features_.fragile_node;
+    const std::string_view loss = pick(random_, Actions{"wipe_disk", "damage_file", "revert_disk"});
+    if (loss == "revert_disk") add("copy_disk", node);
+    meanwhile(1);
+    add(loss, node);
+    add("heal", node);
+    meanwhile(1);
+    add("settle", node, 0s);
+  }
+
+  void forced_recovery() {
+    if (features_.nodes == 5) return add("lose_majority", 1);
+    if (features_.transactions || features_.consumer_group || features_.share_group)
+      return outage(2);
+    add("copy_directories", 1, 0s);
+    add("heal_all", 1, 20s);
+    if (!chance(4)) add("delete_records", 1);
+    add("restore_partition", 1);
+  }
+
+  void restore() {
+    Actions copies{"copy_directories"};
+    if (!archive_) copies.emplace_back("back_up");
+    if (switches_.contains("staggered-snapshots")) copies.emplace_back("snapshot_disks");
+    // Replicas that differ at the time of the copy also differ after the restore.
+    if (archive_ && chance()) add(pick(random_, Actions{"stop", "cut_store"}), any_node(), 15s);
+    if (features_.store && chance()) add("alter_tiering", 1);
+    add(pick(random_, copies), any_node(), 0s);
+    add("heal_all", 1, 10s);
+    if (chance() || archive_) add("delete_records", 1, 4s);
+    meanwhile(archive_ ? 0 : 1);
+    add("restore", 1, 0s);
+    if (features_.store && chance(3)) add("stop_store", 1, 0s);
+    if (archive_ && chance()) add("hold_request", 1, 0s);
+    add("start_all", 1, 15s);
+    meanwhile(1);
+    add("heal_all", 1);
+    if (archive_) add("prune", 1, 10s);
+    add("settle", 1, 0s);
+  }
+
+  void lost_objects() {
+    const int node = any_node();
+    add("cut_store", node, 100ms);
+    add(pick(random_, Actions{"stop", "kill", "isolate", "isolate", "pause"}), node, 4s);
+    add("alter_tiering", node, 25s);
+    if (chance(3)) add("move_away", node);
+    add("lose_objects", node, 0s);
+    if (chance()) add("heal_link", node, 10s);
+    add("heal", node);
+    meanwhile(1);
+    add("settle", node, 0s);
+  }
+
+  Random random_;
+  const Switches& switches_;
+  const bool archive_ = switches_.contains("archive");
+  Plan plan_;
+  Features& features_ = plan_.features;
+};
+
+}  // namespace
+
+Plan draw_plan(std::uint64_t seed, const Switches& switches) {
+  return Planner(seed, switches).draw();
+}
+
+std::string Features::describe() const {
+  std::string text = is_cluster ? fmt::format("a cluster of {}", nodes) : "a single broker";
+  const auto add = [&text](bool has, std::string_view name) {
+    if (has) text += fmt::format(", {}", name);
+  };
+  add(journal, "journal");
+  add(encryption, "encryption");
+  add(compression, "compression");
+  add(store, "store");
+  add(transactions, "transactions");
+  add(consumer_group, "consumer group");
+  add(share_group, "share group");
+  add(self_healing, "self-healing");
+  for (const Topic& topic : topics) {
+    text += fmt::format("; {}: {} partitions, RF {}, W {}", topic.name, topic.partitions,
+                        topic.replicas, topic.write_quorum);
+    add(topic.is_compacted, "compacted");
+    add(topic.is_tiered, fmt::format("tiered, local.retention.bytes {}", topic.local_bytes));
+    add(topic.retention_bytes >= 0, fmt::format("retention.bytes {}", topic.retention_bytes));
+    add(topic.retention_ms >= 0, fmt::format("retention.ms {}", topic.retention_ms));
+  }
+  return text;
+}
+
+}  // namespace varve::cluster_sim

@@ -1,0 +1,78 @@
+// Plan: the features and the faults that a seed stands for.
+#pragma once
+
+#include <array>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "cluster_sim/timeline.hpp"
+
+namespace varve::cluster_sim {
+
+// Faults that are drawn only on request.
+inline constexpr std::array switch_names{"sick-nodes", "wrong-clocks", "staggered-snapshots",
+                                         "archive"};
+using Switches = std::set<std::string>;
+
+struct Topic {
+  std::string name{};
+  int partitions = 1;
+  int replicas = 1;
+  int write_quorum = 1;
+  bool is_compacted = false;
+  bool is_tiered = false;
+  bool becomes_tiered = false;
+  std::int64_t local_bytes = -2;
+  std::int64_t retention_bytes = -1;
+  std::int64_t retention_ms = -1;
+};
+
+struct Features {
+  int nodes = 1;
+  bool is_cluster = false;
+  int fragile_node = 0;  // the only one that loses data; 0: none
+  bool journal = false;
+  bool encryption = false;
+  bool compression = false;
+  bool store = false;
+  bool transactions = false;
+  bool consumer_group = false;
+  bool share_group = false;
+  bool self_healing = false;
+  bool archive_faults = false;
+  Time sync_latency{};
+  Time link_latency{};
+  std::vector<Topic> topics{};
+
+  std::string describe() const;
+};
+
+// A step does nothing if its precondition fails, so any part of a plan is a valid plan.
+struct Step {
+  std::string_view action{};  // see actions.hpp
+  int node = 1;
+  std::uint64_t seed = 0;  // for its own choices
+  Time pause{};            // afterwards
+  int number = 0;
+};
+
+struct Plan {
+  std::uint64_t seed = 0;
+  Features features{};
+  std::vector<Step> steps{};
+};
+
+Plan draw_plan(std::uint64_t seed, const Switches& switches);
+
+inline int pick_number(Random& random, int first, int last) {
+  return first + static_cast<int>(random.below(static_cast<unsigned>(last - first + 1)));
+}
+
+template <class T>
+T pick(Random& random, const std::vector<T>& choices) {
+  return choices[random.below(choices.size())];
+}
+
+}  // namespace varve::cluster_sim

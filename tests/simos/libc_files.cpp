@@ -1,0 +1,191 @@
+// Passes the C library's calls on files through the Disk of the caller's host, and notes what a
+// process has open.
+#include <dirent.h>
+#include <fcntl.h>
+#include <sys/mman.h>
+#include <sys/statvfs.h>
+#include <sys/uio.h>
+#include <unistd.h>
+
+#include <cstdarg>
+#include <cstdio>
+
+#include "simos/descriptors.hpp"
+#include "simos/disk.hpp"
+#include "simos/real.hpp"
+
+using namespace varve::simos;
+
+namespace {
+
+Disk* own_disk() { return this_thread != nullptr ? this_thread->process->host->disk : nullptr; }
+
+// Sets errno if the change fails.
+bool admits(bool needs_space) {
+  return own_disk() == nullptr || result_of(own_disk()->admit_change(needs_space)) == 0;
+}
+
+off_t file_size_of(int fd) {
+  struct stat status {};
+  return VARVE_REAL(fstat)(fd, &status) == 0 ? status.st_size : 0;
+}
+
+bool admits_write(int fd, off_t end) {
+  return own_disk() == nullptr || admits(own_disk()->is_full && end > file_size_of(fd));
+}
+
+void note_created(int directory, const char* name) {
+  struct stat status {};
+  if (own_disk() != nullptr && ::fstatat(directory, name, &status, 0) == 0)
+    own_disk()->note_created(status.st_ino);
+}
+
+int open_file(int directory, const char* name, int flags, va_list rest) {
+  const bool has_mode = (flags & O_CREAT) != 0 || (flags & O_TMPFILE) == O_TMPFILE;
+  const mode_t mode = has_mode ? va_arg(rest, mode_t) : 0;
+  const auto creates = [&] {
+    return has_mode && own_disk() != nullptr && ::faccessat(directory, name, F_OK, 0) != 0;
+  };
+  if (creates() && !admits(true)) return -1;
+  const bool is_new = creates();
+  const int fd = VARVE_REAL(openat)(directory, name, flags, mode);
+  if (fd >= 0 && is_new) note_created(directory, name);
+  if (fd >= 0 && this_thread != nullptr) this_thread->process->descriptors.insert(fd);
+  return fd;
+}
+
+int simulate_sync(int fd) {
+  if (own_disk() != nullptr) return result_of(own_disk()->sync(fd));
+  scheduler().sleep(scheduler().vary(300us));
+  return 0;
+}
+
+int with_simulated_space(int result, struct statvfs& status) {
+  if (result != 0 || own_disk() == nullptr) return result;
+  status.f_bsize = status.f_frsize = 4096;
+  status.f_blocks = 1u << 20;
+  status.f_bfree = status.f_bavail = own_disk()->is_full ? 0 : status.f_blocks / 2;
+  return 0;
+}
+
+}  // namespace
+
+extern "C" {
+
+int openat(int directory, const char* name, int flags, ...) {
+  va_list rest;
+  va_start(rest, flags);
+  const int fd = open_file(directory, name, flags, rest);
+  va_end(rest);
+  return fd;
+}
+
+int open(const char* path, int flags, ...) {
+  va_list rest;
+  va_start(rest, flags);
+  const int fd = open_file(AT_FDCWD, path, flags, rest);
+  va_end(rest);
+  return fd;
+}
+
+int close(int fd) {
+  if (this_thread == nullptr) return VARVE_REAL(close)(fd);
+  this_thread->process->descriptors.erase(fd);
+  return close_descriptor(fd) ? 0 : VARVE_REAL(close)(fd);
+}
+
+int closedir(DIR* stream) {
+  if (this_thread != nullptr) this_thread->process->descriptors.erase(::dirfd(stream));
+  return VARVE_REAL(closedir)(stream);
+}
+
+int fclose(FILE* stream) {
+  if (this_thread != nullptr) this_thread->process->descriptors.erase(::fileno(stream));
+  return VARVE_REAL(fclose)(stream);
+}
+
+void* mmap(void* wanted, size_t size, int protection, int flags, int fd, off_t position) noexcept {
+  void* const address = VARVE_REAL(mmap)(wanted, size, protection, flags, fd, position);
+  if (this_thread != nullptr && fd >= 0 && address != MAP_FAILED)
+    this_thread->process->mappings[address] = size;
+  return address;
+}
+
+int munmap(void* address, size_t size) noexcept {
+  if (this_thread != nullptr) this_thread->process->mappings.erase(address);
+  return VARVE_REAL(munmap)(address, size);
+}
+
+int fsync(int fd) { return this_thread != nullptr ? simulate_sync(fd) : VARVE_REAL(fsync)(fd); }
+
+int fdatasync(int fd) {
+  return this_thread != nullptr ? simulate_sync(fd) : VARVE_REAL(fdatasync)(fd);
+}
+
+ssize_t pwrite(int fd, const void* data, size_t size, off_t position) {
+  if (!admits_write(fd, position + static_cast<off_t>(size))) return -1;
+  return VARVE_REAL(pwrite)(fd, data, size, position);
+}
+
+ssize_t pwritev(int fd, const iovec* pieces, int count, off_t position) {
+  off_t end = position;
+  for (int i = 0; i < count; ++i) end += static_cast<off_t>(pieces[i].iov_len);
+  return admits_write(fd, end) ? VARVE_REAL(pwritev)(fd, pieces, count, position) : -1;
+}
+
+int fallocate(int fd, int mode, off_t position, off_t size) {
+  if (own_disk() == nullptr || mode != 0) return VARVE_REAL(fallocate)(fd, mode, position, size);
+  if (!admits_write(fd, position + size)) return -1;
+  return position + size > file_size_of(fd) ? VARVE_REAL(ftruncate)(fd, position + size) : 0;
+}
+
+int ftruncate(int fd, off_t size) noexcept {
+  return admits(false) ? VARVE_REAL(ftruncate)(fd, size) : -1;
+}
+
+int mkdir(const char* path, mode_t mode) noexcept {
+  if (own_disk() != nullptr && ::access(path, F_OK) != 0 && !admits(true)) return -1;
+  const int result = VARVE_REAL(mkdir)(path, mode);
+  if (result == 0) note_created(AT_FDCWD, path);
+  return result;
+}
+
+int renameat(int from_directory, const char* from, int to_directory, const char* to) noexcept {
+  return admits(false) ? VARVE_REAL(renameat)(from_directory, from, to_directory, to) : -1;
+}
+
+int rename(const char* from, const char* to) noexcept {
+  return renameat(AT_FDCWD, from, AT_FDCWD, to);
+}
+
+int unlinkat(int directory, const char* name, int flags) noexcept {
+  return admits(false) ? VARVE_REAL(unlinkat)(directory, name, flags) : -1;
+}
+
+int fstat(int fd, struct stat* status) noexcept {
+  const int result = VARVE_REAL(fstat)(fd, status);
+  // The real change time would make a run depend on the real clock.
+  if (this_thread != nullptr)
+    status->st_ctim = timespec_of(scheduler().now() + Scheduler::wall_offset());
+  return result;
+}
+
+int statx(int directory, const char* name, int flags, unsigned mask,
+          struct statx* status) noexcept {
+  const int result = VARVE_REAL(statx)(directory, name, flags, mask | STATX_INO, status);
+  if (result != 0 || own_disk() == nullptr) return result;
+  const timespec created = timespec_of(own_disk()->creation_time(status->stx_ino));
+  status->stx_mask |= STATX_BTIME;
+  status->stx_btime = {created.tv_sec, static_cast<std::uint32_t>(created.tv_nsec), 0};
+  return 0;
+}
+
+int statvfs(const char* path, struct statvfs* status) noexcept {
+  return with_simulated_space(VARVE_REAL(statvfs)(path, status), *status);
+}
+
+int fstatvfs(int fd, struct statvfs* status) noexcept {
+  return with_simulated_space(VARVE_REAL(fstatvfs)(fd, status), *status);
+}
+
+}  // extern "C"
