@@ -7,6 +7,7 @@
 
 #include "cluster/admin/stopped_directory.hpp"
 #include "cluster/metadata/backup_metadata.hpp"
+#include "cluster/node/replica_files.hpp"
 #include "cluster/node/startup.hpp"
 #include "cluster/planning/planner.hpp"
 #include "stream/backup/backup_messages.hpp"
@@ -128,7 +129,7 @@ class Staging {
       assignment.start_offset = stream::WireReader::versioned(*start).i64();
     std::error_code error;
     if (fs::exists(directory_ / folder, error) && !fs::is_empty(directory_ / folder, error)) {
-      VARVE_TRY(raft::import_log(directory_ / folder, directory_ / staging_folder / folder));
+      VARVE_TRY(import_replica(directory_ / folder, directory_ / staging_folder / folder));
     } else {
       // A single node creates the log with the first record, and stores a snapshot with it.
       if (fs::exists(directory_ / "_producers" / folder, error))

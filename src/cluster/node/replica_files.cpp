@@ -32,9 +32,7 @@ Result<void> create_empty_replica(stream::Volume& volume, const std::string& fol
     VARVE_TRY(log.close());
   }
   VARVE_TRY_ASSIGN(const auto source, path_of(volume, plain));
-  varve::Options options;
-  options.segment_bytes = 16u << 10;  // the first segment must not exceed the topic's segment.bytes
-  VARVE_TRY(raft::import_log(source, source.parent_path() / folder, options));
+  VARVE_TRY(import_replica(source, source.parent_path() / folder));
   return volume.remove(plain);
 }
 
@@ -64,6 +62,14 @@ Result<void> continue_after_archive(NodeCore& core, const LocalReplica& replica,
 }
 
 }  // namespace
+
+Result<void> import_replica(const std::filesystem::path& source,
+                            const std::filesystem::path& folder) {
+  varve::Options options;
+  options.segment_bytes =
+      16u << 10;  // the active segment must not exceed the topic's segment.bytes
+  return raft::import_log(source, folder, options);
+}
 
 Result<Log> open_for_reading(stream::Context& broker, const LocalReplica& replica) {
   VARVE_TRY_ASSIGN(auto storage, broker.volume->open(folder_of(replica), false));

@@ -26,4 +26,8 @@ Result<void> make_sole_survivor(NodeCore& core, const LocalReplica& replica, boo
 Result<std::optional<raft::LastEntry>> last_entry_if_only_voter(stream::Context& broker,
                                                                 const LocalReplica& replica);
 
+// Copies a partition's plain log into a new replica; see raft::import_log.
+Result<void> import_replica(const std::filesystem::path& source,
+                            const std::filesystem::path& folder);
+
 }  // namespace varve::inline v0::cluster
