@@ -186,7 +186,15 @@ foreach(folder IN LISTS folders)
   endif()
   # A folder's own settings: more libraries for ${target}, or tests that are not Catch2's.
   include("${folder}/settings.cmake" OPTIONAL)
-  catch_discover_tests(${target} TEST_SPEC ${test_spec} PROPERTIES LABELS ${name})
+  if(TARGET varve_simos AND name MATCHES "^(cluster|tier)$")
+    # In simulated time, except those that need real sockets.
+    target_link_libraries(${target} PRIVATE varve_simos)
+    catch_discover_tests(${target} TEST_SPEC "~[real]~[.]" PROPERTIES LABELS ${name} ENVIRONMENT
+                                                                      VARVE_TEST_SCHEDULE=1)
+    catch_discover_tests(${target} TEST_SPEC "[real]~[.]" PROPERTIES LABELS ${name})
+  else()
+    catch_discover_tests(${target} TEST_SPEC ${test_spec} PROPERTIES LABELS ${name})
+  endif()
 endforeach()
 
 if(NOT VARVE_TEST_FOLDERS OR "fuzz" IN_LIST VARVE_TEST_FOLDERS)

@@ -21,7 +21,7 @@ std::string aws_urls(const char* region, TextMap variables = {}) {
   return s3 ? s3->url() + " " + tier::sts_endpoint(options).value().url() : s3.error().context();
 }
 
-TEST_CASE("aws: a region's prefix selects its domain", "[tier]") {
+TEST_CASE("aws: a region's prefix selects its domain", "[tier][real]") {
   for (const auto& [region, domain] : TextMap{{"eu-west-1", "amazonaws.com"},
                                               {"cn-north-1", "amazonaws.com.cn"},
                                               {"eusc-de-east-1", "amazonaws.eu"},
@@ -34,7 +34,7 @@ TEST_CASE("aws: a region's prefix selects its domain", "[tier]") {
   }
 }
 
-TEST_CASE("aws: the FIPS and dual-stack switches select the host", "[tier]") {
+TEST_CASE("aws: the FIPS and dual-stack switches select the host", "[tier][real]") {
   const TextMap::value_type fips{"AWS_USE_FIPS_ENDPOINT", "True"};
   const TextMap::value_type dual{"AWS_USE_DUALSTACK_ENDPOINT", "true"};
   CHECK(aws_urls("r", {fips}) ==
@@ -48,7 +48,7 @@ TEST_CASE("aws: the FIPS and dual-stack switches select the host", "[tier]") {
   CHECK(aws_urls("r", {fips, {"AWS_ENDPOINT_URL", "http://x"}}) == "http://x/b http://x");
 }
 
-TEST_CASE("aws: a profile's services section comes before its own endpoint", "[tier]") {
+TEST_CASE("aws: a profile's services section comes before its own endpoint", "[tier][real]") {
   const TempDir dir;
   std::ofstream(dir.path() / "config")
       << "[default]\nservices = own\nendpoint_url = http://all\nuse_fips_endpoint = true\n"
@@ -65,7 +65,7 @@ TEST_CASE("aws: a profile's services section comes before its own endpoint", "[t
             .starts_with("https://b.s3-fips.r."));
 }
 
-TEST_CASE("aws: the addressing style puts the bucket into the host or the path", "[tier]") {
+TEST_CASE("aws: the addressing style puts the bucket into the host or the path", "[tier][real]") {
   const auto endpoint = [](const char* style, const char* url) {
     tier::StoreOptions options = options_with({}, url);
     options.addressing_style = style;
@@ -78,7 +78,7 @@ TEST_CASE("aws: the addressing style puts the bucket into the host or the path",
   CHECK(mentions(error_of(endpoint("host", "https://x.test")), "auto, path or virtual"));
 }
 
-TEST_CASE("aws: a signature equals the one that botocore computes", "[tier]") {
+TEST_CASE("aws: a signature equals the one that botocore computes", "[tier][real]") {
   tier::HttpRequest request{.method = "PUT",
                             .url = "https://b.x.test:443/a%20b?c=%2F&d=1",
                             .headers = {{"x-amz-server-side-encryption", "aws:kms"},
@@ -88,7 +88,7 @@ TEST_CASE("aws: a signature equals the one that botocore computes", "[tier]") {
       "=eb5a1a2413abc0c28d98db81d9ba3d6b08dea13cc8755244164abd8759024ef9"));
 }
 
-TEST_CASE("aws: only uploads ask for encryption", "[tier]") {
+TEST_CASE("aws: only uploads ask for encryption", "[tier][real]") {
   MockServer server{MockBucket()};
   tier::StoreOptions options = options_with(test_keys(), server.url());
   options.kms_key_id = "alias/logs";
@@ -107,7 +107,7 @@ TEST_CASE("aws: only uploads ask for encryption", "[tier]") {
   CHECK(error_of(tier::open_store("s3://bucket", options)) == Errc::invalid_argument);
 }
 
-TEST_CASE("aws: a rejected clock and an invalid identity token count as outages", "[tier]") {
+TEST_CASE("aws: a rejected clock and an invalid identity token count as outages", "[tier][real]") {
   const MockServer server([](MockRequest& request) {
     if (request.method != "POST") return service_error(403, "RequestTimeTooSkewed");
     return MockResponse{
@@ -124,7 +124,7 @@ TEST_CASE("aws: a rejected clock and an invalid identity token count as outages"
   CHECK(server.requests().size() == 1 + 4);
 }
 
-TEST_CASE("credentials: a renewal that hangs does not hold up other requests", "[tier]") {
+TEST_CASE("credentials: a renewal that hangs does not hold up other requests", "[tier][real]") {
   MockServer server{MockBucket()};
   std::promise<void> began;
   std::promise<void> ended;

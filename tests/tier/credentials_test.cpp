@@ -41,7 +41,7 @@ MockResponse json_keys(int number, std::string_view expiration) {
 }
 
 TEST_CASE("credentials: variables come before profiles, which are read as people write them",
-          "[tier]") {
+          "[tier][real]") {
   CredentialsRig rig;
   rig.file(".aws/config",
            "[default]\nregion=eu-west-1\n[profile work]\ns3 =\n  region = nested\n"
@@ -71,7 +71,7 @@ TEST_CASE("credentials: variables come before profiles, which are read as people
 }
 
 TEST_CASE("credentials: web identity exchanges the current token, and again when refused",
-          "[tier]") {
+          "[tier][real]") {
   CredentialsRig rig;
   MockServer sts([](MockRequest& request) {
     TextMap form = decode_form(request.body);
@@ -106,7 +106,7 @@ TEST_CASE("credentials: web identity exchanges the current token, and again when
   CHECK_FALSE(mentions(error, "SECRET"));
 }
 
-TEST_CASE("credentials: a container's are fetched again when they expire", "[tier]") {
+TEST_CASE("credentials: a container's are fetched again when they expire", "[tier][real]") {
   const CredentialsRig rig;
   const MockServer agent([calls = 0](MockRequest& request) mutable {
     if (request.headers["authorization"] != "pod" || request.path != "/v1")
@@ -122,7 +122,7 @@ TEST_CASE("credentials: a container's are fetched again when they expire", "[tie
   CHECK(rig.signer(*store) == "id2/us-east-1/t2");
 }
 
-TEST_CASE("credentials: instance metadata is used only on request", "[tier]") {
+TEST_CASE("credentials: instance metadata is used only on request", "[tier][real]") {
   const CredentialsRig rig;
   const MockServer metadata([](MockRequest& request) {
     if (request.method == "PUT" && request.path == "/latest/api/token")
@@ -145,7 +145,7 @@ TEST_CASE("credentials: instance metadata is used only on request", "[tier]") {
   CHECK(rig.signer(*open(true, "").value()) == "id7/us-east-1/t7");
 }
 
-TEST_CASE("credentials: Azure takes a key, a SAS or a token from a callback", "[tier]") {
+TEST_CASE("credentials: Azure takes a key, a SAS or a token from a callback", "[tier][real]") {
   CredentialsRig rig;
   const auto open = [&](TextMap variables) {
     return rig.open(std::move(variables), "az://bucket");
@@ -171,7 +171,7 @@ TEST_CASE("credentials: Azure takes a key, a SAS or a token from a callback", "[
         Errc::invalid_argument);
 }
 
-TEST_CASE("credentials: an AWS session token is not sent to Google", "[tier]") {
+TEST_CASE("credentials: an AWS session token is not sent to Google", "[tier][real]") {
   CredentialsRig rig;
   auto options = options_with({{"AWS_ACCESS_KEY_ID", "id"},
                                {"AWS_SECRET_ACCESS_KEY", "SECRET"},

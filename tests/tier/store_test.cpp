@@ -15,13 +15,13 @@ std::shared_ptr<tier::ObjectStore> open_mock(const std::string& url, const MockS
   return tier::open_store(url, options_with(test_keys(), server.url())).value();
 }
 
-TEST_CASE("store: a directory keeps the contract", "[tier]") {
+TEST_CASE("store: a directory keeps the contract", "[tier][real]") {
   const TempDir dir;
   check_store_contract(*tier::open_store("file://" + dir.path().string() + "/a%20b").value(), 40);
   CHECK(std::filesystem::exists(dir.path() / "a b/t/1/x"));
 }
 
-TEST_CASE("store: the HTTP stores keep the contract", "[tier]") {
+TEST_CASE("store: the HTTP stores keep the contract", "[tier][real]") {
   const std::string scheme = GENERATE("s3", "gs", "az");
   CAPTURE(scheme);
   const MockServer server{MockBucket()};
@@ -39,7 +39,7 @@ TEST_CASE("store: the server at VARVE_TEST_STORE keeps the contract", "[.server]
   check_store_contract(*tier::open_store(url, options).value(), std::stoul(many));
 }
 
-TEST_CASE("store: a directory that has gone is an error, not an empty store", "[tier]") {
+TEST_CASE("store: a directory that has gone is an error, not an empty store", "[tier][real]") {
   const TempDir dir;
   const auto root = dir.path() / "store";
   CHECK_FALSE(tier::open_store(root.string(), {.create = false}).has_value());
@@ -50,7 +50,7 @@ TEST_CASE("store: a directory that has gone is an error, not an empty store", "[
   CHECK(error_of(put_text(*store, "a/b", "x")) == Errc::invalid_argument);
 }
 
-TEST_CASE("store: an abandoned upload is not listed, and is deleted later", "[tier]") {
+TEST_CASE("store: an abandoned upload is not listed, and is deleted later", "[tier][real]") {
   const TempDir dir;
   const auto abandoned = dir.path() / "~1000-0123456789abcdef";
   std::ofstream(abandoned) << "half";
@@ -60,7 +60,7 @@ TEST_CASE("store: an abandoned upload is not listed, and is deleted later", "[ti
   CHECK_FALSE(std::filesystem::exists(abandoned));
 }
 
-TEST_CASE("store: throttling, server errors and broken connections are retried", "[tier]") {
+TEST_CASE("store: throttling, server errors and broken connections are retried", "[tier][real]") {
   MockServer server{MockBucket()};
   const auto store = open_mock(GENERATE("s3://bucket", "az://bucket"), server);
   const std::string value = random_text(300'000, 1);
@@ -81,7 +81,8 @@ TEST_CASE("store: throttling, server errors and broken connections are retried",
   CHECK(server.requests().size() == before + 4);
 }
 
-TEST_CASE("store: half a response is neither an empty object nor a missing bucket", "[tier]") {
+TEST_CASE("store: half a response is neither an empty object nor a missing bucket",
+          "[tier][real]") {
   MockServer server{MockBucket()};
   const auto store = open_mock(GENERATE("s3://bucket", "az://bucket"), server);
   put_text(*store, "key", "x").value();
@@ -93,7 +94,7 @@ TEST_CASE("store: half a response is neither an empty object nor a missing bucke
   CHECK(get_all(*store, "key") == "x");
 }
 
-TEST_CASE("store: a silent server times out, and a stop request ends the wait", "[tier]") {
+TEST_CASE("store: a silent server times out, and a stop request ends the wait", "[tier][real]") {
   MockServer server{MockBucket()};
   auto options = options_with(test_keys(), server.url());
   options.stall_timeout = std::chrono::milliseconds(500);
@@ -119,7 +120,7 @@ TEST_CASE("store: a silent server times out, and a stop request ends the wait", 
   }
 }
 
-TEST_CASE("store: refusals name the remedy and no secret", "[tier]") {
+TEST_CASE("store: refusals name the remedy and no secret", "[tier][real]") {
   MockServer server{MockBucket()};
   const auto store = open_mock("s3://bucket", server);
   const auto refused = [&](const MockResponse& response) {
@@ -142,7 +143,8 @@ TEST_CASE("store: refusals name the remedy and no secret", "[tier]") {
   CHECK(mentions(error_of(store->list("", {})), "not a listing"));
 }
 
-TEST_CASE("store: a policy limited to a prefix does not hide that an object is missing", "[tier]") {
+TEST_CASE("store: a policy limited to a prefix does not hide that an object is missing",
+          "[tier][real]") {
   MockServer server{MockBucket()};
   const auto store = open_mock("s3://bucket/prefix", server);
   put_text(*store, "key", "x").value();
@@ -154,7 +156,7 @@ TEST_CASE("store: a policy limited to a prefix does not hide that an object is m
   CHECK(code_of("key") == std::errc::permission_denied);
 }
 
-TEST_CASE("store: bad URLs are refused without being quoted", "[tier]") {
+TEST_CASE("store: bad URLs are refused without being quoted", "[tier][real]") {
   const std::string url =
       GENERATE("", "s3://", "s3:/bucket", "ftp://x", "s3://a b/c", "s3://b/../c",
                "s3://key:SECRET@b", "az://c?sig=SECRET", "http://127.0.0.1/SECRET");
@@ -166,7 +168,7 @@ TEST_CASE("store: bad URLs are refused without being quoted", "[tier]") {
 }
 
 // Only strings are compared here; no store is opened.
-TEST_CASE("store: endpoints follow each cloud's conventions", "[tier]") {
+TEST_CASE("store: endpoints follow each cloud's conventions", "[tier][real]") {
   const auto s3 = [](const char* scheme, const char* bucket, TextMap variables) {
     return tier::s3_endpoint({scheme, bucket}, options_with(std::move(variables), ""))
         .value()
