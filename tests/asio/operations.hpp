@@ -79,8 +79,8 @@ TEST_CASE(VARVE_TEST_ASIO ": a context may be destroyed before its operations en
     io::io_context loop;
     const auto count = [calls](const auto&) { ++*calls; };
     async_wait(log, {0}, Visible::durable, io::bind_executor(loop, count));
-    async_append(log, {.value = bytes("a")}, {}, io::bind_executor(loop, count));
     io::co_spawn(loop, follow(log.reader({0}), values, ended), io::detached);
+    async_append(log, {.value = bytes("a")}, {}, io::bind_executor(loop, count));
     loop.poll();
   }
   CHECK(calls.use_count() == 1);
