@@ -170,8 +170,9 @@ int fstat(int fd, struct stat* status) noexcept {
   return result;
 }
 
-int statx(int directory, const char* name, int flags, unsigned mask,
-          struct statx* status) noexcept {
+// Weak, because a test replaces it too.
+[[gnu::weak]] int statx(int directory, const char* name, int flags, unsigned mask,
+                        struct statx* status) noexcept {
   const int result = VARVE_REAL(statx)(directory, name, flags, mask | STATX_INO, status);
   if (result != 0 || own_disk() == nullptr) return result;
   const timespec created = timespec_of(own_disk()->creation_time(status->stx_ino));

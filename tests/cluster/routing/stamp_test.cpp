@@ -40,7 +40,7 @@ Strings stamp_files(Deployment& at) {
 }
 
 TEST_CASE("stamp: without creation times, a restore fences and a restart does not",
-          "[cluster][history]") {
+          "[cluster][history][real]") {
   const WithoutCreationTimes file_system;
   Deployment at(GENERATE(1, 3));
   TransactionalClient client(at, "id");
