@@ -27,8 +27,9 @@ TEST_CASE("lifetime: a handler that destroys its log closes it there", "[async][
   Log& log = *owner;
   const Encoded one(Encoded::Pairs{{"a", "1"}});
   const auto add = [&](SubmitHandler done) {
-    REQUIRE((submits ? one.submit(log, Ack::disk, std::move(done))
-                     : log.append_async(Record(), {}, std::move(done))));
+    const auto added = submits ? one.submit(log, Ack::disk, std::move(done))
+                               : log.append_async(Record(), {}, std::move(done));
+    REQUIRE(added);
   };
   std::promise<void> resume;
   add([last = std::move(owner), resumed = resume.get_future().share()](const auto&) {

@@ -138,7 +138,7 @@ void Socket::transmit(Kind kind, std::string data) {
   link.busy_until =
       std::max(link.busy_until, now) + Time(1s) * std::ssize(data) / link.bytes_per_second;
   const Time arrives = link.busy_until + scheduler().vary(link.latency);
-  if (in_flight_.empty()) scheduler().at(arrives, [self = shared_from_this()] { self->deliver(); });
+  if (in_flight_.empty()) scheduler().at(arrives, [self = peer_->peer_] { self->deliver(); });
   in_flight_.push_back({kind, std::move(data), now, arrives});
 }
 

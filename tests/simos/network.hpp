@@ -67,7 +67,7 @@ class Socket final : public Descriptor, public std::enable_shared_from_this<Sock
   int error_ = 0;
   bool has_sent_end_ = false;
   bool has_received_end_ = false;
-  std::shared_ptr<Socket> peer_;
+  std::shared_ptr<Socket> peer_;  // the two ends keep each other for packets that are under way
   std::deque<Packet> in_flight_;
   std::size_t unread_bytes_ = 0;  // that it has sent
   Time held_until_{};
