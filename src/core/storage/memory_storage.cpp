@@ -41,6 +41,19 @@ std::size_t round_to_page(std::size_t bytes) noexcept {
   return (bytes + page_bytes() - 1) / page_bytes() * page_bytes();
 }
 
+// A writer updates frame headers through its mapping with atomic stores, also while a snapshot reads.
+void copy_mapped(std::byte* to, const std::byte* from, std::size_t bytes) noexcept {
+  constexpr std::size_t word_bytes = sizeof(std::uint64_t);
+  std::size_t at = std::min(bytes, -reinterpret_cast<std::uintptr_t>(from) % word_bytes);
+  std::memcpy(to, from, at);
+  for (; at + word_bytes <= bytes; at += word_bytes) {
+    const std::uint64_t word =
+        __atomic_load_n(reinterpret_cast<const std::uint64_t*>(from + at), __ATOMIC_RELAXED);
+    std::memcpy(to + at, &word, word_bytes);
+  }
+  std::memcpy(to + at, from + at, bytes - at);
+}
+
 // Zeros that take up memory page by page as they are written.
 class Pages {
  public:
@@ -94,7 +107,10 @@ class Node {
     if (position.value >= size_ || out.empty()) return 0;
     const auto begin = static_cast<std::size_t>(position.value);
     const std::size_t bytes = std::min(out.size(), size_ - begin);
-    std::memcpy(out.data(), pages_.data() + begin, bytes);
+    if (pins_ == 0)
+      std::memcpy(out.data(), pages_.data() + begin, bytes);
+    else
+      copy_mapped(out.data(), pages_.data() + begin, bytes);
     return bytes;
   }
 
