@@ -1,5 +1,5 @@
 # An application with a handle of every module, which ends them at exit or in a handler.
-set(modules auth cluster compress encrypt grpc http kafka telemetry tier)
+set(modules auth cluster compress encrypt http kafka telemetry tier)
 list(TRANSFORM modules PREPEND varve_)
 foreach(module IN LISTS modules)
   if(NOT TARGET ${module})
@@ -10,6 +10,11 @@ endforeach()
 find_package(OpenSSL 3 REQUIRED)
 add_executable(varve_lifetimes application.cpp)
 target_link_libraries(varve_lifetimes PRIVATE ${modules} OpenSSL::Crypto)
+# The system's gRPC is not instrumented, so ThreadSanitizer does not see its synchronization.
+if(TARGET varve_grpc AND NOT CMAKE_CXX_FLAGS MATCHES "-fsanitize=thread")
+  target_link_libraries(varve_lifetimes PRIVATE varve_grpc)
+  target_compile_definitions(varve_lifetimes PRIVATE VARVE_TEST_WITH_GRPC)
+endif()
 set_target_properties(varve_lifetimes PROPERTIES CXX_EXTENSIONS OFF)
 varve_set_warnings(varve_lifetimes)
 

@@ -101,8 +101,10 @@ struct Application {
 
   void use_modules() {
     const Record record{.value = bytes("value")};
+#ifdef VARVE_TEST_WITH_GRPC
     client.produce("other", 0, {&record, 1}).value();
     varve::grpc::Client::connect({rpc.address(), tls()}).value().topics().value();
+#endif
     access->set_password("user", "a long password").value();
     for (const auto& codec : compress::all_codecs())
       broker.producer({.compression = {codec}}).value().append("other", record).value();
@@ -124,9 +126,11 @@ struct Application {
   std::shared_ptr<telemetry::Monitor> monitor =
       telemetry::Monitor::start(broker, {.tracing = {.endpoint = url, .ca_file = tls().authority}})
           .value();
+#ifdef VARVE_TEST_WITH_GRPC
   varve::grpc::Server rpc =
       serve<varve::grpc::Server>(broker, varve::grpc::ServerOptions{.observer = monitor});
   varve::grpc::Client client = varve::grpc::Client::connect({rpc.address(), tls()}).value();
+#endif
   stream::Producer producer = broker.producer().value();
 };
 
