@@ -2,7 +2,7 @@
 //
 // usage: java Client HOST:PORT TOPIC
 //
-// docs/guide/grpc.md shows how to generate the package varve.v1.
+// docs/broker/grpc.md shows how to generate the package varve.v1.
 import com.google.protobuf.ByteString;
 import io.grpc.ManagedChannel;
 import io.grpc.netty.NettyChannelBuilder;

@@ -2,7 +2,7 @@
 //
 // usage: client HOST:PORT TOPIC
 //
-// docs/guide/grpc.md shows how to generate the package varve/v1.
+// docs/broker/grpc.md shows how to generate the package varve/v1.
 package main
 
 import (

@@ -2,7 +2,7 @@
 
 usage: client.py HOST:PORT TOPIC
 
-docs/guide/grpc.md shows how to generate the modules of varve.v1.
+docs/broker/grpc.md shows how to generate the modules of varve.v1.
 """
 
 import sys

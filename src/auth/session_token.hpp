@@ -4,7 +4,7 @@
 //
 // PROOF is a signature by a key that follows from the password. The broker stores only the public
 // key, so its data verifies a token on every node but cannot make one, and a token holds no secret
-// that outlives it. docs/reference/stream-format.md has the details.
+// that outlives it. docs/internals/stream-format.md has the details.
 #pragma once
 
 #include <chrono>

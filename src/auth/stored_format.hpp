@@ -1,5 +1,5 @@
 // The keys and values that hold users and ACLs in the broker's metadata. The format is described in
-// docs/operations/security.md.
+// docs/internals/stream-format.md.
 #pragma once
 
 #include <span>

@@ -1,4 +1,4 @@
-// QuotaTable: the client quotas of a broker, and their stored form (docs/reference/stream-format.md).
+// QuotaTable: the client quotas of a broker, and their stored form (docs/internals/stream-format.md).
 #pragma once
 
 #include <array>

@@ -38,7 +38,7 @@ class Library(unittest.TestCase):
         self.assertCountEqual(re.findall(r"^\w+ [^A] ([^@\n]+)", symbols, re.M), declared)
 
     def test_the_guide_has_every_setting(self):
-        guide = (ROOT / "docs/guide/c-api.md").read_text()
+        guide = (ROOT / "docs/library/c-api.md").read_text()
         table = (ROOT / "src/c/settings.cpp").read_text()
         settings = re.findall(r'^    \{"([\w.]+)",', table, re.M)
         self.assertIn("access", settings)

@@ -1,4 +1,4 @@
-# The format as its document has it: a reader in Python that knows nothing but docs/reference/format.md.
+# The format as its document has it: a reader in Python that knows nothing but docs/internals/format.md.
 
 # Debian's xxhash is there for Debian's own Python, which need not be the first to be found.
 set(VARVE_TEST_PYTHON "" CACHE FILEPATH "A Python 3.11 that has the module xxhash")
@@ -22,10 +22,10 @@ target_link_libraries(varve_make_logs PRIVATE varve::core)
 set_target_properties(varve_make_logs PROPERTIES CXX_EXTENSIONS OFF)
 varve_set_warnings(varve_make_logs)
 
-add_test(NAME "independent: a reader made from docs/reference/format.md agrees with varve"
+add_test(NAME "independent: a reader made from docs/internals/format.md agrees with varve"
          COMMAND "${VARVE_TEST_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/test_read_log.py")
 set_tests_properties(
-  "independent: a reader made from docs/reference/format.md agrees with varve"
+  "independent: a reader made from docs/internals/format.md agrees with varve"
   PROPERTIES LABELS independent
              ENVIRONMENT
              "VARVE_CLI=$<TARGET_FILE:varve_cli>;VARVE_MAKE_LOGS=$<TARGET_FILE:varve_make_logs>")

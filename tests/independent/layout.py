@@ -1,4 +1,4 @@
-"""What the bytes of a log's files mean, by docs/reference/format.md alone. Nothing is returned unchecked."""
+"""What the bytes of a log's files mean, by docs/internals/format.md alone. Nothing is returned unchecked."""
 
 import gzip
 import struct

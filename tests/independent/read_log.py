@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Reads a log by docs/reference/format.md alone, sharing no code with varve, and believes nothing unchecked.
+"""Reads a log by docs/internals/format.md alone, sharing no code with varve, and believes nothing unchecked.
 
 Prints what `varve read DIR [--json]` prints. Where anything in the directory is not what the document
 says, be it only an index or padding, it stops, names file and position and exits with 4.

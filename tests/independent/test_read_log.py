@@ -1,4 +1,4 @@
-"""What varve wrote, a reader made from docs/reference/format.md alone reads alike, or says that it is damaged.
+"""What varve wrote, a reader made from docs/internals/format.md alone reads alike, or says that it is damaged.
 
 VARVE_CLI is the varve command, VARVE_MAKE_LOGS the program make_logs beside this file.
 """

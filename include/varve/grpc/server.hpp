@@ -3,7 +3,7 @@
 //   auto broker = varve::stream::Broker::open("data").value();
 //   auto server = varve::grpc::Server::start(broker, {.listen = "127.0.0.1:9094"}).value();
 //
-// The schema is varve/v1/broker.proto. docs/guide/grpc.md describes its use.
+// The schema is varve/v1/broker.proto. docs/broker/grpc.md describes its use.
 #pragma once
 
 #include <chrono>

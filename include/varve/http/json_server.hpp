@@ -1,5 +1,5 @@
 // http::JsonServer: serves a stream::Broker over TCP, with one JSON request or reply per line.
-// docs/guide/http.md describes the requests.
+// docs/broker/http.md describes the requests.
 #pragma once
 
 #include <cstddef>

@@ -3,7 +3,7 @@
 //   auto broker = varve::stream::Broker::open("data").value();
 //   auto server = varve::http::Server::start(broker, {.listen = "127.0.0.1:8080"}).value();
 //
-// docs/guide/http.md describes the routes.
+// docs/broker/http.md describes the routes.
 #pragma once
 
 #include <functional>

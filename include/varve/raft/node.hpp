@@ -8,7 +8,7 @@
 //   log.append({.value = varve::bytes("paid")});   // on the disks of a majority when it returns;
 //       // Errc::not_leader: another node takes appends, or none does until one was elected
 //
-// docs/guide/replication.md says what is guaranteed, and what is not.
+// docs/library/replication.md says what is guaranteed, and what is not.
 #pragma once
 
 #include <chrono>

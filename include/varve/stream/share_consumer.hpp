@@ -18,7 +18,7 @@
 namespace varve::inline v0::stream {
 
 // Group settings by Kafka's names, such as {"share.record.lock.duration.ms", "60000"}, as listed in
-// docs/guide/queues.md.
+// docs/broker/queues.md.
 using GroupConfig = std::map<std::string, std::string, std::less<>>;
 
 struct ShareConsumerOptions {

@@ -1,4 +1,4 @@
-// Tiered storage of topics: see docs/guide/tiering.md.
+// Tiered storage of topics: see docs/broker/tiering.md.
 #pragma once
 
 #include <chrono>

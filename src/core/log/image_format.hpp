@@ -1,5 +1,5 @@
 // The parts of a ReplicaImage: a head, then sealed frames or a piece of the checkpoint.
-// docs/reference/format.md describes them.
+// docs/internals/format.md describes them.
 #pragma once
 
 #include <cstddef>

@@ -138,7 +138,7 @@ struct FetchRequest {
   }
 };
 
-// varve's own tagged fields of ListOffsets. See docs/guide/time-ranges.md.
+// varve's own tagged fields of ListOffsets. See docs/reference/kafka-compatibility.md.
 inline constexpr std::uint32_t time_range_tag = 22'000;
 inline constexpr std::uint32_t archived_bytes_tag = 22'001;
 

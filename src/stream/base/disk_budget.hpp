@@ -1,5 +1,5 @@
 // DiskBudget: how much space a broker may still use, and for what. See
-// docs/internals/disk-budget.md.
+// docs/internals/partitions.md.
 #pragma once
 
 #include <atomic>

@@ -1,4 +1,4 @@
-// ReplicatedPartition: one replica of a partition. See docs/internals/replicated-partition.md.
+// ReplicatedPartition: one replica of a partition. See docs/internals/partitions.md.
 #pragma once
 
 #include <atomic>

@@ -1,5 +1,5 @@
 // Bucket: a broker's own objects in its store, which say who owns it and which topics it has. See
-// docs/reference/archive-format.md.
+// docs/internals/archive-format.md.
 #pragma once
 
 #include <map>

@@ -1,5 +1,5 @@
 // Fingerprints: empty objects whose keys let a replica recognize an archive and its records without
-// a download. See docs/reference/archive-format.md.
+// a download. See docs/internals/archive-format.md.
 #pragma once
 
 #include <cstdint>

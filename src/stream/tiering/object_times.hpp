@@ -1,5 +1,5 @@
 // ObjectTimes: the least timestamp of each archived segment, whose own key has only the greatest.
-// The store keeps them in the keys of empty objects. See docs/reference/archive-format.md.
+// The store keeps them in the keys of empty objects. See docs/internals/archive-format.md.
 #pragma once
 
 #include <atomic>

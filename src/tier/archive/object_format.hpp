@@ -1,4 +1,4 @@
-// The keys and the contents of an archive's objects: see docs/reference/archive-format.md.
+// The keys and the contents of an archive's objects: see docs/internals/archive-format.md.
 #pragma once
 
 #include <cstdint>

@@ -22,7 +22,7 @@ class Api(GatewayTest):
         return consumer
 
     def test_the_commands_of_the_guide(self):
-        guide = (ROOT / "docs/guide/http.md").read_text()
+        guide = (ROOT / "docs/broker/http.md").read_text()
         commands = re.findall(r"^((?:curl|echo) .*)\n((?:#.*\n)+)", guide, re.MULTILINE)
         self.assertEqual(len(commands), 5)
         for command, shown in commands:

@@ -1,4 +1,4 @@
-"""grpcurl, and the examples in Go and Java, as docs/guide/grpc.md shows them."""
+"""grpcurl, and the examples in Go and Java, as docs/broker/grpc.md shows them."""
 
 import json
 import os

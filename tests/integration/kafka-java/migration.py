@@ -16,7 +16,7 @@ from jvm import JAVA, TOOLS
 from varve_cluster import varve
 from varve_server import TIMEOUT, wait_until
 
-GUIDE = Path(__file__).resolve().parents[3] / "docs/guide/moving-from-kafka.md"
+GUIDE = Path(__file__).resolve().parents[3] / "docs/broker/moving-from-kafka.md"
 SERVE, PROPERTIES, MIRROR, USERS, COMPARE, DESCRIBE = re.findall(r"(?s)```\w+\n(.*?)```",
                                                                  GUIDE.read_text())
 DAY_MS = 86_400_000

@@ -1,5 +1,5 @@
 // The bytes of a checkpoint file: a header, then blocks that can each be verified alone.
-// docs/reference/format.md describes them.
+// docs/internals/format.md describes them.
 #pragma once
 
 #include <algorithm>

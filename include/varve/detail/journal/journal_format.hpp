@@ -1,4 +1,4 @@
-// The records of a journal, and the paths between it and its logs. See docs/reference/format.md.
+// The records of a journal, and the paths between it and its logs. See docs/internals/format.md.
 #pragma once
 
 #include <array>

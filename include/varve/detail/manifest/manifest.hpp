@@ -241,7 +241,7 @@ class ManifestKeeper {
   ManifestFacts facts_;
 };
 
-// Layout (docs/reference/format.md): a fixed part, then epochs, segments, dropped segments and what
+// Layout (docs/internals/format.md): a fixed part, then epochs, segments, dropped segments and what
 // compacted ones replaced, then the check.
 inline constexpr std::size_t manifest_fixed_bytes = 120;
 // Only a replica with a compacted prefix has this version, and two more fields after the fixed part.

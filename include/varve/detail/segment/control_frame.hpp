@@ -1,4 +1,4 @@
-// Control frames: what a segment says of itself between its records. docs/reference/format.md lists
+// Control frames: what a segment says of itself between its records. docs/internals/format.md lists
 // them.
 #pragma once
 

@@ -1,4 +1,4 @@
-// The on-disk format of segments: constants and the frame header. docs/reference/format.md is its
+// The on-disk format of segments: constants and the frame header. docs/internals/format.md is its
 // grammar.
 #pragma once
 
