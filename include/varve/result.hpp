@@ -6,8 +6,9 @@
 #include <optional>
 #include <type_traits>
 #include <utility>
-#include <variant>
+#include <variant>  // released programs may rely on it
 
+#include "varve/detail/base/value_or_error.hpp"
 #include "varve/error.hpp"
 #include "varve/export.hpp"
 
@@ -48,29 +49,29 @@ class [[nodiscard]] Result {
            !std::is_same_v<std::remove_cvref_t<U>, Error> &&
            !std::is_same_v<std::remove_cvref_t<U>, Errc>) explicit(!std::is_convertible_v<U&&, T>)
       Result(U&& value)
-      : state_(std::in_place_index<0>, std::forward<U>(value)) {}
-  Result(Error error) : state_(std::in_place_index<1>, std::move(error)) {}
-  Result(Errc code) : state_(std::in_place_index<1>, code) {}
+      : state_(std::in_place, std::forward<U>(value)) {}
+  Result(Error error) : state_(std::move(error)) {}
+  Result(Errc code) : state_(Error(code)) {}
 
-  bool has_value() const noexcept { return state_.index() == 0; }
+  bool has_value() const noexcept { return state_.has_value; }
   explicit operator bool() const noexcept requires(!detail::tests_as_bool<T>) {
     return has_value();
   }
 
-  T& operator*() & noexcept { return *std::get_if<0>(&state_); }
-  const T& operator*() const& noexcept { return *std::get_if<0>(&state_); }
+  T& operator*() & noexcept { return state_.value; }
+  const T& operator*() const& noexcept { return state_.value; }
   T operator*() && noexcept(std::is_nothrow_move_constructible_v<T>) {
-    return std::move(*std::get_if<0>(&state_));
+    return std::move(state_.value);
   }
-  T* operator->() noexcept { return std::get_if<0>(&state_); }
-  const T* operator->() const noexcept { return std::get_if<0>(&state_); }
+  T* operator->() noexcept { return __builtin_addressof(state_.value); }
+  const T* operator->() const noexcept { return __builtin_addressof(state_.value); }
 
   T& value() & { return check(), **this; }
   const T& value() const& { return check(), **this; }
   T value() && { return check(), std::move(**this); }
 
-  const Error& error() const& noexcept { return *std::get_if<1>(&state_); }
-  Error error() && noexcept { return std::move(*std::get_if<1>(&state_)); }
+  const Error& error() const& noexcept { return state_.error; }
+  Error error() && noexcept { return std::move(state_.error); }
 
   template <class U>
   T value_or(U&& fallback) const& {
@@ -105,7 +106,7 @@ class [[nodiscard]] Result {
     if (!has_value()) detail::throw_error(error());
   }
 
-  std::variant<T, Error> state_;
+  detail::ValueOrError<T> state_;
 };
 
 template <>
