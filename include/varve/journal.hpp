@@ -80,8 +80,9 @@ class VARVE_EXPORT Journal {
 
   // Durably drops the entries of a log that is not open and is about to be deleted; the next
   // write-back removes their bytes. If the log was not closed cleanly, it then no longer opens. The
-  // journal never does this by itself, because a deleted log looks like a moved one. Errors: those of
-  // write_back(), and those of reading the log's manifest.
+  // journal never does this by itself, because a deleted log looks like a moved one. A log that was
+  // moved after a crash looks like a copy, so open it first, or use release_missing(). Errors: those
+  // of write_back(), and those of reading the log's manifest.
   Result<void> release(StorageBackend& log);
 
   // The last known directories of the logs whose records it keeps, although no log there needs them:

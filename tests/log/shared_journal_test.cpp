@@ -225,6 +225,8 @@ TEST_CASE("journal: it drops the records of a log that no longer needs them", "[
   SECTION("renamed and released") {
     fs::rename(machine.path("a"), machine.path("b"));
     REQUIRE(machine.journal->release(*machine.disk("b")));
+    REQUIRE(machine.journal_has_records());  // "b" could be a copy of a log that is elsewhere
+    REQUIRE(machine.journal->release_missing(machine.path("a")));
   }
   SECTION("recovered without the journal") {
     REQUIRE(Log::open(machine.path("a")));

@@ -154,7 +154,7 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
                    replay_journal(*storage, journal ? &journal->store() : nullptr));
   VARVE_TRY_ASSIGN(Recovered recovered, recover_for_writing(*storage, options));
   lock->mark_recovered();
-  if (journal) release_leases_of(journal->store(), *storage, lease);
+  if (journal) release_leases_of(journal->store(), *storage, lease, MovedLease::release);
   report = std::move(recovered.report);
   VARVE_TRY(guard_cipher(storage, options));
   core = std::make_shared<LogCore>(std::move(storage), recovered.manifest.log, std::move(options));

@@ -43,11 +43,15 @@ inline FrameEvidence compare_frames(const JournalStore& store, std::uint64_t lea
   return read ? found : FrameEvidence();
 }
 
+// What becomes of the listed lease if its path is another one and vacated. The log was moved or is a
+// copy of a moved one, so the lease may go only if its records live on in that log.
+enum class MovedLease : std::uint8_t { keep, release };
+
 // Drops the leases that `log` no longer needs. `listed` is the one that its manifest had, or 0. It may
 // have earlier ones: a power loss can undo a release, and tools recover a log without the journal.
 // Nullopt: the log has no readable manifest, and is about to be deleted.
 inline void release_leases_of(JournalStore& store, StorageBackend& log,
-                              std::optional<std::uint64_t> listed) {
+                              std::optional<std::uint64_t> listed, MovedLease moved) {
   const std::string path = path_between(store.storage(), log);
   const auto may_be_its = [&](std::uint64_t id, const Lease& lease) {
     return id == listed || lease.path == path;
@@ -55,7 +59,8 @@ inline void release_leases_of(JournalStore& store, StorageBackend& log,
   for (const JournalStore::Unused& lease : store.unused(may_be_its)) {
     if (lease.id == listed) {
       // If `log` is only a copy, the original still needs the lease.
-      if (lease.path == path || is_vacated(store, lease)) store.release(lease.id);
+      if (lease.path == path || (moved == MovedLease::release && is_vacated(store, lease)))
+        store.release(lease.id);
     } else if (const FrameEvidence found = compare_frames(store, lease.id, log);
                found.names_segment && (!listed || !found.lacks_frames)) {
       store.release(lease.id);
