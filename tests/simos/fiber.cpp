@@ -43,10 +43,10 @@ Fiber::Fiber(void (*entry)())
     throw std::runtime_error("cannot create a simulated thread");
   await(lent_);
   ::mprotect(stack_, guard_bytes, PROT_NONE);
-  ::getcontext(&context_);
-  context_.uc_stack = {stack_, 0, stack_bytes};
-  ::sigemptyset(&context_.uc_sigmask);  // or no thread might take a signal
-  ::makecontext(&context_, entry, 0);
+  ::getcontext(&start_);
+  start_.uc_stack = {stack_, 0, stack_bytes};
+  ::sigemptyset(&start_.uc_sigmask);  // or no thread might take a signal
+  ::makecontext(&start_, entry, 0);
 }
 
 Fiber::~Fiber() {
@@ -67,9 +67,16 @@ void* Fiber::lend(void* fiber) {
   return nullptr;
 }
 
+// swapcontext() would make a system call for the signal mask.
 void Fiber::switch_to(Fiber& next) noexcept {
-  set_thread_pointer(next.thread_pointer_);
-  ::swapcontext(&context_, &next.context_);
+  has_run_ = true;
+  if (__builtin_setjmp(suspended_at_.data()) == 0) next.resume();
+}
+
+void Fiber::resume() noexcept {
+  set_thread_pointer(thread_pointer_);
+  if (!has_run_) ::setcontext(&start_);
+  __builtin_longjmp(suspended_at_.data(), 1);
 }
 
 }  // namespace varve::simos

@@ -5,6 +5,8 @@
 #include <semaphore.h>
 #include <ucontext.h>
 
+#include <array>
+
 namespace varve::simos {
 
 // Only the C library can set up thread-local storage, so each fiber borrows that of a real thread,
@@ -20,12 +22,15 @@ class Fiber {
   pthread_t handle() const noexcept { return lender_; }
 
   // Suspends this fiber, which is running.
-  void switch_to(Fiber& next) noexcept;
+  [[gnu::noinline]] void switch_to(Fiber& next) noexcept;
 
  private:
   static void* lend(void* fiber);
+  [[noreturn, gnu::noinline]] void resume() noexcept;
 
-  ucontext_t context_{};
+  ucontext_t start_{};
+  std::array<void*, 5> suspended_at_{};
+  bool has_run_ = false;
   void* stack_ = nullptr;
   void* thread_pointer_ = nullptr;
   pthread_t lender_{};

@@ -52,7 +52,6 @@ Process& Scheduler::start_process(Host& host) {
 }
 
 void Scheduler::kill(Process& process) {
-  process.is_dead = true;
   process.held_back.clear();
   destroy_threads([&](const Thread& thread) { return thread.process == &process; });
   for (const auto& [address, size] : std::exchange(process.mappings, {})) ::munmap(address, size);

@@ -44,7 +44,6 @@ struct Process {
   Host* host = nullptr;
   std::uint32_t number = 0;
   bool is_paused = false;
-  bool is_dead = false;
   std::vector<Thread*> held_back{};  // by the pause
   std::set<int> descriptors{};
   std::map<void*, std::size_t> mappings{};  // of files
