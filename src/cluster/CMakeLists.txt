@@ -13,6 +13,7 @@ set(sources
     admin/readdress.cpp
     admin/recover.cpp
     metadata/backup_metadata.cpp
+    metadata/change_rules.cpp
     metadata/metadata.cpp
     node/admission.cpp
     node/agent.cpp

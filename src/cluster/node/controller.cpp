@@ -4,7 +4,9 @@
 
 #include <fmt/format.h>
 
+#include "cluster/metadata/change_rules.hpp"
 #include "cluster/metadata/record_format.hpp"
+#include "stream/base/invariant.hpp"
 #include "stream/base/unsupported.hpp"
 #include "stream/transaction/restores.hpp"
 
@@ -252,6 +254,8 @@ std::optional<Response<Outcome>> Controller::find_receipt(NodeId sender, std::ui
 
 void Controller::write(Plan plan, Done<Response<Outcome>> done) {
   writing_ = true;
+  const std::string_view broken = find_broken_rule(*core_.metadata, plan.changes);
+  const auto valid = stream::check_invariant(core_.broker, metadata_folder, broken.empty(), broken);
   Changes changes = with_stored_addresses(std::move(plan.changes), core_.identity.relocation);
   if (!changes.empty()) written_at_ = Clock::now();
   const auto finish = core_.on_strand<Response<Outcome>>(
@@ -266,6 +270,7 @@ void Controller::write(Plan plan, Done<Response<Outcome>> done) {
         if (done) done(std::move(response));
         pump();
       });
+  if (!valid) return finish({stream::to_status(valid.error())});
   const auto table = replica_.table();
   if (!table) return finish({not_controller()});
   table->write(*leadership_, std::move(changes),

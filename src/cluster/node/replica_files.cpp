@@ -66,8 +66,8 @@ Result<void> continue_after_archive(NodeCore& core, const LocalReplica& replica,
 Result<void> import_replica(const std::filesystem::path& source,
                             const std::filesystem::path& folder) {
   varve::Options options;
-  options.segment_bytes =
-      16u << 10;  // the active segment must not exceed the topic's segment.bytes
+  // The active segment must not exceed the topic's segment.bytes.
+  options.segment_bytes = 16u << 10;
   return raft::import_log(source, folder, options);
 }
 

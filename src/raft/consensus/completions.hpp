@@ -3,6 +3,8 @@
 
 #include <cstdint>
 #include <functional>
+#include <string>
+#include <system_error>
 #include <utility>
 #include <vector>
 
@@ -21,6 +23,19 @@ class ReplicaControl {
   virtual void lack_memory() noexcept = 0;
   // Acts on everything that has changed and runs the completions. Must follow each event.
   virtual void settle() = 0;
+
+  // A checked invariant. Unless it holds, the replica fails and the caller must leave out its step.
+  bool ensure(bool holds, const char* rule) noexcept {
+    if (holds) return true;
+    try {
+      fail({std::make_error_code(std::errc::state_not_recoverable),
+            std::string("the replica violates the rule that ") + rule +
+                "; report this as a bug in varve"});
+    } catch (...) {
+      lack_memory();
+    }
+    return false;
+  }
 
  protected:
   ~ReplicaControl() = default;

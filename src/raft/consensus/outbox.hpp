@@ -23,8 +23,10 @@ class Outbox {
   };
   static constexpr std::size_t held_max = 1000;
 
-  // `standing` returns the replica's current term and role. `remind` may send a message that goes first. It
-  // is called before a member is asked for its vote, given one, or told to catch up. If the host refuses that message, the one after it is not sent: a connection keeps their order, so the second never arrives alone.
+  // `standing` returns the replica's current term and role. `remind` may send a message that goes
+  // first. It is called before a member is asked for its vote, given one, or told to catch up. If the
+  // host refuses that message, the one after it is not sent: a connection keeps their order, so the
+  // second never arrives alone.
   Outbox(ReplicaHost& host, const ReplicaControl& control, const StateStore& state,
          std::function<Standing()> standing, std::function<void(const Member&)> remind = {})
       : host_(host),

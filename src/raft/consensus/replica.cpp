@@ -319,6 +319,7 @@ void Replica::was_deposed(const char* why) {
 void Replica::note_applied() {
   const std::uint64_t index = engine_->applied();
   if (index <= applied()) return;
+  if (!ensure(index <= tail_.last_index(), "only entries of its log are committed")) return;
   tail_.set_committed(index);
   applied_ms_ = progress_ms_ = host_.now_ms();
   log_.commit({tail_.find(index)->end_offset});

@@ -6,11 +6,13 @@
 namespace varve::inline v0::raft {
 
 void StateStore::enter_term(std::uint64_t term) noexcept {
+  if (!control_.ensure(term > state_.term, "terms only rise")) return;
   state_.enter(term);
   promised();
 }
 
 void StateStore::vote_for(std::uint64_t id) noexcept {
+  if (!control_.ensure(state_.vote == 0 || state_.vote == id, "it votes once in a term")) return;
   state_.vote = id;
   promised();
 }

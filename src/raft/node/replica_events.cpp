@@ -24,9 +24,13 @@ void ReplicaEvents::tell_keys(Logger* logger, std::string_view log, const Replic
 
 void ReplicaEvents::tell(Logger* logger, std::string_view log, const Replica& replica, bool begun,
                          const Relocation& relocation) {
-  if (const auto& failure = replica.failure(); failure && !std::exchange(failed_, true))
+  if (const auto& failure = replica.failure(); failure && !std::exchange(failed_, true)) {
     net::log_event(logger, LogLevel::error, "replication_failed",
                    {{"log", log}, {"error", std::string_view(failure->message())}});
+    if (failure->code() == std::errc::state_not_recoverable)
+      net::log_event(logger, LogLevel::error, "invariant_violated",
+                     {{"folder", log}, {"rule", std::string_view(failure->context())}});
+  }
   if (std::exchange(repaired_, replica.repaired()) < replica.repaired()) {
     damaged_.clear();
     net::log_event(logger, LogLevel::info, "replication_repaired", {{"log", log}});

@@ -185,11 +185,18 @@ bool GuardedEngine::may_change_members() const noexcept {
 // ---- output ------------------------------------------------------------------------------------
 
 void GuardedEngine::store(std::span<const WireEntry> entries) {
-  for (const WireEntry& entry : entries) note_entry(tail_, context_.membership, entry);
+  for (const WireEntry& entry : entries) {
+    // A failed replica starts no write.
+    context_.control.ensure(entry.term >= tail_.last().term && entry.term <= term(),
+                            "an entry's term is between its predecessor's and the current one");
+    note_entry(tail_, context_.membership, entry);
+  }
   context_.writes.append(entries, tail_.last_index());
 }
 
 bool GuardedEngine::truncate(std::uint64_t index) {
+  if (!context_.control.ensure(index > tail_.committed(), "committed entries are never truncated"))
+    return false;
   tail_.truncate(index);
   context_.writes.truncate(index);
   return context_.membership.truncate(index);
