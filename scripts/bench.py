@@ -17,7 +17,7 @@ ROOT = Path(__file__).resolve().parent.parent
 PROGRAMS = ROOT / "build/bench/bench"
 VARVE = ROOT / "build/bench/src/cli/varve"
 TARGETS = ROOT / "bench/targets.toml"
-PAGE = ROOT / "docs/reference/benchmarks.md"
+PAGE = ROOT / "bench/aims.md"
 
 ROUNDS = 8
 ROUNDS_QUICK = 3

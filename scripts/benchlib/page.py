@@ -1,4 +1,4 @@
-"""Updates the results in the benchmark page, and its chart.
+"""Updates the results in bench/aims.md, and its chart.
 
 Rows that a run did not measure keep the value that the page has, so `--only` updates a part.
 """
