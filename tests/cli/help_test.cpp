@@ -37,8 +37,8 @@ void collect_help(const Arguments& command, std::map<std::string, std::string>& 
 }
 
 void add_flags_in(std::string text, FlagNames& flags) {
-  std::replace_if(
-      text.begin(), text.end(), [](char c) { return c == '`' || c == ','; }, ' ');
+  for (const char separator : {'`', ',', '[', ']', '|'})
+    std::replace(text.begin(), text.end(), separator, ' ');
   std::istringstream words(text);
   for (std::string word; words >> word;)
     if (word.starts_with('-') && word != "-h" && word != "--help") flags.insert(word);
@@ -51,8 +51,8 @@ FlagNames flags_in_help(const std::string& help) {
   return flags;
 }
 
-// The flags in the first column of each section, by its heading. A section also has the flags of
-// the sections that it links to as "#NAME-flags".
+// The flags in the synopsis and the first column of each section, by its heading. A section also
+// has the flags of the sections that it links to as "#NAME-flags".
 std::map<std::string, FlagNames> flags_in_reference() {
   std::ifstream page(docs_dir / "reference/cli.md");
   REQUIRE(page.is_open());
@@ -64,8 +64,9 @@ std::map<std::string, FlagNames> flags_in_reference() {
     FlagNames& flags = sections[heading];
     if (line.starts_with("| `-")) add_flags_in(line.substr(1, line.find(" | ")), flags);
     if (!heading.starts_with("varve")) continue;
+    if (line.starts_with("`" + heading)) add_flags_in(line.substr(0, line.find('`', 1)), flags);
     for (const std::string shared :
-         {"Connection", "Input", "Node", "Topic", "ACL", "Administration"}) {
+         {"Connection", "Input", "Node", "Topic", "ACL", "Administration", "Store"}) {
       std::string anchor = "(#" + shared + "-flags)";
       for (char& c : anchor) c = static_cast<char>(std::tolower(c));
       if (line.find(anchor) == std::string::npos) continue;
