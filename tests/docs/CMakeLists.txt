@@ -11,7 +11,7 @@ add_test(
 add_test(
   NAME "docs: their links resolve"
   COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/links.py" #
-          README.md CONTRIBUTING.md CHANGELOG.md docs tests
+          README.md CONTRIBUTING.md CHANGELOG.md bench docs tests
   WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}")
 
 add_test(NAME "docs: the API reference is complete" #
@@ -19,3 +19,6 @@ add_test(NAME "docs: the API reference is complete" #
 
 add_test(NAME "docs: the check of the API reference names what to add" #
          COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/api_test.py")
+
+add_test(NAME "docs: each alert, event and page has one entry" #
+         COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/entries.py")

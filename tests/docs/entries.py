@@ -1,0 +1,68 @@
+"""Checks that each alert, event and page is listed once, and that cited pages exist."""
+
+import re
+import unittest
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+DOCS = ROOT / "docs"
+PAGES = {
+    str(path.relative_to(DOCS)): path.read_text(encoding="utf-8") for path in DOCS.rglob("*.md")
+}
+SOURCES = "\n".join(
+    path.read_text(encoding="utf-8")
+    for folder in ("include", "src")
+    for path in (ROOT / folder).rglob("*")
+    if path.suffix in (".h", ".hpp", ".cpp")
+)
+LEVELS = {"debug", "info", "warn", "error"}
+
+NAME = r'(?:[\w.]+\s*\?\s*"\w+"\s*:\s*)?"\w+"'  # a literal, or a choice of two
+EVENT_SITES = [
+    rf"LogLevel::\w+,\s*({NAME})",
+    rf"({NAME}),\s*LogLevel::\w+,",  # the core's table
+    rf"\bevents(?:\.push_back\(| = \{{)\s*\{{({NAME})",  # the controller's plans
+    rf"\bwarn\(({NAME}),",
+]
+
+
+def rows():
+    """Yields the page and the first two cells of each row of a table."""
+    for page, text in PAGES.items():
+        for first, second in re.findall(r"^\| ([^|\n]*) \| ([^|\n]*) \|", text, re.M):
+            yield page, first, second
+
+
+def logged_events():
+    sites = " ".join(site for pattern in EVENT_SITES for site in re.findall(pattern, SOURCES))
+    return set(re.findall(r'"(\w+)"', sites)) - LEVELS
+
+
+class Entries(unittest.TestCase):
+    def test_each_alert_has_one_entry(self):
+        rules = (DOCS / "reference/alerts.yml").read_text(encoding="utf-8")
+        alerts = re.findall(r"- alert: (\w+)", rules)
+        self.assertIn("VarveDown", alerts)
+        entries = [(page, name) for page, first, _ in rows()
+                   for name in re.findall(r"`(Varve[A-Z]\w+)`", first)]
+        self.assertCountEqual(entries, [("operations/troubleshooting.md", one) for one in alerts])
+
+    def test_each_event_has_one_entry(self):
+        events = logged_events()
+        self.assertIn("opened", events)
+        entries = [(page, name) for page, first, second in rows() if LEVELS & {first, second}
+                   for name in re.findall(r"`(\w+)`", first + second)]
+        self.assertCountEqual(entries, [("reference/logging.md", one) for one in events])
+
+    def test_the_index_has_each_page_once(self):
+        listed = re.findall(r"\]\(([\w/-]+\.md)\)", PAGES["README.md"])
+        self.assertCountEqual(listed, PAGES.keys() - {"README.md"})
+
+    def test_the_pages_that_the_sources_cite_exist(self):
+        cited = set(re.findall(r"\bdocs/([\w/-]+\.md)", SOURCES))
+        self.assertTrue(cited)
+        self.assertEqual(cited - PAGES.keys(), set())
+
+
+if __name__ == "__main__":
+    unittest.main()
