@@ -162,6 +162,7 @@ TEST_CASE("replica: skipping records without a checkpoint is a warning", "[check
   REQUIRE(log.checkpoint({10}, bytes("10")));
   REQUIRE(replica.log().restart({500, {400}}));
   CHECK(events->count("records_skipped") == 1);
+  CHECK(events->count("replica_rewritten") >= 1);
   CHECK(checkpoint_text(log) == "none");
 }
 

@@ -99,6 +99,11 @@ Result<void> ReplicaWriter::verify_checkpoint(std::size_t bytes_max) const {
   return cursor ? cursor->scrub(bytes_max) : Result<void>();
 }
 
+void ReplicaWriter::tell_rewritten(std::string_view why) const {
+  core_->events.write(events::replica_rewritten, why, Offset{core_->marks.start.load()},
+                      Offset{core_->marks.end.load()});
+}
+
 // Warns if the log now starts after the records that it had, and no checkpoint includes the others.
 void ReplicaWriter::tell_skipped(Offset committed_before) const {
   const Offset start{core_->marks.start.load()};
@@ -187,6 +192,7 @@ Result<void> ReplicaWriter::truncate(std::uint64_t index) {
     return appender_.change_end([&](bool& begun) { return truncate_after(index, begun); });
   })));
   verify_keys();
+  tell_rewritten("conflict");
   return {};
 }
 
@@ -202,6 +208,7 @@ Result<void> ReplicaWriter::restart(const ReplicaPoint& start) {
     })));
   }
   verify_keys();
+  tell_rewritten("reset");
   tell_skipped(committed_before);
   tell_removed(gone);
   return {};
@@ -413,6 +420,7 @@ Result<void> ReplicaWriter::install_received() {
   receiver_.reset();
   verify_keys();
   chores_.resume_compaction(true);
+  tell_rewritten("image");
   if (received) core_->events.write(events::checkpoint_received, received->offset, received->bytes);
   tell_skipped(committed_before);
   tell_removed(gone);

@@ -92,6 +92,7 @@ class ReplicaWriter final : public ReplicaLog {
   Result<Appender::NewEnd> replace_by_image(std::vector<SegmentMeta>& gone, bool& begun);
   std::vector<SegmentMeta> all_segments(const SegmentList& list) const;
   void tell_removed(const std::vector<SegmentMeta>& gone) const;
+  void tell_rewritten(std::string_view why) const;
   void tell_skipped(Offset committed_before) const;
   Result<void> set_requested_start(std::uint64_t offset);
   Result<void> limit_requested_start(std::uint64_t offset);

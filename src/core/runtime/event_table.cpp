@@ -25,6 +25,7 @@ constexpr EventInfo all_events[] = {
     info(all::records_forgotten),
     info(all::retention_held),
     info(all::suffix_truncated),
+    info(all::replica_rewritten),
     info(all::records_skipped),
     info(all::checkpoint_stored),
     info(all::checkpoint_beyond_end),

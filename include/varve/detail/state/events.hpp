@@ -57,6 +57,9 @@ inline constexpr auto retention_held =
 inline constexpr auto suffix_truncated =
     event("suffix_truncated", LogLevel::info, "truncate_suffix removed the newest records",
           "old_end_offset", "end_offset", "segments");
+inline constexpr auto replica_rewritten =
+    event("replica_rewritten", LogLevel::info, "replication removed or replaced records", "why",
+          "start_offset", "end_offset");
 inline constexpr auto records_skipped =
     event("records_skipped", LogLevel::warn,
           "a replica skipped records that its source had deleted, and received no checkpoint",
