@@ -1,7 +1,7 @@
 # Whole brokers on the simulated operating system. See docs/internals/cluster-simulator.md.
-add_executable(varve_cluster_sim audit.cpp clients.cpp custody.cpp ledger.cpp losses.cpp main.cpp
-                                 node.cpp operations.cpp outages.cpp plan.cpp store.cpp timeline.cpp
-                                 world.cpp)
+add_executable(varve_cluster_sim audit.cpp clients.cpp coverage.cpp custody.cpp floods.cpp ledger.cpp
+                                 losses.cpp main.cpp node.cpp operations.cpp outages.cpp plan.cpp
+                                 store.cpp timeline.cpp world.cpp)
 target_link_libraries(varve_cluster_sim PRIVATE varve_simos varve::cluster varve::tier varve::encrypt
                                                 varve::compress fmt::fmt)
 target_include_directories(varve_cluster_sim PRIVATE "${PROJECT_SOURCE_DIR}/src")

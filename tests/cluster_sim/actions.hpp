@@ -18,5 +18,14 @@ using ActionTable = std::map<std::string_view, Action>;
 ActionTable outage_actions();
 ActionTable operator_actions();
 ActionTable loss_actions();
+ActionTable flood_actions();
+
+inline ActionTable all_actions() {
+  ActionTable all = outage_actions();
+  all.merge(operator_actions());
+  all.merge(loss_actions());
+  all.merge(flood_actions());
+  return all;
+}
 
 }  // namespace varve::cluster_sim

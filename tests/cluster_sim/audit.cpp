@@ -16,11 +16,6 @@ void require_soon(std::string_view rule, const std::function<std::string()>& fin
   if (!await(patience, [&] { return (problem = find_problem()).empty(); })) violate(rule, problem);
 }
 
-void require_success(World& world, const std::string& what,
-                     const std::function<Result<void>(stream::Broker&)>& task) {
-  require_soon(makes_progress, [&] { return world.operate(task) ? "" : what + " fails"; });
-}
-
 // Each attempt closes the replicas without a leader, so it must leave time for elections.
 void recover_if_due(World& world, stream::Broker& broker) {
   if (scheduler().now() < world.forced_recovery_at) return;
@@ -106,11 +101,21 @@ std::string disk_problem(World& world) {
 
 }  // namespace
 
+void require_success(World& world, const std::string& what,
+                     const std::function<Result<void>(stream::Broker&)>& task) {
+  require_soon(makes_progress, [&] { return world.operate(task) ? "" : what + " fails"; });
+}
+
 void check_budgets(World& world) {
   for (const Node& node : world.nodes) {
     if (node.descriptors() > World::descriptors_max)
       violate("budgets hold",
               fmt::format("node {} has {} descriptors", node.host.id, node.descriptors()));
+    std::int64_t used = 0;
+    for (const auto& folder : fs::directory_iterator(node.disk.root()))
+      used += segment_bytes_in(folder);
+    if (world.features.disk_limit && used > static_cast<std::int64_t>(World::disk_bytes_max))
+      violate("budgets hold", fmt::format("node {} has {} bytes of segments", node.host.id, used));
     // Its files are preallocated, and a write-back copies what unopened logs need.
     const std::int64_t journal = segment_bytes_in(node.disk.root() / "_journal");
     if (journal > 12 * static_cast<std::int64_t>(World::journal_bytes))

@@ -17,4 +17,8 @@ void settle(World& world);
 // Also stops the producers, and checks that consumers catch up and disk use levels off.
 void audit_finally(World& world);
 
+// Repeats an operator's task until it succeeds, which it must soon.
+void require_success(World& world, const std::string& what,
+                     const std::function<Result<void>(stream::Broker&)>& task);
+
 }  // namespace varve::cluster_sim

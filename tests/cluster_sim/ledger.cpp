@@ -185,6 +185,7 @@ bool Ledger::may_be_gone(RecordId id) const {
   const Topic& topic = partition.topic;
   const std::int64_t later = partition.end() - record.offset + unknown_offsets_max;
   return record.may_be_deleted ||
+         (record.sent_at < evictable_before_ && !topic.is_compacted && !topic.is_tiered) ||
          (topic.retention_ms >= 0 &&
           scheduler().now() - record.sent_at >= (topic.retention_ms - 2) * 1ms) ||
          (topic.retention_bytes >= 0 && later * offset_bytes_max >= topic.retention_bytes) ||

@@ -55,6 +55,8 @@ class Ledger {
 
   // Operators and faults.
   void allow_deletion(PartitionId in, std::int64_t end);
+  // A full disk may delete the records sent before `time`, unless their topic is exempt.
+  void allow_eviction(Time time) { evictable_before_ = time; }
   // These records may have become unreadable. Returns them.
   std::set<RecordId> excuse(PartitionId in, std::int64_t begin, std::int64_t end);
   // Nothing is known any more of the partition's earlier records.
@@ -99,6 +101,7 @@ class Ledger {
   std::vector<Partition> partitions_;
   std::vector<Fate> writes_;
   std::vector<Record> records_;
+  Time evictable_before_{};
 };
 
 }  // namespace varve::cluster_sim

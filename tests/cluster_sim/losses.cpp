@@ -184,8 +184,8 @@ bool restore(Scene& scene) {
   return true;
 }
 
-// All replicas of one partition go back. That is beyond the fault model, but what the cluster
-// acknowledges afterwards must be safe.
+// All replicas of one partition go back or are lost. That is beyond the fault model, but what the
+// cluster acknowledges afterwards must be safe.
 bool restore_partition(Scene& scene) {
   World& world = scene.world;
   if (!world.copy || world.copy->kind != Copy::Kind::directories) return false;
@@ -197,13 +197,18 @@ bool restore_partition(Scene& scene) {
   for (const Node& node : world.nodes)
     if (copy_of(node).filename() != world.folder_of(node.disk.root(), 0).filename()) return false;
   for (Node& node : world.nodes) node.stop();
+  const int all = world.features.nodes;
+  int copies = scene.node.membership ? pick<int>(scene.random, {0, 1, all, all}) : all;
   for (Node& node : world.nodes) {
-    if (!copy_of(node).empty())
-      copy_tree(copy_of(node), node.disk.root() / copy_of(node).filename());
+    if (copy_of(node).empty()) continue;
+    const fs::path folder = node.disk.root() / copy_of(node).filename();
+    note(Detail::steps, (copies > 0 ? "revert " : "delete ") + folder.string());
+    fs::remove_all(folder);
+    if (copies-- > 0) copy_tree(copy_of(node), folder);
     node.disk.settle(false);
   }
   world.ledger.disregard(0);
-  if (world.features.is_cluster) world.forced_recovery_at = scheduler().now() + 10s;
+  if (scene.node.membership) world.forced_recovery_at = scheduler().now() + 10s;
   settle(world);
   return true;
 }

@@ -10,7 +10,8 @@
 
 #include <fmt/ranges.h>
 
-#include "cluster_sim/world.hpp"
+#include "cluster_sim/actions.hpp"
+#include "cluster_sim/coverage.hpp"
 #include "support/temp_dir.hpp"
 
 namespace varve::cluster_sim {
@@ -26,7 +27,7 @@ constexpr const char* usage = R"(usage: varve_cluster_sim [OPTION..]
   --keep-going    after a failure, print one line and continue
   --twice         run each seed twice, and compare the traces
   --detail N      print the timeline of every run: 1 steps and warnings, 2 all events, 3 stacks
-  --counters      print how often each fault and event occurred
+  --counters      print how often each fault, deletion and event occurred
 )";
 
 struct Arguments {
@@ -162,8 +163,11 @@ int run_seeds(const Arguments& arguments) {
     if (!outcome.rule.empty()) ++failed;
     if (failed != 0 && !arguments.flags.at("--keep-going")) break;
   }
-  if (arguments.flags.at("--counters"))
+  if (arguments.flags.at("--counters")) {
+    for (const auto& action : all_actions()) total.counters[fmt::format("step.{}", action.first)];
+    for (const char* const name : deletion_names) total.counters[fmt::format("deletion.{}", name)];
     for (const auto& [name, value] : total.counters) fmt::print("{:10} {}\n", value, name);
+  }
   rusage used{};
   ::getrusage(RUSAGE_CHILDREN, &used);
   const auto cpu_ms = (used.ru_utime.tv_sec + used.ru_stime.tv_sec) * 1000 +
@@ -178,6 +182,8 @@ int run_seeds(const Arguments& arguments) {
 
 int main(int count, char** words) {
   using namespace varve::cluster_sim;
+  if (count == 2 && std::string_view(words[1]) == "--help")
+    return std::fputs(usage, stdout) < 0 ? 1 : 0;
   try {
     if (const auto arguments = parse_arguments({words + 1, words + count}))
       return run_seeds(*arguments);

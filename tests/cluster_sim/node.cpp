@@ -2,13 +2,15 @@
 
 #include <variant>
 
+#include "cluster_sim/coverage.hpp"
+
 namespace varve::cluster_sim {
 namespace {
 
 class TimelineLogger final : public Logger {
  public:
   void log(const LogEvent& event) override {
-    count(fmt::format("event.{}", event.name));
+    count_event(event);
     const Detail detail = event.level >= LogLevel::warn ? Detail::steps : Detail::events;
     const bool is_violation = event.name == "invariant_violated";
     if (!shows(detail) && !is_violation) return;
@@ -26,6 +28,7 @@ class TimelineLogger final : public Logger {
 Node::Node(int number, const std::filesystem::path& directory)
     : disk(directory), host{.id = number, .disk = &disk} {
   options.logger = std::make_shared<TimelineLogger>();
+  disk.on_new_directory = count_directory;
 }
 
 void Node::start() {

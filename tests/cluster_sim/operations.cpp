@@ -4,6 +4,7 @@
 #include <fmt/ranges.h>
 
 #include "cluster_sim/actions.hpp"
+#include "cluster_sim/coverage.hpp"
 #include "stream/api/service.hpp"
 #include "varve/cluster/admin.hpp"
 #include "varve/detail/base/try.hpp"
@@ -72,7 +73,8 @@ bool replace_topic(Scene& scene) {
   const int replicas = std::min(3, scene.world.features.nodes);
   const Topic topic{"scratch", 1, replicas, replicas / 2 + 1, false, scene.world.features.store};
   return scene.world.operate([&](stream::Broker& broker) -> Result<void> {
-    (void)broker.remove_topic(topic.name);
+    if (broker.remove_topic(topic.name) && !scene.node.membership)
+      count_deletion(Deletion::folder_of_topic);
     VARVE_TRY(broker.create_topic(topic.name, options_of(topic)));
     VARVE_TRY_ASSIGN(auto producer, broker.producer());
     const std::string value(4000, 's');
@@ -84,6 +86,21 @@ bool replace_topic(Scene& scene) {
     }
     return {};
   });
+}
+
+// A single broker becomes a cluster of one.
+bool import_broker(Scene& scene) {
+  Node& node = scene.node;
+  if (node.membership) return false;
+  node.stop();
+  node.membership = {.listen = address_of_node(1), .peers = {address_of_node(1)}};
+  const auto imported =
+      cluster::import_encrypted_broker(node.disk.root(), *node.membership, node.options.cipher);
+  if (!imported) violate("a broker can be imported", imported.error().message());
+  node.disk.settle(false);
+  scene.world.copy.reset();
+  count_deletion(Deletion::imported_folder);
+  return true;
 }
 
 bool prune(Scene& scene) {
@@ -108,6 +125,7 @@ ActionTable operator_actions() {
           {"delete_records", delete_records},
           {"alter_tiering", alter_tiering},
           {"replace_topic", replace_topic},
+          {"import", import_broker},
           {"prune", prune}};
 }
 

@@ -38,9 +38,11 @@ class Planner {
     drawn.encryption = !archive_ && chance(3);
     drawn.compression = !archive_ && chance(5);
     drawn.store = archive_ || chance();
-    drawn.transactions = chance(archive_ ? 4 : 2);
-    drawn.consumer_group = !archive_ && chance();
-    drawn.share_group = !archive_ && chance(3);
+    drawn.transactions = !loses_partitions_ && chance(archive_ ? 4 : 2);
+    drawn.consumer_group = !loses_partitions_ && !archive_ && chance();
+    drawn.share_group = !loses_partitions_ && !archive_ && chance(3);
+    drawn.disk_limit = !archive_ && chance(8);
+    drawn.evicts = drawn.disk_limit && chance();
     drawn.self_healing = chance(3);
     drawn.sync_latency = pick<Time>(random_, {200us, 2ms, 10ms});
     drawn.link_latency = pick<Time>(random_, {100us, 1ms, 8ms});
@@ -80,6 +82,12 @@ class Planner {
 
   void episode() {
     if (archive_) return chance() ? lost_objects() : restore();
+    if (loses_partitions_ && chance()) return lost_partition();
+    if (features_.disk_limit && chance(3)) return add("flood", any_node());
+    if (!features_.is_cluster && chance(6)) {
+      add("import", 1, 0s);
+      return add("settle", 1, 0s);
+    }
     switch (random_.below(10)) {
       case 0:
       case 1:
@@ -92,7 +100,7 @@ class Planner {
         add_one_of({"kill_all", "cut_all_power"}, 1);
         return add("heal_all", 1);
       case 6:
-        return forced_recovery();
+        return features_.nodes == 5 ? add("lose_majority", 1) : outage(2);
       default:
         return outage(2);
     }
@@ -115,6 +123,7 @@ class Planner {
 
   void meanwhile(int depth) {
     Actions changes{"delete_records", "replace_topic"};
+    if (chance(3)) changes.emplace_back("flood_offsets");
     if (features_.nodes > 1)
       changes.insert(changes.end(), {"move", "move", "move_away", "rebalance"});
     if (features_.store) changes.emplace_back("alter_tiering");
@@ -137,10 +146,7 @@ class Planner {
     add("settle", node, 0s);
   }
 
-  void forced_recovery() {
-    if (features_.nodes == 5) return add("lose_majority", 1);
-    if (features_.transactions || features_.consumer_group || features_.share_group)
-      return outage(2);
+  void lost_partition() {
     add("copy_directories", 1, 0s);
     add("heal_all", 1, 20s);
     if (!chance(4)) add("delete_records", 1);
@@ -184,6 +190,8 @@ class Planner {
   Random random_;
   const Switches& switches_;
   const bool archive_ = switches_.contains("archive");
+  // Such a loss tears transactions and rewinds groups, so these seeds have neither.
+  const bool loses_partitions_ = !archive_ && chance(5);
   Plan plan_;
   Features& features_ = plan_.features;
 };
@@ -207,6 +215,7 @@ std::string Features::describe() const {
   add(consumer_group, "consumer group");
   add(share_group, "share group");
   add(self_healing, "self-healing");
+  add(disk_limit, evicts ? "disk limit that deletes" : "disk limit");
   for (const Topic& topic : topics) {
     text += fmt::format("; {}: {} partitions, RF {}, W {}", topic.name, topic.partitions,
                         topic.replicas, topic.write_quorum);

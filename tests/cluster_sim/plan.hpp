@@ -41,6 +41,8 @@ struct Features {
   bool consumer_group = false;
   bool share_group = false;
   bool self_healing = false;
+  bool disk_limit = false;
+  bool evicts = false;
   bool archive_faults = false;
   Time sync_latency{};
   Time link_latency{};

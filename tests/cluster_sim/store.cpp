@@ -1,5 +1,7 @@
 #include "cluster_sim/store.hpp"
 
+#include "cluster_sim/coverage.hpp"
+
 namespace varve::cluster_sim {
 namespace {
 
@@ -62,7 +64,12 @@ Result<std::vector<tier::ObjectInfo>> Store::list(std::string_view prefix,
 
 Result<void> Store::remove(std::string_view key, const std::stop_token& stop) {
   note(Detail::events, fmt::format("remove {}", key));
-  if (key.ends_with(".segment")) count(calling_host() == 0 ? "store.pruned" : "store.deleted");
+  if (key.ends_with(".segment")) {
+    const bool is_scratch = key.starts_with("partitions/scratch-");
+    count_deletion(calling_host() == 0 ? Deletion::pruned_object
+                   : is_scratch        ? Deletion::object_of_topic
+                                       : Deletion::expired_object);
+  }
   return request([this, name = std::string(key)] { erase(name); }, stop);
 }
 

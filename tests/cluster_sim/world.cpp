@@ -11,8 +11,7 @@ namespace varve::cluster_sim {
 World::World(const Plan& plan, fs::path directory)
     : features(plan.features), root(std::move(directory)), topics(features.topics), ledger(topics) {
   std::vector<std::string> peers;
-  for (int number = 1; number <= features.nodes; ++number)
-    peers.push_back(fmt::format("127.0.0.1:{}", 7400 + number));
+  for (int number = 1; number <= features.nodes; ++number) peers.push_back(address_of_node(number));
   const encrypt::Key keys[] = {{1, {std::byte{1}}}};
   for (const std::string& address : peers) {
     const int number = static_cast<int>(nodes.size()) + 1;
@@ -25,6 +24,10 @@ World::World(const Plan& plan, fs::path directory)
     options.memory_bytes = 256u << 20;
     options.descriptors_max = descriptors_max;
     options.disk.reserve_bytes = 4u << 20;
+    if (features.disk_limit)
+      options.disk = {disk_bytes_max,
+                      features.evicts ? stream::WhenFull::delete_oldest : stream::WhenFull::refuse,
+                      disk_bytes_max / 2};
     options.journal_bytes = features.journal ? journal_bytes : 0;
     if (features.encryption) options.cipher = encrypt::make_cipher(keys, 1).value();
     if (features.store) options.tier = {.store = store, .download_threads = 2};
@@ -113,9 +116,7 @@ void run(const Plan& plan, const fs::path& directory) {
   }
   await_health(world);
   world.clients_write = true;
-  ActionTable actions = outage_actions();
-  actions.merge(operator_actions());
-  actions.merge(loss_actions());
+  const ActionTable actions = all_actions();
   for (const Step& step : plan.steps) {
     note(Detail::steps, fmt::format("step {}: {} n{}", step.number, step.action, step.node));
     Scene scene{world, world.node(step.node), Random(step.seed)};

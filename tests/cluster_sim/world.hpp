@@ -23,6 +23,7 @@ struct Copy {
 struct World {
   static constexpr std::uint64_t journal_bytes = 256u << 10;
   static constexpr std::uint32_t descriptors_max = 1024;
+  static constexpr std::uint64_t disk_bytes_max = 32u << 20;  // with Features::disk_limit
 
   World(const Plan& plan, fs::path directory);
 
@@ -56,6 +57,9 @@ struct World {
   std::set<RecordId> endangered;  // see custody.hpp
 };
 
+inline std::string address_of_node(int number) {
+  return fmt::format("127.0.0.1:{}", 7400 + number);
+}
 stream::TopicOptions options_of(const Topic& topic);
 
 // Ends the process with the outcome.

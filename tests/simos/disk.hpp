@@ -38,6 +38,7 @@ class Disk {
   bool is_full = false;
   bool has_failed = false;
   bool hangs = false;
+  std::function<void(std::string_view path)> on_new_directory{};
 
  private:
   struct Inode;

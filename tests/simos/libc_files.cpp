@@ -147,6 +147,8 @@ int mkdir(const char* path, mode_t mode) noexcept {
   if (own_disk() != nullptr && ::access(path, F_OK) != 0 && !admits(true)) return -1;
   const int result = VARVE_REAL(mkdir)(path, mode);
   if (result == 0) note_created(AT_FDCWD, path);
+  if (result == 0 && own_disk() != nullptr && own_disk()->on_new_directory)
+    own_disk()->on_new_directory(path);
   return result;
 }
 
