@@ -1,10 +1,11 @@
 # What varve is to a project that uses it: installed and found by CMake or pkg-config, or embedded.
 # Each test configures, builds and runs a small project outside this build, from examples/hello.cpp.
+# Those with the label `integration` run in ./dev integration consumer.
 
 set(prefix "${CMAKE_CURRENT_BINARY_DIR}/prefix")
 
 function(varve_consumer_test name)
-  cmake_parse_arguments(PARSE_ARGV 1 arg "INSTALLED;LONG" "SOURCE;RUN;REFUSED" "SETTINGS")
+  cmake_parse_arguments(PARSE_ARGV 1 arg "INSTALLED;QUICK" "SOURCE;RUN;REFUSED" "SETTINGS")
   set(test "consumer: ${name}")
   string(MAKE_C_IDENTIFIER "${name}" folder)
   add_test(
@@ -23,8 +24,8 @@ function(varve_consumer_test name)
       "-DBUILD_SHARED_LIBS=${BUILD_SHARED_LIBS}" #
       ${arg_SETTINGS})
   set_tests_properties("${test}" PROPERTIES LABELS consumer TIMEOUT 600)
-  if(arg_LONG)
-    set_property(TEST "${test}" APPEND PROPERTY LABELS long)
+  if(NOT arg_QUICK)
+    set_property(TEST "${test}" APPEND PROPERTY LABELS integration)
   endif()
   if(arg_INSTALLED)
     set_tests_properties("${test}" PROPERTIES FIXTURES_REQUIRED installed)
@@ -41,7 +42,7 @@ if(TARGET varve_cli)
   set_tests_properties("consumer: the installed command starts" PROPERTIES LABELS consumer FIXTURES_REQUIRED installed)
 endif()
 
-varve_consumer_test("find_package" INSTALLED SOURCE "${CMAKE_CURRENT_SOURCE_DIR}/find_package" RUN hello)
+varve_consumer_test("find_package" INSTALLED QUICK SOURCE "${CMAKE_CURRENT_SOURCE_DIR}/find_package" RUN hello)
 varve_consumer_test(
   "an absent component is refused" INSTALLED
   SOURCE "${CMAKE_CURRENT_SOURCE_DIR}/find_package"
@@ -97,12 +98,12 @@ foreach(module IN LISTS varve_modules)
   endif()
 endforeach()
 list(JOIN modules "," modules)
-varve_consumer_test("every module brings its dependencies" INSTALLED LONG RUN hello
+varve_consumer_test("every module brings its dependencies" INSTALLED RUN hello
                     SOURCE "${CMAKE_CURRENT_SOURCE_DIR}/modules" SETTINGS "-DMODULES=${modules}")
-varve_consumer_test("the examples alone" INSTALLED LONG SOURCE "${PROJECT_SOURCE_DIR}/examples" RUN hello)
+varve_consumer_test("the examples alone" INSTALLED SOURCE "${PROJECT_SOURCE_DIR}/examples" RUN hello)
 varve_consumer_test("a host's own dependencies are taken" SOURCE "${CMAKE_CURRENT_SOURCE_DIR}/own_targets")
 # Each file by itself, as hosts build it, which nothing else does here; once is enough.
-varve_consumer_test("add_subdirectory" LONG SOURCE "${CMAKE_CURRENT_SOURCE_DIR}/add_subdirectory" RUN hello
+varve_consumer_test("add_subdirectory" SOURCE "${CMAKE_CURRENT_SOURCE_DIR}/add_subdirectory" RUN hello
                     SETTINGS "-DCMAKE_UNITY_BUILD=${BUILD_SHARED_LIBS}")
 
 function(varve_script_test name script)
@@ -110,7 +111,7 @@ function(varve_script_test name script)
            COMMAND ${CMAKE_COMMAND} -D "source=${PROJECT_SOURCE_DIR}"
                    -D "binary=${CMAKE_CURRENT_BINARY_DIR}/${script}" -D "generator=${CMAKE_GENERATOR}"
                    -D "compiler=${CMAKE_CXX_COMPILER}" -P "${CMAKE_CURRENT_SOURCE_DIR}/${script}.cmake")
-  set_tests_properties("consumer: ${name}" PROPERTIES LABELS consumer)
+  set_tests_properties("consumer: ${name}" PROPERTIES LABELS "consumer;integration")
 endfunction()
 varve_script_test("a later version satisfies a request for 0.1" later_version)
 if(TARGET varve_auth)
@@ -126,5 +127,5 @@ if(VARVE_PKG_CONFIG)
   add_test(NAME "consumer: pkg-config"
            COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/pkg_config/build_and_run.sh" "${CMAKE_CXX_COMPILER}"
                    "${prefix}" "${CMAKE_CURRENT_BINARY_DIR}/pkg_config")
-  set_tests_properties("consumer: pkg-config" PROPERTIES LABELS consumer FIXTURES_REQUIRED installed)
+  set_tests_properties("consumer: pkg-config" PROPERTIES LABELS "consumer;integration" FIXTURES_REQUIRED installed)
 endif()

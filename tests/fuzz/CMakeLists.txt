@@ -81,6 +81,11 @@ foreach(source IN LISTS sources)
     list(APPEND replay -runs=0)
   else()
     target_sources(${target} PRIVATE replay_main.cpp)
+    target_compile_options(${target} PRIVATE ${compiled_fast})
+    if(VARVE_TEST_PCH)
+      target_link_libraries(${target} PRIVATE fmt::fmt) # for the same definitions
+      target_precompile_headers(${target} REUSE_FROM varve_test_pch)
+    endif()
   endif()
   add_test(NAME "fuzz: ${name}: all of its corpus" COMMAND ${replay})
   set_tests_properties("fuzz: ${name}: all of its corpus"
