@@ -5,7 +5,7 @@
 fuzz_one() {
   local target=$1 seconds=$2 max_len=4096 status=0 count rate coverage crash
   [[ $target != segment ]] || max_len=8192
-  local program=build/fuzz/tests/fuzz/varve_${target}_fuzz
+  local program=build/$preset/tests/fuzz/varve_${target}_fuzz
   local found=build/fuzz/corpus/$target crashes=build/fuzz/crashes/$target log=build/fuzz/$target.log
   mkdir -p "$found" "$crashes"
   "$program" --seeds "$found"
@@ -33,13 +33,17 @@ fuzz_one() {
 }
 
 fuzz() {
-  local seconds=300 targets=() target
+  local seconds=300 preset=fuzz targets=() target
   while (($#)); do
     case $1 in
       --seconds)
         [[ ${2:-} =~ ^[1-9][0-9]*$ ]] || die "--seconds needs a positive number"
         seconds=$2
         shift 2
+        ;;
+      --quick)
+        preset=fuzz-quick
+        shift
         ;;
       *)
         [[ -f tests/fuzz/$1_fuzz.cpp ]] || die "there is no fuzz target '$1'"
@@ -54,7 +58,7 @@ fuzz() {
     targets=("${targets[@]%_fuzz.cpp}")
   fi
   local programs=("${targets[@]/#/varve_}")
-  build fuzz "${programs[@]/%/_fuzz}"
+  build "$preset" "${programs[@]/%/_fuzz}"
   local share=$((seconds / ${#targets[@]})) executions=0 crashes_all=0
   ((share > 0)) || share=1
   say "fuzzing each target for $share s; new inputs go to build/fuzz/corpus"

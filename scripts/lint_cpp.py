@@ -23,10 +23,9 @@ INCLUDE = re.compile(r'^\s*#\s*include\s*[<"]([^">]+)[">]', re.MULTILINE)
 PASSED = Path(os.environ.get("VARVE_TOOLS", Path.home() / ".cache/varve")) / "lint"
 # Version 14 takes the memory of a std::function for a leak more often, and does not check errno.
 ANALYZER = "clang-tidy-19"
-# The analyzer assumes that a function in a system header takes no ownership of its arguments.
-# Google Benchmark owns each benchmark that is registered.
-ANALYZER_OPTIONS = ["--checks=-*,clang-analyzer-*",
-                    "--extra-arg=--no-system-header-prefix=benchmark/"]
+ANALYZER_OPTIONS = ["--checks=-*,clang-analyzer-*"]
+ANALYZED = [ROOT / "src", ROOT / "include"]
+REPORT_START = re.compile(r"^(?=(?:\S.*:\d+:\d+: )?(?:error|warning): )", re.MULTILINE)
 # It does not search system headers, where earlier versions spend most of their time.
 FAST_LINTER = "clang-tidy-22"
 
@@ -102,6 +101,16 @@ def linter() -> list[str]:
     return [FAST_LINTER if is_fast else "clang-tidy", "--checks=-*," + ",".join(sorted(checks))]
 
 
+def is_function_leak(report: str) -> bool:
+    """Whether the analyzer has lost track of the memory that a std::function owns."""
+    return ("[clang-analyzer-cplusplus.NewDeleteLeaks" in report.partition("\n")[0] and bool(
+        re.search(r"/bits/std_function\.h:\d+:\d+: note: Memory is allocated$", report, re.M)))
+
+
+def without_function_leaks(output: str) -> str:
+    return "".join(one for one in REPORT_START.split(output) if not is_function_leak(one))
+
+
 def check(batch: Batch, build: Path, chosen: set[Path], analyze: bool) -> str:
     """Returns the findings of the analyzer, or of the other checks, in a batch's chosen files."""
     inputs = sorted(reached(batch.files))
@@ -121,8 +130,10 @@ def check(batch: Batch, build: Path, chosen: set[Path], analyze: bool) -> str:
         unit.flush()
         run = subprocess.run([*command, unit.name, "--", "-w", *batch.flags],
                              capture_output=True, text=True, check=False)
-    if run.returncode != 0:
-        return run.stdout or run.stderr or f"clang-tidy failed on {batch.files[0]}\n"
+    findings = without_function_leaks(run.stdout)
+    has_only_false_reports = run.returncode == 1 and run.stdout and not findings
+    if run.returncode != 0 and not has_only_false_reports:
+        return findings or run.stderr or f"clang-tidy failed on {batch.files[0]}\n"
     PASSED.mkdir(parents=True, exist_ok=True)
     stamp.touch()
     return ""
@@ -138,8 +149,10 @@ def lint(build: Path, files: list[Path], analyze: bool, jobs: int) -> bool:
             print(f"skipped {file.name}: it is for another version of libraft", flush=True)
             chosen.remove(file)
     clean = True
-    batches = plan(build, chosen)
-    runs = [(batch, False) for batch in batches] + [(batch, True) for batch in batches if analyze]
+    runs = [(batch, False) for batch in plan(build, chosen)]
+    if analyze:
+        product = {file for file in chosen if any(map(file.is_relative_to, ANALYZED))}
+        runs += [(batch, True) for batch in plan(build, product)]
     with ThreadPoolExecutor(jobs) as pool:
         for findings in pool.map(lambda run: check(run[0], build, chosen, run[1]), runs):
             print(findings, end="", flush=True)

@@ -22,6 +22,12 @@ class Overlays:
                 files = Path(entry["file"]).read_text().split('"')[1::2]
             self.commands.update({Path(file): shlex.split(entry["command"]) for file in files})
 
+    @classmethod
+    def of_preset(cls, sources: Path, preset: str, programs: set[str]) -> "Overlays":
+        """Builds the programs in the preset's usual directory, which overlays never change."""
+        subprocess.run(["./dev", "build", preset, *sorted(programs)], cwd=sources, check=True)
+        return cls(sources, sources / "build" / preset)
+
     def compiler_for(self, file: Path) -> list[str]:
         """The compiler and flags of `file`, or for a header those of a source in its module."""
         module = self.sources / "src" / (file.parts[1] if file.parts[0] == "src" else "core")
@@ -37,12 +43,12 @@ class Overlays:
                                check=True, capture_output=True, text=True).stdout
         return shlex.split(next(step for step in steps.split("&&") if " -o " in step))
 
-    def compile(self, file: Path, text: str, scratch: Path) -> bool:
+    def compile(self, file: Path, text: str, scratch: Path, level: str = "-O0") -> bool:
         """Compiles `text` in the place of `file`. Returns whether that worked."""
         changed = scratch / file.name
         changed.write_text(text)
         keep = ["-fkeep-inline-functions"] if file.suffix == ".hpp" else []
-        command = [*self.compiler_for(file), *keep, "-w", "-ffunction-sections", "-iquote",
+        command = [*self.compiler_for(file), *keep, level, "-w", "-ffunction-sections", "-iquote",
                    str(self.sources / file.parent), "-xc++", "-c", str(changed), "-o", "overlay.o"]
         return subprocess.run(command, cwd=scratch, capture_output=True).returncode == 0
 

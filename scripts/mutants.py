@@ -6,6 +6,7 @@ The bugs, and the tests that should find them, are in tests/mutants/*.toml.
 
 import argparse
 import os
+import random
 import shutil
 import subprocess
 import sys
@@ -15,6 +16,7 @@ import tomllib
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+import mutant_seeds
 from mutant_overlay import Overlays
 from mutant_tests import first_failure, passes, program_of
 
@@ -28,6 +30,7 @@ CONFIGURE = """cmake --preset dev -DVARVE_WERROR=OFF -DVARVE_BUILD_EXAMPLES=OFF 
 NO_INLINING = "-DCMAKE_CXX_FLAGS_RELWITHDEBINFO=-Og -fno-inline"
 COMMAND = BUILD / "src/cli/varve"
 UNCHANGED = COPY / "build/unchanged"  # the test programs without a mutant
+UNOPTIMIZED = tuple(f"src/{name}/" for name in "tier stream cluster auth telemetry gateway kafka grpc http".split())
 
 
 class Unusable(Exception):
@@ -66,7 +69,7 @@ def build(targets):
 
 
 def build_unchanged(programs):
-    made = build(programs | {"varve_cli"})
+    made = build(programs)
     if made.returncode != 0:
         raise Unusable(f"the sources do not build:\n{made.stdout[-4000:]}{made.stderr[-2000:]}")
     for program in programs:
@@ -75,13 +78,13 @@ def build_unchanged(programs):
 
 
 def mutated_text(mutant):
-    original = (COPY / mutant["file"]).read_text()
+    original = (ROOT / mutant["file"]).read_text()
     if original.count(mutant["find"]) != 1:
         raise Unusable(f"its text occurs {original.count(mutant['find'])} times in {mutant['file']}")
     return original.replace(mutant["find"], mutant["replace"])
 
 
-def find_failure(mutant, make_program, restore=lambda: None):
+def find_failure(mutant, make_program, restore=lambda: None, unchanged=UNCHANGED):
     """The test case or seed that fails only with the mutant, or None."""
     for test in mutant["tests"]:
         program = make_program(program_of(test))
@@ -89,7 +92,7 @@ def find_failure(mutant, make_program, restore=lambda: None):
         if not failure:
             continue
         restore()
-        if not passes(UNCHANGED / program_of(test), failure):
+        if not passes(unchanged / program_of(test), failure):
             raise Unusable(f"'{' '.join(failure)}' of {test} fails without any mutant")
         return f"{test.split(':')[0]} '{' '.join(failure)}'"
     return None
@@ -98,10 +101,15 @@ def find_failure(mutant, make_program, restore=lambda: None):
 def try_overlay(mutant, overlays):
     if mutant.get("rebuild"):
         return None
-    with tempfile.TemporaryDirectory(dir=COPY / "build") as scratch:
+    with tempfile.TemporaryDirectory(dir=ROOT / "build") as scratch:
         if not overlays.compile(Path(mutant["file"]), mutated_text(mutant), Path(scratch)):
             return None
-        return find_failure(mutant, lambda program: overlays.link(program, Path(scratch)))
+        return find_failure(mutant, lambda program: overlays.link(program, Path(scratch)),
+                            unchanged=overlays.build)
+
+
+def command_time():
+    return COMMAND.exists() and COMMAND.stat().st_mtime
 
 
 def try_rebuild(mutant):
@@ -113,11 +121,11 @@ def try_rebuild(mutant):
 
     def restore():
         file.write_text(original)
-        if COMMAND.stat().st_mtime != built:  # the unchanged tests run it too
+        if command_time() != built:  # the unchanged tests run it too
             rebuild("varve_cli")
 
     file = COPY / mutant["file"]
-    original, built = file.read_text(), COMMAND.stat().st_mtime
+    original, built = file.read_text(), command_time()
     try:
         file.write_text(mutated_text(mutant))
         return find_failure(mutant, rebuild, restore)
@@ -136,29 +144,87 @@ def is_found(mutant, attempt, otherwise):
     return found_by is not None
 
 
+def changed_files(since):
+    listed = subprocess.run(["git", "diff", "--name-only", since, "--"], cwd=ROOT, capture_output=True, text=True)
+    if listed.returncode != 0:
+        raise Unusable(f"--since needs a commit: {listed.stderr.strip()}")
+    return set(listed.stdout.splitlines())
+
+
+def programs_of(mutants):
+    return {program_of(test) for one in mutants for test in one["tests"]}
+
+
+def prepare_copy(mutants):
+    refresh_copy()
+    subprocess.run([*CONFIGURE, NO_INLINING], cwd=COPY, check=True, stdout=subprocess.DEVNULL)
+    build_unchanged(programs_of(mutants))
+    return Overlays(COPY, BUILD)
+
+
+class Trials:
+    """Tries mutants. Once they have taken `seconds`, it begins no more."""
+
+    def __init__(self, seconds):
+        self.seconds_left = seconds
+        self.red = 0
+
+    def run(self, mutants, attempt, otherwise, jobs):
+        """Returns those that were tried and not found."""
+        deadline = time.monotonic() + self.seconds_left
+        with ThreadPoolExecutor(jobs) as pool:
+            found = list(pool.map(
+                lambda one: is_found(one, attempt, otherwise) if time.monotonic() < deadline else None, mutants))
+        self.seconds_left = deadline - time.monotonic()
+        self.red += found.count(True)
+        return [one for one, verdict in zip(mutants, found) if verdict is False]
+
+    def run_overlays(self, mutants, prepare):
+        if not mutants or self.seconds_left <= 0:
+            return []
+        overlays = prepare(mutants)
+        jobs = os.cpu_count() + 2  # many tests wait
+        return self.run(mutants, lambda one: try_overlay(one, overlays), "left for a rebuild", jobs)
+
+
+def run_tests(mutants, seconds):
+    """Tries the cheapest first: the preset dev does not inline above Raft, so those need no copy."""
+    begin, trials = time.monotonic(), Trials(seconds)
+    cheap = [one for one in mutants if one["file"].startswith(UNOPTIMIZED)]
+    left = trials.run_overlays(cheap, lambda some: Overlays.of_preset(ROOT, "dev", programs_of(some)))
+    left += trials.run_overlays([one for one in mutants if one not in cheap], prepare_copy)
+    if left and trials.seconds_left > 0:
+        prepare_copy(left)
+    green = trials.run(left, try_rebuild, "GREEN, nothing found it", 1)
+    print(f"{trials.red} of {len(mutants)} mutants went red, in {time.monotonic() - begin:.0f} s")
+    if undecided := len(mutants) - trials.red - len(green):
+        print(f"the time did not suffice for {undecided}")
+    return not green
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--only", metavar="TEXT", nargs="+", help="the mutants whose name contains a TEXT")
+    parser.add_argument("--since", metavar="COMMIT", help="the mutants of the files that differ from COMMIT")
+    parser.add_argument("--seconds", type=int, help="begin no mutant after so long; with --simulated, for each")
+    parser.add_argument("--simulated", metavar="SEED", type=int,
+                        help="use only the cluster simulator, from this seed on, on the mutants with `switches`")
     options = parser.parse_args()
     mutants = [one for path in LISTS for one in tomllib.loads(path.read_text())["mutant"]]
     mutants = [one for one in mutants if not options.only or any(t in one["name"] for t in options.only)]
+    mutants = [one for one in mutants if options.simulated is None or "switches" in one]
     if not mutants:
         raise Unusable("there is no such mutant")
-
-    begin = time.monotonic()
-    refresh_copy()
-    subprocess.run([*CONFIGURE, NO_INLINING], cwd=COPY, check=True, stdout=subprocess.DEVNULL)
-    build_unchanged({program_of(test) for one in mutants for test in one["tests"]})
-    overlays = Overlays(COPY, BUILD)
-
-    def is_found_quickly(mutant):
-        return is_found(mutant, lambda one: try_overlay(one, overlays), "left for a rebuild")
-
-    with ThreadPoolExecutor(os.cpu_count() + 2) as pool:  # many tests wait
-        left = [one for one, found in zip(mutants, pool.map(is_found_quickly, mutants)) if not found]
-    red = len(mutants) - sum(not is_found(one, try_rebuild, "GREEN, nothing found it") for one in left)
-    print(f"{red} of {len(mutants)} mutants went red, in {time.monotonic() - begin:.0f} s")
-    return 0 if red == len(mutants) else 1
+    if options.since:
+        changed = changed_files(options.since)
+        mutants = [one for one in mutants if one["file"] in changed]
+    if options.simulated is not None:
+        planted = [mutant_seeds.Mutant(one["name"], Path(one["file"]), mutated_text(one), one["switches"])
+                   for one in mutants]
+        return 0 if mutant_seeds.finds_all(ROOT, planted, options.simulated, options.seconds or 900) else 1
+    if options.seconds:
+        random.shuffle(mutants)
+    return 0 if run_tests(mutants, options.seconds or float("inf")) else 1
 
 
 if __name__ == "__main__":

@@ -2,9 +2,9 @@
 # The stages of ./dev ci, ./dev soak and ./dev integration. Sourced by ./dev.
 # docs/internals/testing.md says which check belongs to which tier.
 
-ci_stages=(test format lint)
+ci_stages=(test asan-core format lint)
 ci_named_stages=(asan tsan) # with them, a run from cold would take two cores well over an hour
-soak_stages=(long asan tsan clang noexcept shared analyze sim crash fuzz mutants unattended)
+soak_stages=(long asan tsan clang noexcept shared analyze sim cluster-sim crash fuzz mutants unattended)
 
 passed=0
 failed=0
@@ -41,6 +41,7 @@ ci_stage() {
     test) step ./dev test ;;
     format) step ./dev format --check ;;
     lint) await_ahead && step ./dev lint ;;
+    asan-core) step ./dev check asan-core ;;
     asan | tsan) step ./dev check "$1-quick" ;;
   esac
 }
@@ -51,6 +52,7 @@ soak_stage() {
     asan | tsan | clang | noexcept | shared) step ./dev check "$1" ;;
     analyze) step ./dev lint --analyze ;;
     sim) step ./dev sim --seed "$(date +%y%m%d)0000" --seeds 10000 ;;
+    cluster-sim) step ./dev sim cluster --seed "$(date +%y%m%d)0000" --seconds 1800 ;;
     crash) step ./dev crash --seed "$(date +%y%m%d)" --seconds 600 ;;
     fuzz) step ./dev fuzz --seconds 900 ;;
     mutants) step ./dev mutants ;;
@@ -98,7 +100,9 @@ ci() {
   run_tier ci "${ci_stages[*]} ${ci_named_stages[*]}" "$@"
 }
 
-soak() { run_tier soak "${soak_stages[*]}" "$@"; }
+soak() {
+  if [[ ${1:-} == -* ]]; then timed_soak "$@"; else run_tier soak "${soak_stages[*]}" "$@"; fi
+}
 
 integration() {
   local suites=(tests/integration/*/run)

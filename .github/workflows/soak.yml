@@ -9,9 +9,15 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stage: [long, asan, tsan, clang, noexcept, shared, analyze, sim, crash, fuzz, mutants]
+        stage: [long, asan, tsan, clang, noexcept, shared, analyze, sim, cluster-sim, crash, fuzz, mutants]
     uses: ./.github/workflows/stage.yml
     with:
       tier: soak
       stage: ${{ matrix.stage }}
       minutes: 360
+  consumer:
+    uses: ./.github/workflows/stage.yml
+    with:
+      tier: integration
+      stage: consumer
+      minutes: 90
