@@ -1,15 +1,14 @@
 """Shows that the cluster simulator finds mutants with random seeds alone."""
 
 import os
-import re
 import subprocess
 import tempfile
+import time
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 
 from mutant_overlay import Overlays
-from mutant_tests import passes
 
 PROGRAM = "tests/cluster_sim/varve_cluster_sim"
 
@@ -22,22 +21,34 @@ class Mutant:
     switches: list[str]
 
 
+def run_seed(program: Path, mutant: Mutant, seed: int, schedule: int) -> str:
+    """Returns why the seed fails, or nothing."""
+    switches = ["--with", ",".join(mutant.switches)] if mutant.switches else []
+    command = [str(program), "--seed", str(seed), "--schedule", str(schedule), "--keep-going"]
+    run = subprocess.run([*command, *switches], capture_output=True, text=True, errors="replace")
+    return (run.stdout.partition(". Repeat")[0] or run.stderr) if run.returncode != 0 else ""
+
+
+def is_cause(program: Path, unchanged: Path, mutant: Mutant, seed: int) -> bool:
+    """A mutant also changes the order of threads, which alone can expose another fault."""
+    return (any(run_seed(program, mutant, seed, schedule) for schedule in (1, 2))
+            and not any(run_seed(unchanged, mutant, seed, schedule) for schedule in (0, 1, 2)))
+
+
 def search(mutant: Mutant, overlays: Overlays, first_seed: int, seconds: int) -> tuple[bool, str]:
     """Returns whether a seed fails only with the mutant, and a line that says so."""
-    switches = ["--with", ",".join(mutant.switches)] if mutant.switches else []
     with tempfile.TemporaryDirectory(dir=overlays.build) as scratch:
         program = (overlays.compile(mutant.file, mutant.text, Path(scratch), "-O1")
                    and overlays.link(PROGRAM, Path(scratch)))
         if not isinstance(program, Path):
             return False, "UNUSABLE: it does not build"
-        command = [str(program), "--seed", str(first_seed), "--seconds", str(seconds), *switches]
-        output = subprocess.run(command, capture_output=True, text=True, errors="replace").stdout
-    failure = re.search(r"^seed (\d+): (.*)\. Repeat", output, re.MULTILINE)
-    if not failure:
-        return False, f"GREEN, {output.strip()}"
-    if not passes(overlays.build / PROGRAM, ("--seed", failure[1], "--keep-going", *switches)):
-        return False, f"UNUSABLE: seed {failure[1]} fails without any mutant"
-    return True, f"red by seed {failure[1]}: {failure[2]}"
+        seed, deadline = first_seed, time.monotonic() + seconds
+        while time.monotonic() < deadline:
+            failure = run_seed(program, mutant, seed, 0)
+            if failure and is_cause(program, overlays.build / PROGRAM, mutant, seed):
+                return True, f"red by {failure}"
+            seed += 1
+    return False, f"GREEN in {seed - first_seed} seeds"
 
 
 def finds_all(root: Path, mutants: list[Mutant], first_seed: int, seconds: int) -> bool:

@@ -23,6 +23,7 @@ constexpr const char* usage = R"(usage: varve_cluster_sim [OPTION..]
   --seconds N     instead, run seeds for so long
   --with A,B      also draw these faults: sick-nodes, wrong-clocks, staggered-snapshots, archive
   --steps 1,4,5   run only these steps of the plan
+  --schedule N    run the same plan with another order of threads (0)
   --reduce        after a failure, find fewer steps that break the same rule
   --keep-going    after a failure, print one line and continue
   --twice         run each seed twice, and compare the traces
@@ -32,7 +33,7 @@ constexpr const char* usage = R"(usage: varve_cluster_sim [OPTION..]
 
 struct Arguments {
   std::map<std::string, std::uint64_t> numbers{
-      {"--seed", 1}, {"--seeds", 1}, {"--seconds", 0}, {"--detail", 0}};
+      {"--seed", 1}, {"--seeds", 1}, {"--seconds", 0}, {"--detail", 0}, {"--schedule", 0}};
   std::map<std::string, bool> flags{
       {"--reduce", false}, {"--keep-going", false}, {"--twice", false}, {"--counters", false}};
   std::map<std::string, std::set<std::string>> lists{{"--with", {}}, {"--steps", {}}};
@@ -120,6 +121,7 @@ Plan reduce(Plan plan, const std::string& rule) {
 std::string command_for(const Plan& plan, const Switches& switches) {
   std::string command = fmt::format("./dev sim cluster --seed {}", plan.seed);
   if (!switches.empty()) command += fmt::format(" --with {}", fmt::join(switches, ","));
+  if (plan.schedule != 0) command += fmt::format(" --schedule {}", plan.schedule);
   if (plan.steps.size() == draw_plan(plan.seed, switches).steps.size()) return command;
   command += " --steps 0";
   for (const Step& step : plan.steps) command += fmt::format(",{}", step.number);
@@ -129,6 +131,7 @@ std::string command_for(const Plan& plan, const Switches& switches) {
 Outcome run_seed(std::uint64_t seed, const Arguments& arguments) {
   const Switches& switches = arguments.lists.at("--with");
   Plan plan = draw_plan(seed, switches);
+  plan.schedule = arguments.numbers.at("--schedule");
   if (const auto& wanted = arguments.lists.at("--steps"); !wanted.empty())
     std::erase_if(plan.steps,
                   [&](const Step& step) { return !wanted.contains(std::to_string(step.number)); });

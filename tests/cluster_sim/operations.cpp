@@ -13,13 +13,14 @@
 namespace varve::cluster_sim {
 namespace {
 
-bool reassign(Scene& scene, const Node* avoided) {
+bool reassign(Scene& scene, const Node* avoided, const Node* preferred = nullptr) {
   const Topic topic = pick(scene.random, scene.world.topics);
   const int partition = pick_number(scene.random, 0, topic.partitions - 1);
   std::vector<std::int32_t> ids;
   for (const Node& node : scene.world.nodes)
     if (&node != avoided)
       ids.insert(ids.begin() + pick_number(scene.random, 0, static_cast<int>(ids.size())), node.id);
+  if (preferred != nullptr) std::iter_swap(ids.begin(), std::ranges::find(ids, preferred->id));
   if (std::ssize(ids) < topic.replicas) return false;
   ids.resize(static_cast<std::size_t>(topic.replicas));
   note(Detail::steps, fmt::format("{}-{} goes to {}", topic.name, partition, fmt::join(ids, ",")));
@@ -42,7 +43,8 @@ bool delete_records(Scene& scene) {
       if (id != 0 && scene.random.one_in(2)) continue;
       const Ledger::Partition& partition = ledger.partitions()[id];
       if (partition.topic.is_compacted) continue;
-      const std::int64_t end = partition.end() * pick_number(scene.random, 1, 10) / 10;
+      const std::int64_t end =
+          partition.end() * std::min(pick_number(scene.random, 1, 18), 10) / 10;
       note(Detail::steps, fmt::format("delete {} below {}", partition.name(), end));
       ledger.allow_deletion(id, end);
       const stream::DeleteRecords request{{partition.topic.name, partition.index}, end};
@@ -52,13 +54,13 @@ bool delete_records(Scene& scene) {
   });
 }
 
-// Enables tiering, or lowers the local retention.
-bool alter_tiering(Scene& scene) {
+// Enables tiering. `lowers`: it also sets the least local retention.
+bool alter_tiering(Scene& scene, bool lowers) {
   for (Topic& topic : scene.world.topics) {
-    if (topic.is_tiered ? topic.local_bytes == 1 : !topic.becomes_tiered) continue;
+    if (topic.is_tiered ? !lowers || topic.local_bytes == 1 : !topic.becomes_tiered) continue;
     Topic altered = topic;
     altered.is_tiered = true;
-    altered.local_bytes = 1;
+    if (lowers) altered.local_bytes = 1;
     const bool done = scene.world.operate([&](stream::Broker& broker) {
       return broker.alter_topic(topic.name, options_of(altered));
     });
@@ -121,9 +123,11 @@ bool prune(Scene& scene) {
 ActionTable operator_actions() {
   return {{"move", [](Scene& s) { return reassign(s, nullptr); }},
           {"move_away", [](Scene& s) { return reassign(s, &s.node); }},
+          {"prefer", [](Scene& s) { return reassign(s, nullptr, &s.node); }},
           {"rebalance", rebalance},
           {"delete_records", delete_records},
-          {"alter_tiering", alter_tiering},
+          {"alter_tiering", [](Scene& s) { return alter_tiering(s, true); }},
+          {"enable_tiering", [](Scene& s) { return alter_tiering(s, false); }},
           {"replace_topic", replace_topic},
           {"import", import_broker},
           {"prune", prune}};

@@ -2,6 +2,7 @@
 #include "cluster_sim/actions.hpp"
 #include "cluster_sim/audit.hpp"
 #include "simos/network.hpp"
+#include "stream/api/service.hpp"
 
 namespace varve::cluster_sim {
 namespace {
@@ -77,7 +78,7 @@ void shift_clock(Scene& scene) {
 void hold_request(Scene& scene) {
   World& world = scene.world;
   world.store->held_text =
-      pick<const char*>(scene.random, {"partitions/", "/fork_", "/start_", ".segment"});
+      pick<const char*>(scene.random, {"partitions/", "/fork_", "/fork_", "/start_", ".segment"});
   world.store->on_hold = [&world](int host) {
     note(Detail::steps, "is isolated during a request to the store");
     world.isolate(world.node(host));
@@ -89,7 +90,37 @@ void heal_node(Scene& scene) {
   scene.world.heal(scene.node);
 }
 
-void heal_link(Scene& scene) { scene.world.heal_link(scene.node.host.id, other_node(scene)); }
+// The node and one other against the rest. Some partitions can have their majority on that side.
+void split(Scene& scene) {
+  const std::set<int> side{scene.node.host.id, other_node(scene)};
+  for (const Node& from : scene.world.nodes)
+    for (const Node& to : scene.world.nodes)
+      if (side.contains(from.host.id) != side.contains(to.host.id))
+        scene.world.cut_link(from.host.id, to.host.id);
+}
+
+// The node reaches one other at a time, except the controller, so it meets leaders with old metadata.
+void rotate_links(Scene& scene) {
+  World& world = scene.world;
+  for (int other = world.features.nodes; other > 0; --other) {
+    world.isolate(scene.node);
+    std::int32_t controller = -1;
+    world.operate([&](stream::Broker& broker) {
+      controller = broker.service()->catalog().cluster()->controller;
+      return Result<void>();
+    });
+    if (other == scene.node.host.id || world.node(other).id == controller) continue;
+    world.heal_link(scene.node.host.id, other);
+    scheduler().sleep(5s);
+  }
+}
+
+// Groups fall asleep, and leaders release the entries that they keep in memory.
+void idle(Scene& scene) {
+  scene.world.clients_write = false;
+  scheduler().sleep(14s);
+  scene.world.clients_write = true;
+}
 
 void start_all(Scene& scene) {
   for (Node& node : scene.world.nodes) node.start();
@@ -126,7 +157,9 @@ ActionTable outage_actions() {
       {"shake_store", [](Scene& s) { s.world.store->is_shaky = true; }},
       {"hold_request", hold_request},
       {"heal", heal_node},
-      {"heal_link", heal_link},
+      {"split", split},
+      {"rotate_links", rotate_links},
+      {"idle", idle},
       {"heal_all", [](Scene& s) { s.world.heal_all(); }},
       {"start_all", start_all},
       {"settle", [](Scene& s) { settle(s.world); }}};

@@ -17,7 +17,9 @@ class Planner {
     draw_features();
     for (int i = archive_ ? 1 : pick_number(random_, 1, 3); i > 0; --i) draw_topic();
     add("wait", 1, 10s);
-    for (int left = pick_number(random_, 2, 4); left > 0; --left) episode();
+    for (int left = archive_ ? pick_number(random_, 1, 2) : pick_number(random_, 2, 4); left > 0;
+         --left)
+      episode();
     return plan_;
   }
 
@@ -37,7 +39,7 @@ class Planner {
     // The search for the last copy of a record needs plain text.
     drawn.encryption = !archive_ && chance(3);
     drawn.compression = !archive_ && chance(5);
-    drawn.store = archive_ || chance();
+    drawn.store = archive_ || !chance(loses_partitions_ ? 4 : 2);
     drawn.transactions = !loses_partitions_ && chance(archive_ ? 4 : 2);
     drawn.consumer_group = !loses_partitions_ && !archive_ && chance();
     drawn.share_group = !loses_partitions_ && !archive_ && chance(3);
@@ -57,9 +59,9 @@ class Planner {
                              ? topic.replicas / 2 + 1
                              : pick_number(random_, survives_loss ? 2 : 1, topic.replicas);
     if (features_.store && (archive_ || chance())) {
-      topic.becomes_tiered = chance(3);
+      topic.becomes_tiered = chance(archive_ ? 2 : 3);
       topic.is_tiered = !topic.becomes_tiered;
-      topic.local_bytes = pick<std::int64_t>(random_, {1, 1, 40'000, -2});
+      topic.local_bytes = pick<std::int64_t>(random_, {1, 1, 40'000, 40'000, -2});
     } else {
       topic.is_compacted = chance(3);
     }
@@ -81,8 +83,8 @@ class Planner {
   void add_one_of(const Actions& actions, int node) { add(pick(random_, actions), node); }
 
   void episode() {
-    if (archive_) return chance() ? lost_objects() : restore();
-    if (loses_partitions_ && chance()) return lost_partition();
+    if (archive_) return chance(3) ? restore() : lost_objects();
+    if (loses_partitions_ && !chance(4)) return lost_partition();
     if (features_.disk_limit && chance(3)) return add("flood", any_node());
     if (!features_.is_cluster && chance(6)) {
       add("import", 1, 0s);
@@ -95,12 +97,10 @@ class Planner {
       case 2:
       case 3:
       case 4:
-        return features_.fragile_node != 0 ? lost_disk() : outage(2);
+        return features_.fragile_node != 0 ? lost_disk() : lost_majority();
       case 5:
         add_one_of({"kill_all", "cut_all_power"}, 1);
         return add("heal_all", 1);
-      case 6:
-        return features_.nodes == 5 ? add("lose_majority", 1) : outage(2);
       default:
         return outage(2);
     }
@@ -111,27 +111,31 @@ class Planner {
     if (features_.nodes > 1)
       faults.insert(faults.end(), {"isolate", "isolate", "cut_link", "slow_link", "delay_messages",
                                    "reset_connections"});
+    if (features_.nodes > 3) faults.insert(faults.end(), {"split", "rotate_links"});
     if (features_.store) faults.insert(faults.end(), {"cut_store", "stop_store", "shake_store"});
     if (switches_.contains("sick-nodes"))
       faults.insert(faults.end(), {"hang_disk", "fail_disk", "crawl"});
     if (switches_.contains("wrong-clocks")) faults.insert(faults.end(), 3, "shift_clock");
     const int node = any_node();
-    add_one_of(faults, node);
+    const std::string_view fault = pick(random_, faults);
+    add(fault, node);
     meanwhile(depth);
-    add("heal", node);
+    add(fault == "split" ? "heal_all" : "heal", node);
   }
 
   void meanwhile(int depth) {
-    Actions changes{"delete_records", "replace_topic"};
+    Actions changes{"delete_records", "replace_topic", "idle"};
     if (chance(3)) changes.emplace_back("flood_offsets");
     if (features_.nodes > 1)
-      changes.insert(changes.end(), {"move", "move", "move_away", "rebalance"});
+      changes.insert(changes.end(), {"move", "prefer", "move_away", "rebalance"});
     if (features_.store) changes.emplace_back("alter_tiering");
     for (int left = pick_number(random_, 0, 2); left > 0; --left) {
       if (depth > 0 && !chance(3))
         outage(depth - 1);
       else
         add_one_of(changes, any_node());
+      // The first one only creates it.
+      if (plan_.steps.back().action == "replace_topic") add("replace_topic", any_node());
     }
   }
 
@@ -146,6 +150,8 @@ class Planner {
     add("settle", node, 0s);
   }
 
+  void lost_majority() { features_.nodes == 5 ? add("lose_majority", 1) : outage(2); }
+
   void lost_partition() {
     add("copy_directories", 1, 0s);
     add("heal_all", 1, 20s);
@@ -159,30 +165,42 @@ class Planner {
     if (switches_.contains("staggered-snapshots")) copies.emplace_back("snapshot_disks");
     // Replicas that differ at the time of the copy also differ after the restore.
     if (archive_ && chance()) add(pick(random_, Actions{"stop", "cut_store"}), any_node(), 15s);
-    if (features_.store && chance()) add("alter_tiering", 1);
+    if (features_.store && !chance(3)) add(chance(4) ? "alter_tiering" : "enable_tiering", 1, 6s);
     add(pick(random_, copies), any_node(), 0s);
     add("heal_all", 1, 10s);
     if (chance() || archive_) add("delete_records", 1, 4s);
     meanwhile(archive_ ? 0 : 1);
     add("restore", 1, 0s);
-    if (features_.store && chance(3)) add("stop_store", 1, 0s);
-    if (archive_ && chance()) add("hold_request", 1, 0s);
+    if (features_.store && chance())
+      add("stop_store", 1, 0s);
+    else if (archive_ && !chance(4))
+      add("hold_request", 1, 0s);
     add("start_all", 1, 15s);
+    if (features_.store && !chance(3)) add("alter_tiering", 1, 5s);
     meanwhile(1);
     add("heal_all", 1);
-    if (archive_) add("prune", 1, 10s);
+    if (features_.store) add("prune", 1, 10s);
     add("settle", 1, 0s);
   }
 
   void lost_objects() {
     const int node = any_node();
     add("cut_store", node, 100ms);
-    add(pick(random_, Actions{"stop", "kill", "isolate", "isolate", "pause"}), node, 4s);
-    add("alter_tiering", node, 25s);
-    if (chance(3)) add("move_away", node);
+    const bool lags = !chance(3);
+    if (lags)
+      add(chance(3) ? pick(random_, Actions{"stop", "kill", "pause"}) : "isolate", node, 4s);
+    add("alter_tiering", node, 20s);
+    if (lags && !chance(6)) add("idle", node, 0s);
+    if (chance(4)) add("move_away", node);
     add("lose_objects", node, 0s);
-    if (chance()) add("heal_link", node, 10s);
+    if (lags && !chance(4)) add("rotate_links", node);
     add("heal", node);
+    if (!lags) {
+      add("prefer", node, 0s);
+      if (!chance(4)) add("hold_request", node, 25s);
+      add("heal_all", node);
+      add("prune", node);
+    }
     meanwhile(1);
     add("settle", node, 0s);
   }
@@ -191,7 +209,7 @@ class Planner {
   const Switches& switches_;
   const bool archive_ = switches_.contains("archive");
   // Such a loss tears transactions and rewinds groups, so these seeds have neither.
-  const bool loses_partitions_ = !archive_ && chance(5);
+  const bool loses_partitions_ = !archive_ && chance(4);
   Plan plan_;
   Features& features_ = plan_.features;
 };

@@ -64,6 +64,7 @@ struct Plan {
   std::uint64_t seed = 0;
   Features features{};
   std::vector<Step> steps{};
+  std::uint64_t schedule = 0;  // varies the order of threads
 };
 
 Plan draw_plan(std::uint64_t seed, const Switches& switches);

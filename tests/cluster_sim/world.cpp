@@ -103,7 +103,7 @@ stream::TopicOptions options_of(const Topic& topic) {
 }
 
 void run(const Plan& plan, const fs::path& directory) {
-  simos::Scheduler threads(plan.seed);
+  simos::Scheduler threads(plan.seed + (plan.schedule << 48));
   World world(plan, directory);
   note(Detail::steps, plan.features.describe());
   await_health(world);
