@@ -100,6 +100,19 @@ void append_queued(Bench& bench) {
     bench.tail.append(1, records_of({1, entry_command, batch.bytes()}), batch.size());
 }
 
+TEST_CASE("state store: a lower term or a second vote fails the replica", "[raft][parts]") {
+  Bench bench;
+  bench.state.enter_term(5);
+  bench.state.vote_for(3);
+  bench.state.vote_for(3);
+  REQUIRE_FALSE(bench.failed());
+  SECTION("a lower term") { bench.state.enter_term(4); }
+  SECTION("a second vote") { bench.state.vote_for(4); }
+  CHECK(bench.failure.value().code() == std::errc::state_not_recoverable);
+  CHECK(bench.state->term == 5);
+  CHECK(bench.state->vote == 3);
+}
+
 TEST_CASE("write quorum: an entry waits for the commit and for enough members", "[raft][parts]") {
   Bench bench;
   bench.quorum.set(3);

@@ -58,7 +58,8 @@ struct NodeOptions {
   // The limits below are shared by all logs of the node. Each must be at least 1.
 
   // Threads that write and flush logs. A log uses one at a time. If the logs are on several disks,
-  // a stalled disk delays writes to the others once it occupies all of these threads.
+  // a stalled disk delays writes to the others once it occupies all of these threads. Elections
+  // have two more, and up to 66 once votes have waited for a slow disk.
   std::uint32_t write_threads = 8;
 
   // Bytes of committed entries kept in memory for followers that lag. A log keeps at most 8 MiB.

@@ -121,11 +121,9 @@ void CatchUp::on_throttled() {
   copy_.on_throttled();
 }
 
-// Rejects an index that the leader never sent, which only counts as contact.
 void CatchUp::report_alive(const Member& leader, std::uint64_t term) {
   if (term < state_->term) return;
   if (term > state_->term) state_.enter_term(term);
-  constexpr std::uint64_t no_such_entry = std::uint64_t{1} << 62;
   context_.outbox.send(leader, AppendResult{term, no_such_entry, 0});
 }
 
@@ -167,8 +165,8 @@ void CatchUp::fetch_ahead() {
 // The source may be gone or damaged there, so the other members are asked too. If none replies,
 // the engine restarts and a later leader starts a new catch-up.
 void CatchUp::wait_for_fetched() {
-  // The election timeout is where operators allow for large batches and slow networks.
-  const std::uint64_t patience_ms = std::max<std::uint64_t>(250, context_.settings.election_ms);
+  const std::uint64_t patience_ms =
+      context_.patience_ms(session_->answered.id != 0 ? session_->answered : session_->source);
   const std::uint64_t give_up_ms = 4 * patience_ms;
   const std::uint64_t waited = context_.host.now_ms() - session_->asked_ms;
   if (state_->begins) {

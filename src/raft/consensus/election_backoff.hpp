@@ -1,8 +1,9 @@
-// ElectionBackoff: gives each of several failed elections more time than the one before.
+// ElectionBackoff: gives an election time to store its votes, and more after each failure.
 #pragma once
 
 #include <algorithm>
 #include <cstdint>
+#include <utility>
 
 #include "raft/consensus/replica_host.hpp"
 
@@ -26,13 +27,18 @@ class ElectionBackoff {
                                      << std::min(elections_ - prompt_elections, doublings_max);
       until_ms_ = host.now_ms() + least_ms + host.random() % (least_ms + 1);
     }
-    term_ = term;
-    return until_ms_ != 0 && host.now_ms() < until_ms_;
+    if (std::exchange(term_, term) != term) began_ms_ = host.now_ms();
+    if (elections_ == 0) return false;
+    // The voters' disks are taken to be like this one.
+    const std::uint64_t storing_ms =
+        std::min(3 * host.vote_delay_ms(), timeout_stretch_max * election_ms);
+    return host.now_ms() < std::max(until_ms_, began_ms_ + storing_ms);
   }
 
  private:
   std::uint64_t term_ = 0;
   std::uint64_t elections_ = 0;  // since the last leader
+  std::uint64_t began_ms_ = 0;
   std::uint64_t until_ms_ = 0;
 };
 

@@ -56,7 +56,7 @@ void ImageCopy::ask() {
 // A replica does not vote while it copies, so it gives up soon if the source is gone.
 void ImageCopy::tick() {
   if (!request_ || busy_) return;
-  const std::uint64_t patience_ms = std::max<std::uint64_t>(250, context_.settings.election_ms);
+  const std::uint64_t patience_ms = context_.patience_ms(source_);
   const std::uint64_t now_ms = context_.host.now_ms();
   if (now_ms - waiting_since_ms_ > 4 * patience_ms + (received_ ? refusal_ms_ : 0))
     give_up();

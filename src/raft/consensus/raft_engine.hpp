@@ -19,6 +19,9 @@
 
 namespace varve::inline v0::raft {
 
+// A rejection of this index, which no leader has sent, only counts as contact.
+inline constexpr std::uint64_t no_such_entry = std::uint64_t{1} << 62;
+
 class RaftEngine {
  public:
   struct Peer {

@@ -244,7 +244,8 @@ void Replica::tick() {
   writes_.tick();
   state_.tick();
   // Nothing is acknowledged before the leader's own disk has it.
-  if (writes_.job_age_ms() > stalled_elections * settings_.election_ms) yield_leadership();
+  if (writes_.job_age_ms() > stalled_elections * settings_.election_ms && has_faster_voter())
+    yield_leadership();
   if (!proposals_.has_waiting()) progress_ms_ = host_.now_ms();
   if (commits_stalled()) {
     proposals_.abandon_waiting(no_majority);
@@ -360,6 +361,12 @@ void Replica::on_synced(std::uint64_t last_index, std::size_t appends) {
 bool Replica::commits_stalled() const {
   return proposals_.has_waiting() &&
          host_.now_ms() - progress_ms_ > patient_elections * settings_.election_ms;
+}
+
+bool Replica::has_faster_voter() const {
+  return std::ranges::any_of(engine_->peers(), [this](const RaftEngine::Peer& peer) {
+    return peer.role == MemberRole::voter && peer.stored > stored();
+  });
 }
 
 // For a leader whose disk is full or stuck.
@@ -521,7 +528,9 @@ Replication Replica::status() const {
       member.last_contact = std::chrono::milliseconds(0);
     else if (const auto silence_ms = contacts_.silence_ms(one.id))
       member.last_contact = std::chrono::milliseconds(*silence_ms);
-    member.in_sync = responds(one.id) && has >= std::min(ends_[0].index, last);
+    const auto owed = owed_.find(one.id);
+    member.in_sync = responds(one.id) && has >= std::min(ends_[0].index, last) &&
+                     (owed == owed_.end() || has >= owed->second);
   }
   return now;
 }

@@ -10,6 +10,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -147,6 +148,11 @@ class Replica final : private ReplicaControl,
   std::uint64_t applied() const noexcept { return tail_.committed(); }
   std::uint64_t term() const noexcept { return engine_->term(); }
   std::uint64_t stored() const noexcept { return engine_->stored(); }  // as the engine believes
+  // For ReplicaHost::may_buffer. A full replica takes no more, and must not keep the other logs from
+  // receiving the entry that frees its space.
+  std::uint64_t buffered_bytes() const noexcept {
+    return leads() || failure_ || writes_.disk_is_full() ? 0 : writes_.unstored_bytes();
+  }
 
  private:
   struct End {
@@ -177,6 +183,7 @@ class Replica final : private ReplicaControl,
   void yield_leadership();
   void release_window_if_idle();
   std::optional<Error> refusal() const;
+  bool has_faster_voter() const;
   bool commits_stalled() const;
   bool responds(std::uint64_t member) const;
   void ask_to_confirm();
@@ -241,8 +248,10 @@ class Replica final : private ReplicaControl,
   std::string stranger_{};
   bool led_ = false;  // as of the last settle()
   bool settling_ = false;
-  bool only_scrubs_ = false;       // no other part needs ticks until the next event
-  std::array<End, 2> ends_{};      // where the log ended at two earlier times
+  bool only_scrubs_ = false;   // no other part needs ticks until the next event
+  std::array<End, 2> ends_{};  // where the log ended at two earlier times
+  // What was committed when each member returned. It is not in sync before it has that entry.
+  std::map<std::uint64_t, std::uint64_t> owed_;
   std::uint64_t progress_ms_ = 0;  // when an entry was last committed, or none was waiting
   std::uint64_t applied_ms_ = 0;   // when an entry was last committed
 };

@@ -1,6 +1,8 @@
 // The parts below the engine, as the engine and the parts above it see them. Replica owns them.
 #pragma once
 
+#include <algorithm>
+
 #include "raft/consensus/completions.hpp"
 #include "raft/consensus/members.hpp"
 #include "raft/consensus/membership.hpp"
@@ -24,6 +26,12 @@ struct ReplicaContext {
   Contacts& contacts;
   Outbox& outbox;
   WriteQueue& writes;
+
+  // How long to wait for a reply from that member. Operators allow for slow networks in election_ms.
+  std::uint64_t patience_ms(const Member& source) const {
+    return std::max<std::uint64_t>(250, settings.election_ms) *
+           (host.is_saturated(source.address) ? timeout_stretch_max : 1);
+  }
 };
 
 }  // namespace varve::inline v0::raft

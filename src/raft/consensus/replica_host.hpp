@@ -27,6 +27,9 @@ enum class Rule : std::size_t {
 };
 using Rules = std::bitset<static_cast<std::size_t>(Rule::count)>;
 
+// A saturated link or a slow disk stretches a timeout by at most this factor.
+inline constexpr std::uint64_t timeout_stretch_max = 16;
+
 class NodeLinks;
 
 class ReplicaHost {
@@ -84,6 +87,17 @@ class ReplicaHost {
   virtual void end_catch_up() noexcept {}
   // Asked before a leader sends a committed entry from memory. After false it tries again later.
   virtual bool may_resend(const Member& /*to*/, std::size_t /*bytes*/) { return true; }
+  // Asked before each large message of entries. `is_live`: they are not committed yet.
+  virtual bool has_room_for(const Member& /*to*/, bool /*is_live*/) { return true; }
+  // Asked before a follower takes more entries than it can write at once. The leader resends them.
+  virtual bool may_buffer() { return true; }
+
+  // Delays that timeouts must not take for a failure.
+
+  // Whether messages from or to that node wait behind others, which are arriving.
+  virtual bool is_saturated(const std::string& /*address*/) { return false; }
+  // How long this node has lately taken to store a vote.
+  virtual std::uint64_t vote_delay_ms() { return 0; }
 };
 
 struct ReplicaSettings {

@@ -44,6 +44,8 @@ void Replica::receive(std::uint64_t from, const std::string& address, std::uint6
   // Certificates vouch for addresses, so a member's id is accepted only from its address.
   const auto known = engine_->find(from);
   if (known && address != known->address) return;
+  if (known && contacts_.silence_ms(from).value_or(UINT64_MAX) >= settings_.election_ms / 2)
+    owed_[from] = applied();
   if (known) contacts_.note(from);
   const Member sender{from, address, MemberRole::voter};
   std::visit([&](auto& one) { handle(sender, one); }, *message);
@@ -82,6 +84,7 @@ void Replica::handle(const Member& from, const AppendResult& message) {
   // Before any entry that would hide from the member what it has lost.
   if (leads() && message.rejected != 0 && message.rejected <= tail_.last_index())
     losses_.remind(from);
+  if (message.rejected == no_such_entry && engine_->find(from.id)) owed_[from.id] = applied();
   if (engine_->running()) engine_->receive(from, message);
 }
 

@@ -22,7 +22,7 @@ void WriteQueue::append(std::span<const WireEntry> entries, std::uint64_t last_i
     }
     write.bytes += write.entries.back().body.size();
   }
-  writes_.push_back(std::move(write));
+  unstored_bytes_ += writes_.emplace_back(std::move(write)).bytes;
 }
 
 void WriteQueue::truncate(std::uint64_t index) {
@@ -53,6 +53,7 @@ void WriteQueue::tick() {
 
 void WriteQueue::clear() noexcept {
   writes_.clear();
+  unstored_bytes_ = 0;
   job_.reset();
   disk_is_full_ = false;
   retry_at_ms_ = 0;
@@ -105,6 +106,7 @@ void WriteQueue::finish(Job& job) {
     return run();
   }
   job_.reset();
+  for (const Write& write : job.writes) unstored_bytes_ -= write.bytes;
   const auto appends = std::count_if(job.writes.begin(), job.writes.end(),
                                      [](const Write& write) { return !write.entries.empty(); });
   listener_.on_synced(job.last_index, static_cast<std::size_t>(appends));

@@ -49,6 +49,7 @@ class WriteQueue {
   void clear() noexcept;
 
   bool storing() const noexcept { return job_ != nullptr || !writes_.empty(); }
+  std::uint64_t unstored_bytes() const noexcept { return unstored_bytes_; }
   bool has_job() const noexcept { return job_ != nullptr; }
   std::uint64_t job_age_ms() const { return job_ != nullptr ? host_.now_ms() - job_since_ms_ : 0; }
   bool disk_is_full() const noexcept { return disk_is_full_; }
@@ -83,6 +84,7 @@ class WriteQueue {
   Listener& listener_;
   std::deque<Write> writes_;
   std::shared_ptr<Job> job_{};
+  std::uint64_t unstored_bytes_ = 0;
   std::uint64_t job_since_ms_ = 0;
   std::uint64_t retry_at_ms_ = 0;  // 0: the job is running
   bool disk_is_full_ = false;

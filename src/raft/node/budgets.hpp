@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <utility>
 
 #include "varve/raft/node.hpp"
 
@@ -38,6 +39,16 @@ class Budgets {
         rest -= bytes;
     }
     window_share_ = rest / std::max<std::uint64_t>(large, 1);
+  }
+
+  // ---- entries that followers have yet to store ----
+
+  bool may_buffer() const noexcept {
+    return unstored_bytes_ < std::max<std::uint64_t>(window_bytes_, 32u << 20);
+  }
+  // `counted` is the replica's share, which it keeps between calls.
+  void count_unstored(std::uint64_t& counted, std::uint64_t bytes) noexcept {
+    unstored_bytes_ += bytes - std::exchange(counted, bytes);
   }
 
   // ---- scrubbing ----
@@ -94,6 +105,7 @@ class Budgets {
 
   const std::uint64_t window_bytes_;
   std::uint64_t window_share_;
+  std::uint64_t unstored_bytes_ = 0;
   const std::uint64_t scrub_step_us_;
   std::uint64_t scrub_free_us_ = 0;  // when the next reservation starts
   const std::size_t catch_ups_max_;

@@ -14,18 +14,6 @@ constexpr std::uint64_t connect_every_ms = 100;
 constexpr std::uint64_t connect_asleep_every_ms =
     20'000;  // Mesh closes what is unused for a minute
 
-std::uint64_t in_ms(std::chrono::milliseconds duration) noexcept {
-  return static_cast<std::uint64_t>(duration.count());
-}
-
-template <class Message>
-std::optional<Message> decode_whole(Bytes payload) {
-  Message message;
-  Decoder decoder(payload);
-  decoder(message);
-  return decoder.done() ? std::optional(std::move(message)) : std::nullopt;
-}
-
 }  // namespace
 
 Group::Group(std::shared_ptr<Shared> shared, std::string log, Origin origin,
@@ -96,6 +84,7 @@ void Group::stop() noexcept {
   // After whatever these two have posted.
   core_.shared->call([this] {
     core_.replica.reset();
+    core_.shared->budgets.count_unstored(unstored_bytes_, 0);
     submissions_.fail_queued();
     // Jobs that never ran may own callbacks.
     writes_.reset();
@@ -153,6 +142,14 @@ void Group::finish_job(bool worked, const std::function<void()>& done) {
 
 void Group::store(std::function<void()> append, std::function<void()> sync,
                   std::function<void()> done) {
+  // A term's first entry completes its election, and must not queue in front of other logs' records.
+  if (std::exchange(stored_term_, core_.replica->term()) != core_.replica->term()) {
+    const auto both = [append = std::move(append), sync = std::move(sync)] {
+      append();
+      sync();
+    };
+    return writes_->run(job_of(both, std::move(done)), /*urgent=*/true);
+  }
   core_.shared->dispatch_writes_soon();
   writes_->store([this, append = std::move(append)] { appended_ = detail::guarded(append); },
                  [this, sync = std::move(sync), done = std::move(done)] {
@@ -167,7 +164,11 @@ void Group::run(std::function<void()> work, std::function<void()> done, bool asi
 
 // Elections wait for these.
 void Group::keep(std::function<void()> work, std::function<void()> done) {
-  writes_->run(job_of(std::move(work), std::move(done)), /*urgent=*/true);
+  const auto timed = [this, began_ms = steady_ms(), done = std::move(done)] {
+    core_.shared->vote_delay.note(began_ms, steady_ms());
+    done();
+  };
+  writes_->run(job_of(std::move(work), timed), /*urgent=*/true);
 }
 
 // Seconds since 2026. A clock that is absurdly far ahead would use up all floors, so it gives none.
@@ -305,6 +306,7 @@ Replication Group::tell_state() {
 // set wait for a `thorough` call.
 void Group::tell_changes(bool thorough) {
   if (!core_.replica) return;
+  core_.shared->budgets.count_unstored(unstored_bytes_, core_.replica->buffered_bytes());
   events_.tell(core_.shared->options.logger.get(), core_.log, *core_.replica, origin_.begun(),
                core_.shared->relocation);
   if (origin_.founding() || (watchers_.empty() && !core_.shared->listener)) return;

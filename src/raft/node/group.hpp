@@ -89,6 +89,15 @@ class Group final : public Replicator, public ReplicaHost {
   bool may_resend(const Member& to, std::size_t size) override {
     return throttle_.may_resend(to, size);
   }
+  bool has_room_for(const Member& to, bool is_live) override {
+    return core_.shared->mesh.admits(core_.current(to.address),
+                                     is_live ? Traffic::live : Traffic::resend);
+  }
+  bool may_buffer() override { return core_.shared->budgets.may_buffer(); }
+  bool is_saturated(const std::string& address) override {
+    return core_.shared->mesh.is_saturated(core_.current(address));
+  }
+  std::uint64_t vote_delay_ms() override { return core_.shared->vote_delay.ms(steady_ms()); }
 
  private:
   // What can be compared after every message.
@@ -128,7 +137,9 @@ class Group final : public Replicator, public ReplicaHost {
 
   std::optional<JobPool::Queue> writes_;
   std::optional<JobPool::Queue> reads_;
-  bool appended_ = false;  // between the two jobs of store(), which alone use it
+  bool appended_ = false;             // between the two jobs of store(), which alone use it
+  std::uint64_t stored_term_ = 0;     // of the last store()
+  std::uint64_t unstored_bytes_ = 0;  // as Budgets has counted them
   std::size_t tick_place_ = 0;
   ElectionTimer election_timer_;
   std::optional<std::uint64_t> scrub_turn_;

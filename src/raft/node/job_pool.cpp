@@ -1,8 +1,10 @@
 #include "raft/node/job_pool.hpp"
 
+#include <algorithm>
 #include <chrono>
 #include <utility>
 
+#include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/thread_role.hpp"
 
 namespace varve::inline v0::raft {
@@ -10,6 +12,7 @@ namespace {
 
 constexpr std::chrono::microseconds brief_job{50};
 constexpr std::chrono::milliseconds standby_delay{1};
+constexpr std::chrono::milliseconds slow_vote{100};
 
 }  // namespace
 
@@ -46,9 +49,9 @@ void JobPool::Queue::line_up() noexcept {
   if (!closed_ && !jobs_.empty()) move_to(urgent_jobs_ > 0 ? pool_.urgent_ : pool_.ordinary_);
 }
 
-JobPool::JobPool(const char* name, std::size_t threads, std::size_t reserved)
-    : ordinary_max_(threads) {
-  threads_.reserve(threads + reserved);
+JobPool::JobPool(const char* name, std::size_t threads, std::size_t reserved, std::size_t extra)
+    : name_(name), ordinary_max_(threads), threads_max_(threads + reserved + extra) {
+  threads_.reserve(threads_max_);
   try {
     while (threads_.size() < threads + reserved)
       threads_.push_back(detail::ServiceThread::start(name, [this] { work(); }).value());
@@ -104,8 +107,11 @@ void JobPool::await_work(std::unique_lock<std::mutex>& lock) {
 }
 
 void JobPool::run_next(std::unique_lock<std::mutex>& lock) {
-  const std::size_t ordinary = urgent_.empty() ? 1 : 0;
-  Queue& queue = *(urgent_.empty() ? ordinary_ : urgent_).front();
+  // Votes must not starve the records of the logs that have leaders.
+  const bool is_starved =
+      !ordinary_.empty() && ordinary_running_ < std::min(urgent_running_, ordinary_max_ / 2);
+  const std::size_t ordinary = urgent_.empty() || is_starved ? 1 : 0;
+  Queue& queue = *(ordinary != 0 ? ordinary_ : urgent_).front();
   queue.move_to(queue.parked_);
   Queue::Job job = std::move(queue.jobs_.front());
   queue.jobs_.pop_front();
@@ -114,19 +120,31 @@ void JobPool::run_next(std::unique_lock<std::mutex>& lock) {
   History* const history = job.history;
   const std::size_t brief = history != nullptr && 2 * history->count() < history->size() ? 1 : 0;
   ordinary_running_ += ordinary;
+  urgent_running_ += 1 - ordinary;
   brief_running_ += brief;
   unlock_and_notify(lock);
   const auto begun = std::chrono::steady_clock::now();
   job.work();
-  const bool slow = std::chrono::steady_clock::now() - begun > brief_job;
+  const auto took = std::chrono::steady_clock::now() - begun;
   job.work = nullptr;
   lock.lock();
-  if (history != nullptr) (*history <<= 1)[0] = slow;
+  if (history != nullptr) (*history <<= 1)[0] = took > brief_job;
   ordinary_running_ -= ordinary;
+  urgent_running_ -= 1 - ordinary;
   brief_running_ -= brief;
   queue.running_ = false;
   queue.line_up();
   if (queue.closed_) job_ended_.notify_all();
+  if (job.urgent && took > slow_vote && !stopped_) grow();
+}
+
+// Without another thread the jobs only take longer.
+void JobPool::grow() noexcept {
+  (void)detail::guarded([this] {
+    for (std::size_t idle = waiting_ + 1; idle < urgent_.size() && threads_.size() < threads_max_;
+         ++idle)
+      threads_.push_back(detail::ServiceThread::start(name_, [this] { work(); }).value());
+  });
 }
 
 void JobPool::work() {

@@ -1,8 +1,11 @@
-// JobPool: a fixed number of threads that do the disk work of all logs of a node.
+// JobPool: the threads that do the disk work of all logs of a node.
 //
 // Waking a thread costs more than a small append, or than a sync that a journal has already done.
 // So one thread works through such jobs, and another one joins for each millisecond that jobs are
 // left waiting. All other jobs get a thread each at once.
+//
+// A fail-over makes many logs store a vote. If that is slow, the pool adds threads for them, because
+// the kernel serves concurrent syncs with one flush of the device.
 #pragma once
 
 #include <bitset>
@@ -67,8 +70,9 @@ class JobPool {
   };
 
   // Starts `threads` + `reserved` threads. At most `threads` run queues without an urgent job.
+  // Slow urgent jobs can add up to `extra` more.
   // Throws varve::Exception if a thread cannot be started.
-  JobPool(const char* name, std::size_t threads, std::size_t reserved);
+  JobPool(const char* name, std::size_t threads, std::size_t reserved, std::size_t extra = 0);
   JobPool(const JobPool&) = delete;
   JobPool& operator=(const JobPool&) = delete;
   ~JobPool() { stop(); }  // after all queues
@@ -81,16 +85,20 @@ class JobPool {
   void unlock_and_notify(std::unique_lock<std::mutex>& lock) noexcept;
   void await_work(std::unique_lock<std::mutex>& lock);
   void run_next(std::unique_lock<std::mutex>& lock);
+  void grow() noexcept;
   void work();
   void stop() noexcept;
 
+  const char* const name_;
   const std::size_t ordinary_max_;
+  const std::size_t threads_max_;
   std::mutex mutex_;
   std::condition_variable more_;
   std::condition_variable job_ended_;
   Queue::Line urgent_;
   Queue::Line ordinary_;
   std::size_t ordinary_running_ = 0;
+  std::size_t urgent_running_ = 0;
   std::size_t brief_running_ = 0;
   History appends_;
   History syncs_ = History().set();

@@ -8,6 +8,7 @@
 
 #include "net/address.hpp"
 #include "net/log_event.hpp"
+#include "raft/node/steady_ms.hpp"
 
 namespace varve::inline v0::raft {
 namespace {
@@ -136,6 +137,7 @@ void Mesh::greet(const std::shared_ptr<net::Stream>& stream) {
         if (*peer) {
           if (is_elsewhere(**peer)) return from->close("");  // it came before set_site()
           note_speaking((*peer)->address);
+          if (envelope.kind == Kind::receipt) return send_receipts((*peer)->address, *from);
           return heard_((*peer)->address, envelope, payload, from);
         }
         Hello hello;
@@ -159,6 +161,22 @@ void Mesh::greet(const std::shared_ptr<net::Stream>& stream) {
         const bool told = *peer || *refused || why.empty() || why == net::Stream::peer_closed;
         if (!told) tell_refused(remote, why);
       });
+}
+
+void Mesh::send_receipts(const std::string& address, PeerConnection& connection) {
+  connection.write(encode(Envelope{Kind::receipt}), encode(ReadReceipt{}));
+  connection.on_progress([this, address, &connection, flow = IncomingFlow()](
+                             std::uint64_t bytes, bool is_partial) mutable {
+    const auto receipt = flow.note_read(bytes, is_partial, steady_ms());
+    if (!receipt) return;
+    note_saturation(address, *receipt);
+    connection.write(encode(Envelope{Kind::receipt}), encode(*receipt));
+  });
+}
+
+void Mesh::note_saturation(const std::string& address, const ReadReceipt& receipt) {
+  if (const auto peer = peers_.find(address); receipt.is_saturated && peer != peers_.end())
+    peer->second.saturated_until_ms = steady_ms() + in_ms(options_.election);
 }
 
 // Who was refused tries again at once, from another port, and a load balancer looks every few
@@ -213,7 +231,20 @@ bool Mesh::send(const std::string& address, Envelope envelope, std::vector<std::
     return false;
   }
   peer.wanted = std::chrono::steady_clock::now();
+  if (envelope.kind == Kind::replica && has_kind<Fetched, ImagePart>(payload))
+    return std::shared_ptr(peer.sender)->send_copy(encode(std::move(envelope)), std::move(payload));
   return peer.connection->write(encode(std::move(envelope)), std::move(payload));
+}
+
+bool Mesh::admits(const std::string& address, Traffic traffic) {
+  const auto peer = peers_.find(address);
+  return peer != peers_.end() && peer->second.connection &&
+         peer->second.sender->admits(traffic, steady_ms() < peer->second.saturated_until_ms);
+}
+
+bool Mesh::is_saturated(const std::string& address) const {
+  const auto peer = peers_.find(address);
+  return peer != peers_.end() && steady_ms() < peer->second.saturated_until_ms;
 }
 
 void Mesh::connect_to(const std::string& address, const std::string& host) {
@@ -235,14 +266,26 @@ void Mesh::greet_peer(const std::string& address,
   Peer& peer = peers_[address];
   peer.dialing.reset();
   peer.checked = peer.connected = std::chrono::steady_clock::now();
+  peer.sender = std::make_shared<PeerSender>(
+      connection, std::max<std::uint64_t>(in_ms(options_.election) / 5, 50),
+      std::clamp<std::uint64_t>(options_.window_bytes, 16u << 20, 48u << 20));
   peer.connection = connection;
   Hello hello = greeting();
   hello.has_site = excludes_first_release_;
   connection->write(encode(Envelope{Kind::hello, {}, 0, 0}), encode(std::move(hello)));
+  connection->write(encode(Envelope{Kind::receipt}), encode(ReadReceipt{}));
   connection->coalesce(io_);
   troubles_.clear(address, PeerTrouble::Kind::unreachable);
   connection->read(
-      [address, weak = std::weak_ptr(connection)](Bytes, Bytes payload) {
+      [this, address, weak = std::weak_ptr(connection), sender = std::weak_ptr(peer.sender)](
+          Bytes envelope, Bytes payload) {
+        if (decode_whole<Envelope>(envelope).value_or(Envelope()).kind == Kind::receipt) {
+          const auto receipt = decode_whole<ReadReceipt>(payload);
+          const auto current = sender.lock();
+          if (!receipt || receipt->version != ReadReceipt::current_version || !current) return;
+          note_saturation(address, *receipt);
+          return current->note_receipt(receipt->bytes, steady_ms(), is_saturated(address));
+        }
         // Nothing else comes this way.
         Refusal refusal;
         Decoder decoder(payload);
@@ -277,6 +320,8 @@ void Mesh::lost(const std::string& address, const std::string& why) {
                       std::exchange(peer.speaks, false);
   if (worked) peer.trouble.clear();
   peer.connection.reset();
+  peer.sender.reset();
+  peer.saturated_until_ms = 0;
   peer.dialing.reset();
   peer.next_try = std::chrono::steady_clock::now() + dial_again;
   if (worked && gone_) gone_(address);

@@ -18,6 +18,7 @@
 #include "net/listener.hpp"
 #include "raft/node/peer_connection.hpp"
 #include "raft/node/peer_dialer.hpp"
+#include "raft/node/peer_sender.hpp"
 #include "raft/node/peer_troubles.hpp"
 #include "raft/protocol/envelope.hpp"
 #include "varve/raft/node.hpp"
@@ -55,6 +56,11 @@ class Mesh {
   bool send(const std::string& address, Envelope envelope, std::vector<std::byte> payload,
             const std::string& host = {});
 
+  // Whether the link to that node has room for such entries.
+  bool admits(const std::string& address, Traffic traffic);
+  // Whether the link, in either direction, has lately made messages wait behind others.
+  bool is_saturated(const std::string& address) const;
+
   // So that what is sent later need not wait for a connection.
   void connect_to(const std::string& address, const std::string& host = {});
 
@@ -70,6 +76,8 @@ class Mesh {
  private:
   struct Peer {
     std::shared_ptr<PeerConnection> connection{};  // null: there is none
+    std::shared_ptr<PeerSender> sender{};          // of `connection`
+    std::uint64_t saturated_until_ms = 0;
     PeerDialer::Attempt dialing{};
     std::chrono::steady_clock::time_point wanted{};  // last
     std::chrono::steady_clock::time_point next_try{};
@@ -86,6 +94,8 @@ class Mesh {
   void tell_refused(const std::string& peer, const std::string& why, bool identified = false);
   void check(const std::string& address, Peer& peer);
   void greet_peer(const std::string& address, const std::shared_ptr<PeerConnection>& connection);
+  void send_receipts(const std::string& address, PeerConnection& connection);
+  void note_saturation(const std::string& address, const ReadReceipt& receipt);
   void note_greeting(const std::string& address, const std::string& remote);
   void note_speaking(const std::string& address);
   void lost(const std::string& address, const std::string& why);

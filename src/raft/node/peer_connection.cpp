@@ -79,7 +79,10 @@ void PeerConnection::read_more() {
   }
   stream_->read(std::span(in_).subspan(filled_), [self = shared_from_this()](std::size_t size) {
     self->filled_ += size;
-    if (self->take_messages()) self->read_more();
+    self->bytes_read_ += size;
+    if (!self->take_messages()) return;
+    if (self->progress_) self->progress_(self->bytes_read_, self->filled_ != 0);
+    self->read_more();
   });
 }
 
@@ -123,8 +126,10 @@ bool PeerConnection::write(std::vector<std::byte> envelope, std::vector<std::byt
   message->head = head_of(envelope, payload);
   message->envelope = std::move(envelope);
   message->payload = std::move(payload);
-  return stream_->write(
+  const bool queued = stream_->write(
       {std::as_bytes(std::span(message->head)), message->envelope, message->payload}, message);
+  if (queued) bytes_written_ += head_bytes + message->envelope.size() + message->payload.size();
+  return queued;
 }
 
 bool PeerConnection::add_to_batch(Bytes envelope, Bytes payload) {
@@ -143,7 +148,7 @@ bool PeerConnection::add_to_batch(Bytes envelope, Bytes payload) {
 void PeerConnection::flush() {
   if (batch_.empty()) return;
   const auto batch = std::make_shared<const std::vector<std::byte>>(std::exchange(batch_, {}));
-  stream_->write({Bytes(*batch)}, batch);
+  if (stream_->write({Bytes(*batch)}, batch)) bytes_written_ += batch->size();
 }
 
 }  // namespace varve::inline v0::raft

@@ -48,6 +48,11 @@ class PeerConnection : public std::enable_shared_from_this<PeerConnection> {
   // heartbeats of any number of logs take one write. Such messages are lost if memory runs out.
   void coalesce(asio::io_context& io) noexcept { io_ = &io; }
 
+  // Calls `progress` after each later read, with all bytes so far and whether they end in a message.
+  using Progress = std::function<void(std::uint64_t bytes, bool is_partial)>;
+  void on_progress(Progress progress) { progress_ = std::move(progress); }
+  std::uint64_t bytes_written() const noexcept { return bytes_written_ + batch_.size(); }
+
   void close(const std::string& why) { stream_->close(why); }
 
  private:
@@ -59,6 +64,9 @@ class PeerConnection : public std::enable_shared_from_this<PeerConnection> {
 
   const std::shared_ptr<net::Stream> stream_;
   Received received_;
+  Progress progress_;
+  std::uint64_t bytes_read_ = 0;
+  std::uint64_t bytes_written_ = 0;
   std::vector<std::byte> in_;
   std::size_t filled_ = 0;
   std::size_t awaited_ = 0;  // size of the incomplete message at the start of `in_`, if known

@@ -13,6 +13,7 @@ namespace varve::inline v0::raft {
 namespace {
 
 constexpr std::size_t vote_threads = 2;  // so that votes are stored while all writers are busy
+constexpr std::size_t extra_vote_threads_max = 64;
 constexpr std::size_t read_threads = 2;
 
 void write_reply(PeerConnection& connection, std::uint64_t id, Result<Payload> reply) {
@@ -42,7 +43,7 @@ std::uint64_t random_bits() noexcept {
 
 Shared::Shared(NodeOptions with)
     : options(std::move(with)),
-      writers("varve-write", options.write_threads, vote_threads),
+      writers("varve-write", options.write_threads, vote_threads, extra_vote_threads_max),
       readers("varve-read", read_threads, 0),
       mesh(
           io, options,

@@ -28,18 +28,14 @@
 #include "raft/node/job_pool.hpp"
 #include "raft/node/mesh.hpp"
 #include "raft/node/node_control.hpp"
+#include "raft/node/steady_ms.hpp"
 #include "raft/node/tick_schedule.hpp"
+#include "raft/node/vote_delay.hpp"
 #include "varve/raft/node.hpp"
 
 namespace varve::inline v0::raft {
 
 class Group;
-
-inline std::uint64_t steady_ms() noexcept {
-  return static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::milliseconds>(
-                                        std::chrono::steady_clock::now().time_since_epoch())
-                                        .count());
-}
 
 std::uint64_t random_bits() noexcept;
 
@@ -82,6 +78,7 @@ struct Shared {
   JobPool readers;  // for scrubbing, and for followers that are far behind
   Budgets budgets{options};
   CopyRates copy_rates;
+  VoteDelay vote_delay;
   // Replicas, `links` and `copy_rates` use stored addresses; `mesh` and `caller` use current ones.
   Relocation relocation;                           // constant while a log is open
   std::unordered_map<std::string, Group*> groups;  // that are open, by their logs' names

@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
+#include <optional>
 #include <string>
 #include <type_traits>
 #include <vector>
@@ -128,6 +129,14 @@ std::vector<std::byte> encode(Message message) {
   Encoder encoder(out);
   encoder(message);
   return out;
+}
+
+template <class Message>
+std::optional<Message> decode_whole(Bytes payload) {
+  Message message;
+  Decoder decoder(payload);
+  decoder(message);
+  return decoder.done() ? std::optional(std::move(message)) : std::nullopt;
 }
 
 }  // namespace varve::inline v0::raft

@@ -25,7 +25,8 @@ enum class Kind : std::uint8_t {
   answer,
   call,
   reply,
-  pulse
+  pulse,
+  receipt
 };
 
 // In front of every message.
@@ -66,6 +67,18 @@ void io(Archive& archive, Hello& hello) {
   archive(hello.protocol, hello.cluster, hello.address);
   if constexpr (Archive::reads) hello.has_site = !archive.done();
   if (hello.has_site || hello.site != 0) archive(hello.site);
+}
+
+// The node that has made a connection sends one to ask for them. They return on that connection.
+struct ReadReceipt {
+  static constexpr std::uint8_t current_version = 1;
+
+  std::uint8_t version = current_version;
+  std::uint64_t bytes = 0;    // read from the connection so far
+  bool is_saturated = false;  // messages are waiting behind others
+};
+void io(auto& archive, ReadReceipt& receipt) {
+  archive(receipt.version, receipt.bytes, receipt.is_saturated);
 }
 
 // Why a connection is closed at once.

@@ -13,6 +13,8 @@ constexpr std::uint64_t storing_bytes_max = 32u << 20;
 // The most bytes of entries in a probe, and in any other AppendEntries.
 constexpr std::size_t probe_bytes = 64u << 10;
 constexpr std::size_t message_bytes = 1u << 20;
+// Up to this, entries need no budget, so that light traffic continues beside heavy traffic.
+constexpr std::size_t small_bytes_max = 4u << 10;
 
 // Terms in a log never decrease, and never exceed the leader's.
 bool has_valid_entries(const AppendEntries& message) {
@@ -61,8 +63,25 @@ void GuardedEngine::tick() {
   const bool waits = unstored || !context_.state.keeps_promises();
   if (role() == EngineRole::leader) backoff_.note_leader(term());
   if (!waits && backoff_.holds(term(), context_.host, context_.settings.election_ms)) return;
+  if (role() == EngineRole::follower && is_delayed(leader())) return;
+  if (leads()) count_delayed_followers();
   if (role() == EngineRole::leader || !waits) run_timers();
   if (role() == EngineRole::leader) knew_leader_ = true;
+}
+
+// Whether a saturated link explains the member's silence.
+bool GuardedEngine::is_delayed(const Member& member) const {
+  const std::uint64_t silence_ms = leads() ? context_.contacts.silence_ms(member.id).value_or(0)
+                                           : context_.contacts.leader_silence_ms();
+  const std::uint64_t election_ms = context_.settings.election_ms;
+  return silence_ms >= election_ms / 2 && silence_ms < timeout_stretch_max * election_ms &&
+         context_.host.is_saturated(member.address);
+}
+
+// Otherwise the leader would step down for lack of a majority. The reply acknowledges nothing.
+void GuardedEngine::count_delayed_followers() {
+  for (const Member& member : members())
+    if (leads() && is_delayed(member)) deliver(member, AppendResult{term(), 0, 0});
 }
 
 // Removes the entries that the log already has. Returns whether the rest follow an entry of it.
@@ -93,7 +112,10 @@ bool GuardedEngine::receive(const Member& from, AppendEntries& message) {
   const bool follows = current && drop_known(message);
   const WriteQueue& writes = context_.writes;
   const bool truncates = tail_.last_index() > message.prev_index;
+  std::size_t bytes = writes.unstored_bytes();
+  for (const WireEntry& entry : message.entries) bytes += entry.data.size();
   const bool must_wait =
+      (bytes > small_bytes_max && (writes.disk_is_full() || !context_.host.may_buffer())) ||
       (truncates && writes.storing() && has(Rule::store_before_truncation)) ||
       (writes.has_job() && tail_.bytes() > storing_bytes_max + context_.settings.window_bytes);
   if (!follows || must_wait) message.entries.clear();
@@ -220,6 +242,19 @@ void GuardedEngine::resize_window() {
   set_window(1, std::max(kept, 1u));
 }
 
+// libraft repeats a probe at each heartbeat, also while the last one is on its way or being stored.
+bool GuardedEngine::may_send_large(const Member& to, const AppendEntries& part, bool probe) {
+  if (!context_.host.has_room_for(to, part.prev_index >= tail_.committed())) return false;
+  if (!probe) return true;
+  const std::uint64_t now_ms = context_.host.now_ms();
+  Probe& last = probes_[to.id];
+  if (last.term == part.term && last.prev_index == part.prev_index &&
+      now_ms - last.sent_ms < context_.patience_ms(to) / 4)
+    return false;
+  last = {part.term, part.prev_index, now_ms};
+  return true;
+}
+
 bool GuardedEngine::send_entries(const Member& to, const AppendEntries& head,
                                  std::span<const WireEntry> entries, bool probe) {
   AppendEntries part = head;
@@ -234,6 +269,9 @@ bool GuardedEngine::send_entries(const Member& to, const AppendEntries& head,
       bytes = 0;
     }
     // To libraft this is a lost message: the member rejects the next one.
+    const bool becomes_large =
+        bytes <= small_bytes_max && bytes + entry.data.size() > small_bytes_max;
+    if (becomes_large && !may_send_large(to, part, probe)) break;
     if (part.prev_index + part.entries.size() < tail_.committed() &&
         !context_.host.may_resend(to, entry.data.size()))
       break;

@@ -101,6 +101,15 @@ class GuardedEngine : public RaftEngine {
   std::uint64_t first_of_term_ = 0;
 
  private:
+  struct Probe {
+    std::uint64_t term = 0;
+    std::uint64_t prev_index = 0;
+    std::uint64_t sent_ms = 0;
+  };
+
+  bool is_delayed(const Member& member) const;
+  void count_delayed_followers();
+  bool may_send_large(const Member& to, const AppendEntries& part, bool probe);
   std::uint64_t pending_floor() const;
   bool drop_known(AppendEntries& message) const;
   Peer peer_at(unsigned place) const noexcept;
@@ -108,6 +117,7 @@ class GuardedEngine : public RaftEngine {
 
   const Rules rules_;
   ElectionBackoff backoff_{};
+  std::map<std::uint64_t, Probe> probes_;  // the last large one for each member
   std::optional<std::uint64_t> paused_at_ms_{};
   std::uint64_t behind_ms_ = 0;                       // modulo 2^64
   bool knew_leader_ = false;                          // since the replica was opened
