@@ -85,6 +85,16 @@ TEST_CASE("capacity: a full node refuses partitions, and keeps its own under a l
   CHECK(code_of(rig.broker->create_topic("more")) == Errc::policy_violation);
 }
 
+TEST_CASE("capacity: no setting admits more partitions than the kernel can map") {
+  std::uint64_t mappings = 0;
+  std::ifstream("/proc/sys/vm/max_map_count") >> mappings;
+  const test::TempDir directory;
+  BrokerOptions options;
+  options.node_partitions_max = 1'000'000;
+  const Broker broker = Broker::open(directory.path(), options).value();
+  CHECK(3 * broker.service()->counters().node_partitions_max < mappings);
+}
+
 TEST_CASE("capacity: partitions and connections never claim the same descriptors") {
   Rig rig([](BrokerOptions& options) { options.descriptors_max = 1024; });
   std::vector<std::shared_ptr<void>> connections;

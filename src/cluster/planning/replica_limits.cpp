@@ -36,7 +36,8 @@ bool ReplicaLimits::admit(const GroupId& group, const NodeIds& target) {
     refusal_ = {stream::Errc::policy_violation,
                 fmt::format("node {} cannot serve more than {} replicas; use fewer, add nodes, or "
                             "raise its topics.node_partitions_max, which by default follows its "
-                            "limit of open files (ulimit -n) and broker.memory_bytes",
+                            "limit of open files (ulimit -n) and broker.memory_bytes, "
+                            "and is capped by vm.max_map_count",
                             node, limit_of_(node))};
     return false;
   }

@@ -3,6 +3,7 @@
 #include <sys/resource.h>
 
 #include <algorithm>
+#include <fstream>
 #include <string>
 
 #include <fmt/format.h>
@@ -34,6 +35,10 @@ void NodeCapacity::open(bool in_cluster) {
   // The folder, the lock, the active and the next segment, and a replica's state.
   descriptors_per_partition_ = in_cluster ? 5 : 4;
   partitions_in_memory_ = memory_share::partitions.of(options) / ((in_cluster ? 128u : 64u) << 10);
+  // An eighth is left for threads, the heap and the older segments that are being read.
+  std::ifstream map_count("/proc/sys/vm/max_map_count");
+  if (std::uint32_t mappings = 0; context_.volume->disk_space() && map_count >> mappings)
+    partitions_in_mappings_ = (mappings - mappings / 8) / (in_cluster ? 4 : 3);
   context_.log(LogLevel::info, "resource_limits",
                {capacity_field("memory_bytes", options.memory_bytes),
                 capacity_field("node_partitions_max", partitions_max())});
@@ -54,9 +59,10 @@ std::uint64_t NodeCapacity::partitions_beside(std::uint64_t connections) const {
 }
 
 std::uint32_t NodeCapacity::partitions_max() const {
-  if (context_.options.node_partitions_max != 0) return context_.options.node_partitions_max;
-  return static_cast<std::uint32_t>(
-      std::min(partitions_beside(*connections_), partitions_in_memory_));
+  std::uint64_t limit = context_.options.node_partitions_max;
+  if (limit == 0) limit = std::min(partitions_beside(*connections_), partitions_in_memory_);
+  // Idle partitions close their descriptors but keep their mappings, so no setting overrides those.
+  return static_cast<std::uint32_t>(std::min(limit, partitions_in_mappings_));
 }
 
 std::uint64_t NodeCapacity::connections_max() const {
@@ -84,8 +90,9 @@ Status NodeCapacity::admit_partitions(std::uint64_t added) const {
   const std::uint64_t limit = partitions_max();
   if (partitions_ + added <= limit) return {};
   const BrokerOptions& options = context_.options;
-  const char* const setting = options.node_partitions_max != 0 ? "topics.node_partitions_max"
-                              : limit == partitions_in_memory_ ? "broker.memory_bytes"
+  const char* const setting = limit == partitions_in_mappings_   ? "the kernel's vm.max_map_count"
+                              : options.node_partitions_max != 0 ? "topics.node_partitions_max"
+                              : limit == partitions_in_memory_   ? "broker.memory_bytes"
                               : options.descriptors_max != 0
                                   ? "BrokerOptions::descriptors_max"
                                   : "its limit of open files (ulimit -n)";

@@ -45,6 +45,7 @@ class VARVE_EXPORT NodeCapacity {
   std::uint64_t descriptors_ = UINT32_MAX;
   std::uint64_t descriptors_per_partition_ = 1;
   std::uint64_t partitions_in_memory_ = UINT32_MAX;
+  std::uint64_t partitions_in_mappings_ = UINT32_MAX;
   std::atomic<std::uint64_t> partitions_{0};
   std::atomic<std::uint64_t> nodes_{0};
   const std::shared_ptr<std::atomic<std::uint64_t>> connections_ =
