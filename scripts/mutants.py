@@ -193,7 +193,10 @@ def run_tests(mutants, seconds):
     cheap = [one for one in mutants if one["file"].startswith(UNOPTIMIZED)]
     left = trials.run_overlays(cheap, lambda some: Overlays.of_preset(ROOT, "dev", programs_of(some)))
     left += trials.run_overlays([one for one in mutants if one not in cheap], prepare_copy)
-    if left and trials.seconds_left > 0:
+    if trials.seconds_left <= 0:
+        left = [one for one in left if not one.get("rebuild")]
+    trials.seconds_left = float("inf")  # one that has survived its overlay must get a verdict
+    if left:
         prepare_copy(left)
     green = trials.run(left, try_rebuild, "GREEN, nothing found it", 1)
     print(f"{trials.red} of {len(mutants)} mutants went red, in {time.monotonic() - begin:.0f} s")

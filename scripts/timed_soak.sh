@@ -36,7 +36,7 @@ timed_soak() {
   [[ $minutes =~ ^[1-9][0-9]{0,4}$ ]] || die "--minutes needs a whole number from 1 to 99999"
   need git
   since=${since:-$(git rev-list -1 --before='1 day ago' HEAD)}
-  since=${since:-HEAD}
+  [[ -n $since ]] || die "this clone has no commit that is a day old; add --since COMMIT"
   git rev-parse --quiet --verify "$since^{commit}" >/dev/null || die "--since: '$since' is no commit"
   build cluster-sim varve_cluster_sim varve_sim varve_crash
   run_tier timed_soak "cluster-sim sim crash fuzz mutants"

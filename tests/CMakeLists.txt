@@ -16,6 +16,8 @@ add_test(NAME "scripts: every mutant applies"
          COMMAND Python3::Interpreter "${PROJECT_SOURCE_DIR}/scripts/check_mutants.py")
 add_test(NAME "scripts: every file names the same version"
          COMMAND Python3::Interpreter "${PROJECT_SOURCE_DIR}/scripts/check_version.py")
+add_test(NAME "scripts: only the analyzer's false leaks are dropped"
+         COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/scripts/test_lint_cpp.py")
 
 if(CMAKE_VERIFY_INTERFACE_HEADER_SETS AND CMAKE_VERSION VERSION_GREATER_EQUAL 3.24) # which has them
   add_test(NAME "headers: each compiles alone"
