@@ -72,6 +72,24 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} nodes of {{ $labels.job }} do not respond"
+      - alert: VarveNodeUnhealthy
+        expr: varve_cluster_node_health{state!~"up|catching-up|disk-full"} == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The health of {{ $labels.instance }} is {{ $labels.state }}"
+      - alert: VarveNodeSyncsSlow
+        expr: varve_cluster_node_sync_seconds > 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A sync takes {{ $value }} s on {{ $labels.instance }}"
+      - alert: VarveFrequentElections
+        expr: sum by (job) (increase(varve_cluster_elections_total[10m])) > 4 * (2 + sum by (job) (varve_cluster_node_leaders))
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The leaders of {{ $labels.job }} keep changing"
       - alert: VarveNodeNotReady
         expr: varve_cluster_ready == 0
         for: 5m

@@ -30,6 +30,7 @@ set(sources
     node/disk_watch.cpp
     node/gossip.cpp
     node/healer.cpp
+    node/health_watch.cpp
     node/kept_copies.cpp
     node/level_survey.cpp
     node/local_state.cpp
@@ -45,6 +46,7 @@ set(sources
     node/restore_survey.cpp
     node/startup.cpp
     node/steward.cpp
+    node/sync_probe.cpp
     node/transport.cpp
     node/views.cpp
     node/voter_check.cpp

@@ -143,10 +143,10 @@ class Server::Impl {
     intake_->HandleNewConnection(&connection);
   }
 
-  // A node serves once it has joined its cluster.
+  // A node serves once it has joined its cluster, and while it is healthy.
   void report_health() {
     const stream::ClusterViewPtr cluster = context_.service->catalog().cluster();
-    const bool ready = !cluster || cluster->ready;
+    const bool ready = !cluster || (cluster->ready && cluster->own_condition().passes_probes());
     if (std::exchange(serving_, ready) == ready) return;
     for (const char* service : {"", "varve.v1.Broker"})
       server_->GetHealthCheckService()->SetServingStatus(service, ready);

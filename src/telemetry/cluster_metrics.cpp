@@ -36,6 +36,15 @@ void write_cluster_metrics(const stream::Service& service, detail::PrometheusTex
   flag("cluster_is_controller", "1 if this node is the controller.", is_self(view->controller));
   flag("cluster_is_coordinator", "1 if this node is the coordinator.", is_self(view->coordinator));
 
+  const stream::NodeCondition condition = view->own_condition();
+  text.head("cluster_node_health", "1 for the state of this node.", "gauge");
+  for (const std::string_view state : stream::health_names)
+    text.sample("cluster_node_health", "", "state=\"" + std::string(state) + '"',
+                state == stream::to_text(condition.health) ? 1 : 0);
+  text.single("cluster_node_sync_seconds", "How long a sync takes on this node.",
+              static_cast<double>(std::max<std::int64_t>(condition.sync_us, 0)) / 1e6);
+  text.single("cluster_elections_total", "Elections that this node has won.", view->elections);
+
   std::uint64_t down = 0;
   std::uint64_t draining = 0;
   std::uint64_t kept = 0;

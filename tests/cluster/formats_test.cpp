@@ -124,6 +124,14 @@ TEST_CASE("formats: the comparison of keys keeps its encoding", "[formats]") {
   check_golden(all, "keys_v1.txt");
 }
 
+TEST_CASE("cluster: the question for a node's health keeps its encoding", "[formats]") {
+  Samples all;
+  all["ask"] = text(encode_request({{}, message::ListHealth{true}}));
+  all["reply"] =
+      text(encode_response(Response<NodeConditions>{{}, {{2, {Health::disk_slow, "a", 3}}}}));
+  check_golden(all, "health_v1.txt");
+}
+
 TEST_CASE("cluster: records and messages keep their version 1 encoding", "[formats]") {
   check_golden(make_samples(), "control_v1.txt");
 }

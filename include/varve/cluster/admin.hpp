@@ -78,6 +78,24 @@ struct PartitionRecovery {
   std::int32_t survivor = -1;  // the node whose copy is kept; -1: there is none, so it starts empty
 };
 
+// Whether a node can do its work. docs/operations/health.md describes each state.
+struct NodeHealth {
+  std::int32_t node = -1;
+  // up, catching-up, disk-slow, disk-full, disk-hung, disk-failed, cut-off, no-majority or down
+  std::string state{};
+  std::string reason{};  // with a remedy, for people; empty while it is up
+  // How long a sync takes on its disk; nullopt if it is down or runs a release before 0.3.
+  std::optional<std::chrono::microseconds> sync_latency{};
+};
+
+// The partitions that would refuse writes while a node is stopped.
+struct StopCheck {
+  // They have no leader, or too few other replicas in sync. Wait until there are none.
+  std::vector<PartitionDescription> blocking{};
+  // Their replication factor or write quorum always needs the node, so waiting does not help.
+  std::vector<PartitionDescription> unprotected{};
+};
+
 struct AdminOptions {
   std::string name = "varve";  // Options::name
   std::optional<Tls> tls{};
@@ -103,6 +121,13 @@ class VARVE_EXPORT Admin {
 
   // Ordered by topic and partition. Without a topic: all, with the coordinator and the metadata.
   Result<std::vector<PartitionDescription>> partitions(std::string_view topic = {}) const;
+
+  // Of all nodes, ordered by id. Errors: invalid_request (the asked node runs a release before 0.3).
+  Result<std::vector<NodeHealth>> health() const;
+
+  // Whether a node can be stopped now. It reserves nothing, so stop one node at a time. Errors:
+  // broker_id_not_registered.
+  Result<StopCheck> check_stop(std::int32_t node) const;
 
   // Moves all replicas off a node. It may be stopped once its state is "decommissioned". Errors:
   // invalid_replication_factor (too few nodes would remain), broker_id_not_registered.

@@ -45,7 +45,7 @@ tolerations: []
 # "required" never puts two nodes on one machine; "preferred" does if it must.
 antiAffinity: required
 
-# How long a restarted node has to catch up before a rolling update or a drain stops the next.
+# How long a restarted node must be caught up before a rolling update or a drain stops the next.
 minReadySeconds: 30
 
 operator:

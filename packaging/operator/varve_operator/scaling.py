@@ -6,7 +6,7 @@ kept, so that growing again needs only to recommission it.
 
 from collections.abc import Callable
 
-from .broker import FOUNDERS, Broker, Row
+from .broker import FOUNDERS, Broker, BrokerError, Row
 from .outcome import Outcome, Resource
 
 NODES_MAX = 100
@@ -70,4 +70,9 @@ def settle(resource: Resource, nodes: dict[int, Row], wanted: int, broker: Broke
     fields = {"balancedReplicas": wanted}
     if moving := broker.admin("partition", "list", "--moving"):
         return Outcome("Moving", f"{len(moving)} partitions are moving", fields)
+    try:
+        for ordinal in range(wanted):
+            broker.admin("node", "can-stop", broker.address(ordinal))
+    except BrokerError as error:
+        return Outcome("CatchingUp", str(error), fields)
     return Outcome("Ready", f"{wanted} nodes are up", fields)

@@ -1,6 +1,7 @@
-// varve node list, decommission, recommission, remove, import, readdress and recover.
+// varve node list, can-stop, decommission, recommission, remove, import, readdress and recover.
 #include <algorithm>
 #include <sstream>
+#include <thread>
 
 #include <fmt/format.h>
 
@@ -19,6 +20,7 @@ struct NodeRequest {
   std::string node{};  // an id or an address
   std::shared_ptr<const Cipher> cipher{};
   bool wait = false;
+  std::chrono::milliseconds patience{0};
   bool force = false;
   std::filesystem::path directory{};
   cluster::Options options{};
@@ -28,7 +30,20 @@ struct NodeRequest {
   std::string new_addresses{};
 };
 
-Json node_row(const cluster::ClusterDescription& all, const cluster::NodeDescription& node) {
+// Releases before 0.3 have only the flags of the description.
+cluster::NodeHealth health_of(const cluster::NodeDescription& node,
+                              const std::vector<cluster::NodeHealth>& known) {
+  const auto found = std::ranges::find(known, node.id, &cluster::NodeHealth::node);
+  cluster::NodeHealth health = found != known.end() ? *found : cluster::NodeHealth{node.id, "up"};
+  if (health.state != "up") return health;
+  if (!node.kept_copies.empty()) health.state = "kept-copies";
+  if (node.disk_full) health.state = "disk-full";
+  if (!node.alive) health.state = "down";
+  return health;
+}
+
+Json node_row(const cluster::ClusterDescription& all, const cluster::NodeDescription& node,
+              const cluster::NodeHealth& health) {
   Json roles = Json::array();
   if (node.id == all.controller) roles.push_back("controller");
   if (node.id == all.coordinator) roles.push_back("coordinator");
@@ -37,28 +52,36 @@ Json node_row(const cluster::ClusterDescription& all, const cluster::NodeDescrip
   for (const auto& [listener, endpoint] : node.endpoints) endpoints[listener] = json_of(endpoint);
   Json kept = Json::array();
   for (const std::string& folder : node.kept_copies) kept.push_back(json_of(folder));
-  const char* const health = node.disk_full ? "disk-full" : kept.empty() ? "up" : "kept-copies";
   return {{"node", node.id},
           {"address", json_of(node.address)},
           {"rack", node.rack.empty() ? Json() : json_of(node.rack)},
           {"state", node.state},
-          {"health", node.alive ? health : "down"},
+          {"health", health.state},
           {"replicas", node.replicas},
           {"leaders", node.leaders},
           {"roles", roles},
           {"endpoints", endpoints},
-          {"kept_copies", kept}};
+          {"kept_copies", kept},
+          {"health_reason", json_of(health.reason)},
+          {"sync_us", health.sync_latency ? Json(health.sync_latency->count()) : Json()}};
 }
 
 Result<void> list_nodes(const cluster::Admin& admin, Report& report) {
   const auto all = admin.describe();
   if (!all) return all.error();
+  auto health = admin.health();
+  if (!health && health.error() == stream::Errc::invalid_request)
+    health = std::vector<cluster::NodeHealth>();
+  if (!health) return health.error();
   Json rows = Json::array();
-  for (const cluster::NodeDescription& node : all->nodes) rows.push_back(node_row(*all, node));
+  for (const cluster::NodeDescription& node : all->nodes)
+    rows.push_back(node_row(*all, node, health_of(node, *health)));
   report.list(rows, {"node", "address", "rack", "state", "health", "replicas", "leaders", "roles"});
   if (report.json()) return {};
   report.line(fmt::format("\ncluster {}: {} without a leader, {} under-replicated, {} moving",
                           all->id, all->leaderless, all->under_replicated, all->moving));
+  for (const cluster::NodeHealth& one : *health)
+    if (!one.reason.empty()) report.line(fmt::format("node {}: {}", one.node, one.reason));
   for (const cluster::NodeDescription& node : all->nodes) {
     for (const std::string& folder : node.kept_copies)
       report.line(
@@ -76,6 +99,33 @@ Result<cluster::NodeDescription> find_named_node(const cluster::Admin& admin,
   for (const cluster::NodeDescription& node : all->nodes)
     if (name == node.address || name == std::to_string(node.id)) return node;
   return broker_error(fmt::format("the cluster has no node '{}'; see 'varve node list'", name));
+}
+
+std::string count_with_example(const std::vector<cluster::PartitionDescription>& partitions) {
+  return fmt::format("{}, such as partition {} of '{}'", counted(partitions.size(), "partition"),
+                     partitions.front().partition, partitions.front().topic);
+}
+
+Result<void> can_stop(const cluster::Admin& admin, const NodeRequest& request, Report& report,
+                      const cluster::NodeDescription& target) {
+  const auto deadline = std::chrono::steady_clock::now() + request.patience;
+  auto check = admin.check_stop(target.id);
+  while (check && !check->blocking.empty() && std::chrono::steady_clock::now() < deadline) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(500));
+    check = admin.check_stop(target.id);
+  }
+  if (!check) return check.error();
+  if (!check->blocking.empty())
+    return broker_error(
+        fmt::format("node {} is needed by {}; wait until their other replicas are in sync, see "
+                    "'varve partition list'",
+                    target.id, count_with_example(check->blocking)));
+  std::string line = fmt::format("node {} can be stopped", target.id);
+  if (!check->unprotected.empty())
+    line +=
+        "; for lack of replicas, writes then pause on " + count_with_example(check->unprotected);
+  report.item({{"node", target.id}, {"unprotected_partitions", check->unprotected.size()}}, line);
+  return {};
 }
 
 Result<void> decommission(const cluster::Admin& admin, const NodeRequest& request, Report& report,
@@ -245,6 +295,11 @@ void add_node_commands(Command& varve) {
   auto& request = node.state<NodeRequest>();
   const std::string wait_help = "Show the progress until all replicas have moved";
   on_admin(node.add_command("list", "Show the nodes and their health"), list_nodes);
+  add_node_change(node, "can-stop", "Check that the partitions can do without a node", request,
+                  can_stop)
+      .option("--wait-for", "DURATION", request.patience,
+              duration_between(std::chrono::milliseconds(0), std::chrono::hours(24)),
+              "How long to wait until they can (default: 0s)");
   Command& drain =
       add_node_change(node, "decommission", "Move all replicas off a node", request, decommission);
   drain.flag("--wait", request.wait, wait_help);

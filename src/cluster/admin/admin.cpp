@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "cluster/node/cluster_node.hpp"
+#include "cluster/planning/stop_check.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::cluster {
@@ -60,6 +61,25 @@ Result<ClusterDescription> Admin::describe() const {
 
 Result<std::vector<PartitionDescription>> Admin::partitions(std::string_view topic) const {
   return impl_->ask(message::ListPartitions{std::string(topic)});
+}
+
+Result<std::vector<NodeHealth>> Admin::health() const {
+  VARVE_TRY_ASSIGN(const NodeConditions conditions, impl_->ask(message::ListHealth{}));
+  std::vector<NodeHealth> all;
+  for (const auto& [node, condition] : conditions) {
+    all.push_back({node, std::string(stream::to_text(condition.health)), condition.reason});
+    if (condition.sync_us >= 0) all.back().sync_latency.emplace(condition.sync_us);
+  }
+  return all;
+}
+
+Result<StopCheck> Admin::check_stop(std::int32_t node) const {
+  VARVE_TRY_ASSIGN(const ClusterDescription all, impl_->ask(message::Describe{}));
+  if (std::ranges::find(all.nodes, node, &NodeDescription::id) == all.nodes.end())
+    return Error(stream::Errc::broker_id_not_registered,
+                 "there is no node " + std::to_string(node));
+  VARVE_TRY_ASSIGN(auto described, partitions());
+  return check_stop_of(node, std::move(described));
 }
 
 Result<void> Admin::decommission_node(std::int32_t node) const {

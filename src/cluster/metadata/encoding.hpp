@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "stream/api/groups.hpp"
+#include "stream/api/health.hpp"
 #include "stream/api/partitions.hpp"
 #include "stream/api/shares.hpp"
 #include "stream/api/transactions.hpp"
@@ -89,6 +90,9 @@ class Decoder {
 
  private:
   static bool is_valid(stream::Errc) { return true; }
+  static bool is_valid(stream::Health value) {
+    return static_cast<std::size_t>(value) < stream::health_names.size();
+  }
   static bool is_valid(Ack value) { return value <= Ack::quorum; }
   static bool is_valid(stream::Isolation value) {
     return value <= stream::Isolation::read_committed;

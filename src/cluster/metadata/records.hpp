@@ -17,8 +17,10 @@ namespace varve::inline v0::cluster {
 
 using stream::Clock;
 using stream::Done;
+using stream::Health;
 using stream::KeyValue;
 using stream::Millis;
+using stream::NodeCondition;
 using stream::NodeState;
 using stream::Status;
 using stream::TopicPartition;

@@ -91,7 +91,8 @@ Result<void> Agent::open() {
 }
 
 Result<void> Agent::start(raft::CallHandler handler) {
-  const std::uint32_t threads = replicas_.jobs_max() + 3;  // and the strand, and other disk work
+  const std::uint32_t threads =
+      replicas_.jobs_max() + 4;  // and the strand, the probe and other disk work
   const Identity identity = core_.identity;
   if (identity.is_member())
     steward_.track(metadata_group, log_name(metadata_folder, identity.generation), 0);
@@ -128,6 +129,7 @@ void Agent::tick() {
   gossip_.tick();
   steward_.tick();
   disk_.tick(gossip_);
+  health_.tick();
   rebuilds_.tick();
   detours_.tick();
   stamp_check_.tick();

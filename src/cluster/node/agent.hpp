@@ -14,6 +14,7 @@
 #include "cluster/node/detours.hpp"
 #include "cluster/node/disk_watch.hpp"
 #include "cluster/node/gossip.hpp"
+#include "cluster/node/health_watch.hpp"
 #include "cluster/node/metadata_replica.hpp"
 #include "cluster/node/move_throttle.hpp"
 #include "cluster/node/node_core.hpp"
@@ -127,6 +128,8 @@ class Agent {
   void handle(const std::string& from, const message::IsGuarding& ask, const Respond<bool>& done);
   void handle(const std::string& from, const message::CompareKeys& ask,
               const Respond<KeyComparison>& done);
+  void handle(const std::string& from, const message::ListHealth& list,
+              const Respond<NodeConditions>& done);
   void probe_damaged(const GroupId& group, const Respond<ProbeResult>& done);
 
   const stream::PartitionPorts& ports_;
@@ -148,6 +151,7 @@ class Agent {
   Commands commands_;
   Admission admission_;
   DiskWatch disk_;
+  HealthWatch health_{core_, gossip_, views_};
 
   std::atomic<std::uint64_t> values_revision_{0};
   std::once_flag handed_over_;

@@ -43,7 +43,8 @@ Status Agent::admit(const std::string& from, const Envelope& envelope) {
   using namespace message;
   const Message& kind = envelope.message;
   if (is_any_of<Hello, AskRelease, AskRelocation>(kind)) return {};
-  const bool for_operators = is_any_of<Submit, Describe, ListPartitions, Recover, ListCopies>(kind);
+  const bool for_operators =
+      is_any_of<Submit, Describe, ListPartitions, Recover, ListCopies, ListHealth>(kind);
   if (!for_operators && from.empty())
     return {stream::Errc::invalid_request, "only a node may send this request"};
   if (is_any_of<CompareKeys>(kind)) return {};
@@ -51,7 +52,8 @@ Status Agent::admit(const std::string& from, const Envelope& envelope) {
   if (is_report && (!core_.identity.is_member() || damage_.find(metadata_group) != nullptr))
     admission_.note_claim(from);
   if (failed_ || !core_.identity.is_member() ||
-      (!core_.ready && !is_report && !is_any_of<Execute, Discard, AskRoster, IsGuarding>(kind))) {
+      (!core_.ready && !is_report &&
+       !is_any_of<Execute, Discard, AskRoster, IsGuarding, ListHealth>(kind))) {
     const NodeStatus status = views_.status();
     return {stream::Errc::broker_not_available,
             fmt::format("{} is not ready: {}", core_.address(),
@@ -233,6 +235,14 @@ void Agent::handle(const std::string& /*from*/, const message::ListCopies& /*lis
   for (const auto& [id, node] : core_.metadata->nodes())
     if (auto folders = gossip_.kept_copies(id); !folders.empty())
       all.push_back({id, std::move(folders)});
+  done({{}, std::move(all)});
+}
+
+void Agent::handle(const std::string& /*from*/, const message::ListHealth& list,
+                   const Respond<NodeConditions>& done) {
+  if (list.only_own) return done({{}, {{core_.self(), gossip_.condition(core_.self())}}});
+  NodeConditions all;
+  for (const auto& [id, node] : core_.metadata->nodes()) all.push_back({id, gossip_.condition(id)});
   done({{}, std::move(all)});
 }
 

@@ -282,7 +282,9 @@ void Controller::write(Plan plan, Done<Response<Outcome>> done) {
 
 Observations Controller::observations() const {
   Observations seen;
-  seen.is_usable = [this](NodeId node) { return !gossip_.is_down(node) && !gossip_.is_full(node); };
+  seen.is_usable = [this](NodeId node) {
+    return !gossip_.is_down(node) && !gossip_.has_ended(node) && !gossip_.sheds_work(node);
+  };
   seen.is_alive = [this](NodeId node) { return gossip_.is_alive(node); };
   seen.is_down = [this](NodeId node) { return gossip_.is_down(node); };
   seen.report = [this](const GroupId& group) {

@@ -4,19 +4,21 @@
 #include <atomic>
 #include <utility>
 
+#include "cluster/node/sync_probe.hpp"
 #include "stream/base/disk_budget.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::cluster {
 namespace {
 
-constexpr const char* probe_folder = "_probe";
 constexpr std::uint64_t probe_bytes = 5u << 20;  // more than releasing the reserve frees
 
 Result<void> allocate_probe(stream::Volume& volume) {
   VARVE_TRY_ASSIGN(const auto storage, volume.open(probe_folder, true));
   VARVE_TRY_ASSIGN(const auto file, storage->open("space", OpenMode::create));
-  return file->allocate(probe_bytes);
+  auto allocated = file->allocate(probe_bytes);
+  (void)storage->remove("space");
+  return allocated;
 }
 
 }  // namespace
@@ -92,7 +94,6 @@ Result<void> DiskWatch::check(bool suspect) const {
     result = varve::Errc::no_space;
   } else if (suspect) {
     result = allocate_probe(volume);
-    (void)volume.remove(probe_folder);
   }
   // The metadata must keep growing, or this node would not learn that a topic has been deleted.
   if (!result && result.error() == varve::Errc::no_space)

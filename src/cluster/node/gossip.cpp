@@ -102,6 +102,7 @@ void Gossip::on_ack(NodeId id, const Response<ReportAck>& ack) {
   Peer& peer = peers_[id];
   peer.sending = false;
   peer.unreachable = static_cast<bool>(ack.transport);
+  peer.refuses_connections = ack.transport == std::errc::connection_refused;
   if (ack.status.ok()) {
     peer.acknowledged = ack.value.sequence;
     // A node without the metadata sends no reports, because it knows no addresses.
@@ -116,11 +117,11 @@ void Gossip::on_ack(NodeId id, const Response<ReportAck>& ack) {
   if (ack.status.code == stream::Errc::broker_id_not_registered)
     return ports_.on_removed(ack.status);
   // Whatever runs there now, it does not serve this cluster.
-  const bool refuses = !ack.transport || ack.transport == std::errc::connection_refused;
+  const bool refuses = !ack.transport || peer.refuses_connections;
   if (refuses && std::exchange(peer.ready, false)) ports_.on_health();
   // There is no need to wait for the timeout if its process has ended.
-  const bool has_ended = peer.stopping || (ack.transport == std::errc::connection_refused &&
-                                           Clock::now() - peer.heard > 2 * core_.tick());
+  const bool has_ended =
+      peer.stopping || (peer.refuses_connections && Clock::now() - peer.heard > 2 * core_.tick());
   if (has_ended && peer.boot != 0 && !std::exchange(peer.down, true)) ports_.on_health();
 }
 
@@ -142,6 +143,8 @@ ReportAck Gossip::receive(const message::Report& report,
           std::tie(report.ready, report.stopping, report.disk_full, report.endpoints, kept_copies);
   if (restarted) {
     peer.received = 0;
+    peer.condition = {};
+    peer.has_reported = false;
     for (auto& [group, hint] : hints_) {
       if (hint.node != report.node) continue;
       hint.report.leads = false;
@@ -150,7 +153,7 @@ ReportAck Gossip::receive(const message::Report& report,
   }
   peer.heard = Clock::now();
   if (restarted || !could_lead) peer.fit_since = peer.heard;
-  peer.down = false;
+  peer.down = peer.refuses_connections = false;
   peer.ready = report.ready;
   peer.stopping = report.stopping;
   peer.disk_full = report.disk_full;
@@ -158,6 +161,7 @@ ReportAck Gossip::receive(const message::Report& report,
   peer.kept_copies = kept_copies;
   for (const GroupReport& group : report.groups) learn(report.node, group);
   if (report.since <= peer.received) peer.received = std::max(peer.received, report.sequence);
+  if (peer.received >= report.sequence) peer.has_reported = true;
   if (changed) {
     ports_.on_health();
     send(report.node);
@@ -188,12 +192,53 @@ const Gossip::Peer* Gossip::find(NodeId node) const {
 bool Gossip::is_alive(NodeId node) const {
   if (node == core_.self()) return core_.ready;
   const Peer* const peer = find(node);
-  return peer != nullptr && peer->ready && !peer->down && core_.metadata->node(node) != nullptr;
+  return peer != nullptr && peer->ready && !is_down(node) && core_.metadata->node(node) != nullptr;
 }
 
 bool Gossip::is_down(NodeId node) const {
   const Peer* const peer = find(node);
-  return node != core_.self() && peer != nullptr && peer->down;
+  return node != core_.self() && peer != nullptr &&
+         (peer->down || has_dead_disk(peer->condition.health));
+}
+
+bool Gossip::is_heard(NodeId node) const {
+  const Peer* const peer = find(node);
+  return peer != nullptr && !peer->down;
+}
+
+bool Gossip::has_ended(NodeId node) const {
+  const Peer* const peer = find(node);
+  return peer != nullptr && peer->refuses_connections;
+}
+
+bool Gossip::has_all_reports(NodeId node) const {
+  const Peer* const peer = find(node);
+  return node == core_.self() ||
+         (peer != nullptr && (peer->has_reported || peer->down || peer->refuses_connections));
+}
+
+void Gossip::set_condition(NodeId node, NodeCondition condition) {
+  NodeCondition& known = node == core_.self() ? condition_ : peers_[node].condition;
+  const bool changed = known.health != condition.health;
+  known = std::move(condition);
+  if (changed) ports_.on_health();
+}
+
+NodeCondition Gossip::condition(NodeId node) const {
+  if (node == core_.self()) return condition_;
+  const Peer* const peer = find(node);
+  if (peer == nullptr || peer->down) return {Health::down, "it does not respond"};
+  if (!peer->ready && !has_dead_disk(peer->condition.health))
+    return {Health::down, "it is not ready; see its log"};
+  return peer->condition;
+}
+
+// Reports bring a full disk sooner, and also from earlier releases.
+bool Gossip::sheds_work(NodeId node) const {
+  const Peer* const peer = find(node);
+  if (node != core_.self() && peer == nullptr) return false;
+  return is_full(node) ||
+         stream::sheds_work((node == core_.self() ? condition_ : peer->condition).health);
 }
 
 bool Gossip::is_unreachable(NodeId node) const {
@@ -213,7 +258,7 @@ bool Gossip::is_full(NodeId node) const {
 }
 
 bool Gossip::may_lead(NodeId node) const {
-  if (!is_alive(node) || is_full(node)) return false;
+  if (!is_alive(node) || sheds_work(node)) return false;
   if (node == core_.self()) return !core_.stopping;
   const Peer* const peer = find(node);
   return peer != nullptr && !peer->stopping;

@@ -40,12 +40,24 @@ class Gossip {
   // The node has sent a greeting, so it may have restarted.
   void check(NodeId node) { send(node); }
 
-  bool is_alive(NodeId node) const;        // it is ready, and was heard recently
-  bool is_down(NodeId node) const;         // false also while that is not known yet
+  // What a node, also this one, has found of itself.
+  void set_condition(NodeId node, NodeCondition condition);
+  // The same, unless the node is silent or not ready.
+  NodeCondition condition(NodeId node) const;
+
+  // For these two, another node with a dead disk is down.
+  bool is_alive(NodeId node) const;  // it is ready, and was heard recently
+  bool is_down(NodeId node) const;   // false also while that is not known yet
+
+  bool is_heard(NodeId node) const;   // another node, whatever its health
+  bool has_ended(NodeId node) const;  // its port refuses connections
+  // False until the node has reported its groups, or is known not to serve.
+  bool has_all_reports(NodeId node) const;
   bool is_unreachable(NodeId node) const;  // the last report to it has got no reply
   // Whether the node is known to have restarted within that time.
   bool restarted_within(NodeId node, Millis duration) const;
   bool is_full(NodeId node) const;
+  bool sheds_work(NodeId node) const;
   bool may_lead(NodeId node) const;
   bool may_lead_since(NodeId node, Millis duration) const;
   Endpoints endpoints(NodeId node) const;
@@ -73,12 +85,15 @@ class Gossip {
     bool down = false;
     Endpoints endpoints{};
     std::vector<std::string> kept_copies{};
+    NodeCondition condition{};
+    bool has_reported = false;  // all its groups, at least once
 
     // What this node has told it.
     std::uint64_t acknowledged = 0;
     bool sending = false;
     bool due = false;
     bool unreachable = false;
+    bool refuses_connections = false;
   };
   struct Own {
     GroupReport report{};
@@ -93,6 +108,7 @@ class Gossip {
 
   NodeCore& core_;
   const Ports ports_;
+  NodeCondition condition_{Health::catching_up, "it has just started"};
   Endpoints endpoints_;
   std::map<NodeId, Peer> peers_;
   std::map<GroupId, Own> own_;

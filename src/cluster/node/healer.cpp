@@ -43,6 +43,9 @@ Plan Healer::plan(Observations seen) {
   report_nodes();
   seen.is_usable = [this](NodeId node) { return gossip_.may_lead(node); };
   seen.is_disk_full = [this](NodeId node) { return gossip_.is_full(node); };
+  seen.is_slow = [this](NodeId node) {
+    return gossip_.condition(node).health == Health::disk_slow;
+  };
   Planner planner(*core_.metadata, core_.broker.options, std::move(seen));
   HealingPlan next;
   if (!lost_.empty()) {

@@ -15,7 +15,7 @@ struct WantedMember {
   std::string address{};
   bool votes = false;
   bool alive = false;
-  bool may_lead = false;  // it is up, is not stopping, and has space
+  bool may_lead = false;  // it is up, is not stopping, and has a sound disk
   bool optional = false;  // nothing waits for it while it is down
 };
 

@@ -91,6 +91,7 @@ struct NodeCore {
   bool stopping = false;  // it is handing over its leaderships
   bool disk_full = false;
   std::vector<std::string> kept_copies;  // as `kept` has last listed them
+  std::uint64_t elections = 0;           // that its replicas have won
   bool closed = false;
 };
 

@@ -56,6 +56,7 @@ void Steward::update(const GroupId& group, const Replication& state) {
     tracked.retry_at = {};
     tracked.epoch_began = Clock::now();
   }
+  if (!tracked.leads() && state.role == Replication::Role::leader) ++core_.elections;
   adopt(tracked, state);
   report(group, tracked);
   review(group);
@@ -176,7 +177,7 @@ GroupGoal Steward::goal(const GroupId& group, const Tracked& tracked,
                         const Assignment& wanted) const {
   const Metadata& metadata = *core_.metadata;
   GroupGoal goal{.self = core_.address(),
-                 .step_down = core_.stopping || core_.disk_full,
+                 .step_down = core_.stopping || gossip_.sheds_work(core_.self()),
                  .silence = 2 * core_.options.election};
   // A node that the controller cannot reach gets no changes. The delay keeps the role from going
   // round if every voter has a broken link.
@@ -299,7 +300,7 @@ void Steward::elect(const GroupId& group, const Done<Status>& done) {
   if (first == core_.self()) return done({stream::Errc::election_not_needed});
   if (!gossip_.may_lead(first) || !contains(found->second.reported->in_sync, first)) {
     return done({stream::Errc::preferred_leader_not_available,
-                 "node " + std::to_string(first) + " is down, full or not in sync"});
+                 "node " + std::to_string(first) + " is down, full, slow or not in sync"});
   }
   core_.transport.run<void>(
       [&](const raft::NodeControl& control, const auto& tell) {

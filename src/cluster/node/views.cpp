@@ -42,8 +42,10 @@ stream::ClusterViewPtr Views::make_view() const {
                            leader(coordinator_group)};
   for (const auto& [id, node] : core_.metadata->nodes()) {
     view.nodes.push_back({id, node.address, node.rack, gossip_.endpoints(id), node.state,
-                          gossip_.is_alive(id), gossip_.kept_copies(id).size()});
+                          gossip_.is_alive(id), gossip_.kept_copies(id).size(),
+                          gossip_.condition(id)});
   }
+  view.elections = core_.elections;
   return std::make_shared<const stream::ClusterView>(std::move(view));
 }
 

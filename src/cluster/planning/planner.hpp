@@ -18,7 +18,7 @@ namespace varve::inline v0::cluster {
 
 // What the controller knows besides the metadata.
 struct Observations {
-  std::function<bool(NodeId)> is_usable{};  // it is not known to be down or full
+  std::function<bool(NodeId)> is_usable{};  // it is not known to be down, full or slow
   std::function<bool(NodeId)> is_alive{};
   std::function<bool(NodeId)> is_down{};  // false also while that is not known yet
   // The report of a leader that is up, or null.
@@ -29,6 +29,7 @@ struct Observations {
   std::function<std::uint32_t(NodeId)> replicas_max{};  // empty: no limits
   std::function<void(const Status&)> on_full{};         // a command was refused for them
   std::function<bool(NodeId)> is_disk_full{};           // only heal() needs it
+  std::function<bool(NodeId)> is_slow{};  // it is not usable, but can take part in a move
 };
 
 // To be logged once the changes are committed.

@@ -6,7 +6,9 @@
 namespace varve::inline v0::cluster {
 
 bool Planner::can_move(const GroupId& group, const NodeIds& nodes) const {
-  return seen_.report(group) != nullptr && std::ranges::all_of(nodes, seen_.is_usable);
+  return seen_.report(group) != nullptr && std::ranges::all_of(nodes, [this](NodeId node) {
+           return seen_.is_usable(node) || (seen_.is_slow && seen_.is_slow(node));
+         });
 }
 
 // A move that is stuck copies nothing, and must not hold up the others.

@@ -76,6 +76,7 @@ void fields(auto& io, message::AskRoster& v) {
      known.held.index, known.held.term);
 }
 void fields(auto& io, message::ReportWithCopies& v) { io(v.report, v.folders); }
+void fields(auto& io, message::ListHealth& v) { io(v.only_own); }
 void fields(auto& /*io*/, message::ListCopies& /*v*/) {}
 void fields(auto& /*io*/, message::IsConfirmed& /*v*/) {}
 void fields(auto& /*io*/, message::DescribeQuorum& /*v*/) {}
@@ -89,6 +90,7 @@ void fields(auto& io, Greeting& v) {
      v.knows_caller, v.controller);
 }
 void fields(auto& io, Roster& v) { io(v.members, v.high_watermark, v.may_lack_entries); }
+void fields(auto& io, ConditionOfNode& v) { io(v.node, v.condition); }
 void fields(auto& io, NodeCopies& v) { io(v.node, v.folders); }
 void fields(auto& io, KeyComparison& v) { io(v.objection, v.sample); }
 void fields(auto& io, Release& v) { io(v.level); }
@@ -189,6 +191,7 @@ VARVE_RESPONSE(bool);
 VARVE_RESPONSE(std::string);
 VARVE_RESPONSE(Greeting);
 VARVE_RESPONSE(KeyComparison);
+VARVE_RESPONSE(NodeConditions);
 VARVE_RESPONSE(Outcome);
 VARVE_RESPONSE(Release);
 VARVE_RESPONSE(Roster);

@@ -140,6 +140,12 @@ struct NodeCopies {
   std::vector<std::string> folders{};
 };
 
+struct ConditionOfNode {
+  NodeId node = -1;
+  NodeCondition condition{};
+};
+using NodeConditions = std::vector<ConditionOfNode>;
+
 struct Release {
   std::uint32_t level = 0;  // the latest protocol level that the node supports
 };
@@ -247,17 +253,21 @@ struct CompareKeys {  // by a starting node
   using Response = KeyComparison;
   std::string sample{};  // from detail::make_key_sample
 };
+struct ListHealth {
+  using Response = NodeConditions;
+  bool only_own = false;
+};
 
 }  // namespace message
 
 // Add alternatives at the end: the index is on the wire.
-using Message =
-    std::variant<message::Hello, message::Execute, message::Submit, message::Report,
-                 message::Discard, message::Elect, message::FetchProducers, message::Probe,
-                 message::Describe, message::ListPartitions, message::Recover, message::AskRelease,
-                 message::IsAwaited, message::AskRoster, message::ReportWithCopies,
-                 message::ListCopies, message::IsConfirmed, message::DescribeQuorum,
-                 message::AskRelocation, message::IsGuarding, message::CompareKeys>;
+using Message = std::variant<message::Hello, message::Execute, message::Submit, message::Report,
+                             message::Discard, message::Elect, message::FetchProducers,
+                             message::Probe, message::Describe, message::ListPartitions,
+                             message::Recover, message::AskRelease, message::IsAwaited,
+                             message::AskRoster, message::ReportWithCopies, message::ListCopies,
+                             message::IsConfirmed, message::DescribeQuorum, message::AskRelocation,
+                             message::IsGuarding, message::CompareKeys, message::ListHealth>;
 
 struct Envelope {
   Uuid cluster{};  // the sender's; none if it is no member

@@ -28,6 +28,7 @@
  * @typedef {{topic: string, partition: number, old_offset: number | null, offset: number,
  *   start_offset: number, end_offset: number}} PartitionReset
  * @typedef {{id: number, address: string, rack: string, state: string, alive: boolean,
+ *   health: string, health_reason: string,
  *   replicas: number, leaders: number, replicas_out_of_sync: number, replicas_adding: number,
  *   replicas_removing: number}} ClusterNode
  * @typedef {{clustered: boolean, ready: boolean, node: number | null, controller: number | null,

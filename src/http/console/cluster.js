@@ -23,7 +23,8 @@ export const replicaBadges = (replicas) => spaced(...replicas.map((replica) => (
 /** @param {ClusterNode} node */
 function nodeStatus(node) {
   const gone = node.state === 'decommissioned';
-  return spaced(node.alive ? badge('up', 'good') : badge('down', gone ? 'muted' : 'bad'),
+  const works = ['catching-up', 'disk-slow', 'disk-full'].includes(node.health);
+  return spaced(badge(node.health, node.health === 'up' ? 'good' : gone ? 'muted' : works ? 'warn' : 'bad'),
     node.state !== 'active' && badge(node.state, gone ? 'muted' : 'warn'));
 }
 
@@ -85,6 +86,8 @@ export function clusterPage(signal) {
     show(content, stack(
       cluster.controller === null
         ? h('div', { class: 'alert', role: 'alert' }, 'This node knows no controller, so this page may be out of date.') : '',
+      ...cluster.nodes.filter((node) => node.health_reason && node.health !== 'down').map((node) =>
+        h('div', { class: 'alert' }, `Node ${node.id}: ${node.health_reason}.`)),
       stats({
         'Nodes up': `${cluster.nodes.filter((node) => node.alive).length} of ${cluster.nodes.length}`,
         Partitions: count(cluster.partition_count),

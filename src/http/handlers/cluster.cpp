@@ -38,6 +38,8 @@ Json node_json(const stream::NodeInfo& node, const stream::NodeLoad& load) {
           {"endpoints", std::move(endpoints)},
           {"state", std::string(stream::to_text(node.state))},
           {"alive", node.alive},
+          {"health", std::string(stream::to_text(node.condition.health))},
+          {"health_reason", node.condition.reason},
           {"replicas", load.replicas},
           {"leaders", load.leaders},
           {"replicas_out_of_sync", load.out_of_sync},

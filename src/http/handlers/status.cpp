@@ -32,6 +32,13 @@ void get_readiness(Exchange& exchange) {
     throw Failure(503, "broker_not_available", "the broker is stopping");
   if (!exchange.has_metadata())
     throw Failure(503, "broker_not_available", "this node has not joined its cluster yet");
+  // The reason is left out, because the probe needs no login.
+  const auto cluster = exchange.catalog().cluster();
+  if (const auto own = cluster ? cluster->own_condition() : stream::NodeCondition();
+      !own.passes_probes())
+    throw Failure(503, "broker_not_available",
+                  "this node's health is " + std::string(stream::to_text(own.health)) +
+                      "; see `varve node list`");
   get_health(exchange);
 }
 

@@ -31,6 +31,14 @@ std::int32_t Brokers::controller() const {
   return view_ && is_listed(view_->controller) ? view_->controller : self();
 }
 
+std::vector<Brokers::Broker> Brokers::to_try() const {
+  if (!is_cut_off()) return alive_;
+  std::vector<Broker> all;
+  for (const stream::NodeInfo& node : view_->nodes)
+    if (auto broker = find(node.id)) all.push_back(*std::move(broker));
+  return all;
+}
+
 bool Brokers::is_alive(std::int32_t id) const {
   if (id == self()) return true;
   const stream::NodeInfo* node = view_ ? view_->find(id) : nullptr;

@@ -28,6 +28,14 @@ class Brokers {
   // Every node forwards administration, so this one stands in while no controller is reachable.
   std::int32_t controller() const;
 
+  // A majority of the nodes may be serving without this one. Clients keep asking a broker to which they
+  // are connected, so it names the others and disconnects those that it cannot serve.
+  bool is_cut_off() const {
+    return view_ && view_->own_condition().health == stream::Health::cut_off;
+  }
+  // For a Metadata response: alive(), or all that find() knows while this node is cut off.
+  std::vector<Broker> to_try() const;
+
   bool is_alive(std::int32_t id) const;
   // Nullopt if the node is unknown, or has no listener with the name of the client's.
   std::optional<Broker> find(std::int32_t id) const;

@@ -82,6 +82,8 @@ void reassign_partition(Call& call, const std::string& topic,
 void handle(Call& call, wire::FindCoordinatorRequest& request,
             wire::FindCoordinatorResponse& response) {
   const Brokers brokers(call);
+  if (brokers.is_cut_off() && !brokers.is_listed(brokers.coordinator()))
+    call.outcome.disconnect = "";
   for (std::string& key : request.keys)
     response.coordinators.push_back(
         find_coordinator(call, brokers, request.key_type, std::move(key)));

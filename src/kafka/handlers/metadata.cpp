@@ -38,6 +38,20 @@ void add_leaders(const Brokers& brokers, std::vector<Partition>& to,
   }
 }
 
+// Whether the request names topics, and this node knows all their leaders.
+bool names_served_topics(const Call& call, const Brokers& brokers,
+                         const wire::MetadataRequest& request) {
+  return request.topics && !request.topics->empty() &&
+         std::ranges::all_of(*request.topics, [&](const auto& named) {
+           const stream::TopicPtr topic =
+               named.name ? call.catalog().topic(*named.name) : call.catalog().topic(named.id);
+           return topic && call.allows(Operation::describe, ResourceType::topic, topic->name) &&
+                  std::ranges::all_of(topic->partitions, [&](const auto& one) {
+                    return brokers.is_listed(one.leader);
+                  });
+         });
+}
+
 void describe_topic(const Call& call, const Brokers& brokers, const wire::MetadataRequest& request,
                     const stream::TopicMetadata& topic, MetadataEntry& entry) {
   entry.name = topic.name;
@@ -120,8 +134,10 @@ void handle(Call& call, wire::ApiVersionsRequest& request, wire::ApiVersionsResp
 
 void handle(Call& call, wire::MetadataRequest& request, wire::MetadataResponse& response) {
   const Brokers brokers(call);
-  for (const Brokers::Broker& broker : brokers.alive())
+  for (const Brokers::Broker& broker : brokers.to_try())
     response.brokers.push_back({broker.id, broker.host, broker.port, broker.rack});
+  if (brokers.is_cut_off() && !names_served_topics(call, brokers, request))
+    call.outcome.disconnect = "";
   response.cluster_id = call.catalog().cluster_id();
   response.controller = brokers.controller();
   if (request.cluster_operations)

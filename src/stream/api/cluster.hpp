@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "stream/api/common.hpp"
+#include "stream/api/health.hpp"
 
 namespace varve::inline v0::stream {
 
@@ -32,6 +33,7 @@ struct NodeInfo {
   NodeState state = NodeState::active;
   bool alive = false;
   std::size_t kept_copies = 0;  // see cluster::NodeDescription
+  NodeCondition condition{};
 };
 
 // What one node knows of its cluster. Immutable; a change makes a new one.
@@ -41,10 +43,15 @@ struct ClusterView {
   std::int32_t controller = -1;
   std::int32_t coordinator = -1;  // of all groups and transactions
   std::vector<NodeInfo> nodes{};  // ordered by id
+  std::uint64_t elections = 0;    // that this node has won since it started
 
   const NodeInfo* find(std::int32_t id) const {
     const auto found = std::ranges::find(nodes, id, &NodeInfo::id);
     return found == nodes.end() ? nullptr : &*found;
+  }
+  NodeCondition own_condition() const {
+    const NodeInfo* const own = find(self);
+    return own != nullptr ? own->condition : NodeCondition();
   }
 };
 using ClusterViewPtr = std::shared_ptr<const ClusterView>;

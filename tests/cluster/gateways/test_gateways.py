@@ -79,8 +79,8 @@ class Gateways(GatewayTest):
         self.assertEqual(metrics["cluster_partitions_under_replicated"], 1)
         self.assertEqual(metrics['topic_partitions_offline{topic="t"}'], 0)
         manual = (ROOT / "docs/reference/metrics.md").read_text()
-        self.assertEqual({name for name in metrics if name.startswith("cluster_")},
-                         set(re.findall(r"^\| `(cluster_\w+)` \| gauge", manual, re.M)))
+        self.assertEqual({name.split("{")[0] for name in metrics if name.startswith("cluster_")},
+                         set(re.findall(r"^\| `(cluster_\w+)` \| (?:gauge|counter)", manual, re.M)))
 
     def test_grpc_at_a_follower_and_across_a_fail_over(self):
         self.start()

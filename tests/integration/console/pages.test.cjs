@@ -142,6 +142,7 @@ const steps = {
     await page.getByText('This broker is a single node').waitFor();
     const node = (id, more) => ({
       id, address: `10.0.0.${id}:7000`, rack: `rack-${id}`, state: 'active', alive: true, replicas: 9, leaders: 4,
+      health: more?.alive === false ? 'down' : 'up', health_reason: '',
       replicas_out_of_sync: 0, replicas_adding: 0, replicas_removing: 0, ...more,
     });
     await page.route('**/v1/cluster', (route) => route.fulfill({

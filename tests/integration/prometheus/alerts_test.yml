@@ -52,3 +52,20 @@ tests:
         exp_samples:
           - {labels: '{alertname="VarveTieringAbandonedObjects",instance="2"}', value: 1}
           - {labels: '{alertname="VarveTieringUndeletedObjects",instance="2"}', value: 1}
+  - interval: 1m
+    input_series:
+      - {series: 'varve_cluster_node_health{job="a",state="disk-slow"}', values: 1+0x40}
+      - {series: 'varve_cluster_node_health{job="b",state="up"}', values: 1+0x40}
+      - {series: 'varve_cluster_node_sync_seconds{job="a"}', values: 0.5+0x40}
+      - {series: 'varve_cluster_node_sync_seconds{job="b"}', values: 0.002+0x40}
+      - {series: 'varve_cluster_elections_total{job="a"}', values: 0+10x40}
+      - {series: 'varve_cluster_elections_total{job="b"}', values: 0+1x40}
+      - {series: 'varve_cluster_node_leaders{job="a"}', values: 10+0x40}
+      - {series: 'varve_cluster_node_leaders{job="b"}', values: 10+0x40}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="VarveNodeUnhealthy",job="a"}', value: 1}
+          - {labels: '{alertname="VarveNodeSyncsSlow",job="a"}', value: 1}
+          - {labels: '{alertname="VarveFrequentElections",job="a"}', value: 1}

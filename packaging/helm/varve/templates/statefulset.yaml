@@ -37,7 +37,7 @@ spec:
       {{- include "varve.podSecurity" . | nindent 6 }}
       serviceAccountName: {{ include "varve.serviceAccount" . }}
       automountServiceAccountToken: false
-      terminationGracePeriodSeconds: 60
+      terminationGracePeriodSeconds: 90
       nodeSelector: {{ toJson .Values.nodeSelector }}
       tolerations: {{ toJson .Values.tolerations }}
       {{- $apart := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" (include "varve.selector" . | fromYaml)) }}
@@ -102,6 +102,16 @@ spec:
             - {name: kafka, containerPort: 9092}
             - {name: http, containerPort: 8080}
             - {name: cluster, containerPort: 7400}
+          # Readiness paces rolling updates. This covers replicas that have fallen behind since.
+          lifecycle:
+            preStop:
+              exec:
+                command:
+                  - sh
+                  - -c
+                  - >-
+                    varve node can-stop "$VARVE_CLUSTER_ADVERTISE" "$VARVE_CLUSTER_ADVERTISE"
+                    --wait-for 30s --timeout 3s{{ if .Values.insecure }} --insecure{{ end }}
           startupProbe:
             httpGet: {path: /healthz, port: http, scheme: {{ $scheme }}}
             periodSeconds: 2

@@ -1,0 +1,131 @@
+#include "cluster/node/health_watch.hpp"
+
+#include <fmt/format.h>
+
+namespace varve::inline v0::cluster {
+
+void HealthWatch::tick() {
+  // A node that is refused leaves its directory empty.
+  if (!core_.identity.is_member()) return;
+  probe_.tick();
+  NodeCondition own = assess();
+  own.is_behind = !has_caught_up_;
+  own.sync_us = probe_.reading().latency().count();
+  // Every start catches up, and a full disk has its own events.
+  const bool is_quiet = own.health == Health::catching_up || own.health == Health::disk_full;
+  if (!is_quiet && std::exchange(logged_, own.health) != own.health) {
+    if (own.health == Health::up)
+      core_.broker.log(LogLevel::info, "node_healthy", {{"node", std::int64_t{core_.self()}}});
+    else
+      core_.broker.log(LogLevel::warn, "node_unhealthy",
+                       {{"health", stream::to_text(own.health)}, {"reason", own.reason}});
+  }
+  gossip_.set_condition(core_.self(), std::move(own));
+  ask_others();
+}
+
+// Releases before 0.3 refuse the question, and count as healthy.
+void HealthWatch::ask_others() {
+  const bool is_due = Clock::now() - asked_ >= std::chrono::seconds(1);
+  if (is_due) {
+    asked_ = Clock::now();
+    views_.touch({});  // for the measurements
+  }
+  for (const auto& entry : core_.metadata->nodes()) {
+    const NodeId id = entry.first;
+    if (id == core_.self() || !gossip_.is_heard(id)) continue;
+    if ((!is_due && gossip_.condition(id).health == Health::up) || !asking_.insert(id).second)
+      continue;
+    core_.send(entry.second.address, message::ListHealth{.only_own = true}, core_.node_timeout(),
+               [this, id](const Response<NodeConditions>& reply) {
+                 asking_.erase(id);
+                 if (reply.value.size() == 1 && reply.value[0].node == id)
+                   gossip_.set_condition(id, reply.value[0].condition);
+               });
+  }
+}
+
+NodeCondition HealthWatch::assess() {
+  NodeCondition disk = assess_disk();
+  NodeCondition contact = assess_contact();
+  if (const bool is_out = has_dead_disk(disk.health) || contact.health != Health::up;
+      is_out || !core_.ready) {
+    has_caught_up_ = false;
+    absent_at_ = Clock::now();
+    // The reports that it has are from before the outage.
+    if (is_out) outdated_until_ = absent_at_ + core_.node_timeout();
+  } else if (!has_caught_up_ && Clock::now() >= outdated_until_) {
+    has_caught_up_ = is_in_sync();
+  }
+  if (has_dead_disk(disk.health)) return disk;
+  if (contact.health != Health::up) return contact;
+  if (core_.disk_full) return {Health::disk_full, "its disk is full; delete records or add space"};
+  if (disk.health != Health::up || has_caught_up_) return disk;
+  return {Health::catching_up,
+          "its replicas are copying what they have missed; see `varve partition list`"};
+}
+
+NodeCondition HealthWatch::assess_disk() {
+  const DiskReading own = probe_.reading();
+  std::vector<Micros> all{own.latency()};
+  for (const auto& [id, node] : core_.metadata->nodes())
+    if (const Micros other(gossip_.condition(id).sync_us);
+        id != core_.self() && gossip_.is_alive(id) && other >= Micros(0))
+      all.push_back(other);
+  const Micros majority = majority_latency(std::move(all));
+  const Health verdict = judge_disk(own, majority, is_slow_);
+  is_slow_ = slow_.lasts(verdict != Health::up, core_.tick(), std::chrono::seconds(4));
+  if (const auto& failure = probe_.failure())
+    return {Health::disk_failed,
+            fmt::format("it cannot write to its disk: {}; repair or replace the disk",
+                        failure->code().message())};
+  if (verdict == Health::disk_hung)
+    return {verdict, fmt::format("a sync has not returned for {} s; check its disk",
+                                 own.waiting / std::chrono::seconds(1))};
+  if (!is_slow_) return {};
+  return {Health::disk_slow,
+          fmt::format("a sync takes {} ms, and {} ms on most nodes; check its disk and its load",
+                      own.latency() / Millis(1), majority / Millis(1))};
+}
+
+NodeCondition HealthWatch::assess_contact() {
+  const Assignment* const metadata = core_.metadata->assignment(metadata_group);
+  if (metadata == nullptr) return {};
+  const auto reaches = [this](NodeId id) {
+    return id == core_.self() || (gossip_.is_heard(id) && !gossip_.is_unreachable(id));
+  };
+  const NodeIds& voters = metadata->replicas;
+  const auto reached = std::ranges::count_if(voters, reaches);
+  const auto silent = std::ranges::count_if(
+      voters, [&](NodeId id) { return !reaches(id) && !gossip_.has_ended(id); });
+  // During a move, the controller may have other voters.
+  const Gossip::Hint* const controller = gossip_.leader(metadata_group);
+  const bool is_alone =
+      2 * reached <= std::ssize(voters) && (controller == nullptr || !reaches(controller->node));
+  if (!alone_.lasts(core_.ready && is_alone, core_.tick(), core_.node_timeout())) return {};
+  const std::string finding =
+      fmt::format("it reaches only {} of the {} voters", reached, voters.size());
+  if (2 * silent > std::ssize(voters))
+    return {Health::cut_off, finding + "; check the network between the nodes"};
+  return {Health::no_majority, finding + "; start the nodes that are down"};
+}
+
+bool HealthWatch::is_in_sync() const {
+  bool in_sync = std::ranges::all_of(core_.metadata->nodes(), [this](const auto& node) {
+    return gossip_.has_all_reports(node.first);
+  });
+  // A group that stays without a leader has nothing to copy from.
+  const bool expects_leaders = Clock::now() - absent_at_ < 2 * core_.node_timeout();
+  core_.metadata->for_each_group([&](const GroupId& group, const Assignment& assignment) {
+    const NodeId self = core_.self();
+    if (!contains(assignment.replicas, self) ||
+        (assignment.moving && !contains(assignment.previous, self)))
+      return;
+    const Gossip::Hint* const leader = gossip_.leader(group);
+    if (leader != nullptr ? !contains(leader->report.in_sync, self) : expects_leaders)
+      in_sync = false;
+  });
+  return in_sync;
+}
+
+}  // namespace varve::inline v0::cluster
