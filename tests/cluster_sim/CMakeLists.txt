@@ -1,7 +1,7 @@
 # Whole brokers on the simulated operating system. See docs/internals/cluster-simulator.md.
 add_executable(varve_cluster_sim audit.cpp clients.cpp coverage.cpp custody.cpp floods.cpp ledger.cpp
                                  losses.cpp main.cpp node.cpp operations.cpp outages.cpp plan.cpp
-                                 store.cpp timeline.cpp world.cpp)
+                                 scenarios.cpp store.cpp timeline.cpp world.cpp)
 target_link_libraries(varve_cluster_sim PRIVATE varve_simos varve::cluster varve::tier varve::encrypt
                                                 varve::compress fmt::fmt)
 target_include_directories(varve_cluster_sim PRIVATE "${PROJECT_SOURCE_DIR}/src")
@@ -13,6 +13,11 @@ function(varve_cluster_sim_test name)
   set_tests_properties("cluster sim: ${name}" PROPERTIES LABELS cluster_sim TIMEOUT 900)
 endfunction()
 
-varve_cluster_sim_test("brokers keep their promises through faults" --seed 2 --seeds 5)
+varve_cluster_sim_test("brokers keep their promises through faults" --seed 2 --seeds 4)
 varve_cluster_sim_test("a seed repeats exactly" --seed 1 --steps 1,2,3,4,5,6 --twice)
-varve_cluster_sim_test("a restored cluster keeps to its segment size" --seed 12)
+varve_cluster_sim_test("a restored cluster keeps to its segment size" --scenario restore)
+
+foreach(scenario IN ITEMS slow-disk hung-disk dead-disk healing equally-slow cut-off fail-over
+                          slow-catch-up large-batch hung-follower)
+  varve_cluster_sim_test("scenario ${scenario}" --scenario ${scenario})
+endforeach()

@@ -20,6 +20,9 @@ ActionTable operator_actions();
 ActionTable loss_actions();
 ActionTable flood_actions();
 
+// See draw_scenario().
+const std::map<std::string_view, void (*)(Scene&)>& scenarios();
+
 inline ActionTable all_actions() {
   ActionTable all = outage_actions();
   all.merge(operator_actions());

@@ -27,6 +27,9 @@ std::string health_problem(World& world, stream::Broker& broker) {
   if (const auto failure = cluster::status(broker).failure) return failure->message();
   const cluster::Admin admin(broker);
   recover_if_due(world, broker);
+  for (const cluster::NodeHealth& one : admin.health().value_or(std::vector<cluster::NodeHealth>()))
+    if (one.state != "up" && one.state != "disk-full")
+      return fmt::format("node {} is {}", one.node, one.state);
   const auto partitions = admin.partitions();
   if (!partitions) return partitions.error().message();
   for (const cluster::PartitionDescription& one : *partitions) {
@@ -56,7 +59,7 @@ void read_all(World& world, PartitionId id) {
       const auto next = read_once(world, broker, id, from);
       const std::int64_t before = from;
       if (next.has_value()) from = *next;
-      if (!next.has_value() && world.ledger.has_excuses())
+      if (!next.has_value() && world.ledger.has_excuses(id))
         from = next_readable(world.ledger, id, from, end);
       if (from == before) return next.has_value() ? Result<void>() : next.error();
     }
@@ -78,6 +81,19 @@ std::int64_t segment_bytes_in(const fs::path& folder) {
   return static_cast<std::int64_t>(total);
 }
 
+// Of the topics that steps delete, only the last "scratch" may remain.
+std::string leftover_problem(const World& world) {
+  std::set<std::string> scratches;
+  for (const Node& node : world.nodes) {
+    for (const auto& entry : fs::directory_iterator(node.disk.root())) {
+      if (entry.path().stem() == "scratch-0") scratches.insert(entry.path().filename());
+      if (entry.path().stem() == "flood-0" || scratches.size() > 1)
+        return "a deleted topic remains: " + entry.path().string();
+    }
+  }
+  return {};
+}
+
 std::string disk_problem(World& world) {
   constexpr std::int64_t slack_bytes = 100'000;
   for (const Topic& topic : world.topics) {
@@ -85,13 +101,15 @@ std::string disk_problem(World& world) {
         topic.is_tiered && topic.local_bytes >= 0 ? topic.local_bytes : topic.retention_bytes;
     for (int index = 0; index < topic.partitions; ++index) {
       const PartitionId id = world.ledger.find(topic.name, static_cast<std::uint32_t>(index));
+      // Replicas keep the records that the archive has lost.
+      const bool is_limited = limit >= 0 && !(topic.is_tiered && world.ledger.has_excuses(id));
       int replicas = 0;
       for (const Node& node : world.nodes) {
         const fs::path folder = world.folder_of(node.disk.root(), id);
         if (folder.empty()) continue;
         if (++replicas > topic.replicas)
           return fmt::format("{}-{} has too many folders", topic.name, index);
-        if (limit >= 0 && segment_bytes_in(folder) > 2 * limit + slack_bytes)
+        if (is_limited && segment_bytes_in(folder) > 2 * limit + slack_bytes)
           return fmt::format("{} has {} bytes", folder.string(), segment_bytes_in(folder));
       }
     }
@@ -164,9 +182,10 @@ void audit_finally(World& world) {
   world.clients_write = false;
   if (!world.endangered.empty()) scheduler().sleep(20s);  // time for a wrong deletion
   check_custody(world);
-  // Consumers stop at records that the archive has lost, and replicas keep them.
+  require_soon("disk use levels off",
+               [&] { return disk_problem(world) + leftover_problem(world); });
+  // Consumers stop at records that the archive has lost.
   if (world.ledger.has_excuses()) return;
-  require_soon("disk use levels off", [&] { return disk_problem(world); });
   require_soon(makes_progress, [&] {
     const auto missed = world.ledger.first_undelivered(world.features);
     return missed ? "a group does not get " + world.ledger.describe(*missed) : "";

@@ -66,11 +66,13 @@ Result<void> append_alone(World& world, stream::Producer& producer, PartitionId 
   return {};
 }
 
-Result<void> produce(World& world, Broker& broker, int /*node*/) {
+Result<void> produce(World& world, Broker& broker, int node) {
   VARVE_TRY_ASSIGN(auto producer, producer_of(world, broker));
   for (;;) {
     pace(world, 200ms);
+    const Time began = scheduler().now();
     const auto appended = append_alone(world, producer, any_partition(world));
+    if (!world.node(node).is_troubled) world.append_times.push_back(scheduler().now() - began);
     if (!appended && dice().one_in(3)) return appended.error();
   }
 }

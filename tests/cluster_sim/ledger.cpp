@@ -177,8 +177,8 @@ bool Ledger::may_be_superseded(RecordId id) const {
 }
 
 bool Ledger::may_be_gone(RecordId id) const {
-  // With the headers of its batch and segment, and its share of the entries without a record.
-  constexpr std::int64_t offset_bytes_max = 4000;
+  // Values have 1,000 bytes on average. The rest is for headers and entries without a record.
+  constexpr std::int64_t offset_bytes_max = 1700;
   constexpr std::int64_t unknown_offsets_max = 8;
   const Record& record = records_[id];
   const Partition& partition = partitions_[record.partition];
@@ -196,9 +196,10 @@ bool Ledger::is_owed(RecordId id) const {
   return writes_[records_[id].write] == Fate::stored && !may_be_gone(id);
 }
 
-bool Ledger::has_excuses() const {
-  return std::any_of(records_.begin(), records_.end(),
-                     [](const Record& one) { return one.is_excused; });
+bool Ledger::has_excuses(std::optional<PartitionId> in) const {
+  return std::any_of(records_.begin(), records_.end(), [in](const Record& one) {
+    return one.is_excused && in.value_or(one.partition) == one.partition;
+  });
 }
 
 void Ledger::check_transactions() const {

@@ -68,7 +68,7 @@ class Ledger {
   // Whether varve has to keep the record, and whether it also has to serve it.
   bool is_owed(RecordId id) const;
   bool must_be_readable(RecordId id) const { return is_owed(id) && !records_[id].is_excused; }
-  bool has_excuses() const;
+  bool has_excuses(std::optional<PartitionId> in = std::nullopt) const;
   // After every partition was read to its end.
   void check_transactions() const;
   std::optional<RecordId> first_undelivered(const Features& features) const;

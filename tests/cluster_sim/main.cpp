@@ -21,7 +21,10 @@ constexpr const char* usage = R"(usage: varve_cluster_sim [OPTION..]
   --seed S        the first seed (1)
   --seeds N       how many seeds to run (1)
   --seconds N     instead, run seeds for so long
-  --with A,B      also draw these faults: sick-nodes, wrong-clocks, staggered-snapshots, archive
+  --with A,B      also draw these faults: wrong-clocks, staggered-snapshots, archive
+  --scenario NAME instead, measure one of: slow-disk, hung-disk, dead-disk, healing, equally-slow,
+                  cut-off, fail-over, fail-over-1000, slow-catch-up, large-batch, hung-follower,
+                  restore
   --steps 1,4,5   run only these steps of the plan
   --schedule N    run the same plan with another order of threads (0)
   --reduce        after a failure, find fewer steps that break the same rule
@@ -37,6 +40,7 @@ struct Arguments {
   std::map<std::string, bool> flags{
       {"--reduce", false}, {"--keep-going", false}, {"--twice", false}, {"--counters", false}};
   std::map<std::string, std::set<std::string>> lists{{"--with", {}}, {"--steps", {}}};
+  std::string scenario{};
 };
 
 std::optional<Arguments> parse_arguments(std::span<char*> words) {
@@ -49,7 +53,9 @@ std::optional<Arguments> parse_arguments(std::span<char*> words) {
     }
     if (++at == words.size()) return std::nullopt;
     std::istringstream value(words[at]);
-    if (parsed.lists.contains(name)) {
+    if (name == "--scenario" && scenarios().contains(words[at])) {
+      parsed.scenario = words[at];
+    } else if (parsed.lists.contains(name)) {
       for (std::string item; std::getline(value, item, ',');) parsed.lists[name].insert(item);
     } else if (!parsed.numbers.contains(name) || !(value >> parsed.numbers[name]) || !value.eof()) {
       return std::nullopt;
@@ -122,6 +128,7 @@ std::string command_for(const Plan& plan, const Switches& switches) {
   std::string command = fmt::format("./dev sim cluster --seed {}", plan.seed);
   if (!switches.empty()) command += fmt::format(" --with {}", fmt::join(switches, ","));
   if (plan.schedule != 0) command += fmt::format(" --schedule {}", plan.schedule);
+  if (!plan.scenario.empty()) return command + " --scenario " + plan.scenario;
   if (plan.steps.size() == draw_plan(plan.seed, switches).steps.size()) return command;
   command += " --steps 0";
   for (const Step& step : plan.steps) command += fmt::format(",{}", step.number);
@@ -130,7 +137,8 @@ std::string command_for(const Plan& plan, const Switches& switches) {
 
 Outcome run_seed(std::uint64_t seed, const Arguments& arguments) {
   const Switches& switches = arguments.lists.at("--with");
-  Plan plan = draw_plan(seed, switches);
+  Plan plan = arguments.scenario.empty() ? draw_plan(seed, switches)
+                                         : draw_scenario(seed, arguments.scenario);
   plan.schedule = arguments.numbers.at("--schedule");
   if (const auto& wanted = arguments.lists.at("--steps"); !wanted.empty())
     std::erase_if(plan.steps,

@@ -4,10 +4,12 @@
 #include <fmt/ranges.h>
 
 #include "cluster_sim/actions.hpp"
+#include "cluster_sim/audit.hpp"
 #include "cluster_sim/coverage.hpp"
 #include "stream/api/service.hpp"
 #include "varve/cluster/admin.hpp"
 #include "varve/detail/base/try.hpp"
+#include "varve/encrypt/keys.hpp"
 #include "varve/tier/archive.hpp"
 
 namespace varve::cluster_sim {
@@ -105,6 +107,33 @@ bool import_broker(Scene& scene) {
   return true;
 }
 
+// First every node gets the new key, and then each begins to use it.
+bool rotate_key(Scene& scene) {
+  if (std::exchange(scene.world.has_rotated_key, true)) return false;
+  const encrypt::Key keys[] = {{1, {std::byte{1}}}, {2, {std::byte{2}}}};
+  for (const encrypt::Key& active : keys) {
+    for (Node& node : scene.world.nodes) {
+      node.stop();
+      node.options.cipher = encrypt::make_cipher(keys, active.id).value();
+      await_health(scene.world);
+    }
+  }
+  return true;
+}
+
+bool use_wrong_key(Scene& scene) {
+  if (scene.world.has_unrepaired_loss) return false;
+  Node& node = scene.node;
+  const encrypt::Key keys[] = {{1, {std::byte{9}}}};
+  node.kill();
+  const auto right = std::exchange(node.options.cipher, encrypt::make_cipher(keys, 1).value());
+  node.start();
+  scheduler().sleep(8s);
+  node.kill();
+  node.options.cipher = right;
+  return true;
+}
+
 bool prune(Scene& scene) {
   std::set<std::string> prefixes;
   for (const auto& object : scene.world.store->objects)
@@ -129,6 +158,8 @@ ActionTable operator_actions() {
           {"alter_tiering", [](Scene& s) { return alter_tiering(s, true); }},
           {"enable_tiering", [](Scene& s) { return alter_tiering(s, false); }},
           {"replace_topic", replace_topic},
+          {"rotate_key", rotate_key},
+          {"wrong_key", use_wrong_key},
           {"import", import_broker},
           {"prune", prune}};
 }

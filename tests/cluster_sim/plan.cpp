@@ -86,6 +86,7 @@ class Planner {
     if (archive_) return chance(3) ? restore() : lost_objects();
     if (loses_partitions_ && !chance(4)) return lost_partition();
     if (features_.disk_limit && chance(3)) return add("flood", any_node());
+    if (features_.encryption && chance(8)) return add("rotate_key", 1);
     if (!features_.is_cluster && chance(6)) {
       add("import", 1, 0s);
       return add("settle", 1, 0s);
@@ -112,9 +113,9 @@ class Planner {
       faults.insert(faults.end(), {"isolate", "isolate", "cut_link", "slow_link", "delay_messages",
                                    "reset_connections"});
     if (features_.nodes > 3) faults.insert(faults.end(), {"split", "rotate_links"});
+    if (features_.encryption) faults.emplace_back("wrong_key");
     if (features_.store) faults.insert(faults.end(), {"cut_store", "stop_store", "shake_store"});
-    if (switches_.contains("sick-nodes"))
-      faults.insert(faults.end(), {"hang_disk", "fail_disk", "crawl"});
+    faults.insert(faults.end(), {"hang_disk", "fail_disk", "crawl"});
     if (switches_.contains("wrong-clocks")) faults.insert(faults.end(), 3, "shift_clock");
     const int node = any_node();
     const std::string_view fault = pick(random_, faults);
@@ -218,6 +219,19 @@ class Planner {
 
 Plan draw_plan(std::uint64_t seed, const Switches& switches) {
   return Planner(seed, switches).draw();
+}
+
+Plan draw_scenario(std::uint64_t seed, std::string name) {
+  Features features{.nodes = name == "healing" ? 4 : 3,
+                    .is_cluster = true,
+                    .journal = true,
+                    .self_healing = name == "healing",
+                    .sync_latency = 2ms,
+                    .link_latency = 200us,
+                    .topics = {{"t0", 6, 3, 2}}};
+  if (name == "restore")
+    features.topics = {{.name = "t0", .replicas = 3, .write_quorum = 2, .retention_bytes = 20'000}};
+  return {seed, features, {{"wait", 1, 0, 12s, 1}}, 0, std::move(name)};
 }
 
 std::string Features::describe() const {

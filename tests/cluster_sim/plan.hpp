@@ -12,8 +12,7 @@
 namespace varve::cluster_sim {
 
 // Faults that are drawn only on request.
-inline constexpr std::array switch_names{"sick-nodes", "wrong-clocks", "staggered-snapshots",
-                                         "archive"};
+inline constexpr std::array switch_names{"wrong-clocks", "staggered-snapshots", "archive"};
 using Switches = std::set<std::string>;
 
 struct Topic {
@@ -65,9 +64,12 @@ struct Plan {
   Features features{};
   std::vector<Step> steps{};
   std::uint64_t schedule = 0;  // varies the order of threads
+  std::string scenario{};      // after the steps
 };
 
 Plan draw_plan(std::uint64_t seed, const Switches& switches);
+// A small cluster with light traffic, for one of scenarios().
+Plan draw_scenario(std::uint64_t seed, std::string name);
 
 inline int pick_number(Random& random, int first, int last) {
   return first + static_cast<int>(random.below(static_cast<unsigned>(last - first + 1)));

@@ -23,6 +23,7 @@ World::World(const Plan& plan, fs::path directory)
     // By default these depend on the real machine.
     options.memory_bytes = 256u << 20;
     options.descriptors_max = descriptors_max;
+    if (!plan.scenario.empty()) options.node_partitions_max = 2000;
     options.disk.reserve_bytes = 4u << 20;
     if (features.disk_limit)
       options.disk = {disk_bytes_max,
@@ -123,6 +124,10 @@ void run(const Plan& plan, const fs::path& directory) {
     if (actions.at(step.action)(scene)) count(fmt::format("step.{}", step.action));
     scheduler().sleep(step.pause);
     check_budgets(world);
+  }
+  if (!plan.scenario.empty()) {
+    Scene scene{world, world.node(static_cast<int>(plan.seed % 3) + 1), Random(plan.seed)};
+    scenarios().at(plan.scenario)(scene);
   }
   note(Detail::steps, "the faults end");
   audit_finally(world);

@@ -53,6 +53,8 @@ struct World {
   bool has_unrepaired_loss = false;  // until the next settle()
   Time forced_recovery_at = simos::never;
   std::optional<Copy> copy;
+  std::vector<Time> append_times;  // on untroubled nodes
+  bool has_rotated_key = false;
   bool has_disk_copy = false;
   std::set<RecordId> endangered;  // see custody.hpp
 };

@@ -69,6 +69,12 @@ Disk::Contents Disk::cached(const fs::path& path, bool is_directory) {
   return contents;
 }
 
+std::int64_t Disk::durable_bytes() const {
+  std::int64_t sum = 0;
+  for (const auto& entry : inodes_) sum += std::ssize(entry.second->durable.bytes);
+  return sum;
+}
+
 int Disk::admit_change(bool needs_space) {
   scheduler().sleep(10us);  // so that a crash can separate two changes
   while (hangs) scheduler().sleep(100ms);

@@ -34,6 +34,9 @@ class Disk {
   void note_created(ino_t number) { inodes_.erase(number); }
   Time creation_time(ino_t number) { return inode(number)->created; }
 
+  // The memory that the synced copies take.
+  std::int64_t durable_bytes() const;
+
   Time sync_latency = 1ms;
   bool is_full = false;
   bool has_failed = false;

@@ -135,6 +135,7 @@ void Socket::fail(int error) {
 void Socket::transmit(Kind kind, std::string data) {
   Link& link = network().link(host_.id, peer_->host_.id);
   const Time now = scheduler().now();
+  link.bytes += std::ssize(data);
   link.busy_until =
       std::max(link.busy_until, now) + Time(1s) * std::ssize(data) / link.bytes_per_second;
   const Time arrives = link.busy_until + scheduler().vary(link.latency);

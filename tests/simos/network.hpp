@@ -19,6 +19,7 @@ struct Link {
   Time latency = 100us;
   std::int64_t bytes_per_second = 1'000'000'000;
   Time busy_until{};
+  std::int64_t bytes = 0;  // sent so far
 };
 
 class Socket final : public Descriptor, public std::enable_shared_from_this<Socket> {
