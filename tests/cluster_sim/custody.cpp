@@ -34,12 +34,9 @@ void note_endangered(World& world, const Node& node, const std::set<RecordId>& l
   }
 }
 
-}  // namespace
-
-void check_custody(World& world) {
-  if (world.endangered.empty()) return;
-  std::set<RecordId> present;
-  for (const auto& object : world.store->objects) present.merge(records_in(object.second.bytes));
+void require_present(const World& world, const std::set<RecordId>& records) {
+  if (records.empty()) return;
+  std::set<RecordId> present = archived_records(world);
   for (const Node& node : world.nodes) {
     for (const auto& file : fs::recursive_directory_iterator(node.disk.root())) {
       const std::string folder = file.path().parent_path().filename();
@@ -47,9 +44,26 @@ void check_custody(World& world) {
         present.merge(records_in(simos::contents_of(file.path())));
     }
   }
-  for (const RecordId id : world.endangered)
+  for (const RecordId id : records)
     if (!present.contains(id) && world.ledger.is_owed(id))
       violate("the last copy of a record is never deleted", world.ledger.describe(id));
+}
+
+}  // namespace
+
+std::set<RecordId> archived_records(const World& world) {
+  std::set<RecordId> found;
+  for (const auto& object : world.store->objects) found.merge(records_in(object.second.bytes));
+  return found;
+}
+
+void check_custody(World& world) { require_present(world, world.endangered); }
+
+void check_prune(World& world, const std::set<RecordId>& archived) {
+  if (world.features.compression) return;  // which can cut a record's number short
+  std::set<RecordId> readable = archived;
+  std::erase_if(readable, [&](RecordId id) { return !world.ledger.must_be_readable(id); });
+  require_present(world, readable);
 }
 
 void note_restored_archive(World& world) {

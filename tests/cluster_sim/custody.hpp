@@ -9,6 +9,10 @@ namespace varve::cluster_sim {
 // Each endangered record is still in some folder or object.
 void check_custody(World& world);
 
+std::set<RecordId> archived_records(const World& world);
+// So is each readable record that the store had before a prune.
+void check_prune(World& world, const std::set<RecordId>& archived);
+
 // After a restore: the archive's deletions since the copy are not undone.
 void note_restored_archive(World& world);
 

@@ -6,6 +6,7 @@
 #include "cluster_sim/actions.hpp"
 #include "cluster_sim/audit.hpp"
 #include "cluster_sim/coverage.hpp"
+#include "cluster_sim/custody.hpp"
 #include "stream/api/service.hpp"
 #include "varve/cluster/admin.hpp"
 #include "varve/detail/base/try.hpp"
@@ -139,11 +140,13 @@ bool prune(Scene& scene) {
   for (const auto& object : scene.world.store->objects)
     if (const auto at = object.first.find("history_"); at != std::string::npos)
       prefixes.insert(object.first.substr(0, at));
+  const std::set<RecordId> archived = archived_records(scene.world);
   bool pruned = false;
   for (const std::string& prefix : prefixes) {
     auto archive = tier::Archive::open(scene.world.store, {.prefix = prefix});
     if (archive && archive->prune().value_or(0) != 0) pruned = true;
   }
+  if (pruned) check_prune(scene.world, archived);
   return pruned;
 }
 

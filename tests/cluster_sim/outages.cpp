@@ -78,7 +78,7 @@ void shift_clock(Scene& scene) {
 void hold_request(Scene& scene) {
   World& world = scene.world;
   world.store->held_text =
-      pick<const char*>(scene.random, {"partitions/", "/fork_", "/fork_", "/start_", ".segment"});
+      pick<const char*>(scene.random, {"/fork_", "/fork_", "/fork_", "/start_", ".segment"});
   world.store->on_hold = [&world](int host) {
     note(Detail::steps, "is isolated during a request to the store");
     world.isolate(world.node(host));
@@ -156,6 +156,7 @@ ActionTable outage_actions() {
       {"stop_store", [](Scene& s) { s.world.store->is_down = true; }},
       {"shake_store", [](Scene& s) { s.world.store->is_shaky = true; }},
       {"hold_request", hold_request},
+      {"deliver_request", [](Scene& s) { s.world.store->heal(); }},
       {"heal", heal_node},
       {"split", split},
       {"rotate_links", rotate_links},

@@ -193,14 +193,15 @@ class Planner {
     add("alter_tiering", node, 20s);
     if (lags && !chance(6)) add("idle", node, 0s);
     if (chance(4)) add("move_away", node);
-    add("lose_objects", node, 0s);
+    add("lose_objects", node, lags ? 0s : 12s);
     if (lags && !chance(4)) add("rotate_links", node);
     add("heal", node);
     if (!lags) {
       add("prefer", node, 0s);
-      if (!chance(4)) add("hold_request", node, 25s);
-      add("heal_all", node);
+      if (!chance(4)) add("hold_request", node, 15s);
+      add("deliver_request", node);
       add("prune", node);
+      add("heal_all", node);
     }
     meanwhile(1);
     add("settle", node, 0s);
