@@ -177,8 +177,8 @@ bool Ledger::may_be_superseded(RecordId id) const {
 }
 
 bool Ledger::may_be_gone(RecordId id) const {
-  // Values have 1,000 bytes on average. The rest is for headers and entries without a record.
-  constexpr std::int64_t offset_bytes_max = 1700;
+  // Retention counts whole files. An archived segment of about ten records takes 25 KB.
+  constexpr std::int64_t offset_bytes_max = 3000;
   constexpr std::int64_t unknown_offsets_max = 8;
   const Record& record = records_[id];
   const Partition& partition = partitions_[record.partition];
