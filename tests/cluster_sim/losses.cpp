@@ -35,6 +35,12 @@ bool wipe_disk(Scene& scene) {
   return true;
 }
 
+// Its replicas count as damaged, and are rebuilt when it works again.
+bool fail_disk(Scene& scene) {
+  if (std::exchange(scene.world.has_unrepaired_loss, true)) return false;
+  return scene.node.disk.has_failed = true;
+}
+
 bool damage_file(Scene& scene) {
   if (std::exchange(scene.world.has_unrepaired_loss, true)) return false;
   scene.random.one_in(2) ? scene.node.stop() : scene.node.kill();
@@ -217,6 +223,7 @@ bool restore_partition(Scene& scene) {
 
 ActionTable loss_actions() {
   return {{"wipe_disk", wipe_disk},
+          {"fail_disk", fail_disk},
           {"damage_file", damage_file},
           {"copy_disk", copy_disk},
           {"revert_disk", revert_disk},

@@ -149,7 +149,6 @@ ActionTable outage_actions() {
       {"fill_disk", [](Scene& s) { s.node.disk.is_full = true; }},
       {"slow_disk", [](Scene& s) { s.node.disk.sync_latency = 60ms; }},
       {"hang_disk", [](Scene& s) { s.node.disk.hangs = true; }},
-      {"fail_disk", [](Scene& s) { s.node.disk.has_failed = true; }},
       {"crawl", crawl},
       {"shift_clock", shift_clock},
       {"cut_store", cut_store},

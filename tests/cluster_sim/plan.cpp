@@ -122,6 +122,7 @@ class Planner {
     add(fault, node);
     meanwhile(depth);
     add(fault == "split" ? "heal_all" : "heal", node);
+    if (fault == "fail_disk") add("settle", node, 0s);
   }
 
   void meanwhile(int depth) {
