@@ -54,6 +54,10 @@ fuzz() {
   done
   if ((${#targets[@]} == 0)); then
     targets=(tests/fuzz/*_fuzz.cpp)
+    if [[ $preset == fuzz-quick ]] && ((seconds < 360)); then
+      say "leaving out the targets above stream, whose build would take far longer than this run"
+      mapfile -t targets < <(grep -LE '#include "(cluster|auth|kafka|http|cli)/' "${targets[@]}")
+    fi
     targets=("${targets[@]##*/}")
     targets=("${targets[@]%_fuzz.cpp}")
   fi
