@@ -29,6 +29,7 @@ set(sources
     base/memory_limit.cpp
     base/node_capacity.cpp
     base/metered_storage.cpp
+    base/own_files.cpp
     base/volume.cpp
     client/async_appends.cpp
     client/broker.cpp

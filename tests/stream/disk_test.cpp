@@ -1,3 +1,5 @@
+#include <fstream>
+
 #include "stream/backup/backup_messages.hpp"
 #include "stream/disk_suite.hpp"
 #include "support/temp_dir.hpp"
@@ -93,6 +95,41 @@ TEST_CASE("disk: a backup's temporary files do not count", "[stream][disk]") {
   CHECK(before > 6'000'000);
   REQUIRE(rig.back_up(BackupAction::prepare, topic) == Errc::none);
   CHECK(rig.used() < before + 3'000'000);
+}
+
+TEST_CASE("disk: only the broker's files count, and each of them once", "[stream][disk]") {
+  namespace fs = std::filesystem;
+  const test::TempDir directory;
+  const fs::path& root = directory.path();
+  const auto volume = open_file_volume(root).value();
+  const std::string partition = ".t-0." + std::string(22, 'A');
+  const std::string segment = "/00000000000000000000.log";
+  const auto used_mib = [&] { return volume->used_bytes().value() >> 20; };
+  const auto write_mib = [&](const std::string& name) {
+    fs::create_directories((root / name).parent_path());
+    std::ofstream(root / name) << std::string(1u << 20, 'x');
+  };
+  write_mib(partition + segment);
+  const Strings foreign{"core",
+                        ".snapshots/1/" + partition + segment,
+                        "_mine" + segment,
+                        "_producers/notes",
+                        partition + ".bak" + segment,
+                        partition + segment + ".gz",
+                        partition + "/.snap" + segment};
+  std::ranges::for_each(foreign, write_mib);
+  CHECK(used_mib() == 1);
+
+  fs::copy(root / partition, root / "_retired.1.t",
+           fs::copy_options::recursive | fs::copy_options::create_hard_links);
+  CHECK(used_mib() == 1);
+  fs::remove_all(root / partition);
+  CHECK(used_mib() == 1);
+
+  const Strings own{"_kept.1.t" + segment, "_journal/spare.log", "_reserve/space",
+                    "_times/" + partition, partition + ".new.empty" + segment};
+  std::ranges::for_each(own, write_mib);
+  CHECK(used_mib() == 6);
 }
 
 TEST_CASE("disk: another program that fills the volume costs no records", "[stream][disk]") {

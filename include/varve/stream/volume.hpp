@@ -42,8 +42,8 @@ class Volume {
   // The size and the free space of the device, in bytes; nullopt if they are unknown. May block.
   virtual std::optional<std::filesystem::space_info> disk_space() const { return std::nullopt; }
 
-  // The bytes that all folders occupy, including preallocated space; nullopt if that is unknown.
-  // Leave out the folders `_backup.N`, which link to the files of partitions.
+  // The bytes that the broker's files occupy, including preallocated space; nullopt if that is
+  // unknown. Count hard links once. Leave out other programs' files, and the folders `_backup.N`.
   // DiskLimits::bytes_max needs it. May block.
   virtual std::optional<std::uint64_t> used_bytes() const { return std::nullopt; }
 };

@@ -3,6 +3,7 @@ target_sources(
   varve PRIVATE
   inspect.cpp
   join.cpp
+  log_file.cpp
   log_status.cpp
   metrics.cpp
   prometheus.cpp

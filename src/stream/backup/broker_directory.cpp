@@ -14,15 +14,6 @@ bool path_exists(const std::filesystem::path& path) {
   return std::filesystem::exists(path, ignored);
 }
 
-// TOPIC-PARTITION.ID
-bool is_partition_folder(std::string_view name) {
-  constexpr std::size_t id_size = 22;
-  const std::size_t dot = name.rfind('.');
-  if (dot == std::string_view::npos || dot + 1 + id_size != name.size()) return false;
-  const std::size_t dash = name.substr(0, dot).find_last_not_of("0123456789");
-  return dash != std::string_view::npos && name[dash] == '-' && dash + 1 < dot;
-}
-
 Result<std::set<std::string>> names_in(const std::filesystem::path& directory) {
   VARVE_TRY_ASSIGN(const auto storage, open_file_storage(directory, false));
   VARVE_TRY_ASSIGN(const auto entries, storage->list());

@@ -7,6 +7,7 @@
 #include <set>
 #include <string>
 
+#include "stream/base/own_files.hpp"
 #include "varve/stream/backup.hpp"
 
 namespace varve::inline v0::stream {
@@ -23,7 +24,6 @@ inline constexpr const char* backup_stamp = "_stamp/1-0";  // also: no table or 
 inline constexpr const char* copy_stamp = "_stamp/1-1";
 
 bool path_exists(const std::filesystem::path& path);
-bool is_partition_folder(std::string_view name);
 Result<std::set<std::string>> names_in(const std::filesystem::path& directory);
 
 // The logs that the directory has or should have. Errors: those of verify_broker().

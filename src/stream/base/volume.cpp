@@ -4,8 +4,10 @@
 
 #include <map>
 #include <mutex>
+#include <set>
 #include <utility>
 
+#include "stream/base/own_files.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/file_storage.hpp"
@@ -14,31 +16,41 @@
 namespace varve::inline v0::stream {
 namespace {
 
-// A backup's temporary folder has links to a partition's segments. Counting it would refuse or
-// delete records. The folder of a partition has a dash, whatever its topic is called.
-bool is_backup_folder(std::string_view name) {
-  return name.starts_with("_backup.") && name.find('-') == std::string_view::npos;
-}
-
-// Files may disappear meanwhile. The root of a volume has an unreadable lost+found.
-std::optional<std::uint64_t> occupied_bytes(const std::filesystem::path& directory) {
-  namespace fs = std::filesystem;
-  constexpr std::uint64_t block_bytes = 512;
-  std::uint64_t total = 0;
-  std::error_code error;
-  for (fs::directory_iterator next(directory, fs::directory_options::skip_permission_denied, error);
-       !error && next != fs::directory_iterator(); next.increment(error)) {
-    struct stat status {};
-    if (::lstat(next->path().c_str(), &status) != 0) continue;
-    total += static_cast<std::uint64_t>(status.st_blocks) * block_bytes;
-    if (!S_ISDIR(status.st_mode) || is_backup_folder(next->path().filename().native())) continue;
-    const auto inside = occupied_bytes(next->path());
-    if (!inside) return std::nullopt;
-    total += *inside;
+// Adds up the broker's files. They may disappear meanwhile.
+class SpaceTally {
+ public:
+  // Without `files` it is the broker's directory. Returns false if a folder cannot be listed.
+  bool add_folder(const std::filesystem::path& path, FileFilter files = nullptr) {
+    namespace fs = std::filesystem;
+    std::error_code error;
+    for (fs::directory_iterator next(path, fs::directory_options::skip_permission_denied, error);
+         !error && next != fs::directory_iterator(); next.increment(error)) {
+      const std::string name = next->path().filename().native();
+      if (files != nullptr) {
+        if (files(name)) add_entry(next->path(), S_IFREG);
+      } else if (const FileFilter inside = budgeted_files(name)) {
+        if (add_entry(next->path(), S_IFDIR) && !add_folder(next->path(), inside)) return false;
+      }
+    }
+    return !error || error == std::errc::no_such_file_or_directory;
   }
-  if (error && error != std::errc::no_such_file_or_directory) return std::nullopt;
-  return total;
-}
+
+  std::uint64_t total() const { return total_; }
+
+ private:
+  // Also a file with one link can be met twice, if it is renamed or linked meanwhile.
+  bool add_entry(const std::filesystem::path& path, mode_t type) {
+    constexpr std::uint64_t block_bytes = 512;
+    struct stat status {};
+    if (::lstat(path.c_str(), &status) != 0 || (status.st_mode & S_IFMT) != type) return false;
+    if (seen_.emplace(status.st_dev, status.st_ino).second)
+      total_ += static_cast<std::uint64_t>(status.st_blocks) * block_bytes;
+    return true;
+  }
+
+  std::set<std::pair<dev_t, ino_t>> seen_;
+  std::uint64_t total_ = 0;
+};
 
 class FileVolume final : public Volume {
  public:
@@ -75,7 +87,10 @@ class FileVolume final : public Volume {
     return error ? std::nullopt : std::optional(space);
   }
 
-  std::optional<std::uint64_t> used_bytes() const override { return occupied_bytes(path_); }
+  std::optional<std::uint64_t> used_bytes() const override {
+    SpaceTally tally;
+    return tally.add_folder(path_) ? std::optional(tally.total()) : std::nullopt;
+  }
 
  private:
   static Result<void> check(std::string_view folder) {
@@ -120,11 +135,12 @@ class MemoryVolume final : public Volume {
     const std::lock_guard lock(mutex_);
     std::uint64_t total = 0;
     for (const auto& [name, folder] : folders_) {
-      if (is_backup_folder(name)) continue;
+      const FileFilter counts = budgeted_files(name);
+      if (counts == nullptr) continue;
       const auto files = folder->list();
       if (!files) return std::nullopt;
       for (const FileEntry& file : *files)
-        total += folder->stat(file.name).value_or(FileStatus()).size;
+        if (counts(file.name)) total += folder->stat(file.name).value_or(FileStatus()).size;
     }
     return total;
   }
