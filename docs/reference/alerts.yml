@@ -84,6 +84,18 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A sync takes {{ $value }} s on {{ $labels.instance }}"
+      - alert: VarveClockSkew
+        expr: abs(varve_cluster_node_clock_skew_seconds) > 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clock of {{ $labels.instance }} is off by {{ $value }} s"
+      - alert: VarveExpiryDelayed
+        expr: varve_broker_expiry_delay_seconds > 60
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} doubts the date, and delays deletion"
       - alert: VarveFrequentElections
         expr: sum by (job) (increase(varve_cluster_elections_total[10m])) > 4 * (2 + sum by (job) (varve_cluster_node_leaders))
         for: 5m

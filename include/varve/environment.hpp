@@ -7,7 +7,7 @@
 
 namespace varve::inline v0 {
 
-// Give a Log one of your own to make it deterministic or to test what clocks do. Both members may
+// Give a Log one of your own to make it deterministic or to test what clocks do. All members may
 // be called from any thread, also while varve holds locks: they must be quick and must not call the
 // Log.
 class Environment {
@@ -20,6 +20,11 @@ class Environment {
   // 64 random bits. Identities of logs and the salts of their segments are made of them, so they
   // must not repeat between runs over the same storage.
   virtual std::uint64_t random() noexcept = 0;
+
+  // The time that has certainly been reached. Retention, tombstones, pins and a broker's offsets and
+  // ids expire by it. Return a time before now() to delay deletion while the clock is in doubt, or
+  // Timestamp() to suspend it.
+  virtual Timestamp expiry_time() noexcept { return now(); }
 };
 
 }  // namespace varve::inline v0

@@ -20,6 +20,7 @@ set(sources
     node/agent_messages.cpp
     node/archive_check.cpp
     node/broker.cpp
+    node/clock_watch.cpp
     node/cluster_catalog.cpp
     node/commands.cpp
     node/controller.cpp

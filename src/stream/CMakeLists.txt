@@ -20,6 +20,7 @@ set(sources
     backup/partition_hold.cpp
     backup/prepared_log.cpp
     backup/take_backup.cpp
+    base/broker_clock.cpp
     base/broker_journal.cpp
   base/directory_stamp.cpp
     base/disk_budget.cpp

@@ -43,6 +43,9 @@ void write_cluster_metrics(const stream::Service& service, detail::PrometheusTex
                 state == stream::to_text(condition.health) ? 1 : 0);
   text.single("cluster_node_sync_seconds", "How long a sync takes on this node.",
               static_cast<double>(std::max<std::int64_t>(condition.sync_us, 0)) / 1e6);
+  text.single("cluster_node_clock_skew_seconds",
+              "How far this node's clock is ahead of the cluster's.",
+              static_cast<double>(condition.clock_skew_ms) / 1e3);
   text.single("cluster_elections_total", "Elections that this node has won.", view->elections);
 
   std::uint64_t down = 0;

@@ -127,8 +127,8 @@ TEST_CASE("formats: the comparison of keys keeps its encoding", "[formats]") {
 TEST_CASE("cluster: the question for a node's health keeps its encoding", "[formats]") {
   Samples all;
   all["ask"] = text(encode_request({{}, message::ListHealth{true}}));
-  all["reply"] =
-      text(encode_response(Response<NodeConditions>{{}, {{2, {Health::disk_slow, "a", 3}}}}));
+  all["reply"] = text(encode_response(
+      Response<NodeConditions>{{}, {{2, {Health::disk_slow, "a", 3, false, 4, -2}}}}));
   check_golden(all, "health_v1.txt");
 }
 

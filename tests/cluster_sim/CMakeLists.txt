@@ -1,6 +1,6 @@
 # Whole brokers on the simulated operating system. See docs/internals/cluster-simulator.md.
-add_executable(varve_cluster_sim audit.cpp clients.cpp coverage.cpp custody.cpp floods.cpp ledger.cpp
-                                 losses.cpp main.cpp node.cpp operations.cpp outages.cpp plan.cpp
+add_executable(varve_cluster_sim audit.cpp clients.cpp clocks.cpp coverage.cpp custody.cpp floods.cpp
+                                 ledger.cpp losses.cpp main.cpp node.cpp operations.cpp outages.cpp plan.cpp
                                  scenarios.cpp store.cpp timeline.cpp world.cpp)
 target_link_libraries(varve_cluster_sim PRIVATE varve_simos varve::cluster varve::tier varve::encrypt
                                                 varve::compress fmt::fmt)
@@ -18,6 +18,6 @@ varve_cluster_sim_test("a seed repeats exactly" --seed 1 --steps 1,2,3,4,5,6 --t
 varve_cluster_sim_test("a restored cluster keeps to its segment size" --scenario restore)
 
 foreach(scenario IN ITEMS slow-disk hung-disk dead-disk healing equally-slow cut-off fail-over
-                          slow-catch-up large-batch hung-follower)
+                          slow-catch-up large-batch hung-follower wrong-clock clock-jump)
   varve_cluster_sim_test("scenario ${scenario}" --scenario ${scenario})
 endforeach()

@@ -22,6 +22,8 @@ ActionTable flood_actions();
 
 // See draw_scenario().
 const std::map<std::string_view, void (*)(Scene&)>& scenarios();
+void wrong_clock(Scene& scene);
+void clock_jump(Scene& scene);
 
 inline ActionTable all_actions() {
   ActionTable all = outage_actions();

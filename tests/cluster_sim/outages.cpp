@@ -71,7 +71,11 @@ void reset_connections(Scene& scene) {
 
 void shift_clock(Scene& scene) {
   for (Node& node : scene.world.nodes) node.host.clock_error = {};
-  scene.node.host.clock_error = pick<Time>(scene.random, {-25h, -2min, 2min, 25h, 200h});
+  scheduler().sleep(4s);  // two that are wrong within one poll would be no minority
+  scene.node.host.clock_error = pick<Time>(scene.random, {-200h, -25h, -2min, 2min, 25h, 200h});
+  if (!scene.node.answers() || !scene.random.one_in(3)) return;
+  scene.node.kill();
+  scene.node.start();
 }
 
 // A node is cut off while its request is on the way to the store.

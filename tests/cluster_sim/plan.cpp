@@ -116,7 +116,8 @@ class Planner {
     if (features_.encryption) faults.emplace_back("wrong_key");
     if (features_.store) faults.insert(faults.end(), {"cut_store", "stop_store", "shake_store"});
     faults.insert(faults.end(), {"hang_disk", "fail_disk", "crawl"});
-    if (switches_.contains("wrong-clocks")) faults.insert(faults.end(), 3, "shift_clock");
+    // A node that restarts alone cannot tell a wrong clock from downtime.
+    if (features_.nodes > 1) faults.insert(faults.end(), 3, "shift_clock");
     const int node = any_node();
     const std::string_view fault = pick(random_, faults);
     add(fault, node);
@@ -231,6 +232,11 @@ Plan draw_scenario(std::uint64_t seed, std::string name) {
                     .sync_latency = 2ms,
                     .link_latency = 200us,
                     .topics = {{"t0", 6, 3, 2}}};
+  if (name == "clock-jump") {
+    features.nodes = 1;
+    features.is_cluster = false;
+    features.topics = {{"t0", 2, 1, 1}};
+  }
   if (name == "restore")
     features.topics = {{.name = "t0", .replicas = 3, .write_quorum = 2, .retention_bytes = 20'000}};
   return {seed, features, {{"wait", 1, 0, 12s, 1}}, 0, std::move(name)};

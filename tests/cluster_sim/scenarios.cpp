@@ -235,6 +235,8 @@ const std::map<std::string_view, void (*)(Scene&)>& scenarios() {
        }},
       {"healing", healing},
       {"cut-off", cut_off},
+      {"wrong-clock", wrong_clock},
+      {"clock-jump", clock_jump},
       {"equally-slow", equally_slow},
       {"fail-over", [](Scene& s) { fail_over(s, 150); }},
       {"fail-over-1000", [](Scene& s) { fail_over(s, 1000); }},

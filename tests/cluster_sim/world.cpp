@@ -20,6 +20,7 @@ World::World(const Plan& plan, fs::path directory)
     stream::BrokerOptions& options = added.options;
     options.auto_create_topics = false;
     options.threads = 4;
+    options.expiration_interval = 5s;
     // By default these depend on the real machine.
     options.memory_bytes = 256u << 20;
     options.descriptors_max = descriptors_max;
@@ -95,6 +96,8 @@ stream::TopicOptions options_of(const Topic& topic) {
   options.config = {{"segment.bytes", "16384"},
                     {"retention.bytes", std::to_string(topic.retention_bytes)},
                     {"retention.ms", std::to_string(topic.retention_ms)}};
+  // No run lasts a day, so only a wrong clock gets there.
+  if (topic.retention_ms < 0 && !topic.is_compacted) options.config["retention.ms"] = "86400000";
   if (topic.is_compacted) options.compaction = Compaction{.min_dirty_ratio = 0.1};
   if (topic.is_tiered) {
     options.config["remote.storage.enable"] = "true";
@@ -126,7 +129,8 @@ void run(const Plan& plan, const fs::path& directory) {
     check_budgets(world);
   }
   if (!plan.scenario.empty()) {
-    Scene scene{world, world.node(static_cast<int>(plan.seed % 3) + 1), Random(plan.seed)};
+    const int node = std::min(static_cast<int>(plan.seed % 3) + 1, plan.features.nodes);
+    Scene scene{world, world.node(node), Random(plan.seed)};
     scenarios().at(plan.scenario)(scene);
   }
   note(Detail::steps, "the faults end");

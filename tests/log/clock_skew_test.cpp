@@ -158,5 +158,45 @@ TEST_CASE("clock skew: compaction lags and tombstones recover", "[log][clock]") 
   CHECK(read_values(log, {0}).size() == 1);
 }
 
+struct DoubtedClock final : Environment {
+  Timestamp now() noexcept override { return date; }
+  Timestamp expiry_time() noexcept override { return certain; }
+  std::uint64_t random() noexcept override { return numbers.random(); }
+
+  Timestamp date{5 * ten_years};
+  Timestamp certain{};
+  SettableEnvironment numbers;
+};
+
+TEST_CASE("clock skew: segments, pins and tombstones wait for the expiry time", "[log][clock]") {
+  const auto clock = std::make_shared<DoubtedClock>();
+  const std::string kind = GENERATE("segment", "pin", "tombstone");
+  CAPTURE(kind);
+  Options options = small_log();
+  options.environment = clock;
+  if (kind == "tombstone")
+    options.compaction = Compaction{.delete_retention = 24h};
+  else
+    options.retention.age = kind == "pin" ? 1h : 24h;
+  options.retention.pin_age = 24h;
+  Log log = open_log(make_memory_storage(), options);
+  REQUIRE(log.append({.key = bytes("deleted")}));
+  REQUIRE(log.append({bytes("kept"), bytes("value")}));
+  REQUIRE(log.roll());
+  std::optional<Pin> pin;
+  if (kind == "pin") pin.emplace(log.pin({0}).value());
+  const auto survives = [&] {
+    if (options.compaction) REQUIRE(log.compact());
+    REQUIRE(log.tick());
+    return log.read({0}).has_value();
+  };
+  CHECK(survives());
+  clock->certain = clock->date + 23h;
+  clock->date += ten_years;
+  CHECK(survives());
+  clock->certain += 2h;
+  CHECK(!survives());
+}
+
 }  // namespace clock_skew_tests
 }  // namespace varve::test

@@ -86,6 +86,8 @@ struct NodeHealth {
   std::string reason{};  // with a remedy, for people; empty while it is up
   // How long a sync takes on its disk; nullopt if it is down or runs a release before 0.3.
   std::optional<std::chrono::microseconds> sync_latency{};
+  // How far its clock is ahead of the cluster's time, or behind if negative; nullopt as above.
+  std::optional<std::chrono::milliseconds> clock_skew{};
 };
 
 // The partitions that would refuse writes while a node is stopped.

@@ -63,7 +63,8 @@ Json node_row(const cluster::ClusterDescription& all, const cluster::NodeDescrip
           {"endpoints", endpoints},
           {"kept_copies", kept},
           {"health_reason", json_of(health.reason)},
-          {"sync_us", health.sync_latency ? Json(health.sync_latency->count()) : Json()}};
+          {"sync_us", health.sync_latency ? Json(health.sync_latency->count()) : Json()},
+          {"clock_skew_ms", health.clock_skew ? Json(health.clock_skew->count()) : Json()}};
 }
 
 Result<void> list_nodes(const cluster::Admin& admin, Report& report) {
@@ -80,8 +81,14 @@ Result<void> list_nodes(const cluster::Admin& admin, Report& report) {
   if (report.json()) return {};
   report.line(fmt::format("\ncluster {}: {} without a leader, {} under-replicated, {} moving",
                           all->id, all->leaderless, all->under_replicated, all->moving));
-  for (const cluster::NodeHealth& one : *health)
+  for (const cluster::NodeHealth& one : *health) {
     if (!one.reason.empty()) report.line(fmt::format("node {}: {}", one.node, one.reason));
+    if (const auto skew = one.clock_skew; skew && std::chrono::abs(*skew) > std::chrono::seconds(1))
+      report.line(
+          fmt::format("node {}: its clock is {} s {} the cluster's; synchronize it", one.node,
+                      std::chrono::round<std::chrono::seconds>(std::chrono::abs(*skew)).count(),
+                      skew->count() > 0 ? "ahead of" : "behind"));
+  }
   for (const cluster::NodeDescription& node : all->nodes) {
     for (const std::string& folder : node.kept_copies)
       report.line(

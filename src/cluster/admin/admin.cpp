@@ -69,6 +69,7 @@ Result<std::vector<NodeHealth>> Admin::health() const {
   for (const auto& [node, condition] : conditions) {
     all.push_back({node, std::string(stream::to_text(condition.health)), condition.reason});
     if (condition.sync_us >= 0) all.back().sync_latency.emplace(condition.sync_us);
+    if (condition.clock_ms >= 0) all.back().clock_skew.emplace(condition.clock_skew_ms);
   }
   return all;
 }

@@ -338,7 +338,10 @@ void Admission::register_node(const Contacts& contacts, const Uuid& cluster,
     return wait_for_controller(reason);
   }
   const auto caught_up = in_round<Status>([this](const Status& status) {
-    status.ok() ? ports_.on_ready() : wait("copying the metadata from the controller");
+    if (!status.ok()) return wait("copying the metadata from the controller");
+    ports_.await_time([this, round = round_] {
+      if (round == round_) ports_.on_ready();
+    });
   });
   const auto registered = [this, cluster, generation,
                            caught_up](const Response<Outcome>& response) {

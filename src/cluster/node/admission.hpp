@@ -25,6 +25,8 @@ class Admission {
     std::function<void(std::uint32_t generation)> follow_recovery{};
     // Whether the local metadata is damaged. It is then replaced once a controller has replied.
     std::function<bool()> is_damaged{};
+    // A node must know the cluster's time before it stamps anything.
+    std::function<void(stream::Task done)> await_time{};
     std::function<void()> on_ready{};
     std::function<void(const std::string& reason)> on_waiting{};
     std::function<void(const Error&)> on_refused{};

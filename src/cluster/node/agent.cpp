@@ -75,6 +75,7 @@ Admission::Ports Agent::admission_ports() {
           [this](const Identity& identity) { open_metadata(identity, false); },
           [this](std::uint32_t generation) { reset_metadata(generation); },
           [this] { return damage_.find(metadata_group) != nullptr; },
+          [this](stream::Task done) { clock_.await_time(std::move(done)); },
           [this] { become_ready(); },
           [this](const std::string& reason) { on_waiting(reason); },
           [this](const Error& error) { fail(error); }};
@@ -129,6 +130,7 @@ void Agent::tick() {
   gossip_.tick();
   steward_.tick();
   disk_.tick(gossip_);
+  clock_.tick();
   health_.tick();
   rebuilds_.tick();
   detours_.tick();

@@ -151,7 +151,8 @@ class Agent {
   Commands commands_;
   Admission admission_;
   DiskWatch disk_;
-  HealthWatch health_{core_, gossip_, views_};
+  ClockWatch clock_{core_};
+  HealthWatch health_{core_, gossip_, views_, clock_};
 
   std::atomic<std::uint64_t> values_revision_{0};
   std::once_flag handed_over_;

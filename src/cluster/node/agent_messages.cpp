@@ -240,7 +240,11 @@ void Agent::handle(const std::string& /*from*/, const message::ListCopies& /*lis
 
 void Agent::handle(const std::string& /*from*/, const message::ListHealth& list,
                    const Respond<NodeConditions>& done) {
-  if (list.only_own) return done({{}, {{core_.self(), gossip_.condition(core_.self())}}});
+  if (list.only_own) {
+    NodeCondition own = gossip_.condition(core_.self());
+    clock_.describe(own);  // the caller needs a reading from during its call
+    return done({{}, {{core_.self(), std::move(own)}}});
+  }
   NodeConditions all;
   for (const auto& [id, node] : core_.metadata->nodes()) all.push_back({id, gossip_.condition(id)});
   done({{}, std::move(all)});

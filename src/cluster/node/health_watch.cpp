@@ -11,6 +11,7 @@ void HealthWatch::tick() {
   NodeCondition own = assess();
   own.is_behind = !has_caught_up_;
   own.sync_us = probe_.reading().latency().count();
+  clock_.describe(own);
   // Every start catches up, and a full disk has its own events.
   const bool is_quiet = own.health == Health::catching_up || own.health == Health::disk_full;
   if (!is_quiet && std::exchange(logged_, own.health) != own.health) {

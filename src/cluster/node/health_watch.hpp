@@ -4,6 +4,7 @@
 #include <optional>
 #include <set>
 
+#include "cluster/node/clock_watch.hpp"
 #include "cluster/node/gossip.hpp"
 #include "cluster/node/sync_probe.hpp"
 #include "cluster/node/views.hpp"
@@ -12,8 +13,8 @@ namespace varve::inline v0::cluster {
 
 class HealthWatch {
  public:
-  HealthWatch(NodeCore& core, Gossip& gossip, Views& views)
-      : core_(core), gossip_(gossip), views_(views) {}
+  HealthWatch(NodeCore& core, Gossip& gossip, Views& views, const ClockWatch& clock)
+      : core_(core), gossip_(gossip), views_(views), clock_(clock) {}
 
   void tick();
 
@@ -36,6 +37,7 @@ class HealthWatch {
   NodeCore& core_;
   Gossip& gossip_;
   Views& views_;
+  const ClockWatch& clock_;
   SyncProbe probe_{core_};
   std::set<NodeId> asking_;
   Clock::time_point asked_{};

@@ -53,6 +53,11 @@ void Transport::use_clock_epochs() {
   if (control_) control_->use_clock_epochs();
 }
 
+void Transport::set_boot_time(std::int64_t boot_ms) {
+  const std::lock_guard lock(state_->mutex);
+  if (control_) control_->set_boot_time(boot_ms);
+}
+
 void Transport::exclude_first_release(bool excluded) {
   const std::lock_guard lock(state_->mutex);
   if (control_) control_->exclude_first_release(excluded);

@@ -129,9 +129,11 @@ void Chores::reserve_manifest_space() {
 }
 
 void Chores::warn_of_clock_skew() {
-  if (!core_.events.has_logger()) return;
   const std::int64_t log_ms = appender_.end().append_time_ms;
-  const std::int64_t now = now_ms(core_.options.environment.get(), Precision::exact);
+  // Also without a logger: a jump shows only against an earlier reading.
+  const std::int64_t now = core_.clock.read().now_ms;
+  if (const auto jump = core_.clock.take_jump(); jump.count() != 0)
+    core_.events.write(events::clock_jumped, jump);
   const bool skewed = is_future(log_ms, now);
   if (!clock_skewed_.exchange(skewed) && skewed)
     core_.events.write(events::clock_skew, age_at(log_ms, now));

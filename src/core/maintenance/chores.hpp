@@ -86,7 +86,7 @@ class Chores {
   Result<void> unpin(std::string_view name);
   NamedPins& named_pins() noexcept { return named_pins_; }
 
-  // Logs a warning if the append time is in the future, once each time that this begins.
+  // Logs a warning when the clock has jumped, and when the append time gets ahead of it.
   void warn_of_clock_skew();
 
   // Runs `change` while nothing else changes which segments there are, all are durable, and the

@@ -144,8 +144,10 @@ Result<void> Cleaner::compact_when_due(Deadline& next, Pace pace) {
   const Compaction& how = *settings;
   const std::vector<SegmentMeta> sealed = structure_.sealed();
   const auto list = core_.segments.list();  // not older, so that its active one comes after them
+  const LogTime time = core_.clock.read();
+  time.poll_while_delayed(next);
   const SegmentAges::View log{sealed, list->active.get(), structure_.appender.end().append_time_ms,
-                              now_ms(core_.options.environment.get(), Precision::exact)};
+                              time.now_ms};
   const auto first_append = [&](std::size_t i) {
     const auto first = first_append_ms(core_.segments, sealed[i]);
     return first && is_future(*first, log.now_ms) ? std::nullopt : first;
@@ -153,7 +155,7 @@ Result<void> Cleaner::compact_when_due(Deadline& next, Pace pace) {
   const auto allowed = compactable(how, sealed);
   if (allowed.size() < sealed.size()) be_called_in(next, std::chrono::seconds(1));
   const Due due_now =
-      due(how, {allowed, core_.cleaned.load(), log.now_ms, first_append,
+      due(how, {allowed, core_.cleaned.load(), time.expiry_ms, first_append,
                 [&](std::size_t i) { return structure_.ages.last_append(log, i); }});
   if (due_now.next_in) be_called_in(next, *due_now.next_in);
   if (!due_now.now && !has_expired(how, allowed.first(due_now.segments), next)) return {};
@@ -187,8 +189,7 @@ bool Cleaner::has_expired(const Compaction& how, std::span<const SegmentMeta> al
   if (!how.expire_when_idle || allowed.empty() || cleaned <= allowed.front().base_offset ||
       allowed.back().end_offset < cleaned)
     return false;
-  const auto wait =
-      expiry_.wait(how.delete_retention, now_ms(core_.options.environment.get(), Precision::exact));
+  const auto wait = expiry_.wait(how.delete_retention, core_.clock.read().expiry_ms);
   if (wait && wait->count() > 0) be_called_in(next, *wait);
   return wait && wait->count() == 0;
 }
@@ -266,8 +267,7 @@ Result<CompactionReport> Cleaner::run_pass(const Goal& goal, std::vector<Segment
   // A shorter pass has not seen all tombstones.
   if (goal.how.expire_when_idle && goal.end >= core_.cleaned.load()) {
     expiry_.note_pass(
-        next_expiry_ms, goal.how.delete_retention,
-        now_ms(core_.options.environment.get(), Precision::exact),
+        next_expiry_ms, goal.how.delete_retention, core_.clock.read().expiry_ms,
         std::chrono::ceil<std::chrono::milliseconds>(std::chrono::steady_clock::now() - begin));
   }
   return report;

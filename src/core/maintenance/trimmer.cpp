@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "varve/detail/base/clock.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/manifest/dropped.hpp"
 #include "varve/detail/policy/retention.hpp"
@@ -20,7 +19,8 @@ Result<void> Trimmer::trim_when_due(Deadline& next) {
   VARVE_TRY(trim_sealed());
   const Retention retention = core_.policies.retention();
   if (!forgets(retention)) return {};
-  const std::int64_t now = now_ms(core_.options.environment.get(), Precision::exact);
+  const LogTime time = core_.clock.read();
+  time.poll_while_delayed(next);
   Forgotten forgotten;
   std::optional<Held> held;
   bool hold_changed = false;
@@ -29,13 +29,14 @@ Result<void> Trimmer::trim_when_due(Deadline& next) {
     const std::vector<SegmentMeta> sealed = structure_.sealed();
     const auto list = core_.segments.list();  // not older, so that its active one comes after them
     const LogEnd end = structure_.appender.end();
-    const SegmentAges::View log{sealed, list->active.get(), end.append_time_ms, now};
+    const SegmentAges::View log{sealed, list->active.get(), end.append_time_ms, time.now_ms};
     const auto last_append = [&](std::size_t i) { return structure_.ages.last_append(log, i); };
-    const Expiry expiry = expire(retention, {sealed, end.next_position, now, last_append});
+    const Expiry expiry =
+        expire(retention, {sealed, end.next_position, time.expiry_ms, last_append});
     if (expiry.next_in) be_called_in(next, *expiry.next_in);
     if (expiry.segments == 0) return {};
     std::uint64_t start = sealed[expiry.segments - 1].end_offset;
-    auto pinned = lowest_pin(now);
+    auto pinned = lowest_pin(time.expiry_ms);
     if (const auto checkpoint = core_.checkpoint.get())
       pinned = std::min(pinned.value_or(checkpoint->offset), checkpoint->offset);
     auto lowest = pinned;
@@ -74,7 +75,7 @@ std::optional<std::uint64_t> Trimmer::lowest_pin(std::int64_t now_ms) const {
 }
 
 std::uint64_t Trimmer::allowed_start(std::uint64_t wanted) const {
-  const auto pinned = lowest_pin(now_ms(core_.options.environment.get(), Precision::exact));
+  const auto pinned = lowest_pin(core_.clock.read().expiry_ms);
   wanted = std::min(wanted, pinned.value_or(wanted));
   return core_.replicated ? std::min(wanted, core_.needed_offset.load()) : wanted;
 }

@@ -14,6 +14,21 @@ std::int64_t now_ms(Environment* environment, Precision precision) noexcept {
   return std::int64_t{now.tv_sec} * 1000 + now.tv_nsec / 1'000'000;
 }
 
+std::int64_t uptime_ms() noexcept {
+  timespec now{};
+  clock_gettime(CLOCK_BOOTTIME, &now);
+  return std::int64_t{now.tv_sec} * 1000 + now.tv_nsec / 1'000'000;
+}
+
+ClockReading read_system_clock() noexcept {
+  // A pause between the two clocks would look like a jump.
+  for (;;) {
+    const std::int64_t before = uptime_ms();
+    const std::int64_t wall = now_ms(nullptr, Precision::exact);
+    if (const std::int64_t after = uptime_ms(); after - before < 500) return {after, wall - after};
+  }
+}
+
 std::uint64_t random_bits(Environment* environment) noexcept {
   if (environment != nullptr) return environment->random();
   std::uint64_t bits = 0;

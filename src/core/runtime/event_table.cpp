@@ -33,6 +33,7 @@ constexpr EventInfo all_events[] = {
     info(all::checkpoint_damaged),
     info(all::subscription_failed),
     info(all::clock_skew),
+    info(all::clock_jumped),
     info(all::compacted),
     info(all::compaction_failed),
     info(all::no_space),

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "net/insist.hpp"
+#include "varve/detail/base/clock.hpp"
 
 namespace varve::inline v0::raft {
 namespace {
@@ -175,7 +176,10 @@ void Group::keep(std::function<void()> work, std::function<void()> done) {
 std::uint64_t Group::term_floor() {
   using namespace std::chrono;
   if (!core_.shared->clock_epochs) return 0;
-  const auto since = duration_cast<seconds>(system_clock::now() - sys_days(year(2026) / 1 / 1));
+  detail::ClockReading now = detail::read_system_clock();
+  if (const std::int64_t agreed_ms = core_.shared->boot_ms; agreed_ms != 0) now.boot_ms = agreed_ms;
+  const Timestamp date{milliseconds(now.wall_ms())};
+  const auto since = duration_cast<seconds>(date - sys_days(year(2026) / 1 / 1));
   const auto floor = static_cast<std::uint64_t>(std::max<std::int64_t>(since.count(), 0));
   return floor <= clock_term_max ? floor : 0;
 }

@@ -109,6 +109,8 @@ class VARVE_EXPORT NodeControl {
   // From now on, a group that elects its first leader after a start takes the epoch from the clock,
   // so that epochs do not repeat after a restore. Release 0.1 ignores messages with such epochs.
   void use_clock_epochs() const;
+  // Those epochs then follow this date plus detail::uptime_ms(), instead of the system's clock.
+  void set_boot_time(std::int64_t boot_ms) const;
 
   // While it is set, nodes of release 0.1 refuse the new connections of this node's replicas, and
   // so get no vote, acknowledgement or entry. Calls still work. Set it before a log is opened.

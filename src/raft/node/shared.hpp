@@ -90,6 +90,7 @@ struct Shared {
   CallHandler handler;
   NodeControl::Listener listener;
   std::atomic<bool> clock_epochs{false};   // any thread
+  std::atomic<std::int64_t> boot_ms{0};    // any thread; 0: not set
   std::atomic<bool> skips_records{false};  // any thread
 
  private:

@@ -58,6 +58,7 @@
   X(group_refusals, "_total", "Requests refused at a group limit.")           \
   X(groups_evicted, "_total", "Empty groups evicted.")                        \
   X(offsets_expired, "_total", "Committed offsets that expired.")             \
+  X(expiry_delay_seconds, "", "How far expiry is behind the clock.")          \
   X(transactional_ids, "", "Transactional ids.")                              \
   X(transactional_ids_max, "", "The limit of transactional ids.")             \
   X(transaction_memory_bytes, "", "Memory of transactional ids.")             \

@@ -41,16 +41,18 @@ constexpr bool sheds_work(Health health) {
 
 struct NodeCondition {
   Health health = Health::up;
-  std::string reason{};       // for people; empty while it is up
-  std::int64_t sync_us = -1;  // -1: not measured
-  bool is_behind = false;     // it is catching up, whatever else `health` says; known only locally
+  std::string reason{};        // for people; empty while it is up
+  std::int64_t sync_us = -1;   // -1: not measured
+  bool is_behind = false;      // it is catching up, whatever else `health` says; known only locally
+  std::int64_t clock_ms = -1;  // its own wall clock when it reported; -1: unknown
+  std::int64_t clock_skew_ms = 0;  // how far that is ahead of the cluster's time
 
   // A full or slow node still serves reads, and forwards writes.
   bool passes_probes() const {
     return !is_behind &&
            (health == Health::up || health == Health::disk_full || health == Health::disk_slow);
   }
-  void fields(auto& io) { io(health, reason, sync_us); }
+  void fields(auto& io) { io(health, reason, sync_us, clock_ms, clock_skew_ms); }
 };
 
 }  // namespace varve::inline v0::stream

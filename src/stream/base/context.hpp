@@ -31,6 +31,10 @@ VARVE_EXPORT std::shared_ptr<IdBudget> make_producer_budget(Context& context);
 class DiskBudget;
 VARVE_EXPORT std::shared_ptr<DiskBudget> make_disk_budget();
 
+class BrokerClock;
+// Replaces system_environment() in `options`. Returns null if they have another one.
+VARVE_EXPORT std::shared_ptr<BrokerClock> install_broker_clock(BrokerOptions& options);
+
 struct Context {
   BrokerOptions options;
   std::shared_ptr<Volume> volume;
@@ -45,12 +49,18 @@ struct Context {
   BrokerJournal journal{};
   NodeCapacity capacity{*this};
   std::shared_ptr<DiskBudget> disk = make_disk_budget();
+  std::shared_ptr<BrokerClock> clock = install_broker_clock(options);  // may be null
 
   bool supports(Feature feature) const {
     return protocol_level >= static_cast<std::uint32_t>(feature);
   }
 
+  // For stamps. Nothing may be deleted by it.
   std::int64_t now_ms() const { return options.environment->now().time_since_epoch().count(); }
+  // The time that has certainly been reached, for all that expires. It can go back, and is
+  // Timestamp() while a node does not know its cluster's time.
+  Timestamp expiry_time() const { return options.environment->expiry_time(); }
+  std::int64_t expiry_ms() const { return expiry_time().time_since_epoch().count(); }
 
   // A version 4 UUID whose text does not begin with '-', which would look like a flag.
   Uuid random_uuid() const {

@@ -70,7 +70,7 @@ Store::Changes GroupCoordinator::expired_offsets(Iterator entry) const {
   if (consumer != nullptr && !consumer->knows_all_topics()) return {};
   const auto subscribed = state.group.subscribed_topics();
   if (!subscribed) return {};
-  const std::int64_t now = context_.now_ms();
+  const std::int64_t now = context_.expiry_ms();
   const std::int64_t before = now - context_.options.groups.offset_retention.count();
   return state.offsets.erase(entry->first, [&](const auto& partition, const auto& stored) {
     const bool due =
@@ -105,7 +105,8 @@ void GroupCoordinator::expire() {
       entry->second.group.mark_unstored(std::exchange(failed, {}));
       changed(entry, after);
     }
-    if (entry->second.group.changed_ms() <= context_.now_ms() - linger.count()) erase(entry, after);
+    if (entry->second.group.changed_ms() <= context_.expiry_ms() - linger.count())
+      erase(entry, after);
   }
 }
 

@@ -7,6 +7,7 @@
 #include "stream/api/catalog.hpp"
 #include "stream/api/requests.hpp"
 #include "stream/backup/backup_server.hpp"
+#include "stream/base/broker_clock.hpp"
 #include "stream/base/context.hpp"
 #include "stream/partition/partition.hpp"
 
@@ -45,6 +46,7 @@ class VARVE_EXPORT BrokerNode {
   void schedule_maintenance() {
     repeat(context_.options.expiration_interval, &BrokerNode::expire);
     repeat(std::chrono::seconds(5), &BrokerNode::close_idle_files);
+    if (context_.clock) repeat(std::chrono::seconds(5), &BrokerNode::report_clock);
   }
   virtual void expire() = 0;
   virtual void close_idle_files() = 0;
@@ -53,6 +55,8 @@ class VARVE_EXPORT BrokerNode {
   PartitionPorts partition_ports_;
 
  private:
+  void report_clock() { context_.clock->report(context_); }
+
   void repeat(Clock::duration interval, void (BrokerNode::*work)()) {
     context_.executor.at(Clock::now() + interval, [this, interval, work] {
       context_.executor.post([this, interval, work] {

@@ -296,7 +296,7 @@ void Partition::expire_producers() {
   post([this] {
     if (!state_.log()) return;
     const std::int64_t idle_since =
-        context_.now_ms() - context_.options.transactions.producer_expiration.count();
+        context_.expiry_ms() - context_.options.transactions.producer_expiration.count();
     if (state_.aborts_await_snapshot()) store_snapshot(/*warn=*/false);
     state_.expire_producers(idle_since);
     if (!settings_->compaction || state_.snapshot_offset() == state_.end()) return;

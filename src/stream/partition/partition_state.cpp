@@ -131,7 +131,7 @@ bool PartitionState::aborts_await_snapshot() const {
 void PartitionState::evict_producers(Deferred& after) {
   if (!is_half_full(*context_.producer_budget)) return;
   const auto count = static_cast<std::int64_t>(
-      producers_.evict_finished(context_.now_ms() - finished_kept_for.count()));
+      producers_.evict_finished(context_.expiry_ms() - finished_kept_for.count()));
   if (count == 0) return;
   update_charge();
   after.add([this, count] {
@@ -308,8 +308,8 @@ Result<void> PartitionState::replay(std::int64_t until) {
   // Old batches bring back producers that were deleted long ago, which would lock out new ones.
   if (is_half_full(*context_.producer_budget)) {
     const Millis expiration = context_.options.transactions.producer_expiration;
-    if (oldest <= context_.options.environment->now() - std::min(expiration, finished_kept_for))
-      expire_producers(context_.now_ms() - expiration.count());
+    if (oldest <= context_.expiry_time() - std::min(expiration, finished_kept_for))
+      expire_producers(context_.expiry_ms() - expiration.count());
   }
   const std::lock_guard lock(mutex_);
   if (read && size < turn_bytes && end_ < until) {  // removed by compaction

@@ -4,21 +4,13 @@
 #include <utility>
 
 #include "options/checks.hpp"
+#include "stream/base/broker_clock.hpp"
 #include "stream/base/memory_shares.hpp"
 #include "stream/topic/topic_rules.hpp"
-#include "varve/detail/base/clock.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {
 namespace {
-
-class SystemEnvironment final : public Environment {
- public:
-  Timestamp now() noexcept override {
-    return Timestamp(Millis(detail::now_ms(nullptr, detail::Precision::exact)));
-  }
-  std::uint64_t random() noexcept override { return detail::random_bits(nullptr); }
-};
 
 void size_memory_budgets(BrokerOptions& options) {
   if (options.memory_bytes == 0) options.memory_bytes = default_memory_bytes();
@@ -97,7 +89,7 @@ Result<void> check_options(const BrokerOptions& options, bool in_cluster) {
 
 Result<BrokerOptions> prepare_options(BrokerOptions options, std::uint32_t replicas) {
   VARVE_TRY(check_options(options, replicas > 1));
-  if (!options.environment) options.environment = std::make_shared<SystemEnvironment>();
+  if (!options.environment) options.environment = system_environment();
   size_memory_budgets(options);
   return options;
 }

@@ -29,7 +29,7 @@ Status TransactionCoordinator::admit_id(const InitProducer& request, Deferred& a
   // The caller may have been fenced by a successor that was evicted.
   const Millis expiration = context_.options.transactions.id_expiration;
   if (request.current.id >= 0 && last_eviction_ms_ &&
-      context_.now_ms() - *last_eviction_ms_ < expiration.count())
+      context_.expiry_ms() - *last_eviction_ms_ < expiration.count())
     return {Errc::producer_fenced, "the idle transactional id was deleted; create a new producer"};
   // A partition cannot refuse a marker, which leaves a producer state even if no batch got through.
   constexpr std::uint64_t suspect_ids = 100;
@@ -48,9 +48,9 @@ Status TransactionCoordinator::admit_id(const InitProducer& request, Deferred& a
 void TransactionCoordinator::evict(const std::string& new_id, Deferred& after) {
   using Rank = std::tuple<std::int64_t, bool, bool, std::int64_t>;
   const std::int64_t now = context_.now_ms();
-  const auto is_idle = [now](const Entry& state) {
+  const auto is_idle = [reached = context_.expiry_ms()](const Entry& state) {
     return !state.busy && !state.record.is_open() &&
-           now - state.record.update_ms >= state.record.timeout.count();
+           reached - state.record.update_ms >= state.record.timeout.count();
   };
   std::vector<std::pair<Rank, Iterator>> ranked;
   ranked.reserve(entries_.size());
@@ -109,7 +109,7 @@ void TransactionCoordinator::erase(Iterator entry, Store::Changes changes) {
 
 void TransactionCoordinator::expire() {
   const std::int64_t before =
-      context_.now_ms() - context_.options.transactions.id_expiration.count();
+      context_.expiry_ms() - context_.options.transactions.id_expiration.count();
   Deferred after;
   const std::lock_guard lock(mutex_);
   std::int64_t count = 0;

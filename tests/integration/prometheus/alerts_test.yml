@@ -58,6 +58,10 @@ tests:
       - {series: 'varve_cluster_node_health{job="b",state="up"}', values: 1+0x40}
       - {series: 'varve_cluster_node_sync_seconds{job="a"}', values: 0.5+0x40}
       - {series: 'varve_cluster_node_sync_seconds{job="b"}', values: 0.002+0x40}
+      - {series: 'varve_cluster_node_clock_skew_seconds{job="a"}', values: -90+0x40}
+      - {series: 'varve_cluster_node_clock_skew_seconds{job="b"}', values: 0.2+0x40}
+      - {series: 'varve_broker_expiry_delay_seconds{job="a"}', values: 9000+0x40}
+      - {series: 'varve_broker_expiry_delay_seconds{job="b"}', values: 1+0x40}
       - {series: 'varve_cluster_elections_total{job="a"}', values: 0+10x40}
       - {series: 'varve_cluster_elections_total{job="b"}', values: 0+1x40}
       - {series: 'varve_cluster_node_leaders{job="a"}', values: 10+0x40}
@@ -68,4 +72,6 @@ tests:
         exp_samples:
           - {labels: '{alertname="VarveNodeUnhealthy",job="a"}', value: 1}
           - {labels: '{alertname="VarveNodeSyncsSlow",job="a"}', value: 1}
+          - {labels: '{alertname="VarveClockSkew",job="a"}', value: 1}
+          - {labels: '{alertname="VarveExpiryDelayed",job="a"}', value: 1}
           - {labels: '{alertname="VarveFrequentElections",job="a"}', value: 1}

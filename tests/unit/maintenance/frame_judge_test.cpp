@@ -14,7 +14,7 @@ TEST_CASE("frame judge: drops superseded records, and dates the tombstones it ke
   KeyMap map = KeyMap::make(1024, 3, 1).value();
   for (std::uint64_t i = 0; i < records.size(); ++i) REQUIRE(map.put(*records[i].key, i));
   const Compaction how{.delete_retention = std::chrono::milliseconds(50)};
-  FrameJudge judge(how, {}, /*cipher=*/nullptr, /*now_ms=*/1000);
+  FrameJudge judge(how, {}, /*cipher=*/nullptr, {.now_ms = 1000, .expiry_ms = 1000});
   JudgedFrame judged;
 
   judge.use_keys(map, /*map_end=*/0, no_time);  // the pass has not reached this frame

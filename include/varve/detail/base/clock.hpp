@@ -16,4 +16,15 @@ enum class Precision : std::uint8_t {
 VARVE_EXPORT std::int64_t now_ms(Environment* environment, Precision precision) noexcept;
 VARVE_EXPORT std::uint64_t random_bits(Environment* environment) noexcept;
 
+// Since the machine has booted, including suspension. Nobody can set it.
+VARVE_EXPORT std::int64_t uptime_ms() noexcept;
+
+struct ClockReading {
+  std::int64_t uptime_ms = 0;
+  std::int64_t boot_ms = 0;  // the date at uptime zero; it moves only when the wall clock is set
+
+  std::int64_t wall_ms() const noexcept { return boot_ms + uptime_ms; }
+};
+VARVE_EXPORT ClockReading read_system_clock() noexcept;
+
 }  // namespace varve::inline v0::detail

@@ -144,7 +144,7 @@ class Compactor {
   const Compaction how_;
   const Pace pace_;
   const Progress& progress_;
-  const std::int64_t now_ms_;
+  const LogTime time_;
   FrameJudge judge_;
 
   std::optional<KeyMap> map_{};
@@ -167,8 +167,8 @@ inline Compactor::Compactor(LogCore& core, std::vector<SegmentMeta> sealed, cons
       how_(how),
       pace_(pace),
       progress_(progress),
-      now_ms_(now_ms(core.options.environment.get(), Precision::exact)),
-      judge_(how_, core.options.codecs, core.options.cipher.get(), now_ms_) {
+      time_(core.clock.read()),
+      judge_(how_, core.options.codecs, core.options.cipher.get(), time_) {
   if (!sealed_.empty() && sealed_.front().base_offset > left_alone_from_) {
     // The log has forgotten it. Whether others after it were left alone, too, nobody remembers.
     cleaned_ = 0;
@@ -388,7 +388,8 @@ inline void Compactor::form_groups() {
       if (age_ms == 0) return false;
       if (!first_ms) first_ms = first_append_ms(core_.segments, sealed_[first]);
       const auto last_ms = last_append_ms(core_.segments, sealed_, nullptr, i);
-      return !first_ms || !last_ms || is_future(*last_ms, now_ms_) || *last_ms - *first_ms > age_ms;
+      return !first_ms || !last_ms || is_future(*last_ms, time_.now_ms) ||
+             *last_ms - *first_ms > age_ms;
     };
     const auto joins = [&](std::size_t i) {
       const SegmentMeta& before = sealed_[i - 1];
@@ -412,7 +413,7 @@ inline void Compactor::form_groups() {
 inline Result<Rewritten> Compactor::rewrite(const Group& group) {
   const SegmentMeta& first = sealed_[group.first];
   const SegmentMeta& last = sealed_[group.last - 1];
-  const SegmentHeader header = compacted_header(core_, now_ms_);
+  const SegmentHeader header = compacted_header(core_, time_.now_ms);
 
   Rewritten made;
   made.index = std::make_unique<GrowingIndex>(core_.options.index_interval_bytes);

@@ -15,6 +15,7 @@
 #include "varve/detail/policy/clock_skew.hpp"
 #include "varve/detail/segment/frame_merger.hpp"
 #include "varve/detail/segment/segment_meta.hpp"
+#include "varve/detail/state/log_clock.hpp"
 #include "varve/detail/store/frame_records.hpp"
 #include "varve/detail/store/native_body.hpp"
 #include "varve/options.hpp"
@@ -24,11 +25,12 @@ namespace varve::inline v0::detail {
 // For one pass, and one thread. `how`, `codecs` and `cipher` outlive it.
 class FrameJudge {
  public:
-  FrameJudge(const Compaction& how, Codecs codecs, const Cipher* cipher, std::int64_t now_ms)
+  FrameJudge(const Compaction& how, Codecs codecs, const Cipher* cipher, LogTime time)
       : how_(how),
         codecs_(codecs),
         cipher_(cipher),
-        now_ms_(now_ms),
+        now_ms_(time.now_ms),
+        expiry_ms_(time.expiry_ms),
         batches_(how.batches(), codecs) {}
 
   BatchPass& batches() noexcept { return batches_; }
@@ -71,6 +73,7 @@ class FrameJudge {
   const Codecs codecs_;
   const Cipher* const cipher_;
   const std::int64_t now_ms_;
+  const std::int64_t expiry_ms_;
   BatchPass batches_;
   std::optional<std::int64_t> next_expiry_ms_{};
   const KeyMap* map_ = nullptr;
@@ -111,7 +114,7 @@ inline void FrameJudge::apply_expiry(const Frame& frame, JudgedFrame& judged) {
   };
   if (judged.horizon_ms != no_time) note(judged.horizon_ms);
   if (judged.changed) return;
-  if (const auto expiry_ms = batches_.check_expiry(frame, now_ms_)) note(*expiry_ms);
+  if (const auto expiry_ms = batches_.check_expiry(frame, expiry_ms_)) note(*expiry_ms);
   if (batches_.is_spent(frame))
     judged = {.superseded = frame.count, .sequences = 1, .changed = true};
 }
@@ -122,7 +125,7 @@ inline FrameJudge::Verdict FrameJudge::verdict(const RecordView& record, std::in
   if (!record.key || offset >= map_end_) return Verdict::keep;
   if (const auto latest = map_->find(*record.key); latest && *latest > offset)
     return Verdict::superseded;
-  const bool over = !record.value && horizon_ms != no_time && now_ms_ >= horizon_ms;
+  const bool over = !record.value && horizon_ms != no_time && expiry_ms_ >= horizon_ms;
   return over && tombstones_may_go ? Verdict::expired : Verdict::keep;
 }
 

@@ -85,6 +85,9 @@ inline constexpr auto clock_skew =
     event("clock_skew", LogLevel::warn,
           "the log's append time is ahead of the clock: the clock was ahead, or is behind now",
           "ahead_seconds");
+inline constexpr auto clock_jumped =
+    event("clock_jumped", LogLevel::warn,
+          "the system's clock was set; expiry ignores a jump forward for an hour", "by_seconds");
 inline constexpr auto compacted =
     event("compacted", LogLevel::info, "compaction removed superseded records", "cleaned_offset",
           "records_removed", "tombstones_removed", "bytes_before", "bytes_after", "segments_before",

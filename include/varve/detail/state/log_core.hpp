@@ -23,6 +23,7 @@
 #include "varve/detail/state/counters.hpp"
 #include "varve/detail/state/current_checkpoint.hpp"
 #include "varve/detail/state/event_log.hpp"
+#include "varve/detail/state/log_clock.hpp"
 #include "varve/detail/state/segment_set.hpp"
 #include "varve/detail/state/truncations.hpp"
 #include "varve/detail/state/watermarks.hpp"
@@ -94,6 +95,8 @@ struct LogCore {
   std::atomic<std::uint64_t> requested_start{0};
   // Where a reader has last met damage, plus one; 0 once the replicator has taken it.
   mutable std::atomic<std::uint64_t> damaged_end{0};
+
+  LogClock clock{options.environment.get()};
 
   // Up to where a reader sees. After a failure what is not durable may never have been.
   std::uint64_t visible_end(Visible visible) const noexcept {

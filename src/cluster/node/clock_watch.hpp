@@ -1,0 +1,51 @@
+// ClockWatch: reads the clocks of the voters, and sets the BrokerClock by their majority.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "cluster/node/node_core.hpp"
+#include "cluster/planning/majority_time.hpp"
+
+namespace varve::inline v0::cluster {
+
+// It does nothing if the application supplies the clock.
+class ClockWatch {
+ public:
+  explicit ClockWatch(NodeCore& core);
+
+  void tick();
+  // Calls `done` once the time is known, or a few polls have failed. The metadata must be current.
+  // It replaces an earlier call.
+  void await_time(stream::Task done);
+  // Sets the fields about this node's own clock.
+  void describe(NodeCondition& condition) const;
+
+ private:
+  // Readings never outlive their poll: clocks that were wrong at different times are no majority.
+  struct Poll {
+    std::size_t clocks = 0;
+    std::size_t pending = 0;
+    bool has_old_release = false;
+    std::vector<TimeBounds> readings{};
+  };
+
+  NodeIds time_sources() const;
+  void begin_poll();
+  void evaluate();
+  void adopt(const TimeBounds& found);
+  Millis skew() const;
+  void log_skew();
+
+  NodeCore& core_;
+  std::shared_ptr<Poll> poll_;
+  Clock::time_point polled_{};
+  std::uint64_t polls_ = 0;
+  std::optional<TimeBounds> known_;
+  stream::Task waiter_;
+  bool is_provisional_ = false;  // known_ is not from a majority
+  bool is_wrong_ = false;
+};
+
+}  // namespace varve::inline v0::cluster
