@@ -93,7 +93,7 @@ class Joiner {
 
   // Makes a copied segment end at `end`. Returns false unless a batch ends there.
   Result<bool> shorten(SegmentMeta& meta, std::uint64_t end) {
-    if (meta.is_compacted() || meta.end_offset < end) return false;
+    if (meta.end_offset < end) return false;
     {
       VARVE_TRY_ASSIGN(const auto file, map_listed(to_, meta, joined_.log));
       MappedSource source = file->source({meta.end_position});
@@ -107,6 +107,7 @@ class Joiner {
       }
       if (walk.state().next_offset != end) return false;
       meta.end_at(walk.state());
+      if (meta.replaced) meta.replaced = Replaced{meta.end_position, meta.id, meta.end_position};
     }
     (void)to_.remove(index_name({meta.base_offset}));
     VARVE_TRY_ASSIGN(const auto target, to_.open(meta.name(), OpenMode::write));
