@@ -17,11 +17,16 @@
 
 namespace varve::cli {
 
-Exit print_broker_copy(const CopyCommand& command, std::uint64_t logs, std::uint64_t size_bytes) {
+Exit print_broker_copy(const CopyCommand& command, std::uint64_t logs, std::uint64_t size_bytes,
+                       std::optional<std::uint64_t> received_bytes) {
+  Json json{{"logs", logs}, {"bytes", size_bytes}};
+  std::string line = fmt::format("{} {} logs, {} bytes", command.to.string(), logs, size_bytes);
+  if (received_bytes) {
+    json["bytes_received"] = *received_bytes;
+    line += fmt::format(" ({} received)", *received_bytes);
+  }
   Output output;
-  output.line(command.json
-                  ? Json{{"logs", logs}, {"bytes", size_bytes}}.dump()
-                  : fmt::format("{} {} logs, {} bytes", command.to.string(), logs, size_bytes));
+  output.line(command.json ? json.dump() : line);
   return output.finish(Exit::ok);
 }
 

@@ -15,7 +15,8 @@ std::optional<Exit> copy_if_broker(const CopyCommand& command);
 std::optional<Exit> verify_if_broker(const LookCommand& command);
 std::optional<Exit> salvage_if_broker(const std::filesystem::path& directory);
 
-Exit print_broker_copy(const CopyCommand& command, std::uint64_t logs, std::uint64_t size_bytes);
+Exit print_broker_copy(const CopyCommand& command, std::uint64_t logs, std::uint64_t size_bytes,
+                       std::optional<std::uint64_t> received_bytes = {});
 
 // These add the flags for brokers and clusters, and the action.
 void on_backup(Command& command, CopyCommand& copy);

@@ -183,7 +183,7 @@ void add_backup(Command& varve) {
   command.footer(
       "Linked segments are not read. Run 'varve verify TO' to check the backup of a log.\n"
       "A running broker is copied through its Kafka listener, with its whole cluster. Its backup "
-      "has no links, and is verified.");
+      "is verified, and has links only to the one in --previous.");
   on_backup(command, copy);
 }
 

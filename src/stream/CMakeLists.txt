@@ -17,6 +17,10 @@ set(sources
     backup/broker_directory.cpp
     backup/commit_gate.cpp
     backup/directory_tools.cpp
+    backup/earlier_copies.cpp
+    backup/file_download.cpp
+    backup/file_outline.cpp
+    backup/log_download.cpp
     backup/partition_hold.cpp
     backup/prepared_log.cpp
     backup/take_backup.cpp

@@ -8,6 +8,7 @@
 #include "cluster/routing/calls.hpp"
 #include "cluster/test_cluster.hpp"
 #include "stream/backup/backup_messages.hpp"
+#include "stream/backup/file_outline.hpp"
 #include "stream/backup/partition_hold.hpp"
 #include "stream/node/node_service.hpp"
 #include "varve/cluster/restore.hpp"
@@ -53,11 +54,40 @@ struct BackupSource final : stream::ServiceCalls {
           std::exchange(before, nullptr)();
       }
       (void)stream::answer_backup(broker(), request);
-      return stream::answer_backup(broker(), request);
+      auto response = stream::answer_backup(broker(), request);
+      if (response) received += response->size();
+      return response;
     };
+    received = 0;
     auto report = stream::backup_through(channel, to, options);
     REQUIRE_FALSE(before);
     return report;
+  }
+
+  // Appends 50 records of 20 kB, and returns them.
+  Strings fill(const std::string& topic, char letter = 'a') {
+    Strings values;
+    for (int i = 0; i < 50; ++i) {
+      values.push_back(static_cast<char>('0' + i) + std::string(20'000, letter));
+      produce(stream::batch_of({values.back()}), {topic, 0}).status.result().value();
+    }
+    return values;
+  }
+  void restart() {
+    nodes.stop_all();
+    if (nodes.size() > 1) return nodes.start();
+    TestCluster::Node& only = nodes.node(1);
+    only.broker.emplace(stream::Broker::open(only.directory, only.broker_options).value());
+  }
+  void take_previous() {
+    back_up().value();
+    options.previous = root.path() / "previous";
+    std::filesystem::rename(to, options.previous);
+  }
+  std::filesystem::path first_segment(const std::filesystem::path& directory) {
+    return directory /
+           stream::Partition::folder_name({"t", 0}, service().catalog().topic("t")->id) /
+           "00000000000000000000.log";
   }
 
   // Writes `id` to both partitions of "t", and the offset 1 for the group `id`.
@@ -80,6 +110,7 @@ struct BackupSource final : stream::ServiceCalls {
   const std::filesystem::path to = root.path() / "backup";
   stream::BackupOptions options{.time_percent = 100, .pause_max = patience};
   std::uint32_t attempts = 0;
+  std::size_t received = 0;
 };
 
 }  // namespace
@@ -192,7 +223,7 @@ TEST_CASE("backup: a cluster loses a leader meanwhile, and is restored at other 
   append_values(source.broker(), "t", numbered(0, 10));
   const auto stop = [&] { source.nodes.stop(source.nodes.leader("t")); };
   source.back_up(BackupAction::read, "t", stop).value();
-  if (policy == "compact") CHECK(source.attempts > 1);
+  CHECK(source.attempts == 1);
   const std::int32_t epoch = source.offset(stream::ListOffset::latest).leader_epoch;
   source.nodes.stop_all();
 
@@ -214,6 +245,124 @@ TEST_CASE("backup: a cluster loses a leader meanwhile, and is restored at other 
   CHECK(all_values(restored[2], "t") == numbered(0, 20));
   CHECK(restored[2].topics()->back().config.at("write.quorum") == "2");
   CHECK(restored.service(2).ask(stream::ListOffset{{"t", 0}}).leader_epoch > epoch + 100);
+}
+
+TEST_CASE("backup: it keeps what it has copied across restarts and new cuts") {
+  BackupSource source(GENERATE(1, 3));
+  for (const char* topic : {"first", "t"}) source.create(topic, 1, {{"cleanup.policy", "compact"}});
+  const Strings values = source.fill("first");
+  Strings later{"0"};
+  source.produce(stream::batch_of(later));
+  const bool grows = GENERATE(false, true);
+  source.options.progress = [&](std::uint64_t done, std::uint64_t) {
+    if (done != 1 || later.size() == 5) return;
+    source.restart();
+    if (!grows) return;
+    later.push_back(std::to_string(later.size()));
+    source.produce(stream::batch_of({later.back()})).status.result().value();
+  };
+  source.back_up().value();
+  CHECK(source.attempts == (grows ? 5 : 1));
+  CHECK(source.received < 1'800'000);
+  BackupCopy copy(source.to);
+  CHECK((copy.read(stream::Isolation::read_committed, {"first", 0}) == values));
+  CHECK(copy.read() == later);
+}
+
+TEST_CASE("backup: a renewal restores the hold that a restart has ended") {
+  BackupSource source(1);
+  source.create();
+  source.produce(stream::batch_of({"a"}));
+  const auto deletes_after = [&](BackupAction action) {
+    const BackupStep step{action, {{"t", 0}}};
+    source.ask(stream::PartitionBackup{{"t", 0}, stream::encode_backup(step)});
+    return source.ask(stream::DeleteRecords{{"t", 0}}).status.ok();
+  };
+  CHECK_FALSE(deletes_after(BackupAction::renew));
+  CHECK(deletes_after(BackupAction::release));
+}
+
+TEST_CASE("backup: only what the previous one lacks is transferred, from any replica") {
+  BackupSource source(GENERATE(1, 3));
+  source.create("t", 1, {{"segment.bytes", "600000"}});
+  Strings values = source.fill("t");
+  source.take_previous();
+  CHECK(source.received > 1'000'000);
+  const bool is_single = source.nodes.size() == 1;
+  if (!is_single) source.nodes.stop(source.nodes.leader("t"));
+  source.options.share = !is_single || GENERATE(true, false);
+  source.produce(stream::batch_of({values.emplace_back("new")})).status.result().value();
+  source.back_up(BackupAction::prepare, "t", [&] { source.fill("t", 'b'); }).value();
+  CHECK(source.received < 200'000);
+  CHECK(std::filesystem::hard_link_count(source.first_segment(source.to)) ==
+        (is_single && source.options.share ? 2 : 1));
+  std::filesystem::remove_all(source.options.previous);
+  CHECK((BackupCopy(source.to).read() == values));
+}
+
+TEST_CASE("backup: equal names and offsets do not make records equal") {
+  BackupSource source(1);
+  source.create("t", 1, {{"segment.bytes", "600000"}});
+  const auto empty = source.root.path() / "empty";
+  stream::backup(source.broker(), empty).value();
+  Strings values = source.fill("t");
+  source.take_previous();
+  const auto segment = source.first_segment(source.options.previous);
+  SECTION("another history") {
+    source.nodes.stop(1);
+    std::filesystem::remove_all(source.nodes.node(1).directory);
+    stream::restore_broker(empty, source.nodes.node(1).directory).value();
+    source.restart();
+    values = source.fill("t", 'b');
+  }
+  SECTION("a damaged copy") { std::fstream(segment).seekp(50'000).put('!'); }
+  SECTION("a short copy") { std::filesystem::resize_file(segment, 50'001); }
+  source.back_up().value();
+  CHECK((BackupCopy(source.to).read() == values));
+}
+
+TEST_CASE("backup: a killed one is continued, without topics that were deleted since") {
+  BackupSource source(1);
+  for (const char* topic : {"gone", "t"}) source.create(topic);
+  source.fill("gone");
+  const Strings values = source.fill("t");
+  const auto killed = source.root.path() / "killed";
+  const auto kill = [&] {
+    std::filesystem::copy(source.to, killed, std::filesystem::copy_options::recursive);
+  };
+  source.back_up(BackupAction::release, "t", kill).value();
+  std::filesystem::remove_all(source.to);
+  std::filesystem::rename(killed, source.to);
+  source.broker().remove_topic("gone").value();
+  source.back_up().value();
+  CHECK(source.received < 200'000);
+  CHECK(stream::verify_broker(source.to).value().size() == 4);
+  CHECK((BackupCopy(source.to).read() == values));
+}
+
+TEST_CASE("backup: a broker of release 0.2 gets no step that it does not know") {
+  BackupSource source(1);
+  source.create();
+  const Strings values = source.fill("t");
+  source.take_previous();
+  const auto channel = [&](const std::string& request) -> Result<std::string> {
+    using stream::decode_backup;
+    const std::string encoded = stream::answer_backup(source.broker(), request).value();
+    auto response = decode_backup<stream::BackupResponse>(encoded).value();
+    const auto steps = decode_backup<stream::BackupRequest>(request).value().steps;
+    for (const BackupStep& step : steps) {
+      CHECK(step.action <= BackupAction::release);
+      if (step.action != BackupAction::begin) continue;
+      auto answer = decode_backup<stream::BackupAnswer>(response.replies[0].answer).value();
+      answer.token = 0;
+      response.replies[0] = stream::to_reply(answer);
+    }
+    return stream::encode_backup(response);
+  };
+  CHECK(code_of(stream::backup_through(channel, source.to, {.include_archived = true})) ==
+        stream::Errc::unsupported_version);
+  stream::backup_through(channel, source.to, source.options).value();
+  CHECK((BackupCopy(source.to).read() == values));
 }
 
 TEST_CASE("backup: an interrupted one is refused, and can be repeated") {
@@ -257,6 +406,8 @@ TEST_CASE("backup: bad requests and too many backups are refused") {
   CHECK(code_of(source.back_up()) == stream::Errc::policy_violation);
   source.options.directory = source.root.path();
   CHECK(fails_with(source.back_up(), "runs in"));
+  source.options.previous = source.nodes.node(1).directory;
+  CHECK(fails_with(source.back_up(), "is not a backup"));
 }
 
 TEST_CASE("backup: the messages keep their encoding") {
@@ -273,6 +424,21 @@ TEST_CASE("backup: the messages keep their encoding") {
                 {"to_coordinator", copy(routing::encode_call(stream::CoordinatorBackup{"s"}))},
                 {"reply", copy(routing::encode_reply(reply))}},
                "backups_v1.txt");
+}
+
+TEST_CASE("backup: digests and outlines keep their encoding") {
+  std::string file(8, 'x');
+  for (const char flags : {'\4', '\2'}) {  // a control frame, and one with records
+    std::string header = std::string("....VF\1") + flags + '\10';
+    header.resize(56);
+    file += header + "the body";
+  }
+  const std::vector actions{BackupAction::digest, BackupAction::outline,
+                            BackupAction::prepare_archived};
+  check_golden({{"actions", stream::encode_backup(actions)},
+                {"digest", stream::encode_backup(stream::digest_span(bytes(file), 8))},
+                {"outline", stream::make_outline(bytes(file), 8)}},
+               "backups_v2.txt");
 }
 
 }  // namespace varve::cluster

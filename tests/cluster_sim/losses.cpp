@@ -6,7 +6,6 @@
 #include "cluster_sim/audit.hpp"
 #include "cluster_sim/custody.hpp"
 #include "varve/cluster/restore.hpp"
-#include "varve/detail/base/try.hpp"
 
 namespace varve::cluster_sim {
 namespace {
@@ -121,15 +120,39 @@ bool copy_while_running(World& world, Copy::Kind kind, const std::function<bool(
   return true;
 }
 
+// Each request goes to any node, and one node may restart meanwhile.
+bool take_backup(Scene& scene, const fs::path& to, stream::BackupOptions options) {
+  const auto channel = [&](const std::string& request) {
+    Result<std::string> response = Error(stream::Errc::request_timed_out, "no node answers");
+    scene.world.operate([&](stream::Broker& broker) {
+      response = stream::answer_backup(broker, request);
+      return Result<void>();
+    });
+    return response;
+  };
+  bool restarts = scene.random.one_in(2);
+  options.progress = [&](std::uint64_t, std::uint64_t) {
+    if (!scene.node.answers() || !scene.random.one_in(3) || !std::exchange(restarts, false)) return;
+    scene.random.one_in(2) ? scene.node.stop() : scene.node.kill();
+    scene.node.start();
+  };
+  fs::remove_all(to);
+  const auto report = stream::backup_through(channel, to, options);
+  if (!report) note(Detail::steps, "refused: " + report.error().message());
+  return report.has_value();
+}
+
 bool back_up(Scene& scene) {
   World& world = scene.world;
-  return copy_while_running(world, Copy::Kind::backup, [&] {
-    fs::remove_all(world.copy_path(1));
-    return world.operate([&](stream::Broker& broker) -> Result<void> {
-      VARVE_TRY(stream::backup(broker, world.copy_path(1)));
-      return {};
-    });
-  });
+  stream::BackupOptions options{.include_archived = !scene.random.one_in(3)};
+  const fs::path previous = world.root / "previous";  // it may be from before a restore
+  if (scene.random.one_in(2)) take_backup(scene, previous, options);
+  if (stream::directory_kind(previous) == stream::DirectoryKind::broker)
+    options.previous = previous;
+  const auto copy = [&] { return take_backup(scene, world.copy_path(1), options); };
+  if (!copy_while_running(world, Copy::Kind::backup, copy)) return false;
+  world.copy->has_archived_records = options.include_archived;
+  return true;
 }
 
 bool snapshot_disks(Scene& scene) {
@@ -186,7 +209,7 @@ bool restore(Scene& scene) {
   world.topics = copy->topics;
   world.has_unrepaired_loss = true;
   world.has_disk_copy = false;
-  note_restored_archive(world);
+  if (!copy->has_archived_records) note_restored_archive(world);
   return true;
 }
 

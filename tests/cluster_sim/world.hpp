@@ -18,6 +18,7 @@ struct Copy {
   Kind kind;
   Ledger ledger;
   std::vector<Topic> topics;
+  bool has_archived_records = false;
 };
 
 struct World {

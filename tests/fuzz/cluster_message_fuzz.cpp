@@ -11,6 +11,7 @@
 #include "cluster/routing/ticket_book.hpp"
 #include "fuzz/fuzz.hpp"
 #include "stream/backup/backup_messages.hpp"
+#include "stream/backup/file_outline.hpp"
 
 namespace varve {
 namespace {
@@ -75,6 +76,14 @@ void check_backup(Bytes input) {
              "a backup message has one encoding");
 }
 
+void check_outline(Bytes input) {
+  const std::size_t position = input.size() % 2;
+  (void)stream::parse_outline(input, position);
+  const std::string outline = stream::make_outline(input, position);
+  fuzz::must(stream::parse_outline(bytes(outline), position).has_value(),
+             "the outline of any file can be parsed");
+}
+
 fuzz::Buffer exchange_input(Bytes request, Bytes reply) {
   fuzz::Buffer input;
   fuzz::put_number(input, static_cast<std::uint16_t>(request.size()));
@@ -128,5 +137,6 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   check_backup<stream::BackupRequest>(request);
   check_backup<stream::BackupResponse>(reply);
   check_backup<stream::BackupAnswer>(reply);
+  check_outline(reply);
   return 0;
 }

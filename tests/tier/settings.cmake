@@ -15,6 +15,9 @@ else()
                               tier/reset_gate_test.cpp tier/time_range_test.cpp
                               PROPERTIES HEADER_FILE_ONLY ON)
 endif()
+if(NOT TARGET varve_cluster)
+  set_source_files_properties(tier/backup_test.cpp PROPERTIES HEADER_FILE_ONLY ON)
+endif()
 if(TARGET varve_cli AND TARGET varve_cluster AND TARGET varve_kafka AND TARGET varve_http
    AND TARGET varve_telemetry)
   set(modules "${PROJECT_SOURCE_DIR}/tests/support:${PROJECT_SOURCE_DIR}/tests/http/clients")

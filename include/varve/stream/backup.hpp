@@ -38,6 +38,15 @@ struct BackupOptions {
   std::function<bool()> is_cancelled{};
   // If set, the backup fails unless the node that it asks runs in this directory.
   std::filesystem::path directory{};
+  // An earlier backup, which is only read. Records that it has, by their checksums, are not
+  // transferred again. The new backup is complete without it. While a node has a release before
+  // 0.3, all records are transferred.
+  std::filesystem::path previous{};
+  // Hard-link unchanged segments of `previous` where possible. Both backups then share their bytes,
+  // owner and mode, so damage to one is damage to both.
+  bool share = true;
+  // Also copy the records of tiered topics that are only in the object store.
+  bool include_archived = false;
 };
 
 struct BackupReport {
@@ -48,12 +57,13 @@ struct BackupReport {
 // Copies a running broker, or the whole cluster of a node, into `to`: topics, records, groups,
 // transactions, users, ACLs and quotas. The result is the verified and durable directory of a single
 // broker. It has all that was acknowledged before the call, and each transaction is committed in it
-// either whole or not at all. Encrypted data stays encrypted, and archived records are not copied.
+// either whole or not at all. Encrypted data stays encrypted. If a node restarts or a leader changes
+// meanwhile, the backup continues with what it has copied.
 //
 // `to` must be missing, empty, or left by an interrupted call. After an error it is empty.
 //
 // Errors: ENOTEMPTY, varve::Errc::locked (another call writes to `to`), varve::Errc::corrupt,
-// varve::Errc::invalid_argument, EAGAIN (leaders changed in each of three attempts), ECANCELED,
+// varve::Errc::invalid_argument, EAGAIN (repeated attempts made no progress), ECANCELED,
 // Errc::policy_violation (too many backups are running), Errc::unsupported_version (a node has an
 // older release), the error of a partition that stays unavailable, or the system's.
 VARVE_EXPORT Result<BackupReport> backup(const Broker& broker, const std::filesystem::path& to,

@@ -25,6 +25,7 @@ class KafkaBackupChannel {
     }
     auto response = client_->call(wire::VarveBackupRequest{{request}}, 0);
     if (!response) return disconnect(response.error());
+    received_bytes_ += response->body.data.size();
     if (response->error == wire::Code::none) return std::move(response->body.data);
     if (response->error == wire::code::cluster_authorization_failed)
       return Error(response->error,
@@ -32,6 +33,8 @@ class KafkaBackupChannel {
     const Error refusal(response->error, response->message.value_or(""));
     return response->error == wire::Code::broker_not_available ? disconnect(refusal) : refusal;
   }
+
+  std::uint64_t received_bytes() const { return received_bytes_; }
 
  private:
   Error disconnect(const Error& cause) {
@@ -43,23 +46,26 @@ class KafkaBackupChannel {
 
   Connection connection_;
   std::unique_ptr<WireClient> client_;
+  std::uint64_t received_bytes_ = 0;
 };
 
-Exit back_up_running(const CopyCommand& command, const Connection& connection) {
+Exit back_up_running(const CopyCommand& command, const Connection& connection,
+                     stream::BackupOptions options) {
   const StopSignals stop;
+  KafkaBackupChannel channel(connection);
   const auto report = [&] {
     ProgressLine line("partitions copied");
-    stream::BackupOptions options;
     if (command.full_speed) options.time_percent = 100;
     options.retry_time = std::max(options.retry_time, connection.timeout);
     options.file_mode = command.file_mode;
     options.progress = [&](std::uint64_t done, std::uint64_t) { line.update(done); };
     options.is_cancelled = [&] { return stop.requested(); };
     options.directory = command.from;
-    KafkaBackupChannel channel(connection);
+    options.share = !command.copy;
     return stream::backup_through(std::ref(channel), command.to, options);
   }();
-  if (report) return print_broker_copy(command, report->logs, report->bytes);
+  if (report)
+    return print_broker_copy(command, report->logs, report->bytes, channel.received_bytes());
   if (stop.requested()) stop.die_of_it();
   const bool is_remote = report.error().code().category() == stream::error_category();
   return is_remote ? fail_request(report.error()) : fail(report.error());
@@ -69,13 +75,24 @@ Exit back_up_running(const CopyCommand& command, const Connection& connection) {
 
 void on_backup(Command& command, CopyCommand& copy) {
   const ConnectionFlags& flags = ConnectionFlags::add_to(command);
-  command.on_run([&copy, &flags] {
-    if (copy.to.empty() && flags.names_broker())
+  auto& options = command.state<stream::BackupOptions>();
+  command.option("--previous", "DIR", options.previous,
+                 "An earlier backup of the running broker; transfer only what it lacks");
+  command.flag("--include-archived", options.include_archived,
+               "Also copy the running broker's records that are only in its object store");
+  command.on_run([&copy, &flags, &options] {
+    if (copy.to.empty() && flags.names_broker()) {
       std::swap(copy.from, copy.to);
-    else if (copy.to.empty() || !stream::is_broker_running(copy.from))
-      return run_backup(copy);
+    } else if (copy.to.empty() || !stream::is_broker_running(copy.from)) {
+      if (copy.to.empty() || (options.previous.empty() && !options.include_archived))
+        return run_backup(copy);
+      complain("no broker runs in " + copy.from.string() +
+               "; start it, or leave out --previous and --include-archived");
+      return Exit::usage;
+    }
     const Result<Connection> connection = flags.resolve();
-    return connection ? back_up_running(copy, *connection) : fail_request(connection.error());
+    return connection ? back_up_running(copy, *connection, options)
+                      : fail_request(connection.error());
   });
 }
 

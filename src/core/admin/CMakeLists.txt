@@ -1,6 +1,7 @@
 # Verification, salvage, snapshots and metrics.
 target_sources(
   varve PRIVATE
+  frame_extent.cpp
   inspect.cpp
   join.cpp
   log_file.cpp

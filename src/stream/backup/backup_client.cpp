@@ -8,6 +8,7 @@
 
 #include "varve/detail/base/clock.hpp"
 #include "varve/detail/base/guard.hpp"
+#include "varve/detail/base/pacer.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {
@@ -73,15 +74,14 @@ Result<BackupResponse> BackupClient::exchange(std::span<const BackupStep> steps)
 Result<BackupResponse> BackupClient::exchange_with_retries(std::span<const BackupStep> steps) {
   const Clock::time_point began = Clock::now();
   for (Millis delay(1);; delay = std::min(2 * delay, Millis(200))) {
-    if (options_.is_cancelled && options_.is_cancelled())
-      return Error(std::make_error_code(std::errc::operation_canceled), "the backup was stopped");
-    renew_if_due();
+    VARVE_TRY(keep_alive());
     auto response = exchange(steps);
     const bool repeats = response ? std::ranges::any_of(response->replies, is_worth_repeating)
                                   : is_retriable(response.error());
     if (!repeats || std::chrono::floor<Millis>(Clock::now() - began) >= options_.retry_time)
       return response;
     std::this_thread::sleep_for(delay);
+    rested_ = Clock::now();  // waiting for a node is no work
   }
 }
 
@@ -100,6 +100,28 @@ Result<std::vector<Result<BackupAnswer>>> BackupClient::ask_all(
 Result<BackupAnswer> BackupClient::ask(const BackupStep& step) {
   VARVE_TRY_ASSIGN(auto answers, ask_all({step}));
   return std::move(answers.front());
+}
+
+Result<void> BackupClient::keep_alive() {
+  if (options_.is_cancelled && options_.is_cancelled())
+    return Error(std::make_error_code(std::errc::operation_canceled), "the backup was stopped");
+  renew_if_due();
+  return {};
+}
+
+// With a small time_percent, one rest can be longer than the lease.
+void BackupClient::rest() {
+  const detail::Pacer pacer(options_.time_percent);
+  const Clock::time_point until = Clock::now() + pacer.rest_after(Clock::now() - rested_);
+  while (Clock::now() < until && keep_alive())
+    std::this_thread::sleep_for(std::min<Clock::duration>(until - Clock::now(), Millis(200)));
+  rested_ = Clock::now();
+}
+
+void BackupClient::report_progress(std::uint64_t done, std::uint64_t total) {
+  const Clock::time_point called = Clock::now();
+  if (options_.progress) options_.progress(done, total);
+  rested_ += Clock::now() - called;  // the application's time is no work
 }
 
 void BackupClient::tell_holders(BackupAction action) {

@@ -21,11 +21,17 @@ class BackupClient {
 
   // Checks that the broker responds, and that it is the one in BackupOptions::directory.
   Result<void> connect();
-  std::uint32_t next_attempt() { return ++attempt_; }
+  void next_attempt() { ++attempt_; }
 
   // An error names its partition. The outer one is the channel's, or ECANCELED.
   Result<std::vector<Result<BackupAnswer>>> ask_all(const std::vector<BackupStep>& steps);
   Result<BackupAnswer> ask(const BackupStep& step);
+
+  // For long local work: renews the leases. Errors: ECANCELED.
+  Result<void> keep_alive();
+  // Pauses as BackupOptions::time_percent demands for the work since the last call.
+  void rest();
+  void report_progress(std::uint64_t done, std::uint64_t total);
 
   // These ignore errors: a lease ends by itself, and `prepare` notices if that has done harm.
   void renew_if_due();
@@ -42,6 +48,7 @@ class BackupClient {
   const std::uint64_t id_;
   std::uint32_t attempt_ = 0;
   std::set<TopicPartition> held_;  // the one without a topic is the coordinator
+  Clock::time_point rested_ = Clock::now();
   Clock::time_point renewed_ = Clock::now();
 };
 

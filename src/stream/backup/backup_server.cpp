@@ -93,26 +93,59 @@ void BackupServer::serve(Sent<PartitionBackup>& sent, const std::shared_ptr<Part
   if (!decoded) return done({malformed_backup_message()});
   if (context_.closed) return done({closed_status()});
   const BackupStep& step = *decoded;
-  if (step.action != BackupAction::hold && step.action != BackupAction::prepare)
+  // A node that has restarted, or a new leader, protects the records that are left.
+  if (step.action == BackupAction::renew && !find_hold(step).is_unbroken())
+    return begin_hold(step, partition, done);
+  if (step.action != BackupAction::hold && step.action != BackupAction::prepare &&
+      step.action != BackupAction::prepare_archived)
     return serve_common(step, done);
   const TopicPtr topic = catalog.topic(step.partition.topic_id);
   if (!topic || partition->folder() != Partition::folder_name(sent.request.of, topic->id))
     return done({{Errc::unknown_topic_or_partition, "the topic was deleted"}});
-  if (step.action == BackupAction::hold) {
-    auto fresh = std::make_shared<PartitionHold>(partition);
-    return partition->with_view([this, step, done, fresh](const PartitionView& view) {
-      done(to_reply(hold(step, view, fresh)));
-    });
-  }
+  if (step.action == BackupAction::hold) return begin_hold(step, partition, done);
   const bool compacted = compacts_topic(catalog, *topic);
   partition->with_view([this, step, done, compacted](const PartitionView& view) {
     if (!view.status.ok()) return done({view.status});
+    if (step.action == BackupAction::prepare_archived) return open_archived(step, view, done);
     disk_.post([=, this] { done(to_reply(prepare_partition(step, view, compacted))); });
   });
 }
 
+void BackupServer::begin_hold(const BackupStep& step, const std::shared_ptr<Partition>& partition,
+                              const Reply& done) {
+  auto fresh = std::make_shared<PartitionHold>(partition);
+  partition->with_view([this, step, done, fresh](const PartitionView& view) {
+    done(to_reply(hold(step, view, fresh)));
+  });
+}
+
+BackupServer::Held BackupServer::find_hold(const BackupStep& step) {
+  const std::lock_guard lock(mutex_);
+  const Session* const session = find(step);
+  if (session == nullptr || !session->holds.contains(step.partition.id)) return {};
+  return session->holds.at(step.partition.id);
+}
+
+void BackupServer::open_archived(const BackupStep& step, const PartitionView& view,
+                                 const Reply& done) {
+  if (step.partition.start < view.start) {
+    // Under the cut's hold, only a deletion that had begun earlier can have moved the start.
+    const Held held = find_hold(step);
+    if (held.token == step.partition.hold && held.is_unbroken())
+      return done(to_reply(BackupAnswer{as_offset(view.start).value}));
+    return done({{backup_state_lost, "archived records were deleted before they were copied"}});
+  }
+  if (!view.archive) return done({{backup_state_lost, "its leader has no archive"}});
+  view.archive->post([=, this] {
+    disk_.post([=, this, part = view.archive->open(step.partition.start)] {
+      done(to_reply(prepare_archived(step, view, part)));
+    });
+  });
+}
+
 void BackupServer::serve_common(const BackupStep& step, const Reply& done) {
-  if (step.action == BackupAction::read)
+  if (step.action == BackupAction::read || step.action == BackupAction::digest ||
+      step.action == BackupAction::outline)
     return disk_.post([this, step, done] { done(to_reply(read(step))); });
   if (step.action == BackupAction::release)
     return disk_.post([this, step, done] { done(to_reply(release(step))); });
@@ -130,7 +163,7 @@ Result<BackupAnswer> BackupServer::begin(const BackupStep& step) {
   if (!session->cut || session->cut->attempt < step.attempt) session->cut = Cut{step.attempt};
   lock.unlock();
   context_.log(LogLevel::info, "backup_started", {{"attempt", std::int64_t{step.attempt}}});
-  return BackupAnswer{.partitions = partitions_in(metadata)};
+  return BackupAnswer{context_.supports(Feature::backup_deltas) ? 1u : 0u, partitions_in(metadata)};
 }
 
 void BackupServer::pause(const BackupStep& step, const CoordinatorStores& stores,
@@ -188,10 +221,10 @@ Result<BackupAnswer> BackupServer::hold(const BackupStep& step, const PartitionV
   const std::lock_guard lock(mutex_);
   VARVE_TRY_ASSIGN(Session* const session, find_or_add(step));
   Held& held = session->holds[found.id];
-  if (!held.hold || !held.hold->is_unbroken()) held.token = detail::random_bits(nullptr);
+  if (!held.is_unbroken()) held.token = detail::random_bits(nullptr);
   held.hold.swap(fresh);
   found.hold = held.token;
-  return BackupAnswer{.partitions = {found}};
+  return BackupAnswer{as_offset(view.start).value, {found}};
 }
 
 Result<BackupAnswer> BackupServer::prepare_table(const BackupStep& step) {
@@ -215,20 +248,46 @@ Result<BackupAnswer> BackupServer::prepare_table(const BackupStep& step) {
 
 Result<BackupAnswer> BackupServer::prepare_partition(const BackupStep& step,
                                                      const PartitionView& view, bool compacted) {
-  std::unique_lock lock(mutex_);
-  VARVE_TRY_ASSIGN(Session* const session, find_or_add(step));
-  const Held held = session->holds[step.partition.id];
-  PreparedLog& log = *session->log;
-  lock.unlock();
-  return log.prepare(step, [&](const auto& to) -> Result<void> {
+  Held held = find_hold(step);
+  if (held.token != step.partition.hold) held = {};
+  return prepare(step, [&](const auto& to) -> Result<void> {
     const std::int64_t deleting = held.hold ? held.hold->deleting_below() : 0;
     auto written = write_partition(context_, view, step.partition, deleting, to);
-    // Without the hold, records that the copy lacks may have replaced earlier ones.
-    const bool was_held =
-        held.hold && held.token == step.partition.hold && held.hold->is_unbroken();
-    if (compacted && !was_held) return Error(backup_state_lost, "its leader has changed");
+    // Without the hold, records after the cut may have replaced earlier ones.
+    const bool has_grown = view.log && view.log->end_offset() != step.partition.end;
+    if (compacted && has_grown && !held.is_unbroken())
+      return Error(backup_state_lost, "its leader has changed");
     return written;
   });
+}
+
+Result<BackupAnswer> BackupServer::prepare_archived(const BackupStep& step,
+                                                    const PartitionView& view,
+                                                    const Result<ArchivedPart>& part) {
+  if (part && part->damage) {
+    return Error(Errc::storage_error,
+                 fmt::format("the archived records at offset {} cannot be read: {}; repair the "
+                             "store, or leave out archived records",
+                             step.partition.start, part->damage->cause));
+  }
+  // The sender retries this, so a backup outlasts a short outage of the store.
+  if (!part || !part->log) {
+    return Error(Errc::request_timed_out,
+                 "its archive is unavailable" + (part ? "" : ": " + part.error().message()));
+  }
+  return prepare(step, [&](const auto& to) {
+    return write_archived(context_, view, step.partition, part->log->core(), to);
+  });
+}
+
+Result<BackupAnswer> BackupServer::prepare(const BackupStep& step,
+                                           const PreparedLog::Write& write) {
+  std::unique_lock lock(mutex_);
+  VARVE_TRY_ASSIGN(Session* const session, find_or_add(step));
+  session->holds.try_emplace(step.partition.id);  // the session lasts until its `release`
+  PreparedLog& log = *session->log;
+  lock.unlock();
+  return log.prepare(step, write);
 }
 
 Result<BackupAnswer> BackupServer::read(const BackupStep& step) {

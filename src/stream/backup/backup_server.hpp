@@ -51,6 +51,8 @@ class VARVE_EXPORT BackupServer {
   struct Held {
     std::uint64_t token = 0;
     std::shared_ptr<PartitionHold> hold{};
+
+    bool is_unbroken() const { return hold && hold->is_unbroken(); }
   };
   struct Cut {
     std::uint32_t attempt = 0;
@@ -76,6 +78,11 @@ class VARVE_EXPORT BackupServer {
   Result<BackupAnswer> resume(const BackupStep& step, CommitGate& gate);
   Result<BackupAnswer> hold(const BackupStep& step, const PartitionView& view,
                             std::shared_ptr<PartitionHold> fresh);
+  void begin_hold(const BackupStep& step, const std::shared_ptr<Partition>& partition,
+                  const Reply& done);
+  // Renews the lease. The hold is null if there is none.
+  Held find_hold(const BackupStep& step);
+  void open_archived(const BackupStep& step, const PartitionView& view, const Reply& done);
   void serve_common(const BackupStep& step, const Reply& done);
   void schedule_expiry();
 
@@ -83,6 +90,9 @@ class VARVE_EXPORT BackupServer {
   Result<BackupAnswer> prepare_table(const BackupStep& step);
   Result<BackupAnswer> prepare_partition(const BackupStep& step, const PartitionView& view,
                                          bool compacted);
+  Result<BackupAnswer> prepare_archived(const BackupStep& step, const PartitionView& view,
+                                        const Result<ArchivedPart>& part);
+  Result<BackupAnswer> prepare(const BackupStep& step, const PreparedLog::Write& write);
   Result<BackupAnswer> read(const BackupStep& step);
   Result<BackupAnswer> release(const BackupStep& step);
   void expire();

@@ -16,7 +16,7 @@ using BackupTables = std::map<std::string, Store::Changes>;  // by folder
 BackupTables make_backup_tables(Store::Changes metadata, const Store& producer_ids,
                                 Store::Changes groups, Store::Changes transactions);
 
-// Compacted topics come first, because their copy does not survive a change of leader.
+// Compacted topics come first, because a change of their leader may require a new cut.
 std::vector<BackupPartition> partitions_in(const Store::Changes& metadata);
 
 // Returns how many of the topics it has found.

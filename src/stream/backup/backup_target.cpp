@@ -8,6 +8,7 @@
 namespace varve::inline v0::stream {
 
 constexpr const char* staged_metadata = "_metadata.new";
+constexpr const char* scratch_prefix = "_part.";
 
 BackupTarget::~BackupTarget() {
   if (!lock_) return;
@@ -28,16 +29,18 @@ Result<void> BackupTarget::check_unused() const {
 }
 
 Result<void> BackupTarget::open() {
-  if (!lock_) {
-    VARVE_TRY(open_file_storage(directory_, true, file_mode_));
-    VARVE_TRY(check_unused());
-    VARVE_TRY_ASSIGN(volume_, open_file_volume(directory_));
-    VARVE_TRY_ASSIGN(const auto marker, volume_->open(incomplete_marker, true));
-    VARVE_TRY_ASSIGN(auto lock, marker->lock());
-    VARVE_TRY(check_unused());  // the lock's previous owner may have committed
-    lock_ = std::move(lock);
+  VARVE_TRY(open_file_storage(directory_, true, file_mode_));
+  VARVE_TRY(check_unused());
+  VARVE_TRY_ASSIGN(volume_, open_file_volume(directory_));
+  VARVE_TRY_ASSIGN(const auto marker, volume_->open(incomplete_marker, true));
+  VARVE_TRY_ASSIGN(auto lock, marker->lock());
+  VARVE_TRY(check_unused());  // the lock's previous owner may have committed
+  lock_ = std::move(lock);
+  VARVE_TRY_ASSIGN(const auto names, names_in(directory_));
+  for (const std::string& name : names) {
+    if (name.starts_with('_') && name != incomplete_marker && !is_partition_folder(name))
+      VARVE_TRY(volume_->remove(name));
   }
-  VARVE_TRY(erase_broker(directory_, incomplete_marker));
   VARVE_TRY(add(producer_files));
   return {};
 }
@@ -45,7 +48,32 @@ Result<void> BackupTarget::open() {
 Result<std::shared_ptr<StorageBackend>> BackupTarget::add(const std::string& folder) {
   const std::string name = folder == metadata_table ? staged_metadata : folder;
   VARVE_TRY(volume_->remove(name));  // also refuses a name that would leave the directory
-  return open_file_storage(directory_ / name, true, file_mode_);
+  return storage(name);
+}
+
+Result<std::shared_ptr<StorageBackend>> BackupTarget::storage(const std::string& name) const {
+  return open_file_storage(path_of(name), true, file_mode_);
+}
+
+std::string BackupTarget::new_scratch(const std::string& folder) {
+  return scratch_[folder].emplace_back(scratch_prefix + std::to_string(++scratch_count_));
+}
+
+std::vector<std::filesystem::path> BackupTarget::copies_of(const std::string& folder) const {
+  std::vector<std::filesystem::path> copies{path_of(folder)};
+  if (const auto found = scratch_.find(folder); found != scratch_.end())
+    for (const std::string& name : found->second) copies.push_back(path_of(name));
+  return copies;
+}
+
+Result<void> BackupTarget::install(const std::string& scratch, const std::string& folder) {
+  const std::string name = folder == metadata_table ? staged_metadata : folder;
+  VARVE_TRY(volume_->remove(name));
+  VARVE_TRY(volume_->rename(scratch, name));
+  for (const std::string& other : scratch_[folder])
+    if (path_exists(path_of(other))) VARVE_TRY(volume_->remove(other));
+  scratch_.erase(folder);
+  return {};
 }
 
 Result<void> BackupTarget::add_producers(const std::string& folder, std::string_view snapshot) {
@@ -57,7 +85,12 @@ Result<void> BackupTarget::remove(const std::string& folder) {
   return remove_producer_snapshot(*volume_, folder);
 }
 
-Result<void> BackupTarget::commit(const char* stamp) {
+Result<void> BackupTarget::commit(const char* stamp, const std::set<std::string>& folders) {
+  VARVE_TRY_ASSIGN(const auto names, names_in(directory_));
+  for (const std::string& name : names) {
+    if (!folders.contains(name) && (is_partition_folder(name) || name.starts_with(scratch_prefix)))
+      VARVE_TRY(remove(name));
+  }
   VARVE_TRY(store_small_file(directory_ / stamp, "", file_mode_));
   VARVE_TRY(volume_->rename(staged_metadata, metadata_table));
   VARVE_TRY(volume_->remove(incomplete_marker));

@@ -1,7 +1,9 @@
 // BackupTarget: a directory that becomes a broker's in one atomic step.
 #pragma once
 
+#include <map>
 #include <utility>
+#include <vector>
 
 #include "stream/backup/broker_directory.hpp"
 #include "varve/stream/volume.hpp"
@@ -18,13 +20,24 @@ class BackupTarget {
   BackupTarget& operator=(const BackupTarget&) = delete;
   ~BackupTarget();  // empties the directory, unless it was committed or refused
 
-  // Locks and empties the directory. Call it again to start over.
+  // Locks the directory. Of an interrupted copy, only the partitions stay, until commit().
   Result<void> open();
   // Returns an empty folder.
   Result<std::shared_ptr<StorageBackend>> add(const std::string& folder);
   Result<void> add_producers(const std::string& folder, std::string_view snapshot);
   Result<void> remove(const std::string& folder);
-  Result<void> commit(const char* stamp);
+  // Deletes all logs but `folders` first.
+  Result<void> commit(const char* stamp, const std::set<std::string>& folders);
+
+  // An unused name for a temporary folder with a part of the log `folder`.
+  std::string new_scratch(const std::string& folder);
+  std::filesystem::path path_of(const std::string& name) const { return directory_ / name; }
+  // Creates the folder if it is missing.
+  Result<std::shared_ptr<StorageBackend>> storage(const std::string& name) const;
+  // The log's folder and its scratch folders. They need not exist.
+  std::vector<std::filesystem::path> copies_of(const std::string& folder) const;
+  // Replaces the log with one of its scratch folders, and deletes the others.
+  Result<void> install(const std::string& scratch, const std::string& folder);
 
  private:
   Result<void> check_unused() const;
@@ -33,6 +46,8 @@ class BackupTarget {
   const std::optional<std::uint32_t> file_mode_;
   std::shared_ptr<Volume> volume_;
   std::unique_ptr<StorageLock> lock_;
+  std::map<std::string, std::vector<std::string>> scratch_;  // by log
+  std::uint64_t scratch_count_ = 0;
 };
 
 }  // namespace varve::inline v0::stream

@@ -112,7 +112,7 @@ Result<BackupReport> restore_broker(const std::filesystem::path& from,
     ++report.logs;
     if (progress) progress(report.logs, folders.size());
   }
-  VARVE_TRY(target.commit(is_backup ? backup_stamp : copy_stamp));
+  VARVE_TRY(target.commit(is_backup ? backup_stamp : copy_stamp, folders));
   return report;
 }
 

@@ -8,6 +8,28 @@
 #include "varve/stream/codec.hpp"
 
 namespace varve::inline v0::stream {
+namespace {
+
+// After a forced recovery, the same offsets may have other records.
+Result<void> check_has_cut(const PartitionView& view, const BackupPartition& wanted) {
+  if (view.log && find_epoch_end(view, wanted.leader_epoch).offset >= wanted.end) return {};
+  return Error(backup_state_lost, "its log has become shorter");
+}
+
+Result<void> trim_to_cut(const Context& context, const BackupPartition& wanted, Offset start,
+                         const std::shared_ptr<StorageBackend>& copy) {
+  Options options = backup_log_options();
+  options.cipher = context.options.cipher;
+  options.environment = context.options.environment;
+  VARVE_TRY_ASSIGN(Log log, Log::open(copy, std::move(options)));
+  VARVE_TRY(log.truncate_suffix(as_offset(wanted.end)));
+  VARVE_TRY(log.truncate_prefix(start));
+  VARVE_TRY_ASSIGN(const auto pins, log.pins());
+  VARVE_TRY(pin_at_start(log, pins));
+  return log.close();
+}
+
+}  // namespace
 
 PartitionHold::PartitionHold(const std::shared_ptr<Partition>& partition) : partition_(partition) {
   ++partition->backups();
@@ -42,31 +64,38 @@ bool PartitionHold::is_unbroken() const {
 Result<void> write_partition(const Context& context, const PartitionView& view,
                              const BackupPartition& wanted, std::int64_t deleting_below,
                              const std::shared_ptr<StorageBackend>& to) {
-  // After a forced recovery, the same offsets may have other records.
-  if (!view.log || find_epoch_end(view, wanted.leader_epoch).offset < wanted.end)
-    return Error(backup_state_lost, "its log has become shorter");
+  VARVE_TRY(check_has_cut(view, wanted));
   VARVE_TRY_ASSIGN(const SnapshotReport taken,
                    view.log->core().snapshot(*to, {.time_percent = 100}));
   const Offset start = std::max(as_offset(wanted.start), taken.offsets.begin);
   if (as_number(start) > std::max(wanted.start, std::min(deleting_below, wanted.end)))
     return Error(backup_state_lost, "records were deleted before they were copied");
+  return trim_to_cut(context, wanted, start, to);
+}
 
+Result<void> write_archived(const Context& context, const PartitionView& view,
+                            const BackupPartition& wanted, const Log& segment,
+                            const std::shared_ptr<StorageBackend>& to) {
+  VARVE_TRY(check_has_cut(view, wanted));
+  VARVE_TRY_ASSIGN(const SnapshotReport taken,
+                   segment.snapshot(*to, {.share = false, .time_percent = 100}));
+  if (taken.offsets.end <= as_offset(wanted.end)) return {};
+  return trim_to_cut(context, wanted, taken.offsets.begin, to);
+}
+
+Options backup_log_options() {
   Options options;
   options.reserve_bytes = 16u << 10;
   options.background = Background::manual;
   options.codecs = compress::all_codecs();
   options.codecs.push_back(batch_codec());
-  options.cipher = context.options.cipher;
-  options.environment = context.options.environment;
-  VARVE_TRY_ASSIGN(Log log, Log::open(to, std::move(options)));
-  VARVE_TRY(log.truncate_suffix(as_offset(wanted.end)));
-  VARVE_TRY(log.truncate_prefix(start));
-  // An archived object that goes beyond the copy's end is abandoned after a restore. So retention
-  // must not delete local records before the archive has been compared again.
-  VARVE_TRY_ASSIGN(const auto pins, log.pins());
+  return options;
+}
+
+Result<void> pin_at_start(Log& log, const std::vector<NamedPin>& pins) {
   for (const NamedPin& pin : pins)
-    if (pin.offset > start) VARVE_TRY(log.pin(pin.name, start));
-  return log.close();
+    VARVE_TRY(log.pin(pin.name, log.start_offset(), {.expire_after = pin.expire_after}));
+  return {};
 }
 
 }  // namespace varve::inline v0::stream

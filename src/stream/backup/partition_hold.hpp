@@ -42,4 +42,16 @@ VARVE_EXPORT Result<void> write_partition(const Context& context, const Partitio
                                           std::int64_t deleting_below,
                                           const std::shared_ptr<StorageBackend>& to);
 
+// The same for an archived segment of the partition, up to the end of `wanted`.
+Result<void> write_archived(const Context& context, const PartitionView& view,
+                            const BackupPartition& wanted, const Log& segment,
+                            const std::shared_ptr<StorageBackend>& to);
+
+// For editing a copy of a partition's log.
+Options backup_log_options();
+
+// After a restore, the archive may lack any of the copy's records. So no pin lets retention delete
+// them before the archive has been compared again.
+Result<void> pin_at_start(Log& log, const std::vector<NamedPin>& pins);
+
 }  // namespace varve::inline v0::stream

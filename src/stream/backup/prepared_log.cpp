@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <span>
 
+#include "stream/backup/file_outline.hpp"
 #include "varve/detail/base/clock.hpp"
 #include "varve/detail/base/try.hpp"
 
@@ -38,6 +39,12 @@ Result<BackupAnswer> PreparedLog::read(const BackupStep& step) const {
   VARVE_TRY_ASSIGN(const auto file, storage->open(step.name, OpenMode::read));
   VARVE_TRY_ASSIGN(const std::uint64_t size, file->size());
   if (step.position > size) return malformed_backup_message().error();
+  if (step.action != BackupAction::read) {
+    VARVE_TRY_ASSIGN(const MappedFile mapped, MappedFile::open(*storage, step.name));
+    const auto at = std::min(static_cast<std::size_t>(step.position), mapped.contents.size());
+    if (step.action == BackupAction::digest) return BackupAnswer{digest_span(mapped.contents, at)};
+    return BackupAnswer{.chunk = make_outline(mapped.contents, at)};
+  }
   BackupAnswer answer;
   answer.chunk.resize(std::min<std::uint64_t>(size - step.position, backup_chunk_bytes));
   VARVE_TRY(file->read_at({step.position}, std::as_writable_bytes(std::span(answer.chunk))));

@@ -20,6 +20,7 @@ class PreparedLog {
 
   // Replaces the log, unless the step is a repetition.
   Result<BackupAnswer> prepare(const BackupStep& step, const Write& write);
+  // Serves `read`, `digest` and `outline`.
   Result<BackupAnswer> read(const BackupStep& step) const;
   // After a failure, the next call or the next start deletes the folder.
   void clear();

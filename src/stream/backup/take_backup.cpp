@@ -2,46 +2,52 @@
 #include <algorithm>
 #include <map>
 #include <set>
-#include <thread>
 #include <utility>
 
 #include "stream/backup/backup_client.hpp"
 #include "stream/backup/backup_relay.hpp"
 #include "stream/backup/backup_target.hpp"
+#include "stream/backup/log_download.hpp"
 #include "stream/partition/partition.hpp"
-#include "varve/detail/base/pacer.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/stream/broker.hpp"
 
 namespace varve::inline v0::stream {
 namespace {
 
-constexpr std::uint32_t backup_attempts = 3;
+// Limits for consecutive attempts. One that gets no cut may have delayed commits for long.
+constexpr int attempts_without_cut_max = 3;
+constexpr int attempts_without_progress_max = 20;
 
 class BackupAttempt {
  public:
   BackupAttempt(BackupClient& client, BackupTarget& target, const BackupOptions& options)
-      : client_(client), target_(target), options_(options), pacer_(options.time_percent) {}
+      : client_(client), target_(target), options_(options) {}
 
   Result<BackupReport> run() {
-    VARVE_TRY(target_.open());
     VARVE_TRY(choose_cut());
+    has_cut_ = true;
     for (const char* table : {metadata_table, groups_table, transactions_table})
       VARVE_TRY(copy_log(table, {BackupAction::prepare, {}, pause_, table}));
     for (std::size_t done = 0;; ++done) {
-      const Clock::time_point called = Clock::now();
-      if (options_.progress) options_.progress(done, cut_.size());
-      rested_ += Clock::now() - called;  // the application's time is no work
+      client_.report_progress(done, cut_.size());
       if (done == cut_.size()) break;
       VARVE_TRY(copy_partition(cut_[done]));
       client_.release(cut_[done].id);
     }
     if (!deleted_.empty()) VARVE_TRY(drop_deleted_topics());
-    VARVE_TRY(target_.commit(backup_stamp));
     BackupReport report{sizes_.size()};
-    for (const auto& [folder, size] : sizes_) report.bytes += size;
+    std::set<std::string> folders;
+    for (const auto& [folder, size] : sizes_) {
+      folders.insert(folder);
+      report.bytes += size;
+    }
+    VARVE_TRY(target_.commit(backup_stamp, folders));
     return report;
   }
+
+  bool has_cut() const { return has_cut_; }
+  std::size_t logs_copied() const { return sizes_.size(); }
 
  private:
   static std::string folder_of(const BackupPartition& partition) {
@@ -52,6 +58,12 @@ class BackupAttempt {
   // commits between the offsets and the ends.
   Result<void> choose_cut() {
     VARVE_TRY_ASSIGN(const BackupAnswer listed, client_.ask({BackupAction::begin}));
+    has_deltas_ = listed.token != 0;
+    if (options_.include_archived && !has_deltas_) {
+      return Error(Errc::unsupported_version,
+                   "not all nodes are known to support backups of archived records; upgrade them, "
+                   "or leave out archived records");
+    }
     VARVE_TRY_ASSIGN(const auto before, hold(listed.partitions));
     deleted_.clear();
     const BackupStep pause{.action = BackupAction::pause, .pause_ms = options_.pause_max.count()};
@@ -72,10 +84,14 @@ class BackupAttempt {
     VARVE_TRY_ASSIGN(const auto answers, client_.ask_all(steps));
     std::vector<BackupPartition> held;
     for (std::size_t i = 0; i < answers.size(); ++i) {
-      if (answers[i])
-        held.push_back(answers[i]->partitions.front());
-      else
+      if (!answers[i]) {
         VARVE_TRY(allow_deleted(partitions[i], answers[i].error()));
+        continue;
+      }
+      held.push_back(answers[i]->partitions.front());
+      const auto start = static_cast<std::int64_t>(answers[i]->token);
+      if (options_.include_archived && start < held.back().start)
+        archive_starts_.try_emplace(folder_of(held.back()), start);
     }
     return held;
   }
@@ -87,11 +103,8 @@ class BackupAttempt {
   }
 
   Result<void> drop_deleted_topics() {
-    for (const BackupPartition& one : cut_) {
-      if (!deleted_.contains(one.topic_id)) continue;
-      VARVE_TRY(target_.remove(folder_of(one)));
-      sizes_.erase(folder_of(one));
-    }
+    for (const BackupPartition& one : cut_)
+      if (deleted_.contains(one.topic_id)) sizes_.erase(folder_of(one));
     BackupStep step{BackupAction::prepare, {}, pause_, metadata_table};
     step.deleted.assign(deleted_.begin(), deleted_.end());
     return copy_log(metadata_table, step);
@@ -106,58 +119,25 @@ class BackupAttempt {
     return target_.add_producers(folder, ProducerState().encode(0));
   }
 
-  // A new leader prepares the log again.
   Result<void> copy_log(const std::string& folder, const BackupStep& prepare) {
-    for (std::uint32_t attempt = 1;; ++attempt) {
-      auto copied = download_log(folder, prepare);
-      if (copied || attempt == backup_attempts ||
-          (copied.error() != backup_state_lost && copied.error() != Errc::storage_error))
-        return copied;
-    }
-  }
-
-  Result<void> download_log(const std::string& folder, const BackupStep& prepare) {
-    VARVE_TRY_ASSIGN(const BackupAnswer listing, client_.ask(prepare));
-    VARVE_TRY_ASSIGN(const auto to, target_.add(folder));
-    for (const std::string& name : listing.files)
-      VARVE_TRY(download_file({BackupAction::read, prepare.partition, listing.token, name}, *to));
-    VARVE_TRY(to->sync_names());
-    VARVE_TRY_ASSIGN(const VerifyReport report,
-                     verify(*to, [this](std::uint64_t, std::uint64_t) { client_.renew_if_due(); }));
-    sizes_[folder] = report.bytes;
-    if (report.intact()) return {};
-    const Damage& first = report.damage.front();
-    return Error(varve::Errc::corrupt, folder + "/" + first.file + ": " + first.what +
-                                           "; run 'varve verify' on the broker's directory");
-  }
-
-  Result<void> download_file(BackupStep read, StorageBackend& to) {
-    VARVE_TRY_ASSIGN(const auto file, to.open(read.name, OpenMode::create));
-    for (;; read.position += backup_chunk_bytes) {
-      VARVE_TRY_ASSIGN(const BackupAnswer answer, client_.ask(read));
-      VARVE_TRY(file->write_at({read.position}, bytes(answer.chunk)));
-      rest();
-      if (answer.chunk.size() < backup_chunk_bytes) return file->sync();
-    }
-  }
-
-  // With a small time_percent, one rest can be longer than the lease.
-  void rest() {
-    const Clock::time_point until = Clock::now() + pacer_.rest_after(Clock::now() - rested_);
-    while (Clock::now() < until && !(options_.is_cancelled && options_.is_cancelled())) {
-      std::this_thread::sleep_for(std::min<Clock::duration>(until - Clock::now(), Millis(200)));
-      client_.renew_if_due();
-    }
-    rested_ = Clock::now();
+    std::optional<std::int64_t> archive_start;
+    if (archive_starts_.contains(folder)) archive_start = archive_starts_.at(folder);
+    // Tables are encoded anew for each backup.
+    const bool reuses = has_deltas_ && is_partition_folder(folder);
+    LogDownload download(client_, target_, options_, folder, reuses);
+    VARVE_TRY_ASSIGN(const std::uint64_t size, download.run(prepare, archive_start));
+    sizes_[folder] = size;
+    return {};
   }
 
   BackupClient& client_;
   BackupTarget& target_;
   const BackupOptions& options_;
-  detail::Pacer pacer_;
-  Clock::time_point rested_ = Clock::now();
+  bool has_deltas_ = false;
+  bool has_cut_ = false;
   std::uint64_t pause_ = 0;
   std::vector<BackupPartition> cut_;
+  std::map<std::string, std::int64_t> archive_starts_;
   std::set<Uuid> deleted_;
   std::map<std::string, std::uint64_t> sizes_;
 };
@@ -172,14 +152,27 @@ Result<BackupReport> backup_through(const BackupChannel& channel, const std::fil
   if (options.pause_max < Millis(1) || options.pause_max > backup_pause_max)
     return Error(varve::Errc::invalid_argument,
                  "BackupOptions::pause_max must be 1 ms to 1 minute");
+  if (!options.previous.empty() && !path_exists(options.previous / backup_stamp)) {
+    return Error(varve::Errc::invalid_argument,
+                 options.previous.string() +
+                     " is not a backup of a running broker, or a broker has started on it; name "
+                     "another previous backup, or none");
+  }
   BackupTarget target(to, options.file_mode);
   BackupClient client(channel, options);
   VARVE_TRY(client.connect());
-  for (;; client.release_all()) {
-    const bool is_last = client.next_attempt() == backup_attempts;
-    auto report = BackupAttempt(client, target, options).run();
+  VARVE_TRY(target.open());
+  std::size_t most_logs = 0;
+  for (int without_cut = 0, without_progress = 0;; client.release_all()) {
+    client.next_attempt();
+    BackupAttempt attempt(client, target, options);
+    auto report = attempt.run();
     if (report || report.error() != backup_state_lost) return report;
-    if (is_last) {
+    without_cut = attempt.has_cut() ? 0 : without_cut + 1;
+    without_progress = attempt.logs_copied() > most_logs ? 0 : without_progress + 1;
+    most_logs = std::max(most_logs, attempt.logs_copied());
+    if (without_cut == attempts_without_cut_max ||
+        without_progress == attempts_without_progress_max) {
       return Error(std::make_error_code(std::errc::resource_unavailable_try_again),
                    report.error().context() + "; repeat the backup when the broker is stable");
     }

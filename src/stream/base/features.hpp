@@ -21,6 +21,7 @@ enum class Feature : std::uint32_t {
   offset_expiry = 2,       // a stored offset may have its own expiry time
   archive_histories = 2,   // an archive has forks and fingerprints
   backups = 2,             // the steps of a backup go to leaders and the coordinator
+  backup_deltas = 3,       // a backup asks for digests, outlines and archived records
   journal = 2,             // after a crash, release 0.1 could not open the replicas
   consumer_groups = 2,     // groups whose partitions the coordinator assigns
   share_groups = 2,        // groups that acknowledge single records

@@ -103,6 +103,35 @@ class Backups:
         self.write(address, "tiered", values[200:])
         self.assertEqual(values_of(read_all(address, "tiered")), values)
 
+    def test_incremental_with_archived_records(self):
+        keys, store = self.root / "keys", self.root / "store"
+        keys.write_text("1 " + "a1" * 32)
+        store.mkdir()
+        settings = {"broker.key_file": keys, "tier.url": store.as_uri(), "tier.interval": "100ms"}
+        nodes = self.open(settings)
+        address = nodes[0].address
+        create_topic(address, "tiered", 1, TIERED, replicas=len(nodes))
+        values = [b"SECRET %06d" % n + b"." * 1000 for n in range(1000)]
+        self.write(address, "tiered", values[:990])
+        wait_until(lambda: not any(any(node.directory.glob("tiered-0*/" + "0" * 20 + ".log"))
+                                   for node in nodes), "local retention")
+        previous = self.root / "previous"
+        command = ["backup", "-b", address, "--full-speed", "--include-archived", "--json"]
+        full = json_lines(varve(*command, previous).stdout)[0]
+        self.write(address, "tiered", values[990:])
+        delta = json_lines(varve(*command, self.backup, "--previous", previous).stdout)[0]
+        self.assertLess(delta["bytes_received"], full["bytes_received"] / 4)
+        self.assertEqual(subprocess.run(["grep", "-rq", "SECRET", self.backup]).returncode, 1)
+        for node in nodes:
+            node.kill()
+        refused = varve(*command, nodes[0].directory, self.root / "third", check=False)
+        self.assertIn("no broker runs", refused.stderr)
+        shutil.rmtree(previous)
+        shutil.rmtree(store)
+        store.mkdir()
+        address = self.restore(settings, "--key-file", keys)
+        self.assertEqual(values_of(read_all(address, "tiered")), values)
+
     def test_users_and_acls(self):
         password = self.root / "password"
         password.write_text("a long password")
