@@ -53,7 +53,7 @@ GATEWAYS = {"kafka", "grpc", "http"}
 FOLDERS = {
     "stream": "api format base table topic partition group share transaction backup coordinator "
               "tiering node client search".split(),
-    "cluster": "metadata protocol routing planning node admin".split(),
+    "cluster": "metadata protocol routing planning restore node admin".split(),
 }
 
 # The only private headers of the broker that the command includes: stateless functions on which a

@@ -38,13 +38,17 @@ set(sources
     node/metadata_replica.cpp
     node/move_throttle.cpp
     node/next_step.cpp
+    node/overwritten_records.cpp
     node/rebuilds.cpp
     node/recovery.cpp
     node/relay.cpp
     node/replica_files.cpp
     node/replicas.cpp
     node/restore_guard.cpp
+    node/restore_leader.cpp
     node/restore_survey.cpp
+    node/restored_files.cpp
+    node/start_gate.cpp
     node/startup.cpp
     node/steward.cpp
     node/sync_probe.cpp
@@ -59,6 +63,8 @@ set(sources
     planning/replica_limits.cpp
     protocol/messages.cpp
     protocol/relayed.cpp
+    restore/cuts.cpp
+    restore/restore_plan.cpp
     routing/append_lanes.cpp
     routing/calls.cpp
     routing/marker_check.cpp

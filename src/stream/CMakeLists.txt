@@ -49,6 +49,7 @@ set(sources
     client/share_consumer.cpp
     client/topic_replication.cpp
     client/wakeup.cpp
+    coordinator/commit_marks.cpp
     coordinator/coordinator_shard.cpp
     coordinator/replicated_coordinator.cpp
     format/aborted_list.cpp

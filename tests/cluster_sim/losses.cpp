@@ -72,12 +72,26 @@ bool copy_disk(Scene& scene) {
   return scene.world.has_disk_copy = true;
 }
 
-// Only the other nodes can tell that a disk is outdated, so they must be running.
+// The stamp shows the copy, so the node must wait if another one is down.
 bool revert_disk(Scene& scene) {
   World& world = scene.world;
   if (!std::exchange(world.has_disk_copy, false)) return false;
   settle(world);
-  replace_disk(scene.node, world.root / "disk");
+  if (scene.random.one_in(2)) {
+    const int next = scene.node.host.id % world.features.nodes + 1;
+    Node& behind = world.node(next);
+    behind.kill();
+    scheduler().sleep(5s);
+    copy_tree(scene.node.disk.root(), world.root / "disk");
+    scheduler().sleep(15s);
+    world.node(next % world.features.nodes + 1).kill();
+    replace_disk(scene.node, world.root / "disk");
+    scene.node.start();
+    behind.start();
+    scheduler().sleep(20s);
+  } else {
+    replace_disk(scene.node, world.root / "disk");
+  }
   settle(world);
   return true;
 }
@@ -158,7 +172,8 @@ bool back_up(Scene& scene) {
 bool snapshot_disks(Scene& scene) {
   World& world = scene.world;
   return copy_while_running(world, Copy::Kind::snapshots, [&] {
-    for (const Node& node : world.nodes) {
+    for (int i = 0; i < world.features.nodes; ++i) {
+      const Node& node = world.node((scene.node.host.id + i) % world.features.nodes + 1);
       copy_tree(node.disk.root(), world.copy_path(node.host.id));
       scheduler().sleep(pick_number(scene.random, 0, 5000) * 1ms);
     }

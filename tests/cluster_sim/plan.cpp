@@ -164,12 +164,12 @@ class Planner {
 
   void restore() {
     Actions copies{"copy_directories"};
-    if (!archive_) copies.emplace_back("back_up");
-    if (switches_.contains("staggered-snapshots")) copies.emplace_back("snapshot_disks");
+    if (!archive_) copies.insert(copies.end(), {"back_up", "snapshot_disks"});
     // Replicas that differ at the time of the copy also differ after the restore.
     if (archive_ && chance()) add(pick(random_, Actions{"stop", "cut_store"}), any_node(), 15s);
     if (features_.store && !chance(3)) add(chance(4) ? "alter_tiering" : "enable_tiering", 1, 6s);
-    add(pick(random_, copies), any_node(), 0s);
+    const std::string_view copy = pick(random_, copies);
+    add(copy, any_node(), 0s);
     add("heal_all", 1, 10s);
     if (chance() || archive_) add("delete_records", 1, 4s);
     meanwhile(archive_ ? 0 : 1);
@@ -178,6 +178,12 @@ class Planner {
       add("stop_store", 1, 0s);
     else if (archive_ && !chance(4))
       add("hold_request", 1, 0s);
+    for (int left = copy == "snapshot_disks" ? pick_number(random_, 0, 3) : 0; left > 0; --left) {
+      add("heal", any_node());
+      add("start_all", 1, pick_number(random_, 100, 2500) * 1ms);
+      const int node = any_node();
+      add(pick(random_, Actions{"kill", "cut_power", "cut_all_power"}), node, 100ms);
+    }
     add("start_all", 1, 15s);
     if (features_.store && !chance(3)) add("alter_tiering", 1, 5s);
     meanwhile(1);

@@ -12,7 +12,7 @@
 namespace varve::cluster_sim {
 
 // Faults that are drawn only on request.
-inline constexpr std::array switch_names{"staggered-snapshots", "archive"};
+inline constexpr std::array switch_names{"archive"};
 using Switches = std::set<std::string>;
 
 struct Topic {

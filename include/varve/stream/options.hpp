@@ -145,6 +145,7 @@ struct BrokerOptions {
   // Set it to a new text of up to 200 bytes, the same on all nodes, when starting from a snapshot
   // of the file system; a copy of the files is detected without it. Each name fences the
   // transactional producers once: the snapshot may lack the beginning of their transactions.
+  // A cluster waits for all nodes, and continues from their most complete copies. The name may stay.
   std::string restore_name{};
 
   // Encrypts the records, the broker's own state and the archive, as Options::cipher does. All

@@ -37,7 +37,7 @@ Result<void> recover_encrypted(const std::filesystem::path& directory,
   VARVE_TRY(raft::recover_alone(directory / metadata_folder));
   ++identity.generation;
   identity.founding = false;
-  VARVE_TRY(local.store(identity));
+  VARVE_TRY(local.commit_restore({}, identity, {}));
   return local.close();
 }
 

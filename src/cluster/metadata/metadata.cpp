@@ -37,8 +37,17 @@ bool decode_cluster(std::string_view value, ClusterRecord& cluster) {
           cluster.level_min <= stream::protocol_level_latest);
 }
 
+constexpr std::uint8_t restored_assignment_version = 3;
+
 bool decode_assignment(std::string_view value, GroupId& group, Assignment& assignment) {
   if (decode_record(value, group, assignment)) return true;
+  if (value.starts_with(char{restored_assignment_version})) {
+    encoding::Decoder in(bytes(value.substr(1)));
+    in(group, assignment);
+    encoding::small_enum(in, assignment.automatic, AutoMove::balancing);
+    in(assignment.restored_end);
+    return in.done() && assignment.restored_end >= 0;
+  }
   std::uint8_t cause = 0;
   if (!decode_extended_record(value, group, assignment, cause)) return false;
   assignment.automatic = static_cast<AutoMove>(cause);
@@ -89,6 +98,12 @@ KeyValue put(const LevelRecord& level) { return {std::string(level_key), encode_
 KeyValue put(const NodeRecord& node) { return {key_of(node), encode_record(node)}; }
 KeyValue put(const TopicRecord& topic) { return {key_of(topic), encode_record(topic)}; }
 KeyValue put(const GroupId& group, const Assignment& assignment) {
+  if (assignment.restored_end >= 0) {
+    encoding::Encoder out;
+    out(restored_assignment_version, group, assignment, assignment.automatic,
+        assignment.restored_end);
+    return {key_of(group), std::string(text(out.take()))};
+  }
   if (assignment.automatic == AutoMove::none)
     return {key_of(group), encode_record(group, assignment)};
   return {key_of(group), encode_extended_record(group, assignment, assignment.automatic)};

@@ -106,6 +106,9 @@ struct Assignment {
 
   AutoMove automatic = AutoMove::none;  // only while `moving`
 
+  // If a declared restore has begun this generation, the end of the survivor's log; otherwise -1.
+  std::int64_t restored_end = -1;
+
   // Whether the leader has reported that the group has more than one voter.
   bool has_several_voters() const {
     return voters > 1 && !moving && founders.empty() && survivor < 0;

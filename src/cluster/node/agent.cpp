@@ -81,14 +81,27 @@ Admission::Ports Agent::admission_ports() {
           [this](const Error& error) { fail(error); }};
 }
 
+StartGate::Ports Agent::gate_ports() {
+  const auto on_passed = [this](const Identity& identity, const std::string& source) {
+    if (failed_ || core_.stopping) return;
+    if (auto loaded = replicas_.load(); !loaded) return fail(loaded.error());
+    if (!source.empty()) admission_.note_claim(source);
+    steward_.untrack(metadata_group);
+    open_metadata(identity, !source.empty());
+  };
+  return {on_passed, [this](const std::string& reason) { on_waiting(reason); }};
+}
+
 Result<void> Agent::open() {
   VARVE_TRY(claim_directory(core_));
   // Otherwise once it has joined, so that a node which is refused leaves its directory empty.
   if (core_.identity.is_member()) {
     core_.broker.stamp.open(*core_.broker.volume);
     restore_guard_.open();
+    core_.overwritten.resume();
   }
-  return replicas_.load();
+  VARVE_TRY_ASSIGN(resetting_, gate_.open());
+  return resetting_ ? Result<void>() : replicas_.load();
 }
 
 Result<void> Agent::start(raft::CallHandler handler) {
@@ -97,9 +110,11 @@ Result<void> Agent::start(raft::CallHandler handler) {
   const Identity identity = core_.identity;
   if (identity.is_member())
     steward_.track(metadata_group, log_name(metadata_folder, identity.generation), 0);
+  const bool is_gated = resetting_;
   VARVE_TRY(core_.executor.start(threads));
   started_ = true;
-  Result<void> opened = identity.is_member() ? metadata_.open(identity) : Result<void>();
+  Result<void> opened =
+      identity.is_member() && !is_gated ? metadata_.open(identity) : Result<void>();
   const bool is_damaged = !opened && await_strand(core_, [&](const Done<bool>& done) {
     resetting_ = true;  // Admission has not started
     const bool noted = damage_.note(metadata_group, opened.error());
@@ -114,9 +129,9 @@ Result<void> Agent::start(raft::CallHandler handler) {
       return core_.relay.receive(from, request, reply, handler);
     handler(from, std::move(request), std::move(reply));
   });
-  await_strand(core_, [this](const Done<bool>& done) {
+  await_strand(core_, [this, is_gated](const Done<bool>& done) {
     set_ready(false);
-    if (!failed_) admission_.start();
+    if (!failed_) is_gated ? gate_.start() : admission_.start();
     tick();
     done(true);
   });
@@ -212,7 +227,9 @@ void Agent::on_waiting(const std::string& obstacle) {
   const ReplicaDamage* const damage = damage_.find(metadata_group);
   const std::string reason =
       damage == nullptr ? obstacle
-                        : obstacle + "; this node's own metadata is damaged: " + damage->reason;
+                        : obstacle + "; this node's own metadata is damaged: " + damage->reason +
+                              "; if all nodes were restored from snapshots, restore them again and "
+                              "start them with a new broker.restore_name";
   views_.set_waiting(reason);
   if (Clock::now() - logged_at_ < (reason == logged_reason_ ? 12 * quiet : quiet)) return;
   logged_at_ = Clock::now();
@@ -236,6 +253,15 @@ void Agent::become_ready() {
     // After a failure, the next start tries again.
     return core_.on_disk([this, identity = core_.identity] { return core_.local.store(identity); },
                          [this](const Result<void>&) {
+                           if (!resetting_) become_ready();
+                         });
+  }
+  // Before any replica opens, or the next start could repeat the restore.
+  if (const std::string& name = core_.broker.options.restore_name;
+      core_.local.is_new_restore(name) || core_.local.is_recovering()) {
+    return core_.on_disk([this, name] { return core_.local.finish_restore(name); },
+                         [this](const Result<void>& stored) {
+                           if (!stored) return fail(stored.error());
                            if (!resetting_) become_ready();
                          });
   }
@@ -284,7 +310,8 @@ void Agent::open_metadata(const Identity& identity, bool discard) {
     set_ready(false);
     core_.on_disk([this, identity] { return metadata_.open(identity); },
                   [this](const Result<void>& opened) {
-                    if (!opened) return fail(opened.error());
+                    if (!opened && !damage_.note(metadata_group, opened.error()))
+                      return fail(opened.error());
                     resetting_ = false;
                     if (!failed_) admission_.start();
                   });
@@ -420,6 +447,7 @@ Result<void> Agent::close_replicas() {
 }
 
 Result<void> Agent::close() {
+  core_.overwritten.close();
   Result<void> closed = core_.local.close();
   if (failed_ && !core_.identity.is_member()) release_directory(core_);
   return closed;

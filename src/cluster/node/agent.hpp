@@ -22,6 +22,7 @@
 #include "cluster/node/replicas.hpp"
 #include "cluster/node/restore_guard.hpp"
 #include "cluster/node/stamp_check.hpp"
+#include "cluster/node/start_gate.hpp"
 #include "cluster/node/steward.hpp"
 #include "cluster/node/views.hpp"
 
@@ -72,6 +73,7 @@ class Agent {
   Gossip::Ports gossip_ports();
   MetadataReplica::Ports metadata_ports();
   Admission::Ports admission_ports();
+  StartGate::Ports gate_ports();
   void tick();
   void apply(const Changes& changes, std::uint64_t position);
   void count_load();
@@ -130,6 +132,9 @@ class Agent {
               const Respond<KeyComparison>& done);
   void handle(const std::string& from, const message::ListHealth& list,
               const Respond<NodeConditions>& done);
+  void handle(const std::string& from, const message::AskStart& ask,
+              const Respond<StartState>& done);
+  void handle(const std::string& from, const message::FindCuts& find, const Respond<LogCuts>& done);
   void probe_damaged(const GroupId& group, const Respond<ProbeResult>& done);
 
   const stream::PartitionPorts& ports_;
@@ -145,6 +150,7 @@ class Agent {
   Detours detours_;
   StampCheck stamp_check_{core_, gossip_};
   RestoreGuard restore_guard_{core_, steward_};
+  StartGate gate_{core_, gossip_, gate_ports()};
   MoveThrottle throttle_;
   MetadataReplica metadata_;
   Controller controller_;

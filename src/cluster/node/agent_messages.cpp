@@ -48,6 +48,9 @@ Status Agent::admit(const std::string& from, const Envelope& envelope) {
   if (!for_operators && from.empty())
     return {stream::Errc::invalid_request, "only a node may send this request"};
   if (is_any_of<CompareKeys>(kind)) return {};
+  if (is_any_of<AskStart, FindCuts>(kind) &&
+      (!core_.identity.is_member() || envelope.cluster == core_.identity.cluster))
+    return {};
   const bool is_report = is_any_of<Report, ReportWithCopies>(kind);
   if (is_report && (!core_.identity.is_member() || damage_.find(metadata_group) != nullptr))
     admission_.note_claim(from);
@@ -277,6 +280,16 @@ void Agent::handle(const std::string& /*from*/, const message::AskRelocation& /*
 void Agent::handle(const std::string& /*from*/, const message::IsGuarding& /*ask*/,
                    const Respond<bool>& done) {
   done({{}, restore_guard_.is_guarding()});
+}
+
+void Agent::handle(const std::string& from, const message::AskStart& /*ask*/,
+                   const Respond<StartState>& done) {
+  done({{}, gate_.describe(from)});
+}
+
+void Agent::handle(const std::string& /*from*/, const message::FindCuts& find,
+                   const Respond<LogCuts>& done) {
+  done(gate_.find(find));
 }
 
 void Agent::describe_quorum(Done<Result<stream::MetadataQuorum>> done) {

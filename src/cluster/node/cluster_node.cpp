@@ -39,6 +39,19 @@ stream::ReplicatedCoordinator::Ports ClusterNode::coordinator_ports() {
   ports.backup = [this](auto& sent, const auto& stores) { backups().serve(sent, stores); };
   ports.recoveries = [this] { return recoveries(coordinator_group); };
   ports.was_restored = [this] { return !catalog_.scan(stream::restore_prefix).empty(); };
+  ports.marks.partitions = [this] {
+    const MetadataPtr metadata = views().metadata();
+    std::vector<TopicPartition> all;
+    for (const TopicRecord* topic : metadata->topics())
+      for (std::int32_t i = 0; i < topic->partitions; ++i) all.push_back({topic->name, i});
+    return all;
+  };
+  ports.marks.identify = [this](const TopicPartition& id) -> std::optional<stream::EndMark> {
+    const auto group = views().metadata()->find(id);
+    if (!group) return std::nullopt;
+    return stream::EndMark{group->topic, group->partition, recoveries(*group)};
+  };
+  ports.marks.find_end = std::bind_front(&Peers::find_end, &peers_);
   return ports;
 }
 
@@ -82,6 +95,7 @@ void ClusterNode::connect_partitions() {
     });
   };
   ports.confirm_transaction = std::bind_front(&Peers::check_transaction, &peers_);
+  ports.commit_hold = stream::snapshot_spread_max;
   ports.join_transaction = std::bind_front(&Peers::join_transaction, &peers_);
   ports.fence_transaction = std::bind_front(&Peers::fence_transaction, &peers_);
   ports.confirm_marker = std::bind_front(&Peers::confirm_marker, &peers_);

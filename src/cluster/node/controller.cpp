@@ -147,7 +147,7 @@ void Controller::pump() {
     for (const JobPtr& job : std::exchange(jobs_, {})) job->done({not_controller()});
     return;
   }
-  if (writing_ || !found() || raise_level_min() || raise_level()) return;
+  if (writing_ || !found() || restore() || raise_level_min() || raise_level()) return;
   if (core_.ready && std::exchange(maintenance_due_, false)) {
     if (Plan plan = planner().maintain(); !plan.changes.empty())
       return write(std::move(plan), nullptr);
@@ -173,6 +173,15 @@ bool Controller::found() {
     plan.changes.push_back(put(LevelRecord{*level}));
   write(std::move(plan), nullptr);
   return false;
+}
+
+// Returns true if it has begun to write the plan of a declared restore, which precedes all else.
+bool Controller::restore() {
+  Changes plan = core_.ready ? Changes() : core_.local.restore_plan();
+  const auto table = replica_.table();
+  if (plan.empty() || (table && table->get(plan.back().key) == plan.back().value)) return false;
+  write({std::move(plan)}, nullptr);
+  return true;
 }
 
 // Returns true if it has begun a write.

@@ -54,6 +54,7 @@ class Controller {
   void confirm(const JobPtr& job);
   void pump();
   bool found();
+  bool restore();
   bool raise_level();
   bool raise_level_min();
   bool heal();

@@ -39,14 +39,16 @@ bool DamageList::note(const GroupId& group, const Error& error) {
       group, ReplicaDamage{reason_of(error), diverged, must_be_kept, raft::is_old_copy(error)});
   if (!is_new) return true;
   const TopicPartition name = core_.metadata->name_of(group);
-  core_.broker.log(LogLevel::error, diverged ? "replica_diverged" : "replica_damaged",
-                   {{"topic", name.topic},
-                    {"partition", std::int64_t{name.partition}},
-                    {"error", entry->second.reason},
-                    {"remedy", diverged ? "its folder is kept; see 'varve node list'"
-                                        : "it is rebuilt once the other replicas have a leader; if "
-                                          "they cannot elect one, see 'varve partition recover' "
-                                          "and 'varve node recover'"}});
+  core_.broker.log(
+      LogLevel::error, diverged ? "replica_diverged" : "replica_damaged",
+      {{"topic", name.topic},
+       {"partition", std::int64_t{name.partition}},
+       {"error", entry->second.reason},
+       {"remedy", diverged ? "its folder is kept; see 'varve node list'"
+                           : "it is rebuilt once the other replicas have a leader; if "
+                             "they cannot elect one, see 'varve partition recover' "
+                             "and 'varve node recover'. If all nodes were restored from snapshots, "
+                             "restore them again and start them with a new broker.restore_name"}});
   on_damage_(group);
   return true;
 }

@@ -49,6 +49,8 @@ void HealthWatch::ask_others() {
 NodeCondition HealthWatch::assess() {
   NodeCondition disk = assess_disk();
   NodeCondition contact = assess_contact();
+  if (NodeCondition service = assess_service(); contact.health == Health::up)
+    contact = std::move(service);
   if (const bool is_out = has_dead_disk(disk.health) || contact.health != Health::up;
       is_out || !core_.ready) {
     has_caught_up_ = false;
@@ -109,6 +111,26 @@ NodeCondition HealthWatch::assess_contact() {
   if (2 * silent > std::ssize(voters))
     return {Health::cut_off, finding + "; check the network between the nodes"};
   return {Health::no_majority, finding + "; start the nodes that are down"};
+}
+
+// A partition that merely waits for a stopped node says nothing about this one.
+NodeCondition HealthWatch::assess_service() {
+  bool has_leader = false;
+  bool is_stuck = false;
+  core_.metadata->for_each_group([&](const GroupId& group, const Assignment& assignment) {
+    if (has_leader || group.is_internal()) return;
+    has_leader = gossip_.leader(group) != nullptr;
+    const auto running = std::ranges::count_if(assignment.replicas, [&](NodeId id) {
+      return assignment.votes(id) && gossip_.is_alive(id);
+    });
+    is_stuck = is_stuck || (assignment.founders.empty() && 2 * running > assignment.voters);
+  });
+  if (!offline_.lasts(core_.ready && is_stuck && !has_leader, core_.tick(),
+                      2 * core_.node_timeout() - core_.tick()))
+    return {};
+  return {Health::no_majority,
+          "no partition has a leader; see `varve partition recover`. If all nodes were restored "
+          "from snapshots, restore them again and start them with a new broker.restore_name"};
 }
 
 bool HealthWatch::is_in_sync() const {

@@ -32,6 +32,7 @@ class HealthWatch {
   NodeCondition assess();
   NodeCondition assess_disk();
   NodeCondition assess_contact();
+  NodeCondition assess_service();
   bool is_in_sync() const;
 
   NodeCore& core_;
@@ -43,6 +44,7 @@ class HealthWatch {
   Clock::time_point asked_{};
   Suspicion slow_;
   Suspicion alone_;
+  Suspicion offline_;
   bool is_slow_ = false;
   // Until the next outage: a new topic or a burst must not make every node unready.
   bool has_caught_up_ = false;

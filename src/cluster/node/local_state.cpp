@@ -11,6 +11,9 @@
 namespace varve::inline v0::cluster {
 namespace {
 
+constexpr const char* restore_name_prefix = "restore/";
+constexpr const char* recovering_key = "recovering";
+constexpr std::string_view plan_prefix = "plan/";
 constexpr const char* identity_key = "identity";
 constexpr const char* replica_prefix = "replica/";
 constexpr const char* old_prefix = "old/";
@@ -41,6 +44,42 @@ Result<Identity> LocalState::identity() const {
 
 Result<void> LocalState::store(const Identity& identity) {
   return table_.write_now({{identity_key, encode_identity(identity)}}).result();
+}
+
+bool LocalState::is_new_restore(const std::string& name) const {
+  return !name.empty() && !table_.get(restore_name_prefix + name);
+}
+
+Result<void> LocalState::commit_restore(const std::string& name, const Identity& identity,
+                                        const Changes& plan) {
+  Changes changes{{identity_key, encode_identity(identity)}, {recovering_key, encode_record()}};
+  if (!name.empty()) changes.push_back({restore_name_prefix + name, encode_record()});
+  for (const KeyValue& one : plan)
+    changes.push_back({std::string(plan_prefix) + one.key, one.value});
+  return table_.write_now(std::move(changes)).result();
+}
+
+bool LocalState::is_recovering() const { return table_.get(recovering_key).has_value(); }
+
+Changes LocalState::restore_plan() const {
+  Changes plan = table_.scan(plan_prefix);
+  for (KeyValue& one : plan) one.key.erase(0, plan_prefix.size());
+  return plan;
+}
+
+Result<void> LocalState::finish_restore(const std::string& name) {
+  Changes changes{{recovering_key}};
+  if (!name.empty()) changes.push_back({restore_name_prefix + name, encode_record()});
+  for (const KeyValue& one : table_.scan(plan_prefix)) changes.push_back({one.key});
+  return table_.write_now(std::move(changes)).result();
+}
+
+Result<void> LocalState::carry_replicas_over(std::uint32_t generation) {
+  VARVE_TRY_ASSIGN(auto all, replicas());
+  std::erase_if(all,
+                [&](const LocalReplica& one) { return one.metadata_generation + 1 != generation; });
+  for (LocalReplica& one : all) one.metadata_generation = generation;
+  return all.empty() ? Result<void>() : store(all);
 }
 
 Result<std::vector<LocalReplica>> LocalState::replicas() const {

@@ -24,6 +24,20 @@ class LocalState {
   Result<Identity> identity() const;
   Result<void> store(const Identity& identity);
 
+  // Whether `name` declares a restore that this directory has not been through.
+  bool is_new_restore(const std::string& name) const;
+  // Atomically stores the metadata's next generation, and the changes with which it must begin. A
+  // forced recovery has no name and no plan.
+  Result<void> commit_restore(const std::string& name, const Identity& identity,
+                              const std::vector<KeyValue>& plan);
+  // Both hold from then until finish_restore(), and do not block.
+  bool is_recovering() const;
+  std::vector<KeyValue> restore_plan() const;
+  Result<void> finish_restore(const std::string& name);
+  // That generation of the metadata lacks nothing of the one before, so replicas that it does not
+  // list are no orphans.
+  Result<void> carry_replicas_over(std::uint32_t generation);
+
   Result<std::vector<LocalReplica>> replicas() const;
   Result<void> store(const std::vector<LocalReplica>& replicas);
   Result<void> erase(const GroupId& group);

@@ -11,6 +11,7 @@
 #include "cluster/metadata/metadata.hpp"
 #include "cluster/node/kept_copies.hpp"
 #include "cluster/node/local_state.hpp"
+#include "cluster/node/overwritten_records.hpp"
 #include "cluster/node/relay.hpp"
 #include "cluster/node/transport.hpp"
 #include "cluster/protocol/messages.hpp"
@@ -78,6 +79,7 @@ struct NodeCore {
   const Options options;
   LocalState local;
   KeptCopies kept{broker, local};
+  OverwrittenRecords overwritten{broker};
   stream::Executor executor;
   const stream::Strand strand{executor};
   Transport transport;

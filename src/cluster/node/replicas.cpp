@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "cluster/node/replica_files.hpp"
+#include "cluster/node/restored_files.hpp"
 #include "stream/api/service.hpp"
 #include "stream/topic/topic_rules.hpp"
 #include "varve/detail/base/system_error.hpp"
@@ -214,25 +215,29 @@ void Replicas::start_renew(const GroupId& group, Slot& slot, const Assignment& w
   }
   const bool recovers = record.generation < wanted.generation;
   const bool survives = recovers && wanted.survivor == core_.self();
+  const bool restores = recovers && wanted.restored_end >= 0;
   const bool keeps_files = survives && !wanted.restarts_empty;
-  ArchiveCheck::Verdict verdict{.keep_because = reason_to_keep(group, recovers)};
+  ArchiveCheck::Verdict verdict{.keep_because = reason_to_keep(group, recovers && !restores)};
   // The partition lacks a replica until the rebuild, so that does not wait out an outage.
-  if (!verdict.keep_because && !recovers)
+  if (!verdict.keep_because && (!recovers || (restores && !survives)))
     verdict = archive_check_.advance(record, ArchiveCheck::InOutage::keep);
   if (verdict.waiting) return;
   record.generation = wanted.generation;
   record.has_begun = true;
   const TopicRecord* const topic = core_.metadata->topic(group.topic);
-  stream::Tiering* const tiering =
-      topic != nullptr && stream::is_tiered(topic->config) ? ports_.tiering.get() : nullptr;
+  stream::Tiering* const tiering = topic != nullptr && stream::is_tiered(topic->config) && !restores
+                                       ? ports_.tiering.get()
+                                       : nullptr;
   // Each order leaves a state from which the work is repeated, or is not needed, after a crash.
-  const auto renew = [this, record, recovers, survives, keeps_files, tiering,
-                      verdict]() -> Result<void> {
+  const auto renew = [this, record, recovers, survives, keeps_files, tiering, restores,
+                      end = wanted.restored_end, verdict]() -> Result<void> {
     std::optional<std::string> reason = verdict.keep_because;
-    if (!reason && recovers && !survives) reason = reason_to_keep_unchosen(core_.broker, record);
+    if (!reason && recovers && !restores && !survives)
+      reason = reason_to_keep_unchosen(core_.broker, record);
     if (!recovers) VARVE_TRY(core_.local.store(std::vector{record}));
     VARVE_TRY(keeps_files ? core_.kept.salvage_if_damaged(folder_of(record))
                           : dispose(record, reason));
+    if (restores && keeps_files) VARVE_TRY(restore_replica(core_.broker, record, end));
     if (survives) VARVE_TRY(make_sole_survivor(core_, record, !keeps_files, tiering));
     VARVE_TRY(core_.local.unmark_old(record.group));
     return recovers ? core_.local.store(std::vector{record}) : Result<void>();
@@ -449,10 +454,16 @@ Result<std::shared_ptr<Replicator>> Replicas::replicate(const GroupId& group) co
       is_current && !record.has_begun &&
       std::any_of(wanted->founders.begin(), wanted->founders.end(),
                   [this](const Founder& one) { return one.directory == directory_; });
-  return core_.transport.replicate(
-      log_name(folder_of(record), record.generation),
-      founds ? wanted->founders : std::vector<Founder>(),
-      has_other_voters || (is_current && wanted->has_several_voters()));
+  auto replicator =
+      core_.transport.replicate(log_name(folder_of(record), record.generation),
+                                founds ? wanted->founders : std::vector<Founder>(),
+                                has_other_voters || (is_current && wanted->has_several_voters()));
+  if (replicator.has_value() && !group.is_internal()) {
+    raft::NodeControl::watch_overwrites(**replicator, [this, record](OffsetRange offsets) {
+      core_.overwritten.save(record, offsets);
+    });
+  }
+  return replicator;
 }
 
 Result<void> Replicas::close_all() {

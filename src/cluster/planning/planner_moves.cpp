@@ -239,6 +239,7 @@ Status Planner::add(const command::RecoverGroup& command) {
   Assignment next = *old;
   ++next.generation;
   ++next.version;
+  next.restored_end = -1;
   next.restarts_empty = command.survivor < 0;
   next.survivor = next.restarts_empty ? next.replicas.front() : command.survivor;
   next.founders.clear();

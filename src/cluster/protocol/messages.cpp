@@ -195,6 +195,8 @@ VARVE_RESPONSE(NodeConditions);
 VARVE_RESPONSE(Outcome);
 VARVE_RESPONSE(Release);
 VARVE_RESPONSE(Roster);
+VARVE_RESPONSE(StartState);
+VARVE_RESPONSE(LogCuts);
 VARVE_RESPONSE(std::vector<NodeCopies>);
 VARVE_RESPONSE(ReportAck);
 VARVE_RESPONSE(ProbeResult);

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "cluster/metadata/records.hpp"
+#include "cluster/protocol/restore_messages.hpp"
 #include "raft/node/node_control.hpp"
 #include "varve/cluster/admin.hpp"
 
@@ -261,13 +262,14 @@ struct ListHealth {
 }  // namespace message
 
 // Add alternatives at the end: the index is on the wire.
-using Message = std::variant<message::Hello, message::Execute, message::Submit, message::Report,
-                             message::Discard, message::Elect, message::FetchProducers,
-                             message::Probe, message::Describe, message::ListPartitions,
-                             message::Recover, message::AskRelease, message::IsAwaited,
-                             message::AskRoster, message::ReportWithCopies, message::ListCopies,
-                             message::IsConfirmed, message::DescribeQuorum, message::AskRelocation,
-                             message::IsGuarding, message::CompareKeys, message::ListHealth>;
+using Message =
+    std::variant<message::Hello, message::Execute, message::Submit, message::Report,
+                 message::Discard, message::Elect, message::FetchProducers, message::Probe,
+                 message::Describe, message::ListPartitions, message::Recover, message::AskRelease,
+                 message::IsAwaited, message::AskRoster, message::ReportWithCopies,
+                 message::ListCopies, message::IsConfirmed, message::DescribeQuorum,
+                 message::AskRelocation, message::IsGuarding, message::CompareKeys,
+                 message::ListHealth, message::AskStart, message::FindCuts>;
 
 struct Envelope {
   Uuid cluster{};  // the sender's; none if it is no member

@@ -105,6 +105,12 @@ void Peers::new_producer_id(stream::Done<stream::InitProducerResult> done) {
                    {internal_retry_time, internal_retry_time});
 }
 
+void Peers::find_end(const stream::TopicPartition& partition,
+                     stream::Done<stream::OffsetResult> done) {
+  router_->request(partition, stream::ListOffset{partition}, std::move(done),
+                   {stream::Millis(500), stream::Millis(2000)});
+}
+
 void Peers::check_transaction(stream::ProducerId producer, const stream::TopicPartition& partition,
                               stream::Done<stream::Errc> done) {
   router_->request(std::nullopt, stream::CheckTransaction{producer, partition},

@@ -91,6 +91,9 @@ class VARVE_EXPORT Peers {
   void find_local_start(const stream::TopicPartition& partition,
                         stream::Done<stream::OffsetResult> done);
 
+  // For CommitMarks::Ports::find_end.
+  void find_end(const stream::TopicPartition& partition, stream::Done<stream::OffsetResult> done);
+
   // For PartitionPorts::confirm_marker.
   void confirm_marker(const stream::MarkerRequest& marker, stream::Done<bool> done);
 

@@ -186,7 +186,11 @@ Result<void> ReplicaWriter::sync() {
 Result<void> ReplicaWriter::truncate(std::uint64_t index) {
   if (index < std::max(end().index, synced_index()))
     VARVE_TRY(answer_state(state_->lower_synced_index(index)));
-  if (index >= end().index) return {};
+  if (index >= end().index) {
+    // A recovery accepts this end, so other records will get the offsets after it.
+    state_->lower_high_watermark(end().offset.value);
+    return {};
+  }
   const std::lock_guard lock(request_mutex_);
   VARVE_TRY(answer(chores_.exclusively([&] {
     return appender_.change_end([&](bool& begun) { return truncate_after(index, begun); });

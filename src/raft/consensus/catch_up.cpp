@@ -265,7 +265,10 @@ Result<void> CatchUp::write(StoreJob& job) const {
     if (repaired.error() != Errc::invalid_argument) return repaired.error();
   }
   Result<void> result;
-  if (log.end().index > job.base + job.known) result = log.truncate(job.base + job.known);
+  if (log.end().index > job.base + job.known) {
+    context_.host.before_overwrite(log, job.base + job.known);
+    result = log.truncate(job.base + job.known);
+  }
   if (result) result = log.append(entries);
   return result ? log.sync() : result;
 }
@@ -476,6 +479,7 @@ void CatchUp::begin_reset() {
   context_.host.run(
       [this, result, state = *state_, first = Bytes(session_->first)] {
         *result = state_.check();
+        if (*result) context_.host.before_overwrite(context_.log, 0);
         if (*result) *result = reset_log(context_.log, state, first);
       },
       [this, result] {

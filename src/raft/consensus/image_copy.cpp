@@ -123,6 +123,7 @@ void ImageCopy::install(const Forgotten& end, std::uint64_t term) {
       [this, job, end] {
         job->prepared = context_.state.check();
         if (job->prepared) job->prepared = context_.log.stage(encode_message(Compacted{end}));
+        if (job->prepared) context_.host.before_overwrite(context_.log, 0);
         if (job->prepared) job->installed = context_.log.install_image();
         if (job->prepared && job->installed &&
             context_.log.end() != ReplicaPoint{end.index, {end.offset}})

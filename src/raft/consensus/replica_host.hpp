@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "raft/protocol/messages.hpp"
+#include "varve/replicator.hpp"
 #include "varve/result.hpp"
 
 namespace varve::inline v0::raft {
@@ -91,6 +92,9 @@ class ReplicaHost {
   virtual bool has_room_for(const Member& /*to*/, bool /*is_live*/) { return true; }
   // Asked before a follower takes more entries than it can write at once. The leader resends them.
   virtual bool may_buffer() { return true; }
+
+  // Called by a job before it drops the entries after `index` that are not known to be committed.
+  virtual void before_overwrite(const ReplicaLog& /*log*/, std::uint64_t /*index*/) {}
 
   // Delays that timeouts must not take for a failure.
 

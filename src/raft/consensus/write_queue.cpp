@@ -75,6 +75,7 @@ void WriteQueue::write(Job& job) {
   if (!job.written) {
     for (Write& write : job.writes) {
       if (write.truncate) {
+        host_.before_overwrite(log_, *write.truncate - 1);
         job.result = log_.truncate(*write.truncate - 1);
         if (job.result) write.truncate.reset();
       } else if (write.appended < write.entries.size()) {

@@ -23,6 +23,11 @@ class Group final : public Replicator, public ReplicaHost {
 
   // Before start(). See ReplicaSettings::has_other_voters.
   void expect_other_voters() noexcept { has_other_voters_ = true; }
+  // Before start().
+  void watch_overwrites(NodeControl::OverwriteListener listener) {
+    on_overwrite_ = std::move(listener);
+  }
+
   // Before start(). See ReplicaHost::may_reset.
   void guard_resets(NodeControl::ResetGuard guard) { reset_guard_ = std::move(guard); }
 
@@ -81,6 +86,7 @@ class Group final : public Replicator, public ReplicaHost {
   NodeLinks* links() noexcept override { return &core_.shared->links; }
   void on_wake() noexcept override { core_.shared->ticks.wake(this, tick_place_); }
   std::uint64_t term_floor() override;
+  void before_overwrite(const ReplicaLog& log, std::uint64_t index) override;
   bool may_reset(Offset end) override { return !reset_guard_ || reset_guard_(end); }
   bool may_scrub() override;
   std::uint64_t window_bytes(std::uint64_t configured) override;
@@ -130,6 +136,7 @@ class Group final : public Replicator, public ReplicaHost {
   GroupSubmissions submissions_{core_, origin_};
   GroupThrottle throttle_{core_};
   bool has_other_voters_ = false;
+  NodeControl::OverwriteListener on_overwrite_;
   NodeControl::ResetGuard reset_guard_;
 
   std::mutex mutex_;

@@ -55,6 +55,10 @@ std::shared_ptr<Replicator> NodeControl::rejoin(std::string log) const {
   return group;
 }
 
+void NodeControl::watch_overwrites(Replicator& replicator, OverwriteListener listener) {
+  static_cast<Group&>(replicator).watch_overwrites(std::move(listener));
+}
+
 void NodeControl::guard_resets(Replicator& replicator, ResetGuard guard) {
   static_cast<Group&>(replicator).guard_resets(std::move(guard));
 }

@@ -95,6 +95,11 @@ class VARVE_EXPORT NodeControl {
   // the replica is its only voter, it is an old copy, and Log::open fails with ESTALE.
   std::shared_ptr<Replicator> rejoin(std::string log) const;
 
+  // For a replicator whose log is not open yet. `listener` runs before the log drops records that
+  // its leader lacks. It may block, and the log does not change meanwhile.
+  using OverwriteListener = std::function<void(OffsetRange)>;
+  static void watch_overwrites(Replicator& replicator, OverwriteListener listener);
+
   // For a replicator from a Node or NodeControl, before its log is opened. While `guard` returns false,
   // a log that ends before the leader's begins is not emptied, and does not catch up. `end` is where
   // its committed records end. The guard runs on the node's thread and must not block.

@@ -8,6 +8,7 @@
 #include "raft/consensus/members.hpp"
 #include "raft/consensus/replica.hpp"
 #include "raft/node/idle.hpp"
+#include "varve/detail/base/try.hpp"
 #include "varve/log.hpp"
 #include "varve/raft/node.hpp"
 
@@ -78,6 +79,29 @@ Error in_directory(const std::filesystem::path& directory, const Error& error) {
   return {error.code(), directory.string() + ": " + error.context()};
 }
 
+// Moves the state's commit position to just before the record at `end`, which the log has.
+Result<void> go_back_to(const ReplicaLog& log, Offset end, PersistentState& state) {
+  VARVE_TRY_ASSIGN(ReplicaPoint at, log.start());
+  if (end > at.offset) {
+    VARVE_TRY_ASSIGN(at, log.point_before({end.value - 1}));
+  }
+  std::optional<Epoch> epoch;
+  for (bool found = false; !found;) {
+    VARVE_TRY_ASSIGN(const ReplicaEntries read, log.read(at, 1u << 20));
+    found = read.entries.empty();
+    for (const ReplicaEntry& entry : read.entries) {
+      found = entry.records > 0 && at.offset >= end;
+      if (!found || !epoch) epoch = entry.epoch;
+      if (found) break;
+      at = {at.index + 1, {at.offset.value + entry.records}};
+    }
+  }
+  state.index = at.index;
+  state.offset = at.offset.value;
+  if (epoch) state.index_term = epoch->value;
+  return {};
+}
+
 struct LogEnd {
   LastEntry last{};
   bool is_only_voter = false;
@@ -118,6 +142,32 @@ Result<void> make_alone(ReplicaLog& log, PersistentState& state, const std::stri
   if (auto accepted = log.truncate(at.index); !accepted) return accepted;
   state.group += state.id;  // another one: what is left of the old group is not to be heard here
   return log.save(encode(state));
+}
+
+Result<Offset> restore_alone(const std::filesystem::path& directory, Offset end,
+                             const std::shared_ptr<Journal>& journal) {
+  VARVE_TRY_ASSIGN(Stopped stopped, open_stopped(directory, journal));
+  ReplicaLog& log = stopped.idle->log();
+  PersistentState& state = stopped.state;
+  if (end < log.end().offset) {
+    VARVE_TRY(go_back_to(log, end, state));
+    VARVE_TRY_ASSIGN(const auto pins, stopped.log.pins());
+    for (const NamedPin& pin : pins)
+      if (pin.offset.value > state.offset)
+        VARVE_TRY(stopped.log.pin(pin.name, stopped.log.start_offset(), {pin.expire_after}));
+    VARVE_TRY(log.save(encode(state)));
+    VARVE_TRY(log.truncate(state.index));
+  }
+  VARVE_TRY_ASSIGN(const ReplicaPoint last, go_to_end(log, state));
+  state.index = last.index;
+  state.offset = last.offset.value;
+  // The node that opens an only member gives it its own address.
+  if (std::ranges::count(state.members, state.id, &Member::id) == 0)
+    state.members = {{state.id, "restored"}};
+  VARVE_TRY(make_alone(log, state));
+  log.commit(last.offset);
+  VARVE_TRY(stopped.log.close());
+  return last.offset;
 }
 
 Result<LastEntry> last_entry(const std::filesystem::path& directory) {

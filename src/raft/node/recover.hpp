@@ -17,6 +17,11 @@ namespace varve::inline v0::raft {
 VARVE_EXPORT Result<void> recover_alone(const std::filesystem::path& directory, Epoch floor,
                                         const std::shared_ptr<Journal>& journal);
 
+// Removes the records from `end` on, even committed ones, and makes the replica the only member, even
+// if it was none. Compacted records stay. Returns the new end. After a crash it must be repeated.
+VARVE_EXPORT Result<Offset> restore_alone(const std::filesystem::path& directory, Offset end,
+                                          const std::shared_ptr<Journal>& journal);
+
 VARVE_EXPORT Result<LastEntry> last_entry(const std::filesystem::path& directory,
                                           const std::shared_ptr<Journal>& journal);
 

@@ -7,7 +7,7 @@ namespace varve::inline v0::stream {
 
 // A protocol level stands for the messages and formats of one release. Level 1 is release 0.1.
 inline constexpr std::uint32_t protocol_level_first = 1;
-inline constexpr std::uint32_t protocol_level_latest = 2;
+inline constexpr std::uint32_t protocol_level_latest = 3;
 
 // Each value is the protocol level that introduced the feature. A node accepts all that it knows
 // at any time, because nodes learn of a new level at different moments.
@@ -36,6 +36,7 @@ enum class Feature : std::uint32_t {
   capacity_hints = 2,      // a node reports how many replicas it can serve
   kafka_tools = 2,         // the status of the metadata quorum, and placing added partitions
   self_healing = 2,        // an assignment marks a move that the controller has begun by itself
+  commit_marks = 3,        // the coordinator records the ends of partitions at each commit
 };
 
 }  // namespace varve::inline v0::stream

@@ -38,8 +38,10 @@ void resign(ReplicatedTable& table) {
                     "release 0.1; upgrade all nodes"});
 }
 
-std::string encode_recoveries(std::uint32_t count) {
-  return WireWriter::versioned().i32(static_cast<std::int32_t>(count)).take();
+// A restore from snapshots may have to take the table back to the time of the earliest one.
+Millis history_for_restores(const ReplicatedTable& table) {
+  const bool has_commits = table.get(marks_key) && !table.scan(transactions_prefix).empty();
+  return has_commits ? snapshot_spread_max : Millis(0);
 }
 
 }  // namespace
@@ -61,6 +63,8 @@ class ReplicatedCoordinator::Session : public std::enable_shared_from_this<Sessi
     }
     void enqueue(Changes changes, Done<Status> done) override {
       for (KeyValue& change : changes) change.key.insert(0, prefix_);
+      if (prefix_ == transactions_prefix)
+        return session_.marks_.enqueue(std::move(changes), session_.hold(std::move(done)));
       session_.enqueue(std::move(changes), std::move(done));
     }
     void kick() override { session_.table_->kick(); }
@@ -120,7 +124,9 @@ class ReplicatedCoordinator::Session : public std::enable_shared_from_this<Sessi
   }
 
   void start() {
-    const std::string recoveries = encode_recoveries(ports_.recoveries ? ports_.recoveries() : 0);
+    const std::uint32_t generation = ports_.recoveries ? ports_.recoveries() : 0;
+    maintain_marks(generation);
+    const std::string recoveries = encode_generation(generation);
     const auto stored = table_->get(recoveries_key);
     const auto restore = Restore::find(context_, *table_, shard_.transactions().size() != 0,
                                        ports_.was_restored && ports_.was_restored());
@@ -171,7 +177,7 @@ class ReplicatedCoordinator::Session : public std::enable_shared_from_this<Sessi
     RewindOffsets& request = sent.request;
     const KeyValue seen{fmt::format("{}/{}/{}", recoveries_key, to_text(request.topic_id),
                                     request.partition.partition),
-                        encode_recoveries(request.recoveries)};
+                        encode_generation(request.recoveries)};
     if (request.recoveries == 0 || table_->get(seen.key) == seen.value)
       return request.loss != RewindOffsets::Loss::none;
     request.loss = RewindOffsets::Loss::certain;
@@ -211,6 +217,13 @@ class ReplicatedCoordinator::Session : public std::enable_shared_from_this<Sessi
     table_->enqueue(leadership_, std::move(changes), hold(std::move(done)));
   }
 
+  void maintain_marks(std::uint32_t generation) {
+    marks_.maintain(generation, hold([this, generation](const Status& status) {
+                      after(std::chrono::seconds(status.ok() ? 600 : 1),
+                            [this, generation] { maintain_marks(generation); });
+                    }));
+  }
+
   void schedule_expiration() {
     after(context_.options.expiration_interval, [this] {
       schedule_expiration();
@@ -228,6 +241,8 @@ class ReplicatedCoordinator::Session : public std::enable_shared_from_this<Sessi
   std::mutex enqueuing_;
   std::optional<std::uint64_t> stored_;  // the metadata position
 
+  Section whole_store_{*this, ""};
+  CommitMarks marks_{context_, whole_store_, ports_.marks};
   Section group_store_{*this, groups_prefix};
   Section transaction_store_{*this, transactions_prefix};
   Section producer_store_{*this, producers_prefix};
@@ -244,7 +259,7 @@ Result<void> ReplicatedCoordinator::open_replica() {
       context_, folder,
       ReplicatedTable::Ports{ports_.replicate, nullptr,
                              [this](auto leadership) { on_leadership(leadership); },
-                             ports_.on_replication});
+                             ports_.on_replication, history_for_restores});
   {
     const std::lock_guard lock(mutex_);
     if (table_) return {};

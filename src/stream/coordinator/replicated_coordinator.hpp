@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "stream/api/requests.hpp"
+#include "stream/coordinator/commit_marks.hpp"
 #include "stream/table/replicated_table.hpp"
 #include "stream/table/table.hpp"
 
@@ -52,6 +53,8 @@ class VARVE_EXPORT ReplicatedCoordinator {
     std::function<void(Sent<CoordinatorBackup>&, const CoordinatorStores&)> backup{};
     // Optional. Whether the metadata has restore_entry().
     std::function<bool()> was_restored{};
+    // Optional.
+    CommitMarks::Ports marks{};
   };
 
   ReplicatedCoordinator(Context& context, Ports ports);

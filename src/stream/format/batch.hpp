@@ -97,7 +97,7 @@ struct Marker {
 Buffer make_marker(ProducerId producer, bool commit, std::int64_t now_ms,
                    std::int32_t coordinator_epoch = 0);
 std::optional<Marker> parse_marker(Bytes batch, const BatchHeader& header) noexcept;
-std::optional<bool> marker_commits(Bytes batch, const BatchHeader& header) noexcept;
+VARVE_EXPORT std::optional<bool> marker_commits(Bytes batch, const BatchHeader& header) noexcept;
 
 struct RawRecord {
   std::int64_t timestamp_delta = 0;

@@ -60,7 +60,7 @@ struct StoredView {
   Bytes batch{};
   BatchHeader header{};
 };
-std::optional<StoredView> view_stored(const BatchView& view) noexcept;
+VARVE_EXPORT std::optional<StoredView> view_stored(const BatchView& view) noexcept;
 
 // Appends `view` to `out` as RecordBatches. Records in the log's own encoding are encoded anew,
 // and so are LZ4 frames with linked blocks.

@@ -54,6 +54,9 @@ struct PartitionPorts {
   // Whether the topic is tiered, by metadata that is newer than this call. Needed with `tiering`.
   std::function<void(const Uuid& topic_id, Done<Result<bool>>)> confirm_tiered{};
 
+  // Optional. For so long after its commit, a transaction is safe from retention and compaction.
+  Millis commit_hold{0};
+
   // As check_transaction, from the coordinator. A retriable code means that it was not reached.
   std::function<void(ProducerId, const TopicPartition&, Done<Errc>)> confirm_transaction{};
 

@@ -94,7 +94,18 @@ std::int64_t PartitionState::compaction_limit() const {
   const std::lock_guard lock(mutex_);
   if (transactions_stale_) return 0;
   if (backups_ > 0) return 0;
-  return producers_.stable_offset(std::min(snapshot_offset_, high_watermark()));
+  return recent_commits_.first_held(
+      producers_.stable_offset(std::min(snapshot_offset_, high_watermark())));
+}
+
+void PartitionState::hold_commits_for(Millis time) {
+  const std::lock_guard lock(mutex_);
+  recent_commits_.keep_for(time);
+}
+
+std::int64_t PartitionState::first_held(std::int64_t limit) const {
+  const std::lock_guard lock(mutex_);
+  return recent_commits_.first_held(limit);
 }
 
 void PartitionState::publish(const PartitionLog& log) {
@@ -273,6 +284,7 @@ Result<void> PartitionState::apply(const StoredBatch& batch, const std::optional
                        marker ? INT64_MAX : batch.min_timestamp,
                        marker ? INT64_MIN : header.max_timestamp, header.size});
   }
+  if (marker && marker->commit) recent_commits_.add(producers_.stable_offset(end_));
   producers_.add(header, marker, batch.base_time_ms, window_);
   producers_.note_sender(header.producer.id, sent_after);
   update_charge();
@@ -350,8 +362,10 @@ void PartitionState::apply_stored(const BatchView& batch) {
   if (stored && stored->header.compacted()) return skip_to(as_number(batch.offsets.end));
   end_ = high_watermark_ = as_number(batch.offsets.end);
   if (!stored) return;
-  producers_.add(stored->header, parse_marker(stored->batch, stored->header),
-                 batch.append_time.time_since_epoch().count(), window_);
+  const auto marker = parse_marker(stored->batch, stored->header);
+  if (marker && marker->commit)
+    recent_commits_.add(producers_.stable_offset(stored->header.base_offset));
+  producers_.add(stored->header, marker, batch.append_time.time_since_epoch().count(), window_);
   update_charge();
 }
 

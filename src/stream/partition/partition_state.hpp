@@ -14,6 +14,7 @@
 #include "stream/partition/partition_ports.hpp"
 #include "stream/partition/partition_reader.hpp"
 #include "stream/partition/producer_state.hpp"
+#include "stream/partition/recent_commits.hpp"
 
 namespace varve::inline v0::stream {
 
@@ -60,6 +61,9 @@ class VARVE_EXPORT PartitionState {
   Result<std::string> export_producers() const;
   // The offset below which batches may be rewritten.
   std::int64_t compaction_limit() const;
+  // See RecentCommits.
+  void hold_commits_for(Millis time);
+  std::int64_t first_held(std::int64_t limit) const;
   auto read_producers(const auto& read) const {
     const std::lock_guard lock(mutex_);
     return read(producers_);
@@ -163,6 +167,7 @@ class VARVE_EXPORT PartitionState {
   std::shared_ptr<PartitionLog> log_;
   std::shared_ptr<PartitionArchive> archive_;
   ProducerState producers_;
+  RecentCommits recent_commits_;
   std::int64_t snapshot_offset_ = 0;
   std::int64_t compacted_below_ = 0;
   std::int64_t end_when_compacted_ = 0;

@@ -18,6 +18,6 @@ Result<void> store_producer_snapshot(Volume& volume, const std::string& name,
 Result<bool> has_producer_snapshot(Volume& volume, const std::string& name);
 
 // Also removes the time index, which describes the same records.
-Result<void> remove_producer_snapshot(Volume& volume, const std::string& name);
+VARVE_EXPORT Result<void> remove_producer_snapshot(Volume& volume, const std::string& name);
 
 }  // namespace varve::inline v0::stream

@@ -32,7 +32,10 @@ void ReplicatedPartition::post_after(Millis delay, std::function<void(Self&)> wo
       [weak = std::weak_ptr(shared()), work = std::move(work)] { post(weak.lock(), work); });
 }
 
-void ReplicatedPartition::start() { post(shared(), &Self::open); }
+void ReplicatedPartition::start() {
+  state().hold_commits_for(ports().commit_hold);
+  post(shared(), &Self::open);
+}
 
 void ReplicatedPartition::open() {
   if (is_closed() || state().log()) return;

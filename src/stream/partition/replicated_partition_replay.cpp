@@ -62,9 +62,20 @@ void ReplicatedPartition::after_apply() {
     sealed_end_ = 0;
     store_snapshot();
   }
-  pin_->move_to(as_offset(state().producers().stable_offset(state().end())));
+  move_pin();
   space()->fit_segments(state().log()->core());
   watch_transactions();
+}
+
+void ReplicatedPartition::move_pin() {
+  const std::int64_t stable = state().producers().stable_offset(state().end());
+  const std::int64_t held = state().first_held(stable);
+  pin_->move_to(as_offset(held));
+  if (held == stable || std::exchange(pin_move_due_, true)) return;
+  post_after(replica_retry, [](Self& self) {
+    self.pin_move_due_ = false;
+    if (self.pin_) self.move_pin();
+  });
 }
 
 // The log alone gives the right transactions, but not the sequences of producers whose batches were

@@ -258,8 +258,12 @@ Result<void> ReplicatedTable::catch_up() {
   }
   if (!progress.checkpoint) return {};
   log_bytes_ = values_.live_bytes();
-  trim_to_ = *progress.checkpoint;
-  if (!trimming_) trim();
+  const auto start_trim = [to = *progress.checkpoint](ReplicatedTable& self) {
+    self.trim_to_ = std::max(self.trim_to_, to);
+    if (!self.trimming_) self.trim();
+  };
+  const Millis delay = ports_.trim_delay ? ports_.trim_delay(*this) : Millis(0);
+  delay > Millis(0) ? post_after(delay, start_trim) : start_trim(*this);
   return {};
 }
 

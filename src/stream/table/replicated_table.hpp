@@ -48,6 +48,8 @@ class VARVE_EXPORT ReplicatedTable : public std::enable_shared_from_this<Replica
     std::function<void(std::optional<Leadership>)> on_leadership{};
     // What ReplicationListener::on_changed reports.
     std::function<void(const Replication&)> on_replication{};
+    // How long records stay in the log after a copy of the map has replaced them.
+    std::function<Millis(const ReplicatedTable&)> trim_delay{};
   };
 
   ReplicatedTable(Context& context, std::string folder, Ports ports);

@@ -24,9 +24,9 @@ inline constexpr std::uint64_t table_chunk_bytes = 256u << 10;
 std::uint64_t change_bytes(const KeyValue& change);
 
 Options table_log_options(const Context& context);
-Error undecodable_table(const Context& context, const std::string& folder);
+VARVE_EXPORT Error undecodable_table(const Context& context, const std::string& folder);
 
-class TableMap {
+class VARVE_EXPORT TableMap {
  public:
   using Values = std::map<std::string, std::string, std::less<>>;
 
@@ -51,8 +51,8 @@ class TableMap {
 
 // Borrows from `changes`.
 std::vector<Record> to_records(std::span<const KeyValue> changes);
-KeyValue to_change(const RecordView& record);  // of a record with a key
-std::optional<Offset> to_checkpoint(const RecordView& record);
+VARVE_EXPORT KeyValue to_change(const RecordView& record);  // of a record with a key
+VARVE_EXPORT std::optional<Offset> to_checkpoint(const RecordView& record);
 
 // Builds the batches of one Log::submit.
 class TableBatches {

@@ -79,6 +79,8 @@ class ReplicaState {
   // It is not flushed: the replicas know better after a loss of power. Any thread.
   void show_high_watermark(std::uint64_t offset) noexcept;
   void show_truncation() noexcept;
+  // For a replica that has given up committed entries.
+  void lower_high_watermark(std::uint64_t offset) noexcept;
   std::uint64_t high_watermark() const noexcept;
 
   // See ReplicaLog::synced_index. Any thread.
@@ -291,6 +293,12 @@ inline Result<void> ReplicaState::write_copies() {
 inline void ReplicaState::show_high_watermark(std::uint64_t offset) noexcept {
   const std::lock_guard lock(shown_mutex_);
   shown_.high_watermark = std::max(shown_.high_watermark, offset);  // a later one may come first
+  show();
+}
+
+inline void ReplicaState::lower_high_watermark(std::uint64_t offset) noexcept {
+  const std::lock_guard lock(shown_mutex_);
+  shown_.high_watermark = std::min(shown_.high_watermark, offset);
   show();
 }
 

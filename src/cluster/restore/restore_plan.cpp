@@ -1,0 +1,62 @@
+#include "cluster/restore/restore_plan.hpp"
+
+#include <algorithm>
+
+#include "cluster/metadata/record_format.hpp"
+
+namespace varve::inline v0::cluster {
+
+LogCuts choose_copies(const Metadata& metadata, const std::map<NodeId, StartState>& nodes) {
+  // Among equal copies, the preferred leaders spread the work.
+  const auto rank = [&](NodeId node, const ReplicaCopy& copy) {
+    const NodeIds hosts = metadata.assignment(copy.group)->hosts();
+    return std::pair(copy.progress(), hosts.end() - std::ranges::find(hosts, node));
+  };
+  std::map<GroupId, LogCut> best;
+  for (const auto& [node, state] : nodes) {
+    for (const ReplicaCopy& copy : state.replicas) {
+      if (metadata.assignment(copy.group) == nullptr) continue;
+      LogCut& chosen = best[copy.group];
+      if (chosen.node < 0 || rank(node, copy) > rank(chosen.node, chosen.copy))
+        chosen = {node, copy, copy.end};
+    }
+  }
+  const auto has_snapshot = [&](NodeId id) { return nodes.contains(id) && nodes.at(id).is_member; };
+  LogCuts logs;
+  metadata.for_each_group([&](const GroupId& group, const Assignment& assignment) {
+    if (group == metadata_group || assignment.replicas.empty()) return;
+    if (const auto found = best.find(group); found != best.end()) {
+      if (found->second.copy.index > 0) logs.push_back(found->second);
+    } else if (assignment.version <= 1 && std::ranges::all_of(assignment.replicas, has_snapshot)) {
+      logs.push_back({-1, {group, assignment.generation}});  // it has never been anywhere else
+    }
+  });
+  return logs;
+}
+
+Changes plan_restore(const Metadata& metadata, const LogCuts& logs, std::uint32_t generation) {
+  Changes changes;
+  for (const LogCut& log : logs) {
+    Assignment next = *metadata.assignment(log.copy.group);
+    next.generation = std::max(next.generation, log.copy.generation) + 1;
+    ++next.version;
+    next.restarts_empty = log.node < 0;
+    next.survivor = next.restarts_empty ? next.replicas.front() : log.node;
+    next.restored_end = log.end;
+    next.start_offset = std::min(next.start_offset, log.end);
+    next.founders.clear();
+    // The replica moved away between the snapshots, so it moves again.
+    if (!next.has_host(next.survivor)) {
+      next.leaving.push_back(next.survivor);
+      if (!std::exchange(next.moving, true)) {
+        next.previous = next.replicas;
+        next.previous_factor = next.factor;
+      }
+    }
+    changes.push_back(put(log.copy.group, next));
+  }
+  changes.push_back({"restored", encode_record(generation)});
+  return changes;
+}
+
+}  // namespace varve::inline v0::cluster

@@ -1,0 +1,21 @@
+// The decisions of a declared restore, as functions without I/O.
+#pragma once
+
+#include <map>
+
+#include "cluster/metadata/metadata.hpp"
+#include "cluster/protocol/restore_messages.hpp"
+
+namespace varve::inline v0::cluster {
+
+// The most complete copy of each group but the metadata, uncut. `nodes` has every node. A group that
+// is newer than the snapshots of its nodes gets an empty copy. One that is lost is left out.
+VARVE_EXPORT LogCuts choose_copies(const Metadata& metadata,
+                                   const std::map<NodeId, StartState>& nodes);
+
+// Makes each of those copies the survivor of a new generation. The last change shows that the plan
+// for that generation of the metadata has been written.
+VARVE_EXPORT Changes plan_restore(const Metadata& metadata, const LogCuts& logs,
+                                  std::uint32_t generation);
+
+}  // namespace varve::inline v0::cluster
