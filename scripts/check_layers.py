@@ -77,6 +77,12 @@ LIBRAFT = "src/raft/consensus/libraft/"
 # The only files of the tests that include Catch2, whose headers differ between versions 2 and 3.
 CATCH_USERS = {"tests/support/catch.hpp", "tests/support/main.cpp"}
 
+# The only files of the cluster that delete folders. The last two delete no replica.
+MAY_REMOVE_FOLDERS = {"src/cluster/node/collector.cpp", "src/cluster/node/startup.cpp",
+                      "src/cluster/admin/import.cpp"}
+REMOVES_FOLDER = re.compile(r"\b(volume_?(\.|->)remove|remove_(log|all)|erase_partition)\(")
+READS_ERROR_TEXT = re.compile(r"\b(message|context\(\)|message\(\))\.(r?find|\w+s_with)\(")
+
 INCLUDE = re.compile(r'^\s*#\s*include\s*([<"])([^">]+)[">]', re.MULTILINE)
 STANDARD = re.compile(r"[a-z_0-9]+")
 GENERATED = re.compile(r".*\.(pb\.h|inc)")
@@ -164,6 +170,11 @@ def check_file(path: str, errors: list[str]) -> list[str]:
         errors.append(f"{path}: has no #pragma once")
     if installed and re.search(r"^namespace \{", text, re.MULTILINE):
         errors.append(f"{path}: an installed header has an anonymous namespace")
+    if path.startswith("src/cluster/"):
+        if REMOVES_FOLDER.search(text) and path not in MAY_REMOVE_FOLDERS:
+            errors.append(f"{path}: deletes a folder; pass the replica to Collector::retire")
+        if READS_ERROR_TEXT.search(text):
+            errors.append(f"{path}: decides by an error's text; give the cause a code or a type")
     targets = []
     for quote, name in INCLUDE.findall(text):
         target = resolve(path, name)

@@ -18,10 +18,10 @@ set(sources
     node/admission.cpp
     node/agent.cpp
     node/agent_messages.cpp
-    node/archive_check.cpp
     node/broker.cpp
     node/clock_watch.cpp
     node/cluster_catalog.cpp
+    node/collector.cpp
     node/commands.cpp
     node/controller.cpp
     node/damage_list.cpp
@@ -32,6 +32,7 @@ set(sources
     node/gossip.cpp
     node/healer.cpp
     node/health_watch.cpp
+    node/inquiry.cpp
     node/kept_copies.cpp
     node/level_survey.cpp
     node/local_state.cpp
@@ -55,6 +56,7 @@ set(sources
     node/transport.cpp
     node/views.cpp
     node/voter_check.cpp
+    planning/disposal.cpp
     planning/placement.cpp
     planning/planner.cpp
     planning/planner_healing.cpp

@@ -132,23 +132,31 @@ if(TARGET varve_tier)
   list(
     APPEND
     sources
+    tiering/archive_head.cpp
     tiering/archive_link.cpp
     tiering/bucket.cpp
     tiering/continuation.cpp
-    tiering/fingerprints.cpp
-    tiering/history_match.cpp
-    tiering/kept_records.cpp
+    tiering/copy_check.cpp
+    tiering/head_follower.cpp
+    tiering/head_leader.cpp
+    tiering/head_listing.cpp
+    tiering/legacy/comparing_follower.cpp
+    tiering/legacy/comparing_leader.cpp
+    tiering/legacy/fingerprints.cpp
+    tiering/legacy/first_head.cpp
+    tiering/legacy/history_match.cpp
+    tiering/legacy/kept_records.cpp
+    tiering/legacy/undone_deletion.cpp
     tiering/local_lookup.cpp
     tiering/log_comparison.cpp
     tiering/object_deleter.cpp
     tiering/object_times.cpp
     tiering/overdue_retention.cpp
+    tiering/store_owner.cpp
     tiering/tier_manager.cpp
     tiering/tier_records.cpp
     tiering/tiered_partition.cpp
-    tiering/tiered_replica.cpp
     tiering/topic_upkeep.cpp
-    tiering/undone_deletion.cpp
     tiering/uploader.cpp)
   list(APPEND requires tier)
 else()

@@ -1,4 +1,4 @@
-// Takes a running TestCluster back to protocol level 1, as if one node had not been upgraded yet.
+// Takes a running TestCluster back to an earlier protocol level, as if one node had not been upgraded yet.
 #pragma once
 
 #include <string>
@@ -9,10 +9,11 @@
 
 namespace varve::cluster {
 
-// Stores level 1, then creates `topic`. Returns false if the level did not stay: the controller
+// Stores that level, then creates `topic`. Returns false if the level did not stay: the controller
 // periodically stores the level that it last read. Its commands run after such a write.
-inline bool store_first_level(stream::Broker& controller, const std::string& topic) {
-  const KeyValue level = put(LevelRecord{stream::protocol_level_first});
+inline bool store_level(stream::Broker& controller, const std::string& topic,
+                        std::uint32_t number) {
+  const KeyValue level = put(LevelRecord{number});
   const auto table = ClusterNode::of(*controller.service())->agent().table();
   const auto leadership = table->leadership();
   if (!leadership) return false;
@@ -25,20 +26,20 @@ inline bool store_first_level(stream::Broker& controller, const std::string& top
 }
 
 // Adds a topic, and a node that stays down so that the level cannot rise again.
-inline void undo_upgrade(TestCluster& nodes) {
+inline void undo_upgrade(TestCluster& nodes, std::uint32_t level = stream::protocol_level_first) {
   const std::int32_t absent = nodes.join();
   nodes.stop(absent);
   std::string topic;
   int attempts = 0;
   REQUIRE(comes_true([&] {
     topic = fmt::format("level-{}", ++attempts);
-    return store_first_level(nodes[nodes.leader(metadata_topic)], topic);
+    return store_level(nodes[nodes.leader(metadata_topic)], topic, level);
   }));
   for (std::int32_t id = 1; id < absent; ++id) {
     stream::Service& node = nodes.service(id);
     REQUIRE(comes_true([&] { return node.catalog().topic(topic) != nullptr; }));
     // A node never lowers its own level.
-    ClusterNode::of(node)->peers().router().context().protocol_level = stream::protocol_level_first;
+    ClusterNode::of(node)->peers().router().context().protocol_level = level;
   }
 }
 

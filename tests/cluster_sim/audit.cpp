@@ -89,6 +89,10 @@ std::string leftover_problem(const World& world) {
       if (entry.path().stem() == "scratch-0") scratches.insert(entry.path().filename());
       if (entry.path().stem() == "flood-0" || scratches.size() > 1)
         return "a deleted topic remains: " + entry.path().string();
+      // It waits while only the leader's disk has records that the archive has lost.
+      if (entry.path().filename().string().starts_with("_retired") &&
+          !world.features.archive_faults)
+        return "a retired replica remains: " + entry.path().string();
     }
   }
   return {};
@@ -101,15 +105,13 @@ std::string disk_problem(World& world) {
         topic.is_tiered && topic.local_bytes >= 0 ? topic.local_bytes : topic.retention_bytes;
     for (int index = 0; index < topic.partitions; ++index) {
       const PartitionId id = world.ledger.find(topic.name, static_cast<std::uint32_t>(index));
-      // Replicas keep the records that the archive has lost.
-      const bool is_limited = limit >= 0 && !(topic.is_tiered && world.ledger.has_excuses(id));
       int replicas = 0;
       for (const Node& node : world.nodes) {
         const fs::path folder = world.folder_of(node.disk.root(), id);
         if (folder.empty()) continue;
         if (++replicas > topic.replicas)
           return fmt::format("{}-{} has too many folders", topic.name, index);
-        if (is_limited && segment_bytes_in(folder) > 2 * limit + slack_bytes)
+        if (limit >= 0 && segment_bytes_in(folder) > 2 * limit + slack_bytes)
           return fmt::format("{} has {} bytes", folder.string(), segment_bytes_in(folder));
       }
     }
@@ -122,6 +124,16 @@ std::string disk_problem(World& world) {
 void require_success(World& world, const std::string& what,
                      const std::function<Result<void>(stream::Broker&)>& task) {
   require_soon(makes_progress, [&] { return world.operate(task) ? "" : what + " fails"; });
+}
+
+bool claim_store(World& world) {
+  std::string id;
+  for (Node& node : world.nodes)
+    if (world.features.store && id.empty() && node.answers() && !node.is_troubled)
+      node.call([&](const stream::Broker& broker) { id = broker.store_claim_id(); });
+  if (id.empty()) return false;
+  world.store->is_unclaimed = false;
+  return stream::claim_store(*world.store, id).has_value();
 }
 
 void check_budgets(World& world) {
@@ -151,7 +163,8 @@ void await_health(World& world) {
         node.call([&](stream::Broker& broker) { problem = health_problem(world, broker); });
       if (!problem.empty()) return fmt::format("node {}: {}", node.host.id, problem);
     }
-    return std::string();
+    return std::string(claim_store(world) || world.store->is_unclaimed ? "the store is unclaimed"
+                                                                       : "");
   };
   // A node's view can be some seconds old.
   require_soon(makes_progress, find_problem);

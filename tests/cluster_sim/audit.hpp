@@ -21,4 +21,7 @@ void audit_finally(World& world);
 void require_success(World& world, const std::string& what,
                      const std::function<Result<void>(stream::Broker&)>& task);
 
+// Claims the store if a node asks for that. Returns whether it did.
+bool claim_store(World& world);
+
 }  // namespace varve::cluster_sim

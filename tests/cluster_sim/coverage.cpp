@@ -24,6 +24,7 @@ void count_event(const LogEvent& event) {
   static const std::map<std::pair<std::string_view, std::string_view>, Deletion> deletions{
       {{"replica_deleted", ""}, Deletion::unwanted_folder},
       {{"replica_discarded", ""}, Deletion::rebuilt_folder},
+      {{"replica_collected", ""}, Deletion::retired_folder},
       {{"metadata_discarded", ""}, Deletion::metadata_folder},
       {{"replica_rewritten", "conflict"}, Deletion::raft_conflict},
       {{"replica_rewritten", "reset"}, Deletion::raft_reset},

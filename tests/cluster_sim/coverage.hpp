@@ -17,6 +17,7 @@ enum class Deletion : std::uint8_t {
   metadata_folder,
   imported_folder,
   folder_of_topic,
+  retired_folder,
   raft_conflict,
   raft_reset,
   raft_image,
@@ -30,11 +31,11 @@ enum class Deletion : std::uint8_t {
   pruned_object,
 };
 inline constexpr std::array deletion_names{
-    "folder.unwanted",  "folder.rebuilt",     "folder.emptied",     "folder.behind_archive",
-    "folder.metadata",  "folder.imported",    "folder.of_topic",    "raft.conflict",
-    "raft.reset",       "raft.image",         "segment.retention",  "segment.start_offset",
-    "segment.eviction", "segment.compaction", "segment.table_trim", "object.expired",
-    "object.of_topic",  "object.pruned"};
+    "folder.unwanted",      "folder.rebuilt",   "folder.emptied",     "folder.behind_archive",
+    "folder.metadata",      "folder.imported",  "folder.of_topic",    "folder.retired",
+    "raft.conflict",        "raft.reset",       "raft.image",         "segment.retention",
+    "segment.start_offset", "segment.eviction", "segment.compaction", "segment.table_trim",
+    "object.expired",       "object.of_topic",  "object.pruned"};
 
 void count_deletion(Deletion path);
 // Both also count the deletion that their argument shows.

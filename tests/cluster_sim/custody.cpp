@@ -40,7 +40,8 @@ void require_present(const World& world, const std::set<RecordId>& records) {
   for (const Node& node : world.nodes) {
     for (const auto& file : fs::recursive_directory_iterator(node.disk.root())) {
       const std::string folder = file.path().parent_path().filename();
-      if (file.is_regular_file() && (!folder.starts_with('_') || folder.starts_with("_kept")))
+      if (file.is_regular_file() && (!folder.starts_with('_') || folder.starts_with("_kept") ||
+                                     folder.starts_with("_retired")))
         present.merge(records_in(simos::contents_of(file.path())));
     }
   }

@@ -220,6 +220,7 @@ bool restore(Scene& scene) {
   if (copy->kind == Copy::Kind::snapshots)
     for (Node& node : world.nodes)
       node.options.restore_name = std::to_string(scheduler().now() / 1s);
+  world.store->is_unclaimed = world.features.store;
   world.ledger.go_back_to(copy->ledger);
   world.topics = copy->topics;
   world.has_unrepaired_loss = true;

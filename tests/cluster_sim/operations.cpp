@@ -164,6 +164,7 @@ ActionTable operator_actions() {
           {"rotate_key", rotate_key},
           {"wrong_key", use_wrong_key},
           {"import", import_broker},
+          {"claim", [](Scene& s) { return await(20s, [&] { return claim_store(s.world); }); }},
           {"prune", prune}};
 }
 

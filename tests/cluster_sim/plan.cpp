@@ -185,6 +185,7 @@ class Planner {
       add(pick(random_, Actions{"kill", "cut_power", "cut_all_power"}), node, 100ms);
     }
     add("start_all", 1, 15s);
+    if (features_.store && !chance(4)) add("claim", 1);
     if (features_.store && !chance(3)) add("alter_tiering", 1, 5s);
     meanwhile(1);
     add("heal_all", 1);
@@ -196,8 +197,11 @@ class Planner {
     const int node = any_node();
     add("cut_store", node, 100ms);
     const bool lags = !chance(3);
-    if (lags)
-      add(chance(3) ? pick(random_, Actions{"stop", "kill", "pause"}) : "isolate", node, 4s);
+    // A follower that has never lost its leader trusts the head, as the leader trusts its uploads.
+    add(chance(3) || !lags ? pick(random_, Actions{"stop", "kill", lags ? "pause" : "kill"})
+                           : "isolate",
+        node, 4s);
+    if (!lags) add("start_all", node, 4s);
     add("alter_tiering", node, 20s);
     if (lags && !chance(6)) add("idle", node, 0s);
     if (chance(4)) add("move_away", node);

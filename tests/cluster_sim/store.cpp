@@ -25,6 +25,7 @@ Result<void> Store::request(std::function<void()> effect, const std::stop_token&
 
 Result<void> Store::put(std::string_view key, const tier::Body& body, const std::stop_token& stop) {
   note(Detail::events, fmt::format("put {}", key));
+  check_claim(key);
   std::string bytes;
   for (const Bytes part : body.parts()) bytes += text(part);
   const auto effect = [this, name = std::string(key), bytes] {
@@ -64,6 +65,7 @@ Result<std::vector<tier::ObjectInfo>> Store::list(std::string_view prefix,
 
 Result<void> Store::remove(std::string_view key, const std::stop_token& stop) {
   note(Detail::events, fmt::format("remove {}", key));
+  check_claim(key);
   if (key.ends_with(".segment")) {
     const bool is_scratch = key.starts_with("partitions/scratch-");
     count_deletion(calling_host() == 0 ? Deletion::pruned_object
@@ -71,6 +73,11 @@ Result<void> Store::remove(std::string_view key, const std::stop_token& stop) {
                                        : Deletion::expired_object);
   }
   return request([this, name = std::string(key)] { erase(name); }, stop);
+}
+
+void Store::check_claim(std::string_view key) const {
+  if (is_unclaimed && calling_host() != 0 && key != "probe")
+    violate("a restored broker changes no object before the claim", std::string(key));
 }
 
 void Store::erase(const std::string& key) {

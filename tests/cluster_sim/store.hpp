@@ -29,6 +29,8 @@ class Store final : public tier::ObjectStore {
 
   void erase(const std::string& key);
   // Ends the faults that affect all hosts, and delivers a held request.
+  bool is_unclaimed = false;  // from a restore until the operator's claim
+
   void heal();
 
   std::map<std::string, Object, std::less<>> objects;
@@ -42,6 +44,7 @@ class Store final : public tier::ObjectStore {
   std::function<void(int)> on_hold;
 
  private:
+  void check_claim(std::string_view key) const;
   Result<void> request(std::function<void()> effect, const std::stop_token& stop);
 
   std::function<void()> held_;

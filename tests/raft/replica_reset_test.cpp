@@ -91,21 +91,6 @@ TEST_CASE("replica: no power cut during the reset loses the first entry", "[raft
   CHECK(finished_by_restart > 10);
 }
 
-TEST_CASE("replica: a refused reset leaves the log and frees the budget", "[raft][replica]") {
-  Script script;
-  const ReplicaPoint before = script.replicator->log().end();
-  for (const bool allowed : {false, true}) {
-    CHECK(script.replicator->log().end() == before);
-    CHECK(script.catch_ups_left == 1);
-    script.allows_reset = allowed;
-    script.handle(3, InstallSnapshot{3, 20, 3, 1, script.founders});
-    script.finish_storing();
-    script.handle(3, Forgotten{10, 0, 3, 1, script.founders});
-    script.finish_storing();
-  }
-  CHECK(script.replicator->log().end().index == 10);
-}
-
 // It has three records that it does not know to be committed. Replica 3 has made it catch up.
 struct DeposedLeader {
   DeposedLeader() {
@@ -144,16 +129,14 @@ TEST_CASE("replica: a reset names all records that may be committed", "[raft][re
   send_first();
   CHECK(script.reset_end == Offset{source_start == 2 ? 2u : 3u});
 
-  deposed.offer();
-  describe_start();
-  CHECK(script.last<Fetch>(3)->index != 9);  // not again while the refusal holds
-  CHECK(script.catch_ups_left == 1);
   CHECK(script.log->start_offset() == Offset{0});
 
   script.allows_reset = true;
-  deposed.offer();
-  describe_start();
-  send_first();
+  const auto named = std::exchange(script.reset_end, std::nullopt);
+  SECTION("it tries again") { script.pass(full_disk_retry_ms + 10); }
+  SECTION("a restart completes it") { script.restart(); }
+  script.finish_storing();
+  CHECK(script.reset_end == named);
   CHECK(script.log->start_offset() == Offset{source_start});
 }
 
@@ -177,23 +160,11 @@ TEST_CASE("replica: an image replaces the log only if the host allows it", "[raf
   CHECK(script.reset_end == std::min(start.offset, before.offset));
   CHECK(deposed.log.end() == before);
 
-  SECTION("it does so soon") {}
-  SECTION("it is too slow for the first image") {
-    constexpr std::uint64_t host_ms = 1050;
-    script.pass(host_ms);
-    script.finish_storing();
-    CHECK(deposed.log.end() == before);
-    CHECK_FALSE(deposed.log.received_image_start());
-    deposed.offer();
-    CHECK_FALSE(script.replica->installing());
-    script.now += 200;
-    deposed.offer();
-    send_image();
-    script.pass(host_ms);
-  }
+  CHECK_FALSE(deposed.log.received_image_start());
   script.allows_reset = true;
-  script.pass(10);
-  script.finish_storing();
+  script.now += 200;
+  deposed.offer();
+  send_image();
   CHECK(deposed.log.end() == start);
 }
 

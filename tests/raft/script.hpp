@@ -76,9 +76,9 @@ class Script final : public ReplicaHost {
   }
 
   std::uint64_t term_floor() override { return floor; }
-  bool may_reset(Offset end) override {
+  Result<void> before_reset(Offset /*committed*/, Offset end) override {
     reset_end = end;
-    return allows_reset;
+    return allows_reset ? Result<void>() : Errc::no_space;
   }
   bool begin_catch_up() override { return catch_ups_left > 0 && --catch_ups_left >= 0; }
   void end_catch_up() noexcept override { ++catch_ups_left; }
@@ -150,7 +150,7 @@ class Script final : public ReplicaHost {
   std::function<bool(Bytes)> refuses{};  // to send a message
   int catch_ups_left = 1;
   bool allows_reset = true;
-  std::optional<Offset> reset_end;  // of the last may_reset()
+  std::optional<Offset> reset_end;  // of the last before_reset()
   std::uint64_t floor = 0;
   std::uint64_t self = 0;
   std::uint64_t group = 0;  // of the others

@@ -24,6 +24,10 @@ class HookedStore final : public tier::ObjectStore {
  public:
   using Hook = std::function<Result<void>(std::string_view operation, std::string_view key)>;
 
+  HookedStore() = default;
+  // The same objects, without the hook.
+  HookedStore(const HookedStore& other) : ObjectStore(), inner_(other.inner_) {}
+
   void before(Hook hook) {
     const std::lock_guard lock(mutex_);
     hook_ = std::move(hook);
@@ -47,6 +51,7 @@ class HookedStore final : public tier::ObjectStore {
                                              const std::stop_token& stop) override {
     auto all = ask("list", prefix).and_then([&] { return inner_->list(flat(prefix), stop); });
     if (!all) return all;
+    if (reports_listings) (void)ask("listed", prefix);
     for (tier::ObjectInfo& object : *all)
       std::replace(object.key.begin(), object.key.end(), '=', '/');
     return all;
@@ -54,6 +59,8 @@ class HookedStore final : public tier::ObjectStore {
   Result<void> remove(std::string_view key, const std::stop_token& stop) override {
     return ask("remove", key).and_then([&] { return inner_->remove(flat(key), stop); });
   }
+
+  std::atomic<bool> reports_listings{false};  // as "listed", before it returns the result
 
  private:
   static std::string flat(std::string_view key) {

@@ -68,7 +68,6 @@ struct LaggingSite : Site {
 struct FailedDiskSite : Site {
   explicit FailedDiskSite(stream::TopicConfig at_first = tiered("-1")) : Site(3) {
     third.volume = disk;
-    third.broker_options.threads = 3;  // so that it opens, closes or deletes one replica at a time
     create(std::move(at_first));
     write("before", 40);
     await_end(3, 40);
@@ -112,8 +111,7 @@ struct UninformedSite : Site {
   void heal_partition() {
     nodes.start({1, 2});
     disk->heal();
-    // The second condition holds after a wrong reset or rebuild.
-    REQUIRE(comes_true([&] { return events("tier_replica_unchecked") > 0 || was_reset(*this); }));
+    REQUIRE(comes_true([&] { return events("tier_replica_unchecked") > 0 && was_reset(*this); }));
     REQUIRE_FALSE(nodes.service(3).catalog().topic("t")->config.contains("remote.storage.enable"));
   }
 
@@ -155,7 +153,8 @@ TEST_CASE("lagging replica: it is kept if the object with its last records is lo
 }
 
 TEST_CASE("lagging replica: without a leader it trims only what the archive still has", "[tier]") {
-  Site site(5);
+  const Site::Level level = GENERATE(Site::Level::second, Site::Level::latest);
+  Site site(5, level);
   site.create(Site::tiered("-1"), {4, 5, 3});
   site.write("before", 40);
   site.await_end(3, 40);
@@ -171,13 +170,16 @@ TEST_CASE("lagging replica: without a leader it trims only what the archive stil
   site.await_trimmed();
   site.stop();
   lose_later_objects(site);
-  const auto archived = static_cast<int>(site.archive(3).offsets().end.value);
+  // With heads, it trims nothing until it has a leader.
+  const std::int64_t trimmed =
+      level == Site::Level::second ? stream::as_number(site.archive(3).offsets().end) : old_start;
 
   site.nodes.start({1, 2, 3});
-  REQUIRE(comes_true([&] { return site.local_start(3) > old_start; }));
+  REQUIRE(comes_true([&] { return site.local_start(3) > old_start; }, 15s) ==
+          (trimmed > old_start));
   site.start();
   const Strings kept = Site::values_of(site.await_kept_copy(3));
-  CHECK(tagged("before", archived) + kept == tagged("before", 40));
+  CHECK(tagged("before", static_cast<int>(trimmed)) + kept == tagged("before", 40));
 }
 
 TEST_CASE("lagging replica: on a running node it is kept if its objects are lost", "[tier]") {
@@ -189,7 +191,6 @@ TEST_CASE("lagging replica: on a running node it is kept if its objects are lost
   if (tiered_later) site.disk->delay_pins(3s);
   site.disk->heal();
   await_reset(site);
-  REQUIRE(site.events("replica_kept") == 1);
   CHECK(first_values(site.await_kept_copy(3), 40) == tagged("before", 40));
 }
 
@@ -200,6 +201,7 @@ TEST_CASE("lagging replica: on a running node it is emptied if its objects exist
   await_reset(site);
   site.move_to({3, 1, 2});
   CHECK(site.read() == tagged("before", 40) + tagged("missed", 60));
+  site.await_collection(3);
   CHECK(site.events("replica_diverged") + site.events("replica_kept") == 0);
 }
 
@@ -211,6 +213,7 @@ TEST_CASE("lagging replica: a rebuild on a running node keeps it if objects are 
   site.start();
   site.disk->heal();
   await_reset(site);
+  site.await_collection(3);
   CHECK(site.events("replica_discarded") == 1);
   CHECK(site.events("replica_kept") == (lost ? 1 : 0));
 }
@@ -230,9 +233,9 @@ TEST_CASE("lagging replica: with old metadata it is kept if the topic is tiered 
 TEST_CASE("lagging replica: with old metadata it is emptied if the topic is not tiered", "[tier]") {
   UninformedSite site(stream::TopicConfig{{"retention.bytes", "1"}});
   site.heal_partition();
-  CHECK_FALSE(was_reset(site));
+  CHECK(first_values(site.retired_copy(3), 40) == tagged("before", 40));
   site.metadata->heal();
-  await_reset(site);
+  site.await_collection(3);
   CHECK(site.events("tier_replica_unchecked") == 1);
   CHECK(site.events("replica_kept") == 0);
 }
@@ -247,37 +250,8 @@ TEST_CASE("lagging replica: it is kept if the store has gone back in time", "[ti
   const auto objects = site.archive().segments();
   for (const tier::ArchivedSegment& object : objects)
     if (object.offsets.end >= Offset{40}) site.store->remove(object.key, {}).value();
-  const std::string prefix = stream::archive_prefix(site.folder(3).filename().string()) + "check_";
-  const auto checks = site.store->list(prefix, {}).value();
-  for (const tier::ObjectInfo& check : checks) {
-    const bool is_origin = check.key.find('_', prefix.size()) == std::string::npos;
-    if (!is_origin) site.store->remove(check.key, {}).value();
-  }
   site.start();
   CHECK(Site::values_of(site.await_kept_copy(3)) == tagged("before", 40));
-}
-
-TEST_CASE("lagging replica: one that reopens while it waits to be kept is not deleted", "[tier]") {
-  FailedDiskSite site;
-  cluster::NodeEvents& events = *site.third.events;
-  lose_later_objects(site);
-  site.start();
-  site.broker().create_topic("other").value();
-  REQUIRE(comes_true([&] { return site.nodes.folders(3, "other") == 1; }));
-  {
-    const TroubledVolume::Stall stall = site.disk->stall_removals();
-    site.broker().remove_topic("other").value();
-    REQUIRE(comes_true([&] { return site.disk->is_stalled(); }));
-    site.disk->heal();
-    // The second report shows that reopening has cleared the first.
-    REQUIRE(comes_true([&] { return events.count("replica_diverged") > 1; }));
-    // In an outage, it stays open and is not reported again.
-    const int errors = events.count("tier_failed");
-    site.store->go_down();
-    REQUIRE(comes_true([&] { return events.count("tier_failed") > errors; }));
-  }
-  CHECK(first_values(site.await_kept_copy(3), 40) == tagged("before", 40));
-  CHECK(events.count("tier_replica_unchecked") == 0);  // the outage was not the reason
 }
 
 TEST_CASE("lagging replica: expired records are not kept", "[tier]") {
@@ -292,21 +266,26 @@ TEST_CASE("lagging replica: expired records are not kept", "[tier]") {
   site.stop();  // so that no leader has the missed records in memory
   site.start();
   await_reset(site);
+  site.await_collection(3);
   CHECK(site.events("replica_kept") + site.events("tier_records_kept") == 0);
 }
 
-TEST_CASE("lagging replica: in an outage it waits only while it has undeleted records", "[tier]") {
+TEST_CASE("lagging replica: in an outage it gets in sync, and its old records wait", "[tier]") {
   LaggingSite site;
   site.stop();
   site.store->go_down();
   site.start();
   site.write("during", 20);
-  std::this_thread::sleep_for(1s);  // time for a wrong reset
-  CHECK(Site::values_of(site.folder(3)) == tagged("before", 40));
+  await_reset(site);
+  site.nodes.settle();
+  site.nodes.stop(3);
+  site.start();
+  site.move_to({3, 1, 2});
+  REQUIRE(comes_true([&] { return site.events("tier_replica_unchecked") > 0; }));
+  CHECK(Site::values_of(site.retired_copy(3)) == tagged("before", 40));
   SECTION("the store returns") { site.store->before({}); }
   SECTION("the records are deleted") { site.delete_records(40); }
-  await_reset(site);
-  site.move_to({3, 1, 2});
+  site.await_collection(3);
   CHECK(site.read(100) == tagged("during", 20));
   CHECK(site.events("replica_kept") == 0);
 }

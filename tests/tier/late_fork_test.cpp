@@ -1,4 +1,4 @@
-// A leader's fork that reaches the store after another replica has taken over.
+// A leader's fork that reaches the store after another replica has taken over, without heads.
 #include "hung_requests.hpp"
 #include "site.hpp"
 
@@ -10,7 +10,7 @@ bool is_in_fork(std::string_view key, std::string_view name) {
 }
 
 struct LateForkSite : Site {
-  LateForkSite() : Site(3) {}
+  LateForkSite() : Site(3, Level::second) {}
 
   // Restores the backup "old". Node 3 begins a fork, and node 1 leads before the store has the first
   // of its keys that contains `name`.

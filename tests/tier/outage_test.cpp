@@ -67,15 +67,15 @@ TEST_CASE("outage: a slow listing does not hide an object that was put back", "[
   const std::string key = site.segments().at(0);
   const std::string intact = get_all(*site.store, key);
   site.store->remove(key, {}).value();
+  site.store->reports_listings = true;
   site.nodes.node(1).broker_options.expiration_interval = 500ms;
   site.start();
   REQUIRE_FALSE(site.fetch(0).status.ok());
   std::this_thread::sleep_for(200ms);  // so that the next listing is the uploader's, after a check
   {
-    // The fingerprints are listed after the objects.
     const auto seen = std::make_shared<std::atomic<int>>(0);
-    const HungRequests hung(*site.store, [seen](auto, std::string_view prefix) {
-      return prefix.ends_with("check_") && ++*seen == 1;
+    const HungRequests hung(*site.store, [seen](auto operation, std::string_view prefix) {
+      return operation == "listed" && prefix.ends_with("/") && ++*seen == 1;
     });
     REQUIRE(comes_true([&] { return hung.count() == 1; }));
     put_text(*site.store, key, intact).value();

@@ -95,6 +95,29 @@ TEST_CASE("recovery: a survivor that is behind the archive continues after it", 
   CHECK(site.nodes.folders(3, "t") == 1);
 }
 
+TEST_CASE("recovery: a survivor whose history has expired continues after the archive", "[tier]") {
+  Site site(5);
+  site.create(Site::tiered(), {3, 4, 5});
+  site.write("first", 40);
+  site.await_trimmed();
+  const std::uint64_t history = site.archive(3).history();
+  site.nodes.stop(3);
+  site.write("second", 40);
+  site.delete_records(80);
+  REQUIRE(comes_true([&] { return site.segments().empty(); }));
+  for (const std::int32_t id : {4, 5}) site.nodes.stop(id);
+  site.nodes.start({4, 5});
+  Strings third = site.write("third", 60);
+  site.await_archived();
+  REQUIRE(comes_true([&] { return !site.archive(3).select(history); }));
+  for (const std::int32_t id : {4, 5}) site.nodes.wipe(id);
+  site.start();
+  recover_partition(site);
+  REQUIRE(site.end() > 110);
+  third.resize(static_cast<std::size_t>(site.end() - 80));
+  CHECK(site.read(80) == third);
+}
+
 TEST_CASE("recovery: a survivor that is ahead of the archive keeps its records", "[tier]") {
   Site site(5);
   site.create(Site::tiered(), {3, 4, 5});
@@ -122,12 +145,11 @@ TEST_CASE("recovery: a survivor that is moved away is compared with the archive"
   site.move_to({3, 4, 5});
   site.store->go_down();
   site.nodes.admin().reassign("t", 0, {4, 5}).value();
-  REQUIRE(comes_true(
-      [&] { return site.events("tier_replica_unchecked") > 0 || site.folder(3).empty(); }));
+  REQUIRE(comes_true([&] { return site.events("tier_replica_unchecked") > 0; }));
   std::this_thread::sleep_for(1s);  // time for a wrong deletion
-  CHECK_FALSE(site.folder(3).empty());
+  CHECK_FALSE(site.retired_copy(3).empty());
   site.store->before({});
-  CHECK(comes_true([&] { return site.folder(3).empty(); }));
+  site.await_collection(3);
   CHECK(site.events("replica_kept") == 0);
 }
 

@@ -1,5 +1,6 @@
 // A tiered replica that is moved away or rebuilt.
 #include "site.hpp"
+#include "troubled_volume.hpp"
 #include "varve/salvage.hpp"
 
 namespace varve::test {
@@ -44,12 +45,15 @@ void fork_archive(Site& site) {
   REQUIRE(comes_true([&] { return site.archive().offsets().end > Offset{40}; }));
   site.restore("old");
   site.nodes.start({1, 2});
-  REQUIRE(comes_true([&] { return site.archive().history() != 0; }));
+  REQUIRE(comes_true([&] { return site.archive().abandoned_bytes() != 0; }));
 }
 
 TEST_CASE("replica disposal: one with records that the archive lacks is kept", "[tier]") {
   const bool moves = GENERATE(true, false);
   DisposalSite site(moves);
+  site.nodes.start({1, 2});
+  site.alter(Site::tiered());
+  site.await_trimmed();
   site.store->remove(site.segments().at(0), {}).value();
   site.start();
   const std::filesystem::path copy = site.await_kept_copy(3);
@@ -66,6 +70,12 @@ TEST_CASE("replica disposal: a running one is kept only if an object is lost", "
   site.await_archived();
   if (lost) site.store->remove(site.segments().at(0), {}).value();
   delete_third_replica(site);
+  if (lost) {
+    // It waits until the leader, which is unaware of the loss, has deleted those records.
+    CHECK_FALSE(comes_true([&] { return site.retired_copy(3).empty(); }, 2s));
+    site.alter(Site::tiered());
+  }
+  site.await_collection(3);
   REQUIRE(site.events("replica_kept") == (lost ? 1 : 0));
   if (lost) CHECK(Site::values_of(site.await_kept_copy(3)) == tagged("before", 40));
 }
@@ -91,6 +101,7 @@ TEST_CASE("replica disposal: one is not kept for records that await their upload
   site.write("after", 1);
   site.await_end(3, 6);
   delete_third_replica(site);
+  site.await_collection(3);
   CHECK(site.events("replica_kept") == 0);
   CHECK(site.read() == tagged("before", 5) + tagged("after", 1));
 }
@@ -119,6 +130,7 @@ TEST_CASE("replica disposal: one whose records are archived or deleted is not ke
   site.start();
   REQUIRE(comes_true(
       [&] { return site.events("replica_deleted") + site.events("replica_discarded") > 0; }));
+  site.await_collection(3);
   CHECK(site.events("replica_kept") == 0);
 }
 
@@ -134,26 +146,32 @@ TEST_CASE("replica disposal: one that is not tiered does not need the store", "[
   REQUIRE(comes_true([&] { return site.events("replica_discarded") > 0; }));
   site.await_end(3, 40);
   delete_third_replica(site);
+  site.await_collection(3);
   CHECK(site.events("replica_kept") + site.events("tier_replica_unchecked") == 0);
 }
 
-TEST_CASE("replica disposal: in an outage a replica that has moved stays on disk", "[tier]") {
-  DisposalSite site(true);
+TEST_CASE("replica disposal: in an outage it is set aside", "[tier]") {
+  const bool moves = GENERATE(true, false);
+  DisposalSite site(moves);
+  const auto volume = std::make_shared<TroubledVolume>(site.nodes.node(3).directory, "none");
+  volume->renames = GENERATE(true, false);
+  site.nodes.node(3).volume = volume;
   site.store->go_down();
   site.start();
   REQUIRE(comes_true([&] { return site.events("tier_replica_unchecked") > 0; }));
-  CHECK(Site::values_of(site.folder(3)) == tagged("before", 40));
+  if (moves) CHECK(Site::values_of(site.retired_copy(3)) == tagged("before", 40));
+  if (!moves) site.await_end(3, 40);
+  CHECK(std::filesystem::exists(site.retired_copy(3) / "00000000000000000000.log"));
   SECTION("the store returns") { site.store->before({}); }
   SECTION("the topic is deleted") { site.broker().remove_topic("t").value(); }
-  CHECK(comes_true([&] { return site.folder(3).empty(); }));
+  site.await_collection(3);
   CHECK(site.events("tier_replica_unchecked") == 1);
   CHECK(site.events("replica_kept") == 0);
 }
 
-TEST_CASE("replica disposal: a rebuild that cannot compare keeps the replica", "[tier]") {
+TEST_CASE("replica disposal: one that cannot be opened is kept", "[tier]") {
   DisposalSite site(false);
-  SECTION("the store is down") { site.store->go_down(); }
-  SECTION("the log cannot be opened") { std::ofstream(site.folder(3) / "MANIFEST") << "damaged"; }
+  std::ofstream(site.folder(3) / "MANIFEST") << "damaged";
   site.start();
   CHECK(std::filesystem::exists(site.await_kept_copy(3) / "00000000000000000000.log"));
   site.move_to({3, 1, 2});

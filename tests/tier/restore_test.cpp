@@ -1,7 +1,7 @@
 // Tiered topics whose logs go back in time, on a single node and in a cluster.
 #include "hung_requests.hpp"
 #include "site.hpp"
-#include "stream/tiering/kept_records.hpp"
+#include "stream/tiering/legacy/kept_records.hpp"
 #include "support/paths.hpp"
 #include "varve/stream/codec.hpp"
 
@@ -39,7 +39,7 @@ Strings delete_beyond_backup(Site& site) {
 void start_with_one_leader(Site& site) {
   if (site.is_single()) return site.start();
   const HungRequests comparisons(*site.store, [](std::string_view operation, std::string_view key) {
-    return operation == "list" && key.ends_with("/check_");
+    return operation == "list" && key.starts_with("partitions/");
   });
   site.start();
   site.move_to({1, 2, 3});
@@ -53,7 +53,7 @@ HookedStore::Hook refusing_forks(std::shared_ptr<std::atomic<int>> listings) {
 }
 
 TEST_CASE("restore: tiering continues in a new history, and the old one can come back", "[tier]") {
-  Site site(GENERATE(1, 3));
+  Site site = each_kind_of_site();
   // With 3 records, nothing was archived before the backup.
   const Strings before = write_beyond_backup(site, site.is_single() ? GENERATE(3, 30) : 30);
   // One log has no archived record left and ends inside an object, so only its link shows its history.
@@ -118,7 +118,7 @@ TEST_CASE("restore: a rebuild and an import keep to the newest history", "[tier]
 
 TEST_CASE("restore: until the fork, no replica deletes or serves anything by the old history",
           "[tier]") {
-  Site site(GENERATE(1, 3));
+  Site site = each_kind_of_site();
   const Strings before = write_beyond_backup(site);
   site.restore("old");
   const bool diverges_first = GENERATE(false, true);
@@ -129,9 +129,10 @@ TEST_CASE("restore: until the fork, no replica deletes or serves anything by the
   site.start();
   const Strings after = site.write("after", 120);
   site.store->before(refuse_forks);
-  // Every follower has given up, and says so.
-  CHECK(comes_true(
-      [&] { return std::cmp_equal(site.metric(&TierMetrics::failing), site.nodes.size()); }));
+  // Without heads, every follower gives up too, and says so.
+  const bool has_heads =
+      site.broker().service()->catalog().supports(stream::Feature::archive_heads);
+  CHECK(comes_true([&] { return site.metric(&TierMetrics::failing) == (has_heads ? 1 : 3); }));
   CHECK(comes_true([&, seen = listings->load()] { return *listings > seen + 20; }));
   for (const std::int32_t id : site.ids()) CHECK(site.released(id) <= 30);
   site.with_each_leader([&] { CHECK(site.read() == before + after); });
@@ -143,7 +144,7 @@ TEST_CASE("restore: until the fork, no replica deletes or serves anything by the
 }
 
 TEST_CASE("restore: a transaction that ends the other way is another history", "[tier]") {
-  Site site(GENERATE(1, 3));
+  Site site = each_kind_of_site();
   site.create();
   const auto service = [&]() -> stream::Service& { return *site.broker().service(); };
   const stream::ProducerId producer = service().ask(stream::InitProducer{"x", 10min}).producer;
@@ -181,7 +182,7 @@ TEST_CASE("restore: a transaction that ends the other way is another history", "
 }
 
 TEST_CASE("restore: records that were deleted after the backup are archived again", "[tier]") {
-  Site site(GENERATE(1, 3));
+  Site site = each_kind_of_site();
   site.create(Site::tiered("-1"));
   const Strings before = site.write("before", 60);
   REQUIRE(comes_true([&] { return site.segments().size() >= 4; }));
@@ -204,7 +205,7 @@ TEST_CASE("restore: records that were deleted after the backup are archived agai
 }
 
 TEST_CASE("restore: a size limit that the backup had not reached deletes nothing", "[tier]") {
-  Site site(GENERATE(1, 3));
+  Site site = each_kind_of_site();
   stream::TopicConfig config = Site::tiered("130000");
   config["retention.bytes"] = "130000";
   site.create(config);
@@ -259,7 +260,7 @@ TEST_CASE("restore: one old timestamp does not make earlier records expire", "[t
 }
 
 TEST_CASE("restore: local retention waits until deleted records are archived again", "[tier]") {
-  Site site(GENERATE(1, 3));
+  Site site = each_kind_of_site();
   const Strings before = delete_beyond_backup(site);
   site.restore("old");
   const auto listings = std::make_shared<std::atomic<int>>(0);
@@ -277,7 +278,7 @@ TEST_CASE("restore: local retention waits until deleted records are archived aga
   site.with_each_leader([&] { CHECK(site.read() == before); });
 }
 
-TEST_CASE("restore: a shorter log continues the upload that undoes a deletion", "[tier]") {
+TEST_CASE("restore: an interrupted upload that undoes a deletion begins again", "[tier]") {
   Site site(1);
   const Strings before = delete_beyond_backup(site);
   site.restore("old");
@@ -289,18 +290,17 @@ TEST_CASE("restore: a shorter log continues the upload that undoes a deletion", 
   site.start();
   REQUIRE(comes_true([&] { return site.metric(&TierMetrics::uploads) == 3; }));
 
-  // As a follower's copy would be.
-  site.restore("old");
-  Log::open(site.folder(1)).value().truncate_prefix(Offset{15}).value();
+  site.alter(Site::tiered());
+  site.stop();
   site.store->before({});
   site.start();
-  REQUIRE(comes_true([&] { return site.metric(&TierMetrics::uploads) > 0; }));
+  site.await_trimmed();
   CHECK(site.read() == before);
-  CHECK(site.events("tier_history_forked") == 1);
 }
 
-TEST_CASE("restore: records that only a follower has are kept in the store", "[tier]") {
-  Site site(3);
+TEST_CASE("restore: records that only a follower has are kept", "[tier]") {
+  const Site::Level level = GENERATE(Site::Level::second, Site::Level::latest);
+  Site site(3, level);
   site.create(Site::tiered("-1"));
   const Strings before = site.write("before", 80);
   site.await_archived();
@@ -320,6 +320,12 @@ TEST_CASE("restore: records that only a follower has are kept in the store", "[t
     return site.released(3) > 80;
   }));
 
+  if (level == Site::Level::latest) {
+    Strings quarantined = Site::values_of(site.await_kept_copy(3));
+    quarantined.resize(before.size());
+    CHECK(quarantined == before);
+    return;
+  }
   CHECK(site.events("tier_records_kept") == 1);
   const Strings prefixes = tier::find_archives(*site.store).value();
   REQUIRE(prefixes.size() == 2);
@@ -364,7 +370,7 @@ TEST_CASE("tiered cluster: a replica that missed a purge trims its log again", "
 }
 
 TEST_CASE("restore: an archive that was deleted and written again is not the old one", "[tier]") {
-  Site site(GENERATE(1, 3));
+  Site site = each_kind_of_site();
   write_beyond_backup(site, 3);
   site.await_trimmed();
   site.back_up("new");
@@ -460,6 +466,8 @@ TEST_CASE("restore: a copy that runs beside its original gets a history of its o
   Site copy(1);
   copy.nodes.node(1).broker_options.tier.store = original.store;
   Site::copy(original.backup_of("copy", 1), copy.nodes.node(1).directory);
+  std::filesystem::remove_all(copy.nodes.node(1).directory /
+                              "_stamp");  // as if it were the original
   copy.start();
   REQUIRE(comes_true([&] { return original.metric(&TierMetrics::archived_bytes) > 0; }));
   const Strings theirs = copy.write("theirs", 40);
@@ -474,7 +482,7 @@ TEST_CASE("restore: a copy that runs beside its original gets a history of its o
   CHECK(copy.read() == before + theirs);
 }
 
-TEST_CASE("tiered cluster: changes of leader and replicas neither fork nor download", "[tier]") {
+TEST_CASE("tiered cluster: changes of leader and replicas abandon and keep nothing", "[tier]") {
   Site site(4);
   stream::TopicConfig config = Site::tiered();
   const char* const total = GENERATE("-1", "60000", "1");
@@ -493,8 +501,8 @@ TEST_CASE("tiered cluster: changes of leader and replicas neither fork nor downl
   const std::int64_t end = site.end();
   const Strings last = site.write("last", 40);
   site.await_archived();
-  // An object that begins before a replica's log is downloaded, and so is one whose fingerprint is
-  // still on its way.
+  site.await_collection(3);
+  // An object is downloaded to adopt it, or to compare a replica that has moved.
   CHECK(site.metric(&TierMetrics::downloads) < site.metric(&TierMetrics::uploads));
   if (total[0] == '-') CHECK(site.read(end + 5) == Strings(last.begin() + 5, last.end()));
   CHECK(site.events("tier_history_forked") == 0);

@@ -6,6 +6,7 @@
 
 #include "archive_rig.hpp"
 #include "cluster/test_cluster.hpp"
+#include "cluster/unfinished_upgrade.hpp"
 #include "stream/tiering/tier_context.hpp"
 #include "support/log_tools.hpp"
 #include "varve/stream/codec.hpp"
@@ -27,18 +28,49 @@ inline Strings operator+(Strings first, const Strings& second) {
   return first;
 }
 
+// Claims the store for a broker as soon as that warns, as an operator would.
+class ClaimingLogger final : public Logger {
+ public:
+  ClaimingLogger(std::shared_ptr<Logger> next, const HookedStore& store)
+      : next_(std::move(next)), store_(store) {}
+
+  void log(const LogEvent& event) override {
+    next_->log(event);
+    for (const LogField& field : event.fields)
+      if (field.name == "claim_id")
+        (void)stream::claim_store(store_, std::get<std::string_view>(field.value));
+  }
+
+ private:
+  const std::shared_ptr<Logger> next_;
+  HookedStore store_;
+};
+
 // Calls are about partition 0 of the topic "t". About 11 records fit a segment.
 class Site {
  public:
+  // At the second protocol level, a further node stays down so that the upgrade cannot end.
+  enum class Level : std::uint8_t { second, latest };
+
   // With one node, it is a broker that is not part of a cluster.
-  explicit Site(std::int32_t size) : nodes(size) {
+  explicit Site(std::int32_t size, Level level = Level::latest) : nodes(size), size_(size) {
     for (const std::int32_t id : ids()) {
       stream::BrokerOptions& options = nodes.node(id).broker_options;
       options.tier = {.store = store, .interval = 10ms};
       nodes.node(id).options.handover_timeout = 0ms;
       options.expiration_interval = 50ms;
       options.topic_defaults = {{"segment.bytes", "16384"}};
+      options.logger = std::make_shared<ClaimingLogger>(options.logger, *store);
     }
+    if (is_single() || level == Level::latest) return;
+    start();
+    cluster::undo_upgrade(nodes, 2);
+    nodes.node(size + 1).broker_options.tier = nodes.node(1).broker_options.tier;
+  }
+  // From the next start on.
+  void stop_claiming() {
+    for (const std::int32_t id : ids())
+      nodes.node(id).broker_options.logger = nodes.node(id).events;
   }
 
   static stream::TopicConfig tiered(const char* local_bytes = "1") {
@@ -48,13 +80,13 @@ class Site {
   bool is_single() const { return nodes.size() == 1; }
   cluster::Ids ids() const {
     cluster::Ids all;
-    for (std::int32_t id = 1; id <= nodes.size(); ++id) all.push_back(id);
+    for (std::int32_t id = 1; id <= size_; ++id) all.push_back(id);
     return all;
   }
   stream::Broker& broker() { return nodes[nodes.any()]; }
 
   void start() {
-    if (!is_single()) return nodes.start();
+    if (!is_single()) return nodes.start(ids());
     cluster::TestCluster::Node& only = nodes.node(1);
     only.broker.emplace(stream::Broker::open(only.directory, only.broker_options).value());
   }
@@ -191,6 +223,15 @@ class Site {
     }));
     return nodes.node(id).directory / copies[0];
   }
+  // A replica that the node has set aside and not collected yet; empty if there is none.
+  std::filesystem::path retired_copy(std::int32_t id) {
+    for (const auto& entry : std::filesystem::directory_iterator(nodes.node(id).directory))
+      if (entry.path().filename().string().starts_with("_retired.")) return entry.path();
+    return {};
+  }
+  void await_collection(std::int32_t id) {
+    REQUIRE(comes_true([&] { return retired_copy(id).empty(); }));
+  }
   // The first offset in that node's segment files.
   std::int64_t local_start(std::int32_t id) {
     std::int64_t first = INT64_MAX;
@@ -265,7 +306,15 @@ class Site {
     REQUIRE(arrived);
   }
 
+  const std::int32_t size_;
   TempDir backups_;
 };
+
+// A single broker, a cluster, and one that is not upgraded yet.
+inline Site each_kind_of_site() {
+  const int kind = GENERATE(0, 1, 2);
+  UNSCOPED_INFO("the kind of site is " << kind);
+  return Site(kind == 0 ? 1 : 3, kind == 2 ? Site::Level::second : Site::Level::latest);
+}
 
 }  // namespace varve::test

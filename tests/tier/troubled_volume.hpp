@@ -1,9 +1,8 @@
-// TroubledVolume: a node's directory in which writes can fail or be slow, and removals can stall.
+// TroubledVolume: a node's directory in which writes can fail or be slow.
 #pragma once
 
 #include <atomic>
 #include <chrono>
-#include <future>
 #include <mutex>
 #include <thread>
 #include <vector>
@@ -17,8 +16,6 @@ namespace varve::test {
 
 class TroubledVolume final : public stream::Volume {
  public:
-  using Stall = std::promise<void>;
-
   // Writes fail only in the folders whose names begin with `prefix`.
   TroubledVolume(const std::filesystem::path& directory, std::string prefix)
       : TroubledVolume(stream::open_file_volume(directory).value(), std::move(prefix)) {}
@@ -39,15 +36,6 @@ class TroubledVolume final : public stream::Volume {
   // The next change of a log's named pins takes that long.
   void delay_pins(std::chrono::milliseconds delay) { pins_delay_ = delay; }
 
-  // Removals of folders wait for as long as the result lives.
-  [[nodiscard]] Stall stall_removals() {
-    Stall stall;
-    const std::lock_guard lock(mutex_);
-    stall_end_ = stall.get_future();
-    return stall;
-  }
-  bool is_stalled() const { return stalled_; }
-
   std::string describe() const override { return inner_->describe(); }
   Result<std::shared_ptr<StorageBackend>> open(std::string_view name, bool create) override {
     VARVE_TRY_ASSIGN(auto folder, inner_->open(name, create));
@@ -61,20 +49,12 @@ class TroubledVolume final : public stream::Volume {
     if (failing_) faulty->inject(read_only());
     return std::shared_ptr<StorageBackend>(faulty);
   }
-  Result<void> remove(std::string_view name) override {
-    std::unique_lock lock(mutex_);
-    const std::shared_future<void> end = stall_end_;
-    lock.unlock();
-    if (end.valid()) {
-      stalled_ = true;
-      end.wait();
-      stalled_ = false;
-    }
-    return inner_->remove(name);
-  }
+  Result<void> remove(std::string_view name) override { return inner_->remove(name); }
   Result<void> rename(std::string_view name, std::string_view to) override {
-    return inner_->rename(name, to);
+    return renames ? inner_->rename(name, to) : Volume::rename(name, to);
   }
+
+  bool renames = true;
 
  private:
   static Fault read_only() {
@@ -85,12 +65,10 @@ class TroubledVolume final : public stream::Volume {
 
   const std::shared_ptr<stream::Volume> inner_;
   const std::string prefix_;
-  std::atomic<bool> stalled_{false};
   std::atomic<std::chrono::milliseconds> pins_delay_{};
   std::mutex mutex_;
   std::vector<std::shared_ptr<FaultyStorage>> folders_;
   bool failing_ = false;
-  std::shared_future<void> stall_end_;
 };
 
 }  // namespace varve::test

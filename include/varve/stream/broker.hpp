@@ -88,6 +88,10 @@ class VARVE_EXPORT Broker {
   // All zero without BrokerOptions::tier.
   TierMetrics tier_metrics() const;
 
+  // What claim_store() needs to let this broker write to its store. Empty unless the broker has found
+  // that it does not own the store, which takes a moment after the start. Does not block.
+  std::string store_claim_id() const;
+
   // For varve's other modules. Service is not part of the public interface.
   explicit Broker(std::shared_ptr<Service> service) noexcept;
   const std::shared_ptr<Service>& service() const& noexcept { return service_; }

@@ -5,8 +5,10 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <string_view>
 
 #include "varve/export.hpp"
+#include "varve/result.hpp"
 
 namespace varve::inline v0::tier {
 class ObjectStore;
@@ -33,6 +35,17 @@ struct TierOptions {
   // How often the broker looks for segments to upload or expire. Failed work waits five times this.
   std::chrono::milliseconds interval = std::chrono::seconds(1);
 };
+
+// Whether claim_store() takes a store that no broker has used. Archived records cannot be read there.
+enum class EmptyStore : std::uint8_t { refuse, accept };
+
+// A restored broker or cluster reads its store, but uploads and deletes nothing. This makes it the
+// owner, by the ID from Broker::store_claim_id() or the event tier_unclaimed. It notices within
+// TierOptions::interval. Stop the previous owner first, which notices only within a minute. Blocks;
+// any thread or process. Errors: varve::Errc::invalid_argument (a malformed ID, or the store is empty
+// or another broker's), and those of the store.
+VARVE_EXPORT Result<void> claim_store(tier::ObjectStore& store, std::string_view claim_id,
+                                      EmptyStore empty = EmptyStore::refuse);
 
 // Counters run from the opening of the broker.
 struct TierMetrics {

@@ -229,6 +229,15 @@ class VARVE_EXPORT Archive {
   // Errors: Errc::offset_out_of_range if `at` is beyond offsets().end.
   Result<Archive> fork(Offset at) const;
 
+  // As fork(), for a caller that knows that `history` had the records below `at`. The listing need
+  // not have them, or even that history. Objects that are put back later become part of the fork.
+  // Errors: Errc::offset_out_of_range if `at` is beyond offset_max.
+  Result<Archive> fork_from(std::uint64_t history, Offset at) const;
+
+  // The keys that remain of this history's ancestors whose objects have all been deleted, oldest
+  // first. Delete them to keep the listing short if you fork often. Sends no request.
+  std::vector<std::string> spent_history_keys() const;
+
   // Lists the archive, and deletes the objects that only other histories use. Returns their bytes.
   // It is safe to interrupt. Errors: Errc::invalid_argument if this history is not the newest, or
   // if there are such objects while a history is pending.

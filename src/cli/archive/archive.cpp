@@ -14,6 +14,9 @@
 #include "../segments.hpp"
 #include "../terminal.hpp"
 #include "varve/tier/stores.hpp"
+#ifdef VARVE_CLI_STREAM
+#include "varve/stream/tiering.hpp"
+#endif
 
 namespace varve::cli {
 namespace {
@@ -25,6 +28,8 @@ struct ArchiveCommand {
   std::optional<std::uint64_t> keep_bytes{};
   std::optional<Offset> from{};
   std::optional<std::uint64_t> history{};
+  std::string claim_id{};
+  bool empty = false;
   bool yes = false;
   bool dry_run = false;
   bool roll = false;
@@ -225,6 +230,8 @@ Exit run_archive_list(const ArchiveCommand& command) {
                               history_text(one.id)));
       continue;
     }
+    // Each leader of a broker's partition continues in a history of its own.
+    if (one.abandoned_bytes == 0 && one.offsets.end <= one.shared_end) continue;
     output.line(fmt::format("history {} has offsets {}, and {} bytes of its own after offset {}",
                             history_text(one.id), archive_range(one.offsets), one.abandoned_bytes,
                             one.shared_end.value));
@@ -303,6 +310,20 @@ Exit run_archive_prune(const ArchiveCommand& command) {
   return output.finish(Exit::ok);
 }
 
+#ifdef VARVE_CLI_STREAM
+Exit run_archive_claim(const ArchiveCommand& command) {
+  const auto store = open_named_store(command);
+  if (!store) return fail_archive(store.error());
+  const auto empty = command.empty ? stream::EmptyStore::accept : stream::EmptyStore::refuse;
+  if (const auto claimed = stream::claim_store(**store, command.claim_id, empty); !claimed)
+    return fail_archive(claimed.error());
+  Output output;
+  output.line(command.json ? Json({{"claim_id", command.claim_id}}).dump()
+                           : "claimed; the broker logs tier_claimed when it has noticed");
+  return output.finish(Exit::ok);
+}
+#endif
+
 void add_history_flag(Command& command, ArchiveCommand& settings) {
   command.option("--history", "ID", settings.history, parse_history,
                  "Use this history instead of the newest");
@@ -371,6 +392,15 @@ void add_archive_commands(Command& varve) {
   prune.flag("--yes", settings.yes, "Delete them; without it, only their size is shown");
   add_dry_run(prune, settings.dry_run);
   prune.on_run([&settings] { return run_archive_prune(settings); });
+
+#ifdef VARVE_CLI_STREAM
+  Command& claim =
+      archive.add_command("claim", "Let a restored broker upload to and delete from its store");
+  add_archive_url(claim, settings);
+  claim.argument("ID", settings.claim_id, "The claim_id in the broker's event tier_unclaimed");
+  claim.flag("--empty", settings.empty, "Accept a store that no broker has used");
+  claim.on_run([&settings] { return run_archive_claim(settings); });
+#endif
 }
 
 }  // namespace varve::cli

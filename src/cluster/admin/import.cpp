@@ -66,6 +66,9 @@ class Staging {
     // From the first election on, leader epochs must pass those that the lost cluster has used.
     if (wanted_ == ImportedReplicas::as_saved)
       changes_.push_back(put(LevelRecord{stream::protocol_level_latest}));
+    // Before any node has joined, because those do not know of the restore.
+    if (wanted_ == ImportedReplicas::as_saved)
+      changes_.push_back({stream::restore_token_key(), stream::new_restore_token(source_)});
     VARVE_TRY(add_topics(metadata));
     VARVE_TRY(stage_coordinator(metadata));
     VARVE_TRY(stage_table(metadata_folder, [this](auto& table) { return write_changes(table); }));

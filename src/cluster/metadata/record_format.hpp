@@ -70,6 +70,10 @@ void fields(auto& io, Identity& v) {
 void fields(auto& io, LocalReplica& v) {
   io(v.group, v.topic, v.generation, v.metadata_generation, v.has_begun);
 }
+void fields(auto& io, RetiredReplica& v) {
+  io(v.folder, v.replica, v.committed, v.end);
+  small_enum(io, v.reason, RetireReason::unlisted);
+}
 
 }  // namespace varve::inline v0::cluster::encoding
 

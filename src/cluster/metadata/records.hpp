@@ -2,9 +2,11 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <compare>
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "raft/node/relocation.hpp"
@@ -160,6 +162,38 @@ struct LocalReplica {
   std::uint32_t metadata_generation = 0;
   // It has been a member. With an empty folder it must not be a founder again.
   bool has_begun = false;
+};
+
+// Why a node no longer uses a replica's files. The numbers are stored.
+enum class RetireReason : std::uint8_t {
+  empty,       // it was never a member, or is an unfinished copy
+  deleted,     // with its topic
+  moved,       // the group is complete without it
+  rebuilt,     // a leader has confirmed that it does without it
+  restored,    // a declared restore has chosen another copy
+  skipped,     // its log ends before the leader's begins
+  unarchived,  // a listing lacks records that the leader takes for archived
+  archived,    // the archive was found to have all of its records, and more
+  diverged,    // it has committed records that its leader lacks, or may have
+  not_chosen,  // by a forced recovery
+  unlisted,    // by metadata that may have lost entries
+};
+
+constexpr std::string_view reason_name(RetireReason reason) {
+  constexpr std::array names{"empty",    "deleted",    "moved",      "rebuilt",
+                             "restored", "skipped",    "unarchived", "archived",
+                             "diverged", "not_chosen", "unlisted"};
+  return names.at(static_cast<std::size_t>(reason));
+}
+
+// A replica that is set aside until it is known to be redundant.
+struct RetiredReplica {
+  std::string folder{};
+  LocalReplica replica{};
+  RetireReason reason = RetireReason::empty;
+  // For a copy of a replica that goes on: its high watermark, and the end of the records it dropped.
+  std::int64_t committed = INT64_MAX;
+  std::int64_t end = INT64_MAX;
 };
 
 }  // namespace varve::inline v0::cluster

@@ -130,8 +130,7 @@ const Admission::Contact* Admission::find_moved(const Contacts& contacts) const 
     return one.configured && (one.is_member() || !one.reply.status.ok());
   });
   for (const Contact& one : contacts) {
-    if ((one.configured || follows_claims) &&
-        one.reply.status.message.find(raft::other_site_text) != std::string::npos)
+    if ((one.configured || follows_claims) && one.reply.transport == raft::other_site_code())
       return &one;
   }
   return nullptr;
@@ -163,8 +162,9 @@ std::optional<Error> Admission::find_refusal(const Contacts& contacts) const {
   std::size_t refusing = 0;
   for (const Contact& one : contacts) {
     const Greeting& greeting = one.reply.value;
-    if (one.reply.transport == std::errc::permission_denied) {
-      refusal.emplace(one.reply.transport, one.reply.status.message);
+    if (one.reply.transport == std::errc::permission_denied ||
+        one.reply.transport == raft::other_site_code()) {
+      refusal.emplace(std::make_error_code(std::errc::permission_denied), one.reply.status.message);
     } else if (identity.is_member() && one.is_member() && greeting.cluster != identity.cluster) {
       refusal.emplace(
           stream::Errc::inconsistent_cluster_id,

@@ -29,7 +29,7 @@ Agent::Agent(stream::Context& context, Options options, const stream::PartitionP
       steward_(core_, gossip_, [this](const GroupId& group) { return serves(group); }),
       damage_(core_, [this](const GroupId& group) { on_damage(group); }),
       voter_check_(core_, gossip_, [this](const GroupId& group) { replicas_.reconcile(group); }),
-      replicas_(core_, steward_, views_, damage_, voter_check_, ports, coordinator),
+      replicas_(core_, steward_, views_, damage_, voter_check_, collector_, ports, coordinator),
       rebuilds_(core_, gossip_, steward_, damage_,
                 [this](const GroupId& group) { discard(group); }),
       detours_(core_, gossip_),
@@ -100,13 +100,14 @@ Result<void> Agent::open() {
     restore_guard_.open();
     core_.overwritten.resume();
   }
+  VARVE_TRY(collector_.load());
   VARVE_TRY_ASSIGN(resetting_, gate_.open());
   return resetting_ ? Result<void>() : replicas_.load();
 }
 
 Result<void> Agent::start(raft::CallHandler handler) {
   const std::uint32_t threads =
-      replicas_.jobs_max() + 4;  // and the strand, the probe and other disk work
+      replicas_.jobs_max() + 5;  // and the strand, the probe, the collector and other disk work
   const Identity identity = core_.identity;
   if (identity.is_member())
     steward_.track(metadata_group, log_name(metadata_folder, identity.generation), 0);
@@ -148,6 +149,7 @@ void Agent::tick() {
   clock_.tick();
   health_.tick();
   rebuilds_.tick();
+  collector_.tick();
   detours_.tick();
   stamp_check_.tick();
   controller_.tick();
@@ -204,7 +206,7 @@ void Agent::apply(const Changes& changes, std::uint64_t position) {
 void Agent::observe(const GroupId& group, const Replication& state) {
   steward_.update(group, state);
   damage_.observe(group, state);
-  if (!state.members.empty()) replicas_.note_begun(group, !state.leader.empty());
+  if (!state.members.empty()) replicas_.note_begun(group);
 }
 
 // Registering again shows whether the other nodes have a controller without this one.
@@ -283,22 +285,22 @@ void Agent::open_metadata(const Identity& identity, bool discard) {
   resetting_ = true;
   steward_.track(metadata_group, log_name(metadata_folder, identity.generation), 0);
   // A forced recovery cannot tell how much a damaged copy has.
-  std::optional<std::string> keep;
+  Retirement retirement;
   const ReplicaDamage* const damage = damage_.find(metadata_group);
   if (damage != nullptr && (damage->diverged || identity.generation != core_.identity.generation))
-    keep = damage->reason;
+    retirement = {damage->diverged ? RetireReason::diverged : RetireReason::not_chosen,
+                  damage->reason};
   // Then so are the other replicas, also those whose members have not heard of their later entries.
-  const bool is_old = damage != nullptr && damage->is_old_copy;
+  const bool is_old = damage != nullptr && metadata_.is_old_copy();
   damage_.clear(metadata_group);
-  const auto prepare = [this, identity, old = core_.identity, discard, keep,
+  const auto prepare = [this, identity, old = core_.identity, discard, retirement,
                         is_old]() -> Result<void> {
     if (discard) {
       if (is_old) VARVE_TRY(core_.local.mark_replicas_old());
       Identity joining = old;
       joining.founding = false;
       VARVE_TRY(core_.local.store(joining));
-      if (keep) VARVE_TRY(core_.kept.keep(metadata_folder, *keep));
-      VARVE_TRY(core_.broker.journal.remove_log(core_.broker, metadata_folder));
+      VARVE_TRY(collector_.retire({metadata_group}, retirement));
     }
     VARVE_TRY(core_.local.store(identity));
     if (!old.is_member()) core_.broker.stamp.open(*core_.broker.volume, !identity.importing);

@@ -64,6 +64,7 @@ class Agent {
   Transport& transport() { return core_.transport; }
   Relay& relay() { return core_.relay; }
   std::uint64_t values_revision() const { return values_revision_; }
+  Collector& collector() { return collector_; }
 
  private:
   template <class T>
@@ -145,6 +146,7 @@ class Agent {
   Steward steward_;
   DamageList damage_;
   VoterCheck voter_check_;
+  Collector collector_{core_, ports_};
   Replicas replicas_;
   Rebuilds rebuilds_;
   Detours detours_;

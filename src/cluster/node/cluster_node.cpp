@@ -19,6 +19,9 @@ ClusterNode::ClusterNode(std::shared_ptr<stream::Volume> volume, stream::BrokerO
       catalog_(context_, agent_),
       peers_(context_, direct_, coordinator_, peer_ports()) {
   connect_partitions();
+  agent_.collector().connect({[this](const auto& done) { catalog_.submit(command::Sync{}, done); },
+                              std::bind_front(&Peers::find_local_start, &peers_),
+                              std::bind_front(&Peers::find_epoch_end, &peers_)});
 }
 
 stream::ReplicatedCoordinator::Ports ClusterNode::coordinator_ports() {
@@ -38,6 +41,13 @@ stream::ReplicatedCoordinator::Ports ClusterNode::coordinator_ports() {
   ports.write_marker = std::bind_front(&Peers::write_marker, &peers_);
   ports.backup = [this](auto& sent, const auto& stores) { backups().serve(sent, stores); };
   ports.recoveries = [this] { return recoveries(coordinator_group); };
+  ports.disown_store = [this](const Done<Status>& done) {
+    // This node may have been started without the store.
+    if (!context_.options.tier.store && catalog_.scan("tier/").empty()) return done({});
+    catalog_.write_values(stream::restore_token_space,
+                          {{stream::restore_token_name, stream::new_restore_token(context_)}},
+                          done);
+  };
   ports.was_restored = [this] { return !catalog_.scan(stream::restore_prefix).empty(); };
   ports.marks.partitions = [this] {
     const MetadataPtr metadata = views().metadata();
@@ -80,19 +90,20 @@ void ClusterNode::connect_partitions() {
   ports.replicate = [this](const TopicPartition& id, const Uuid& topic) {
     return agent_.replicas().replicate({topic, id.partition});
   };
-  ports.guard_resets = &raft::NodeControl::guard_resets;
-  ports.find_local_start = std::bind_front(&Peers::find_local_start, &peers_);
-  ports.confirm_tiered = [this](const Uuid& id, const Done<Result<bool>>& done) {
-    catalog_.submit(command::Sync{}, [this, id, done](const Status& synced) {
-      if (!synced.ok()) {
-        return done(
-            Error(synced.code, "cannot confirm that the topic is not tiered: " + synced.message));
-      }
-      const MetadataPtr metadata = views().metadata();
-      const TopicRecord* const topic = metadata->topic(id);
-      if (topic == nullptr) return done(stream::unknown_topic(stream::to_text(id)).error());
-      done(stream::is_tiered(topic->config));
+  ports.append_note = [](Replicator& log, const stream::LogNote& note,
+                         const Done<Result<void>>& done) {
+    raft::NodeControl::append_note(
+        log, {{static_cast<std::uint32_t>(note.epoch)}, note.content},
+        [done](const auto& appended) { done(appended ? Result<void>() : appended.error()); });
+  };
+  ports.find_note = [](Replicator& log, const Done<Result<stream::LogNote>>& done) {
+    raft::NodeControl::find_note(log, [done](const Result<raft::Note>& note) {
+      if (!note) return done(note.error());
+      done(stream::LogNote{static_cast<std::int32_t>(note->epoch.value), note->content});
     });
+  };
+  ports.set_aside = [this](const TopicPartition& id, const Uuid& topic, Offset end) {
+    return agent_.replicas().set_aside({topic, id.partition}, end);
   };
   ports.confirm_transaction = std::bind_front(&Peers::check_transaction, &peers_);
   ports.commit_hold = stream::snapshot_spread_max;

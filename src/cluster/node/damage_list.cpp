@@ -2,7 +2,6 @@
 
 #include <cerrno>
 
-#include "raft/node/node_control.hpp"
 #include "varve/detail/base/log_error.hpp"
 
 namespace varve::inline v0::cluster {
@@ -35,8 +34,8 @@ bool DamageList::note(const GroupId& group, const Error& error) {
   if (!must_be_kept && error != varve::Errc::corrupt &&
       (error.code() != std::errc::io_error || ++io_errors_[group] < io_errors_max))
     return false;
-  const auto [entry, is_new] = damaged_.try_emplace(
-      group, ReplicaDamage{reason_of(error), diverged, must_be_kept, raft::is_old_copy(error)});
+  const auto [entry, is_new] =
+      damaged_.try_emplace(group, ReplicaDamage{reason_of(error), diverged, must_be_kept});
   if (!is_new) return true;
   const TopicPartition name = core_.metadata->name_of(group);
   core_.broker.log(

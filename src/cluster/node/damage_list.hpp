@@ -13,7 +13,6 @@ struct ReplicaDamage {
   std::string reason{};
   bool diverged = false;      // it has committed records that its leader lacks
   bool must_be_kept = false;  // it has such records, or may have
-  bool is_old_copy = false;   // only another member could tell that it has lost entries
 };
 
 // For the strand.

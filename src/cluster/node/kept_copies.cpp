@@ -5,6 +5,8 @@
 
 #include <fmt/format.h>
 
+#include "cluster/node/collector.hpp"
+#include "raft/node/recover.hpp"
 #include "varve/detail/base/log_error.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
@@ -13,6 +15,11 @@
 #include "varve/salvage.hpp"
 
 namespace varve::inline v0::cluster {
+namespace {
+
+constexpr std::size_t kept_name_bytes_max = 200;
+
+}  // namespace
 
 bool KeptCopies::is_missing(const std::string& folder) const {
   const auto storage = context_.volume->open(folder, false);
@@ -20,12 +27,15 @@ bool KeptCopies::is_missing(const std::string& folder) const {
 }
 
 // The name is stored first, so that no copy goes unreported after a crash.
-Result<void> KeptCopies::keep(const std::string& folder, const std::string& reason) {
+Result<void> KeptCopies::keep(const std::string& folder, const std::string& reason,
+                              const std::string& retired_as) {
   const std::lock_guard lock(mutex_);
-  if (is_missing(folder)) return {};
-  const std::string copy = fmt::format("_kept.{}.{:.200}", context_.now_ms(), folder);
+  const std::string& source = retired_as.empty() ? folder : retired_as;
+  if (is_missing(source)) return {};
+  const std::string copy =
+      fmt::format("_kept.{}.{}", context_.now_ms(), folder.substr(0, kept_name_bytes_max));
   VARVE_TRY(local_.store_kept_copy(copy));
-  VARVE_TRY(context_.volume->rename(folder, copy));
+  VARVE_TRY(context_.volume->rename(source, copy));
   context_.log(LogLevel::error, "replica_kept",
                {{"folder", folder}, {"copy", copy}, {"reason", reason}});
   return {};
@@ -41,8 +51,9 @@ std::vector<std::string> KeptCopies::list() {
 }
 
 bool KeptCopies::has_copy_of(const std::string& folder) {
-  return std::ranges::any_of(list(),
-                             [&](const std::string& copy) { return copy.ends_with("." + folder); });
+  return std::ranges::any_of(list(), [&](const std::string& copy) {
+    return copy.ends_with("." + folder.substr(0, kept_name_bytes_max));
+  });
 }
 
 // The new replica gets its name last. Until then, every step finds what the earlier ones have left.
@@ -55,14 +66,14 @@ Result<void> KeptCopies::salvage_if_damaged(const std::string& folder) {
     const auto last = raft::last_entry(path);
     if (last) return {};
     // A log that has been salvaged is no replica.
-    const bool is_plain = last.error().context().ends_with("not a replica");
+    const bool is_plain = last.error() == varve::Errc::invalid_argument && raft::is_plain_log(path);
     if (last.error() != varve::Errc::corrupt && !is_plain) return last.error();
     // A log that merely ends too early needs no salvage, and would remain a replica.
     if (storage->stat("REPLICA")) {
       VARVE_TRY(storage->rename("REPLICA", "REPLICA.salvaged-0"));
     }
     VARVE_TRY(salvage(*storage));
-    VARVE_TRY(volume.remove(next));
+    VARVE_TRY(remove_draft(volume, folder, ".new"));
     VARVE_TRY(raft::import_log(path, path.parent_path() / next));
     VARVE_TRY(keep(folder, "it was salvaged: " + detail::without_advice(last.error().context())));
   }

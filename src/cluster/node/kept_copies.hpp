@@ -16,7 +16,9 @@ class KeptCopies {
       : context_(context), local_(local) {}
 
   // Renames the folder of a closed replica, if it exists, and logs that with the `reason`.
-  Result<void> keep(const std::string& folder, const std::string& reason);
+  // `retired_as` is its present name, if that is another.
+  Result<void> keep(const std::string& folder, const std::string& reason,
+                    const std::string& retired_as = {});
 
   // The folders that an operator has not moved or deleted yet.
   std::vector<std::string> list();

@@ -16,6 +16,7 @@ constexpr const char* recovering_key = "recovering";
 constexpr std::string_view plan_prefix = "plan/";
 constexpr const char* identity_key = "identity";
 constexpr const char* replica_prefix = "replica/";
+constexpr const char* retired_prefix = "retired/";
 constexpr const char* old_prefix = "old/";
 constexpr std::string_view kept_prefix = "kept/";
 
@@ -116,6 +117,21 @@ bool LocalState::is_old(const GroupId& group) const {
 Result<void> LocalState::unmark_old(const GroupId& group) {
   if (!is_old(group)) return {};
   return table_.write_now({{old_prefix + to_text(group)}}).result();
+}
+
+Result<std::vector<RetiredReplica>> LocalState::retired() const {
+  std::vector<RetiredReplica> all;
+  for (const KeyValue& entry : table_.scan(retired_prefix))
+    if (!decode_record(*entry.value, all.emplace_back())) return table_.undecodable();
+  return all;
+}
+
+Result<void> LocalState::store_retired(const RetiredReplica& copy) {
+  return table_.write_now({{retired_prefix + copy.folder, encode_record(copy)}}).result();
+}
+
+Result<void> LocalState::erase_retired(const std::string& folder) {
+  return table_.write_now({{retired_prefix + folder}}).result();
 }
 
 std::vector<std::string> LocalState::kept_copies() const {

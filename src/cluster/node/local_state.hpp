@@ -47,6 +47,10 @@ class LocalState {
   bool is_old(const GroupId& group) const;
   Result<void> unmark_old(const GroupId& group);
 
+  Result<std::vector<RetiredReplica>> retired() const;
+  Result<void> store_retired(const RetiredReplica& copy);
+  Result<void> erase_retired(const std::string& folder);
+
   // The folders that KeptCopies has made.
   std::vector<std::string> kept_copies() const;
   Result<void> store_kept_copy(const std::string& folder);

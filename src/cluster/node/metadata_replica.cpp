@@ -9,6 +9,7 @@ namespace varve::inline v0::cluster {
 Result<void> MetadataReplica::open(const Identity& identity) {
   const std::lock_guard opening(opening_mutex_);
   if (core_.broker.closed) return stream::closed_status().error();
+  is_old_copy_ = false;
   core_.transport.relocate(identity.relocation);
   const auto post = [this, serial = ++opening_](stream::Task task) {
     core_.post([this, serial, task = std::move(task)] {
@@ -19,7 +20,10 @@ Result<void> MetadataReplica::open(const Identity& identity) {
   ports.replicate = [this, log = log_name(metadata_folder, identity.generation),
                      founders = identity.founding ? metadata_founders(identity.founders)
                                                   : std::vector<Founder>()] {
-    return core_.transport.replicate(log, founders);
+    auto replicator = core_.transport.replicate(log, founders);
+    if (replicator)
+      raft::NodeControl::set_hooks(**replicator, {.on_old_copy = [this] { is_old_copy_ = true; }});
+    return replicator;
   };
   ports.on_change = [this, post, relocation = identity.relocation](const Changes& stored) {
     post([this, changes = with_current_addresses(stored, relocation),

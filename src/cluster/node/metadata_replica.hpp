@@ -33,8 +33,11 @@ class MetadataReplica {
 
   // `done` runs on the strand, after on_change for all below `position`.
   void await(std::uint64_t position, Millis timeout, Done<Status> done);
+  // Whether it has failed since open() because another member knew of entries that it has lost.
+  bool is_old_copy() const { return is_old_copy_; }
 
  private:
+  std::atomic<bool> is_old_copy_{false};
   NodeCore& core_;
   const Ports ports_;
   std::mutex opening_mutex_;

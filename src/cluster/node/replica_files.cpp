@@ -5,9 +5,11 @@
 #include "cluster/node/local_state.hpp"
 #include "raft/node/recover.hpp"
 #include "varve/compress/codecs.hpp"
+#include "varve/detail/base/file_copy.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/raft/import.hpp"
+#include "varve/snapshot.hpp"
 #include "varve/stream/codec.hpp"
 
 namespace varve::inline v0::cluster {
@@ -22,8 +24,7 @@ Result<void> create_empty_replica(stream::Volume& volume, const std::string& fol
                                   stream::Tiering* tiering,
                                   const std::optional<stream::Continuation>& after) {
   const std::string plain = folder + ".empty";
-  VARVE_TRY(volume.remove(folder));
-  VARVE_TRY(volume.remove(plain));
+  VARVE_TRY(remove_draft(volume, folder, ".empty"));
   if (after) {
     VARVE_TRY(tiering->create_log(plain, *after));
   } else {
@@ -33,7 +34,7 @@ Result<void> create_empty_replica(stream::Volume& volume, const std::string& fol
   }
   VARVE_TRY_ASSIGN(const auto source, path_of(volume, plain));
   VARVE_TRY(import_replica(source, source.parent_path() / folder));
-  return volume.remove(plain);
+  return remove_draft(volume, folder, ".empty");
 }
 
 Result<std::optional<stream::Continuation>> compare_with_archive(stream::Context& broker,
@@ -45,20 +46,35 @@ Result<std::optional<stream::Continuation>> compare_with_archive(stream::Context
 
 // A survivor that is behind the archive would issue the archive's offsets again. After a crash,
 // KeptCopies::salvage_if_damaged() completes the last rename.
-Result<void> continue_after_archive(NodeCore& core, const LocalReplica& replica,
-                                    stream::Tiering& tiering) {
+Result<void> continue_after_archive(NodeCore& core, Collector& collector,
+                                    const LocalReplica& replica, stream::Tiering& tiering) {
   stream::Volume& volume = *core.broker.volume;
   const std::string folder = folder_of(replica);
-  VARVE_TRY(core.broker.journal.remove_log(core.broker, folder + ".old"));
+  VARVE_TRY(remove_draft(volume, folder, ".new"));
   VARVE_TRY_ASSIGN(const auto after, compare_with_archive(core.broker, replica, tiering));
   if (!after) return {};
   VARVE_TRY(create_empty_replica(volume, folder + ".new", &tiering, after));
-  VARVE_TRY(after->has_all ? volume.rename(folder, folder + ".old")
-                           : core.kept.keep(folder,
-                                            "the archive goes further, but is not known to "
-                                            "have all of its records"));
-  VARVE_TRY(volume.rename(folder + ".new", folder));
-  return core.broker.journal.remove_log(core.broker, folder + ".old");
+  VARVE_TRY(collector.retire(
+      replica, {after->has_all ? RetireReason::archived : RetireReason::not_chosen,
+                "the archive goes further, but is not known to have all of its records"}));
+  return volume.rename(folder + ".new", folder);
+}
+
+// Only segments are shared, because the other files are changed in place.
+Result<void> link_files(StorageBackend& from, StorageBackend& to) {
+  VARVE_TRY_ASSIGN(const auto files, from.list());
+  for (const FileEntry& file : files) {
+    if (file.kind != FileKind::file || file.name == "LOCK" || file.name.ends_with(".idx")) continue;
+    const bool is_shared = file.name.ends_with(".log") && from.share(file.name, to);
+    VARVE_TRY_ASSIGN(const auto target,
+                     to.open(file.name, is_shared ? OpenMode::write : OpenMode::create));
+    if (!is_shared) {
+      VARVE_TRY_ASSIGN(const auto source, from.open(file.name, OpenMode::read));
+      VARVE_TRY(detail::copy_bytes(*source, *target, UINT64_MAX));
+    }
+    VARVE_TRY(target->sync());
+  }
+  return to.sync_names();
 }
 
 }  // namespace
@@ -71,8 +87,8 @@ Result<void> import_replica(const std::filesystem::path& source,
   return raft::import_log(source, folder, options);
 }
 
-Result<Log> open_for_reading(stream::Context& broker, const LocalReplica& replica) {
-  VARVE_TRY_ASSIGN(auto storage, broker.volume->open(folder_of(replica), false));
+Result<Log> open_folder_for_reading(stream::Context& broker, const std::string& folder) {
+  VARVE_TRY_ASSIGN(auto storage, broker.volume->open(folder, false));
   varve::Options options;
   options.access = Access::read_only;
   options.background = Background::manual;
@@ -83,20 +99,24 @@ Result<Log> open_for_reading(stream::Context& broker, const LocalReplica& replic
   return Log::open(std::move(storage), std::move(options));
 }
 
-bool may_have_segments(stream::Context& broker, const LocalReplica& replica) {
-  const auto storage = broker.volume->open(folder_of(replica), false);
+bool may_have_segments(stream::Context& broker, const std::string& folder) {
+  const auto storage = broker.volume->open(folder, false);
   if (!storage) return !detail::is_missing(storage.error());
   const auto files = (*storage)->list();
   return !files || std::ranges::any_of(
                        *files, [](const FileEntry& file) { return file.name.ends_with(".log"); });
 }
 
-Result<void> erase_replica(stream::Context& broker, const LocalReplica& replica) {
-  stream::Volume& volume = *broker.volume;
-  broker.journal.release(broker, folder_of(replica));
-  if (replica.group == coordinator_group) return volume.remove(folder_of(replica));
-  return stream::erase_partition(volume, {replica.topic, replica.group.partition},
-                                 replica.group.topic);
+Result<void> link_replica(stream::Volume& volume, const std::string& folder,
+                          const std::string& copy) {
+  VARVE_TRY_ASSIGN(const auto from, volume.open(folder, false));
+  VARVE_TRY_ASSIGN(const auto to, volume.open(copy, true));
+  const auto taken = snapshot(*from, *to, {.time_percent = 100});
+  if (taken) return {};
+  // A snapshot reads and copies the last segment. Neither must keep a replica from catching up.
+  if (taken.error() != varve::Errc::corrupt && taken.error() != varve::Errc::no_space)
+    return taken.error();
+  return link_files(*from, *to);
 }
 
 Result<raft::LastEntry> last_entry_of(stream::Context& broker, const LocalReplica& replica) {
@@ -117,18 +137,16 @@ Result<std::optional<raft::LastEntry>> last_entry_if_only_voter(stream::Context&
   return std::optional<raft::LastEntry>();
 }
 
-Result<void> make_sole_survivor(NodeCore& core, const LocalReplica& replica, bool empty,
-                                stream::Tiering* tiering) {
+Result<void> make_sole_survivor(NodeCore& core, Collector& collector, const LocalReplica& replica,
+                                bool empty, stream::Tiering* tiering) {
   stream::Volume& volume = *core.broker.volume;
   std::optional<stream::Continuation> after;
   if (empty && tiering != nullptr) {
     VARVE_TRY_ASSIGN(after, tiering->find_continuation(folder_of(replica), nullptr));
   }
-  if (empty) {
-    core.broker.journal.release(core.broker, folder_of(replica));
-    VARVE_TRY(create_empty_replica(volume, folder_of(replica), tiering, after));
-  }
-  if (!empty && tiering != nullptr) VARVE_TRY(continue_after_archive(core, replica, *tiering));
+  if (empty) VARVE_TRY(create_empty_replica(volume, folder_of(replica), tiering, after));
+  if (!empty && tiering != nullptr)
+    VARVE_TRY(continue_after_archive(core, collector, replica, *tiering));
   VARVE_TRY_ASSIGN(const auto path, path_of(volume, folder_of(replica)));
   // Clients and partitions reject an epoch below one that they have seen. Kafka's has 31 bits.
   return raft::recover_alone(path, Epoch{std::min(replica.generation, 1024u) << 20},

@@ -18,30 +18,25 @@ Status replica_closed() {
   return {stream::Errc::not_leader_or_follower, "this node no longer has the partition open"};
 }
 
-// The survivor of a forced recovery may continue an old copy, and then lacks this replica's records.
-std::optional<std::string> reason_to_keep_unchosen(stream::Context& broker,
-                                                   const LocalReplica& replica) {
+bool has_no_entries(stream::Context& broker, const LocalReplica& replica) {
   const auto last = last_entry_of(broker, replica);
-  const bool is_empty =
-      last ? last->index == 0
-           : last.error() == varve::Errc::invalid_argument || detail::is_missing(last.error());
-  if (is_empty) return std::nullopt;
-  return "a forced recovery chose another replica, which may have another history";
+  if (last) return last->index == 0;
+  return last.error() == varve::Errc::invalid_argument || detail::is_missing(last.error());
 }
 
 }  // namespace
 
 Replicas::Replicas(NodeCore& core, Steward& steward, const Views& views, DamageList& damage,
-                   VoterCheck& voter_check, const stream::PartitionPorts& ports,
-                   stream::ReplicatedCoordinator& coordinator)
+                   VoterCheck& voter_check, Collector& collector,
+                   const stream::PartitionPorts& ports, stream::ReplicatedCoordinator& coordinator)
     : core_(core),
       steward_(steward),
       views_(views),
       damage_(damage),
       voter_check_(voter_check),
+      collector_(collector),
       ports_(ports),
-      coordinator_(coordinator),
-      archive_check_(core, ports, [this](const GroupId& group) { reconcile(group); }) {}
+      coordinator_(coordinator) {}
 
 Result<void> Replicas::load() {
   directory_ = core_.identity.directory;
@@ -75,11 +70,10 @@ void Replicas::reconcile_all() {
   drain();
 }
 
-void Replicas::note_begun(const GroupId& group, bool has_leader) {
+void Replicas::note_begun(const GroupId& group) {
   const auto found = slots_.find(group);
   if (found == slots_.end() || !found->second.record) return;
   if (damage_.find(group) == nullptr) note_current(group, found->second);
-  if (has_leader) archive_check_.note_leader(group);
   if (found->second.record->has_begun) return;
   found->second.has_begun = true;
   reconcile(group);
@@ -94,11 +88,9 @@ void Replicas::note_current(const GroupId& group, Slot& slot) {
 }
 
 void Replicas::discard(const GroupId& group) {
-  if (const auto found = slots_.find(group); found != slots_.end()) {
-    found->second.discard = true;
-    // The replica may reopen before it is closed, which clears its damage.
-    found->second.keep_because = reason_to_keep(group, false);
-  }
+  // The replica may reopen before it is closed, which clears its damage.
+  if (const auto found = slots_.find(group); found != slots_.end())
+    found->second.discard = retirement(group, RetireReason::rebuilt);
   reconcile(group);
 }
 
@@ -167,19 +159,20 @@ void Replicas::step_unwanted(const GroupId& group, Slot& slot) {
     if (!std::exchange(slot.warned, true)) log(LogLevel::warn, "replica_orphaned", record);
     return;
   }
-  ArchiveCheck::Verdict verdict{.keep_because = reason_to_keep(group, false)};
-  if (!verdict.keep_because) verdict = archive_check_.advance(record, ArchiveCheck::InOutage::wait);
-  if (verdict.waiting) return;
-  const auto erase = [this, record, listed = slot.listed, verdict]() -> Result<void> {
-    std::optional<std::string> reason = verdict.keep_because;
-    if (!reason && !listed && core_.kept.has_copy_of(metadata_folder))
-      reason = "the cluster does not list it, but the metadata that this node has kept may";
-    VARVE_TRY(dispose(record, reason));
+  const bool exists = core_.metadata->assignment(group) != nullptr;
+  Retirement why = retirement(group, exists ? RetireReason::moved : RetireReason::deleted);
+  // Metadata that shows a move has every setting from before it.
+  const TopicRecord* const topic = core_.metadata->topic(group.topic);
+  why.is_untiered = topic != nullptr && !stream::is_tiered(topic->config);
+  const auto erase = [this, record, listed = slot.listed, why]() mutable -> Result<void> {
+    if (why.reason != RetireReason::diverged && !listed && core_.kept.has_copy_of(metadata_folder))
+      why = {RetireReason::unlisted,
+             "the cluster does not list it, but the metadata that this node has kept may"};
+    VARVE_TRY(collector_.retire(record, why));
     return core_.local.erase(record.group);
   };
   run(group, slot, erase, [this, record](Slot& done) {
     done = {};
-    archive_check_.cancel(record.group);
     voter_check_.cancel(record.group);
     damage_.clear(record.group);
     log(LogLevel::info, "replica_deleted", record);
@@ -217,11 +210,9 @@ void Replicas::start_renew(const GroupId& group, Slot& slot, const Assignment& w
   const bool survives = recovers && wanted.survivor == core_.self();
   const bool restores = recovers && wanted.restored_end >= 0;
   const bool keeps_files = survives && !wanted.restarts_empty;
-  ArchiveCheck::Verdict verdict{.keep_because = reason_to_keep(group, recovers && !restores)};
-  // The partition lacks a replica until the rebuild, so that does not wait out an outage.
-  if (!verdict.keep_because && (!recovers || (restores && !survives)))
-    verdict = archive_check_.advance(record, ArchiveCheck::InOutage::keep);
-  if (verdict.waiting) return;
+  Retirement why = retirement(group, restores   ? RetireReason::restored
+                                     : recovers ? RetireReason::not_chosen
+                                                : RetireReason::rebuilt);
   record.generation = wanted.generation;
   record.has_begun = true;
   const TopicRecord* const topic = core_.metadata->topic(group.topic);
@@ -230,42 +221,36 @@ void Replicas::start_renew(const GroupId& group, Slot& slot, const Assignment& w
                                        : nullptr;
   // Each order leaves a state from which the work is repeated, or is not needed, after a crash.
   const auto renew = [this, record, recovers, survives, keeps_files, tiering, restores,
-                      end = wanted.restored_end, verdict]() -> Result<void> {
-    std::optional<std::string> reason = verdict.keep_because;
-    if (!reason && recovers && !restores && !survives)
-      reason = reason_to_keep_unchosen(core_.broker, record);
+                      end = wanted.restored_end, why]() mutable -> Result<void> {
+    // The survivor may continue an old copy, and then lacks this replica's records.
+    if (why.reason == RetireReason::not_chosen && why.detail.empty()) {
+      why.detail = "a forced recovery chose another replica, which may have another history";
+      if (survives || has_no_entries(core_.broker, record)) why.reason = RetireReason::empty;
+    }
     if (!recovers) VARVE_TRY(core_.local.store(std::vector{record}));
     VARVE_TRY(keeps_files ? core_.kept.salvage_if_damaged(folder_of(record))
-                          : dispose(record, reason));
+                          : collector_.retire(record, why));
     if (restores && keeps_files) VARVE_TRY(restore_replica(core_.broker, record, end));
-    if (survives) VARVE_TRY(make_sole_survivor(core_, record, !keeps_files, tiering));
+    if (survives) VARVE_TRY(make_sole_survivor(core_, collector_, record, !keeps_files, tiering));
     VARVE_TRY(core_.local.unmark_old(record.group));
     return recovers ? core_.local.store(std::vector{record}) : Result<void>();
   };
   run(group, slot, renew, [this, record, survives](Slot& done) {
     done.record = record;
-    done.discard = done.may_be_restored = false;
-    done.keep_because.reset();
-    archive_check_.cancel(record.group);
+    done.may_be_restored = false;
+    done.discard.reset();
     voter_check_.cancel(record.group);
     damage_.clear(record.group);
     if (!survives) log(LogLevel::warn, "replica_discarded", record);
   });
 }
 
-// A forced recovery cannot tell how much a damaged replica has.
-std::optional<std::string> Replicas::reason_to_keep(const GroupId& group,
-                                                    bool is_last_resort) const {
+Retirement Replicas::retirement(const GroupId& group, RetireReason otherwise) const {
   const ReplicaDamage* const damage = damage_.find(group);
-  if (damage == nullptr || (!damage->must_be_kept && !is_last_resort))
-    return slots_.at(group).keep_because;
-  return damage->reason;
-}
-
-Result<void> Replicas::dispose(const LocalReplica& replica,
-                               const std::optional<std::string>& reason) {
-  if (reason) VARVE_TRY(core_.kept.keep(folder_of(replica), *reason));
-  return erase_replica(core_.broker, replica);
+  if (damage != nullptr && damage->must_be_kept) return {RetireReason::diverged, damage->reason};
+  const std::optional<Retirement>& earlier = slots_.at(group).discard;
+  if (earlier && earlier->reason == RetireReason::diverged) return *earlier;
+  return {otherwise, damage != nullptr ? damage->reason : ""};
 }
 
 void Replicas::start_close(const GroupId& group, Slot& slot, Status reason) {
@@ -324,8 +309,7 @@ void Replicas::start_open(const GroupId& group, Slot& slot, const Assignment& wa
                             core_.identity.generation, slot.record && slot.record->has_begun};
   if (!slot.record || slot.record->metadata_generation != record.metadata_generation)
     return start_store(group, slot, record);
-  slot.discard = false;
-  archive_check_.restart(group);
+  slot.discard.reset();
   slot.start_offset = wanted.start_offset;
   steward_.track(group, log_name(folder_of(record), record.generation), record.generation);
   run(
@@ -458,12 +442,28 @@ Result<std::shared_ptr<Replicator>> Replicas::replicate(const GroupId& group) co
       core_.transport.replicate(log_name(folder_of(record), record.generation),
                                 founds ? wanted->founders : std::vector<Founder>(),
                                 has_other_voters || (is_current && wanted->has_several_voters()));
-  if (replicator.has_value() && !group.is_internal()) {
-    raft::NodeControl::watch_overwrites(**replicator, [this, record](OffsetRange offsets) {
-      core_.overwritten.save(record, offsets);
-    });
-  }
+  if (replicator && !group.is_internal()) raft::NodeControl::set_hooks(**replicator, hooks(record));
   return replicator;
+}
+
+raft::ReplicaHooks Replicas::hooks(const LocalReplica& record) const {
+  const auto before_reset = [this, record](Offset committed, Offset end) -> Result<void> {
+    const MetadataPtr metadata = views_.metadata();
+    const Assignment* const assignment = metadata->assignment(record.group);
+    if (stream::as_number(end) <= (assignment != nullptr ? assignment->start_offset : 0)) return {};
+    return collector_.set_aside(record, RetireReason::skipped, committed, end);
+  };
+  return {[this, record](OffsetRange offsets) { core_.overwritten.save(record, offsets); },
+          before_reset};
+}
+
+Result<void> Replicas::set_aside(const GroupId& group, Offset end) const {
+  std::unique_lock lock(mutex_);
+  const auto found = opened_.find(group);
+  if (found == opened_.end()) return varve::Errc::closed;
+  const LocalReplica record = found->second.record;
+  lock.unlock();
+  return collector_.set_aside(record, RetireReason::unarchived, end, end);
 }
 
 Result<void> Replicas::close_all() {

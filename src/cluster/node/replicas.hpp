@@ -1,4 +1,4 @@
-// Replicas: opens, configures and deletes this node's replicas so that they match the metadata.
+// Replicas: opens, configures and retires this node's replicas so that they match the metadata.
 #pragma once
 
 #include <cstdint>
@@ -10,7 +10,7 @@
 #include <set>
 #include <vector>
 
-#include "cluster/node/archive_check.hpp"
+#include "cluster/node/collector.hpp"
 #include "cluster/node/damage_list.hpp"
 #include "cluster/node/node_core.hpp"
 #include "cluster/node/steward.hpp"
@@ -29,7 +29,7 @@ class Replicas {
   using PartitionPtr = std::shared_ptr<stream::Partition>;
 
   Replicas(NodeCore& core, Steward& steward, const Views& views, DamageList& damage,
-           VoterCheck& voter_check, const stream::PartitionPorts& ports,
+           VoterCheck& voter_check, Collector& collector, const stream::PartitionPorts& ports,
            stream::ReplicatedCoordinator& coordinator);
 
   // How many replicas are opened or closed at a time. Each occupies a worker of the broker.
@@ -42,8 +42,8 @@ class Replicas {
   void reconcile(const GroupId& group);
   void reconcile_all();
   // Call it when a replica knows its members.
-  void note_begun(const GroupId& group, bool has_leader);
-  // Deletes the replica's files, or keeps them if it has diverged, and opens it again, empty.
+  void note_begun(const GroupId& group);
+  // Retires the replica's files, and opens it again, empty.
   void discard(const GroupId& group);
   // Closes the replica for a moment to read how far it goes.
   void find_last_entry(const GroupId& group, std::function<void(Result<raft::LastEntry>)> done);
@@ -56,6 +56,8 @@ class Replicas {
   PartitionPtr find(const GroupId& group) const;
   std::vector<PartitionPtr> partitions() const;
   Result<std::shared_ptr<Replicator>> replicate(const GroupId& group) const;
+  // See PartitionPorts::set_aside.
+  Result<void> set_aside(const GroupId& group, Offset end) const;
   // After stop(). Blocks.
   Result<void> close_all();
 
@@ -72,9 +74,8 @@ class Replicas {
     std::optional<LocalReplica> record{};
     bool open = false;
     bool busy = false;
-    bool discard = false;
-    std::optional<std::string> keep_because{};  // as it was when `discard` was set
-    bool has_begun = false;                     // `record` is to say so
+    std::optional<Retirement> discard{};
+    bool has_begun = false;  // `record` is to say so
     bool warned = false;
     bool may_be_restored = false;  // its files predate this start, and were not examined yet
     bool listed = false;           // the current copy of the metadata has assigned it to this node
@@ -105,11 +106,11 @@ class Replicas {
   Result<std::shared_ptr<const stream::TopicSettings>> resolve(const Applied& applied) const;
   void run(const GroupId& group, Slot& slot, Work work, std::function<void(Slot&)> on_success);
   void fail(const GroupId& group, Slot& slot, const Error& error);
-  std::optional<std::string> reason_to_keep(const GroupId& group, bool is_last_resort) const;
+  Retirement retirement(const GroupId& group, RetireReason otherwise) const;
+  raft::ReplicaHooks hooks(const LocalReplica& record) const;
   void log(LogLevel level, std::string_view event, const LocalReplica& replica) const;
 
-  // Both block. A replica with a `reason` to keep it is set aside instead of deleted.
-  Result<void> dispose(const LocalReplica& replica, const std::optional<std::string>& reason);
+  // Blocks.
   Result<void> open_replica(const LocalReplica& replica,
                             const std::shared_ptr<const stream::TopicSettings>& settings,
                             std::int64_t start_offset, bool has_other_voters);
@@ -119,9 +120,9 @@ class Replicas {
   const Views& views_;
   DamageList& damage_;
   VoterCheck& voter_check_;
+  Collector& collector_;
   const stream::PartitionPorts& ports_;
   stream::ReplicatedCoordinator& coordinator_;
-  ArchiveCheck archive_check_;
   std::uint64_t directory_ = 0;
 
   std::map<GroupId, Slot> slots_;

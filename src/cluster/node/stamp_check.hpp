@@ -3,6 +3,7 @@
 
 #include "cluster/node/gossip.hpp"
 #include "cluster/node/node_core.hpp"
+#include "stream/transaction/restores.hpp"
 
 namespace varve::inline v0::cluster {
 
@@ -13,7 +14,7 @@ class StampCheck {
   StampCheck(NodeCore& core, const Gossip& gossip) : core_(core), gossip_(gossip) {}
 
   void tick() {
-    if (!core_.broker.stamp.is_copy() || !core_.ready || asking_) return;
+    if (!stream::Restore::is_undecided(core_.broker) || !core_.ready || asking_) return;
     const Gossip::Hint* const coordinator = gossip_.leader(coordinator_group);
     if (coordinator == nullptr) return;
     asking_ = true;

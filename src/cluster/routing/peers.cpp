@@ -90,6 +90,11 @@ void Peers::rewind_offsets(const stream::RewindOffsets& request,
                    {internal_retry_time, internal_retry_time});
 }
 
+void Peers::find_epoch_end(const stream::EndOfEpoch& request,
+                           stream::Done<stream::OffsetResult> done) {
+  router_->request(request.of, request, std::move(done));
+}
+
 void Peers::find_local_start(const stream::TopicPartition& partition,
                              stream::Done<stream::OffsetResult> done) {
   router_->request(partition, stream::ListOffset{partition, stream::ListOffset::earliest_local},

@@ -87,7 +87,8 @@ class VARVE_EXPORT Peers {
                    stream::Done<Result<bool>> done);
   void rewind_offsets(const stream::RewindOffsets& request, stream::Done<stream::Status> done);
 
-  // For PartitionPorts::find_local_start.
+  // For Inquiry.
+  void find_epoch_end(const stream::EndOfEpoch& request, stream::Done<stream::OffsetResult> done);
   void find_local_start(const stream::TopicPartition& partition,
                         stream::Done<stream::OffsetResult> done);
 

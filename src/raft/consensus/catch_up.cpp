@@ -20,21 +20,27 @@ bool was_overwritten(const ReplicaLog& log, const FetchedEntry& committed,
 
 }  // namespace
 
-Result<void> reset_log(ReplicaLog& log, const PersistentState& state, Bytes first) {
+Result<void> reset_log(ReplicaHost& host, ReplicaLog& log, const PersistentState& state,
+                       Bytes first) {
+  // A replica that has lagged or restarted does not know how many of its last entries were committed.
+  const auto restart = [&](const ReplicaPoint& start) {
+    const Offset end = std::min(log.end().offset, start.offset);
+    return host.before_reset(log.committed(), end).and_then([&] { return log.restart(start); });
+  };
   const auto message = decode_message(first);
   const Fetched* const fetched = message ? std::get_if<Fetched>(&*message) : nullptr;
-  if (fetched == nullptr || fetched->entries.empty()) return log.restart(state.point());
+  if (fetched == nullptr || fetched->entries.empty()) return restart(state.point());
   std::vector<ReplicaEntry> entries;
   std::uint64_t records = 0;
   for (const FetchedEntry& one : fetched->entries) {
-    if (!is_valid(one)) return log.restart(state.point());
+    if (!is_valid(one)) return restart(state.point());
     entries.push_back(stored_form(one));
     records += one.records;
   }
   if (fetched->index + entries.size() != state.index || records > state.offset ||
       entries.back().epoch.value != state.index_term)
-    return log.restart(state.point());
-  auto done = log.restart({fetched->index, {state.offset - records}, state.point().time});
+    return restart(state.point());
+  auto done = restart({fetched->index, {state.offset - records}, state.point().time});
   if (done) done = log.append(entries);
   return done ? log.sync() : done;
 }
@@ -339,7 +345,7 @@ void CatchUp::receive(const Member& from, const Forgotten& message) {
     // requests to answer, but not this often: it reads for four at a time.
     constexpr int repeats_max = 8;
     if (!message.next.empty() || ++reset->repeats < repeats_max) return ask_for_first(from);
-    return reset_without_first(reset->after);
+    return continue_at(reset->after, true);
   }
   if (may_skip_to(from, message)) skip_deleted(from, message, false);
 }
@@ -389,37 +395,14 @@ void CatchUp::skip_deleted(const Member& from, const Forgotten& message, bool co
         if (resets && compacted) {
           copy_image(from, others.index);  // local entries from there on were never committed
         } else if (resets && others.offset > state_->offset) {
-          // While the last refusal holds, the first entry is not fetched again.
-          if (!refused_start_ || try_reset(*refused_start_)) {
-            session_->reset = Reset{from.id, first_index, others};
-            ask_for_first(from);
-          }
-        } else if (resets) {
-          reset_without_first(others);
+          session_->reset = Reset{from.id, first_index, others};
+          ask_for_first(from);
         } else {
-          continue_at(others, false);
+          continue_at(others, resets);
         }
         context_.control.settle();
       },
       false);
-}
-
-// Asks the host whether the log may begin again at `start`, and abandons this attempt if not. A
-// replica that has lagged or restarted does not know how many of its last entries were committed.
-bool CatchUp::try_reset(Offset start) {
-  const ReplicaLog& log = context_.log;
-  if (context_.host.may_reset(std::max(log.committed(), std::min(log.end().offset, start)))) {
-    refused_start_.reset();
-    return true;
-  }
-  refused_start_ = start;
-  session_->reset.reset();
-  if (!damaged()) rejoin();  // frees the budget; the leader repeats its offer
-  return false;
-}
-
-void CatchUp::reset_without_first(const Forgotten& position) {
-  if (try_reset({position.offset})) continue_at(position, true);
 }
 
 // An ordinary Fetch, so that every version answers it. Its offset is only a hint for the index.
@@ -434,12 +417,9 @@ void CatchUp::stage_first(const Fetched& message) {
   const std::optional<Reset>& reset = session_->reset;
   if (!takes_fetched() || !reset || message.index != reset->first_index) return;
   const std::uint64_t count = reset->after.index - reset->first_index;
-  if (message.entries.size() < count) return reset_without_first(reset->after);
+  if (message.entries.size() < count) return continue_at(reset->after, true);
   Fetched first = message;
   first.entries.resize(static_cast<std::size_t>(count));
-  std::uint64_t start = reset->after.offset;
-  for (const FetchedEntry& entry : first.entries) start -= entry.records;
-  if (!try_reset({start})) return;
   session_->first = encode_message(std::move(first));
   session_->busy = true;
   const auto staged = std::make_shared<Result<void>>();
@@ -480,7 +460,7 @@ void CatchUp::begin_reset() {
       [this, result, state = *state_, first = Bytes(session_->first)] {
         *result = state_.check();
         if (*result) context_.host.before_overwrite(context_.log, 0);
-        if (*result) *result = reset_log(context_.log, state, first);
+        if (*result) *result = reset_log(context_.host, context_.log, state, first);
       },
       [this, result] {
         if (context_.control.failed()) return;

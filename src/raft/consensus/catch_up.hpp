@@ -22,7 +22,8 @@ namespace varve::inline v0::raft {
 
 // Makes the log end at the committed position of `state`. It then holds the entries in `first`, an
 // encoded Fetched, if they lead to that position, and otherwise none. Blocks; can be repeated.
-Result<void> reset_log(ReplicaLog& log, const PersistentState& state, Bytes first);
+Result<void> reset_log(ReplicaHost& host, ReplicaLog& log, const PersistentState& state,
+                       Bytes first);
 
 class CatchUp {
  public:
@@ -111,8 +112,6 @@ class CatchUp {
   void repair_by_image();
   void copy_image(const Member& source, std::uint64_t least_index);
   void on_copied(bool installed);
-  bool try_reset(Offset start);
-  void reset_without_first(const Forgotten& position);
   void ask_for_first(const Member& from);
   void stage_first(const Fetched& message);
   void continue_at(const Forgotten& position, bool resets);
@@ -130,7 +129,6 @@ class CatchUp {
   EngineLifecycle& lifecycle_;
   ImageCopy copy_;
   std::unique_ptr<Session> session_;
-  std::optional<Offset> refused_start_;  // of the last reset, if the host has refused it
 };
 
 }  // namespace varve::inline v0::raft

@@ -1,6 +1,7 @@
 #include "raft/consensus/entries.hpp"
 
 #include <algorithm>
+#include <array>
 #include <cstring>
 #include <new>
 
@@ -12,6 +13,14 @@ namespace {
 // A command's bytes: u32 records, u32 zero, u64 checksum of the body, the body.
 constexpr std::size_t command_head_bytes = 16;
 constexpr std::size_t command_check_position = 8;
+
+// A note's bytes: u32 zero, u32 version, u64 zero, the content.
+constexpr std::array<std::byte, command_head_bytes> note_head{{{}, {}, {}, {}, std::byte{1}}};
+
+bool is_note(Bytes command) noexcept {
+  return command.size() > note_head.size() &&
+         std::ranges::equal(command.first(note_head.size()), note_head);
+}
 
 }  // namespace
 
@@ -30,6 +39,19 @@ EntryBuffer::EntryBuffer(const ReplicaEntry& stored)
   auto* const at = static_cast<std::byte*>(memory_.get());
   std::memcpy(at, &stored.records, sizeof stored.records);
   std::memcpy(at + command_check_position, &stored.check, sizeof stored.check);
+}
+
+EntryBuffer EntryBuffer::note(Bytes content) {
+  EntryBuffer buffer(note_head.size(), content);
+  std::memcpy(buffer.memory_.get(), note_head.data(), note_head.size());
+  return buffer;
+}
+
+std::optional<Bytes> note_in(const ReplicaEntry& stored) noexcept {
+  if (stored.records != 0 || stored.body.size() < own_head_bytes ||
+      stored.body[0] != std::byte{entry_command} || !is_note(stored.body.subspan(own_head_bytes)))
+    return std::nullopt;
+  return stored.body.subspan(own_head_bytes + note_head.size());
 }
 
 ReplicaEntry batch_of(const WireEntry& command) noexcept {
@@ -56,7 +78,7 @@ bool is_valid(const WireEntry& entry) {
   if (entry.type == entry_command) {
     if (entry.data.size() <= command_head_bytes) return false;
     const ReplicaEntry batch = batch_of(entry);
-    return batch.records > 0 && batch.is_whole();
+    return batch.records > 0 ? batch.is_whole() : is_note(entry.data);
   }
   return entry.type == entry_barrier ||
          (entry.type == entry_change && decode_members(entry.data).has_value());

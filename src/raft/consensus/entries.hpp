@@ -21,9 +21,11 @@ void free_entry(void* memory) noexcept;
 // The bytes of one entry in the engine's form, in memory that the engine can take over.
 class EntryBuffer {
  public:
-  // Both may throw std::bad_alloc.
+  // These may throw std::bad_alloc.
   explicit EntryBuffer(const ReplicaEntry& stored);
   static EntryBuffer copy_of(Bytes data) { return {0, data}; }
+  // A command without records. Releases before 0.3 refuse it.
+  static EntryBuffer note(Bytes content);
 
   void* release() noexcept { return memory_.release(); }  // the caller must free_entry() it
   std::size_t size() const noexcept { return size_; }
@@ -51,8 +53,10 @@ struct OwnedEntry {
 // Returns the batch in an entry of type entry_command, which it borrows from.
 ReplicaEntry batch_of(const WireEntry& command) noexcept;
 std::uint32_t records_of(const WireEntry& entry) noexcept;
-// Returns the body that the log stores for an entry of any other type.
+// Returns the body that the log stores for an entry without records.
 std::vector<std::byte> own_body(const WireEntry& entry);
+// Returns the content of a stored note, which it borrows from; nullopt for any other entry.
+std::optional<Bytes> note_in(const ReplicaEntry& stored) noexcept;
 
 // Whether an entry from a peer can be stored and read again. One that cannot would fail the log of
 // every replica.

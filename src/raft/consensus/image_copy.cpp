@@ -58,17 +58,14 @@ void ImageCopy::tick() {
   if (!request_ || busy_) return;
   const std::uint64_t patience_ms = context_.patience_ms(source_);
   const std::uint64_t now_ms = context_.host.now_ms();
-  if (now_ms - waiting_since_ms_ > 4 * patience_ms + (received_ ? refusal_ms_ : 0))
+  if (now_ms - waiting_since_ms_ > 4 * patience_ms)
     give_up();
-  else if (received_)
-    install_if_allowed();
   else if (now_ms - asked_ms_ > patience_ms / 2)
     ask();
 }
 
 void ImageCopy::receive(const Member& from, const ImagePart& message) {
-  if (!request_ || busy_ || received_ || from.id != source_.id || message.part != request_->part)
-    return;
+  if (!request_ || busy_ || from.id != source_.id || message.part != request_->part) return;
   if (request_->image != 0 && message.image != request_->image) return;
   if (message.end.index < request_->least_index || message.end.members.empty() ||
       message.end.epoch > message.term)
@@ -91,21 +88,13 @@ void ImageCopy::receive(const Member& from, const ImagePart& message) {
         } else if (!*stored) {
           give_up(*stored);
         } else if (last) {
-          received_ = Received{context_.log.received_image_start().value_or(Offset{}), end, term};
-          install_if_allowed();
+          install(end, term);
         } else {
           ask();
         }
         context_.control.settle();
       },
       false);
-}
-
-// The image may begin later than this log does.
-void ImageCopy::install_if_allowed() {
-  if (!context_.host.may_reset(std::min(received_->start, context_.log.end().offset))) return;
-  const Received image = *std::exchange(received_, std::nullopt);
-  install(image.end, image.term);
 }
 
 // Two things are durable first. The source's term keeps an older leader from truncating the image.
@@ -121,7 +110,12 @@ void ImageCopy::install(const Forgotten& end, std::uint64_t term) {
   const auto job = std::make_shared<Job>();
   context_.host.run(
       [this, job, end] {
+        const ReplicaLog& log = context_.log;
+        // The image may begin later than this log does.
+        const Offset skipped =
+            std::min(log.received_image_start().value_or(Offset{}), log.end().offset);
         job->prepared = context_.state.check();
+        if (job->prepared) job->prepared = context_.host.before_reset(log.committed(), skipped);
         if (job->prepared) job->prepared = context_.log.stage(encode_message(Compacted{end}));
         if (job->prepared) context_.host.before_overwrite(context_.log, 0);
         if (job->prepared) job->installed = context_.log.install_image();
@@ -154,23 +148,18 @@ void ImageCopy::note_installed(const Forgotten& end) {
                     false);
   request_.reset();
   space_error_.reset();
-  pause_ms_ = refusal_ms_ = 0;
+  pause_ms_ = 0;
   on_finished_(true);
 }
 
 void ImageCopy::give_up(const Result<void>& stored) {
-  const auto pause_longer = [this](std::uint64_t& pause_ms, std::uint64_t elections_max) {
-    const std::uint64_t election_ms = context_.settings.election_ms;
-    pause_ms = std::clamp(2 * pause_ms, 2 * election_ms, elections_max * election_ms);
-    resume_at_ms_ = context_.host.now_ms() + pause_ms;
-  };
   constexpr std::uint64_t pause_elections_max = 512;
-  constexpr std::uint64_t refusal_elections_max = 64;
   if (!stored && stored.error() == Errc::no_space) {
+    const std::uint64_t election_ms = context_.settings.election_ms;
     space_error_ = stored.error();
-    pause_longer(pause_ms_, pause_elections_max);
+    pause_ms_ = std::clamp(2 * pause_ms_, 2 * election_ms, pause_elections_max * election_ms);
+    resume_at_ms_ = context_.host.now_ms() + pause_ms_;
   }
-  if (std::exchange(received_, std::nullopt)) pause_longer(refusal_ms_, refusal_elections_max);
   context_.host.run([this] { context_.log.discard_image(); }, [] {}, false);
   request_.reset();
   on_finished_(false);

@@ -31,8 +31,7 @@ class ImageCopy {
   bool active() const noexcept { return request_.has_value(); }
 
   // Why the last image did not fit on the disk, until one is installed. Each attempt fills the disk
-  // for the node's other logs too, so the pause before the next one doubles. So it does after
-  // an image that the host has refused.
+  // for the node's other logs too, so the pause before the next one doubles.
   const std::optional<Error>& space_error() const noexcept { return space_error_; }
   bool pauses() const { return context_.host.now_ms() < resume_at_ms_; }
 
@@ -41,15 +40,7 @@ class ImageCopy {
   void receive(const Member& from, const ImagePart& message);
 
  private:
-  // An image of which all parts are stored.
-  struct Received {
-    Offset start{};
-    Forgotten end{};
-    std::uint64_t term = 0;
-  };
-
   void ask();
-  void install_if_allowed();
   void install(const Forgotten& end, std::uint64_t term);
   void note_installed(const Forgotten& end);
   void give_up(const Result<void>& stored = {});
@@ -58,14 +49,11 @@ class ImageCopy {
   const std::function<void(bool installed)> on_finished_;
   Member source_{};
   std::optional<FetchImage> request_{};
-  std::optional<Received> received_{};  // until the host allows its installation
-  bool busy_ = false;                   // a job is running
+  bool busy_ = false;  // a job is running
   std::uint64_t waiting_since_ms_ = 0;
   std::uint64_t asked_ms_ = 0;
   std::optional<Error> space_error_{};
   std::uint64_t pause_ms_ = 0;
-  // The pause after the last refused image. The next one waits that much longer for the host.
-  std::uint64_t refusal_ms_ = 0;
   std::uint64_t resume_at_ms_ = 0;
 };
 

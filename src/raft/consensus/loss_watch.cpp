@@ -3,14 +3,16 @@
 #include <algorithm>
 #include <utility>
 
-#include "raft/consensus/old_copy.hpp"
-
 namespace varve::inline v0::raft {
 namespace {
 
 // Together they fit in ReplicaLog::notes_bytes_max.
 constexpr std::size_t holdings_max = 100;
 constexpr std::size_t reason_bytes_max = 512;
+
+// A part of the stored reason, which is all that tells this loss from others in LossNotes.
+constexpr const char* old_copy_cause =
+    "its directory is an old copy, or its disk has lost synced data";
 
 std::string to_text(OffsetRange offsets) {
   return "[" + std::to_string(offsets.begin.value) + ", " + std::to_string(offsets.end.value) + ")";
@@ -25,6 +27,9 @@ Result<void> LossWatch::open() {
   if (!decoder.done() || notes_.version != LossNotes::current_version ||
       notes_.id != context_.state->id || notes_.group != context_.state->group)
     notes_ = {};
+  if (notes_.verdict == LossNotes::Verdict::lost &&
+      notes_.reason.find(old_copy_cause) != std::string::npos)
+    context_.host.on_old_copy();
   if (notes_.verdict != LossNotes::Verdict::none) return verdict_error();
 
   const Holding* const own = find(context_.state->id);
@@ -156,7 +161,10 @@ void LossWatch::check_own(const std::string& witness, const Holding& claim) {
                              std::to_string(claim.index) + ", which it lacks now; " +
                              old_copy_cause;
   // Later terms without that entry belong to another history, which the others will not have.
-  if (tail.last().term <= claim.term) return condemn(LossNotes::Verdict::lost, reason);
+  if (tail.last().term <= claim.term) {
+    if (!context_.control.failed()) context_.host.on_old_copy();
+    return condemn(LossNotes::Verdict::lost, reason);
+  }
   condemn(LossNotes::Verdict::diverged, reason +
                                             "; it has begun another history, with the offsets " +
                                             to_text(committed_after(claim.term)));

@@ -80,7 +80,7 @@ void ProposalQueue::committed(std::uint64_t last_index, std::uint64_t now_ms) {
   for (; !waiting_.empty() && waiting_.front().index <= last_index; waiting_.pop_front()) {
     Waiting& first = waiting_.front();
     if (!first.done) continue;
-    if (first.ack != Ack::quorum || !quorum_.delays()) {
+    if (first.ack != Ack::quorum || !quorum_.delays() || first.range.empty()) {
       acknowledge(first);
       continue;
     }

@@ -83,7 +83,7 @@ Result<void> Replica::open() {
   if (state_->begins) {
     const auto first = log_.staged();
     if (!first) return first.error();
-    if (auto begun = reset_log(log_, *state_, *first); !begun) return begun;
+    if (auto begun = reset_log(host_, log_, *state_, *first); !begun) return begun;
     state_->begins = false;
     if (auto kept = log_.save(encode(*state_)); !kept) return kept;
   }

@@ -21,6 +21,7 @@
 #include "raft/consensus/image_server.hpp"
 #include "raft/consensus/key_watch.hpp"
 #include "raft/consensus/loss_watch.hpp"
+#include "raft/consensus/note_finder.hpp"
 #include "raft/consensus/proposal_queue.hpp"
 #include "raft/consensus/quiescence.hpp"
 #include "raft/consensus/raft_engine.hpp"
@@ -84,6 +85,7 @@ class Replica final : private ReplicaControl,
   // Errc::not_leader, Errc::indeterminate, Errc::invalid_argument if the log ends earlier.
   void await_write_quorum(Offset end, Done<void> done);
   void read_barrier(Done<Offset> done);
+  void find_note(Done<Note> done) { notes_.find(std::move(done)); }
   // Adds the member if needed and gives it its role, once it has caught up.
   void add(const Member& member, Done<void> done) { changes_.add(member, std::move(done)); }
   void remove(std::uint64_t id, Done<void> done) { changes_.remove(id, std::move(done)); }
@@ -242,6 +244,7 @@ class Replica final : private ReplicaControl,
   Scrubber scrubber_;
   CatchUp catch_up_;
   Quiescence quiescence_;
+  NoteFinder notes_{context_};
 
   std::optional<LogSuffix> suffix_{};  // read ahead for start()
   bool had_entries_ = false;           // after open() or bootstrap()

@@ -71,9 +71,14 @@ class ReplicaHost {
   // floor that rises with time keeps terms from repeating after all replicas were restored.
   virtual std::uint64_t term_floor() { return 0; }
 
-  // Asked before the log is emptied, or replaced by an image. Its records below `end` may be
-  // committed, and deleted at the source. After false the log is unchanged, and it is asked again.
-  virtual bool may_reset(Offset /*end*/) { return true; }
+  // Called before the log is emptied, or replaced by an image, on a thread that may block. Its
+  // records below `committed` are committed. Those below `end` may be, and the source may have
+  // deleted them. After an error the log is unchanged; with Errc::no_space it is tried again.
+  virtual Result<void> before_reset(Offset /*committed*/, Offset /*end*/) { return {}; }
+
+  // The replica is about to fail, or not to open, because another member knows of entries that it
+  // has lost. Any thread.
+  virtual void on_old_copy() {}
 
   // Budgets that the replicas of a node share.
 

@@ -11,6 +11,7 @@ set(consensus_sources
   consensus/loss_watch.cpp
   consensus/member_changes.cpp
   consensus/node_links.cpp
+  consensus/note_finder.cpp
   consensus/proposal_queue.cpp
   consensus/quiescence.cpp
   consensus/replica.cpp

@@ -14,7 +14,7 @@ void WriteQueue::append(std::span<const WireEntry> entries, std::uint64_t last_i
   write.last_index = last_index;
   write.entries.reserve(entries.size());
   for (const WireEntry& entry : entries) {
-    if (entry.type == entry_command) {
+    if (records_of(entry) > 0) {
       write.entries.push_back(batch_of(entry));
     } else {
       const Bytes body = write.bodies.emplace_back(own_body(entry));

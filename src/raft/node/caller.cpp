@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "net/address.hpp"
+#include "raft/node/relocation.hpp"
 
 namespace varve::inline v0::raft {
 
@@ -139,9 +140,9 @@ void Caller::fail(const std::string& address, const Error& why) {
   const auto calls = std::exchange(peer.calls, {});
   const std::string& reason = why.context();
   const std::string context = reason.starts_with(address) ? reason : address + ": " + reason;
-  const std::error_code unsent = PeerTroubles::is_refusal(reason)
-                                     ? std::make_error_code(std::errc::permission_denied)
-                                     : why.code();
+  std::error_code unsent = why.code();
+  if (PeerTroubles::is_refusal(reason)) unsent = std::make_error_code(std::errc::permission_denied);
+  if (reason.find(other_site_text) != std::string::npos) unsent = other_site_code();
   troubles_.note_outgoing(address, reason);
   for (const auto& [id, pending] : calls)
     pending.call.done(pending.sent ? Error(Errc::indeterminate, context) : Error(unsent, context));

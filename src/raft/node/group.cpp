@@ -322,7 +322,7 @@ void Group::tell_changes(bool thorough) {
 
 void Group::before_overwrite(const ReplicaLog& log, std::uint64_t index) {
   const Offset end = log.end().offset;
-  if (!on_overwrite_ || log.committed() >= end) return;
+  if (!hooks_.before_overwrite || log.committed() >= end) return;
   // If the entries cannot be read, all that are not committed are reported.
   ReplicaPoint at = log.point_before(log.committed()).value_or(ReplicaPoint{index});
   while (at.index < index) {
@@ -331,7 +331,7 @@ void Group::before_overwrite(const ReplicaLog& log, std::uint64_t index) {
     for (const ReplicaEntry& entry : read->entries)
       if (at.index < index) at = {at.index + 1, {at.offset.value + entry.records}};
   }
-  if (at.offset < end) on_overwrite_({std::max(at.offset, log.committed()), end});
+  if (at.offset < end) hooks_.before_overwrite({std::max(at.offset, log.committed()), end});
 }
 
 }  // namespace varve::inline v0::raft

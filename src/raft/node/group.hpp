@@ -24,12 +24,7 @@ class Group final : public Replicator, public ReplicaHost {
   // Before start(). See ReplicaSettings::has_other_voters.
   void expect_other_voters() noexcept { has_other_voters_ = true; }
   // Before start().
-  void watch_overwrites(NodeControl::OverwriteListener listener) {
-    on_overwrite_ = std::move(listener);
-  }
-
-  // Before start(). See ReplicaHost::may_reset.
-  void guard_resets(NodeControl::ResetGuard guard) { reset_guard_ = std::move(guard); }
+  void set_hooks(ReplicaHooks hooks) { hooks_ = std::move(hooks); }
 
   // ---- by any thread ----
   Result<void> start(ReplicaLog& log) override;
@@ -51,6 +46,7 @@ class Group final : public Replicator, public ReplicaHost {
   void await_write_quorum(Offset end, OffsetHandler done) override {
     submissions_.await_write_quorum(end, std::move(done));
   }
+  GroupSubmissions& submissions() noexcept { return submissions_; }
   Result<void> set_write_quorum(std::uint32_t members) override;
   Replication status() const override;
   Result<void> watch(ReplicationListener listener) override;
@@ -87,7 +83,12 @@ class Group final : public Replicator, public ReplicaHost {
   void on_wake() noexcept override { core_.shared->ticks.wake(this, tick_place_); }
   std::uint64_t term_floor() override;
   void before_overwrite(const ReplicaLog& log, std::uint64_t index) override;
-  bool may_reset(Offset end) override { return !reset_guard_ || reset_guard_(end); }
+  Result<void> before_reset(Offset committed, Offset end) override {
+    return hooks_.before_reset ? hooks_.before_reset(committed, end) : Result<void>();
+  }
+  void on_old_copy() override {
+    if (hooks_.on_old_copy) hooks_.on_old_copy();
+  }
   bool may_scrub() override;
   std::uint64_t window_bytes(std::uint64_t configured) override;
   bool begin_catch_up() override;
@@ -136,8 +137,7 @@ class Group final : public Replicator, public ReplicaHost {
   GroupSubmissions submissions_{core_, origin_};
   GroupThrottle throttle_{core_};
   bool has_other_voters_ = false;
-  NodeControl::OverwriteListener on_overwrite_;
-  NodeControl::ResetGuard reset_guard_;
+  ReplicaHooks hooks_;
 
   std::mutex mutex_;
   std::vector<ReplicationListener> new_listeners_;  // until the node's thread has looked

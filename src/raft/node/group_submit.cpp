@@ -133,6 +133,24 @@ void GroupSubmissions::append_async(const ReplicaEntry& batch, Ack ack, Appended
   });
 }
 
+void GroupSubmissions::append_note(const Note& note, Done<OffsetRange> done) {
+  const auto finish = once<OffsetRange>(std::move(done), Errc::indeterminate);
+  const bool posted = post_if_open([this, note, finish] {
+    std::vector<Replica::Proposal> alone;
+    alone.push_back({EntryBuffer::note(bytes(note.content)), Ack::quorum, finish, {}, note.epoch});
+    propose(std::move(alone));
+  });
+  if (!posted) finish(closed_error());
+}
+
+void GroupSubmissions::find_note(Done<Note> done) {
+  const auto finish = once<Note>(std::move(done), Errc::closed);
+  const bool posted = post_if_open([this, finish] {
+    origin_.begun() ? core_.replica->find_note(finish) : finish(origin_.not_begun());
+  });
+  if (!posted) finish(closed_error());
+}
+
 void GroupSubmissions::submit_barrier(Replicator::OffsetHandler done) {
   const auto finish = once<Offset>(std::move(done), Errc::closed);
   const bool posted = post_if_open([this, finish] {

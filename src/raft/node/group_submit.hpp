@@ -27,6 +27,9 @@ class GroupSubmissions {
   Result<Offset> read_barrier(std::chrono::milliseconds timeout);
   void submit_barrier(Replicator::OffsetHandler done);
   void await_write_quorum(Offset end, Replicator::OffsetHandler done);
+  // See NodeControl.
+  void append_note(const Note& note, Done<OffsetRange> done);
+  void find_note(Done<Note> done);
 
   // Group::stop() waits for what was posted before it closed this, so the job finds the replica.
   bool post_if_open(auto job) {

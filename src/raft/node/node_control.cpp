@@ -55,12 +55,16 @@ std::shared_ptr<Replicator> NodeControl::rejoin(std::string log) const {
   return group;
 }
 
-void NodeControl::watch_overwrites(Replicator& replicator, OverwriteListener listener) {
-  static_cast<Group&>(replicator).watch_overwrites(std::move(listener));
+void NodeControl::set_hooks(Replicator& replicator, ReplicaHooks hooks) {
+  static_cast<Group&>(replicator).set_hooks(std::move(hooks));
 }
 
-void NodeControl::guard_resets(Replicator& replicator, ResetGuard guard) {
-  static_cast<Group&>(replicator).guard_resets(std::move(guard));
+void NodeControl::append_note(Replicator& replicator, const Note& note, Done<OffsetRange> done) {
+  static_cast<Group&>(replicator).submissions().append_note(note, std::move(done));
+}
+
+void NodeControl::find_note(Replicator& replicator, Done<Note> done) {
+  static_cast<Group&>(replicator).submissions().find_note(std::move(done));
 }
 
 void NodeControl::watch(Listener listener) const {

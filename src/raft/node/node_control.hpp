@@ -11,9 +11,9 @@
 #include <string>
 #include <vector>
 
-#include "raft/consensus/old_copy.hpp"
 #include "raft/node/copy_limits.hpp"
 #include "raft/node/relocation.hpp"
+#include "raft/protocol/note.hpp"
 #include "varve/raft/node.hpp"
 
 namespace varve::inline v0::raft {
@@ -74,6 +74,14 @@ struct Confirmation {
   bool may_lack_entries = false;  // that were committed on the other replica
 };
 
+// What the owner of a replica hears of its files. Each may be empty. The first two may block, and
+// the log does not change meanwhile.
+struct ReplicaHooks {
+  std::function<void(OffsetRange)> before_overwrite{};  // of records that the leader lacks
+  std::function<Result<void>(Offset committed, Offset end)> before_reset{};  // see ReplicaHost
+  std::function<void()> on_old_copy{};                                       // see ReplicaHost
+};
+
 // Copies share the node and keep it running, so do not let a callback own one. Members may be called
 // from any thread and, except where stated, do not block. Each `done` is called exactly once, on
 // the node's thread and never inside the call. Callbacks must only post; they may use the
@@ -95,16 +103,17 @@ class VARVE_EXPORT NodeControl {
   // the replica is its only voter, it is an old copy, and Log::open fails with ESTALE.
   std::shared_ptr<Replicator> rejoin(std::string log) const;
 
-  // For a replicator whose log is not open yet. `listener` runs before the log drops records that
-  // its leader lacks. It may block, and the log does not change meanwhile.
-  using OverwriteListener = std::function<void(OffsetRange)>;
-  static void watch_overwrites(Replicator& replicator, OverwriteListener listener);
+  // The next three are for a replicator from a Node or NodeControl.
 
-  // For a replicator from a Node or NodeControl, before its log is opened. While `guard` returns false,
-  // a log that ends before the leader's begins is not emptied, and does not catch up. `end` is where
-  // its committed records end. The guard runs on the node's thread and must not block.
-  using ResetGuard = std::function<bool(Offset end)>;
-  static void guard_resets(Replicator& replicator, ResetGuard guard);
+  // Call it before the log is opened.
+  static void set_hooks(Replicator& replicator, ReplicaHooks hooks);
+
+  // Commits a note with content, if this replica leads in its epoch. All members must run release
+  // 0.3 or later. It does not wait for the write quorum. Errors: as for Replicator::submit. If the
+  // log is not open, `done` runs inside the call.
+  static void append_note(Replicator& replicator, const Note& note, Done<OffsetRange> done);
+  // See NoteFinder::find. The same holds for `done`.
+  static void find_note(Replicator& replicator, Done<Note> done);
 
   // Sets the listener that gets ReplicationListener::on_changed of every log, starting with the
   // current states; empty removes it. Blocks until the previous listener no longer runs.

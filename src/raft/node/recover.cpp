@@ -52,13 +52,9 @@ Result<Stopped> open_stopped(const std::filesystem::path& directory,
   options.create = false;
   options.journal = journal;
   options.reserve_bytes = 16u << 10;  // nothing is appended
-  // Whoever opens an empty log with a replicator makes a replica of it. Of others' replicas a
-  // reader can ask for no barrier.
-  options.access = Access::read_only;
-  if (const auto log = Log::open(directory, options); log && log->read_barrier({}))
-    return refuse("the log is not a replica");
+  // Whoever opens an empty log with a replicator makes a replica of it.
+  if (is_plain_log(directory, journal)) return refuse("the log is not a replica");
   auto idle = std::make_shared<Idle>();
-  options.access = Access::read_write;
   options.replicator = idle;
   auto log = Log::open(directory, options);
   if (!log) return log.error();
@@ -168,6 +164,16 @@ Result<Offset> restore_alone(const std::filesystem::path& directory, Offset end,
   log.commit(last.offset);
   VARVE_TRY(stopped.log.close());
   return last.offset;
+}
+
+// A reader of a replica can ask for no barrier.
+bool is_plain_log(const std::filesystem::path& directory, const std::shared_ptr<Journal>& journal) {
+  Options options;
+  options.create = false;
+  options.journal = journal;
+  options.access = Access::read_only;
+  const auto log = Log::open(directory, options);
+  return log && log->read_barrier({});
 }
 
 Result<LastEntry> last_entry(const std::filesystem::path& directory) {

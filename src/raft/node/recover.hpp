@@ -22,6 +22,10 @@ VARVE_EXPORT Result<void> recover_alone(const std::filesystem::path& directory, 
 VARVE_EXPORT Result<Offset> restore_alone(const std::filesystem::path& directory, Offset end,
                                           const std::shared_ptr<Journal>& journal);
 
+// Whether it has a log that opens and is no replica.
+VARVE_EXPORT bool is_plain_log(const std::filesystem::path& directory,
+                               const std::shared_ptr<Journal>& journal = nullptr);
+
 VARVE_EXPORT Result<LastEntry> last_entry(const std::filesystem::path& directory,
                                           const std::shared_ptr<Journal>& journal);
 

@@ -1,17 +1,21 @@
 // Relocation: translates between the addresses in logs and those at which nodes run today.
 #pragma once
 
+#include <cerrno>
 #include <cstdint>
 #include <functional>
 #include <map>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <system_error>
 
 namespace varve::inline v0::raft {
 
 // Part of the reason with which a node refuses a peer that has another Relocation.
 inline constexpr std::string_view other_site_text = "were not given the same new addresses";
+// What a call fails with after that refusal, which has only its text on the wire.
+inline std::error_code other_site_code() { return {EREMCHG, std::generic_category()}; }
 
 // Replicas compare their entries, so member lists cannot be rewritten when a cluster moves. This is
 // a permutation of all addresses: a node that later joins at a vacated one collides with no member.

@@ -31,7 +31,7 @@ using Members = std::vector<Member>;
 void io(auto& archive, Member& member) { archive(member.id, member.address, member.role); }
 
 // The types of entries, numbered as in libraft.
-inline constexpr std::uint8_t entry_command = 1;  // a batch of records
+inline constexpr std::uint8_t entry_command = 1;  // a batch of records, or a note
 inline constexpr std::uint8_t entry_barrier = 2;  // no content
 inline constexpr std::uint8_t entry_change = 3;   // a member list
 

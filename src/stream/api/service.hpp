@@ -92,6 +92,7 @@ class VARVE_EXPORT DirectService : public Service {
   DirectService& direct() final { return *this; }
 
   virtual void disk_space(const Done<DiskSpace>& done) { done({}); }
+  virtual std::string store_claim_id() const { return {}; }  // see Broker
 
   // A client's connection counts against the node's file descriptors while the result lives, which
   // may outlast this object. A server refuses the connection that causes an excess.

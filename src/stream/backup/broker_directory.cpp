@@ -50,7 +50,9 @@ Result<std::set<std::string>> log_folders(const std::filesystem::path& directory
   const std::set<std::string_view> tables{groups_table, transactions_table, shared_journal,
                                           "_cluster", "_coordinator"};
   std::erase_if(folders, [&](const std::string& name) {
-    if (is_node && (name.starts_with("_kept.") || name.starts_with("_salvaged."))) return true;
+    if (is_node && (name.starts_with("_kept.") || name.starts_with("_retired.") ||
+                    name.starts_with("_salvaged.")))
+      return true;
     return !tables.contains(name) && !is_partition_folder(name);
   });
   folders.insert(is_node ? "_node" : metadata_table);

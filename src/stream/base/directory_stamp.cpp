@@ -56,7 +56,7 @@ bool is_original(const StorageBackend& folder, const std::string& stamp) {
 // Errors are ignored: a broker must start on a full disk, and the previous stamp is still valid.
 void DirectoryStamp::open(Volume& volume, bool is_new) {
   const std::lock_guard lock(mutex_);
-  has_known_origin_ = is_new;
+  has_known_origin_ = is_new_ = is_new;
   std::error_code unknown;
   if (!std::filesystem::is_directory(volume.describe(), unknown)) return;
   folder_ = volume.open(stamp_folder, true).value_or(nullptr);
@@ -64,7 +64,7 @@ void DirectoryStamp::open(Volume& volume, bool is_new) {
   for (const FileEntry& file : folder_->list().value_or(std::vector<FileEntry>())) {
     if (!is_stamp(file.name)) continue;
     has_known_origin_ = true;
-    if (!is_original(*folder_, file.name)) is_copy_ = true;
+    if (!is_original(*folder_, file.name)) is_copy_ = was_copy_ = true;
   }
   // Each start has its own stamp, or a restore that overwrites files would reuse this file.
   if (!is_copy_) (void)renew();

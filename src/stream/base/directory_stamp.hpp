@@ -20,6 +20,10 @@ class VARVE_EXPORT DirectoryStamp {
   // Whether the directory is a copy, and confirm() has not been called for it.
   bool is_copy() const { return is_copy_; }
 
+  // As open() found it.
+  bool was_copy() const { return was_copy_; }
+  bool is_new() const { return is_new_; }
+
   // False if open() found no stamp, so that nothing is known, and confirm() has not been called.
   bool is_known() const { return has_known_origin_ || is_confirmed_; }
 
@@ -35,6 +39,8 @@ class VARVE_EXPORT DirectoryStamp {
   std::shared_ptr<StorageBackend> folder_;
   std::atomic<bool> has_known_origin_{false};
   std::atomic<bool> is_copy_{false};
+  std::atomic<bool> was_copy_{false};
+  std::atomic<bool> is_new_{false};
   std::atomic<bool> is_confirmed_{false};
 };
 

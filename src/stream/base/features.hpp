@@ -37,6 +37,7 @@ enum class Feature : std::uint32_t {
   kafka_tools = 2,         // the status of the metadata quorum, and placing added partitions
   self_healing = 2,        // an assignment marks a move that the controller has begun by itself
   commit_marks = 3,        // the coordinator records the ends of partitions at each commit
+  archive_heads = 3,       // a partition commits in its log what it has archived
 };
 
 }  // namespace varve::inline v0::stream

@@ -60,6 +60,10 @@ Broker::~Broker() {
   detail::dispose(service_, [](Service& service) { (void)close_after_clients(service); });
 }
 
+std::string Broker::store_claim_id() const {
+  return service_->is_inherited() ? std::string() : service_->direct().store_claim_id();
+}
+
 TierMetrics Broker::tier_metrics() const {
   return service_->is_inherited() ? TierMetrics() : service_->tier_metrics();
 }

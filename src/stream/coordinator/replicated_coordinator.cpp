@@ -132,8 +132,7 @@ class ReplicatedCoordinator::Session : public std::enable_shared_from_this<Sessi
                                        ports_.was_restored && ports_.was_restored());
     // Until these are stored, a successor fences the producers again.
     const auto on_fenced = [this, recoveries, stored, restore] {
-      if (!restore.entries.empty()) table_->write(leadership_, restore.entries, nullptr);
-      Restore::confirm(context_);
+      conclude_restore(restore);
       if (stored != recoveries) table_->write(leadership_, {{recoveries_key, recoveries}}, nullptr);
     };
     shard_.transactions().start(restore.needs_fencing() || (stored && stored != recoveries),
@@ -215,6 +214,16 @@ class ReplicatedCoordinator::Session : public std::enable_shared_from_this<Sessi
       stored_ = position;
     }
     table_->enqueue(leadership_, std::move(changes), hold(std::move(done)));
+  }
+
+  void conclude_restore(const Restore& restore) {
+    const auto finish = [this, restore](const Status& disowned) {
+      if (!disowned.ok())
+        return after(std::chrono::seconds(1), [this, restore] { conclude_restore(restore); });
+      if (!restore.entries.empty()) table_->write(leadership_, restore.entries, nullptr);
+      Restore::confirm(context_);
+    };
+    restore.needs_fencing() && ports_.disown_store ? ports_.disown_store(hold(finish)) : finish({});
   }
 
   void maintain_marks(std::uint32_t generation) {

@@ -53,6 +53,8 @@ class VARVE_EXPORT ReplicatedCoordinator {
     std::function<void(Sent<CoordinatorBackup>&, const CoordinatorStores&)> backup{};
     // Optional. Whether the metadata has restore_entry().
     std::function<bool()> was_restored{};
+    // Optional. Makes a restored cluster stop counting as the owner of its object store.
+    std::function<void(Done<Status>)> disown_store{};
     // Optional.
     CommitMarks::Ports marks{};
   };

@@ -70,6 +70,10 @@ bool NodeService::has_excess_connections() const {
   return node_.context().capacity.has_excess_connections();
 }
 
+std::string NodeService::store_claim_id() const {
+  return node_.tiering() != nullptr ? node_.tiering()->claim_id() : std::string();
+}
+
 TierMetrics NodeService::tier_metrics() const {
   return node_.tiering() != nullptr ? node_.tiering()->metrics() : TierMetrics();
 }

@@ -24,6 +24,7 @@ class VARVE_EXPORT NodeService final : public DirectService {
   std::shared_ptr<void> count_connection() override;
   bool has_excess_connections() const override;
   TierMetrics tier_metrics() const override;
+  std::string store_claim_id() const override;
   Catalog& catalog() const override { return node_.catalog(); }
 
   void produce(ProduceRequest request, Done<ProduceResult> done) override;

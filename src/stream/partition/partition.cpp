@@ -132,7 +132,8 @@ Result<void> Partition::apply_policies() {
   // The log is closed before the partition is destroyed.
   if (compaction)
     compaction = partition_compaction(*compaction, settings_->rules.levels, context_, state_);
-  VARVE_TRY(tiered ? state_.archive()->set_local_retention(log, settings_->local_retention)
+  VARVE_TRY(tiered ? state_.archive()->set_retention(log, settings_->local_retention,
+                                                     settings_->retention)
                    : log.set_retention(settings_->retention));
   space_->fit_segments(log);
   return log.set_compaction(compaction);
@@ -141,9 +142,9 @@ Result<void> Partition::apply_policies() {
 // Readers must know the archive before local retention deletes anything.
 Result<void> Partition::configure_archive() {
   Log& log = state_.log()->core();
-  if (state_.archive()) return state_.archive()->configure(log, settings_->retention);
+  if (state_.archive()) return state_.archive()->configure(log);
   VARVE_TRY_ASSIGN(auto archive, ports_.tiering->attach(weak_from_this(), state_.folder()));
-  VARVE_TRY(archive->configure(log, settings_->retention));
+  VARVE_TRY(archive->configure(log));
   state_.set_archive(std::move(archive));
   return {};
 }

@@ -11,7 +11,6 @@
 #include <vector>
 
 #include "stream/partition/partition_state.hpp"
-#include "stream/partition/reset_gate.hpp"
 #include "stream/topic/topic_settings.hpp"
 
 namespace varve::inline v0::stream {
@@ -106,7 +105,16 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
   virtual void set_start_offset(std::int64_t /*offset*/) {}
   // The greatest such offset, which may be beyond this replica's end.
   std::int64_t deleted_below() const { return state_.deleted_below(); }
-  ResetGate& reset_gate() { return reset_gate_; }
+  // The lowest offset that a restore from snapshots may have to undo, or `limit` if that is less.
+  std::int64_t first_held(std::int64_t limit) const { return state_.first_held(limit); }
+  // See PartitionPorts. Errors: varve::Errc::closed while the log is not open.
+  bool has_notes() const { return ports_.append_note != nullptr; }
+  virtual void append_note(const LogNote& /*note*/, const Done<Result<void>>& done) {
+    done(varve::Errc::closed);
+  }
+  virtual void find_note(const Done<Result<LogNote>>& done) { done(varve::Errc::closed); }
+  // Unlike the other members, it blocks.
+  Result<void> set_aside_below(Offset end) const { return ports_.set_aside(id_, topic_id_, end); }
   // As last reported, so lags and the high watermark may be out of date.
   ReplicaStatus replica_status() const { return state_.replica_status(); }
   // The producer state, for PartitionPorts::fetch_producers. A follower gives only a whole one.
@@ -174,7 +182,6 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
   const std::shared_ptr<PartitionSpace> space_;
   std::atomic<std::int64_t> evicted_below_{0};
   std::atomic<std::int64_t> requested_start_{0};
-  ResetGate reset_gate_;
 
   // For the strand.
   std::shared_ptr<const TopicSettings> settings_;

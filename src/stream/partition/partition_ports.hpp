@@ -22,6 +22,12 @@ struct ReplicaStatus {
   bool damaged = false;  // offline until its files are repaired or deleted
 };
 
+// An entry of a replicated log that has no offset.
+struct LogNote {
+  std::int32_t epoch = -1;  // of the leader that commits it
+  std::string content{};    // empty: there is none
+};
+
 // The functions are called without a lock, and must not block. A `Done` must be called exactly once
 // within a bounded time, on any thread, and at the latest before the broker's executor is destroyed.
 struct PartitionPorts {
@@ -47,12 +53,13 @@ struct PartitionPorts {
   // Returns a fresh Replicator for each opening of a partition's log. May block.
   std::function<Result<std::shared_ptr<Replicator>>(const TopicPartition&, const Uuid& topic_id)>
       replicate{};
-  // Optional. Makes such a Replicator ask before it empties the log; see ResetGate.
-  std::function<void(Replicator&, std::function<bool(Offset end)> may_reset)> guard_resets{};
-  // Returns the offset at which the log on the leader's disk begins. Needed only with `tiering`.
-  std::function<void(const TopicPartition&, Done<OffsetResult>)> find_local_start{};
-  // Whether the topic is tiered, by metadata that is newer than this call. Needed with `tiering`.
-  std::function<void(const Uuid& topic_id, Done<Result<bool>>)> confirm_tiered{};
+
+  // Optional, all three or none. Without them, a tiered replica compares its log with the archive.
+  // The first two commit a note, and return the last committed one, of such a Replicator.
+  std::function<void(Replicator&, const LogNote&, Done<Result<void>>)> append_note{};
+  std::function<void(Replicator&, Done<Result<LogNote>>)> find_note{};
+  // Keeps a copy of the open replica's records below `end`, which are committed. Blocks.
+  std::function<Result<void>(const TopicPartition&, const Uuid& topic_id, Offset end)> set_aside{};
 
   // Optional. For so long after its commit, a transaction is safe from retention and compaction.
   Millis commit_hold{0};

@@ -50,15 +50,6 @@ void ReplicatedPartition::open() {
 Result<void> ReplicatedPartition::load() {
   VARVE_TRY_ASSIGN(replicator_, ports().replicate(id(), topic_id()));
   VARVE_TRY(replicator_->set_write_quorum(settings().write_quorum));
-  // The log is closed before the partition is destroyed.
-  if (ports().tiering && ports().guard_resets) {
-    const auto on_refused = while_open<Offset>(&Self::permit_reset_unless_tiered);
-    ports().guard_resets(*replicator_, [this, on_refused](Offset end) {
-      if (reset_gate().try_pass(end, Clock::now())) return true;
-      on_refused(end);
-      return false;
-    });
-  }
   const auto on_committed = [weak = std::weak_ptr(shared())](Offset) {
     const auto self = weak.lock();
     if (!self) return;
@@ -95,7 +86,6 @@ Result<void> ReplicatedPartition::apply_settings() {
   VARVE_TRY(replicator_->set_write_quorum(settings().write_quorum));
   auto applied = apply_policies();
   share_deletion();
-  if (applied) update_reset_gate();
   if (applied || !settings().compaction || applied.error() != varve::Errc::invalid_argument)
     return applied;
   // The replicator does not support it. Keeping all records is better than serving none.
@@ -139,7 +129,6 @@ Result<void> ReplicatedPartition::shut_down(const Status& reason) {
   pin_.reset();
   donation_.reset();
   donation_requested_ = false;
-  confirming_tiered_ = false;
   auto closed = log ? log->core().close() : Result<void>();
   replicator_.reset();
   return closed;
@@ -180,6 +169,20 @@ void ReplicatedPartition::settle(Done<Status> done) {
     if (!self.state().leads()) return done(self.state().status());
     self.settling_.push_back(done);
     self.request_barrier();
+  });
+}
+
+void ReplicatedPartition::append_note(const LogNote& note, const Done<Result<void>>& done) {
+  post(shared(), [note, done](Self& self) {
+    if (!self.replicator_) return done(varve::Errc::closed);
+    self.ports().append_note(*self.replicator_, note, done);
+  });
+}
+
+void ReplicatedPartition::find_note(const Done<Result<LogNote>>& done) {
+  post(shared(), [done](Self& self) {
+    if (!self.replicator_) return done(varve::Errc::closed);
+    self.ports().find_note(*self.replicator_, done);
   });
 }
 

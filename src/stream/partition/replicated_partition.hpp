@@ -31,6 +31,8 @@ class ReplicatedPartition final : public Partition {
   void watch(std::shared_ptr<Watcher> watcher) override;
   std::optional<PartitionView> follower_view() const override;
   void set_start_offset(std::int64_t offset) override;
+  void append_note(const LogNote& note, const Done<Result<void>>& done) override;
+  void find_note(const Done<Result<LogNote>>& done) override;
 
  private:
   using Self = ReplicatedPartition;
@@ -89,8 +91,6 @@ class ReplicatedPartition final : public Partition {
   void delete_below(std::int64_t offset, std::int64_t start,
                     const Done<OffsetResult>& done) override;
   void share_deletion();
-  void update_reset_gate();
-  void permit_reset_unless_tiered(const Offset& end);
   void trim(Millis retry_after);
   void request_donation();
   bool awaits_donors();
@@ -136,8 +136,6 @@ class ReplicatedPartition final : public Partition {
   std::optional<std::size_t> donors_awaited_;  // once this leadership has asked its followers
   std::atomic<bool> replay_failing_{false};
   bool trimming_ = false;
-  bool confirming_tiered_ = false;
-  bool confirmation_failing_ = false;
 
   AppendQueue queue_;
   Writes writes_ = Writes::open;

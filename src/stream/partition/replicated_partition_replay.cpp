@@ -54,7 +54,6 @@ void ReplicatedPartition::after_apply() {
   if (!state().log()) return;
   // Before it leads: a leader that is unaware of a deletion would archive those records again.
   share_deletion();
-  update_reset_gate();
   state().wake_watchers();
   use_donation();
   request_donation();
@@ -171,35 +170,11 @@ void ReplicatedPartition::share_deletion() {
     (void)state().archive()->truncate_prefix(std::min(state().deleted_below(), state().end()));
 }
 
-void ReplicatedPartition::update_reset_gate() {
-  if (!ports().tiering) return;
-  const std::int64_t start = std::max(state().deleted_below(), state().log()->start_offset());
-  reset_gate().exempt_below(as_offset(start));
-}
-
-// The topic may have become tiered while this node was cut off. In that case the new settings
-// attach an archive, and TieredReplica gives the permit.
-void ReplicatedPartition::permit_reset_unless_tiered(const Offset& end) {
-  if (state().archive() || std::exchange(confirming_tiered_, true)) return;
-  const auto receive = [end](Self& self, const Result<bool>& tiered) {
-    self.confirming_tiered_ = false;
-    const bool was_failing = std::exchange(self.confirmation_failing_, !tiered.has_value());
-    if (tiered.has_value()) {
-      if (!*tiered) self.reset_gate().permit(end, Clock::now());
-    } else if (!was_failing && !self.context().closed) {
-      self.context().log(LogLevel::warn, "tier_replica_unchecked",
-                         {{"folder", self.state().folder()}, {"error", tiered.error().message()}});
-    }
-  };
-  ports().confirm_tiered(topic_id(), while_open<Result<bool>>(receive));
-}
-
 // The log keeps what replication still needs, and this replica may be behind, so it can take
 // several attempts.
 void ReplicatedPartition::trim(Millis retry_after) {
   if (!state().log()) return;
   share_deletion();
-  update_reset_gate();
   const std::int64_t start = std::min(state().deleted_below(), state().end());
   if (start > state().log()->start_offset()) {
     if (state().snapshot_offset() < start) store_snapshot();

@@ -1,7 +1,6 @@
 // What the broker knows of tiered storage. This header needs nothing of varve::tier.
 #pragma once
 
-#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -41,8 +40,8 @@ class PartitionArchive {
 
   // These three wait for the disk only. After configure(), the log's retention deletes only what is
   // archived. Objects are deleted in the background.
-  virtual Result<void> configure(Log& log, const Retention& total) = 0;
-  virtual Result<void> set_local_retention(Log& log, const Retention& local) = 0;
+  virtual Result<void> configure(Log& log) = 0;
+  virtual Result<void> set_retention(Log& log, const Retention& local, const Retention& total) = 0;
   virtual Result<void> truncate_prefix(std::int64_t offset) = 0;
 
   // The segment with `offset`. Unless it is cached, the result has no log, and `ready` is called
@@ -83,18 +82,18 @@ struct Continuation {
   bool has_all = true;  // the archive is known to have all records of the surviving log
 };
 
-// What is known of a partition's deletions.
-struct Deletions {
-  Offset start{};  // the metadata says that the records below it are deleted
+// About a replica that was set aside.
+struct CopyQuery {
+  OffsetRange offsets{};  // its records that are not deleted
+  Offset committed{};     // those below it are known to be committed
+  Offset leader_start{};  // of the log on the leader's disk, before this call
   Retention total{};
-  Offset elsewhere{};  // the leader may have removed the records below it from its disk
-  // The replica has met no leader since its node started, so it may be from another backup.
-  bool may_be_foreign = false;
+};
 
-  // Whether that log has no undeleted records.
-  bool cover(const Log& log) const {
-    return std::max(log.start_offset(), start) >= log.end_offset();
-  }
+struct ArchiveEvidence {
+  // The smallest range with all of its records that should be in the archive, and are not.
+  OffsetRange missing{};
+  bool may_change = false;  // a leader has yet to begin or to complete a history
 };
 
 class Tiering {
@@ -111,13 +110,12 @@ class Tiering {
   // Whether that log has been tiered, whatever its topic's settings say now.
   virtual bool was_tiered(Log& log) const = 0;
 
-  // Runs `task` on a thread that may wait for the store, as the next four members do.
-  virtual void post(Task task) = 0;
+  // The next four members wait for the store.
 
-  // For a closed replica that is to be deleted. Returns a range with all records of which it may
-  // have the only copy. Compare that with the metadata's start offset, which may have risen.
-  virtual Result<OffsetRange> find_unarchived(const std::string& folder, const Log& log,
-                                              const Deletions& deletions) = 0;
+  // `log` is a copy of that folder. Compare the result with the metadata's start offset afterwards,
+  // because the records may have just expired. Downloads at most one object, and those read ahead.
+  virtual Result<ArchiveEvidence> check_copy(const std::string& folder, const Log& log,
+                                             const CopyQuery& query) = 0;
   // For a forced recovery. `survivor` is the replica that is left, or null. nullopt unless the
   // archive has committed records that it lacks.
   virtual Result<std::optional<Continuation>> find_continuation(const std::string& folder,
@@ -131,6 +129,8 @@ class Tiering {
   // Durably schedules the deletion of a topic's objects. Its partitions are closed.
   virtual Result<void> remove_topic(const TopicMetadata& topic) = 0;
 
+  // See Broker::store_claim_id().
+  virtual std::string claim_id() const = 0;
   virtual TierMetrics metrics() const = 0;
 };
 
@@ -152,6 +152,13 @@ struct ClusterTierPorts {
 // remove_topic(), use tier_erasure().
 VARVE_EXPORT Result<std::unique_ptr<Tiering>> open_cluster_tiering(Context& context,
                                                                    ClusterTierPorts ports);
+
+// A value of the catalog that each restore replaces. It is part of the broker's identity in its
+// store, so a restored copy does not own that.
+inline constexpr const char* restore_token_space = "tier";
+inline constexpr const char* restore_token_name = "restore";
+VARVE_EXPORT std::string restore_token_key();
+VARVE_EXPORT std::string new_restore_token(const Context& context);
 
 // In the metadata, until a deleted topic's objects are gone.
 inline constexpr std::string_view erasure_prefix = "tier/deleted/";

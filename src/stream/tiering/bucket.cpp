@@ -10,34 +10,20 @@
 #include "stream/tiering/continuation.hpp"
 #include "stream/topic/metadata_format.hpp"
 #include "stream/transaction/producer_ids.hpp"
-#include "varve/detail/base/checksum.hpp"
-#include "varve/detail/base/system_error.hpp"
+#include "stream/transaction/restores.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {
 namespace {
 
 constexpr const char* binding_key = "tier/owner";  // in the metadata table
-constexpr const char* owner_object = "broker";
 constexpr const char* probe_object = "probe";
-constexpr std::string_view owner_magic = "VARVEBRK";
 constexpr std::string_view topic_magic = "VARVETOP";
+constexpr Millis owner_check_interval{60'000};
 
 std::string topic_object(const std::string& name) { return "topics/" + name + ".topic"; }
 
-std::string with_checksum(std::string_view value) {
-  return WireWriter()
-      .raw(value)
-      .i64(static_cast<std::int64_t>(detail::checksum(bytes(value))))
-      .take();
-}
-
 Error wrong_store(std::string why) { return {varve::Errc::invalid_argument, std::move(why)}; }
-
-Error newer_object(const tier::ObjectStore& store, std::string_view key) {
-  return {varve::Errc::unsupported_format,
-          fmt::format("{}/{} has an unknown format; upgrade varve", store.describe(), key)};
-}
 
 bool has_tiered_topics(const TierRecords& metadata) {
   const auto topics = metadata.scan(topic_prefix);
@@ -67,36 +53,9 @@ class StartDeadline {
 
 }  // namespace
 
-Result<std::optional<std::string>> Bucket::read_object(const std::string& key,
-                                                       std::string_view magic,
-                                                       const std::stop_token& stop) {
-  const auto object = store_.get_text(key, 1 << 20, stop);
-  if (!object && detail::is_missing(object.error())) return std::optional<std::string>();
-  if (!object) return object.error();
-  const std::string value = object->substr(0, std::max<std::size_t>(object->size(), 8) - 8);
-  if (!value.starts_with(magic) || with_checksum(value) != *object)
-    return Error(varve::Errc::corrupt, fmt::format("{}/{} is damaged", store_.describe(), key));
-  return std::optional(value.substr(magic.size()));
-}
-
-Result<void> Bucket::write_object(const std::string& key, std::string_view magic,
-                                  std::string_view value) {
-  const std::string object = with_checksum(std::string(magic).append(value));
-  return store_.put(key, tier::Body(bytes(object)), context_.stop.get_token());
-}
-
-Result<std::optional<Bucket::Owner>> Bucket::read_owner(const std::stop_token& stop) {
-  VARVE_TRY_ASSIGN(const auto value, read_object(owner_object, owner_magic, stop));
-  if (!value) return std::optional<Owner>();
-  WireReader in = WireReader::versioned(*value);
-  const Owner owner{in.uuid(), in.i32()};
-  if (!in.done() || owner.rebuilds < 0 || owner.rebuilds >= 1 << 20)
-    return newer_object(store_, owner_object);
-  return std::optional(owner);
-}
-
 Result<std::optional<TopicMetadata>> Bucket::read_topic(const std::string& key) {
-  VARVE_TRY_ASSIGN(const auto value, read_object(key, topic_magic, context_.stop.get_token()));
+  VARVE_TRY_ASSIGN(const auto value,
+                   read_checked_object(store_, key, topic_magic, context_.stop.get_token()));
   if (!value) return std::optional<TopicMetadata>();
   auto topic = decode_topic(*value);
   if (!topic) return newer_object(store_, key);
@@ -116,6 +75,15 @@ Result<bool> Bucket::load_binding() {
   url_ = in.string();
   if (!in.done()) return context_.metadata->undecodable();
   return confirmed;
+}
+
+Uuid Bucket::own_id() const {
+  Uuid id = id_;
+  if (const auto token = context_.metadata->get(restore_token_key())) {
+    const auto half = std::as_writable_bytes(std::span(id)).subspan(StoreOwner::lineage_bytes);
+    store_be(half.data(), WireReader::versioned(*token).i64());
+  }
+  return id;
 }
 
 // Missing permissions should show at the start, not at the first upload or expiry.
@@ -147,8 +115,8 @@ Result<bool> Bucket::join(bool is_controller) {
   if (joined_) return true;
   VARVE_TRY_ASSIGN(joined_, load_binding());
   if (joined_ || !is_controller) return joined_;
-  VARVE_TRY_ASSIGN(const auto owner, read_owner(context_.stop.get_token()));
-  if (owner && owner->id != id_) {
+  VARVE_TRY_ASSIGN(const auto owner, StoreOwner::read(store_, context_.stop.get_token()));
+  if (owner && !owner->is_related_to(id_)) {
     return wrong_store(store_.describe() +
                        " belongs to another broker or cluster; use another prefix");
   }
@@ -160,9 +128,12 @@ Result<bool> Bucket::join(bool is_controller) {
 
 Result<void> Bucket::open(Table& metadata) {
   VARVE_TRY_ASSIGN(bool confirmed, load_binding());
+  if (confirmed && Restore::is_due(context_.broker, metadata))
+    VARVE_TRY(
+        context_.metadata->write({{restore_token_key(), new_restore_token(context_.broker)}}));
   StartDeadline deadline;
   if (confirmed) VARVE_TRY(deadline.arm());
-  const auto owner = read_owner(deadline.token());
+  const auto owner = StoreOwner::read(store_, deadline.token());
   Result<void> opened = owner.has_value() ? Result<void>() : owner.error();
   // A broker that has nothing in its old store may move to an empty one.
   if (opened && !*owner && url_ != store_.describe() && !has_tiered_topics(*context_.metadata))
@@ -179,8 +150,9 @@ Result<void> Bucket::store_binding(bool confirmed) {
   return context_.metadata->write({{binding_key, std::move(value)}});
 }
 
-Result<void> Bucket::check_same(const std::optional<Owner>& owner) const {
-  if (owner && owner->id == id_) return {};
+Result<void> Bucket::check_same(const std::optional<StoreOwner>& owner) const {
+  // The store of a restored broker may be lost too.
+  if (owner ? owner->is_related_to(id_) : own_id() != id_) return {};
   if (owner && url_ == store_.describe()) {
     return wrong_store(fmt::format(
         "another broker was rebuilt from {} and owns it now; retire this one", store_.describe()));
@@ -191,17 +163,36 @@ Result<void> Bucket::check_same(const std::optional<Owner>& owner) const {
       store_.describe(), url_));
 }
 
-Result<void> Bucket::check_owner() {
-  if (Clock::now() < check_at_) return {};
-  VARVE_TRY_ASSIGN(const auto owner, read_owner(context_.stop.get_token()));
+Result<std::string> Bucket::check_owner(bool stores_binding) {
+  const Uuid id = own_id();
+  if (Clock::now() < check_at_ && id == checked_id_) return claim_;
+  VARVE_TRY_ASSIGN(const auto owner, StoreOwner::read(store_, context_.stop.get_token()));
   VARVE_TRY(check_same(owner));
-  check_at_ = Clock::now() + std::chrono::minutes(1);
-  return {};
+  const bool owns = owner && owner->id == id;
+  if (owns && stores_binding && std::exchange(id_, id) != id) VARVE_TRY(store_binding(true));
+  const std::string earlier = std::exchange(claim_, owns ? std::string() : claim_text(id));
+  if (owns && !earlier.empty())
+    context_.broker.log(LogLevel::info, "tier_claimed", {{"store", store_.describe()}});
+  if (!owns && (claim_ != earlier || Clock::now() >= warn_at_)) {
+    warn_at_ = Clock::now() + owner_check_interval;
+    context_.broker.log(
+        LogLevel::warn, "tier_unclaimed",
+        {{"store", store_.describe()},
+         {"claim_id", claim_},
+         {"remedy",
+          fmt::format(
+              "this broker only reads the store, so its disk fills. If no other copy of it is to "
+              "use the store, run 'varve archive claim {} {}{}'",
+              store_.describe(), claim_, owner ? "" : " --empty")}});
+  }
+  checked_id_ = id;
+  check_at_ = Clock::now() + (owns ? owner_check_interval : Millis(0));
+  return claim_;
 }
 
 // Every step can be repeated after a crash. The store's owner changes last.
-Result<void> Bucket::take_over(const std::optional<Owner>& previous, Table& metadata) {
-  if (previous && previous->id == id_) return {};
+Result<void> Bucket::take_over(const std::optional<StoreOwner>& previous, Table& metadata) {
+  if (previous && previous->is_related_to(id_)) return {};
   const bool restore = context_.broker.options.tier.restore;
   if (previous && !restore) {
     return wrong_store(fmt::format(
@@ -222,9 +213,7 @@ Result<void> Bucket::take_over(const std::optional<Owner>& previous, Table& meta
 }
 
 Result<void> Bucket::write_owner(std::int64_t rebuilds) {
-  return write_object(
-      owner_object, owner_magic,
-      WireWriter::versioned().uuid(id_).i32(static_cast<std::int32_t>(rebuilds)).take());
+  return StoreOwner{own_id(), rebuilds}.write(store_, context_.stop.get_token());
 }
 
 Result<void> Bucket::restore_topics() {
@@ -297,7 +286,8 @@ Result<void> Bucket::describe_topics(const std::vector<TopicPtr>& topics) {
     std::string value = encode_topic(*topic);
     auto written = value == described.second
                        ? Result<void>()
-                       : write_object(topic_object(topic->name), topic_magic, value);
+                       : write_checked_object(store_, topic_object(topic->name), topic_magic, value,
+                                              context_.stop.get_token());
     if (!written && is_outage(written.error())) return written;
     if (written)
       described = {topic, std::move(value)};

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "stream/tiering/object_deleter.hpp"
+#include "stream/tiering/store_owner.hpp"
 #include "stream/tiering/tier_context.hpp"
 
 namespace varve::inline v0::stream {
@@ -28,8 +29,9 @@ class Bucket {
   // At the start of a cluster's node. Fails if the store refuses to store, list or delete objects.
   Result<void> check_access();
 
-  // Fails if the store is not this broker's any more. Asks at most once a minute.
-  Result<void> check_owner();
+  // Returns the ID with which to claim the store; empty if this broker owns it. Fails if it is an
+  // unrelated broker's. An owner asks once a minute. `stores_binding`: it may write the metadata.
+  Result<std::string> check_owner(bool stores_binding);
 
   // Stores the descriptions of tiered topics that have changed, also after one is refused.
   Result<void> describe_topics(const std::vector<TopicPtr>& topics);
@@ -42,21 +44,13 @@ class Bucket {
   Result<void> discard_partitions(const TopicMetadata& topic, ObjectDeleter& deleter) const;
 
  private:
-  struct Owner {
-    Uuid id{};
-    std::int64_t rebuilds = 0;
-  };
-
-  Result<std::optional<std::string>> read_object(const std::string& key, std::string_view magic,
-                                                 const std::stop_token& stop);
-  Result<void> write_object(const std::string& key, std::string_view magic, std::string_view value);
-  Result<std::optional<Owner>> read_owner(const std::stop_token& stop);
+  Uuid own_id() const;
   Result<void> probe(const std::stop_token& stop);
   Result<void> tolerate_outage(const Result<void>& checked) const;
   Result<std::optional<TopicMetadata>> read_topic(const std::string& key);
-  Result<void> check_same(const std::optional<Owner>& owner) const;
+  Result<void> check_same(const std::optional<StoreOwner>& owner) const;
   Result<bool> load_binding();
-  Result<void> take_over(const std::optional<Owner>& previous, Table& metadata);
+  Result<void> take_over(const std::optional<StoreOwner>& previous, Table& metadata);
   Result<void> write_owner(std::int64_t rebuilds);
   Result<void> store_binding(bool confirmed);
   Result<void> report_orphans(const std::vector<TopicPtr>& topics);
@@ -65,7 +59,10 @@ class Bucket {
 
   TierContext& context_;
   tier::ObjectStore& store_;
-  Uuid id_{};
+  Uuid id_{};  // with which it last owned the store
+  Uuid checked_id_{};
+  std::string claim_;
+  Clock::time_point warn_at_{};
   std::string url_;  // where the broker last found its data
   bool joined_ = false;
   bool orphans_reported_ = false;

@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "stream/tiering/history_match.hpp"
+#include "stream/tiering/legacy/history_match.hpp"
 #include "varve/compress/codecs.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/stream/codec.hpp"
@@ -59,6 +59,12 @@ Result<std::optional<Continuation>> find_continuation(const TierContext& context
         Continuation{folder, archive.offsets().end, archive.history(), fingerprints.origin()});
   }
   VARVE_TRY_ASSIGN(const auto link, read_link(*survivor));
+  // The keys of its history went when its records expired, so nothing is left to compare.
+  if (link && !archive.select(link->history.value_or(0)) &&
+      archive.offsets().begin >= survivor->end_offset() &&
+      archive.offsets().end > survivor->end_offset())
+    return std::optional(Continuation{folder, archive.offsets().end, archive.history(),
+                                      fingerprints.origin(), false});
   const LocalHistory local{.log = *survivor,
                            .start = survivor->start_offset(),
                            .stable = survivor->end_offset(),

@@ -13,6 +13,12 @@ Result<std::unique_ptr<Tiering>> refuse_store(const Context& context) {
 
 }  // namespace
 
+Result<void> claim_store(tier::ObjectStore& /*store*/, std::string_view /*claim_id*/,
+                         EmptyStore /*empty*/) {
+  return Error(varve::Errc::invalid_argument,
+               "claim_store needs a build with -DVARVE_WITH_TIER=ON");
+}
+
 Result<std::unique_ptr<Tiering>> open_tiering(Context& context, Table& /*metadata*/) {
   return refuse_store(context);
 }

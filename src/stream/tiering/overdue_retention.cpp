@@ -68,15 +68,15 @@ void OverdueRetention::check(Partition& partition, const PartitionView& view,
   const Log& log = view.log->core();
   const auto link = read_link(log);
   if (!link.has_value() || !*link) return;
-  const Timestamp now = broker_.options.environment->now();
+  const Timestamp now = broker_.expiry_time();
   const Offset start = as_offset(view.start);
   const Offset uploaded = std::max((*link)->verified, start);
 
   Offset expired = start;
-  if (known && known->archive.offsets().end <= known->trusted_end)
-    expired = expired_in_archive(known->archive, log, total, now, expired);
+  const bool is_listed = known && known->archive.offsets().end <= known->trusted_end;
+  if (is_listed) expired = expired_in_archive(known->archive, log, total, now, expired);
   const std::vector<SegmentInfo> segments = log.segments();
-  if (!segments.empty() && segments.back().offsets.begin > uploaded)
+  if (!segments.empty() && (!is_listed || segments.back().offsets.begin > uploaded))
     expired = expired_on_disk(view, segments, total, now, expired);
 
   const Offset overdue = std::min(expired, std::exchange(expired_, expired));

@@ -25,6 +25,7 @@ struct TierContext {
   Executor executor{};  // uploads are its flushes; the round and retention have a thread each
   Executor lookups{};   // for readers
   Executor upkeep{};    // deletions are its flushes; descriptions and settings have a thread each
+  std::atomic<bool> owns_store{false};  // as last checked; otherwise the broker only reads it
   std::atomic<std::uint64_t> waiting_lookups{0};  // posted, and not yet running
   std::atomic<std::uint64_t> uploads{0};
   std::atomic<std::uint64_t> uploaded_bytes{0};

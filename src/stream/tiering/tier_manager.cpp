@@ -8,10 +8,11 @@
 #include "stream/partition/producer_snapshots.hpp"
 #include "stream/tiering/bucket.hpp"
 #include "stream/tiering/continuation.hpp"
-#include "stream/tiering/tiered_replica.hpp"
+#include "stream/tiering/copy_check.hpp"
+#include "stream/tiering/tiered_partition.hpp"
 #include "stream/tiering/topic_upkeep.hpp"
-#include "stream/tiering/undone_deletion.hpp"
 #include "stream/topic/metadata_format.hpp"
+#include "stream/transaction/restores.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
 
@@ -88,10 +89,8 @@ class TierManager final : public Tiering {
                                                    const std::string& folder) override {
     const std::lock_guard lock(mutex_);
     auto& attached = partitions_[folder];
-    if (in_cluster())
-      attached = std::make_shared<TieredReplica>(context_, cache_, std::move(partition), folder);
-    else
-      attached = std::make_shared<TieredPartition>(context_, cache_, std::move(partition), folder);
+    attached = std::make_shared<TieredPartition>(context_, cache_, std::move(partition), folder,
+                                                 in_cluster());
     (in_cluster() ? unmarked_ : undescribed_).insert(folder);
     return attached;
   }
@@ -101,11 +100,13 @@ class TierManager final : public Tiering {
     return link.has_value() && link->has_value();
   }
 
-  void post(Task task) override { context_.upkeep.post_flush(std::move(task)); }
-
-  Result<OffsetRange> find_unarchived(const std::string& folder, const Log& log,
-                                      const Deletions& deletions) override {
-    return unarchived_part(context_, folder, log, deletions, context_.stop.get_token());
+  Result<ArchiveEvidence> check_copy(const std::string& folder, const Log& log,
+                                     const CopyQuery& query) override {
+    // Until then, the newest history may be another broker's.
+    if (!context_.owns_store)
+      return Error(std::make_error_code(std::errc::resource_unavailable_try_again),
+                   "this cluster is not known to own its store");
+    return stream::check_copy(context_, folder, log, query);
   }
 
   Result<std::optional<Continuation>> find_continuation(const std::string& folder,
@@ -138,13 +139,18 @@ class TierManager final : public Tiering {
     return context_.metadata->write({tier_erasure(topic)});
   }
 
+  std::string claim_id() const override {
+    const std::lock_guard lock(mutex_);
+    return claim_id_;
+  }
+
   TierMetrics metrics() const override {
     const tier::StoreStatistics store = context_.store->statistics();
     std::unique_lock lock(mutex_);
     const tier::CacheStatistics cache = cache_ ? cache_->statistics() : tier::CacheStatistics();
     lock.unlock();
     const bool failing = round_.is_failing() || updating_.is_failing() || upkeep_.is_failing() ||
-                         marking_.is_failing() || retention_.is_failing();
+                         marking_.is_failing() || retention_.is_failing() || !claim_id().empty();
     TierMetrics all{.uploads = context_.uploads,
                     .uploaded_bytes = context_.uploaded_bytes,
                     .downloads = cache.downloads,
@@ -214,10 +220,33 @@ class TierManager final : public Tiering {
     return undescribed_;
   }
 
+  // Returns whether this broker may change the store.
+  Result<bool> check_owner(bool stores_binding) {
+    VARVE_TRY_ASSIGN(const std::string claim, bucket_.check_owner(stores_binding));
+    context_.owns_store = claim.empty();
+    {
+      const std::lock_guard lock(mutex_);
+      claim_id_ = claim;
+    }
+    if (claim.empty()) return true;
+    for (const auto& partition : partitions()) partition->schedule();
+    return false;
+  }
+
+  // The coordinator decides whether the cluster was restored, and stores that before it confirms.
+  Result<bool> knows_of_restores() {
+    if (Restore::is_undecided(context_.broker)) return false;
+    if (!has_restores_ && context_.broker.stamp.is_confirmed())
+      VARVE_TRY(context_.metadata->sync());
+    has_restores_ = true;
+    return true;
+  }
+
   // Nothing is written before the owner is checked. A partition's first upload follows an attempt to
   // describe its topic.
   Result<void> run_round() {
-    VARVE_TRY(bucket_.check_owner());
+    VARVE_TRY_ASSIGN(const bool owns, check_owner(true));
+    if (!owns) return {};
     const auto due = partitions();
     const std::set<std::string> waiting = undescribed();
     for (const auto& partition : due)
@@ -234,10 +263,13 @@ class TierManager final : public Tiering {
         return item.second->is_detached() && !item.second->is_running();
       });
     }
+    VARVE_TRY_ASSIGN(const bool knows, knows_of_restores());
+    if (!knows) return {};
     const bool controls = is_controller_();
     VARVE_TRY_ASSIGN(const bool joined, bucket_.join(controls));
     if (!joined) return {};
-    VARVE_TRY(bucket_.check_owner());
+    VARVE_TRY_ASSIGN(const bool owns, check_owner(controls));
+    if (!owns) return {};
     const auto due = partitions();
     const std::set<std::string> waiting = mark_topics();
     for (const auto& partition : due)
@@ -319,6 +351,7 @@ class TierManager final : public Tiering {
   Table* const table_ = nullptr;  // of a single node
   const std::function<bool()> is_controller_;
   const std::function<void(std::string, Done<Status>)> mark_tiered_;
+  bool has_restores_ = false;  // the metadata is newer than the last one
   Bucket bucket_{context_};
   TierTask round_{context_, "broker"};
   TopicUpkeep upkeep_{context_, bucket_, in_cluster() ? rounds_before_erasure : 0,
@@ -330,6 +363,7 @@ class TierManager final : public Tiering {
 
   mutable std::mutex mutex_;
   std::shared_ptr<tier::Cache> cache_;
+  std::string claim_id_;
   std::map<std::string, std::shared_ptr<TieredPartition>> partitions_;  // by folder
   std::set<std::string> unmarked_;  // folders whose topics may lack remote.storage.enable
   std::set<std::string>

@@ -1,12 +1,11 @@
 #include "stream/tiering/tiered_partition.hpp"
 
 #include <algorithm>
+#include <thread>
 
 #include <fmt/format.h>
 
 #include "stream/format/wire.hpp"
-#include "stream/tiering/continuation.hpp"
-#include "stream/tiering/undone_deletion.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {
@@ -15,6 +14,7 @@ namespace {
 constexpr std::size_t waiting_fetches_max = 1024;
 // For the whole node. Each worker may add one more, between find_locally() and post().
 constexpr std::uint64_t waiting_lookups_max = 4096;
+constexpr Millis listing_retry{10};
 constexpr int turns_between_listings = 300;  // while there are abandoned objects
 
 // The object that has `offset`, or the gap that it is in.
@@ -36,30 +36,30 @@ Status too_many_lookups() {
 
 }  // namespace
 
-TieredPartition::TieredPartition(TierContext& context, std::shared_ptr<tier::Cache> cache,
-                                 std::weak_ptr<Partition> partition, std::string folder)
+TieredPartition::TieredPartition(TierContext& context, std::weak_ptr<tier::Cache> cache,
+                                 std::weak_ptr<Partition> partition, std::string folder,
+                                 bool is_replica)
     : context_(context),
       partition_(std::move(partition)),
       folder_(std::move(folder)),
+      is_replica_(is_replica),
       task_(context, folder_),
       deletion_(context, folder_ + "/deletion"),
       deleter_(context, stop_.get_token()),
       times_(*context.store, folder_, stop_.get_token()),
       overdue_(context.broker, folder_),
-      uploader_(context, folder_, stop_.get_token(), deleted_, deleter_, times_),
-      cache_(std::move(cache)) {}
+      uploader_(context, folder_, std::move(cache), stop_.get_token(), deleted_, deleter_, times_) {
+}
 
-Result<void> TieredPartition::configure(Log& log, const Retention& total) {
+Result<void> TieredPartition::configure(Log& log) {
   VARVE_TRY_ASSIGN(auto link, read_link(log));
   if (!link) {
     link.emplace();
     if (log.start_offset() != Offset{}) link->history.reset();
     VARVE_TRY(store_link(log, *link));
   }
-  VARVE_TRY(load_start(log, *link));
+  VARVE_TRY(is_replica_ ? truncate_prefix(0) : load_start(log, *link));
   drop_listing();  // a log that was reopened may have been replaced
-  const std::lock_guard lock(mutex_);
-  total_ = total;
   return {};
 }
 
@@ -82,9 +82,10 @@ Result<void> TieredPartition::load_start(const Log& log, const ArchiveLink& link
 }
 
 Result<void> TieredPartition::truncate_prefix(std::int64_t offset) {
+  if (offset <= deleted_) return {};  // a replica calls this whenever it has applied batches
   const std::lock_guard lock(start_mutex_);
   if (offset <= deleted_) return {};
-  VARVE_TRY(context_.metadata->write({archive_start_entry(folder_, offset)}));
+  if (!is_replica_) VARVE_TRY(context_.metadata->write({archive_start_entry(folder_, offset)}));
   deleted_ = offset;
   return {};
 }
@@ -93,16 +94,14 @@ void TieredPartition::detach() {
   stop_.request_stop();
   std::optional<Listing> listing;  // these are released without the lock
   std::optional<KnownArchive> known;
-  std::shared_ptr<tier::Cache> cache;
   const std::lock_guard lock(mutex_);
   listing.swap(listing_);
   known.swap(known_);
-  cache.swap(cache_);
 }
 
-Retention TieredPartition::total() const {
-  const std::lock_guard lock(mutex_);
-  return total_;
+bool TieredPartition::uses_heads(const Partition& partition) const {
+  return !is_replica_ ||
+         (context_.broker.supports(Feature::archive_heads) && partition.has_notes());
 }
 
 std::optional<TieredPartition::Listing> TieredPartition::listed() const {
@@ -161,22 +160,7 @@ void TieredPartition::check_retention() {
   const auto partition = partition_.lock();
   const PartitionView view = partition ? partition->view() : PartitionView();
   if (view.log && view.archive && !is_detached() && partition->backups() == 0)
-    overdue_.check(*partition, view, total(), known_for(view));
-}
-
-Result<TieredPartition::Unchecked> TieredPartition::list(const std::string& folder) {
-  std::unique_lock lock(mutex_);
-  const std::shared_ptr<tier::Cache> cache = cache_;
-  const std::uint64_t drops = listings_dropped_;
-  lock.unlock();
-  if (!cache) return varve::Errc::closed;
-  VARVE_TRY_ASSIGN(tier::Archive archive, open_archive(context_, folder, cache, stop_.get_token()));
-  return Unchecked{std::move(archive), drops};
-}
-
-Result<OffsetRange> TieredPartition::find_unarchived(const Log& log,
-                                                     const Deletions& deletions) const {
-  return unarchived_part(context_, folder_, log, deletions, stop_.get_token());
+    overdue_.check(*partition, view, uploader_.total(), known_for(view));
 }
 
 // Returns false if the listing is outdated. A reader's does not replace the leader's.
@@ -184,7 +168,7 @@ bool TieredPartition::install(const Listing& listing, std::uint64_t drops,
                               const PartitionView& view) {
   std::optional<Listing> old;  // released without the lock
   const std::lock_guard lock(mutex_);
-  if (drops != listings_dropped_ || !cache_) return false;
+  if (drops != listings_dropped_ || is_detached()) return false;
   if (listing.local_start && listing_ && !listing_->local_start) return true;
   old = std::exchange(listing_, listing);
   known_ = KnownArchive{listing.archive, listing.trusted_end};
@@ -201,20 +185,26 @@ void TieredPartition::drop_listing() {
   ++listings_dropped_;
 }
 
-Result<TieredPartition::Matched> TieredPartition::list_and_match(Partition& partition,
-                                                                 MatchDepth depth) {
-  const PartitionView before = partition.replica_view();
-  VARVE_TRY_ASSIGN(const Unchecked listed, list(folder_));
-  VARVE_TRY_ASSIGN(const auto fingerprints,
-                   Fingerprints::list(*context_.store, folder_, stop_.get_token()));
-  const PartitionView view = partition.replica_view();
-  if (!view.log || view.log != before.log) return varve::Errc::closed;
-  VARVE_TRY_ASSIGN(const LocalHistory local, local_history(partition, view, deleted_));
-  VARVE_TRY_ASSIGN(HistoryMatch match, match_history(listed.archive, fingerprints, local, depth));
-  install({match.archive, match.agreed, as_offset(before.local_start)}, listed.drops, view);
-  const bool undoes = depth != MatchDepth::read &&
-                      undoes_deletion(match, local, total(), broker().options.environment->now());
-  return Matched{std::move(match), fingerprints.origin(), undoes};
+void TieredPartition::drop_own_listing() {
+  if (const auto known = listed(); known && !known->local_start) drop_listing();
+}
+
+// The head is read first, so that the listing has all of its objects.
+Result<KnownArchive> TieredPartition::list_for_reading(Partition& partition,
+                                                       const PartitionView& view) const {
+  std::optional<StoredHead> stored;
+  if (uses_heads(partition)) {
+    VARVE_TRY_ASSIGN(stored, read_head(partition, view, uploader_.deleted(), stop_.get_token()));
+  }
+  VARVE_TRY_ASSIGN(const tier::Archive listed, uploader_.list(folder_));
+  if (!stored) {
+    VARVE_TRY_ASSIGN(const Comparison found,
+                     compare_with_archive(uploader_, partition, view, listed, MatchDepth::read));
+    return KnownArchive{found.match.archive, found.match.agreed};
+  }
+  HeadListing listing = select_head(listed, stored->head, as_offset(view.local_start));
+  VARVE_TRY(adopt_objects(listing, partition, view, as_offset(view.local_start)));
+  return listing.known;
 }
 
 Result<TieredPartition::Listing> TieredPartition::listing_for(Offset offset) {
@@ -222,10 +212,15 @@ Result<TieredPartition::Listing> TieredPartition::listing_for(Offset offset) {
   if (const auto known = listed(); known && known->serves(offset)) return *known;
   for (;;) {
     const auto partition = partition_.lock();
-    if (!partition || is_detached() || !partition->replica_view().log) return varve::Errc::closed;
-    const auto matched = list_and_match(*partition, MatchDepth::read);
-    if (!matched && matched.error() != varve::Errc::closed) return matched.error();
-    if (const auto known = listed(); known && matched) return *known;
+    const std::uint64_t drops = listings_dropped_;
+    const PartitionView view = partition ? partition->replica_view() : PartitionView();
+    if (!view.log || is_detached()) return varve::Errc::closed;
+    const auto found = list_for_reading(*partition, view);
+    if (!found && found.error() != varve::Errc::closed) return found.error();
+    if (found)
+      install({found->archive, found->trusted_end, as_offset(view.local_start)}, drops, view);
+    if (const auto known = listed(); known && found) return *known;
+    std::this_thread::sleep_for(listing_retry);  // the replica's disk may be slow
   }
 }
 
@@ -241,7 +236,7 @@ void TieredPartition::list_for_fetches(Offset offset) {
 Result<ArchivedPart> TieredPartition::try_open(std::int64_t offset, Task ready) {
   const Offset wanted = as_offset(offset);
   std::unique_lock lock(mutex_);
-  if (!cache_) return ArchivedPart();  // the partition is about to report that it is closed
+  if (is_detached()) return ArchivedPart();  // the partition is about to report that it is closed
   if (const std::optional<Listing> listing = listing_; listing && listing->serves(wanted)) {
     lock.unlock();
     return to_part(*listing, wanted, listing->archive.try_load(wanted, std::move(ready)));
@@ -325,7 +320,7 @@ Result<std::int64_t> TieredPartition::end_offset(const Log& local) {
 }
 
 void TieredPartition::schedule() {
-  if (!deleter_.empty() && !is_detached() && deletion_.claim()) {
+  if (context_.owns_store && !deleter_.empty() && !is_detached() && deletion_.claim()) {
     context_.upkeep.post_flush([self = shared_from_this()] {
       self->deletion_.finish([&] { return self->deleter_.run(); });
     });
@@ -343,15 +338,24 @@ Result<void> TieredPartition::take_turn(bool& more) {
   const auto partition = partition_.lock();
   const PartitionView view = partition ? partition->replica_view() : PartitionView();
   if (!view.log || !view.archive) return {};
-  if (!view.status.ok()) return follow(*partition, view);
-  VARVE_TRY_ASSIGN(tier::Archive archive, claimed_archive(*partition, view));
-  VARVE_TRY(retention_gate_.open(view.log->core()));
-  const auto outcome = uploader_.upload(*partition, archive);
-  if (outcome && *outcome == Uploader::Outcome::foreign) {
+  const bool heads = uses_heads(*partition);
+  const bool leads = view.status.ok();
+  if (!leads || !context_.owns_store) {
+    drop_own_listing();
+    if (!leads) head_leader_.resign();
+    if (!context_.owns_store)
+      return leads && heads ? head_leader_.hand_on(*partition, view) : Result<void>();
+    return heads ? head_follower_.follow(*partition, view)
+                 : comparing_follower_.follow(*partition, view);
+  }
+  ArchiveLeader& leader = heads ? static_cast<ArchiveLeader&>(head_leader_) : comparing_leader_;
+  VARVE_TRY_ASSIGN(tier::Archive archive, led_archive(leader, *partition, view));
+  const auto outcome = leader.upload(*partition, archive);
+  if (outcome && *outcome == ArchiveLeader::Outcome::relist) {
     drop_listing();
     return {};
   }
-  more = outcome && *outcome == Uploader::Outcome::more;
+  more = outcome && *outcome == ArchiveLeader::Outcome::more;
   if (!outcome && outcome.error() == varve::Errc::closed) return outcome.error();
   // Also after a failed upload, because a full store gets free space only by expiry.
   // A backup's pin holds only the log, so the archive must wait for it here.
@@ -360,33 +364,35 @@ Result<void> TieredPartition::take_turn(bool& more) {
   return outcome ? expired : outcome.error();
 }
 
-Result<tier::Archive> TieredPartition::claimed_archive(Partition& partition,
-                                                       const PartitionView& view) {
+Result<tier::Archive> TieredPartition::led_archive(ArchiveLeader& leader, Partition& partition,
+                                                   const PartitionView& view) {
   if (const auto known = listed(); known && !known->local_start) {
     // The metric must notice when an operator has pruned them.
     if (Clock::now() < relist_at_ || known->archive.abandoned_bytes() == 0) return known->archive;
   }
-  VARVE_TRY_ASSIGN(const Unchecked listed, list(folder_));
-  VARVE_TRY_ASSIGN(tier::Archive archive,
-                   uploader_.claim(partition, view.leader_epoch, listed.archive, total()));
-  if (!install({archive}, listed.drops, view)) return varve::Errc::closed;
+  const std::uint64_t drops = listings_dropped_;
+  VARVE_TRY_ASSIGN(const tier::Archive newest, uploader_.list(folder_));
+  auto archive = leader.take_over(partition, view, newest);
+  if (!archive) {
+    // It may have committed another history than that of the last listing.
+    drop_own_listing();
+    return archive;
+  }
+  if (!install({*archive}, drops, view)) return varve::Errc::closed;
   relist_at_ = Clock::now() + turns_between_listings * context_.broker.options.tier.interval;
   return archive;
 }
 
-// The metadata gets the new start before the archive does. It is restored together with the logs, so
+// The metadata gets the new start now, and the archive in a later turn. It is restored together with the logs, so
 // a replica can tell expired records from those that a restore has brought back.
 Result<void> TieredPartition::expire(Partition& partition, const PartitionView& view,
-                                     tier::Archive& archive) {
-  const Timestamp now = context_.broker.options.environment->now();
-  const Offset kept = archive.retention_start(total(), now, &view.log->core());
+                                     const tier::Archive& archive) {
+  const Timestamp now = context_.broker.expiry_time();
+  const Offset kept = archive.retention_start(uploader_.total(), now, &view.log->core());
   const bool moves = kept > archive.offsets().begin;
-  if (moves && !view.replicated) {
-    VARVE_TRY(truncate_prefix(as_number(kept)));
-    VARVE_TRY(uploader_.expire(archive, kept));
-  }
+  if (moves && !view.replicated) VARVE_TRY(truncate_prefix(as_number(kept)));
   expired_ = as_number(kept);  // hidden even while there is no controller
-  if (moves && view.replicated) overdue_.delete_below(partition, kept);  // a later turn follows
+  if (moves && view.replicated) overdue_.delete_below(partition, kept);
   return {};
 }
 

@@ -1,4 +1,4 @@
-// TieredPartition: the archive of one partition, for its readers and for its leader's turns.
+// TieredPartition: the archive of one partition, for its readers and for its turns.
 #pragma once
 
 #include <atomic>
@@ -9,24 +9,28 @@
 #include <vector>
 
 #include "stream/partition/tiering.hpp"
+#include "stream/tiering/head_follower.hpp"
+#include "stream/tiering/head_leader.hpp"
+#include "stream/tiering/legacy/comparing_follower.hpp"
+#include "stream/tiering/legacy/comparing_leader.hpp"
 #include "stream/tiering/overdue_retention.hpp"
-#include "stream/tiering/retention_gate.hpp"
 #include "stream/tiering/tier_context.hpp"
 #include "stream/tiering/uploader.hpp"
 
 namespace varve::inline v0::stream {
 
-class TieredPartition : public PartitionArchive,
-                        public std::enable_shared_from_this<TieredPartition> {
+class TieredPartition final : public PartitionArchive,
+                              public std::enable_shared_from_this<TieredPartition> {
  public:
-  TieredPartition(TierContext& context, std::shared_ptr<tier::Cache> cache,
-                  std::weak_ptr<Partition> partition, std::string folder);
+  // A replica's start offset is in the cluster's metadata. A single node's is stored here.
+  TieredPartition(TierContext& context, std::weak_ptr<tier::Cache> cache,
+                  std::weak_ptr<Partition> partition, std::string folder, bool is_replica);
 
   std::int64_t start_offset() const override { return std::max(deleted_.load(), expired_.load()); }
   std::uint64_t size_bytes() const override;
-  Result<void> configure(Log& log, const Retention& total) override;
-  Result<void> set_local_retention(Log& log, const Retention& local) override {
-    return retention_gate_.set(log, local, total());
+  Result<void> configure(Log& log) override;
+  Result<void> set_retention(Log& log, const Retention& local, const Retention& total) override {
+    return uploader_.set_retention(log, local, total);
   }
   Result<void> truncate_prefix(std::int64_t offset) override;
   Result<ArchivedPart> try_open(std::int64_t offset, Task ready) override;
@@ -43,7 +47,8 @@ class TieredPartition : public PartitionArchive,
   void drop_listing() override;
   void detach() override;
 
-  // Starts a turn of uploads and expiry and one of deletions, unless they are running.
+  // Starts a turn of uploads and expiry and one of deletions, unless they are running. Unless the
+  // broker owns the store, they change nothing there.
   void schedule();
   // Never waits for the store. One thread at a time.
   void check_retention();
@@ -52,49 +57,23 @@ class TieredPartition : public PartitionArchive,
   bool is_running() const { return task_.is_running() || deletion_.is_running(); }
   void add_metrics(TierMetrics& metrics) const;
 
- protected:
-  // Sets `deleted_` for a log that has this link.
-  virtual Result<void> load_start(const Log& log, const ArchiveLink& link);
-  // For a replica that does not lead.
-  virtual Result<void> follow(Partition& /*partition*/, const PartitionView& /*view*/) {
-    return {};
-  }
-
-  // Lists the archive and compares it with the log. Readers use the result.
-  struct Matched {
-    HistoryMatch match;
-    std::uint64_t origin = 0;
-    bool undoes_deletion = false;  // not computed for MatchDepth::read
-  };
-  Result<Matched> list_and_match(Partition& partition, MatchDepth depth);
-
-  // A listing that has not been compared with the log yet.
-  struct Unchecked {
-    tier::Archive archive;
-    std::uint64_t drops = 0;  // see `listings_dropped_`
-  };
-  Result<Unchecked> list(const std::string& folder);
-  Result<OffsetRange> find_unarchived(const Log& log, const Deletions& deletions) const;
-
-  const Context& broker() const { return context_.broker; }
-  Retention total() const;
-
-  std::mutex start_mutex_;  // to change `deleted_`, which is stored first
-  std::atomic<std::int64_t> deleted_{-1};
-  RetentionGate retention_gate_;
-
  private:
   struct Listing {
     tier::Archive archive;
     Offset trusted_end = offset_max;  // later objects may be foreign
-    // Where the log began when it was taken. nullopt once the leader has claimed it, because it
+    // Where the log began when it was taken. nullopt once the leader has taken over, because it
     // then has all uploads.
     std::optional<Offset> local_start{};
 
     bool serves(Offset offset) const { return !local_start || offset < *local_start; }
   };
 
+  Result<void> load_start(const Log& log, const ArchiveLink& link);
+  bool uses_heads(const Partition& partition) const;
+
   std::optional<Listing> listed() const;
+  void drop_own_listing();  // the leader's, but not a reader's
+  Result<KnownArchive> list_for_reading(Partition& partition, const PartitionView& view) const;
   bool install(const Listing& listing, std::uint64_t drops, const PartitionView& view);
   std::optional<KnownArchive> known_for(const PartitionView& view) const;
   Result<Listing> listing_for(Offset offset);
@@ -103,34 +82,43 @@ class TieredPartition : public PartitionArchive,
                                Result<std::shared_ptr<const tier::LoadedSegment>> loaded) const;
 
   Result<void> take_turn(bool& more);
-  Result<tier::Archive> claimed_archive(Partition& partition, const PartitionView& view);
-  Result<void> expire(Partition& partition, const PartitionView& view, tier::Archive& archive);
+  Result<tier::Archive> led_archive(ArchiveLeader& leader, Partition& partition,
+                                    const PartitionView& view);
+  Result<void> expire(Partition& partition, const PartitionView& view,
+                      const tier::Archive& archive);
 
   TierContext& context_;
   const std::weak_ptr<Partition> partition_;
   const std::string folder_;
+  const bool is_replica_;
   std::stop_source stop_;
+  std::mutex start_mutex_;  // to change `deleted_`, which is stored first
+  std::atomic<std::int64_t> deleted_{-1};
   TierTask task_;
   TierTask deletion_;
   ObjectDeleter deleter_;
   ObjectTimes times_;
   OverdueRetention overdue_;
-  Uploader uploader_;                     // for the turn
-  Clock::time_point relist_at_{};         // for the turn
+  Uploader uploader_;
   std::atomic<std::int64_t> expired_{0};  // where the listing begins, or is about to
   std::mutex listing_mutex_;              // readers list one at a time
 
+  // For the turn.
+  HeadLeader head_leader_{uploader_};
+  HeadFollower head_follower_{uploader_};
+  ComparingLeader comparing_leader_{uploader_};
+  ComparingFollower comparing_follower_{uploader_};
+  Clock::time_point relist_at_{};
+
   mutable std::mutex mutex_;
-  std::shared_ptr<tier::Cache> cache_;
   std::optional<Listing> listing_;
   // The last listing and its log. It outlasts drop_listing(), because the next may be long in coming.
   std::optional<KnownArchive> known_;
   std::weak_ptr<PartitionLog> known_log_;
-  Retention total_;
   bool listing_for_fetches_ = false;
   std::vector<Task> waiting_fetches_;
-  std::optional<Error> listing_error_;  // until a fetch has reported it
-  std::uint64_t listings_dropped_ = 0;  // a listing that was requested before a drop is outdated
+  std::optional<Error> listing_error_;              // until a fetch has reported it
+  std::atomic<std::uint64_t> listings_dropped_{0};  // one that was requested earlier is outdated
 };
 
 }  // namespace varve::inline v0::stream

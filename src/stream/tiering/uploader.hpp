@@ -1,54 +1,82 @@
-// Uploader: what the leader of a partition writes to its archive.
+// Uploader: the steps by which a replica changes its archive and frees its disk. Its caller decides
+// when each is safe.
 #pragma once
 
 #include <atomic>
 #include <cstdint>
-#include <optional>
+#include <functional>
+#include <memory>
+#include <mutex>
 #include <stop_token>
 #include <string>
 
 #include "stream/partition/partition.hpp"
-#include "stream/tiering/history_match.hpp"
+#include "stream/tiering/archive_link.hpp"
+#include "stream/tiering/log_comparison.hpp"
 #include "stream/tiering/object_deleter.hpp"
 #include "stream/tiering/object_times.hpp"
 
 namespace varve::inline v0::stream {
 
-// The view must have a log. `deleted` is read after it, because it rises before the log's start.
-Result<LocalHistory> local_history(const Partition& partition, const PartitionView& view,
-                                   const std::atomic<std::int64_t>& deleted);
-
 // Takes the partition offline unless `holds`. Errors: varve::Errc::closed in that case.
 Result<void> check_tiering(Partition& partition, bool holds, std::string_view invariant);
 
-// One thread at a time. All members block. They return varve::Errc::closed if the replica has
-// stopped leading.
+// The next few sealed segments that end after one offset, and not after another.
+struct DueSegments {
+  DueSegments(const PartitionView& view, Offset after, std::int64_t limit);
+
+  Offset end;  // of the last; `after` if there is none
+  bool any = false;
+  bool leaves_more = false;
+};
+
+// Members with a Result block. Those that change the archive are for one thread at a time.
 class Uploader {
  public:
   // `deleted` is the offset below which the partition has deleted its records.
-  Uploader(TierContext& context, std::string folder, std::stop_token stop,
-           const std::atomic<std::int64_t>& deleted, ObjectDeleter& deleter, ObjectTimes& times)
+  Uploader(TierContext& context, std::string folder, std::weak_ptr<tier::Cache> cache,
+           std::stop_token stop, const std::atomic<std::int64_t>& deleted, ObjectDeleter& deleter,
+           ObjectTimes& times)
       : context_(context),
         folder_(std::move(folder)),
+        cache_(std::move(cache)),
         stop_(std::move(stop)),
         deleted_(deleted),
         deleter_(deleter),
         times_(times) {}
 
-  // Returns the history that this log may write to, which is the newest and has only its records.
-  // Forks one if there is none; a fork becomes the newest with its first upload. `epoch` is the
-  // leader epoch from before the listing.
-  Result<tier::Archive> claim(Partition& partition, std::int32_t epoch, const tier::Archive& listed,
-                              const Retention& total);
+  TierContext& context() const { return context_; }
+  const std::string& folder() const { return folder_; }
+  const std::stop_token& stop() const { return stop_; }
+  Offset deleted() const { return as_offset(deleted_); }
+  ObjectDeleter& deleter() const { return deleter_; }
 
-  enum class Outcome : std::uint8_t {
-    done,
-    more,     // further segments are due
-    foreign,  // another broker has written to the history; claim again
-  };
-  // Deletes what the partition has deleted, uploads a few segments, and lets local retention have
-  // them. `archive` is the result of the last claim().
-  Result<Outcome> upload(Partition& partition, tier::Archive& archive);
+  Retention total() const;
+  // A restore can bring back a pin whose objects are gone, so `local` applies from the first
+  // release() on.
+  Result<void> set_retention(Log& log, const Retention& local, const Retention& total);
+  // Lets local retention delete the records that `link` covers.
+  Result<void> release(Log& log, const ArchiveLink& link);
+
+  // The newest history in that folder of the store.
+  Result<tier::Archive> list(const std::string& folder) const;
+
+  // The smallest range with all undeleted records of `offsets` that `known` lacks. If there are any,
+  // it asks the controller whether they have just been deleted.
+  Result<OffsetRange> find_missing(const Partition& partition, OffsetRange offsets,
+                                   const KnownArchive& known) const;
+
+  // Passes a barrier. Errors: varve::Errc::closed unless the replica still leads in `epoch`.
+  Result<void> confirm_leadership(Partition& partition, std::int32_t epoch) const;
+
+  void log_fork(const tier::Archive& forked, std::uint64_t parent, Offset at,
+                const std::string& reason) const;
+
+  // Uploads the segments of `offsets`, which begin where the history is known to end. It also marks
+  // the start of a new history.
+  using Uploaded = std::function<Result<void>(const tier::ArchivedSegment&, const AbortedList&)>;
+  Result<void> push(Partition& partition, const PartitionView& view, tier::Archive& archive,
+                    OffsetRange offsets, const Uploaded& uploaded);
 
   // Moves the archive's start, and leaves the objects before it to the deleter.
   Result<void> expire(tier::Archive& archive, Offset start);
@@ -57,33 +85,18 @@ class Uploader {
   Result<void> update_times(const tier::Archive& archive);
 
  private:
-  struct Decision {
-    HistoryMatch match;
-    Offset local_start{};
-    std::optional<Offset> fork{};
-  };
-
-  Result<Decision> decide(Partition& partition, const PartitionView& view,
-                          const tier::Archive& listed, const Fingerprints& fingerprints,
-                          const Retention& total) const;
-  Result<void> confirm_leadership(Partition& partition, std::int32_t epoch) const;
-  Result<tier::Archive> fork(Partition& partition, std::int32_t epoch,
-                             const Decision& decision) const;
-  Result<Outcome> push(Partition& partition, const PartitionView& view, tier::Archive& archive,
-                       Offset until);
-  Result<void> release(Partition& partition, const PartitionView& view,
-                       const tier::Archive& archive, Offset end);
-
   TierContext& context_;
   const std::string folder_;
+  const std::weak_ptr<tier::Cache> cache_;
   const std::stop_token stop_;
   const std::atomic<std::int64_t>& deleted_;
   ObjectDeleter& deleter_;
   ObjectTimes& times_;
 
-  ArchiveLink link_;     // `verified` is the end of the history, as far as this leader has made it
-  Offset known_end_{};   // of the history's fingerprints at the claim, whose objects may be lost
-  bool pushed_ = false;  // since the claim
+  mutable std::mutex mutex_;
+  Retention local_;
+  Retention total_;
+  bool has_released_ = false;
 };
 
 }  // namespace varve::inline v0::stream

@@ -19,6 +19,24 @@ inline KeyValue restore_entry(const std::string& name = {}) {
 }
 
 struct Restore {
+  static bool is_named_anew(const Context& context, const auto& table) {
+    const std::string& name = context.options.restore_name;
+    return !name.empty() && !table.get(restore_entry(name).key);
+  }
+  // As find().needs_fencing(), without an event.
+  static bool is_due(const Context& context, const auto& table) {
+    return context.stamp.is_copy() || is_named_anew(context, table);
+  }
+
+  // Whether this node of a cluster has yet to hear that the coordinator has dealt with any restore.
+  // A new node may have joined a restored cluster. Release 0.1 cannot be asked.
+  static bool is_undecided(const Context& context) {
+    const DirectoryStamp& stamp = context.stamp;
+    const bool has_joined = stamp.is_new() && context.protocol_level > protocol_level_first;
+    return !stamp.is_confirmed() &&
+           (stamp.was_copy() || has_joined || !context.options.restore_name.empty());
+  }
+
   // There is one if the directory is a copy, or `table` lacks BrokerOptions::restore_name.
   // `has_producers`: there are transactional ids, which a restore could harm.
   // `is_noticed`: the cluster's metadata has restore_entry().
@@ -26,7 +44,7 @@ struct Restore {
                       bool is_noticed = false) {
     const std::string& name = context.options.restore_name;
     Restore found{context.stamp.is_copy()};
-    const bool is_named = !name.empty() && !table.get(restore_entry(name).key);
+    const bool is_named = is_named_anew(context, table);
     if (is_named) found.entries.push_back(restore_entry(name));
     if (is_noticed && !table.get(restore_entry().key)) found.entries.push_back(restore_entry());
     if (found.needs_fencing()) {

@@ -1,5 +1,7 @@
 // Selecting, forking and pruning the histories of an archive.
 #include <algorithm>
+#include <map>
+#include <set>
 
 #include <fmt/format.h>
 
@@ -28,6 +30,30 @@ std::shared_ptr<ArchiveState> with_history(ArchiveState& from, std::uint64_t his
   return state;
 }
 
+using SegmentEnds = std::map<std::uint64_t, std::set<Offset>>;  // by the history that owns them
+
+SegmentEnds segment_ends(const Catalog& catalog, const std::string& prefix) {
+  SegmentEnds ends;
+  for (const ObjectInfo& object : catalog.listing()) {
+    const HistoryKey key = split_history(std::string_view(object.key).substr(prefix.size()));
+    if (const auto segment = parse_object_name(key.name))
+      ends[key.history].insert(segment->offsets.end);
+  }
+  return ends;
+}
+
+OffsetRange offsets_of(const Histories& all, const SegmentEnds& ends, std::uint64_t id) {
+  const Offset start = all.start_of(id);
+  OffsetRange offsets{start, start};
+  for (const auto& [owner, limit] : all.lineage(id)) {
+    const auto own = ends.find(owner);
+    if (own == ends.end()) continue;
+    const auto after = own->second.upper_bound(limit);
+    if (after != own->second.begin()) offsets.end = std::max(offsets.end, *std::prev(after));
+  }
+  return offsets;
+}
+
 }  // namespace
 
 Result<void> ArchiveState::check_history(std::uint64_t id) const {
@@ -53,12 +79,13 @@ std::vector<ArchiveHistory> Archive::histories() const {
   const std::lock_guard lock(state_->mutex);
   const Catalog& own = state_->catalog;
   const Histories& all = own.histories();
+  const auto shared_ends = all.shared_ends(own.history());
+  const SegmentEnds ends = segment_ends(own, prefix);
   std::vector<ArchiveHistory> found;
   for (const auto& [id, entry] : all.all()) {
     ArchiveHistory& one = found.emplace_back(ArchiveHistory{id, entry.parent, entry.fork});
-    one.offsets =
-        id == own.history() ? own.offsets() : Catalog(prefix, own.listing(), id).offsets();
-    one.shared_end = all.shared_end(id, own.history());
+    one.offsets = id == own.history() ? own.offsets() : offsets_of(all, ends, id);
+    one.shared_end = shared_ends.at(id);
     one.pending = all.is_pending(id);
     for (const ObjectInfo& object : own.abandoned())
       if (split_history(std::string_view(object.key).substr(prefix.size())).history == id)
@@ -80,14 +107,42 @@ Result<Archive> Archive::fork(Offset at) const {
                  fmt::format("{} holds offsets {}, so it cannot fork at offset {}",
                              state_->describe(), range_text(held), at.value));
   }
-  const std::uint64_t number = state_->with_catalog(
-      [](const Catalog& catalog) { return history_number(catalog.histories().highest_id()) + 1; });
+  return fork_from(history(), at);
+}
+
+Result<Archive> Archive::fork_from(std::uint64_t history, Offset at) const {
+  if (at > offset_max) return Error(Errc::offset_out_of_range, "the offset is too large");
+  const std::uint64_t number = state_->with_catalog([&](const Catalog& catalog) {
+    return history_number(std::max(catalog.histories().highest_id(), history)) + 1;
+  });
   if (number >> 32 != 0)
     return Error(Errc::corrupt, state_->describe() + " has a history with the highest number");
   const std::uint64_t id = number << 32 | random_number() >> 32;
-  const std::string key = state_->options.prefix + history_folder(id) + fork_name(history(), at);
+  const std::string key = state_->options.prefix + history_folder(id) + fork_name(history, at);
   VARVE_TRY(state_->store->put(key, Body(), state_->options.stop));
   return Archive(with_history(*state_, id, {{key}}));
+}
+
+std::vector<std::string> Archive::spent_history_keys() const {
+  const std::lock_guard lock(state_->mutex);
+  const Catalog& own = state_->catalog;
+  const auto& all = own.histories().all();
+  const auto entry = all.find(own.history());
+  std::vector<std::string> keys;
+  // Abandoned histories still need their ancestors.
+  if (entry == all.end() || !own.abandoned().empty() || entry->second.marker < own.offsets().begin)
+    return keys;
+  for (const auto& [id, inherited_end] : own.histories().lineage(own.history())) {
+    const auto ancestor = all.find(id);
+    if (ancestor == all.end()) continue;
+    const Histories::Entry& one = ancestor->second;
+    if (one.first || inherited_end > own.offsets().begin) break;
+    if (id == 0) continue;
+    const std::string folder = state_->options.prefix + history_folder(id);
+    keys.push_back(folder + fork_name(one.parent, one.fork));
+    if (one.marker) keys.push_back(folder + marker_name(*one.marker));
+  }
+  return keys;
 }
 
 Result<std::uint64_t> Archive::prune() {
@@ -117,8 +172,9 @@ Result<std::uint64_t> Archive::prune() {
   // The start may follow from the marker of a history that is about to go.
   if (all.all().size() > 1)
     VARVE_TRY(store.put(catalog.folder() + marker_name(catalog.offsets().begin), Body(), stop));
+  auto inherited_ends = all.lineage(catalog.history());
   for (const auto& [id, entry] : all.all()) {
-    if (id == 0 || all.inherited_end(catalog.history(), id) > Offset{}) continue;
+    if (id == 0 || inherited_ends[id] > Offset{}) continue;
     VARVE_TRY_ASSIGN(const auto rest,
                      store.list(state_->options.prefix + history_folder(id), stop));
     for (const ObjectInfo& object : rest) VARVE_TRY(store.remove(object.key, stop));

@@ -16,6 +16,7 @@ Catalog::Catalog(std::string prefix, std::vector<ObjectInfo> listing,
     marker_ = own->second.marker;
   start_ = histories_.start_of(history_);
 
+  Histories::Ends inherited_ends = histories_.lineage(history_);
   std::vector<ArchivedSegment> found;
   for (ObjectInfo& object : listing) {
     const auto [owner, name] = split_key(object.key);
@@ -24,7 +25,7 @@ Catalog::Catalog(std::string prefix, std::vector<ObjectInfo> listing,
     } else if (const auto key = detail::parse_key_marker(name)) {
       add_key_name(*key);
     } else if (auto segment = parse_object_name(name)) {
-      if (segment->offsets.end > histories_.inherited_end(history_, owner)) {
+      if (segment->offsets.end > inherited_ends[owner]) {
         abandoned_.push_back(std::move(object));
         continue;
       }

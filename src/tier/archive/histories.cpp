@@ -70,23 +70,32 @@ Offset Histories::ascend(std::uint64_t& id) const {
   return entry.fork;
 }
 
-Offset Histories::shared_end(std::uint64_t a, std::uint64_t b) const {
-  Offset end = offset_max;
-  while (a != b) end = std::min(end, ascend(a > b ? a : b));
-  return end;
+Histories::Ends Histories::lineage(std::uint64_t id) const {
+  Ends ends{{id, offset_max}};
+  for (Offset end = offset_max; id != 0;) {
+    end = std::min(end, ascend(id));
+    ends.emplace_hint(ends.begin(), id, end);
+  }
+  return ends;
 }
 
-Offset Histories::inherited_end(std::uint64_t reader, std::uint64_t owner) const {
-  Offset end = offset_max;
-  while (reader > owner) end = std::min(end, ascend(reader));
-  return reader == owner ? end : Offset{};
+// A parent precedes its forks. One that is not listed shares nothing, unless it is an ancestor.
+Histories::Ends Histories::shared_ends(std::uint64_t id) const {
+  Ends ends = lineage(id);
+  for (const auto& [other, entry] : all_) {
+    if (ends.contains(other)) continue;
+    const Offset end = std::min(ends[entry.parent], entry.fork);
+    ends[other] = end;
+  }
+  return ends;
 }
 
 Offset Histories::start_of(std::uint64_t id) const {
+  const Ends shared = shared_ends(id);
   Offset start{};
   for (const auto& [other, entry] : all_) {
     const Offset unmarked = other == 0 ? entry.first.value_or(Offset{}) : Offset{};
-    start = std::max(start, std::min(entry.marker.value_or(unmarked), shared_end(id, other)));
+    start = std::max(start, std::min(entry.marker.value_or(unmarked), shared.at(other)));
   }
   return start;
 }

@@ -49,10 +49,11 @@ class Histories {
   // Of all histories, also the pending ones.
   std::uint64_t highest_id() const { return all_.rbegin()->first; }
 
-  // Below this offset, the two have the same objects. offset_max if they are the same history.
-  Offset shared_end(std::uint64_t a, std::uint64_t b) const;
-  // `reader` uses the objects of `owner` that end at or before this offset.
-  Offset inherited_end(std::uint64_t reader, std::uint64_t owner) const;
+  using Ends = std::map<std::uint64_t, Offset>;  // by id
+  // That history and its ancestors. It uses their objects that end at or before these offsets.
+  Ends lineage(std::uint64_t id) const;
+  // For each history, the offset below which it has the same objects as `id`; offset_max for `id`.
+  Ends shared_ends(std::uint64_t id) const;
   // Deleting shared records in one history deletes them in the others.
   Offset start_of(std::uint64_t id) const;
 

@@ -118,7 +118,7 @@ class Upgrade(TieredCluster):
         self.check_all_leaders()
         self.assertFalse(self.has_new_keys())
         self.upgrade(nodes[2])
-        wait_until(lambda: self.write() or self.has_new_keys(), "fingerprints")
+        wait_until(lambda: self.write() or self.has_new_keys(), "the first head")
         self.check_all_leaders()
         for node in nodes:
             self.assertEqual(node.events("tier_history_forked") + node.events("tier_failed"), [])

@@ -212,6 +212,8 @@ class S3(AnyService, unittest.TestCase):
         wait_until(lambda: "0" * 20 not in varve("archive", "list", archive, "--json").stdout,
                    "the deletion in the store")
         cluster.restart(restore)
+        warning = wait_until(lambda: first.events("tier_unclaimed"), "the warning")[-1]
+        varve("archive", "claim", warning["store"], warning["claim_id"])
         return first, late
 
     def check_kept_copy(self, copy, lines, *flags):
@@ -250,7 +252,7 @@ class S3(AnyService, unittest.TestCase):
             trim_disks(first, second)
             archive = self.archive_of(first)
             objects = json.loads(varve("archive", "list", archive, "--json").stdout)["segments"]
-            # The follower has not seen this one in the store, so its retention keeps the records.
+            # The follower has not released this one, so its retention keeps the records.
             lost = next(one for one in objects if one["offsets"]["end"] >= len(lines))
             path = f"{archive.removeprefix('s3://')}/{lost['key']}"
             self.assertTrue(self.service.request("DELETE", path))
@@ -268,15 +270,9 @@ class S3(AnyService, unittest.TestCase):
     def test_restored_records_of_a_follower_can_be_saved(self):
         lines = [b"%0999d\n" % number for number in range(2000)]
         first, late = self.restore_after_a_trim(lines, [b"so that it is not elected\n"], 1000)
-
-        def kept():
-            produce(first, lines[:100])
-            return late.events("tier_records_kept")
-
-        (event,) = wait_until(kept, "the follower's upload")
-        self.assertEqual((event["begin"], event["end"]), (0, 1000))
-        varve("archive", "restore", f"{self.url}/{event['prefix']}", late.root / "saved")
-        saved = varve("read", late.root / "saved", "--until", 1000).stdout.encode()
+        (event,) = wait_until(lambda: late.events("replica_kept"), "the kept copy")
+        self.assertIn("[0, 1000)", event["reason"])
+        saved = varve("read", late.directory / event["copy"], "--until", 1000).stdout.encode()
         self.assertTrue(saved + kcat(first, "-C", "-o", "beginning", "-c", 1000) == b"".join(lines))
 
     def test_other_users_can_read_the_metrics_file(self):

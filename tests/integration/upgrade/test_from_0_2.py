@@ -34,12 +34,14 @@ class Upgrade(RollingUpgrade):
             self.continue_in_health()
 
         for node in self.cluster.nodes:
+            self.assertFalse(any(store.rglob("fork_*")))
             self.replace(node, None)
             self.let_each_node_lead()
             self.assertEqual(self.workload.offered_features(), [set(FEATURES)] * 3)
+        wait_until(lambda: any(store.rglob("source-0*/history_*/*.segment")), "uploads with heads")
         print(self.workload.check(self))
         for node in self.cluster.nodes:
-            self.assertNotRegex(node.history + node.log(), "replica_(damaged|diverged)")
+            self.assertNotRegex(node.history + node.log(), "replica_(damaged|diverged|kept)")
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-// Finds the history of an archive that a log belongs to. See docs/internals/tiering.md.
+// Finds the history of an archive that a log belongs to. See docs/internals/compatibility.md.
 #pragma once
 
 #include <algorithm>
@@ -7,7 +7,7 @@
 #include <string>
 
 #include "stream/tiering/archive_link.hpp"
-#include "stream/tiering/fingerprints.hpp"
+#include "stream/tiering/legacy/fingerprints.hpp"
 #include "stream/tiering/log_comparison.hpp"
 
 namespace varve::inline v0::stream {

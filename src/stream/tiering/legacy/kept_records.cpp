@@ -1,4 +1,4 @@
-#include "stream/tiering/kept_records.hpp"
+#include "stream/tiering/legacy/kept_records.hpp"
 
 #include "stream/tiering/log_comparison.hpp"
 #include "varve/detail/base/try.hpp"

@@ -1,4 +1,4 @@
-#include "stream/tiering/fingerprints.hpp"
+#include "stream/tiering/legacy/fingerprints.hpp"
 
 #include <algorithm>
 

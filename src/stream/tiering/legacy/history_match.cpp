@@ -1,4 +1,4 @@
-#include "stream/tiering/history_match.hpp"
+#include "stream/tiering/legacy/history_match.hpp"
 
 #include <algorithm>
 #include <tuple>

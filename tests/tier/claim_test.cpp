@@ -1,0 +1,130 @@
+// A restored copy and the store of its original.
+#include "site.hpp"
+
+namespace varve::test {
+namespace {
+
+std::string await_claim_id(Site& site) {
+  REQUIRE(comes_true([&] {
+    return std::ranges::none_of(site.ids(),
+                                [&](int id) { return site.nodes[id].store_claim_id().empty(); });
+  }));
+  return site.broker().store_claim_id();
+}
+
+TEST_CASE("claim: a rehearsal reads the original's objects, and changes none", "[tier]") {
+  Site site(GENERATE(1, 3));
+  site.create();
+  const Strings values = site.write("some", 80);
+  site.await_trimmed();
+  site.back_up("copy");
+  site.stop_claiming();
+  SECTION("its files are copies") { site.restore("copy"); }
+  SECTION("its first start has no store") {
+    site.restore("copy");
+    if (!site.is_single()) {
+      for (const std::int32_t id : site.ids())
+        site.nodes.node(id).broker_options.tier.store = nullptr;
+      site.start();
+      REQUIRE(comes_true([&] { return site.events("restore_noted") > 0; }));
+      std::this_thread::sleep_for(2s);  // for the confirmation of all stamps
+      site.stop();
+      for (const std::int32_t id : site.ids())
+        site.nodes.node(id).broker_options.tier.store = site.store;
+    }
+  }
+  SECTION("it is named") {
+    for (const std::int32_t id : site.ids())
+      site.nodes.node(id).broker_options.restore_name = "drill";
+  }
+  const auto before = site.store->list("", {}).value();
+  site.start();
+  const std::string id = await_claim_id(site);
+  site.with_each_leader([&] { CHECK(site.read() == values); });
+
+  stream::TopicConfig config = Site::tiered();
+  config["retention.ms"] = "1";
+  site.alter(config);
+  site.write("more", 40);
+  REQUIRE(comes_true([&] { return site.offset(stream::ListOffset::earliest) > 80; }));
+  site.broker().remove_topic("t").value();
+  site.stop();
+  site.start();
+  CHECK(await_claim_id(site) == id);
+  std::this_thread::sleep_for(1s);  // time for a wrong deletion
+  CHECK(site.store->list("", {}).value() == before);
+  CHECK(site.events("tier_unclaimed") > 0);
+  CHECK(std::cmp_equal(site.metric(&stream::TierMetrics::failing), site.ids().size()));
+
+  stream::claim_store(*site.store, id).value();
+  CHECK(comes_true([&] { return site.segments().empty() && site.events("tier_claimed") > 0; }));
+  CHECK(comes_true([&] { return site.metric(&stream::TierMetrics::failing) == 0; }));
+}
+
+TEST_CASE("claim: the original only reads once its copy has the store", "[tier]") {
+  Site original(1);
+  original.stop_claiming();
+  original.create();
+  const Strings before = original.write("before", 40);
+  original.await_trimmed();
+  original.back_up("copy");
+  Site copy(1);
+  copy.stop_claiming();
+  copy.nodes.node(1).broker_options.tier.store = original.store;
+  Site::copy(original.backup_of("copy", 1), copy.nodes.node(1).directory);
+  copy.start();
+  stream::claim_store(*original.store, await_claim_id(copy)).value();
+  copy.write("theirs", 40);
+  copy.await_trimmed();
+  copy.stop();
+
+  original.start();
+  const Strings ours = original.write("ours", 40);
+  const std::string id = await_claim_id(original);
+  CHECK(original.metric(&stream::TierMetrics::uploads) == 0);
+  stream::claim_store(*original.store, id).value();
+  original.await_trimmed();
+  CHECK(original.read() == before + ours);
+}
+
+TEST_CASE("claim: a wrong ID or store is refused", "[tier]") {
+  Site site(1);
+  site.stop_claiming();
+  site.create(Site::tiered("-1"));
+  const Strings values = site.write("some", 60);
+  site.await_archived();
+  site.back_up("copy");
+  site.restore("copy");
+  const auto empty = std::make_shared<HookedStore>();
+  site.nodes.node(1).broker_options.tier.store = empty;
+  site.start();
+  const std::string id = await_claim_id(site);
+  for (const std::string& bad : {std::string(), id + "0", "x" + id.substr(1)})
+    CHECK(cluster::fails_with(stream::claim_store(*site.store, bad), "32 hexadecimal"));
+  CHECK(cluster::fails_with(stream::claim_store(*site.store, std::string(32, 'F')),
+                            "another broker"));
+  CHECK(cluster::fails_with(stream::claim_store(*empty, id), "--empty"));
+
+  stream::claim_store(*empty, id, stream::EmptyStore::accept).value();
+  site.alter(Site::tiered());
+  site.await_trimmed();
+  CHECK(site.read() == values);
+}
+
+TEST_CASE("claim: a cluster keeps its store when one node is moved", "[tier]") {
+  Site site(3);
+  site.stop_claiming();
+  site.create();
+  site.nodes.stop(3);
+  Site::copy(site.nodes.node(3).directory, site.backup_of("moved", 3));
+  Site::copy(site.backup_of("moved", 3), site.nodes.node(3).directory);
+  site.nodes.leader(cluster::coordinator_topic);
+  site.start();
+  site.move_to({3, 1, 2});
+  site.write("some", 60);
+  site.await_trimmed();
+  CHECK(site.events("tier_unclaimed") == 0);
+}
+
+}  // namespace
+}  // namespace varve::test
