@@ -156,6 +156,7 @@ class Planner {
   void lost_majority() { features_.nodes == 5 ? add("lose_majority", 1) : outage(2); }
 
   void lost_partition() {
+    add("settle", 1, 0s);  // a log that has crashed cannot be restored without its journal
     add("copy_directories", 1, 0s);
     add("heal_all", 1, 20s);
     if (!chance(4)) add("delete_records", 1);
