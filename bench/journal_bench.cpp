@@ -1,7 +1,6 @@
 // One durable record of 200 bytes in each of 1,000 logs.
 #include <fcntl.h>
 #include <sys/mman.h>
-#include <sys/resource.h>
 #include <unistd.h>
 
 #include <cstring>
@@ -9,6 +8,7 @@
 #include <vector>
 
 #include "peers/stores.hpp"
+#include "support/machine.hpp"
 #include "support/threads.hpp"
 #include "varve/journal.hpp"
 
@@ -32,11 +32,7 @@ void time_rounds(Sample& sample, std::size_t rounds, const Round& round) {
 }
 
 void many_logs(Sample& sample, bool shared) {
-  rlimit limit{};
-  ::getrlimit(RLIMIT_NOFILE, &limit);
-  limit.rlim_cur = limit.rlim_max;
-  ::setrlimit(RLIMIT_NOFILE, &limit);
-
+  raise_descriptor_limit();
   const Directory directory;
   varve::Options options{.reserve_bytes = 32u << 10};
   if (shared) options.journal = varve::Journal::open(directory / "journal").value();
