@@ -18,3 +18,7 @@ varve_crash_test(100000 "crash;long")
 set(test "crash: a log and its journal recover to what was acknowledged")
 add_test(NAME "${test}" COMMAND varve_crash --seed 20 --lives 1)
 set_tests_properties("${test}" PROPERTIES LABELS crash)
+
+set(test "crash: a journaled log that prepares pages on demand recovers")
+add_test(NAME "${test}" COMMAND varve_crash --seed 10 --lives 1)
+set_tests_properties("${test}" PROPERTIES LABELS crash)

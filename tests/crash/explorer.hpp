@@ -41,7 +41,8 @@ class Explorer {
                   .plain_one_in = 2},
                  compacts(seed) ? 5 : 0),
         compacts_(compacts(seed)),
-        stores_checkpoints_(seed % 3 == 0) {
+        stores_checkpoints_(seed % 3 == 0),
+        grows_(seed % 20 == 10) {
     if (seed % 5 == 0) shared_storage_ = std::make_shared<FaultyStorage>(make_memory_storage());
   }
 
@@ -93,6 +94,10 @@ class Explorer {
   Options options_of(std::uint64_t seed, std::shared_ptr<varve::Journal> shared = {}) {
     Options options = small_log();
     options.journal = std::move(shared);
+    if (grows_) {
+      options.segment_bytes = 4 * small_segment;
+      options.reserve_bytes = small_segment;
+    }
     options.retention.bytes = retention_bytes_;
     if (compacts_) {
       Compaction& compaction = options.compaction.emplace();
@@ -175,7 +180,10 @@ class Explorer {
   void step_shared(Log& log, varve::Journal& shared) {
     if (random_.one_in(10)) return write_back(shared);
     const bool by_flush = random_.one_in(4);
-    note(journal_.append(log, 1, by_flush ? Ack::os : Ack::disk) ? 5 : 6);
+    // A compressed batch is a frame of its own, which may be written without the mapping.
+    const bool packs = grows_ && random_.one_in(2);
+    const Ack ack = by_flush ? Ack::os : Ack::disk;
+    note(journal_.append(log, packs ? 6 : 1, ack, packs ? &runs_ : nullptr) ? 5 : 6);
     if (by_flush) shared.flush();
     journal_.durable_below(log.durable_offset());
     at_rest();
@@ -491,6 +499,7 @@ class Explorer {
   Offset compacted_below_{};
   const bool compacts_;
   const bool stores_checkpoints_;
+  const bool grows_;  // its segments start small, so journaled appends prepare their own pages
   const std::uint64_t retention_bytes_ = random_.one_in(2) ? 3 * small_segment : 0;
   std::shared_ptr<FaultyStorage> storage_ = std::make_shared<FaultyStorage>(make_memory_storage());
   std::shared_ptr<FaultyStorage> shared_storage_;  // of the varve::Journal; null: there is none

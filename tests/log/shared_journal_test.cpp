@@ -137,6 +137,42 @@ TEST_CASE("journal: its size is bounded, and a full disk loses nothing", "[journ
   CHECK(machine.journal->metrics().bytes < 8u << 10);
 }
 
+TEST_CASE("journal: entries of mixed sizes survive in pages that are prepared on demand",
+          "[journal]") {
+  const LoneReplica before;
+  Machine machine;
+  machine.settings.flush_bytes_max = 64u << 10;
+  Options options = before.options();
+  options.segment_bytes = 1u << 20;
+  options.reserve_bytes = small_segment;
+  const Log& log = machine.logs.emplace("a", machine.open("a", options).value()).first->second;
+  Random random(1);
+  Values expected;
+  int refused = 0;
+  for (int i = 0; i < 80; ++i) {
+    const std::string body(random.between(1, i < 4 ? 10 : 9000), static_cast<char>('a' + i % 26));
+    const ReplicaEntry entry = control(body, 1);
+    if (i % 4 == 3 && i > 4) {
+      machine.disk("a")->inject(
+          {.ops = {StorageOp::write}, .error = make_error_code(Errc::no_space), .half_done = true});
+    }
+    if (before.log().append({&entry, 1}))
+      expected.push_back("1:" + body);
+    else
+      ++refused;
+    machine.disk("a")->clear_faults();
+    REQUIRE(before.log().sync());
+    if (i % 20 == 10) REQUIRE(machine.journal->write_back());
+  }
+  CHECK(refused > 0);
+  CHECK(expected.size() > 60);
+  CHECK(log.metrics().populate_stalls == 0);  // although nothing has prepared pages ahead
+  machine.cut_power();
+  const LoneReplica after;
+  const Log reopened = machine.open("a", after.options()).value();
+  CHECK(entries_of(after.log()) == expected);
+}
+
 TEST_CASE("journal: closed and idle logs do not need it", "[journal]") {
   Machine machine;
   machine.settings.write_back_age = std::chrono::milliseconds(1);

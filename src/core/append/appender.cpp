@@ -187,7 +187,7 @@ Result<OffsetRange> Appender::place_frame(const FrameBody& body, std::uint64_t c
   frame.flags = body.flags;
   const OffsetRange range{{frame.base_offset}, {frame.base_offset + body.records}};
   auto added = active_->append_frame(frame, body.bytes, body.check, body.records, body.newest_ms,
-                                     sync_lag(), body.head);
+                                     sync_lag(), body.head, writes_bodies_);
   open_frame();
   if (!added) {
     if (!is_transient(added.error())) core_->fail(added.error());
@@ -276,7 +276,8 @@ Result<void> Appender::make_room_for_frame(std::uint64_t body_bytes, std::uint64
   if (active_) seal_and_open_frame();
   VARVE_TRY(roll_if(!active_ || !active_->fits_frame(body_bytes), body_bytes));
   const std::uint64_t reach = active_->reach_frame(body_bytes);
-  writes_bodies_ = active_->writes_body(body_bytes);
+  const auto demand = page_demand();
+  writes_bodies_ = active_->writes_body(body_bytes) || (demand && demand->writes_body(body_bytes));
   if (!writes_bodies_) return wait_ready(reach);
   if (reach > active_->space().ready()) VARVE_TRY(active_->space().claim(reach));
   return {};
@@ -299,10 +300,19 @@ bool Appender::wants_large_pages() const noexcept {
   return unsynced_bytes() >= 4 * large_page_bytes;
 }
 
+// Nullopt if the log syncs its own file. The background then prepares pages ahead.
+std::optional<PageDemand> Appender::page_demand() const noexcept {
+  const JournalMember* const member = flusher_.member();
+  if (member == nullptr || !member->serves(unsynced_bytes())) return std::nullopt;
+  return PageDemand(std::max(flushed_bytes_, end_position() - flusher_.files().synced_position()));
+}
+
 Result<void> Appender::wait_ready(std::uint64_t reach) {
   reach = std::min(reach, active_->capacity());
   SegmentSpace& space = active_->space();
   if (reach <= space.ready()) return {};
+  if (const auto demand = page_demand())
+    return space.make_piece_ready(reach, demand->piece_bytes());
   core_->counters.stalls.fetch_add(1, std::memory_order_relaxed);
   return wants_large_pages() ? space.make_ready_large(reach) : space.make_ready(reach);
 }

@@ -19,6 +19,7 @@
 #include "runtime/doorbell.hpp"
 #include "varve/detail/append/batch_encoder.hpp"
 #include "varve/detail/append/log_flusher.hpp"
+#include "varve/detail/append/page_demand.hpp"
 #include "varve/detail/append/segment_allocator.hpp"
 #include "varve/detail/manifest/log_end.hpp"
 #include "varve/detail/manifest/manifest.hpp"
@@ -177,6 +178,7 @@ class Appender final : FlushSource {
   std::uint64_t end_position() const noexcept;  // where the open frame starts
   std::uint64_t unsynced_bytes() const noexcept;
   bool wants_large_pages() const noexcept;
+  std::optional<PageDemand> page_demand() const noexcept;
   std::uint32_t sync_lag() const noexcept;
   void tick_clock(Ack ack) noexcept;
   void note_first_append() noexcept;
@@ -216,6 +218,8 @@ class Appender final : FlushSource {
   std::uint64_t noticed_at_ = 0;  // the active segment's ready() when the chores were last told
   bool writes_bodies_ = false;    // the last append did: nobody need make anything ready ahead
   bool spare_noticed_ = false;
+  std::uint64_t size_noticed_ = 0;   // the active segment's, rounded down to a power of two
+  std::uint64_t flushed_bytes_ = 0;  // by the last sync of the active segment
   // How many flushes one after the other had little to write and wrote a large page for it. So many
   // cost what a roll does.
   static constexpr int flushes_in_large_page_max = 4;

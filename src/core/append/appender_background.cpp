@@ -1,5 +1,7 @@
 // Appender: what it asks of the background threads, and the state that they read.
 #include <algorithm>
+#include <bit>
+#include <utility>
 
 #include "append/appender.hpp"
 #include "varve/detail/base/try.hpp"
@@ -28,8 +30,13 @@ std::uint64_t ahead_bytes(SegmentWriter& segment, std::uint64_t unsynced) {
   const std::uint64_t position = active_->end_if_sealed().value;
   const std::uint64_t ready = active_->space().ready();
   bool ahead = false;
-  if (!writes_bodies_ && position + ahead_bytes(*active_, unsynced_bytes()) * 3 / 4 > ready &&
-      ready < active_->capacity() && noticed_at_ != ready) {
+  if (page_demand()) {
+    // The background still reserves space for the manifest once the segment has grown.
+    const std::uint64_t size = std::bit_floor(active_->position().value);
+    ahead = std::exchange(size_noticed_, size) != size;
+  } else if (!writes_bodies_ &&
+             position + ahead_bytes(*active_, unsynced_bytes()) * 3 / 4 > ready &&
+             ready < active_->capacity() && noticed_at_ != ready) {
     noticed_at_ = ready;
     ahead = true;
   }
@@ -51,7 +58,7 @@ Result<void> Appender::make_ready() {
   {
     const std::lock_guard lock(mutex_);
     if (!writing_) return {};
-    if (writes_bodies_) {
+    if (writes_bodies_ || page_demand()) {
       noticed_at_ = 0;  // the next small append asks again
       return {};
     }

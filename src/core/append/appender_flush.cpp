@@ -19,6 +19,7 @@ LogPoint Appender::seal_for_flush() noexcept {
 
 // Tells the background, once, when the pages ahead were made for more than is flushed now.
 void Appender::notice_flush(std::uint64_t bytes) noexcept {
+  flushed_bytes_ = bytes;
   if (!active_ || bytes >= large_page_bytes / 2 || !active_->ends_in_large_page())
     flushes_in_large_page_ = 0;
   else if (++flushes_in_large_page_ == 1 && call_ahead_)

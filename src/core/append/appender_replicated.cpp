@@ -37,7 +37,7 @@ Result<void> Appender::append_entry(const ReplicaEntry& entry) {
   frame.flags = made.flags;
   const OffsetRange range{{frame.base_offset}, {frame.base_offset + entry.records}};
   if (auto added = active_->append_frame(frame, entry.body, made.body.check, entry.records,
-                                         made.newest_ms, sync_lag());
+                                         made.newest_ms, sync_lag(), {}, writes_bodies_);
       !added) {
     if (!is_transient(added.error())) core_->fail(added.error());
     return added;

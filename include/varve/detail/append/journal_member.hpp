@@ -37,6 +37,11 @@ class JournalMember final : SharedFlush::Member {
     if (lease_ != 0) journal_->note_append(*this);
   }
 
+  // Under the append mutex: whether a sync of that much normally goes to the journal.
+  bool serves(std::uint64_t bytes) const noexcept {
+    return lease_ != 0 && store().is_working() && bytes <= store().options().flush_bytes_max;
+  }
+
   // Returns true if all earlier appends are durable. Otherwise the log must sync its own files.
   bool flush(const Deadline& deadline, bool gathers) {
     if (!is_usable()) return false;

@@ -38,6 +38,8 @@ class JournalStore {
   Log& log() noexcept { return log_; }
 
   bool accepts() const noexcept { return !stopped_ && grown_bytes_ / 2 < limit_bytes_; }
+  // It accepts frames, or will after a write-back.
+  bool is_working() const noexcept { return !stopped_ && limit_bytes_ != 0; }
   bool needs_write_back() const noexcept { return stopped_ || grown_bytes_ >= limit_bytes_; }
   // It has failed or is closing, so its logs should release their leases.
   bool is_stopped() const noexcept { return stopped_; }

@@ -61,6 +61,16 @@ class SegmentSpace {
     return populate_to(std::min(reserved_, round_up(end, populate_bytes)));
   }
 
+  // The same up to a multiple of `piece_bytes`; see PageDemand.
+  Result<void> make_piece_ready(std::uint64_t end, std::uint64_t piece_bytes) {
+    const std::lock_guard lock(mutex_);
+    if (end <= ready()) return {};
+    VARVE_TRY(reserve_to(end));
+    end = std::min(reserved_, round_up(end, piece_bytes));
+    VARVE_TRY(file_.file->write_zeros({ready()}, {end}));  // page faults would make small pages
+    return populate_to(end);
+  }
+
   // The same in large pages, if there is room for them.
   Result<void> make_ready_large(std::uint64_t end) {
     {

@@ -219,16 +219,17 @@ class SegmentWriter {
 
   // Adds a frame of `count` records whose body was made elsewhere, with its checksum. It fits,
   // there is room ready or claimed, and the open frame is empty; the caller opens the next. On an
-  // error there is no such frame. If there is a `head`, it precedes `body`.
+  // error there is no such frame. If there is a `head`, it precedes `body`. `claimed`: its
+  // pages were not prepared, so even a small body is written with write_at().
   Result<void> append_frame(const FrameFields& fields, Bytes body, std::uint64_t body_check,
                             std::uint32_t count, std::int64_t batch_newest_ms,
-                            std::uint32_t sync_lag, Bytes head = {}) {
+                            std::uint32_t sync_lag, Bytes head = {}, bool claimed = false) {
     const IndexEntry entry{next_offset_, store_.position().value, newest_before_frame_};
     // With its flags first, so that whoever finds it half written does not take the body for
     // records.
     const bool control = (fields.flags & flag_control) != 0;
     store_.open(fields, sync_lag);
-    if (head.empty() && !writes_body(body.size())) {
+    if (head.empty() && !claimed && !writes_body(body.size())) {
       store_.write(fields, body, count, sync_lag, body_check);
     } else {
       const Position at = store_.position() + frame_header_bytes + head.size();
