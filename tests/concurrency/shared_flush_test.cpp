@@ -3,6 +3,7 @@
 #include <thread>
 #include <vector>
 
+#include "support/comes_true.hpp"
 #include "support/log_tools.hpp"
 #include "support/temp_dir.hpp"
 #include "varve/varve.hpp"
@@ -49,6 +50,44 @@ TEST_CASE("shared flush: logs append, roll and close during write-backs", "[jour
   CHECK(journal->metrics().records_appended > 15);
   for (const auto& storage : storages)
     CHECK(read_values(Log::open(storage).value(), {0}).size() == 1500);
+}
+
+TEST_CASE("shared flush: a write-back that falls behind syncs logs in parallel", "[journal]") {
+  std::atomic<bool> armed{false};
+  std::atomic<bool> filled{false};
+  std::atomic<int> syncs{0};
+  std::atomic<bool> overlapped{false};
+  const auto hook = [&](StorageOp op, std::string_view) {
+    if (op != StorageOp::sync || !armed) return;
+    const int number = ++syncs;
+    if (number == 1) (void)comes_true([&] { return filled.load(); });
+    if (number == 2) overlapped = comes_true([&] { return syncs > 2; });
+  };
+  const auto journal =
+      varve::Journal::open(make_memory_storage(),
+                           {.write_back_bytes = 64u << 10, .write_back_age = std::chrono::hours(1)})
+          .value();
+  Options options = small_log();
+  options.journal = journal;
+  std::vector<std::shared_ptr<FaultyStorage>> disks(24);
+  std::vector<Log> logs;
+  for (auto& disk : disks) {
+    disk = std::make_shared<FaultyStorage>(make_memory_storage());
+    disk->on_call(hook);
+    logs.push_back(Log::open(disk, options).value());
+    for (int i = 0; i < 3; ++i) REQUIRE(append_text(logs.back(), "direct", {}));
+  }
+  disks[9]->inject({.ops = {StorageOp::sync}});  // its record must stay in the journal
+  armed = true;
+  const std::string value(4000, 'x');
+  for (Log& log : logs) REQUIRE(append_text(log, value, {}));
+  filled = true;
+  REQUIRE(journal->write_back());
+  CHECK(overlapped);
+  for (const auto& disk : disks) REQUIRE(disk->cut_power({.keep = 0}));
+  logs.clear();
+  for (const auto& disk : disks)
+    CHECK(read_values(Log::open(disk, options).value(), {3}) == std::vector{value});
 }
 
 TEST_CASE("idle files: they may be closed while another thread uses the log", "[idle]") {

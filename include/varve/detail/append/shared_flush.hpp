@@ -2,18 +2,21 @@
 // all logs into the journal, syncs it, and tells each log.
 #pragma once
 
+#include <array>
 #include <atomic>
 #include <chrono>
 #include <condition_variable>
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <mutex>
 #include <utility>
 #include <vector>
 
 #include "varve/detail/append/gathering.hpp"
 #include "varve/detail/base/event_count.hpp"
+#include "varve/detail/base/service_thread.hpp"
 #include "varve/detail/journal/journal_store.hpp"
 
 namespace varve::inline v0::detail {
@@ -83,6 +86,7 @@ class SharedFlush {
    private:
     friend class SharedFlush;
     std::uint64_t number_ = 0;  // 0: detached
+    bool held_ = false;         // by a write-back
     std::atomic<bool> listed_{false};
     Member* next_listed_ = nullptr;
     Member* next_collected_ = nullptr;
@@ -108,7 +112,7 @@ class SharedFlush {
     while (*link != nullptr && *link != &member) link = &(*link)->next_listed_;
     if (*link != nullptr) *link = member.next_listed_;
     const std::uint64_t round = started_;
-    unused_.wait(lock, [&] { return finished_ >= round && writing_back_ != &member; });
+    unused_.wait(lock, [&] { return finished_ >= round && !member.held_; });
   }
 
   // Includes the member in the next round.
@@ -143,20 +147,18 @@ class SharedFlush {
     unused_.notify_all();
   }
 
-  // One thread at a time. It syncs one log after the other, which leaves the disk to the rounds.
+  // One thread at a time.
   Result<void> write_back() {
     const auto begun = store_.begin_write_back();
     const auto cut = begun.value_or(std::nullopt);
-    for (std::uint64_t number = 0; Member* const member = hold_next(number);) {
-      std::uint64_t lease = 0;
-      (void)guarded([&] { lease = member->write_back(); });
+    for_each_member([&](Member& member) {
+      const std::uint64_t lease = member.write_back();
       if (cut) store_.written_back(lease, *cut);
-    }
+    });
     if (!begun.has_value()) return begun.error();
     if (!cut) return {};
     VARVE_TRY(store_.end_write_back(*cut));
-    for (std::uint64_t number = 0; Member* const member = hold_next(number);)
-      if (cut->renews) (void)guarded([&] { member->note_renewals(); });
+    if (cut->renews) for_each_member([](Member& member) { member.note_renewals(); });
     return {};
   }
 
@@ -195,14 +197,44 @@ class SharedFlush {
     if (store_.needs_write_back()) wake_();
   }
 
-  // Returns the member after `number`, which cannot detach until the next call.
+  // Visits one member after the other, which leaves the disk to the rounds. Once the journal fills
+  // faster than that, helper threads join, because a full journal costs each log a sync per append.
+  template <class Visit>
+  void for_each_member(const Visit& visit) noexcept {
+    std::uint64_t number = 0;  // under mutex_
+    const auto visit_next = [&] {
+      Member* const member = hold_next(number);
+      if (member == nullptr) return false;
+      (void)guarded([&] { visit(*member); });
+      const std::lock_guard lock(mutex_);
+      member->held_ = false;
+      unused_.notify_all();
+      return true;
+    };
+    const auto visit_rest = [&] {
+      while (visit_next()) {
+      }
+    };
+    do {
+      if (!visit_next()) return;
+    } while (store_.options().background == Background::manual || !store_.is_filling());
+    std::array<std::unique_ptr<ServiceThread>, 3> helpers;
+    (void)guarded([&] {
+      for (auto& helper : helpers)
+        if (auto started = ServiceThread::start("varve-journal", visit_rest))
+          helper = *std::move(started);
+    });
+    visit_rest();
+  }
+
+  // Returns the member after `number`, which cannot detach while it is held.
   Member* hold_next(std::uint64_t& number) noexcept {
     const std::lock_guard lock(mutex_);
     const auto next = members_.upper_bound(number);
-    writing_back_ = next != members_.end() ? next->second : nullptr;
-    if (writing_back_ != nullptr) number = next->first;
-    unused_.notify_all();
-    return writing_back_;
+    if (next == members_.end()) return nullptr;
+    number = next->first;
+    next->second->held_ = true;
+    return next->second;
   }
 
   JournalStore& store_;
@@ -213,7 +245,6 @@ class SharedFlush {
   std::map<std::uint64_t, Member*> members_;
   std::uint64_t attached_ = 0;
   Member* listed_ = nullptr;
-  Member* writing_back_ = nullptr;
   std::atomic<std::uint64_t> started_{0};  // rounds
   std::atomic<std::uint64_t> finished_{0};
 

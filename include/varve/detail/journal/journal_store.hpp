@@ -41,6 +41,8 @@ class JournalStore {
   // It accepts frames, or will after a write-back.
   bool is_working() const noexcept { return !stopped_ && limit_bytes_ != 0; }
   bool needs_write_back() const noexcept { return stopped_ || grown_bytes_ >= limit_bytes_; }
+  // A quarter of the space that is left when a write-back starts has been used.
+  bool is_filling() const noexcept { return is_working() && grown_bytes_ / 5 >= limit_bytes_ / 4; }
   // It has failed or is closing, so its logs should release their leases.
   bool is_stopped() const noexcept { return stopped_; }
   void stop() noexcept { stopped_ = true; }
