@@ -44,6 +44,12 @@ Result<void> Log::Impl::enqueue(const MeasuredBatch& batch, AsyncQueue::Requests
   // A task of its own, so that these appends do not wait for retention or for a manifest update.
   if (!async_writer.place && recorder.thread && !async_queue.is_closed()) {
     async_writer.place = add_task(recorder, [this]() -> Deadline {
+      if (!replica && appender->flusher().member() != nullptr) {
+        const bool more =
+            async_queue.step([this] { write_async_appends(); },
+                             [this](AsyncQueue::Requests& round) { return sync_round(round); });
+        if (!async_queue.is_closed()) return next_turn_if(more);  // else there may be no next turn
+      }
       run_async_appends();
       return std::nullopt;
     });
@@ -113,6 +119,7 @@ bool Log::Impl::sync_round(AsyncQueue::Requests& round) noexcept {
     else
       async_queue.finish(one, std::move(durable).error());
   }
+  if (synced) appender->flusher().tell_shared();
   return synced;
 }
 

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <atomic>
+#include <chrono>
 #include <cstdint>
 #include <memory>
 #include <mutex>
@@ -106,6 +107,12 @@ struct Log::Impl {
     });
   }
 
+  // For a task that continues after those of all other logs that are ready. The pool has few
+  // threads, so tasks that waited for a shared sync at once would keep the other logs out of it.
+  static detail::Deadline next_turn_if(bool more) noexcept {
+    return more ? detail::Deadline(std::chrono::steady_clock::now()) : std::nullopt;
+  }
+
   // Whether close() is under way and this is a callback that it waits for, which called exit().
   detail::Runner closer{};
   bool closes_here() const noexcept {
@@ -195,6 +202,7 @@ struct Log::Impl {
                                  SubmitHandler done);
   Result<void> start_completer();
   void complete_submissions() noexcept;
+  Result<void> make_durable(const detail::SubmitQueue::Submission& one) const;
 
   // See log_async.cpp.
   Result<void> enqueue(const detail::MeasuredBatch& batch, detail::AsyncQueue::Requests& request);

@@ -90,6 +90,10 @@ Result<void> Log::Impl::start_completer() {
   if (completer.place || core->options.background == Background::manual) return {};
   VARVE_TRY_ASSIGN(completer.thread, BackgroundThread::shared(BackgroundThread::Kind::recorder));
   completer.place = add_task(completer, [this]() -> Deadline {
+    if (appender->flusher().member() != nullptr) {
+      const bool more = submissions.step([this](const auto& one) { return make_durable(one); });
+      if (!core->closed.load()) return next_turn_if(more);  // else there may be no next turn
+    }
     complete_submissions();
     return std::nullopt;
   });
@@ -97,13 +101,15 @@ Result<void> Log::Impl::start_completer() {
 }
 
 void Log::Impl::complete_submissions() noexcept {
-  const auto make_durable = [this](const SubmitQueue::Submission& one) -> Result<void> {
-    VARVE_TRY(report_failure(
-        appender->flusher().wait_durable(one.offsets.end.value, std::nullopt, /*appended=*/true)));
-    core->counters.durable_append_time.add(std::chrono::steady_clock::now() - one.called);
-    return {};
-  };
-  submissions.complete(make_durable, closer.runs_here());
+  submissions.complete([this](const auto& one) { return make_durable(one); }, closer.runs_here());
+}
+
+Result<void> Log::Impl::make_durable(const SubmitQueue::Submission& one) const {
+  VARVE_TRY(report_failure(
+      appender->flusher().wait_durable(one.offsets.end.value, std::nullopt, /*appended=*/true)));
+  core->counters.durable_append_time.add(std::chrono::steady_clock::now() - one.called);
+  appender->flusher().tell_shared();
+  return {};
 }
 
 }  // namespace varve::inline v0

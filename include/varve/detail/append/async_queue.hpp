@@ -134,7 +134,7 @@ class AsyncQueue {
   template <class WriteWaiting, class Sync>
   void run(const WriteWaiting& write_waiting, const Sync& sync) noexcept {
     const auto round = [&] {
-      start_round(write_waiting, sync);
+      if (write_round(write_waiting)) sync_round(sync);
       call_handlers();
     };
     if (runs_here()) {
@@ -144,6 +144,22 @@ class AsyncQueue {
     const std::lock_guard one_at_a_time(running_);
     const Runner::Scope running(runner_);
     round();
+  }
+
+  // Like run(), but returns between writing and syncing, so that other logs can write before a
+  // shared sync. Returns whether it must be called again. Not for a handler or a replica.
+  template <class WriteWaiting, class Sync>
+  bool step(const WriteWaiting& write_waiting, const Sync& sync) noexcept {
+    const std::lock_guard one_at_a_time(running_);
+    const Runner::Scope running(runner_);
+    if (std::exchange(sync_is_next_, false)) {
+      sync_round(sync);
+      call_handlers();
+      const std::lock_guard lock(mutex_);
+      if (last_started_ == last_number_) return false;
+    }
+    sync_is_next_ = write_round(write_waiting);
+    return sync_is_next_;
   }
 
   bool writes_here() const noexcept { return writer_.runs_here(); }
@@ -163,21 +179,30 @@ class AsyncQueue {
                 "; try again after a handler has run, or raise Options::async_bytes_max"};
   }
 
-  template <class WriteWaiting, class Sync>
-  void start_round(const WriteWaiting& write_waiting, const Sync& sync) noexcept {
+  // Returns false if there is no new request.
+  template <class WriteWaiting>
+  bool write_round(const WriteWaiting& write_waiting) noexcept {
     // The application usually appends again when its handlers have run. Those appends should share
     // one sync.
     if (synced_) gathering_.wait();
     std::unique_lock lock(mutex_);
-    if (last_started_ == last_number_) return;
+    if (last_started_ == last_number_) return false;
     gathering_.begin();
     lock.unlock();
     const auto begin = std::chrono::steady_clock::now();
     write_waiting();
+    write_time_ = std::chrono::steady_clock::now() - begin;
+    return true;
+  }
+
+  template <class Sync>
+  void sync_round(const Sync& sync) noexcept {
+    const auto begin = std::chrono::steady_clock::now() - write_time_;
     Requests round;
-    lock.lock();
-    round.swap(written_);
-    lock.unlock();
+    {
+      const std::lock_guard lock(mutex_);
+      round.swap(written_);
+    }
     last_started_ += round.size();
     synced_ = sync(round);
     gathering_.end(std::chrono::steady_clock::now() - begin);
@@ -209,7 +234,9 @@ class AsyncQueue {
   Requests due_;
   std::uint64_t last_started_ = 0;
   Gathering gathering_;
-  bool synced_ = false;  // the last round did
+  std::chrono::nanoseconds write_time_{};  // of the last round
+  bool sync_is_next_ = false;              // see step()
+  bool synced_ = false;                    // the last round did
   bool handling_ = false;
 
   std::mutex writing_;  // taken before mutex_

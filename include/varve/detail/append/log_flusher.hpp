@@ -66,6 +66,11 @@ class LogFlusher {
     core_.tell([&](Observer& watching) { watching.on_synced({synced->end_offset}, synced->took); });
   }
 
+  // The same for a shared sync, which the waiter of another log may have run.
+  void tell_shared() const noexcept {
+    if (member_) tell(member_->take_untold());
+  }
+
   // For the leader, under the append mutex, before the log's end moves: syncs the files, and keeps
   // shared syncs away from them.
   Result<void> hold_end() {
@@ -80,7 +85,7 @@ class LogFlusher {
 
   bool flush_shared(const Deadline& deadline, bool gathers) {
     if (!member_ || !member_->flush(deadline, gathers)) return false;
-    tell(member_->take_untold());
+    tell_shared();
     return true;
   }
 

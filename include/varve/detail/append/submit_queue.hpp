@@ -46,16 +46,34 @@ class SubmitQueue {
     complete_waiting(make_durable);
   }
 
+  // Completes only the submissions that the previous call saw. A shared sync has often covered those
+  // meanwhile, while newer ones would need another. Returns whether it must be called again. Not for a handler.
+  template <class MakeDurable>
+  bool step(const MakeDurable& make_durable) {
+    const std::lock_guard completing(completing_);
+    const Runner::Scope running(runner_);
+    complete_taken(make_durable);
+    take_waiting();
+    return !taken_.empty();
+  }
+
   bool runs_here() const noexcept { return runner_.runs_here(); }
   bool handles_here() const noexcept { return runs_here() && handling_; }
 
  private:
   template <class MakeDurable>
   void complete_waiting(const MakeDurable& make_durable) {
-    {
-      const std::lock_guard lock(mutex_);
-      taken_.splice(taken_.end(), waiting_);
-    }
+    take_waiting();
+    complete_taken(make_durable);
+  }
+
+  void take_waiting() noexcept {
+    const std::lock_guard lock(mutex_);
+    taken_.splice(taken_.end(), waiting_);
+  }
+
+  template <class MakeDurable>
+  void complete_taken(const MakeDurable& make_durable) {
     while (!taken_.empty()) {
       Submissions next;
       next.splice(next.end(), taken_, taken_.begin());
