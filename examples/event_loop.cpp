@@ -2,64 +2,22 @@
 //
 //   event_loop DIRECTORY
 #include <poll.h>
-#include <sys/eventfd.h>
-#include <unistd.h>
 
-#include <cerrno>
 #include <functional>
 #include <iostream>
-#include <mutex>
 #include <string>
 #include <system_error>
-#include <utility>
-#include <vector>
 
 #include <varve/varve.hpp>
 
 namespace {
-
-// Runs tasks from other threads. A real loop polls its sockets beside the eventfd.
-class Loop {
- public:
-  Loop() {
-    if (wake_ < 0) throw std::system_error(errno, std::generic_category(), "eventfd");
-  }
-  Loop(const Loop&) = delete;
-  Loop& operator=(const Loop&) = delete;
-  ~Loop() { ::close(wake_); }
-
-  // Returns a handler that passes its result to `task` on the loop's thread.
-  template <class Task>
-  auto handler(const Task& task) {
-    return [this, task](const auto& result) {
-      const std::lock_guard lock(mutex_);
-      tasks_.emplace_back([task, result] { task(result); });
-      ::eventfd_write(wake_, 1);
-    };
-  }
-
-  void run_once() {
-    pollfd readable{wake_, POLLIN, 0};
-    eventfd_t count = 0;
-    if (::poll(&readable, 1, -1) > 0) ::eventfd_read(wake_, &count);
-    std::unique_lock lock(mutex_);
-    const auto tasks = std::exchange(tasks_, {});
-    lock.unlock();
-    for (const auto& task : tasks) task();
-  }
-
- private:
-  int wake_ = ::eventfd(0, EFD_CLOEXEC);
-  std::mutex mutex_;
-  std::vector<std::function<void()>> tasks_;
-};
 
 void run(const char* directory) {
   constexpr int total = 10'000;
   int queued = 0;
   int durable = 0;
   int seen = 0;
-  Loop loop;  // outlives the log, whose close() may call handlers
+  auto queue = varve::HandlerQueue::open().value();
   varve::Log log = varve::Log::open(directory, {.async_bytes_max = 64u << 10}).value();
 
   varve::Reader reader = log.reader(log.end_offset());
@@ -68,11 +26,11 @@ void run(const char* directory) {
     ready.value();
     while (reader.advance()) ++seen;
     reader.status().value();
-    watch = reader.watch(loop.handler(follow)).value();
+    watch = reader.watch(queue.wrap(follow)).value();
   };
   follow({});
 
-  const auto stored = loop.handler([&](const varve::Result<varve::OffsetRange>& offsets) {
+  const auto stored = queue.wrap([&](const varve::Result<varve::OffsetRange>& offsets) {
     durable += static_cast<int>(offsets.value().size());
   });
   while (durable < total || seen < total) {
@@ -83,7 +41,8 @@ void run(const char* directory) {
       if (!accepted && accepted.error().code() == std::errc::resource_unavailable_try_again) break;
       accepted.value();
     }
-    loop.run_once();
+    pollfd readable{queue.descriptor(), POLLIN, 0};  // a real loop also polls its sockets
+    if (::poll(&readable, 1, -1) > 0) queue.run().value();
   }
   std::cout << durable << " records are durable, and " << seen << " were read\n";
 }

@@ -12,6 +12,7 @@
 #include "varve/faulty_storage.hpp"
 #include "varve/file_storage.hpp"
 #include "varve/forwarding_storage.hpp"
+#include "varve/handler_queue.hpp"
 #include "varve/inspect.hpp"
 #include "varve/join.hpp"
 #include "varve/journal.hpp"

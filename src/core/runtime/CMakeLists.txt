@@ -13,6 +13,7 @@ target_sources(
   error.cpp
   event_count.cpp
   event_table.cpp
+  handler_queue.cpp
   open_segments.cpp
   process.cpp
   result.cpp
