@@ -28,23 +28,40 @@ TEST_CASE("time: a tie leaves both dates possible, and keeps a known one", "[clo
   CHECK(revise_time(right, ahead) == ahead);
 }
 
+TEST_CASE("time: during an upgrade, the clocks that can be read count", "[clock]") {
+  AgreedTime time;
+  time.note({3, {ahead}});
+  CHECK(!time.bounds());
+  SECTION("with the node's own") {
+    time.note({3, {ahead}, true, right});
+    CHECK(time.bounds().value().earliest_ms == right.earliest_ms);
+  }
+  SECTION("until a majority has replied") {
+    time.note({3, {ahead}, true});
+    CHECK(time.bounds() == ahead);
+    time.note({3, {ahead, right}, true});
+    time.note({3, {ahead}, true});
+    CHECK(time.bounds().value().earliest_ms == right.earliest_ms);
+  }
+}
+
 TEST_CASE("time: a node stamps by the latest bound and expires by the earliest", "[clock]") {
   constexpr std::int64_t day_ms = 86'400'000;
   stream::BrokerClock clock;
   clock.join_cluster();
-  CHECK(clock.expiry_time() == Timestamp());
+  CHECK(clock.expiry_horizon() == Timestamp());
   const std::int64_t boot_ms = detail::read_system_clock().boot_ms;
   const Timestamp start = clock.now();
   const auto day_of = [&](Timestamp time) {
     return std::chrono::round<std::chrono::days>(time - start).count();
   };
   clock.follow({boot_ms - day_ms, boot_ms + day_ms});
-  CHECK(day_of(clock.expiry_time()) == -1);
+  CHECK(day_of(clock.expiry_horizon()) == -1);
   CHECK(day_of(clock.now()) == 1);
   clock.follow({boot_ms + day_ms, boot_ms + day_ms});
-  CHECK(day_of(clock.expiry_time()) == 1);
+  CHECK(day_of(clock.expiry_horizon()) == 1);
   clock.follow({boot_ms + 9 * day_ms, boot_ms + 9 * day_ms});  // most clocks jump
-  CHECK(day_of(clock.expiry_time()) == 1);
+  CHECK(day_of(clock.expiry_horizon()) == 1);
   CHECK(day_of(clock.now()) == 9);
 }
 

@@ -33,7 +33,7 @@ void require_agreed_time(Node& node) {
   node.call([&](stream::Broker& broker) {
     const Time date = scheduler().now() + simos::Scheduler::wall_offset() - error;
     Environment& clock = *broker.service()->options().environment;
-    for (const Timestamp time : {clock.now(), clock.expiry_time()})
+    for (const Timestamp time : {clock.now(), clock.expiry_horizon()})
       require_of_clocks(std::chrono::abs(time.time_since_epoch() - date) < 1s,
                         "a node does not use the majority's time");
   });

@@ -160,7 +160,7 @@ TEST_CASE("clock skew: compaction lags and tombstones recover", "[log][clock]") 
 
 struct DoubtedClock final : Environment {
   Timestamp now() noexcept override { return date; }
-  Timestamp expiry_time() noexcept override { return certain; }
+  Timestamp expiry_horizon() noexcept override { return certain; }
   std::uint64_t random() noexcept override { return numbers.random(); }
 
   Timestamp date{5 * ten_years};
@@ -196,6 +196,20 @@ TEST_CASE("clock skew: segments, pins and tombstones wait for the expiry time", 
   CHECK(survives());
   clock->certain += 2h;
   CHECK(!survives());
+}
+
+TEST_CASE("clock skew: retention by size goes on while the time is unknown", "[log][clock]") {
+  const auto clock = std::make_shared<DoubtedClock>();
+  Skewed test;
+  test.options.environment = clock;
+  test.options.retention.bytes = 1;
+  Log log = open_log(test.storage, test.options);
+  const std::chrono::milliseconds life{GENERATE(1, 1000)};
+  REQUIRE(log.pin("name", Offset{0}, {.expire_after = life}));
+  clock->date += 1h;
+  test.append(log, 200);
+  REQUIRE(log.tick());
+  CHECK((log.start_offset() > Offset{0}) == (life == 1ms));
 }
 
 }  // namespace clock_skew_tests

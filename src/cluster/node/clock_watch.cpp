@@ -29,12 +29,12 @@ ClockWatch::ClockWatch(NodeCore& core) : core_(core) {
 void ClockWatch::tick() {
   if (!core_.broker.clock || poll_ || (!core_.ready && !waiter_)) return;
   const bool is_calm =
-      known_ && known_->is_narrow() && !is_wrong_ && std::chrono::abs(skew()) <= clock_skew_max;
+      time_.is_narrow() && !is_wrong_ && std::chrono::abs(skew()) <= clock_skew_max;
   if (waiter_ || Clock::now() - polled_ >= std::chrono::seconds(is_calm ? 5 : 1)) begin_poll();
 }
 
 void ClockWatch::await_time(stream::Task done) {
-  if (!core_.broker.clock || known_) return done();
+  if (!core_.broker.clock || time_.is_narrow()) return done();
   waiter_ = std::move(done);
   tick();
 }
@@ -58,7 +58,9 @@ NodeIds ClockWatch::time_sources() const {
 
 void ClockWatch::begin_poll() {
   const NodeIds sources = time_sources();
-  poll_ = std::make_shared<Poll>(Poll{.clocks = sources.size()});
+  poll_ = std::make_shared<ClockPoll>(ClockPoll{.clocks = sources.size()});
+  pending_ = 0;
+  if (!contains(sources, core_.self())) poll_->own = bounds_of_own_clock();
   const std::int64_t asked_ms = detail::uptime_ms();
   for (const NodeId id : sources) {
     if (id == core_.self()) {
@@ -67,14 +69,14 @@ void ClockWatch::begin_poll() {
     }
     const auto note = [this, id, asked_ms, poll = poll_](const Response<NodeConditions>& reply) {
       if (poll != poll_) return;
-      --poll->pending;
+      --pending_;
       if (reply.status.code == stream::Errc::invalid_request) poll->has_old_release = true;
       if (reply.value.size() == 1 && reply.value[0].node == id &&
           reply.value[0].condition.clock_ms >= 0)
         poll->readings.push_back(bounds_of_reading(reply.value[0].condition.clock_ms, asked_ms));
       evaluate();
     };
-    ++poll_->pending;
+    ++pending_;
     core_.send(core_.metadata->node(id)->address, message::ListHealth{.only_own = true},
                core_.node_timeout(), note);
   }
@@ -82,34 +84,33 @@ void ClockWatch::begin_poll() {
 }
 
 void ClockWatch::evaluate() {
-  std::vector<TimeBounds>& readings = poll_->readings;
-  auto found = majority_time(readings, poll_->clocks);
-  if (poll_->pending != 0 && !(found && found->is_narrow())) return;
-  // Releases before 0.3 do not report their clocks, and retention must go on during an upgrade.
-  if (!found && !known_ && poll_->has_old_release) is_provisional_ = true;
-  if (found) is_provisional_ = false;
-  if (is_provisional_ && poll_->has_old_release)
-    found = majority_time(readings, readings.size()).value_or(bounds_of_own_clock());
-  poll_.reset();
+  const auto found = majority_time(poll_->readings, poll_->clocks);
+  if (pending_ != 0 && !(found && found->is_narrow())) return;
+  time_.note(*std::exchange(poll_, nullptr));
   polled_ = Clock::now();
-  if (found) adopt(*found);
+  if (const auto& known = time_.bounds()) {
+    core_.broker.clock->follow(*known);
+    core_.transport.set_boot_time(known->earliest_ms);
+  }
   log_skew();
-  if (++polls_ == clock_polls_awaited && !(known_ && known_->is_narrow()))
+  const bool is_overdue = ++polls_ >= clock_polls_awaited;
+  const bool was_unknown = std::exchange(is_unknown_, is_overdue && !time_.is_narrow());
+  if (is_unknown_ && !was_unknown)
     core_.broker.log(LogLevel::warn, "cluster_time_unknown",
                      {{"node", std::int64_t{core_.self()}}});
-  if (waiter_ && (known_ || polls_ >= clock_polls_awaited)) std::exchange(waiter_, {})();
-}
-
-void ClockWatch::adopt(const TimeBounds& found) {
-  known_ = revise_time(known_, found);
-  core_.broker.clock->follow(*known_);
-  core_.transport.set_boot_time(known_->earliest_ms);
+  if (waiter_ && (time_.is_narrow() || is_overdue)) std::exchange(waiter_, {})();
 }
 
 Millis ClockWatch::skew() const {
-  if (!known_) return {};
+  const auto& known = time_.bounds();
+  if (!known) return {};
   const std::int64_t own_ms = detail::read_system_clock().boot_ms;
-  return Millis(own_ms - std::clamp(own_ms, known_->earliest_ms, known_->latest_ms));
+  if (!is_unknown_ || known->is_narrow())
+    return Millis(own_ms - std::clamp(own_ms, known->earliest_ms, known->latest_ms));
+  // In a lasting tie, each side reports its distance from the other.
+  const std::int64_t ahead_ms = own_ms - known->earliest_ms;
+  const std::int64_t behind_ms = known->latest_ms - own_ms;
+  return Millis(ahead_ms > behind_ms ? ahead_ms : -behind_ms);
 }
 
 void ClockWatch::log_skew() {

@@ -2,8 +2,6 @@
 #pragma once
 
 #include <memory>
-#include <optional>
-#include <vector>
 
 #include "cluster/node/node_core.hpp"
 #include "cluster/planning/majority_time.hpp"
@@ -23,28 +21,20 @@ class ClockWatch {
   void describe(NodeCondition& condition) const;
 
  private:
-  // Readings never outlive their poll: clocks that were wrong at different times are no majority.
-  struct Poll {
-    std::size_t clocks = 0;
-    std::size_t pending = 0;
-    bool has_old_release = false;
-    std::vector<TimeBounds> readings{};
-  };
-
   NodeIds time_sources() const;
   void begin_poll();
   void evaluate();
-  void adopt(const TimeBounds& found);
   Millis skew() const;
   void log_skew();
 
   NodeCore& core_;
-  std::shared_ptr<Poll> poll_;
+  std::shared_ptr<ClockPoll> poll_;
+  std::size_t pending_ = 0;  // replies to it
   Clock::time_point polled_{};
   std::uint64_t polls_ = 0;
-  std::optional<TimeBounds> known_;
+  AgreedTime time_;
   stream::Task waiter_;
-  bool is_provisional_ = false;  // known_ is not from a majority
+  bool is_unknown_ = false;
   bool is_wrong_ = false;
 };
 

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "stream/base/broker_clock.hpp"
@@ -30,5 +31,36 @@ inline TimeBounds revise_time(const std::optional<TimeBounds>& known, const Time
   return {std::clamp(known->earliest_ms, found.earliest_ms, found.latest_ms),
           std::clamp(known->latest_ms, found.earliest_ms, found.latest_ms)};
 }
+
+// Readings never outlive their poll: clocks that were wrong at different times are no majority.
+struct ClockPoll {
+  std::size_t clocks = 0;
+  std::vector<TimeBounds> readings{};
+  bool has_old_release = false;     // one before 0.3, which does not report its clock
+  std::optional<TimeBounds> own{};  // unless it is among `clocks`
+};
+
+// What a node concludes from its polls.
+class AgreedTime {
+ public:
+  void note(ClockPoll poll) {
+    if (const auto found = majority_time(poll.readings, poll.clocks)) {
+      if (!std::exchange(has_majority_, true)) bounds_.reset();
+      bounds_ = revise_time(bounds_, *found);
+    } else if (!has_majority_ && poll.has_old_release) {
+      // Retention must go on during an upgrade.
+      if (poll.own) poll.readings.push_back(*poll.own);
+      if (const auto guess = majority_time(poll.readings, poll.readings.size()))
+        bounds_ = revise_time(bounds_, *guess);
+    }
+  }
+
+  const std::optional<TimeBounds>& bounds() const { return bounds_; }
+  bool is_narrow() const { return bounds_ && bounds_->is_narrow(); }
+
+ private:
+  std::optional<TimeBounds> bounds_;
+  bool has_majority_ = false;
+};
 
 }  // namespace varve::inline v0::cluster

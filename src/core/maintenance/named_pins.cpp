@@ -140,12 +140,15 @@ std::optional<NamedPin> NamedPins::find(std::string_view name) const {
   return find_named_pin(pins_, name);
 }
 
-std::optional<std::uint64_t> NamedPins::lowest(std::int64_t now_ms) const {
-  const Timestamp now{std::chrono::milliseconds(now_ms)};
+std::optional<std::uint64_t> NamedPins::lowest(LogTime time) const {
   const std::lock_guard lock(mutex_);
   std::optional<std::uint64_t> found;
-  for (const NamedPin& pin : pins_)
+  for (const NamedPin& pin : pins_) {
+    // One that expires at once only stores its name, and must not stop retention by size.
+    const bool is_label = pin.expire_after == std::chrono::milliseconds(1);
+    const Timestamp now{std::chrono::milliseconds(is_label ? time.now_ms : time.expiry_ms)};
     if (!pin.expired_at(now)) found = std::min(found.value_or(pin.offset.value), pin.offset.value);
+  }
   return found;
 }
 

@@ -39,7 +39,7 @@ class NamedPins {
   std::optional<NamedPin> find(std::string_view name) const;
 
   // The lowest offset of a pin that has not expired.
-  std::optional<std::uint64_t> lowest(std::int64_t now_ms) const;
+  std::optional<std::uint64_t> lowest(LogTime time) const;
 
  private:
   Result<void> check_offset(std::string_view name, Offset offset) const;

@@ -36,7 +36,7 @@ Result<void> Trimmer::trim_when_due(Deadline& next) {
     if (expiry.next_in) be_called_in(next, *expiry.next_in);
     if (expiry.segments == 0) return {};
     std::uint64_t start = sealed[expiry.segments - 1].end_offset;
-    auto pinned = lowest_pin(time.expiry_ms);
+    auto pinned = lowest_pin(time);
     if (const auto checkpoint = core_.checkpoint.get())
       pinned = std::min(pinned.value_or(checkpoint->offset), checkpoint->offset);
     auto lowest = pinned;
@@ -68,14 +68,14 @@ Result<void> Trimmer::trim_when_due(Deadline& next) {
   return {};
 }
 
-std::optional<std::uint64_t> Trimmer::lowest_pin(std::int64_t now_ms) const {
-  const auto unnamed = core_.pins.lowest(core_.policies.retention(), now_ms);
-  const auto named = named_pins_.lowest(now_ms);
+std::optional<std::uint64_t> Trimmer::lowest_pin(LogTime time) const {
+  const auto unnamed = core_.pins.lowest(core_.policies.retention(), time.expiry_ms);
+  const auto named = named_pins_.lowest(time);
   return unnamed && named ? std::min(unnamed, named) : unnamed ? unnamed : named;
 }
 
 std::uint64_t Trimmer::allowed_start(std::uint64_t wanted) const {
-  const auto pinned = lowest_pin(core_.clock.read().expiry_ms);
+  const auto pinned = lowest_pin(core_.clock.read());
   wanted = std::min(wanted, pinned.value_or(wanted));
   return core_.replicated ? std::min(wanted, core_.needed_offset.load()) : wanted;
 }

@@ -87,7 +87,7 @@ class Trimmer {
   struct NewCheckpoint {
     std::optional<CheckpointMeta> meta{};
   };
-  std::optional<std::uint64_t> lowest_pin(std::int64_t now_ms) const;
+  std::optional<std::uint64_t> lowest_pin(LogTime time) const;
   std::uint64_t requested_start() const;
   Result<void> trim_sealed();
   std::uint64_t spare_entries(std::uint64_t new_start) const;

@@ -30,7 +30,7 @@ std::shared_ptr<BrokerClock> install_broker_clock(BrokerOptions& options) {
   return clock;
 }
 
-BrokerClock::BrokerClock() { (void)BrokerClock::expiry_time(); }
+BrokerClock::BrokerClock() { (void)BrokerClock::expiry_horizon(); }
 
 Timestamp BrokerClock::now() noexcept {
   const Timestamp own{Millis(detail::now_ms(nullptr, detail::Precision::exact))};
@@ -39,11 +39,11 @@ Timestamp BrokerClock::now() noexcept {
   const Timestamp expected{Millis(latest_ms + detail::uptime_ms())};
   if (std::abs((own - expected).count()) <= TimeBounds::tolerance_ms) return own;
   if (in_cluster_) return expected;
-  (void)expiry_time();  // the guard must see each setting that has stamped something
+  (void)expiry_horizon();  // the guard must see each setting that has stamped something
   return own;
 }
 
-Timestamp BrokerClock::expiry_time() noexcept {
+Timestamp BrokerClock::expiry_horizon() noexcept {
   const std::lock_guard lock(mutex_);
   if (!in_cluster_) {
     const detail::ClockReading own = detail::read_system_clock();
@@ -73,7 +73,7 @@ void BrokerClock::follow(const TimeBounds& agreed) {
 void BrokerClock::report(Context& context) {
   constexpr std::chrono::seconds second{1};
   const Timestamp stamp = now();
-  const Timestamp expiry = expiry_time();
+  const Timestamp expiry = expiry_horizon();
   const Millis delay =
       expiry == Timestamp() ? Millis(detail::uptime_ms() - started_ms_) : stamp - expiry;
   context.counters.expiry_delay_seconds =

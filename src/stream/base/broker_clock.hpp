@@ -31,7 +31,7 @@ class VARVE_EXPORT BrokerClock final : public Environment {
   BrokerClock();
 
   Timestamp now() noexcept override;
-  Timestamp expiry_time() noexcept override;
+  Timestamp expiry_horizon() noexcept override;
   std::uint64_t random() noexcept override { return detail::random_bits(nullptr); }
 
   // From now on only follow() sets the time, and nothing expires before it has.

@@ -19,8 +19,8 @@ bool is_named_after_partition(std::string_view name) {
 bool holds_own_log(std::string_view folder) {
   for (const char* prefix : {"_kept.", "_retired.", "_salvaged."})
     if (folder.starts_with(prefix)) return true;
-  for (const char* table :
-       {"_metadata", "_groups", "_transactions", "_journal", "_node", "_cluster", "_coordinator"})
+  for (const char* table : {"_metadata", "_groups", "_transactions", "_journal", "_node",
+                            "_cluster", "_coordinator", "_overwritten"})
     if (without_staging_suffix(folder) == table) return true;
   return is_named_after_partition(folder);
 }

@@ -32,7 +32,7 @@ class LogClock {
 
   LogTime read() {
     if (environment_ != nullptr) {
-      const std::int64_t expiry_ms = environment_->expiry_time().time_since_epoch().count();
+      const std::int64_t expiry_ms = environment_->expiry_horizon().time_since_epoch().count();
       const std::int64_t now = now_ms(environment_, Precision::exact);
       return {now, std::min(now, expiry_ms)};
     }
