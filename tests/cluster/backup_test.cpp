@@ -282,6 +282,53 @@ TEST_CASE("backup: a renewal restores the hold that a restart has ended") {
   CHECK(deletes_after(BackupAction::release));
 }
 
+TEST_CASE("backup: steps for other partitions do not prolong a hold") {
+  BackupSource source(1);
+  source.create("t", 2);
+  const auto renew = [&](std::int32_t i) {
+    const BackupStep step{BackupAction::renew, {{"t", i}}};
+    source.ask(stream::PartitionBackup{{"t", i}, stream::encode_backup(step)});
+  };
+  const auto is_free = [&] {
+    renew(1);
+    return source.ask(stream::DeleteRecords{{"t", 0}}).status.ok();
+  };
+  renew(0);
+  CHECK_FALSE(is_free());
+  const auto deadline = stream::Clock::now() + 2 * stream::backup_lease;
+  while (!comes_true(is_free)) REQUIRE((stream::Clock::now() < deadline));
+}
+
+TEST_CASE("backup: the archive's pins are never raised") {
+  Log log = Log::open(make_memory_storage()).value();
+  for (int i = 0; i < 3; ++i) log.append({.value = bytes("a")}).value();
+  const Offset head{GENERATE(1u, 3u)};
+  log.pin("varve.archive", head).value();
+  log.pin("varve.archive.history.x", {0}).value();
+  log.truncate_prefix({2}).value();
+  const auto before = log.pins().value();
+  stream::pin_at_start(log, before).value();
+  const auto after = log.pins().value();
+  REQUIRE(after.size() == (head.value == 1 ? 0 : 2));
+  if (after.empty()) return;
+  CHECK(after[0].offset == Offset{2});
+  CHECK(after[1] == before[1]);
+}
+
+TEST_CASE("backup: a stopped one can be continued within a file") {
+  BackupSource source(1);
+  source.create();
+  for (int i = 0; i < 3; ++i) source.fill("t");
+  source.options.keep_incomplete = true;
+  source.options.is_cancelled = [&] { return source.received > 2'000'000; };
+  CHECK(fails_with(source.back_up(), "was stopped"));
+  CHECK(stream::directory_kind(source.to) == stream::DirectoryKind::incomplete);
+  source.options.is_cancelled = nullptr;
+  source.back_up().value();
+  CHECK(source.received < 1'200'000);
+  CHECK(BackupCopy(source.to).read().size() == 150);
+}
+
 TEST_CASE("backup: only what the previous one lacks is transferred, from any replica") {
   BackupSource source(GENERATE(1, 3));
   source.create("t", 1, {{"segment.bytes", "600000"}});

@@ -15,9 +15,9 @@ TEST_CASE("backup: archived records are restored without their objects", "[tier]
   Strings values = site.write("first", 30);
   {
     stream::Producer producer = site.broker().producer({.transactional_id = "id"}).value();
-    producer.begin().value();
+    stream::Transaction transaction = producer.begin().value();
     Site::write(producer, tagged("aborted", 15));
-    producer.abort().value();
+    transaction.abort().value();
   }
   site.with_each_leader([&] { values = values + site.write("more", 40); });
   site.await_trimmed();

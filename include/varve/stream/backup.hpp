@@ -47,6 +47,8 @@ struct BackupOptions {
   bool share = true;
   // Also copy the records of tiered topics that are only in the object store.
   bool include_archived = false;
+  // After an error, leave what was copied in the target, so that the next call continues with it.
+  bool keep_incomplete = false;
 };
 
 struct BackupReport {
@@ -60,7 +62,8 @@ struct BackupReport {
 // either whole or not at all. Encrypted data stays encrypted. If a node restarts or a leader changes
 // meanwhile, the backup continues with what it has copied.
 //
-// `to` must be missing, empty, or left by an interrupted call. After an error it is empty.
+// `to` must be missing, empty, or left by an interrupted call. After an error it is empty, unless
+// BackupOptions::keep_incomplete is set.
 //
 // Errors: ENOTEMPTY, varve::Errc::locked (another call writes to `to`), varve::Errc::corrupt,
 // varve::Errc::invalid_argument, EAGAIN (repeated attempts made no progress), ECANCELED,

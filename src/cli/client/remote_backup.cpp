@@ -80,6 +80,9 @@ void on_backup(Command& command, CopyCommand& copy) {
                  "An earlier backup of the running broker; transfer only what it lacks");
   command.flag("--include-archived", options.include_archived,
                "Also copy the running broker's records that are only in its object store");
+  command.flag("--keep-incomplete", options.keep_incomplete,
+               "If the backup of a running broker fails or is stopped, keep TO, so that the same "
+               "command continues it");
   command.on_run([&copy, &flags, &options] {
     if (copy.to.empty() && flags.names_broker()) {
       std::swap(copy.from, copy.to);

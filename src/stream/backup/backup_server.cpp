@@ -35,8 +35,11 @@ void BackupServer::start(Ports ports) {
 BackupServer::Session* BackupServer::find(const BackupStep& step) {
   const auto found = sessions_.find(step.backup);
   if (found == sessions_.end()) return nullptr;
-  found->second.expires = Clock::now() + backup_lease;
-  return &found->second;
+  Session& session = found->second;
+  session.expires = Clock::now() + backup_lease;
+  if (const auto held = session.holds.find(step.partition.id); held != session.holds.end())
+    held->second.expires = session.expires;
+  return &session;
 }
 
 Result<BackupServer::Session*> BackupServer::find_or_add(const BackupStep& step) {
@@ -329,7 +332,7 @@ void BackupServer::expire() {
   for (;;) {
     std::unique_lock lock(mutex_);
     const auto due = std::ranges::find_if(sessions_, is_due);
-    if (due == sessions_.end()) return;
+    if (due == sessions_.end()) break;
     const Session session = std::move(due->second);
     sessions_.erase(due);
     --context_.counters.backups;
@@ -337,6 +340,13 @@ void BackupServer::expire() {
     session.log->clear();
     context_.log(LogLevel::warn, "backup_abandoned",
                  {{"partitions", static_cast<std::int64_t>(session.holds.size())}});
+  }
+  std::vector<Held> end_without_lock;
+  const std::lock_guard lock(mutex_);
+  for (auto& [id, session] : sessions_) {
+    for (const auto& one : session.holds)
+      if (is_due(one)) end_without_lock.push_back(one.second);
+    std::erase_if(session.holds, is_due);
   }
 }
 

@@ -51,6 +51,8 @@ class VARVE_EXPORT BackupServer {
   struct Held {
     std::uint64_t token = 0;
     std::shared_ptr<PartitionHold> hold{};
+    // A former leader gets no `release`, while other partitions keep its session alive.
+    Clock::time_point expires = Clock::now() + backup_lease;
 
     bool is_unbroken() const { return hold && hold->is_unbroken(); }
   };

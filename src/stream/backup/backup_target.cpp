@@ -1,17 +1,26 @@
 #include "stream/backup/backup_target.hpp"
 
 #include "stream/partition/producer_snapshots.hpp"
+#include "varve/detail/base/checksum.hpp"
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/file_storage.hpp"
 
 namespace varve::inline v0::stream {
+namespace {
 
 constexpr const char* staged_metadata = "_metadata.new";
 constexpr const char* scratch_prefix = "_part.";
 
+// The log's own name could make it too long.
+std::string scratch_stem(const std::string& folder) {
+  return scratch_prefix + std::to_string(detail::checksum(bytes(folder))) + ".";
+}
+
+}  // namespace
+
 BackupTarget::~BackupTarget() {
-  if (!lock_) return;
+  if (!lock_ || keeps_) return;
   (void)detail::guarded([this] {
     if (erase_broker(directory_, incomplete_marker)) (void)volume_->remove(incomplete_marker);
   });
@@ -38,7 +47,10 @@ Result<void> BackupTarget::open() {
   lock_ = std::move(lock);
   VARVE_TRY_ASSIGN(const auto names, names_in(directory_));
   for (const std::string& name : names) {
-    if (name.starts_with('_') && name != incomplete_marker && !is_partition_folder(name))
+    if (name == incomplete_marker || is_partition_folder(name)) continue;
+    if (name.starts_with(scratch_prefix))
+      scratch_[name.substr(0, name.rfind('.') + 1)].push_back(name);
+    else if (name.starts_with('_'))
       VARVE_TRY(volume_->remove(name));
   }
   VARVE_TRY(add(producer_files));
@@ -56,12 +68,16 @@ Result<std::shared_ptr<StorageBackend>> BackupTarget::storage(const std::string&
 }
 
 std::string BackupTarget::new_scratch(const std::string& folder) {
-  return scratch_[folder].emplace_back(scratch_prefix + std::to_string(++scratch_count_));
+  const std::string stem = scratch_stem(folder);
+  for (;;) {
+    const std::string name = stem + std::to_string(++scratch_count_);
+    if (!path_exists(path_of(name))) return scratch_[stem].emplace_back(name);
+  }
 }
 
 std::vector<std::filesystem::path> BackupTarget::copies_of(const std::string& folder) const {
   std::vector<std::filesystem::path> copies{path_of(folder)};
-  if (const auto found = scratch_.find(folder); found != scratch_.end())
+  if (const auto found = scratch_.find(scratch_stem(folder)); found != scratch_.end())
     for (const std::string& name : found->second) copies.push_back(path_of(name));
   return copies;
 }
@@ -70,9 +86,9 @@ Result<void> BackupTarget::install(const std::string& scratch, const std::string
   const std::string name = folder == metadata_table ? staged_metadata : folder;
   VARVE_TRY(volume_->remove(name));
   VARVE_TRY(volume_->rename(scratch, name));
-  for (const std::string& other : scratch_[folder])
+  for (const std::string& other : scratch_[scratch_stem(folder)])
     if (path_exists(path_of(other))) VARVE_TRY(volume_->remove(other));
-  scratch_.erase(folder);
+  scratch_.erase(scratch_stem(folder));
   return {};
 }
 

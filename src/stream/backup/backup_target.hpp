@@ -18,9 +18,10 @@ class BackupTarget {
       : directory_(std::move(directory)), file_mode_(file_mode) {}
   BackupTarget(const BackupTarget&) = delete;
   BackupTarget& operator=(const BackupTarget&) = delete;
-  ~BackupTarget();  // empties the directory, unless it was committed or refused
+  ~BackupTarget();  // empties the directory, unless it was committed, refused or kept
 
-  // Locks the directory. Of an interrupted copy, only the partitions stay, until commit().
+  void keep_if_incomplete() { keeps_ = true; }
+  // Locks the directory. Of an interrupted copy, partitions and scratch folders stay until commit().
   Result<void> open();
   // Returns an empty folder.
   Result<std::shared_ptr<StorageBackend>> add(const std::string& folder);
@@ -46,8 +47,9 @@ class BackupTarget {
   const std::optional<std::uint32_t> file_mode_;
   std::shared_ptr<Volume> volume_;
   std::unique_ptr<StorageLock> lock_;
-  std::map<std::string, std::vector<std::string>> scratch_;  // by log
+  std::map<std::string, std::vector<std::string>> scratch_;  // by the stem of their names
   std::uint64_t scratch_count_ = 0;
+  bool keeps_ = false;
 };
 
 }  // namespace varve::inline v0::stream

@@ -20,6 +20,9 @@ class EarlierCopies {
 
   void add(const std::filesystem::path& folder);
   bool empty() const { return folders_.empty(); }
+  bool has_segment_after(std::uint64_t offset) const {
+    return segments_.upper_bound(offset) != segments_.end();
+  }
 
   // The folder with a matching segment or index of that name, or null. The errors are `matches`'.
   Result<std::shared_ptr<StorageBackend>> find_file(const std::string& name,

@@ -53,7 +53,7 @@ class FileDownload {
     return true;
   }
 
-  // Returns whether any body was at hand.
+  // Returns whether any body was at hand, or later ones may be.
   Result<bool> fill_outline() {
     VARVE_TRY(flush());
     VARVE_TRY_ASSIGN(const BackupAnswer answer, ask(BackupAction::outline, position()));
@@ -64,6 +64,7 @@ class FileDownload {
       const std::uint64_t end = position() + (omitted ? omitted->frame_bytes : 0);
       pending_ += text(literal);
       if (!omitted) continue;
+      found = found || earlier_.has_segment_after(omitted->base_offset);
       if (const auto body = earlier_.find_body(*omitted)) {
         pending_ += text(*body);
         pending_.resize(static_cast<std::size_t>(end - written_));

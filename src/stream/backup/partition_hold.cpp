@@ -93,8 +93,17 @@ Options backup_log_options() {
 }
 
 Result<void> pin_at_start(Log& log, const std::vector<NamedPin>& pins) {
-  for (const NamedPin& pin : pins)
-    VARVE_TRY(log.pin(pin.name, log.start_offset(), {.expire_after = pin.expire_after}));
+  constexpr std::string_view archive_pin = "varve.archive";
+  const Offset start = log.start_offset();
+  const bool is_link_outdated = std::ranges::any_of(
+      pins, [&](const NamedPin& pin) { return pin.name == archive_pin && pin.offset < start; });
+  for (const NamedPin& pin : pins) {
+    VARVE_TRY_ASSIGN(const auto present, log.find_pin(pin.name));
+    if (is_link_outdated && pin.name.starts_with(archive_pin))
+      VARVE_TRY(log.unpin(pin.name));
+    else if (!present || present->offset > start)
+      VARVE_TRY(log.pin(pin.name, start, {.expire_after = pin.expire_after}));
+  }
   return {};
 }
 

@@ -51,7 +51,8 @@ Result<void> write_archived(const Context& context, const PartitionView& view,
 Options backup_log_options();
 
 // After a restore, the archive may lack any of the copy's records. So no pin lets retention delete
-// them before the archive has been compared again.
-Result<void> pin_at_start(Log& log, const std::vector<NamedPin>& pins);
+// them before the archive has been compared again. A link to the archive that ends below the start
+// says nothing about the log, and is left out.
+VARVE_EXPORT Result<void> pin_at_start(Log& log, const std::vector<NamedPin>& pins);
 
 }  // namespace varve::inline v0::stream

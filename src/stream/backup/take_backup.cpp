@@ -159,6 +159,7 @@ Result<BackupReport> backup_through(const BackupChannel& channel, const std::fil
                      "another previous backup, or none");
   }
   BackupTarget target(to, options.file_mode);
+  if (options.keep_incomplete) target.keep_if_incomplete();
   BackupClient client(channel, options);
   VARVE_TRY(client.connect());
   VARVE_TRY(target.open());
