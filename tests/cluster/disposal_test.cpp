@@ -26,6 +26,13 @@ TEST_CASE("disposal: a copy waits while any evidence is missing", "[cluster]") {
   CHECK(judge_copy(reason, evidence).fate == Disposal::Fate::wait);
 }
 
+TEST_CASE("disposal: a restore keeps the other copies until the group has regrown", "[cluster]") {
+  DisposalEvidence evidence{DisposalEvidence::Partition{.is_moving = true}};
+  CHECK(judge_copy(RetireReason::restored, evidence).fate == Disposal::Fate::wait);
+  evidence.partition->is_moving = false;
+  CHECK(judge_copy(RetireReason::restored, evidence).fate == Disposal::Fate::remove);
+}
+
 TEST_CASE("disposal: contrary evidence keeps a copy", "[cluster]") {
   using enum RetireReason;
   DisposalEvidence evidence = evidence_of_redundancy();

@@ -120,6 +120,16 @@ TEST_CASE("snapshots: a node without a snapshot starts empty", "[cluster][histor
   CHECK(site.values() == Strings{"1", "2"});
 }
 
+TEST_CASE("snapshots: a node may crash while it replaces its metadata", "[cluster][history]") {
+  SnapshotSite site(3, {{1}});
+  snapshot_one_by_one(site);
+  site.revert_all();
+  std::filesystem::remove_all(site.nodes.node(1).directory / "_cluster");
+  std::filesystem::create_directory(site.nodes.node(1).directory / "_cluster");
+  site.start();
+  CHECK(site.values() == Strings{"1"});
+}
+
 TEST_CASE("snapshots: a new name does nothing to a running cluster", "[cluster][history]") {
   SnapshotSite site(3, {{1, 2, 3}});
   for (const std::int32_t id : {1, 2, 3}) {

@@ -5,6 +5,7 @@
 
 #include "cluster/node/agent.hpp"
 #include "cluster/node/recovery.hpp"
+#include "cluster/restore/restore_plan.hpp"
 #include "stream/topic/topic_rules.hpp"
 #include "varve/detail/base/key_sample.hpp"
 
@@ -48,6 +49,7 @@ Status Agent::admit(const std::string& from, const Envelope& envelope) {
   if (!for_operators && from.empty())
     return {stream::Errc::invalid_request, "only a node may send this request"};
   if (is_any_of<CompareKeys>(kind)) return {};
+  if (!from.empty() && envelope.cluster == core_.identity.cluster) gate_.note_node(from);
   if (is_any_of<AskStart, FindCuts>(kind) &&
       (!core_.identity.is_member() || envelope.cluster == core_.identity.cluster))
     return {};
@@ -284,7 +286,10 @@ void Agent::handle(const std::string& /*from*/, const message::IsGuarding& /*ask
 
 void Agent::handle(const std::string& from, const message::AskStart& /*ask*/,
                    const Respond<StartState>& done) {
-  done({{}, gate_.describe(from)});
+  StartState state = gate_.describe(from);
+  const KeyValue entry = restored_entry(core_.identity.generation);
+  if (const auto current = table()) state.is_restored = current->get(entry.key) == entry.value;
+  done({{}, std::move(state)});
 }
 
 void Agent::handle(const std::string& /*from*/, const message::FindCuts& find,

@@ -37,6 +37,8 @@ Result<void> Collector::retire(const LocalReplica& replica, const Retirement& re
   DisposalEvidence evidence;
   if (retirement.is_untiered || !may_be_tiered(replica) || !may_have_segments(broker, folder))
     evidence.partition.emplace();
+  if (retirement.reason == RetireReason::restored && may_have_segments(broker, folder))
+    evidence.partition.reset();
   const Disposal::Fate fate = judge_copy(retirement.reason, evidence).fate;
   if (fate == Disposal::Fate::keep) VARVE_TRY(core_.kept.keep(folder, retirement.detail));
   if (fate == Disposal::Fate::wait) VARVE_TRY(move_aside(name_copy(replica, retirement.reason)));

@@ -60,8 +60,9 @@ DisposalEvidence::Partition Inquiry::describe(const LocalReplica& replica) const
     return {false, replica.metadata_generation != metadata_generation_ ||
                        core_.kept.has_copy_of(metadata_folder)};
   return {true, assignment->generation != replica.generation && assignment->restored_end < 0,
-          stream::is_tiered(metadata_->topic(replica.group.topic)->config),
-          stream::as_offset(assignment->start_offset)};
+          !replica.group.is_internal() &&
+              stream::is_tiered(metadata_->topic(replica.group.topic)->config),
+          stream::as_offset(assignment->start_offset), assignment->moving};
 }
 
 // Two logs that have one epoch at one offset have the same records up to there.
@@ -88,7 +89,7 @@ Result<Disposal> Inquiry::judge(const RetiredReplica& copy, Reach reach) {
   DisposalEvidence evidence{describe(replica)};
   const auto verdict = [&] { return judge_copy(copy.reason, evidence); };
   if (!may_have_segments(core_.broker, copy.folder)) evidence.offsets = OffsetRange();
-  if (verdict().fate != Disposal::Fate::wait) return verdict();
+  if (verdict().fate != Disposal::Fate::wait || !evidence.partition->is_tiered) return verdict();
 
   const auto log = open_folder_for_reading(core_.broker, copy.folder);
   if (!log && detail::is_transient(log.error())) return log.error();

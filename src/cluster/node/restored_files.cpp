@@ -18,7 +18,7 @@ namespace {
 // Any other error may pass, and must not make a worse copy win.
 bool is_unusable_copy(const Error& error) {
   return error == varve::Errc::corrupt || error == varve::Errc::invalid_argument ||
-         detail::is_missing(error);
+         error == varve::Errc::not_a_log || detail::is_missing(error);
 }
 
 Result<ReplicaCopy> measure_copy(stream::Context& broker, const LocalReplica& replica) {
@@ -60,16 +60,24 @@ Result<DirectorySurvey> survey_directory(NodeCore& core, const Identity& identit
   const std::string& name = broker.options.restore_name;
   found.is_restoring = core.local.is_new_restore(name);
   if (!found.is_restoring) return found;
+  // Release 0.2 stored the names only there. If it cannot be read, another node shows the name.
+  ReplicaCopy coordinator = measure_copy(broker, {coordinator_group}).value_or(ReplicaCopy());
+  const Changes names =
+      read_closed_table(broker, coordinator, stream::restore_prefix).value_or(Changes());
+  found.is_restoring =
+      std::ranges::count(names, stream::restore_entry(name).key, &KeyValue::key) == 0;
+  return found;
+}
+
+Result<std::vector<ReplicaCopy>> survey_replicas(NodeCore& core) {
+  std::vector<ReplicaCopy> found;
   VARVE_TRY_ASSIGN(const auto replicas, core.local.replicas());
   for (const LocalReplica& replica : replicas) {
-    VARVE_TRY_ASSIGN(ReplicaCopy copy, measure_copy(broker, replica));
-    // Release 0.2 stored the names only there.
-    if (replica.group == coordinator_group) {
-      VARVE_TRY_ASSIGN(const auto names, read_closed_table(broker, copy, stream::restore_prefix));
-      found.is_restoring =
-          std::ranges::count(names, stream::restore_entry(name).key, &KeyValue::key) == 0;
-    }
-    if (copy.index > 0 || replica.has_begun) found.replicas.push_back(copy);
+    VARVE_TRY_ASSIGN(ReplicaCopy copy, measure_copy(core.broker, replica));
+    // Finding its cut needs all of it.
+    if (replica.group == coordinator_group)
+      VARVE_TRY(read_closed_table(core.broker, copy, stream::restore_prefix));
+    if (copy.index > 0 || replica.has_begun) found.push_back(copy);
   }
   return found;
 }

@@ -8,12 +8,12 @@ namespace varve::inline v0::cluster {
 struct DirectorySurvey {
   Metadata metadata{};  // with uncommitted entries; empty if it is damaged
   ReplicaCopy metadata_copy{};
-  bool is_restoring = false;            // the restore's name is new to this directory
-  std::vector<ReplicaCopy> replicas{};  // only then
+  bool is_restoring = false;  // the restore's name is new to this directory
 };
 
 // Damage is no error: such a copy has the index 0.
 Result<DirectorySurvey> survey_directory(NodeCore& core, const Identity& identity);
+Result<std::vector<ReplicaCopy>> survey_replicas(NodeCore& core);
 
 // Serves message::FindCuts.
 Result<LogCuts> find_cuts(NodeCore& core, LogCuts logs);

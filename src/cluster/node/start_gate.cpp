@@ -60,6 +60,10 @@ void StartGate::pass(const Identity& identity, const std::string& source) {
   ports_.on_passed(identity, source);
 }
 
+void StartGate::note_node(const std::string& address) {
+  if (is_restoring() && own_->metadata.nodes().empty()) nodes_.insert(address);
+}
+
 StartState StartGate::describe(const std::string& caller) {
   StartState state{.is_member = core_.identity.is_member(),
                    .is_ready = core_.ready,
@@ -68,12 +72,12 @@ StartState StartGate::describe(const std::string& caller) {
                    .is_restoring = is_restoring(),
                    .restore_name = core_.broker.options.restore_name,
                    .metadata = {metadata_group, core_.identity.generation}};
+  for (const auto& [id, node] : (own_ ? own_->metadata : *core_.metadata).nodes())
+    state.nodes.push_back(node.address);
   if (!is_restoring()) return state;
-  if (own_->metadata.nodes().empty()) nodes_.insert(caller);
   state.metadata = own_->metadata_copy;
-  for (const auto& [id, node] : own_->metadata.nodes()) state.nodes.push_back(node.address);
-  state.follows_caller = caller == leader_;
-  if (state.follows_caller) state.replicas = own_->replicas;
+  state.follows_caller = replicas_ && caller == leader_;
+  if (state.follows_caller) state.replicas = *replicas_;
   return state;
 }
 
@@ -103,6 +107,8 @@ void StartGate::judge_copy(const Replies& replies) {
         reply.value.metadata.generation > core_.identity.generation)
       return pass(core_.identity);
     if (!reply.status.ok()) missing = address;
+    // The missing node may have been removed.
+    if (reply.value.is_ready) nodes_ = {reply.value.nodes.begin(), reply.value.nodes.end()};
     if (reply.value.is_copy) ++copies;
     is_spared = is_spared || reply.value.can_spare_caller;
   }
@@ -135,7 +141,7 @@ bool StartGate::join_others(const Replies& replies) {
     next.generation = other.metadata.generation;
     const bool has_name = other.restore_name == name;
     // A node is ready only after the plan has been committed.
-    if (has_name && other.is_ready && next.generation > core_.identity.generation) {
+    if (other.is_restored && other.is_ready && next.generation > core_.identity.generation) {
       core_.on_disk([this, next] { return core_.local.carry_replicas_over(next.generation); },
                     [this, next, source = address](const Result<void>& stored) {
                       stored ? pass(next, source) : wait(stored.error().message());
@@ -143,11 +149,11 @@ bool StartGate::join_others(const Replies& replies) {
       return true;
     }
     if (!other.is_ready && (!has_name || next.generation != core_.identity.generation)) continue;
-    if (!has_name)
-      core_.broker.log(LogLevel::warn, "restore_ignored", {{"name", name}, {"address", address}});
-    // It may still be the only node that has gone back.
-    own_->is_restoring = false;
-    core_.broker.stamp.is_copy() ? start() : pass(core_.identity);
+    // This node has restarted after it took part.
+    if (has_name && other.is_restored && next.generation == core_.identity.generation)
+      pass(next);
+    else
+      ignore_restore(address);
     return true;
   }
   return false;
@@ -157,7 +163,7 @@ void StartGate::judge_restore(const Replies& replies) {
   if (join_others(replies)) return;
   // An earlier release takes no part in this, but fences the producers.
   for (const auto& [address, reply] : replies)
-    if (reply.status.code == stream::Errc::invalid_request) return pass(core_.identity);
+    if (reply.status.code == stream::Errc::invalid_request) return ignore_restore(address);
   const auto best = std::ranges::max_element(
       replies, {}, [](const auto& one) { return one.second.value.metadata.progress(); });
   const StartState& state = best->second.value;
@@ -178,9 +184,32 @@ void StartGate::judge_restore(const Replies& replies) {
       return wait(fmt::format("restoring: start {} with the same broker.restore_name", address));
     if (!other.is_restoring) return wait(fmt::format("restoring: {} is starting", address));
   }
+  if (!replicas_) return read_replicas();
   leader_ = best->first;
   if (leader_ == core_.address()) return lead(replies);
   wait(fmt::format("restoring: {} is choosing the most complete copies", leader_));
+}
+
+// It may still be the only node that has gone back.
+void StartGate::ignore_restore(const std::string& because_of) {
+  core_.broker.log(LogLevel::warn, "restore_ignored",
+                   {{"name", core_.broker.options.restore_name}, {"address", because_of}});
+  own_->is_restoring = false;
+  core_.broker.stamp.is_copy() && own_->metadata.nodes().size() >= 3 ? start()
+                                                                     : pass(core_.identity);
+}
+
+void StartGate::read_replicas() {
+  const auto found = std::make_shared<std::vector<ReplicaCopy>>();
+  const auto read = [this, found]() -> Result<void> {
+    VARVE_TRY_ASSIGN(*found, survey_replicas(core_));
+    return {};
+  };
+  core_.on_disk(read, [this, found](const Result<void>& done) {
+    if (!done) return wait("restoring: " + done.error().message());
+    replicas_ = std::move(*found);
+    start();
+  });
 }
 
 void StartGate::lead(const Replies& replies) {
@@ -188,7 +217,7 @@ void StartGate::lead(const Replies& replies) {
   for (const auto& [id, node] : own_->metadata.nodes()) {
     const StartState& state = states[id] = replies.at(node.address).value;
     if (state.is_member && !state.follows_caller)
-      return wait(fmt::format("restoring: {} has not heard from all nodes yet", node.address));
+      return wait(fmt::format("restoring: {} has not listed its copies yet", node.address));
   }
   lead_restore(core_, *own_, states, [this](const Result<Identity>& next) {
     if (!next) return wait("restoring: " + next.error().message());

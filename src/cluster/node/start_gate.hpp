@@ -30,6 +30,8 @@ class StartGate {
   Result<bool> open();
   void start();
 
+  // A node without metadata learns of the others from their messages.
+  void note_node(const std::string& address);
   StartState describe(const std::string& caller);
   Response<LogCuts> find(const message::FindCuts& request);
 
@@ -41,6 +43,8 @@ class StartGate {
   void judge_copy(const Replies& replies);
   void judge_restore(const Replies& replies);
   bool join_others(const Replies& replies);
+  void ignore_restore(const std::string& because_of);
+  void read_replicas();
   void lead(const Replies& replies);
   void wait(const std::string& reason);
   void pass(const Identity& identity, const std::string& source = {});
@@ -48,9 +52,10 @@ class StartGate {
   NodeCore& core_;
   const Gossip& gossip_;
   const Ports ports_;
-  std::optional<DirectorySurvey> own_;  // while the node waits
-  std::set<std::string> nodes_;         // by the most complete metadata that it has heard of
-  std::string leader_;                  // of the restore
+  std::optional<DirectorySurvey> own_;                // while the node waits
+  std::optional<std::vector<ReplicaCopy>> replicas_;  // once all nodes agree on the restore
+  std::set<std::string> nodes_;  // by the most complete metadata that it has heard of
+  std::string leader_;           // of the restore
   std::map<std::string, std::optional<Response<LogCuts>>> cuts_;  // by request
   Clock::time_point needed_at_ = Clock::now();                    // when its vote was last needed
   Clock::time_point missing_at_ = Clock::now();                   // when a node was last missing

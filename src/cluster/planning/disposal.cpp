@@ -44,6 +44,8 @@ Disposal judge_copy(RetireReason reason, const DisposalEvidence& evidence) {
   if (!evidence.partition) return {};
   if (evidence.partition->was_recovered)
     return {Fate::keep, "a forced recovery came before it was known to be redundant"};
+  // Only copying it shows that all of the chosen replica can be read.
+  if (reason == restored && evidence.partition->is_moving) return {};
   // Without an archive, a leader deletes only what retention has expired.
   if (!evidence.partition->exists || !evidence.partition->is_tiered || reason == archived)
     return {Fate::remove};

@@ -18,6 +18,7 @@ struct DisposalEvidence {
     bool was_recovered = false;  // by force, since then; so the group may have lost records
     bool is_tiered = false;
     Offset start{};
+    bool is_moving = false;  // as after a restore, until all its replicas are in sync
   };
   struct Leader {
     Offset local_start{};

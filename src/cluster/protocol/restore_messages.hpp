@@ -33,10 +33,11 @@ struct StartState {
   std::vector<std::string> nodes{};     // the addresses in that metadata
   std::vector<ReplicaCopy> replicas{};  // for the node that it takes for the restore's leader
   bool follows_caller = false;
+  bool is_restored = false;  // a restore, not a forced recovery, has begun its generation
 
   void fields(auto& io) {
     io(is_member, is_ready, is_copy, can_spare_caller, is_restoring, restore_name, metadata, nodes,
-       replicas, follows_caller);
+       replicas, follows_caller, is_restored);
   }
 };
 

@@ -34,6 +34,10 @@ LogCuts choose_copies(const Metadata& metadata, const std::map<NodeId, StartStat
   return logs;
 }
 
+KeyValue restored_entry(std::uint32_t generation) {
+  return {"restored", encode_record(generation)};
+}
+
 Changes plan_restore(const Metadata& metadata, const LogCuts& logs, std::uint32_t generation) {
   Changes changes;
   for (const LogCut& log : logs) {
@@ -46,16 +50,15 @@ Changes plan_restore(const Metadata& metadata, const LogCuts& logs, std::uint32_
     next.start_offset = std::min(next.start_offset, log.end);
     next.founders.clear();
     // The replica moved away between the snapshots, so it moves again.
-    if (!next.has_host(next.survivor)) {
-      next.leaving.push_back(next.survivor);
-      if (!std::exchange(next.moving, true)) {
-        next.previous = next.replicas;
-        next.previous_factor = next.factor;
-      }
+    if (!next.has_host(next.survivor)) next.leaving.push_back(next.survivor);
+    // The other copies are kept until this move has ended.
+    if (next.hosts().size() > 1 && !std::exchange(next.moving, true)) {
+      next.previous = next.replicas;
+      next.previous_factor = next.factor;
     }
     changes.push_back(put(log.copy.group, next));
   }
-  changes.push_back({"restored", encode_record(generation)});
+  changes.push_back(restored_entry(generation));
   return changes;
 }
 

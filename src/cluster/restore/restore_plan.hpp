@@ -13,8 +13,10 @@ namespace varve::inline v0::cluster {
 VARVE_EXPORT LogCuts choose_copies(const Metadata& metadata,
                                    const std::map<NodeId, StartState>& nodes);
 
-// Makes each of those copies the survivor of a new generation. The last change shows that the plan
-// for that generation of the metadata has been written.
+// Shows that a restore has begun that generation of the metadata. Its key sorts after the groups'.
+KeyValue restored_entry(std::uint32_t generation);
+
+// Makes each of those copies the survivor of a new generation. It ends with restored_entry().
 VARVE_EXPORT Changes plan_restore(const Metadata& metadata, const LogCuts& logs,
                                   std::uint32_t generation);
 

@@ -75,7 +75,8 @@ void WriteQueue::write(Job& job) {
   if (!job.written) {
     for (Write& write : job.writes) {
       if (write.truncate) {
-        host_.before_overwrite(log_, *write.truncate - 1);
+        if (!std::exchange(write.announced, true))
+          host_.before_overwrite(log_, *write.truncate - 1);
         job.result = log_.truncate(*write.truncate - 1);
         if (job.result) write.truncate.reset();
       } else if (write.appended < write.entries.size()) {

@@ -61,6 +61,7 @@ class WriteQueue {
     std::vector<std::vector<std::byte>> bodies{};  // of the entries without records
     std::optional<std::uint64_t> truncate{};       // instead of entries
     std::size_t appended = 0;                      // of the entries, before the disk was full
+    bool announced = false;                        // the host knows of the truncation
     std::uint64_t bytes = 0;
     std::uint64_t last_index = 0;  // of the log afterwards
   };

@@ -175,7 +175,7 @@ void ReplicatedPartition::share_deletion() {
 void ReplicatedPartition::trim(Millis retry_after) {
   if (!state().log()) return;
   share_deletion();
-  const std::int64_t start = std::min(state().deleted_below(), state().end());
+  const std::int64_t start = state().first_held(std::min(state().deleted_below(), state().end()));
   if (start > state().log()->start_offset()) {
     if (state().snapshot_offset() < start) store_snapshot();
     // The replicator reports a failure of the log.
