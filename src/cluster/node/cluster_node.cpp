@@ -49,6 +49,16 @@ stream::ReplicatedCoordinator::Ports ClusterNode::coordinator_ports() {
                           done);
   };
   ports.was_restored = [this] { return !catalog_.scan(stream::restore_prefix).empty(); };
+  ports.restored_ends = [this] {
+    const MetadataPtr metadata = views().metadata();
+    std::vector<stream::RewindOffsets> all;
+    metadata->for_each_group([&](const GroupId& group, const Assignment& assignment) {
+      if (group.is_internal() || assignment.restored_end < 0) return;
+      all.push_back({metadata->name_of(group), group.topic, assignment.restored_end,
+                     stream::RewindOffsets::Loss::none, assignment.generation});
+    });
+    return all;
+  };
   ports.marks.partitions = [this] {
     const MetadataPtr metadata = views().metadata();
     std::vector<TopicPartition> all;

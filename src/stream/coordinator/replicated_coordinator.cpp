@@ -137,6 +137,11 @@ class ReplicatedCoordinator::Session : public std::enable_shared_from_this<Sessi
     };
     shard_.transactions().start(restore.needs_fencing() || (stored && stored != recoveries),
                                 guard(on_fenced));
+    // Before a consumer can fetch an offset beyond such an end. Each takes effect only once.
+    if (ports_.restored_ends) {
+      for (const RewindOffsets& one : ports_.restored_ends())
+        dispatch(Sent<RewindOffsets>{one, [](Errc) {}});
+    }
     schedule_expiration();
   }
 

@@ -57,6 +57,8 @@ class VARVE_EXPORT ReplicatedCoordinator {
     std::function<void(Done<Status>)> disown_store{};
     // Optional.
     CommitMarks::Ports marks{};
+    // Optional. The ends at which a declared restore has left the partitions.
+    std::function<std::vector<RewindOffsets>()> restored_ends{};
   };
 
   ReplicatedCoordinator(Context& context, Ports ports);
