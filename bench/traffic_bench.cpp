@@ -14,12 +14,6 @@ constexpr std::size_t record_bytes = 100;
 
 double scaled_seconds(double seconds) { return quick() ? seconds / 3 : seconds; }
 
-std::string from_environment(const char* name) {
-  const char* value = ::secure_getenv(name);
-  if (value == nullptr) fail(std::string(name) + " is not set; run this through ./dev bench");
-  return value;
-}
-
 Topic single_broker_topic(std::int32_t partitions) {
   return {from_environment("VARVE_BENCH_BROKER"), partitions, 1};
 }

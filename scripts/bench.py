@@ -4,10 +4,12 @@
 import argparse
 import datetime
 import os
+import shlex
 import shutil
 import signal
 import sys
 import time
+from dataclasses import replace
 from pathlib import Path
 
 from benchlib import brokers, page, report, targets
@@ -30,20 +32,52 @@ def arguments(works: list[str]) -> argparse.Namespace:
     parser.add_argument("--json", metavar="FILE", help="write every figure, target and verdict")
     parser.add_argument("--write-docs", action="store_true", help=f"update {PAGE.name} and chart")
     parser.add_argument("--only", nargs="+", metavar="WORK", choices=works, help=", ".join(works))
+    parser.add_argument("--rows", nargs="+", metavar="TEXT", help="only rows with one of the texts")
+    parser.add_argument("--megabytes", type=int, metavar="N", help="the size of a load_* sample")
+    parser.add_argument("--warm-up", type=int, metavar="SECONDS", help="of each Kafka broker")
     parser.add_argument("--rounds", type=int, help=f"{ROUNDS}, or {ROUNDS_QUICK} with --quick")
     parser.add_argument("--no-kafka", action="store_true", help="leave out Apache Kafka")
     parser.add_argument("--varve", type=Path, metavar="FILE", help="the command that runs brokers")
     parser.add_argument("--needs", action="store_true", help="only list what the run needs")
-    return parser.parse_args()
+    options = parser.parse_args()
+    if options.megabytes is not None and options.megabytes < 1:
+        parser.error("--megabytes must be at least 1")
+    return options
+
+
+def select(suite: targets.Suite, options: argparse.Namespace) -> targets.Suite:
+    """Returns the part of the suite that the options ask for."""
+    names = [name for word in options.only or [] for name in suite.sets.get(word, [word])] or [
+        name for name, work in suite.works.items() if not (options.quick and work.full_only)
+    ]
+    texts = [text.lower() for text in options.rows or [""]]
+    rows = [row for row in suite.targets
+            if row.work in names and any(text in row.what.lower() for text in texts)]
+    works = {}
+    for name in names:
+        contenders = suite.works[name].contenders
+        if options.rows:
+            used = {one for row in rows if row.work == name for one in row.contenders}
+            contenders = [one for one in contenders if one in used]
+        if options.no_kafka:
+            contenders = [one for one in contenders if not brokers.needs_kafka(one)]
+        if contenders:
+            works[name] = replace(suite.works[name], contenders=contenders)
+    if not works:
+        raise SystemExit("bench.py: --rows selects nothing in these works; see bench/targets.toml")
+    return replace(suite, works=works, targets=rows)
 
 
 def needs(suite: targets.Suite, works: list[str], has_varve: bool) -> list[str]:
     """Returns the CMake targets to build, and `kafka` and `minio` if they must be installed."""
     contenders = [one for name in works for one in suite.works[name].contenders]
     needed = set(map(suite.program, contenders))
-    with_command = {"broker_bench", "cluster_bench", "search_bench", "traffic_bench"}
+    with_command = {"broker_bench", "cluster_bench", "load_bench", "search_bench", "traffic_bench",
+                    "upkeep_bench"}
     if not has_varve and needed & with_command:
         needed.add("varve_cli")
+    if needed & {"load_bench", "upkeep_bench"}:
+        needed.add("sync_shim")
     if "tier_bench" in needed:
         needed.add("minio")
     if any(map(brokers.needs_kafka, contenders)):
@@ -58,6 +92,12 @@ def command(options: argparse.Namespace) -> str:
         words.append("--quick")
     if options.only:
         words += ["--only", *options.only]
+    if options.rows:
+        words += ["--rows", shlex.join(options.rows)]
+    if options.megabytes:
+        words += ["--megabytes", str(options.megabytes)]
+    if options.warm_up is not None:
+        words += ["--warm-up", str(options.warm_up)]
     if options.rounds:
         words += ["--rounds", str(options.rounds)]
     if options.no_kafka:
@@ -68,15 +108,11 @@ def command(options: argparse.Namespace) -> str:
 
 
 def main() -> int:
-    suite = targets.load(TARGETS)
-    options = arguments(list(suite.works))
+    everything = targets.load(TARGETS)
+    options = arguments([*everything.works, *everything.sets])
     rounds = options.rounds or (ROUNDS_QUICK if options.quick else ROUNDS)
-    works = options.only or [
-        name for name, work in suite.works.items() if not (options.quick and work.full_only)
-    ]
-    if options.no_kafka:
-        for work in suite.works.values():
-            work.contenders[:] = [one for one in work.contenders if not brokers.needs_kafka(one)]
+    suite = select(everything, options)
+    works = list(suite.works)
     if options.needs:
         print(*needs(suite, works, bool(options.varve)))
         return 0
@@ -87,13 +123,14 @@ def main() -> int:
 
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # so that files are removed
     begin = time.monotonic()
-    sampler = Sampler(suite, PROGRAMS, (options.varve or VARVE).resolve(), directory, options.quick)
+    sampler = Sampler(suite, PROGRAMS, (options.varve or VARVE).resolve(), directory, options.quick,
+                      options.megabytes, options.warm_up)
     sampler.remove_all()
     try:
         figures, failures = measure(works, rounds, sampler)
     finally:
         sampler.remove_all()
-    lines = targets.judge(suite, figures, works)
+    lines = targets.judge(suite, figures, works, sampler.skipped)
     about = {
         "date": datetime.date.today().isoformat(),
         "command": command(options),
@@ -102,6 +139,7 @@ def main() -> int:
         "seconds": round(time.monotonic() - begin),
         "discarded": sampler.discarded,
         "noisy": sampler.noisy,
+        "skipped": sampler.skipped,
     }
     print(report.text_table(lines))
     print(f"\n{report.summary(lines)}, in {about['seconds']} s")
@@ -109,7 +147,7 @@ def main() -> int:
     if options.json:
         report.write_json(Path(options.json), about, figures, lines, failures)
     if options.write_docs:
-        page.update(PAGE, suite.targets, lines)
+        page.update(PAGE, everything.targets, lines)
     return 1 if failures else 0
 
 

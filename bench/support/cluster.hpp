@@ -21,13 +21,16 @@ inline Words peer_addresses() {
 
 class Cluster {
  public:
-  explicit Cluster(const Words& settings) {
+  // Both lists hold NAME=VALUE.
+  explicit Cluster(const Words& settings, const Words& environment = {}) {
     const Words peers = peer_addresses();
     for (const std::string& peer : peers) {
       nodes_.emplace_back([&](const std::string& directory, const std::string& port) {
         Words words{varve_command(), "serve", directory, "--kafka", port, "--cluster", peer};
         words.insert(words.end(), {"--peers", peers[0] + "," + peers[1] + "," + peers[2]});
         for (const std::string& setting : settings) words.insert(words.end(), {"--set", setting});
+        words.insert(words.begin(), environment.begin(), environment.end());
+        words.insert(words.begin(), "env");
         return words;
       });
     }
@@ -40,6 +43,10 @@ class Cluster {
 
   void kill() {
     for (Server& node : nodes_) node.kill();
+  }
+  void stop() {
+    for (const Server& node : nodes_) ::kill(node.pid(), SIGTERM);
+    for (Server& node : nodes_) node.wait_for_exit();
   }
   void launch() {
     for (Server& node : nodes_) node.launch();

@@ -4,18 +4,19 @@
 #include <arpa/inet.h>
 #include <fcntl.h>
 #include <netinet/tcp.h>
-#include <sys/resource.h>
 #include <sys/socket.h>
 
 #include <chrono>
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <string>
 #include <thread>
 #include <utility>
 #include <vector>
 
 #include "support/files.hpp"
+#include "support/machine.hpp"
 #include "support/process.hpp"
 
 namespace bench {
@@ -52,7 +53,7 @@ class Socket {
             "send failed");
   }
   // Fills the buffer. Returns false if the peer has closed the connection.
-  bool receive(std::string& buffer) const {
+  bool receive(std::span<char> buffer) const {
     return ::recv(fd_, buffer.data(), buffer.size(), MSG_WAITALL) == std::ssize(buffer);
   }
 
@@ -89,12 +90,23 @@ inline std::string varve_command() {
   return fs::read_symlink("/proc/self/exe").parent_path() / "../src/cli/varve";
 }
 
-// For the servers that are started afterwards.
-inline void raise_descriptor_limit() {
-  rlimit descriptors{};
-  ::getrlimit(RLIMIT_NOFILE, &descriptors);
-  descriptors.rlim_cur = descriptors.rlim_max;
-  ::setrlimit(RLIMIT_NOFILE, &descriptors);
+inline std::string from_environment(const char* name) {
+  const char* value = ::secure_getenv(name);
+  if (value == nullptr) fail(std::string(name) + " is not set; run this through ./dev bench");
+  return value;
+}
+
+// Waits until `counter()` grows by at most `growth_max` in `seconds`, or until `seconds_max` have
+// passed. Returns its last value.
+template <class Counter>
+double wait_until_steady(Counter counter, double growth_max, double seconds, double seconds_max) {
+  double value = counter();
+  for (const Stopwatch watch; watch.seconds() < seconds_max;) {
+    std::this_thread::sleep_for(std::chrono::duration<double>(seconds));
+    const double before = std::exchange(value, counter());
+    if (value - before <= growth_max) break;
+  }
+  return value;
 }
 
 using Words = std::vector<std::string>;
@@ -131,6 +143,10 @@ class Server {
   }
 
   void kill() { child_.reset(); }
+  void wait_for_exit() {
+    require(child_->wait() == 0, "the server did not stop cleanly");
+    child_.reset();
+  }
   // Starts it with the same directory and port, and does not wait for it.
   void launch() {
     child_.emplace([&] {

@@ -11,11 +11,18 @@ namespace bench {
 class Topic {
  public:
   using Leaders = std::map<std::uint16_t, Partitions>;  // by the leader's port
+  using Settings = std::map<std::string, std::string>;
 
-  Topic(std::string address, std::int32_t partitions, int replicas)
-      : address_(std::move(address)), partitions_(partitions), replicas_(replicas) {}
+  Topic(std::string address, std::int32_t partitions, int replicas, std::string prefix = "bench",
+        Settings settings = {})
+      : address_(std::move(address)),
+        partitions_(partitions),
+        replicas_(replicas),
+        prefix_(std::move(prefix)),
+        settings_(std::move(settings)) {}
 
-  std::string name() const { return "bench-" + std::to_string(partitions_); }
+  std::string name() const { return prefix_ + "-" + std::to_string(partitions_); }
+  int replicas() const { return replicas_; }
 
   Client client(rd_kafka_type_t type, std::map<std::string, std::string> settings) const {
     settings.insert({{"bootstrap.servers", address_},
@@ -25,9 +32,29 @@ class Topic {
   }
 
   // Creates it unless it exists, and waits until the first replica of each partition leads.
+  // Skips the sample if the broker refuses the settings.
   Leaders create() const {
     retry("the topic was not created", [&] { return try_create(); });
     return *retry("the topic has no leaders", [&] { return find_leaders(true); });
+  }
+
+  void replace_settings(const Settings& settings) const {
+    const auto wanted = owned(rd_kafka_ConfigResource_new(RD_KAFKA_RESOURCE_TOPIC, name().c_str()),
+                              rd_kafka_ConfigResource_destroy);
+    for (const auto& [key, value] : settings)
+      rd_kafka_ConfigResource_set_config(wanted.get(), key.c_str(), value.c_str());
+    const auto error =
+        administer(rd_kafka_AlterConfigs, wanted.get(), rd_kafka_AlterConfigs_result_resources,
+                   rd_kafka_ConfigResource_error);
+    if (error != 0) fail(rd_kafka_err2str(error));
+  }
+
+  void remove() const {
+    const auto wanted =
+        owned(rd_kafka_DeleteTopic_new(name().c_str()), rd_kafka_DeleteTopic_destroy);
+    const auto error = administer(rd_kafka_DeleteTopics, wanted.get(),
+                                  rd_kafka_DeleteTopics_result_topics, rd_kafka_topic_result_error);
+    if (error != 0) fail(rd_kafka_err2str(error));
   }
 
   void wait_in_sync() const {
@@ -59,20 +86,34 @@ class Topic {
     fail(failure);
   }
 
+  // Sends one of librdkafka's admin requests for one item, and returns its error.
+  template <class Send, class Item, class Results, class ErrorOf>
+  rd_kafka_resp_err_t administer(Send send, Item* item, Results results, ErrorOf error_of) const {
+    const Client admin = client(RD_KAFKA_PRODUCER, {{"log_level", "0"}});
+    const auto queue = owned(rd_kafka_queue_new(admin.handle()), rd_kafka_queue_destroy);
+    send(admin.handle(), &item, 1, nullptr, queue.get());
+    const auto reply = owned(rd_kafka_queue_poll(queue.get(), timeout_ms), rd_kafka_event_destroy);
+    if (!reply) return RD_KAFKA_RESP_ERR__TIMED_OUT;
+    if (const auto error = rd_kafka_event_error(reply.get()); error != 0) return error;
+    std::size_t count = 0;
+    return error_of(*results(reply.get(), &count));
+  }
+
   bool try_create() const {
     if (!ask_metadata()) return false;  // the broker is starting
-    const Client admin = client(RD_KAFKA_PRODUCER, {{"log_level", "0"}});
     const auto wanted =
         owned(rd_kafka_NewTopic_new(name().c_str(), partitions_, replicas_, nullptr, 0),
               rd_kafka_NewTopic_destroy);
-    const auto queue = owned(rd_kafka_queue_new(admin.handle()), rd_kafka_queue_destroy);
-    rd_kafka_NewTopic_t* list = wanted.get();
-    rd_kafka_CreateTopics(admin.handle(), &list, 1, nullptr, queue.get());
-    const auto reply = owned(rd_kafka_queue_poll(queue.get(), timeout_ms), rd_kafka_event_destroy);
-    if (!reply || rd_kafka_event_error(reply.get()) != 0) return false;
-    std::size_t count = 0;
-    const auto error =
-        rd_kafka_topic_result_error(*rd_kafka_CreateTopics_result_topics(reply.get(), &count));
+    std::string listed;
+    for (const auto& [key, value] : settings_) {
+      rd_kafka_NewTopic_set_config(wanted.get(), key.c_str(), value.c_str());
+      listed.append(" ").append(key).append("=").append(value);
+    }
+    const auto error = administer(rd_kafka_CreateTopics, wanted.get(),
+                                  rd_kafka_CreateTopics_result_topics, rd_kafka_topic_result_error);
+    // scripts/benchlib/sampler.py recognizes the first word.
+    if (error == RD_KAFKA_RESP_ERR_INVALID_CONFIG && !settings_.empty())
+      fail("skipped: the broker refuses" + listed);
     return error == 0 || error == RD_KAFKA_RESP_ERR_TOPIC_ALREADY_EXISTS;
   }
 
@@ -123,6 +164,8 @@ class Topic {
   std::string address_;
   std::int32_t partitions_;
   int replicas_;
+  std::string prefix_;
+  Settings settings_;
 };
 
 }  // namespace bench

@@ -1,8 +1,12 @@
-"""Runs the single brokers of bench/traffic_bench.cpp, on loopback.
+"""Runs the brokers of bench/traffic_bench.cpp and bench/load_bench.cpp, on loopback.
 
-A broker serves many samples, because a JVM needs a minute to warm up.
+A broker serves many samples, because a JVM needs a minute to warm up. Its name is `varve` or
+`kafka`, with an optional suffix: `_sync` syncs every batch, `_slow` has slow syncs, and `_rf3` is
+three nodes.
 """
 
+import contextlib
+import json
 import os
 import re
 import resource
@@ -12,7 +16,8 @@ import subprocess
 import time
 from pathlib import Path
 
-CONTENDER = re.compile(r"traffic/\w+/(varve|kafka|kafka_sync)/\d+")
+CONTENDER = re.compile(r"(?:traffic|load)/\w+/((?:varve|kafka)\w*)/\d+")
+SLOW_SYNC_US = 2000
 START_S_MAX = 90
 # The heap and the collector of Kafka's start script, without its JMX agent, which opens a port.
 JAVA = ["java", "-Xms1g", "-Xmx1g", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20",
@@ -27,35 +32,73 @@ def broker_of(contender: str) -> str | None:
 
 
 def needs_kafka(contender: str) -> bool:
-    return broker_of(contender) in ("kafka", "kafka_sync")
+    return (broker_of(contender) or "").startswith("kafka")
 
 
-def free_ports() -> tuple[int, int]:
-    with socket.socket() as first, socket.socket() as second:
-        first.bind(("127.0.0.1", 0))
-        second.bind(("127.0.0.1", 0))
-        return first.getsockname()[1], second.getsockname()[1]
+def free_ports(count: int) -> list[int]:
+    with contextlib.ExitStack() as stack:
+        sockets = [stack.enter_context(socket.socket()) for _ in range(count)]
+        for one in sockets:
+            one.bind(("127.0.0.1", 0))
+        ports = [one.getsockname()[1] for one in sockets]
+    return ports
+
+
+def plain_environment() -> dict[str, str]:
+    """Returns the environment without the variables that would configure varve."""
+    return {key: value for key, value in os.environ.items() if not key.startswith("VARVE_")}
+
+
+def journal_bytes(varve: Path) -> int:
+    """Returns the size of the command's journal by default, or 0 if it has none. Raises OSError."""
+    printed = subprocess.run([varve, "serve", "data", "--print-config"], env=plain_environment(),
+                             capture_output=True, text=True, check=False)
+    if printed.returncode != 0:
+        raise OSError(f"{varve} did not print its settings:\n{printed.stderr}")
+    size = str(json.loads(printed.stdout).get("broker.journal_bytes", 0))
+    match = re.fullmatch(r"(\d+)(?:([KMGT])i)?B?", size)
+    if not match:
+        raise OSError(f"broker.journal_bytes is {size}, which is not a size")
+    return int(match[1]) << 10 * " KMGT".index(match[2] or " ")
 
 
 class Broker:
-    def __init__(self, name: str, directory: Path) -> None:
+    """One process. `ports` has two for each node of its cluster: for clients, and for peers."""
+
+    def __init__(
+        self, name: str, directory: Path, index: int = 0, ports: list[int] | None = None
+    ) -> None:
+        ports = ports or free_ports(2)
         self.name = name
-        self.directory = directory.resolve() / f"broker-{name}"
-        self.port, self.controller_port = free_ports()
+        self.index = index
+        self.directory = directory.resolve() / f"broker-{name}-{index}"
+        self.port = ports[2 * index]
         self.address = f"127.0.0.1:{self.port}"
+        self.peers = [f"127.0.0.1:{port}" for port in ports[1::2]]
+        self.variables = plain_environment()
         self.process: subprocess.Popen[bytes] | None = None
 
     def start(self, varve: Path) -> None:
         """Returns once it accepts connections. Raises OSError."""
+        self.spawn(varve)
+        self.wait_until_listening()
+
+    def spawn(self, varve: Path) -> None:
         shutil.rmtree(self.directory, ignore_errors=True)
         self.directory.mkdir()
         _, descriptors = resource.getrlimit(resource.RLIMIT_NOFILE)
         resource.setrlimit(resource.RLIMIT_NOFILE, (descriptors, descriptors))
-        if self.name == "varve":
-            self.launch([str(varve), "serve", "data", "--kafka", self.address,
-                         "--set", "topics.auto_create=false"])
-        else:
+        if self.name.startswith("kafka"):
             self.launch_kafka()
+            return
+        command = [str(varve), "serve", "data", "--kafka", self.address,
+                   "--set", "topics.auto_create=false"]
+        if len(self.peers) > 1:
+            command += ["--cluster", self.peers[self.index], "--peers", ",".join(self.peers),
+                        "--set", "cluster.balance_delay=1s"]
+        self.launch(command)
+
+    def wait_until_listening(self) -> None:
         deadline = time.monotonic() + START_S_MAX
         while self.process and self.process.poll() is None and time.monotonic() < deadline:
             with socket.socket() as probe:
@@ -66,24 +109,26 @@ class Broker:
         raise OSError(f"{self.name} did not start:\n{log[-2000:]}")
 
     def launch(self, command: list[str]) -> subprocess.Popen[bytes]:
-        environment = {k: v for k, v in os.environ.items() if not k.startswith("VARVE_")}
         with (self.directory / "output").open("a") as log:
-            self.process = subprocess.Popen(command, cwd=self.directory, env=environment,
+            self.process = subprocess.Popen(command, cwd=self.directory, env=self.variables,
                                             stdout=log, stderr=log)
         return self.process
 
     def launch_kafka(self) -> None:
         """Its classes are in $CLASSPATH."""
-        controller = f"127.0.0.1:{self.controller_port}"
+        controller = self.peers[self.index]
+        voters = ",".join(f"{node}@{peer}" for node, peer in enumerate(self.peers, 1))
         settings = [
             "process.roles=broker,controller",
-            "node.id=1",
+            f"node.id={self.index + 1}",
             f"listeners=PLAINTEXT://{self.address},CONTROLLER://{controller}",
             f"advertised.listeners=PLAINTEXT://{self.address}",
             "controller.listener.names=CONTROLLER",
-            f"controller.quorum.voters=1@{controller}",
+            f"controller.quorum.voters={voters}",
             "log.dirs=data",
             "auto.create.topics.enable=false",
+            # By default, a topic's files would be deleted a minute later, during another sample.
+            "log.segment.delete.delay.ms=250",
         ]
         if self.name == "kafka_sync":
             settings.append("log.flush.interval.messages=1")
@@ -93,9 +138,9 @@ class Broker:
         if formatting.wait() == 0:
             self.launch([*JAVA, "kafka.Kafka", "server.properties"])
 
-    def environment(self) -> dict[str, str]:
+    def has_loaded(self, library: Path) -> bool:
         assert self.process
-        return {"VARVE_BENCH_BROKER": self.address, "VARVE_BENCH_BROKER_PID": str(self.process.pid)}
+        return library.name in Path(f"/proc/{self.process.pid}/maps").read_text()
 
     def cpu_seconds(self) -> float:
         assert self.process
@@ -108,3 +153,39 @@ class Broker:
             self.process.kill()
             self.process.wait()
         shutil.rmtree(self.directory, ignore_errors=True)
+
+
+class Deployment:
+    """The one or three processes behind a broker's name."""
+
+    def __init__(self, name: str, directory: Path) -> None:
+        count = 3 if name.endswith("_rf3") else 1
+        ports = free_ports(2 * count)
+        self.nodes = [Broker(name, directory, index, ports) for index in range(count)]
+        self.is_slow = name.endswith("_slow")
+        self.warm_for: set[str] = set()  # the programs that have warmed it up
+
+    def start(self, varve: Path, sync_shim: Path) -> None:
+        """Returns once all nodes accept connections. Raises OSError."""
+        for node in self.nodes:
+            if self.is_slow:
+                node.variables["LD_PRELOAD"] = str(sync_shim)
+                node.variables["BENCH_SYNC_DELAY_US"] = str(SLOW_SYNC_US)
+            node.spawn(varve)
+        for node in self.nodes:
+            node.wait_until_listening()
+            if self.is_slow and not node.has_loaded(sync_shim):
+                raise OSError(f"{node.name} did not load {sync_shim}, so its syncs are not slow")
+
+    def environment(self) -> dict[str, str]:
+        first = self.nodes[0].process
+        assert first
+        return {"VARVE_BENCH_BROKER": ",".join(node.address for node in self.nodes),
+                "VARVE_BENCH_BROKER_PID": str(first.pid)}
+
+    def cpu_seconds(self) -> float:
+        return sum(node.cpu_seconds() for node in self.nodes)
+
+    def stop(self) -> None:
+        for node in self.nodes:
+            node.stop()

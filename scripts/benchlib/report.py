@@ -55,7 +55,8 @@ HEAD = ["work", "what", "measured", "target", "verdict"]
 def summary(lines: list[Outcome]) -> str:
     judged = [line for line in lines if line.target.limit is not None]
     met = sum(line.verdict == "met" for line in judged)
-    return f"{met} of {len(judged)} targets met"
+    skipped = sum(line.verdict == "skipped" for line in judged)
+    return f"{met} of {len(judged)} targets met" + (f", {skipped} skipped" if skipped else "")
 
 
 def text_table(lines: list[Outcome]) -> str:

@@ -16,7 +16,7 @@ import threading
 import time
 from pathlib import Path
 
-from .brokers import Broker, broker_of, needs_kafka
+from .brokers import Deployment, broker_of, journal_bytes, needs_kafka
 from .figures import Figure, Figures
 from .targets import Suite
 
@@ -26,7 +26,12 @@ REPEATS_MAX = 2
 REPEATING_S = 390  # no sample is repeated after this time, so that a busy machine finishes
 REPEATING_QUICK_S = 45
 SAMPLE_S_MAX = 400
-WARM_UP_S = 60  # of a JVM
+# By program: how many seconds a JVM warms up, and with which contenders.
+WARM_UPS = {
+    "traffic_bench": (60, [f"traffic/{load}/{{}}/{partitions}"
+                           for partitions in (1, 100) for load in ("request", "paced", "cpu")]),
+    "load_bench": (180, ["load/16k/{}/100", "load/1k/{}/100", "load/256k/{}/1"]),
+}
 WARM_UP_QUICK_S = 5
 LONG_S = 5  # a sample that took longer is not repeated
 
@@ -62,9 +67,14 @@ class Failure(Exception):
     """A benchmark program did not produce a result."""
 
 
+class Skipped(Failure):
+    """The broker lacks a feature that the sample needs."""
+
+
 class Sampler:
     def __init__(
-        self, suite: Suite, programs: Path, varve: Path, directory: Path, quick: bool
+        self, suite: Suite, programs: Path, varve: Path, directory: Path, quick: bool,
+        megabytes: int | None, warm_up_s: int | None,
     ) -> None:
         self.suite = suite
         self.programs = programs
@@ -74,30 +84,45 @@ class Sampler:
         self.environment.pop("VARVE_BENCH_QUICK", None)
         if quick:
             self.environment["VARVE_BENCH_QUICK"] = "1"
+        self.environment.pop("VARVE_BENCH_LOAD_BYTES", None)
+        if megabytes:
+            self.environment["VARVE_BENCH_LOAD_BYTES"] = str(megabytes * 10**6)
+        self.sync_shim = programs / "libsync_shim.so"
+        self.environment["VARVE_BENCH_SYNC_SHIM"] = str(self.sync_shim)
+        self.skipped: dict[str, str] = {}  # the reason for each contender
         self.repeat_until = time.monotonic() + (REPEATING_QUICK_S if quick else REPEATING_S)
         self.discarded = 0
         self.noisy = 0
         self.varve = varve
-        self.warm_up_s = WARM_UP_QUICK_S if quick else WARM_UP_S
-        self.brokers: dict[str | None, Broker] = {}
+        self.warm_up_s = WARM_UP_QUICK_S if quick and warm_up_s is None else warm_up_s
+        self.brokers: dict[str | None, Deployment] = {}
 
     def start_broker(self, contender: str) -> None:
         """Starts the contender's broker, if it has one that is not running, and warms a JVM up."""
         name = broker_of(contender)
-        if not name or name in self.brokers:
+        if not name:
             return
-        say(f"starting {name}")
-        self.brokers[name] = Broker(name, self.directory)
         try:
-            self.brokers[name].start(self.varve)
-            end = time.monotonic() + self.warm_up_s
-            loads = itertools.cycle(itertools.product((1, 100), ("request", "paced", "cpu")))
-            while needs_kafka(contender) and time.monotonic() < end:
-                partitions, load = next(loads)
-                self.once(f"traffic/{load}/{name}/{partitions}")
+            if name not in self.brokers:
+                say(f"starting {name}")
+                self.brokers[name] = Deployment(name, self.directory)
+                self.environment["VARVE_BENCH_JOURNAL_BYTES"] = str(journal_bytes(self.varve))
+                self.brokers[name].start(self.varve, self.sync_shim)
+            if needs_kafka(contender):
+                self.warm_up(name, self.suite.program(contender))
         except (OSError, Failure) as error:
             self.brokers.pop(name).stop()
             raise Failure(f"{contender}: {error}") from None
+
+    def warm_up(self, name: str, program: str) -> None:
+        if program in self.brokers[name].warm_for:
+            return
+        self.brokers[name].warm_for.add(program)
+        seconds, contenders = WARM_UPS[program]
+        end = time.monotonic() + (seconds if self.warm_up_s is None else self.warm_up_s)
+        loads = itertools.cycle(contenders)
+        while time.monotonic() < end:
+            self.once(next(loads).format(name))
 
     def stop_brokers(self, but_for: list[str]) -> None:
         for name in self.brokers.keys() - set(map(broker_of, but_for)):
@@ -170,7 +195,9 @@ class Sampler:
         except (ValueError, KeyError):
             raise Failure(f"{contender}: there is no such benchmark") from None
         if len(runs) != 1 or runs[0].get("error_occurred"):
-            raise Failure(f"{contender}: {runs[0].get('error_message') if runs else 'no result'}")
+            message = runs[0].get("error_message", "") if runs else "no result"
+            kind = Skipped if message.startswith("skipped:") else Failure
+            raise kind(f"{contender}: {message}")
         known = {"iterations", "real_time", "cpu_time", "family_index", "repetitions", "threads"}
         return {
             key: value
@@ -210,11 +237,14 @@ def measure(works: list[str], rounds: int, sampler: Sampler) -> tuple[Figures, d
             say(f"\r{name}: round {turn + 1} of {rounds} ", end="")
             first = turn % len(work.contenders)
             for contender in work.contenders[first:] + work.contenders[:first]:
-                if contender in failures:
+                if contender in failures or contender in sampler.skipped:
                     continue
                 try:
                     for metric, value in sampler.sample(contender, work.counted).items():
                         figures.setdefault(f"{contender}:{metric}", Figure()).values.append(value)
+                except Skipped as reason:
+                    sampler.skipped[contender] = str(reason)
+                    say(f"\n{reason}")
                 except Failure as failure:
                     failures[contender] = str(failure)
                     say(f"\n{failure}")

@@ -35,12 +35,17 @@ class Target:
     page: bool = False
     cause: str = ""
 
+    @property
+    def contenders(self) -> set[str]:
+        return {figure.split(":")[0] for figure in FIGURE.findall(self.formula)}
+
 
 @dataclass(frozen=True)
 class Suite:
     works: dict[str, Work]
     programs: dict[str, str]
     targets: list[Target]
+    sets: dict[str, list[str]]
 
     def program(self, contender: str) -> str:
         first = contender.split("/")[0]
@@ -60,6 +65,7 @@ def load(path: Path) -> Suite:
         works={name: Work(**fields) for name, fields in data["work"].items()},
         programs=data["programs"],
         targets=[target for group in data["group"] for target in expand(group)],
+        sets=data["sets"],
     )
 
 
@@ -67,7 +73,7 @@ def expand(group: dict[str, Any]) -> Iterator[Target]:
     for names in group.get("each", [{}]):
         for entry in group["target"]:
             yield Target(
-                work=group["work"],
+                work=group["work"].format(**names),
                 what=entry["what"].format(**names),
                 formula=entry["formula"].format(**names),
                 comparison="<=" if "at_most" in entry else ">=" if "at_least" in entry else "",
@@ -99,10 +105,13 @@ def verdict(target: Target, value: float | None) -> str:
     return "met" if met else "missed"
 
 
-def judge(suite: Suite, figures: Figures, works: Collection[str]) -> list[Outcome]:
+def judge(
+    suite: Suite, figures: Figures, works: Collection[str], skipped: Collection[str]
+) -> list[Outcome]:
     outcomes = []
     for target in suite.targets:
         if target.work in works:
             value = evaluate(target.formula, figures)
-            outcomes.append(Outcome(target, value, verdict(target, value)))
+            ran = target.contenders.isdisjoint(skipped)
+            outcomes.append(Outcome(target, value, verdict(target, value) if ran else "skipped"))
     return outcomes
