@@ -93,11 +93,13 @@ set(sources
     partition/replicated_partition.cpp
     partition/replicated_partition_append.cpp
     partition/replicated_partition_replay.cpp
+    partition/side_files.cpp
     partition/tiering.cpp
     partition/time_index.cpp
     partition/time_index_file.cpp
     partition/time_range_lookup.cpp
     partition/transaction_checks.cpp
+    partition/write_cache.cpp
     search/batch_scanner.cpp
     search/search_cursor.cpp
     search/search_thread.cpp

@@ -155,6 +155,8 @@ void check_budgets(World& world) {
 }
 
 void await_health(World& world) {
+  if (std::exchange(world.needs_recovery, false))
+    world.forced_recovery_at = scheduler().now() + 1min;
   world.heal_all();
   const auto find_problem = [&] {
     for (Node& node : world.nodes) {

@@ -1,6 +1,7 @@
 #include "cluster_sim/ledger.hpp"
 
 #include <algorithm>
+#include <bit>
 #include <charconv>
 
 namespace varve::cluster_sim {
@@ -54,11 +55,19 @@ WriteId Ledger::begin_write(bool is_transaction) {
 
 RecordId Ledger::send(WriteId write, PartitionId to, int key) {
   records_.push_back({write, to, key, scheduler().now(), partitions_[to].end()});
+  records_.back().is_transactional = writes_[write] == Fate::open;
   return records_.size() - 1;
 }
 
 void Ledger::place(RecordId id, std::int64_t offset) {
   Record& record = records_[id];
+  if (record.may_be_lost) {
+    std::int64_t& lost_end = partitions_[record.partition].lost_end;
+    lost_end = std::max(lost_end, offset + 1);
+    record.offset = std::max(record.offset, offset);
+    return;
+  }
+  record.placed_at = std::min(record.placed_at, scheduler().now());
   if (record.offset >= 0 && record.offset != offset)
     violate("no record is repeated", fmt::format("{} is also at {}", describe(id), offset));
   record.offset = offset;
@@ -106,6 +115,8 @@ void Ledger::see_range(PartitionId in, std::int64_t begin, std::int64_t end, con
 
 void Ledger::commit_offset(PartitionId of, std::int64_t offset) {
   Partition& partition = partitions_[of];
+  // The group may yet be rewound.
+  if (partition.lost_end > 0) offset = std::min(offset, partition.end());
   for (auto at = partition.records.lower_bound(partition.group_offset);
        at != partition.records.end() && at->first < offset; ++at)
     if (!records_[at->second].was_consumed && must_be_readable(at->second))
@@ -114,7 +125,7 @@ void Ledger::commit_offset(PartitionId of, std::int64_t offset) {
 }
 
 void Ledger::see_in_share_group(RecordId id, Time asked_at) {
-  if (records_[id].accepted_at < asked_at)
+  if (records_[id].accepted_at < asked_at && !records_[id].may_be_lost)
     violate("an accepted record is not delivered again", describe(id));
   records_[id].was_shared = true;
 }
@@ -136,6 +147,38 @@ std::set<RecordId> Ledger::excuse(PartitionId in, std::int64_t begin, std::int64
     if (record.offset >= 0) excused.insert(id);
   }
   return excused;
+}
+
+void Ledger::set_cached_until(std::string_view topic, Time time) {
+  for (Partition& partition : partitions_)
+    if (partition.topic.name == topic) partition.cached_until = time;
+}
+
+void Ledger::lose_cache(PartitionId of, int node, Time synced_until) {
+  Partition& partition = partitions_[of];
+  const Topic& topic = partition.topic;
+  if (2 * topic.write_quorum <= topic.replicas) return;
+  std::int64_t synced_end = 0;
+  for (const auto& [offset, id] : partition.records)
+    if (records_[id].is_transactional) synced_end = offset + 1;
+  bool may_have_lost = false;
+  for (Record& record : records_) {
+    if (record.partition != of || record.is_transactional || record.may_be_lost ||
+        record.sent_at >= partition.cached_until ||
+        (record.offset >= 0 && record.offset < synced_end) ||
+        record.placed_at < synced_until - topic.flush_ms * 1ms)
+      continue;
+    record.lost_on |= 1u << node;
+    if (2 * std::popcount(record.lost_on) <= topic.replicas) continue;
+    count("ledger.may_be_lost");
+    may_have_lost = record.may_be_lost = record.may_be_deleted = true;
+    partition.lost_end = std::max(partition.lost_end, record.offset + 1);
+    if (!record.is_disregarded) partition.records.erase(record.offset);
+  }
+  if (!may_have_lost) return;
+  partition.group_offset = std::min(partition.group_offset, partition.end());
+  for (Record& record : records_)
+    if (record.partition == of) record.offset_min = std::min(record.offset_min, partition.end());
 }
 
 void Ledger::disregard(PartitionId id) {
@@ -183,7 +226,8 @@ bool Ledger::may_be_gone(RecordId id) const {
   const Record& record = records_[id];
   const Partition& partition = partitions_[record.partition];
   const Topic& topic = partition.topic;
-  const std::int64_t later = partition.end() - record.offset + unknown_offsets_max;
+  const std::int64_t later =
+      std::max(partition.end(), partition.lost_end) - record.offset + unknown_offsets_max;
   return record.may_be_deleted ||
          (record.sent_at < evictable_before_ && !topic.is_compacted && !topic.is_tiered) ||
          (topic.retention_ms >= 0 &&

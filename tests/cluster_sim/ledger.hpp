@@ -27,6 +27,8 @@ class Ledger {
     int index = 0;
     Fetched records{};
     std::int64_t group_offset = -1;  // the highest acknowledged commit
+    Time cached_until = topic.caches_writes ? simos::never : Time();
+    std::int64_t lost_end = 0;  // of the records that a power loss may have taken
 
     std::string name() const { return fmt::format("{}-{}", topic.name, index); }
     std::int64_t end() const { return records.empty() ? 0 : records.rbegin()->first + 1; }
@@ -59,6 +61,11 @@ class Ledger {
   void allow_eviction(Time time) { evictable_before_ = time; }
   // These records may have become unreadable. Returns them.
   std::set<RecordId> excuse(PartitionId in, std::int64_t begin, std::int64_t end);
+  // Later records of the topic are synced before they are acknowledged.
+  void set_cached_until(std::string_view topic, Time time);
+  // A replica loses its page cache. A record may be lost once most replicas have done so before they
+  // had to sync it: by flush.ms, or for a transaction.
+  void lose_cache(PartitionId of, int node, Time synced_until);
   // Nothing is known any more of the partition's earlier records.
   void disregard(PartitionId id);
   // For a copy that took from `earlier` until now: only the promises of `earlier` hold.
@@ -93,6 +100,10 @@ class Ledger {
     bool was_consumed = false;
     bool was_shared = false;
     Time accepted_at = simos::never;
+    Time placed_at = simos::never;
+    bool is_transactional = false;
+    unsigned lost_on = 0;  // a bit for each node
+    bool may_be_lost = false;
   };
 
   bool may_be_gone(RecordId id) const;

@@ -66,6 +66,14 @@ void Node::serve() {
   for (;;) scheduler().wait(nullptr);
 }
 
+void Node::note_syncing() {
+  constexpr Time margin = 1s;
+  const Time now = scheduler().now();
+  const bool works = answers() && !disk.has_failed && !disk.is_full && disk.sync_latency < 50ms;
+  working_since_ = works ? std::min(working_since_, now) : simos::never;
+  if (working_since_ < now - 3 * margin) synced_until = now - margin;
+}
+
 void Node::pause() {
   if (is_running()) process_->is_paused = true;
 }
@@ -76,6 +84,7 @@ void Node::stop() {
 }
 
 void Node::kill() {
+  working_since_ = simos::never;
   broker_ = nullptr;
   if (is_running()) scheduler().kill(*std::exchange(process_, nullptr));
 }

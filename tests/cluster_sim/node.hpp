@@ -26,6 +26,8 @@ class Node {
   void stop();
   void kill();
   void cut_power(double keep);
+  // Advances `synced_until` if the broker has been working for a while.
+  void note_syncing();
   // Runs `task` in the node's process and waits for it. The node must answer().
   void call(const Task& task);
 
@@ -37,12 +39,14 @@ class Node {
   std::int32_t id = -1;                        // in the cluster
   bool is_troubled = false;                    // a fault may keep it from serving
   std::string last_failure;
+  Time synced_until{};  // a background sync that was due by then is complete
 
  private:
   void serve();
 
   simos::Process* process_ = nullptr;
   stream::Broker* broker_ = nullptr;  // once it is ready
+  Time working_since_ = simos::never;
 };
 
 }  // namespace varve::cluster_sim

@@ -73,6 +73,20 @@ bool alter_tiering(Scene& scene, bool lowers) {
   return false;
 }
 
+bool toggle_caching(Scene& scene) {
+  Topic& topic = scene.world.topics.front();
+  if (topic.flush_ms == 0) return false;
+  topic.caches_writes = !topic.caches_writes;
+  scene.world.ledger.set_cached_until(topic.name, simos::never);
+  const bool done = scene.world.operate(
+      [&](stream::Broker& broker) { return broker.alter_topic(topic.name, options_of(topic)); });
+  if (done && !topic.caches_writes && scene.random.one_in(2)) {
+    await_health(scene.world);  // so that every leader knows
+    scene.world.ledger.set_cached_until(topic.name, scheduler().now());
+  }
+  return done;
+}
+
 // Deletes a topic and creates it again. None of its records may come back.
 bool replace_topic(Scene& scene) {
   const int replicas = std::min(3, scene.world.features.nodes);
@@ -160,6 +174,7 @@ ActionTable operator_actions() {
           {"delete_records", delete_records},
           {"alter_tiering", [](Scene& s) { return alter_tiering(s, true); }},
           {"enable_tiering", [](Scene& s) { return alter_tiering(s, false); }},
+          {"toggle_caching", toggle_caching},
           {"replace_topic", replace_topic},
           {"rotate_key", rotate_key},
           {"wrong_key", use_wrong_key},

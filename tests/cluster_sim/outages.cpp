@@ -30,11 +30,13 @@ void kill_node(Scene& scene) {
 
 void cut_power(Scene& scene) {
   await_activity(scene);
+  scene.world.lose_cache(scene.node);
   scene.node.cut_power(kept_share(scene));
 }
 
 void cut_all_power(Scene& scene) {
   await_activity(scene);
+  for (Node& node : scene.world.nodes) scene.world.lose_cache(node);
   for (Node& node : scene.world.nodes) node.cut_power(kept_share(scene));
 }
 

@@ -35,6 +35,7 @@ class Planner {
     drawn.is_cluster = drawn.nodes > 1 || chance(4);
     if (drawn.nodes >= 3 && !archive_ && chance()) drawn.fragile_node = any_node();
     drawn.archive_faults = archive_;
+    drawn.write_caching = switches_.contains("write-caching");
     drawn.journal = !chance(3);
     // The search for the last copy of a record needs plain text.
     drawn.encryption = !archive_ && chance(3);
@@ -71,6 +72,10 @@ class Planner {
       else
         topic.retention_bytes = pick_number(random_, 50'000, 300'000);
     }
+    if (features_.write_caching && (features_.topics.empty() || chance())) {
+      topic.flush_ms = pick<std::int64_t>(random_, {200, 3000, 8000});
+      topic.caches_writes = !chance(6);
+    }
     features_.topics.push_back(topic);
   }
 
@@ -83,6 +88,7 @@ class Planner {
   void add_one_of(const Actions& actions, int node) { add(pick(random_, actions), node); }
 
   void episode() {
+    if (features_.write_caching && !chance(3)) return lost_caches();
     if (archive_) return chance(3) ? restore() : lost_objects();
     if (loses_partitions_ && !chance(4)) return lost_partition();
     if (features_.disk_limit && chance(3)) return add("flood", any_node());
@@ -140,6 +146,16 @@ class Planner {
       // The first one only creates it.
       if (plan_.steps.back().action == "replace_topic") add("replace_topic", any_node());
     }
+  }
+
+  void lost_caches() {
+    if (chance(3)) add_one_of({"stop", "kill", "isolate", "move"}, any_node());
+    for (int left = pick_number(random_, 1, 3); left > 0; --left) {
+      if (chance(3)) add_one_of({"toggle_caching", "delete_records"}, 1);
+      add_one_of({"cut_power", "cut_power", "cut_all_power", "kill_all"}, any_node());
+      add_one_of({"heal", "start_all", "start_all"}, any_node());
+    }
+    add(chance() ? "settle" : "heal_all", 1);
   }
 
   void lost_disk() {
@@ -270,6 +286,8 @@ std::string Features::describe() const {
   for (const Topic& topic : topics) {
     text += fmt::format("; {}: {} partitions, RF {}, W {}", topic.name, topic.partitions,
                         topic.replicas, topic.write_quorum);
+    add(topic.caches_writes, "write caching");
+    add(topic.flush_ms > 0, fmt::format("flush.ms {}", topic.flush_ms));
     add(topic.is_compacted, "compacted");
     add(topic.is_tiered, fmt::format("tiered, local.retention.bytes {}", topic.local_bytes));
     add(topic.retention_bytes >= 0, fmt::format("retention.bytes {}", topic.retention_bytes));

@@ -12,7 +12,7 @@
 namespace varve::cluster_sim {
 
 // Faults that are drawn only on request.
-inline constexpr std::array switch_names{"archive"};
+inline constexpr std::array switch_names{"archive", "write-caching"};
 using Switches = std::set<std::string>;
 
 struct Topic {
@@ -26,6 +26,8 @@ struct Topic {
   std::int64_t local_bytes = -2;
   std::int64_t retention_bytes = -1;
   std::int64_t retention_ms = -1;
+  std::int64_t flush_ms = 0;  // 0: it never has write caching
+  bool caches_writes = false;
 };
 
 struct Features {
@@ -46,6 +48,7 @@ struct Features {
   Time sync_latency{};
   Time link_latency{};
   std::vector<Topic> topics{};
+  bool write_caching = false;
 
   std::string describe() const;
 };

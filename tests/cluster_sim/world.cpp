@@ -86,6 +86,16 @@ void World::heal_all() {
   for (Node& one : nodes) heal(one);
 }
 
+void World::lose_cache(Node& one) {
+  if (!features.write_caching) return;
+  one.note_syncing();
+  for (PartitionId id = 0; id < ledger.partitions().size(); ++id)
+    if (!folder_of(one.disk.root(), id).empty())
+      ledger.lose_cache(id, one.host.id, one.synced_until);
+  // With a replica that must be rebuilt, too few intact ones may remain.
+  if (has_unrepaired_loss && one.membership) needs_recovery = true;
+}
+
 void World::kill_all() {
   for (Node& one : nodes) one.kill();
 }
@@ -99,6 +109,10 @@ stream::TopicOptions options_of(const Topic& topic) {
   // No run lasts a day, so only a wrong clock gets there.
   if (topic.retention_ms < 0 && !topic.is_compacted) options.config["retention.ms"] = "86400000";
   if (topic.is_compacted) options.compaction = Compaction{.min_dirty_ratio = 0.1};
+  if (topic.flush_ms > 0) {
+    options.config["write.caching"] = topic.caches_writes ? "true" : "false";
+    options.config["flush.ms"] = std::to_string(topic.flush_ms);
+  }
   if (topic.is_tiered) {
     options.config["remote.storage.enable"] = "true";
     options.config["local.retention.bytes"] = std::to_string(topic.local_bytes);
@@ -123,6 +137,7 @@ void run(const Plan& plan, const fs::path& directory) {
   const ActionTable actions = all_actions();
   for (const Step& step : plan.steps) {
     note(Detail::steps, fmt::format("step {}: {} n{}", step.number, step.action, step.node));
+    for (Node& one : world.nodes) one.note_syncing();
     Scene scene{world, world.node(step.node), Random(step.seed)};
     if (actions.at(step.action)(scene)) count(fmt::format("step.{}", step.action));
     scheduler().sleep(step.pause);

@@ -42,6 +42,8 @@ struct World {
   void heal(Node& one);
   void heal_all();
   void kill_all();
+  // Call it before a power cut.
+  void lose_cache(Node& one);
 
   const Features features;
   const fs::path root;
@@ -52,6 +54,7 @@ struct World {
 
   bool clients_write = false;
   bool has_unrepaired_loss = false;  // until the next settle()
+  bool needs_recovery = false;       // if partitions stay without a leader
   Time forced_recovery_at = simos::never;
   std::optional<Copy> copy;
   std::vector<Time> append_times;  // on untroubled nodes

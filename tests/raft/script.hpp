@@ -75,6 +75,7 @@ class Script final : public ReplicaHost {
     done();
   }
 
+  CacheOwner* cache_owner() noexcept override { return cache; }
   std::uint64_t term_floor() override { return floor; }
   Result<void> before_reset(Offset /*committed*/, Offset end) override {
     reset_end = end;
@@ -148,6 +149,7 @@ class Script final : public ReplicaHost {
   std::uint64_t now = 1000;
   bool keeps_later = false;              // what is promised: when it has stored what came before
   std::function<bool(Bytes)> refuses{};  // to send a message
+  CacheOwner* cache = nullptr;
   int catch_ups_left = 1;
   bool allows_reset = true;
   std::optional<Offset> reset_end;  // of the last before_reset()

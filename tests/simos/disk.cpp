@@ -133,7 +133,13 @@ void Disk::settle(bool are_copies) {
   write_back(root_, 1);
 }
 
+int Disk::next_boot_id() {
+  static int boots = 0;
+  return ++boots;
+}
+
 void Disk::cut_power(double keep) {
+  boot_id = next_boot_id();
   write_back(root_, keep);
   const auto top = inode_at(root_);
   fs::remove_all(root_);

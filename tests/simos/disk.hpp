@@ -41,9 +41,12 @@ class Disk {
   bool is_full = false;
   bool has_failed = false;
   bool hangs = false;
+  int boot_id = next_boot_id();  // changes with each power cut
   std::function<void(std::string_view path)> on_new_directory{};
 
  private:
+  static int next_boot_id();
+
   struct Inode;
   using Names = std::map<std::string, std::shared_ptr<Inode>>;
   struct Contents {

@@ -40,7 +40,15 @@ void note_created(int directory, const char* name) {
     own_disk()->note_created(status.st_ino);
 }
 
+int open_boot_id() {
+  const std::string line = std::to_string(own_disk()->boot_id) + "\n";
+  const int fd = ::memfd_create("boot_id", MFD_CLOEXEC);
+  return VARVE_REAL(pwrite)(fd, line.data(), line.size(), 0) > 0 ? fd : -1;
+}
+
 int open_file(int directory, const char* name, int flags, va_list rest) {
+  if (own_disk() != nullptr && std::string_view(name) == "/proc/sys/kernel/random/boot_id")
+    return open_boot_id();
   const bool has_mode = (flags & O_CREAT) != 0 || (flags & O_TMPFILE) == O_TMPFILE;
   const mode_t mode = has_mode ? va_arg(rest, mode_t) : 0;
   const auto creates = [&] {

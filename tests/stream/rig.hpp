@@ -43,6 +43,7 @@ Errc code_of(const Result<T>& result) {
 class FaultyVolume final : public Volume {
  public:
   std::string describe() const override { return "/faulty"; }  // a path gets a journal
+  std::string boot_id() const override { return std::to_string(boots); }
 
   Result<std::shared_ptr<StorageBackend>> open(std::string_view name, bool create) override {
     const std::lock_guard lock(mutex_);
@@ -99,6 +100,7 @@ class FaultyVolume final : public Volume {
   }
 
   void restore_power(PowerCut cut) {
+    ++boots;
     std::unique_lock lock(mutex_);
     calls_left_ = 0;
     dead_ = false;
@@ -113,6 +115,7 @@ class FaultyVolume final : public Volume {
   }
 
   std::atomic<bool> keeps_folders{false};
+  std::atomic<int> boots{1};
 
  private:
   static constexpr std::uint64_t forever = std::numeric_limits<std::uint32_t>::max();

@@ -46,6 +46,10 @@ class Volume {
   // unknown. Count hard links once. Leave out other programs' files, and the folders `_backup.N`.
   // DiskLimits::bytes_max needs it. May block.
   virtual std::optional<std::uint64_t> used_bytes() const { return std::nullopt; }
+
+  // One line of text that changes whenever unsynced writes may have been lost, such as the kernel's
+  // boot id. If it is empty, a topic with write.caching takes every crash for a power loss.
+  virtual std::string boot_id() const { return {}; }
 };
 
 // Folders are subdirectories of `directory`, which is created if it is missing (its parents are

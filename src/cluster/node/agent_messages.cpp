@@ -172,6 +172,8 @@ void Agent::handle(const std::string& /*from*/, const message::Probe& probe,
   if (const auto partition = replicas_.find(probe.group)) {
     const auto log = partition->replica_view().log;
     if (log && log->end_offset() < partition->deleted_below()) result.voters.clear();
+    // Its vote counts only together with those of all other voters.
+    if (partition->has_lost_cache()) result.voters.clear();
   }
   replicas_.find_last_entry(probe.group,
                             [result, done](const Result<raft::LastEntry>& last) mutable {

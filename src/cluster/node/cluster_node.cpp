@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "cluster/metadata/backup_metadata.hpp"
+#include "cluster/node/partition_cache.hpp"
 #include "stream/node/disk_keeper.hpp"
 #include "stream/topic/topic_rules.hpp"
 #include "stream/transaction/restores.hpp"
@@ -99,6 +100,11 @@ void ClusterNode::connect_partitions() {
   stream::PartitionPorts& ports = partition_ports_;
   ports.replicate = [this](const TopicPartition& id, const Uuid& topic) {
     return agent_.replicas().replicate({topic, id.partition});
+  };
+  ports.share_cache = [](Replicator& log, std::shared_ptr<stream::WriteCache> cache,
+                         PartitionCache::OnCaughtUp on_caught_up) {
+    raft::NodeControl::set_cache_owner(
+        log, std::make_shared<PartitionCache>(std::move(cache), std::move(on_caught_up)));
   };
   ports.append_note = [](Replicator& log, const stream::LogNote& note,
                          const Done<Result<void>>& done) {

@@ -305,6 +305,7 @@ Observations Controller::observations() const {
   seen.random = [this] { return core_.broker.options.environment->random(); };
   seen.random_uuid = [this] { return core_.broker.random_uuid(); };
   seen.kafka_settings = core_.broker.supports(stream::Feature::kafka_settings);
+  seen.write_caching = core_.broker.supports(stream::Feature::write_caching);
   return seen;
 }
 

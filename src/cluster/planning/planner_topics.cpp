@@ -87,6 +87,7 @@ Status Planner::add(const command::CreateTopic& request) {
   if (!settings) return stream::to_status(settings.error());
   status = stream::check_cluster_config(topic.config, nullptr, broker_,
                                         static_cast<std::uint32_t>(factor), seen_.kafka_settings);
+  if (status.ok() && !seen_.write_caching) status = stream::refuse_write_caching(topic.config);
   if (!status.ok()) return status;
   plan_.result = static_cast<std::uint32_t>(factor);
 
@@ -163,6 +164,8 @@ Status Planner::add(const command::AlterConfig& command) {
   Status status =
       stream::check_cluster_config(*config, &old->config, broker_, factor, seen_.kafka_settings);
   if (!status.ok()) return status;
+  if (Status refusal = stream::refuse_write_caching(*config); !seen_.write_caching && !refusal.ok())
+    return refusal;
   if (command.validate_only) return {};
 
   config_ = *config;

@@ -112,7 +112,9 @@ void Peers::new_producer_id(stream::Done<stream::InitProducerResult> done) {
 
 void Peers::find_end(const stream::TopicPartition& partition,
                      stream::Done<stream::OffsetResult> done) {
-  router_->request(partition, stream::ListOffset{partition}, std::move(done),
+  const stream::ListOffset request{.of = partition,
+                                   .leader_epoch = stream::ListOffset::any_epoch_synced};
+  router_->request(partition, request, std::move(done),
                    {stream::Millis(500), stream::Millis(2000)});
 }
 

@@ -10,9 +10,11 @@
 namespace varve::inline v0::raft {
 namespace {
 
-// A command's bytes: u32 records, u32 zero, u64 checksum of the body, the body.
+// A command's bytes: u32 records, u32 flags, u64 checksum of the body, the body.
 constexpr std::size_t command_head_bytes = 16;
 constexpr std::size_t command_check_position = 8;
+constexpr std::size_t command_flags_position = 4;
+constexpr std::byte command_flag_caching{1};
 
 // A note's bytes: u32 zero, u32 version, u64 zero, the content.
 constexpr std::array<std::byte, command_head_bytes> note_head{{{}, {}, {}, {}, std::byte{1}}};
@@ -45,6 +47,14 @@ EntryBuffer EntryBuffer::note(Bytes content) {
   EntryBuffer buffer(note_head.size(), content);
   std::memcpy(buffer.memory_.get(), note_head.data(), note_head.size());
   return buffer;
+}
+
+void EntryBuffer::allow_caching() noexcept {
+  static_cast<std::byte*>(memory_.get())[command_flags_position] = command_flag_caching;
+}
+
+bool allows_caching(const WireEntry& entry) noexcept {
+  return records_of(entry) > 0 && entry.data[command_flags_position] == command_flag_caching;
 }
 
 std::optional<Bytes> note_in(const ReplicaEntry& stored) noexcept {

@@ -27,6 +27,9 @@ class EntryBuffer {
   // A command without records. Releases before 0.3 refuse it.
   static EntryBuffer note(Bytes content);
 
+  // Lets replicas acknowledge this batch of records before they sync it. The log does not store that.
+  void allow_caching() noexcept;
+
   void* release() noexcept { return memory_.release(); }  // the caller must free_entry() it
   std::size_t size() const noexcept { return size_; }
   Bytes bytes() const noexcept { return {static_cast<const std::byte*>(memory_.get()), size_}; }
@@ -53,6 +56,7 @@ struct OwnedEntry {
 // Returns the batch in an entry of type entry_command, which it borrows from.
 ReplicaEntry batch_of(const WireEntry& command) noexcept;
 std::uint32_t records_of(const WireEntry& entry) noexcept;
+bool allows_caching(const WireEntry& entry) noexcept;
 // Returns the body that the log stores for an entry without records.
 std::vector<std::byte> own_body(const WireEntry& entry);
 // Returns the content of a stored note, which it borrows from; nullopt for any other entry.

@@ -20,7 +20,8 @@ std::string to_text(OffsetRange offsets) {
 
 }  // namespace
 
-Result<void> LossWatch::open() {
+Result<void> LossWatch::open(std::uint64_t lost_term) {
+  lost_term_ = lost_term;
   const std::vector<std::byte> stored = context_.log.notes();
   Decoder decoder(stored);
   decoder(notes_);
@@ -32,6 +33,9 @@ Result<void> LossWatch::open() {
     context_.host.on_old_copy();
   if (notes_.verdict != LossNotes::Verdict::none) return verdict_error();
 
+  std::erase_if(notes_.holdings, [this](const Holding& one) {
+    return one.member == context_.state->id && is_void(one);
+  });
   const Holding* const own = find(context_.state->id);
   const std::uint64_t durable = std::max(
       {context_.log.synced_index(), context_.state->index, own != nullptr ? own->index : 0});
@@ -151,6 +155,7 @@ void LossWatch::receive(const Member& from, const Holdings& message) {
 }
 
 void LossWatch::check_own(const std::string& witness, const Holding& claim) {
+  if (is_void(claim)) return;
   const Tail& tail = context_.tail;
   // The tail is shorter than the log while damage is repaired, and both are while the log is reset.
   const std::uint64_t end =

@@ -39,7 +39,8 @@ class LossWatch {
       : context_(context), engine_(engine) {}
 
   // Reads the notes, and checks the log against them. Errors: as Replication::failure.
-  Result<void> open();
+  // Its own holdings up to `lost_term` are void, because they may have been in a lost page cache.
+  Result<void> open(std::uint64_t lost_term);
 
   // Both require a running engine.
   void note_progress();
@@ -65,6 +66,9 @@ class LossWatch {
 
  private:
   std::uint64_t committed() const noexcept;
+  bool is_void(const Holding& own) const noexcept {
+    return lost_term_ != 0 && own.term <= lost_term_;
+  }
   bool advance(std::uint64_t member, std::uint64_t stored);
   bool merge(const Holding& holding);
   OffsetRange committed_after(std::uint64_t term) const noexcept;
@@ -77,6 +81,7 @@ class LossWatch {
   const RaftEngine& engine_;
   LossNotes notes_{};
   std::uint64_t led_term_ = 0;  // in which the holdings were last matched to the members
+  std::uint64_t lost_term_ = 0;
   std::uint64_t due_ms_ = 0;
   bool unannounced_ = false;
 };

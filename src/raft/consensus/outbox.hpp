@@ -52,10 +52,16 @@ class Outbox {
       remind_(to);
       if (was_refused_) return false;
     }
+    if (const auto* vote = std::get_if<VoteResult>(&message);
+        marks_votes_ && vote != nullptr && vote->granted)
+      message = SuspectVote{vote->term, vote->pre_vote};
     const bool sent = send_encoded(to, encode_message(std::move(message)));
     if (!sent) was_refused_ = true;
     return sent;
   }
+
+  // Whether granted votes are sent as SuspectVote.
+  void mark_votes(bool marks) noexcept { marks_votes_ = marks; }
 
   // Sends the held messages of the current term and role. Others are dropped: a candidate that has
   // since followed a leader may no longer have the entries that it claimed.
@@ -82,6 +88,7 @@ class Outbox {
   std::function<void(const Member&)> remind_;
   std::vector<Held> held_;
   bool was_refused_ = false;
+  bool marks_votes_ = false;
 };
 
 }  // namespace varve::inline v0::raft

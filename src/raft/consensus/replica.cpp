@@ -73,7 +73,8 @@ Result<void> Replica::open() {
                        "; Options::first_offset must be 0 for a replicated log");
     // libraft takes ids for signed numbers here and there; zero is nobody.
     state_->id = (host_.random() >> 1) | 1;
-    return log_.save(encode(*state_));
+    if (auto kept = log_.save(encode(*state_)); !kept) return kept;
+    return cache_.open();
   }
   Decoder decoder(saved);
   decoder(*state_);
@@ -92,7 +93,8 @@ Result<void> Replica::open() {
   if (*adopted)
     if (auto kept = log_.save(encode(*state_)); !kept) return kept;
   (void)log_.stage({});
-  if (auto intact = losses_.open(); !intact) return intact;
+  if (auto intact = losses_.open(cache_.find_lost_term()); !intact) return intact;
+  if (auto noted = cache_.open(); !noted) return noted;
   const ReplicaPoint committed = state_->point();
   log_.release(committed);
   suffix_ = read_suffix(log_, committed);
@@ -259,6 +261,7 @@ void Replica::tick() {
     state_.persist_if_old(tail_, membership_, stored());
     release_window_if_idle();
     losses_.tick();
+    cache_.tick();
     keys_.tick();
   }
   scrubber_.tick();
@@ -304,6 +307,7 @@ void Replica::was_elected() {
   led_ = true;
   progress_ms_ = host_.now_ms();
   engine_->begin_leading();
+  cache_.on_elected();
 }
 
 void Replica::was_deposed(const char* why) {
@@ -417,6 +421,25 @@ void Replica::append(std::vector<Proposal> proposals) {
   settle();
 }
 
+// With other voters, the next election might not show the loss.
+bool Replica::refuses_member_change(const Done<void>& done) {
+  if (!cache_.awaits_owner()) return false;
+  completions_.post([done] {
+    done(Error(std::make_error_code(std::errc::device_or_resource_busy),
+               "the group is recovering from a power loss; try again"));
+  });
+  settle();
+  return true;
+}
+
+void Replica::add(const Member& member, Done<void> done) {
+  if (!refuses_member_change(done)) changes_.add(member, std::move(done));
+}
+
+void Replica::remove(std::uint64_t id, Done<void> done) {
+  if (!refuses_member_change(done)) changes_.remove(id, std::move(done));
+}
+
 void Replica::set_write_quorum(unsigned members) {
   quorum_.set(members);
   if (!quorum_.empty()) settle();
@@ -472,6 +495,7 @@ bool Replica::quiet() const {
   if (!active() || applied() < last || !state_.keeps_promises() || writes_.storing() ||
       installing() || damage() || engine_->transferring())
     return false;
+  if (cache_.is_suspect()) return false;
   if (!leads()) return !leader().empty();
   if (keys_.lacks_key()) return false;
   if (proposals_.has_queued() || !quorum_.empty() || !barriers_.empty() ||

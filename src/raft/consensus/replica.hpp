@@ -16,6 +16,7 @@
 #include <string>
 #include <vector>
 
+#include "raft/consensus/cache_watch.hpp"
 #include "raft/consensus/catch_up.hpp"
 #include "raft/consensus/fetch_server.hpp"
 #include "raft/consensus/image_server.hpp"
@@ -87,8 +88,8 @@ class Replica final : private ReplicaControl,
   void read_barrier(Done<Offset> done);
   void find_note(Done<Note> done) { notes_.find(std::move(done)); }
   // Adds the member if needed and gives it its role, once it has caught up.
-  void add(const Member& member, Done<void> done) { changes_.add(member, std::move(done)); }
-  void remove(std::uint64_t id, Done<void> done) { changes_.remove(id, std::move(done)); }
+  void add(const Member& member, Done<void> done);
+  void remove(std::uint64_t id, Done<void> done);
   // `id` 0: to the best successor.
   void hand_over(std::uint64_t id, Done<void> done) { changes_.transfer(id, std::move(done)); }
 
@@ -185,6 +186,7 @@ class Replica final : private ReplicaControl,
   void yield_leadership();
   void release_window_if_idle();
   std::optional<Error> refusal() const;
+  bool refuses_member_change(const Done<void>& done);
   bool has_faster_voter() const;
   bool commits_stalled() const;
   bool responds(std::uint64_t member) const;
@@ -216,6 +218,9 @@ class Replica final : private ReplicaControl,
   void handle(const Member& from, const Asleep& message);
   void handle(const Member& from, const Throttled& /*message*/) { note_throttled(from.id); }
   void handle(const Member& from, const KeySample& message) { keys_.receive(from, message); }
+  void handle(const Member& from, const SuspectVote& message);
+  void handle(const Member& from, const AskCaughtUp& message);
+  void handle(const Member& from, const CaughtUp& message);
 
   ReplicaHost& host_;
   ReplicaLog& log_;
@@ -233,6 +238,7 @@ class Replica final : private ReplicaControl,
   const ReplicaContext context_;
   const std::unique_ptr<RaftEngine> engine_;
   LossWatch losses_;
+  CacheWatch cache_{context_, *engine_};
   WriteQuorum quorum_;
   ProposalQueue proposals_;
   ReadBarriers barriers_;

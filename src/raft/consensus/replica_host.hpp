@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "raft/protocol/cache_owner.hpp"
 #include "raft/protocol/messages.hpp"
 #include "varve/replicator.hpp"
 #include "varve/result.hpp"
@@ -79,6 +80,10 @@ class ReplicaHost {
   // The replica is about to fail, or not to open, because another member knows of entries that it
   // has lost. Any thread.
   virtual void on_old_copy() {}
+
+  // It must outlive the replica. Null: every entry is synced. Any thread.
+  virtual CacheOwner* cache_owner() noexcept { return nullptr; }
+  bool may_cache() { return cache_owner() != nullptr && cache_owner()->may_cache(); }
 
   // Budgets that the replicas of a node share.
 

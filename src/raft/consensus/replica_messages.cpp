@@ -94,10 +94,25 @@ void Replica::handle(const Member& from, const RequestVote& message) {
 }
 
 void Replica::handle(const Member& from, const VoteResult& message) {
-  if (engine_->running() && keys_.may_count_vote_of(from)) engine_->receive(from, message);
+  if (engine_->running() && keys_.may_count_vote_of(from))
+    cache_.receive(from, message, /*from_suspect=*/false);
+}
+
+void Replica::handle(const Member& from, const SuspectVote& message) {
+  if (!engine_->running() || !keys_.may_count_vote_of(from)) return;
+  cache_.receive(from, {message.term, true, message.pre_vote}, /*from_suspect=*/true);
+}
+
+void Replica::handle(const Member& from, const AskCaughtUp& message) {
+  if (engine_->running()) cache_.receive(from, message);
+}
+
+void Replica::handle(const Member& /*from*/, const CaughtUp& message) {
+  if (engine_->running()) cache_.receive(message);
 }
 
 void Replica::handle(const Member& from, const TimeoutNow& message) {
+  if (cache_.is_suspect()) return;
   if (engine_->running() && !damage() && !keys_.lacks_key()) engine_->receive(from, message);
 }
 

@@ -1,5 +1,6 @@
 # The sources of this folder, relative to src/raft.
 set(consensus_sources
+  consensus/cache_watch.cpp
   consensus/catch_up.cpp
   consensus/entries.cpp
   consensus/fetch_server.cpp

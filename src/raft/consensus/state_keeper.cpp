@@ -14,13 +14,15 @@ bool StateKeeper::queue(const PersistentState& state) {
   return !std::exchange(next_, std::move(latest)).has_value();
 }
 
-StateKeeper::Written StateKeeper::write_next() {
+StateKeeper::Written StateKeeper::write_next(bool is_cached) {
   Queued what;
   {
     const std::lock_guard lock(next_mutex_);
     what = *std::exchange(next_, std::nullopt);
   }
-  Written written{what.version, what.point, log_.save(what.bytes)};
+  Written written{what.version, what.point};
+  if (is_cached && log_.synced_index() < what.point.index) written.result = log_.sync();
+  if (written.result) written.result = log_.save(what.bytes);
   if (failure_ == Errc::no_space) failure_.reset();
   if (!written.result) failure_ = written.result.error();
   return written;

@@ -67,7 +67,8 @@ class StateKeeper {
   // more. False: an earlier call has not begun yet, and will write this state instead. So a slow
   // disk need not write down each term that came to nothing.
   bool queue(const PersistentState& state);
-  Written write_next();
+  // `is_cached`: stored entries may be unsynced. The commit position must not be durable before them.
+  Written write_next(bool is_cached);
   // Takes note of what was written without an error.
   void note(const Written& written) noexcept { durable_ = written.version; }
 

@@ -20,7 +20,7 @@ void StateStore::vote_for(std::uint64_t id) noexcept {
 void StateStore::flush() {
   if (!keeper_.queue(state_)) return;
   const auto written = std::make_shared<StateKeeper::Written>();
-  host_.keep([this, written] { *written = keeper_.write_next(); },
+  host_.keep([this, written] { *written = keeper_.write_next(host_.may_cache()); },
              [this, written] {
                if (control_.failed()) return;
                if (written->result || written->result.error() != Errc::no_space)

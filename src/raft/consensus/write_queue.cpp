@@ -12,6 +12,7 @@ void WriteQueue::append(std::span<const WireEntry> entries, std::uint64_t last_i
   has_appended_ = true;
   Write write;
   write.last_index = last_index;
+  write.needs_sync = !std::ranges::all_of(entries, allows_caching) || !host_.may_cache();
   write.entries.reserve(entries.size());
   for (const WireEntry& entry : entries) {
     if (records_of(entry) > 0) {
@@ -92,7 +93,7 @@ void WriteQueue::write(Job& job) {
 
 void WriteQueue::sync(Job& job) {
   if (!job.result || job.reports_written) return;
-  job.result = log_.sync();
+  if (std::ranges::any_of(job.writes, &Write::needs_sync)) job.result = log_.sync();
 }
 
 void WriteQueue::finish(Job& job) {

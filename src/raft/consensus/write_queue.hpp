@@ -23,7 +23,8 @@ class WriteQueue {
    public:
     // The entries up to `last_index` are written but not synced. Only if start() asked for it.
     virtual void on_written(std::uint64_t last_index) = 0;
-    // They are durable. `appends`: how many calls of append() this completes.
+    // They are durable, except those that allow caching. `appends`: how many calls of append() this
+    // completes.
     virtual void on_synced(std::uint64_t last_index, std::size_t appends) = 0;
     virtual void on_disk_full() = 0;
 
@@ -64,6 +65,7 @@ class WriteQueue {
     bool announced = false;                        // the host knows of the truncation
     std::uint64_t bytes = 0;
     std::uint64_t last_index = 0;  // of the log afterwards
+    bool needs_sync = true;
   };
   struct Job {
     std::vector<Write> writes{};

@@ -25,6 +25,7 @@ class Group final : public Replicator, public ReplicaHost {
   void expect_other_voters() noexcept { has_other_voters_ = true; }
   // Before start().
   void set_hooks(ReplicaHooks hooks) { hooks_ = std::move(hooks); }
+  void set_cache_owner(std::shared_ptr<CacheOwner> owner) { cache_owner_ = std::move(owner); }
 
   // ---- by any thread ----
   Result<void> start(ReplicaLog& log) override;
@@ -89,6 +90,7 @@ class Group final : public Replicator, public ReplicaHost {
   void on_old_copy() override {
     if (hooks_.on_old_copy) hooks_.on_old_copy();
   }
+  CacheOwner* cache_owner() noexcept override { return cache_owner_.get(); }
   bool may_scrub() override;
   std::uint64_t window_bytes(std::uint64_t configured) override;
   bool begin_catch_up() override;
@@ -138,6 +140,7 @@ class Group final : public Replicator, public ReplicaHost {
   GroupThrottle throttle_{core_};
   bool has_other_voters_ = false;
   ReplicaHooks hooks_;
+  std::shared_ptr<CacheOwner> cache_owner_;
 
   std::mutex mutex_;
   std::vector<ReplicationListener> new_listeners_;  // until the node's thread has looked

@@ -114,6 +114,9 @@ Result<void> GroupSubmissions::submit(std::span<const ReplicaEntry> entries, Off
     proposals.push_back({EntryBuffer(entry), Ack::quorum,
                          [submitted](const Result<OffsetRange>& one) { submitted->add(one); }});
   }
+  if (const CacheOwner* owner = core_.host.cache_owner();
+      owner != nullptr && owner->caches_submission())
+    for (Replica::Proposal& one : proposals) one.batch.allow_caching();
   proposals.front().expected_end = expected_end;
   const bool posted = post_if_open(
       [this, submitted, proposals = std::move(proposals), done = std::move(done)]() mutable {

@@ -59,6 +59,10 @@ void NodeControl::set_hooks(Replicator& replicator, ReplicaHooks hooks) {
   static_cast<Group&>(replicator).set_hooks(std::move(hooks));
 }
 
+void NodeControl::set_cache_owner(Replicator& replicator, std::shared_ptr<CacheOwner> owner) {
+  static_cast<Group&>(replicator).set_cache_owner(std::move(owner));
+}
+
 void NodeControl::append_note(Replicator& replicator, const Note& note, Done<OffsetRange> done) {
   static_cast<Group&>(replicator).submissions().append_note(note, std::move(done));
 }

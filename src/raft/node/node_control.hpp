@@ -13,6 +13,7 @@
 
 #include "raft/node/copy_limits.hpp"
 #include "raft/node/relocation.hpp"
+#include "raft/protocol/cache_owner.hpp"
 #include "raft/protocol/note.hpp"
 #include "varve/raft/node.hpp"
 
@@ -103,10 +104,11 @@ class VARVE_EXPORT NodeControl {
   // the replica is its only voter, it is an old copy, and Log::open fails with ESTALE.
   std::shared_ptr<Replicator> rejoin(std::string log) const;
 
-  // The next three are for a replicator from a Node or NodeControl.
+  // The next four are for a replicator from a Node or NodeControl.
 
-  // Call it before the log is opened.
+  // Call these before the log is opened.
   static void set_hooks(Replicator& replicator, ReplicaHooks hooks);
+  static void set_cache_owner(Replicator& replicator, std::shared_ptr<CacheOwner> owner);
 
   // Commits a note with content, if this replica leads in its epoch. All members must run release
   // 0.3 or later. It does not wait for the write quorum. Errors: as for Replicator::submit. If the

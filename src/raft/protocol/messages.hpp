@@ -240,11 +240,31 @@ struct KeySample {
 };
 void io(auto& archive, KeySample& message) { archive(message.sample); }
 
+// Replaces a granted VoteResult while the sender may lack entries that it has acknowledged from its
+// page cache. Releases before 0.3 ignore this message and the next two.
+struct SuspectVote {
+  std::uint64_t term = 0;
+  std::uint8_t pre_vote = 0;
+};
+void io(auto& archive, SuspectVote& message) { archive(message.term, message.pre_vote); }
+
+// Such a replica has stored an entry of that term, and asks its leader to end the suspicion.
+struct AskCaughtUp {
+  std::uint64_t term = 0;
+};
+void io(auto& archive, AskCaughtUp& message) { archive(message.term); }
+
+struct CaughtUp {
+  std::uint64_t term = 0;
+};
+void io(auto& archive, CaughtUp& message) { archive(message.term); }
+
 // The order is that of the bytes that stand for them: only ever add at the end.
 using Message =
     std::variant<AppendEntries, AppendResult, RequestVote, VoteResult, InstallSnapshot, TimeoutNow,
                  Fetch, Fetched, Confirm, Confirmed, Compare, Differs, Removed, Forgotten, Ended,
-                 Compacted, FetchImage, ImagePart, Holdings, Sleep, Asleep, Throttled, KeySample>;
+                 Compacted, FetchImage, ImagePart, Holdings, Sleep, Asleep, Throttled, KeySample,
+                 SuspectVote, AskCaughtUp, CaughtUp>;
 
 // Whether an encoded message claims to be one of these.
 template <class... Kinds>

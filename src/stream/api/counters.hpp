@@ -19,6 +19,7 @@
   X(fetch_cache_refusals, "_total", "Times that the fetch cache was full.")   \
   X(fetch_redirects, "_total", "Consumers sent to a follower.")               \
   X(follower_bytes_out, "_total", "Bytes fetched from followers.")            \
+  X(write_cache_losses, "_total", "Partitions resumed after a cache loss.")   \
   X(flushes, "_total", "Flushes of partitions.")                              \
   X(storage_errors, "_total", "Storage errors.")                              \
   X(disk_full, "", "1 while producers are refused for lack of space.")        \

@@ -214,6 +214,8 @@ struct ListOffset {
   static constexpr std::int64_t max_timestamp = -3;
   static constexpr std::int64_t earliest_local = -4;
   static constexpr std::int64_t latest_tiered = -5;  // lower values find nothing
+  // As `leader_epoch`: like -1, but a leader with write caching syncs its records first.
+  static constexpr std::int32_t any_epoch_synced = -2;
 
   TopicPartition of{};
   std::int64_t timestamp = latest;  // or milliseconds: the first record at or after that time

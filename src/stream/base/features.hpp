@@ -38,6 +38,7 @@ enum class Feature : std::uint32_t {
   self_healing = 2,        // an assignment marks a move that the controller has begun by itself
   commit_marks = 3,        // the coordinator records the ends of partitions at each commit
   archive_heads = 3,       // a partition commits in its log what it has archived
+  write_caching = 3,       // replicas acknowledge batches before they sync them
 };
 
 }  // namespace varve::inline v0::stream

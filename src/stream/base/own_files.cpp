@@ -38,7 +38,8 @@ bool is_partition_folder(std::string_view name) {
 // A backup's temporary folders must not cost records, and the other folders take a few blocks.
 FileFilter budgeted_files(std::string_view folder) {
   if (holds_own_log(folder)) return detail::is_log_file;
-  if (folder == "_producers" || folder == "_times") return is_named_after_partition;
+  if (folder == "_producers" || folder == "_times" || folder == "_cached")
+    return is_named_after_partition;
   if (folder == "_reserve") return [](std::string_view name) { return name == "space"; };
   return nullptr;
 }

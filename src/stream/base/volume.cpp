@@ -1,6 +1,8 @@
 #include "varve/stream/volume.hpp"
 
+#include <fcntl.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <map>
 #include <mutex>
@@ -52,12 +54,23 @@ class SpaceTally {
   std::uint64_t total_ = 0;
 };
 
+std::string read_boot_id() {
+  const int file = ::open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC);
+  if (file < 0) return {};
+  std::string line(64, '\0');
+  const ssize_t size = ::read(file, line.data(), line.size());
+  ::close(file);
+  line.resize(size > 0 ? static_cast<std::size_t>(size) : 0);
+  return line.substr(0, line.find('\n'));
+}
+
 class FileVolume final : public Volume {
  public:
   explicit FileVolume(std::shared_ptr<StorageBackend> root)
       : root_(std::move(root)), path_(root_->describe()) {}
 
   std::string describe() const override { return path_.string(); }
+  std::string boot_id() const override { return boot_id_; }
 
   Result<std::shared_ptr<StorageBackend>> open(std::string_view folder, bool create) override {
     VARVE_TRY(check(folder));
@@ -102,6 +115,7 @@ class FileVolume final : public Volume {
 
   std::shared_ptr<StorageBackend> root_;
   std::filesystem::path path_;
+  const std::string boot_id_ = read_boot_id();
 };
 
 class MemoryVolume final : public Volume {

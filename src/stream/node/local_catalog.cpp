@@ -8,6 +8,7 @@
 #include "stream/api/service.hpp"
 #include "stream/format/wire.hpp"
 #include "stream/partition/producer_snapshots.hpp"
+#include "stream/partition/write_cache.hpp"
 #include "stream/topic/metadata_format.hpp"
 #include "varve/detail/base/try.hpp"
 
@@ -294,9 +295,11 @@ void LocalCatalog::write_values(std::string space, std::vector<KeyValue> changes
 void LocalCatalog::erase_files(const TopicMetadata& topic) {
   for (std::int32_t i = 0; i < std::ssize(topic.partitions); ++i) {
     const std::string folder = Partition::folder_name({topic.name, i}, topic.id);
-    const auto removed = context_.journal.remove_log(context_, folder).and_then([&] {
-      return remove_producer_snapshot(*context_.volume, folder);
-    });
+    const auto removed =
+        context_.journal.remove_log(context_, folder).and_then([&]() -> Result<void> {
+          VARVE_TRY(remove_cache_mark(*context_.volume, folder));
+          return remove_producer_snapshot(*context_.volume, folder);
+        });
     if (removed) continue;
     return context_.log(LogLevel::warn, "topic_files_kept",
                         {{"folder", folder}, {"error", removed.error().message()}});

@@ -6,6 +6,7 @@
 
 #include "stream/partition/partition_space.hpp"
 #include "stream/partition/transaction_checks.hpp"
+#include "stream/partition/write_cache.hpp"
 
 namespace varve::inline v0::stream {
 
@@ -112,7 +113,9 @@ Result<void> LocalPartition::append(StoredBatch& batch, const std::optional<Mark
     return stored;
   }
   auto applied = state().apply(batch, marker, sent_after);
-  flusher().appended(flushes_);
+  const bool caches = cache()->is_active();
+  if (caches) state().publish(*state().log());
+  if (!caches || state().high_watermark() < state().end()) flusher().appended(flushes_);
   space()->fit_segments(state().log()->core());
   return applied;
 }

@@ -4,6 +4,7 @@
 #include "stream/base/missing_folder.hpp"
 #include "stream/partition/local_partition.hpp"
 #include "stream/partition/producer_snapshots.hpp"
+#include "stream/partition/write_cache.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
 
@@ -45,6 +46,10 @@ Result<void> LocalPartition::load() {
     context().log(LogLevel::error, "partition_truncated",
                   {{"folder", folder}, {"end_offset", end}, {"previous_end_offset", known_end}});
   }
+  if (has_lost_cache()) {
+    loss = RewindOffsets::Loss::certain;
+    log_cache_loss(end);
+  }
   VARVE_TRY(state().check());
   VARVE_TRY(abort_orphans());
   VARVE_TRY(apply_policies());
@@ -69,8 +74,7 @@ Result<void> LocalPartition::open_log(bool create) {
   });
   options.create = create;
   if (ports().tiering) VARVE_TRY(ports().tiering->replace_lost_log(state().folder()));
-  VARVE_TRY_ASSIGN(auto log,
-                   PartitionLog::open(context(), state().folder(), std::move(options), space()));
+  VARVE_TRY_ASSIGN(auto log, open_files(std::move(options)));
   state().replace_log(std::move(log));
   flusher().log_replaced(flushes_);
   // An empty snapshot lets load() notice if the new folder disappears. After a failure, the next
@@ -104,6 +108,8 @@ void LocalPartition::rewind_offsets(RewindOffsets::Loss loss) {
             {varve::Errc::failed, "rewinding the offsets of groups: " + status.message});
       }
       --self->rewinds_;
+      if (self->rewinds_ == 0 && self->state().status().ok() && self->has_lost_cache())
+        self->cache()->end_loss(0);
       for (const Task& task : std::exchange(self->held_back_, {})) task();
     });
   });
@@ -116,7 +122,7 @@ Status LocalPartition::reconfigure(bool reopens) {
 
 // Readers see the closed log meanwhile, and find no new batches in it.
 Result<void> LocalPartition::reopen() {
-  VARVE_TRY(state().log()->core().close());
+  VARVE_TRY(close_files(*state().log()));
   state().publish(*state().log());
   VARVE_TRY(open_log(true));
   state().wake_watchers();
@@ -146,7 +152,7 @@ Status LocalPartition::note_failure(const Error& error) {
 Result<void> LocalPartition::shut_down(const Status& reason) {
   if (is_closed()) load_at_ = never;
   const std::shared_ptr<PartitionLog> log = state().log();
-  auto closed = log ? log->core().close() : Result<void>();
+  auto closed = log ? close_files(*log) : Result<void>();
   if (log && closed) state().publish(*log);
   state().set_status(reason);
   state().replace_log(nullptr);

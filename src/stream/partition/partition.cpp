@@ -14,6 +14,7 @@
 #include "stream/partition/replicated_partition.hpp"
 #include "stream/partition/time_index_file.hpp"
 #include "stream/partition/time_range_lookup.hpp"
+#include "stream/partition/write_cache.hpp"
 #include "stream/topic/topic_rules.hpp"
 #include "varve/compress/codecs.hpp"
 #include "varve/detail/base/try.hpp"
@@ -22,13 +23,20 @@
 namespace varve::inline v0::stream {
 namespace {
 
-class Rolls final : public Observer {
+class LogEvents final : public Observer {
  public:
-  explicit Rolls(std::function<void(const Offset&)> tell) : tell_(std::move(tell)) {}
+  // `caching` may be null. No request waits for its syncs, so none would see them fail.
+  LogEvents(std::function<void(const Offset&)> tell, std::weak_ptr<Partition> caching)
+      : tell_(std::move(tell)), caching_(std::move(caching)) {}
+  void on_failed(const Error& error) override {
+    if (const auto partition = caching_.lock())
+      partition->fail({varve::Errc::failed, error.message()});
+  }
   void on_rolled(const SegmentInfo& sealed) override { tell_(sealed.offsets.end); }
 
  private:
   const std::function<void(const Offset&)> tell_;
+  const std::weak_ptr<Partition> caching_;
 };
 
 }  // namespace
@@ -52,6 +60,7 @@ std::shared_ptr<Partition> make_partition(Context& context, const PartitionPorts
 Result<void> erase_partition(Volume& volume, const TopicPartition& id, const Uuid& topic_id) {
   const std::string folder = Partition::folder_name(id, topic_id);
   VARVE_TRY(volume.remove(folder));
+  VARVE_TRY(remove_cache_mark(volume, folder));
   return remove_producer_snapshot(volume, folder);
 }
 
@@ -64,6 +73,7 @@ Partition::Partition(Context& context, const PartitionPorts& ports, TopicPartiti
       strand_(context.executor),
       state_(context, id_, folder_name(id_, topic_id), ports.replicate != nullptr),
       space_(std::make_shared<PartitionSpace>(context.disk, *settings)),
+      cache_(std::make_shared<WriteCache>(context, state_.folder())),
       settings_(std::move(settings)) {}
 
 std::string Partition::folder_name(const TopicPartition& id, const Uuid& topic_id) {
@@ -77,7 +87,8 @@ void Partition::configure(std::shared_ptr<const TopicSettings> settings, Done<St
     space_->configure(*next);
     if (!state_.log()) return done({});
     done(reconfigure(old->segment_bytes != next->segment_bytes ||
-                     old->segment_age != next->segment_age));
+                     old->segment_age != next->segment_age ||
+                     old->write_caching != next->write_caching));
   });
 }
 
@@ -96,7 +107,9 @@ void Partition::close(Status reason, Done<Status> done) {
 
 Options Partition::log_options(std::function<void(const Offset&)> on_rolled) {
   Options options;
-  options.observer = std::make_shared<Rolls>(std::move(on_rolled));
+  options.observer = std::make_shared<LogEvents>(
+      std::move(on_rolled),
+      settings_->write_caching ? weak_from_this() : std::weak_ptr<Partition>());
   options.segment_bytes = settings_->segment_bytes;
   options.batch_bytes_max = settings_->segment_bytes - TopicSettings::segment_overhead_bytes;
   options.segment_age = settings_->segment_age;
@@ -117,6 +130,42 @@ Options Partition::log_options(std::function<void(const Offset&)> on_rolled) {
     return installed;
   };
   return options;
+}
+
+Result<std::shared_ptr<PartitionLog>> Partition::open_files(Options options) {
+  const std::optional<FlushLimits>& limits = settings_->write_caching;
+  VARVE_TRY(cache_->before_open(limits.has_value()));
+  if (limits) options.sync = {limits->bytes, limits->delay};
+  auto log =
+      PartitionLog::open(context_, folder(), std::move(options), space_, cache_->is_enabled());
+  if (log.has_value() && *log) {
+    if (auto marked = cache_->after_open((*log)->core()); !marked) log = marked.error();
+  }
+  if (!log.has_value()) cache_->after_failed_open(log.error());
+  state_.set_caching(cache_->is_active());
+  return log;
+}
+
+Result<void> Partition::close_files(PartitionLog& log) {
+  auto closed = log.core().close();
+  cache_->after_close(closed);
+  return closed;
+}
+
+// One synced copy is enough, because the most complete one leads after a power loss.
+Result<void> Partition::sync_cached(const PartitionView& now, std::int64_t end) const {
+  if (!cache_->has_cached() || !now.log || now.log->core().durable_offset() >= as_offset(end))
+    return {};
+  return now.log->core().sync();
+}
+
+bool Partition::has_lost_cache() const { return cache_->is_lost(); }
+
+void Partition::log_cache_loss(std::int64_t end) const {
+  ++context_.counters.write_cache_losses;
+  context_.log(
+      LogLevel::error, "write_cache_lost",
+      {{"topic", id_.topic}, {"partition", std::int64_t{id_.partition}}, {"end_offset", end}});
 }
 
 Result<void> Partition::apply_policies() {
@@ -201,6 +250,8 @@ void Partition::handle(const DeleteRecords& request, Done<OffsetResult> done) {
             {{Errc::policy_violation, "a backup needs these records; wait for it or stop it"}});
       const std::int64_t wanted = offset == -1 ? now.high_watermark : offset;
       if (wanted >= 0 && wanted <= now.high_watermark) {
+        if (auto synced = sync_cached(now, wanted); !synced)
+          return done({to_status(synced.error())});
         requested_start_ = std::max(requested_start_.load(), wanted);
         return delete_below(wanted, now.start, done);
       }
@@ -327,7 +378,11 @@ void Partition::with_view(std::function<void(const PartitionView&)> use) {
 }
 
 void Partition::handle(ListOffset request, Done<OffsetResult> done) {
-  with_view([request = std::move(request), done = std::move(done)](const PartitionView& now) {
+  with_view([this, request = std::move(request), done = std::move(done)](const PartitionView& now) {
+    if (request.leader_epoch == ListOffset::any_epoch_synced) {
+      if (auto synced = sync_cached(now, now.high_watermark); !synced)
+        return done({to_status(synced.error())});
+    }
     if (!searches_archive(now, request)) return done(find_offset(now, request));
     if (auto found = now.archive->find_locally(now, request)) return done(*std::move(found));
     now.archive->post([now, request, done] { done(find_offset(now, request)); });

@@ -96,6 +96,12 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
   virtual void watch(std::shared_ptr<Watcher> watcher) { state_.watch(std::move(watcher)); }
   void unwatch(const std::shared_ptr<Watcher>& watcher) { state_.unwatch(watcher); }
 
+  // With write caching, makes the view's records below `end` safe from a power loss on all nodes.
+  // Call it before such an offset is stored elsewhere. Unlike the other members, it blocks.
+  Result<void> sync_cached(const PartitionView& now, std::int64_t end) const;
+  // Whether this copy may lack records that it has acknowledged from the page cache.
+  bool has_lost_cache() const;
+
   // For replicas.
 
   // What a follower may show to consumers. Nullopt unless it follows a leader and can replay.
@@ -128,6 +134,7 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
   PartitionState& state() { return state_; }
   const PartitionState& state() const { return state_; }
   const std::shared_ptr<PartitionSpace>& space() const { return space_; }
+  const std::shared_ptr<WriteCache>& cache() const { return cache_; }
 
   // Runs `work` on the strand, and keeps the partition alive for it.
   void post(auto work) {
@@ -142,7 +149,7 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
   virtual void go_offline(const Error& error) = 0;
   // Closes the log. Later requests fail with `reason`.
   virtual Result<void> shut_down(const Status& reason) = 0;
-  // Applies new settings to the open log. `reopens`: they change its segments.
+  // Applies new settings to the open log. `reopens`: they change its segments or its syncs.
   virtual Status reconfigure(bool reopens) = 0;
   // For DeleteRecords, with an `offset` up to the high watermark. `start` is the start offset.
   virtual void delete_below(std::int64_t offset, std::int64_t start,
@@ -152,6 +159,10 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
   // `on_rolled` gets the end of each sealed segment, on any thread. It has a snapshot stored, which
   // bounds the replay after a crash to one segment.
   Options log_options(std::function<void(const Offset&)> on_rolled);
+  // As PartitionLog::open and Log::close. They also keep the WriteCache up to date.
+  Result<std::shared_ptr<PartitionLog>> open_files(Options options);
+  Result<void> close_files(PartitionLog& log);
+  void log_cache_loss(std::int64_t end) const;
   Result<void> apply_policies();
   // Validates and converts the request's batch. After an error `result` is the reply.
   std::optional<StoredBatch> accept(const ProduceRequest& request, ProduceResult& result) const;
@@ -180,6 +191,7 @@ class VARVE_EXPORT Partition : public std::enable_shared_from_this<Partition> {
   const Strand strand_;
   PartitionState state_;
   const std::shared_ptr<PartitionSpace> space_;
+  const std::shared_ptr<WriteCache> cache_;
   std::atomic<std::int64_t> evicted_below_{0};
   std::atomic<std::int64_t> requested_start_{0};
 

@@ -2,6 +2,7 @@
 
 #include "stream/base/context.hpp"
 #include "stream/partition/partition_space.hpp"
+#include "varve/detail/base/log_file.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/stream/codec.hpp"
@@ -10,7 +11,7 @@ namespace varve::inline v0::stream {
 
 Result<std::shared_ptr<PartitionLog>> PartitionLog::open(
     Context& context, const std::string& folder, Options options,
-    const std::shared_ptr<PartitionSpace>& space) {
+    const std::shared_ptr<PartitionSpace>& space, bool bypasses_journal) {
   auto storage = context.volume->open(folder, options.create);
   if (!storage) {
     if (options.create || !detail::is_missing(storage.error())) return storage.error();
@@ -18,6 +19,8 @@ Result<std::shared_ptr<PartitionLog>> PartitionLog::open(
   }
   options.create = true;  // a crash may have left the folder empty
   VARVE_TRY_ASSIGN(options.journal, context.journal.get(context));
+  // A log that has crashed with a lease keeps the journal for one more opening.
+  if (bypasses_journal && !detail::may_need_journal(**storage)) options.journal = nullptr;
   space->set_recovering(true);
   VARVE_TRY_ASSIGN(Log log,
                    Log::open(make_metered_storage(*std::move(storage), space), std::move(options)));

@@ -29,7 +29,8 @@ class VARVE_EXPORT PartitionLog {
   // Returns null if the folder is missing and `options.create` is false.
   static Result<std::shared_ptr<PartitionLog>> open(Context& context, const std::string& folder,
                                                     Options options,
-                                                    const std::shared_ptr<PartitionSpace>& space);
+                                                    const std::shared_ptr<PartitionSpace>& space,
+                                                    bool bypasses_journal = false);
 
   Log& core() const { return *log_; }
   TimeIndex& times() const { return times_; }

@@ -15,6 +15,8 @@
 
 namespace varve::inline v0::stream {
 
+class WriteCache;
+
 // The state of one replica of a partition.
 struct ReplicaStatus {
   Replication replication{};  // Role::none while the log is not open
@@ -53,6 +55,12 @@ struct PartitionPorts {
   // Returns a fresh Replicator for each opening of a partition's log. May block.
   std::function<Result<std::shared_ptr<Replicator>>(const TopicPartition&, const Uuid& topic_id)>
       replicate{};
+
+  // Optional. Lets such a Replicator use write caching, before its log is opened. After a loss it
+  // calls `on_caught_up` with the argument for WriteCache::end_loss().
+  std::function<void(Replicator&, std::shared_ptr<WriteCache>,
+                     std::function<void(const std::uint32_t&)> on_caught_up)>
+      share_cache{};
 
   // Optional, all three or none. Without them, a tiered replica compares its log with the archive.
   // The first two commit a note, and return the last committed one, of such a Replicator.

@@ -111,7 +111,8 @@ std::int64_t PartitionState::first_held(std::int64_t limit) const {
 void PartitionState::publish(const PartitionLog& log) {
   Deferred after;
   const std::lock_guard lock(mutex_);
-  const std::int64_t synced = std::min(end(), as_number(log.core().durable_offset()));
+  std::int64_t synced = std::min(end(), as_number(log.core().durable_offset()));
+  if (caches_ && synced >= transactional_end_) synced = end();
   if (&log != log_.get() || synced <= high_watermark_) return;
   high_watermark_ = synced;
   wake_watchers(after);
@@ -243,6 +244,12 @@ std::shared_ptr<PartitionLog> PartitionState::replace_log(std::shared_ptr<Partit
   return std::exchange(log_, std::move(log));
 }
 
+void PartitionState::set_caching(bool caches) {
+  const std::lock_guard lock(mutex_);
+  caches_ = caches;
+  transactional_end_ = 0;
+}
+
 void PartitionState::set_archive(std::shared_ptr<PartitionArchive> archive) {
   const std::lock_guard lock(mutex_);
   archive_ = std::move(archive);
@@ -289,6 +296,7 @@ Result<void> PartitionState::apply(const StoredBatch& batch, const std::optional
   producers_.note_sender(header.producer.id, sent_after);
   update_charge();
   end_ = header.end_offset();
+  if (marker || header.transactional()) transactional_end_ = end_;
   if (replicated_) high_watermark_ = header.end_offset();
   return finish_check(producers_.violation(end_, header.producer.id), lock);
 }
@@ -400,8 +408,9 @@ Result<void> PartitionState::finish_check(std::optional<std::string_view> rule, 
 }
 
 // A replica need not sync: a snapshot beyond the end of its log is discarded when it is loaded.
+// With write caching that would be common, and each time the whole log would be replayed.
 Result<void> PartitionState::store_snapshot() {
-  if (high_watermark_ < end_) {
+  if (high_watermark_ < end_ || caches_) {
     VARVE_TRY(log_->core().sync());
     publish(*log_);
   }

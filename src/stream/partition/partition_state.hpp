@@ -69,7 +69,8 @@ class VARVE_EXPORT PartitionState {
     return read(producers_);
   }
 
-  // Raises the high watermark to what `log` has synced, unless that log has been replaced.
+  // Raises the high watermark to what `log` has synced, unless that log has been replaced. With
+  // write caching, only transactional batches wait for a sync.
   void publish(const PartitionLog& log);
   void close_idle_files() const;  // see Log::close_idle_files
   // The log has no aborted records below `offset` any more.
@@ -103,6 +104,7 @@ class VARVE_EXPORT PartitionState {
   void set_replication(Replication replication, bool damaged);
   // Returns the previous log.
   std::shared_ptr<PartitionLog> replace_log(std::shared_ptr<PartitionLog> log);
+  void set_caching(bool caches);
   void set_archive(std::shared_ptr<PartitionArchive> archive);
   void change_producers(const auto& change) {
     const std::lock_guard lock(mutex_);
@@ -169,6 +171,8 @@ class VARVE_EXPORT PartitionState {
   ProducerState producers_;
   RecentCommits recent_commits_;
   std::int64_t snapshot_offset_ = 0;
+  bool caches_ = false;
+  std::int64_t transactional_end_ = 0;  // of the last such batch from apply()
   std::int64_t compacted_below_ = 0;
   std::int64_t end_when_compacted_ = 0;
   bool transactions_stale_ = false;  // changes under both locks

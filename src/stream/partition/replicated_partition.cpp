@@ -3,6 +3,7 @@
 
 #include <utility>
 
+#include "stream/partition/write_cache.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {
@@ -57,14 +58,22 @@ Result<void> ReplicatedPartition::load() {
     self->catch_up_after(awaited ? Millis(0) : replay_delay);
   };
   VARVE_TRY(replicator_->watch({on_committed, while_open<Replication>(&Self::on_changed)}));
+  if (ports().share_cache) {
+    const auto end_loss = [](Self& self, const std::uint32_t& epoch) {
+      self.cache()->end_loss(epoch);
+    };
+    ports().share_cache(*replicator_, cache(), while_open<std::uint32_t>(end_loss));
+  }
 
   Options options = log_options(while_open<Offset>([](Self& self, const Offset& end) {
     self.sealed_end_ = as_number(end);
     self.after_apply();
   }));
   options.replicator = replicator_;
-  VARVE_TRY_ASSIGN(const auto log,
-                   PartitionLog::open(context(), state().folder(), std::move(options), space()));
+  VARVE_TRY_ASSIGN(const auto log, open_files(std::move(options)));
+  if (has_lost_cache())
+    context().log(LogLevel::warn, "replica_cache_lost",
+                  {{"folder", folder()}, {"end_offset", log->end_offset()}});
   const auto restored = state().restore(log.get());  // before readers see the log
   state().change_producers([](ProducerState& all) { all.distrust_earlier_requests(); });
   state().replace_log(log);
@@ -129,7 +138,7 @@ Result<void> ReplicatedPartition::shut_down(const Status& reason) {
   pin_.reset();
   donation_.reset();
   donation_requested_ = false;
-  auto closed = log ? log->core().close() : Result<void>();
+  auto closed = log ? close_files(*log) : Result<void>();
   replicator_.reset();
   return closed;
 }

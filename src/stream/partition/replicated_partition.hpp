@@ -106,6 +106,8 @@ class ReplicatedPartition final : public Partition {
   void refuse_all(const Status& status);
   Status admit_on_quorum(std::size_t size) const;
   void submit_next();
+  bool has_unreported_loss() const;
+  bool may_cache(const AppendRound& round) const;
   void rewind_offsets();
   void check_start_offset();
   void start_round(const std::shared_ptr<AppendRound>& round);

@@ -7,6 +7,7 @@
 #include "stream/base/disk_budget.hpp"
 #include "stream/partition/replicated_partition.hpp"
 #include "stream/partition/transaction_checks.hpp"
+#include "stream/partition/write_cache.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {
@@ -143,6 +144,7 @@ void ReplicatedPartition::submit_next() {
   if (writes_ != Writes::open) return await_whole_log();
   if (state().end() < state().deleted_below()) return check_start_offset();
   if (ports().rewind_offsets && rewound_in_ != opening_) return rewind_offsets();
+  if (has_unreported_loss()) return rewind_offsets();
   if (queue_.empty()) return;
   std::vector<Confirmation> ask;
   const auto admit = [this](ProducerId producer) { return state().admit_producer(producer); };
@@ -180,6 +182,20 @@ void ReplicatedPartition::check_start_offset() {
   });
 }
 
+bool ReplicatedPartition::has_unreported_loss() const {
+  const std::uint64_t epoch = state().replication().epoch.value;
+  return cache()->recovery_epoch == epoch && cache()->reported_epoch != epoch;
+}
+
+// A member that does not vote could be left with the only copy, and could not be elected.
+bool ReplicatedPartition::may_cache(const AppendRound& round) const {
+  const auto is_transactional = [](const QueuedAppend& one) {
+    return one.marker || one.batch.header.transactional();
+  };
+  return cache()->is_active() && std::ranges::none_of(round.requests, is_transactional) &&
+         std::ranges::all_of(state().replication().members, &Replication::Member::votes);
+}
+
 // Once new records reach a group's offset, nothing shows that it is from records that were lost. A
 // sole voter cannot tell whether its log is whole, and the port knows of forced recoveries.
 void ReplicatedPartition::rewind_offsets() {
@@ -187,7 +203,13 @@ void ReplicatedPartition::rewind_offsets() {
   using Loss = RewindOffsets::Loss;
   const bool alone =
       std::ranges::count(state().replication().members, true, &Replication::Member::votes) == 1;
-  const auto resume = [opening = opening_](Self& self, const Status& status) {
+  const Loss loss = has_unreported_loss() ? Loss::certain : alone ? Loss::possible : Loss::none;
+  const auto resume = [opening = opening_, loss, end = state().end(),
+                       epoch = state().replication().epoch](Self& self, const Status& status) {
+    if (status.ok() && loss == Loss::certain) {
+      self.log_cache_loss(end);
+      self.cache()->reported_epoch = epoch.value;
+    }
     if (status.ok()) {
       self.rewound_in_ = opening;
     } else {
@@ -199,11 +221,10 @@ void ReplicatedPartition::rewind_offsets() {
     self.rewinding_ = false;
     status.ok() ? self.submit_next() : self.post_after(rewind_retry, &Self::submit_next);
   };
-  ports().rewind_offsets({id(), topic_id(), state().end(), alone ? Loss::possible : Loss::none},
-                         [weak = std::weak_ptr(shared()), resume](const Status& status) {
-                           post(weak.lock(),
-                                [resume, status](Self& self) { resume(self, status); });
-                         });
+  ports().rewind_offsets({id(), topic_id(), state().end(), loss}, [weak = std::weak_ptr(shared()),
+                                                                   resume](const Status& status) {
+    post(weak.lock(), [resume, status](Self& self) { resume(self, status); });
+  });
 }
 
 // Duplicates wait for the write quorum like their originals. Refusals wait too, because those of a
@@ -233,6 +254,7 @@ void ReplicatedPartition::start_round(const std::shared_ptr<AppendRound>& round)
   Result<void> started = Error(std::make_error_code(std::errc::not_enough_memory));
   (void)detail::guarded([&] {
     if (!batches.empty()) {
+      cache()->caches_round = may_cache(*round);
       started = state().log()->core().submit(batches, end, Ack::quorum, finish);
       return;
     }

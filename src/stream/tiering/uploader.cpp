@@ -85,6 +85,7 @@ void Uploader::log_fork(const tier::Archive& forked, std::uint64_t parent, Offse
 Result<void> Uploader::push(Partition& partition, const PartitionView& view, tier::Archive& archive,
                             OffsetRange offsets, const Uploaded& uploaded) {
   Log& log = view.log->core();
+  VARVE_TRY(partition.sync_cached(view, as_number(offsets.end)));
   // Taken now, because a replica that stops leading during the upload may rebuild its state.
   const AbortedList aborted = partition.aborted(as_number(offsets.begin), as_number(offsets.end));
   const PartitionView after = partition.view();

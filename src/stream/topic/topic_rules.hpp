@@ -37,5 +37,7 @@ VARVE_EXPORT Result<TopicSettings> accept_config(TopicConfig& config, const Topi
 VARVE_EXPORT Status check_cluster_config(const TopicConfig& config, const TopicConfig* old,
                                          const BrokerOptions& broker, std::uint32_t replicas,
                                          bool upgraded);
+// For a cluster without Feature::write_caching: an error if `config` has one of its settings.
+VARVE_EXPORT Status refuse_write_caching(const TopicConfig& config);
 
 }  // namespace varve::inline v0::stream

@@ -49,8 +49,11 @@ constexpr Setting known_settings[] = {
      "How long compaction keeps a tombstone or a transaction marker."},
     {"errors.deadletterqueue.group.enable", ConfigType::boolean, "false", 0, "", "", no_effect},
     {"file.delete.delay.ms", ConfigType::int64, "60000", 0, "", "", no_effect},
+    {"flush.bytes", ConfigType::int64, "16777216", 1, "", "",
+     "With write.caching, a replica syncs when this much is unsynced."},
     {"flush.messages", ConfigType::int64, unlimited, 1, "", "", no_effect},
-    {"flush.ms", ConfigType::int64, unlimited, 0, "", "", no_effect},
+    {"flush.ms", ConfigType::int64, unlimited, 0, "", "",
+     "With write.caching, a replica syncs at this interval, by default every second."},
     {"follower.replication.throttled.replicas", ConfigType::list, "", 0, "", "", throttle_help},
     {"index.interval.bytes", ConfigType::int32, "4096", 0, "", "", no_effect},
     {"internal.segment.bytes", ConfigType::int32, "0", 0, "", "", no_effect},
@@ -102,6 +105,8 @@ constexpr Setting known_settings[] = {
     {"segment.ms", ConfigType::int64, "604800000", 1, "", "log.roll.ms",
      "A segment is sealed when its first record is this old."},
     {"unclean.leader.election.enable", ConfigType::boolean, "false", 0, "", "", no_effect},
+    {"write.caching", ConfigType::boolean, "false", 0, "", "",
+     "Acknowledge records before they are synced. A power loss on most replicas can lose them."},
     {"write.quorum", ConfigType::int32, "-1", -1, "", "",
      "How many replicas store a batch before it is acknowledged. -1: a majority."},
 };
@@ -200,6 +205,7 @@ class EffectiveConfig {
     // A cold read waits for a whole segment.
     if (name == "segment.bytes" && found == defaults_.end() && flag("remote.storage.enable"))
       return "16777216";
+    if (name == "flush.ms" && found == defaults_.end() && flag("write.caching")) return "1000";
     return found != defaults_.end() ? found->second : (*find_setting(name))->value;
   }
   std::string_view string(std::string_view name) const {
@@ -339,6 +345,12 @@ Result<TopicSettings> resolve_settings(const TopicConfig& own, const BrokerOptio
     settings.retention.by_timestamp = config.string("retention.timestamp.type") == "CreateTime";
   }
   VARVE_TRY(resolve_quorum(config, replicas, settings));
+  // With fewer voters, a power loss on a minority of the replicas would lose records.
+  if (config.flag("write.caching") && config.number("flush.ms") > 0 &&
+      settings.voters == replicas) {
+    settings.write_caching = {static_cast<std::uint64_t>(config.number("flush.bytes")),
+                              config.limit("flush.ms")};
+  }
   if (config.number("max.compaction.lag.ms") < config.number("min.compaction.lag.ms"))
     return Error(Errc::invalid_config, "max.compaction.lag.ms is less than min.compaction.lag.ms");
   if (list_has(config.string("cleanup.policy"), "compact")) {

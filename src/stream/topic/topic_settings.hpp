@@ -12,6 +12,13 @@
 
 namespace varve::inline v0::stream {
 
+// When the records of a topic with write.caching are synced.
+struct FlushLimits {
+  std::uint64_t bytes = 0;
+  Millis delay{0};  // zero: no limit
+  friend bool operator==(const FlushLimits&, const FlushLimits&) = default;
+};
+
 struct TopicSettings {
   // Room in a segment for its header and for the frames around a batch.
   static constexpr std::uint32_t segment_overhead_bytes = 8192;
@@ -27,6 +34,7 @@ struct TopicSettings {
   std::uint32_t write_quorum = 1;  // replicas that store a batch before it is acknowledged
   std::uint32_t voters = 1;        // the other replicas are standbys
   std::uint32_t min_insync = 1;    // above the number of replicas only if there is one
+  std::optional<FlushLimits> write_caching{};
 };
 
 // The effective settings of a topic that sets `config` and keeps `replicas` copies. Errors:

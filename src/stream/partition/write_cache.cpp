@@ -1,0 +1,99 @@
+#include "stream/partition/write_cache.hpp"
+
+#include <charconv>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "stream/partition/side_files.hpp"
+#include "stream/partition/time_index_file.hpp"
+#include "varve/detail/base/system_error.hpp"
+#include "varve/detail/base/try.hpp"
+
+namespace varve::inline v0::stream {
+namespace {
+
+constexpr SideFiles cache_marks{"_cached"};
+
+}  // namespace
+
+std::string CacheMark::encode() const { return fmt::format("1 {} {}\n", lost_epoch, state); }
+
+CacheMark CacheMark::decode(std::string_view stored) {
+  CacheMark mark;
+  if (const std::size_t space = stored.find(' ', 2); space != std::string_view::npos) {
+    std::from_chars(stored.data() + 2, stored.data() + space, mark.lost_epoch);
+    mark.state = stored.substr(space + 1, stored.size() - space - 2);
+  }
+  return mark.encode() == stored ? mark : CacheMark{0, std::string(lost)};
+}
+
+Result<void> remove_cache_mark(Volume& volume, const std::string& folder) {
+  return cache_marks.remove(volume, folder);
+}
+
+std::string WriteCache::caching_state() const {
+  const std::string boot = context_.volume->boot_id();
+  return boot.empty() ? std::string(CacheMark::lost) : "boot " + boot;
+}
+
+Result<void> WriteCache::before_open(bool is_wanted) {
+  const auto stored = cache_marks.read(*context_.volume, folder_);
+  if (!stored && !detail::is_missing(stored.error())) return stored.error();
+  const CacheMark mark = stored ? CacheMark::decode(*stored) : CacheMark();
+  is_enabled_ = is_wanted && context_.supports(Feature::write_caching);
+  may_be_marked_ = mark.state != CacheMark::synced;
+  if (may_be_marked_ && (mark.state == CacheMark::lost || mark.state != caching_state()))
+    is_lost_ = true;
+  has_cached_ = is_enabled_ || is_lost_ || stored.has_value();
+  lost_epoch_ = mark.lost_epoch;
+  // It may describe lost records, whose offsets will be used again.
+  return is_lost_ ? remove_time_index(*context_.volume, folder_) : Result<void>();
+}
+
+Result<void> WriteCache::after_open(Log& log) {
+  if (may_be_marked_) VARVE_TRY(log.sync());
+  is_open_ = true;
+  is_active_ = update_mark() && is_enabled_;
+  return {};
+}
+
+// After a failed sync, the next opening reads what the disk has.
+void WriteCache::after_failed_open(const Error& error) {
+  if (!may_be_marked_ || (error != varve::Errc::failed && error.code() != std::errc::io_error))
+    return;
+  if (!is_lost_.exchange(true)) update_mark();
+}
+
+void WriteCache::after_close(const Result<void>& closed) {
+  const bool was_active = is_active_.exchange(false);
+  if (!std::exchange(is_open_, false) || (!closed && detail::is_transient(closed.error()))) return;
+  if (!closed && was_active) is_lost_ = true;
+  update_mark();
+}
+
+void WriteCache::end_loss(std::uint32_t lost_epoch) {
+  is_lost_ = false;
+  lost_epoch_ = lost_epoch;
+  update_mark();
+}
+
+// After an error either mark may be stored. The worst outcome is a false alarm.
+bool WriteCache::update_mark() {
+  CacheMark mark{lost_epoch_};
+  if (is_open_ && is_enabled_) mark.state = caching_state();
+  if (is_lost_) mark.state = CacheMark::lost;
+  const bool is_synced = mark.state == CacheMark::synced;
+  if (is_synced && !may_be_marked_) return true;
+  const auto stored = mark == CacheMark()
+                          ? cache_marks.remove(*context_.volume, folder_)
+                          : cache_marks.store(*context_.volume, folder_, mark.encode());
+  may_be_marked_ = !is_synced || !stored;
+  if (!stored) {
+    context_.log(LogLevel::warn, "write_cache_mark_failed",
+                 {{"folder", folder_}, {"error", stored.error().message()}});
+  }
+  return stored.has_value();
+}
+
+}  // namespace varve::inline v0::stream

@@ -1,0 +1,73 @@
+// WriteCache: knows whether a partition has acknowledged records that only the page cache had, and
+// whether those are lost. See docs/internals/write-caching.md.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "stream/base/context.hpp"
+#include "varve/log.hpp"
+
+namespace varve::inline v0::stream {
+
+// A partition's file in `_cached`. The default stands for a missing file.
+struct VARVE_EXPORT CacheMark {
+  static constexpr std::string_view synced = "synced";
+  static constexpr std::string_view lost = "lost";
+
+  std::uint32_t lost_epoch = 0;  // the last of which this replica may have lost entries
+  std::string state{synced};     // or "boot " and Volume::boot_id(), while it caches
+
+  std::string encode() const;
+  // What cannot be read counts as a loss.
+  static CacheMark decode(std::string_view stored);
+  friend bool operator==(const CacheMark&, const CacheMark&) = default;
+};
+
+Result<void> remove_cache_mark(Volume& volume, const std::string& folder);
+
+// Const members and the public fields are for any thread. The others are for the partition's strand,
+// and block.
+class WriteCache {
+ public:
+  WriteCache(Context& context, std::string folder)
+      : context_(context), folder_(std::move(folder)) {}
+
+  // Call these around each opening of the log. `is_wanted`: the topic's setting.
+  Result<void> before_open(bool is_wanted);
+  Result<void> after_open(Log& log);
+  void after_failed_open(const Error& error);
+  void after_close(const Result<void>& closed);
+  // The loss has been repaired or reported.
+  void end_loss(std::uint32_t lost_epoch);
+
+  bool is_enabled() const { return is_enabled_; }
+  // Whether the mark is durable, so that records may be acknowledged before they are synced.
+  bool is_active() const { return is_active_; }
+  bool has_cached() const { return has_cached_; }
+  bool is_lost() const { return is_lost_; }
+  std::uint32_t lost_epoch() const { return lost_epoch_; }
+
+  // Shared with a replica's replicator.
+  std::atomic<bool> caches_round{false};         // for the next Log::submit
+  std::atomic<std::uint64_t> recovery_epoch{0};  // it leads in this one after a loss on a majority
+  std::atomic<std::uint64_t> reported_epoch{0};  // the last of those that is dealt with
+
+ private:
+  std::string caching_state() const;
+  bool update_mark();
+
+  Context& context_;
+  const std::string folder_;
+  bool is_open_ = false;
+  bool may_be_marked_ = false;  // the file may have another state than `synced`
+  std::atomic<bool> is_enabled_{false};
+  std::atomic<bool> is_active_{false};
+  std::atomic<bool> has_cached_{false};
+  std::atomic<bool> is_lost_{false};
+  std::atomic<std::uint32_t> lost_epoch_{0};
+};
+
+}  // namespace varve::inline v0::stream

@@ -1,0 +1,120 @@
+#include "stream/partition/write_cache.hpp"
+#include "stream/rig.hpp"
+#include "stream/topic/topic_rules.hpp"
+#include "stream/topic/topic_settings.hpp"
+
+namespace varve::stream {
+namespace {
+
+// The topic "t" has the synced record "a", and "b" in the page cache.
+struct CachedTopic {
+  explicit CachedTopic(TopicConfig config = {}) {
+    config.insert({{"write.caching", "true"}, {"flush.ms", "86400000"}});
+    rig.create("t", 1, config);
+    REQUIRE(rig.produce(batch_of({"a"})).status.ok());
+    rig.restart();
+    REQUIRE(rig.read() == Strings{"a"});
+    syncs_before = syncs();
+    REQUIRE(rig.produce(batch_of({"b"})).status.ok());
+  }
+  std::uint64_t syncs() const { return rig.volume->folder("t-0")->calls(StorageOp::sync); }
+  int losses() const { return events->count("write_cache_lost"); }
+
+  std::shared_ptr<EventNames> events = std::make_shared<EventNames>();
+  Rig rig{[this](BrokerOptions& options) { options.logger = events; }};
+  std::uint64_t syncs_before = 0;
+};
+
+TEST_CASE("write caching: a power loss is reported once, and groups are rewound") {
+  CachedTopic topic;
+  Rig& rig = topic.rig;
+  CHECK(rig.read() == Strings{"a", "b"});
+  REQUIRE(rig.commit({"g"}, 2) == Errc::none);
+  CHECK(topic.losses() == 0);
+  rig.cut_power();
+  CHECK(rig.produce(batch_of({"c"})).base_offset == 1);
+  CHECK(rig.committed("g").offset == 1);
+  rig.broker.reset();
+  rig.cut_power();
+  CHECK(rig.read() == Strings{"a", "c"});
+  CHECK(topic.losses() == 1);
+}
+
+TEST_CASE("write caching: a crash without a reboot loses and reports nothing") {
+  CachedTopic topic;
+  topic.rig.volume->lose_power();
+  topic.rig.broker.reset();
+  topic.rig.volume->restore_power({0, 1.0});
+  --topic.rig.volume->boots;
+  topic.rig.restart();
+  CHECK(topic.rig.read() == Strings{"a", "b"});
+  CHECK(topic.losses() == 0);
+}
+
+TEST_CASE("write caching: a transaction is synced, with all before it") {
+  CachedTopic topic;
+  {
+    Producer producer = topic.rig.broker->producer({.transactional_id = "x"}).value();
+    auto transaction = producer.begin().value();
+    REQUIRE(producer.append("t", {.value = bytes("c")}));
+    REQUIRE(transaction.commit());
+  }
+  topic.rig.cut_power();
+  CHECK(comes_true([&] { return topic.rig.read() == Strings{"a", "b", "c"}; }));
+}
+
+TEST_CASE("write caching: turning it off syncs the cached records") {
+  CachedTopic topic;
+  REQUIRE(topic.rig.broker->alter_topic("t", {.config = {{"write.caching", "false"}}}));
+  REQUIRE(topic.rig.produce(batch_of({"c"})).status.ok());
+  topic.rig.cut_power();
+  CHECK(topic.rig.read() == Strings{"a", "b", "c"});
+  CHECK(topic.losses() == 0);
+}
+
+TEST_CASE("write caching: each limit starts a sync, and its failure counts as a loss") {
+  CachedTopic topic(TopicConfig{{GENERATE(as<std::string>(), "flush.ms", "flush.bytes"), "1"}});
+  REQUIRE(comes_true([&] { return topic.syncs() > topic.syncs_before; }));
+  topic.rig.volume->folder("t-0")->inject({.ops = {StorageOp::sync}});
+  (void)topic.rig.produce(batch_of({"c"}));
+  REQUIRE(comes_true([&] { return topic.events->count("partition_offline") == 1; }));
+  topic.rig.restart();
+  CHECK(topic.rig.produce(batch_of({"d"})).status.ok());
+  CHECK(topic.losses() == 1);
+}
+
+TEST_CASE("write caching: a partition that cannot store its mark syncs its records") {
+  CachedTopic topic;
+  topic.rig.broker.reset();
+  topic.rig.volume->folder("_cached")->inject({.ops = {StorageOp::write}});
+  topic.rig.restart();
+  REQUIRE(topic.rig.produce(batch_of({"c"})).status.ok());
+  CHECK(topic.events->count("write_cache_mark_failed") == 1);
+  topic.rig.cut_power();
+  CHECK(topic.rig.read() == Strings{"a", "b", "c"});
+}
+
+TEST_CASE("write caching: it needs a write quorum of most replicas, and an upgraded cluster") {
+  const auto limits = [](TopicConfig config) {
+    config.emplace("write.caching", "true");
+    return resolve_settings(config, {}, 3).value().write_caching;
+  };
+  CHECK(limits({}) == FlushLimits{16u << 20, 1s});
+  CHECK_FALSE(limits({{"write.quorum", "1"}}));
+  CHECK_FALSE(limits({{"flush.ms", "0"}}));
+  CHECK_FALSE(resolve_settings({{"flush.ms", "5"}}, {}).value().write_caching);
+  CHECK(refuse_write_caching({{"write.caching", "false"}}).code == Errc::invalid_config);
+  CHECK(refuse_write_caching({{"flush.ms", "5"}}).ok());
+}
+
+TEST_CASE("write caching: a mark keeps its format, and a partial or unknown one means a loss") {
+  const std::string stored = "1 12 boot 5f0c\n";
+  CHECK(CacheMark::decode(stored) == CacheMark{12, "boot 5f0c"});
+  for (std::size_t size = 0; size < stored.size(); ++size)
+    CHECK(CacheMark::decode(stored.substr(0, size)).state == "lost");
+  CHECK(CacheMark::decode("2 0 synced\n").state == "lost");
+  CHECK(CacheMark::decode("1 99999999999 synced\n").state == "lost");
+}
+
+}  // namespace
+}  // namespace varve::stream
