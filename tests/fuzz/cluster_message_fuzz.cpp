@@ -12,6 +12,8 @@
 #include "fuzz/fuzz.hpp"
 #include "stream/backup/backup_messages.hpp"
 #include "stream/backup/file_outline.hpp"
+#include "stream/coordinator/commit_marks.hpp"
+#include "stream/partition/write_cache.hpp"
 
 namespace varve {
 namespace {
@@ -84,6 +86,14 @@ void check_outline(Bytes input) {
              "the outline of any file can be parsed");
 }
 
+void check_marks(std::string_view input) {
+  const auto ends = stream::decode_marks(input);
+  fuzz::must(!ends || stream::encode_marks(*ends) == input, "commit marks have one encoding");
+  const auto cache = stream::CacheMark::decode(input);
+  fuzz::must(cache.state == stream::CacheMark::lost || cache.encode() == input,
+             "a cache mark is read whole, or means a loss");
+}
+
 fuzz::Buffer exchange_input(Bytes request, Bytes reply) {
   fuzz::Buffer input;
   fuzz::put_number(input, static_cast<std::uint16_t>(request.size()));
@@ -138,5 +148,6 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   check_backup<stream::BackupResponse>(reply);
   check_backup<stream::BackupAnswer>(reply);
   check_outline(reply);
+  check_marks(text(reply));
   return 0;
 }

@@ -1,7 +1,10 @@
+#include <fstream>
+
 #include "stream/partition/write_cache.hpp"
 #include "stream/rig.hpp"
 #include "stream/topic/topic_rules.hpp"
 #include "stream/topic/topic_settings.hpp"
+#include "support/paths.hpp"
 
 namespace varve::stream {
 namespace {
@@ -38,6 +41,25 @@ TEST_CASE("write caching: a power loss is reported once, and groups are rewound"
   rig.cut_power();
   CHECK(rig.read() == Strings{"a", "c"});
   CHECK(topic.losses() == 1);
+}
+
+TEST_CASE("write caching: each power loss begins a leader epoch that shows the truncation") {
+  CachedTopic topic;
+  Rig& rig = topic.rig;
+  for (int losses = 0; losses < 2; ++losses) {
+    rig.cut_power();
+    REQUIRE(rig.produce(batch_of({"c"})).status.ok());
+    rig.restart();
+    REQUIRE(rig.offset(ListOffset::latest).leader_epoch == losses + 1);
+  }
+  for (std::int32_t epoch = 0; epoch <= 2; ++epoch) {
+    CHECK(rig.ask(EndOfEpoch{{"t", 0}, epoch, 2}).offset == epoch + 1);
+    const FetchedPartition fetched = rig.fetch(epoch);
+    CHECK(parse_batch_header(fetched.batches).value().leader_epoch == epoch);
+  }
+  CHECK(rig.ask(EndOfEpoch{{"t", 0}, 0, 0}).status.code == Errc::fenced_leader_epoch);
+  CHECK(comes_true(
+      [&] { return rig.service().catalog().topic("t")->partitions[0].leader_epoch == 2; }));
 }
 
 TEST_CASE("write caching: a crash without a reboot loses and reports nothing") {
@@ -108,8 +130,9 @@ TEST_CASE("write caching: it needs a write quorum of most replicas, and an upgra
 }
 
 TEST_CASE("write caching: a mark keeps its format, and a partial or unknown one means a loss") {
-  const std::string stored = "1 12 boot 5f0c\n";
-  CHECK(CacheMark::decode(stored) == CacheMark{12, "boot 5f0c"});
+  std::ifstream golden(test::tests_dir / "stream/golden/cache_mark_v1.txt");
+  const std::string stored(std::istreambuf_iterator<char>(golden), {});
+  CHECK(CacheMark::decode(stored) == CacheMark{12, "boot 5f0c", {{17, 42}}});
   for (std::size_t size = 0; size < stored.size(); ++size)
     CHECK(CacheMark::decode(stored.substr(0, size)).state == "lost");
   CHECK(CacheMark::decode("2 0 synced\n").state == "lost");

@@ -147,6 +147,22 @@ std::optional<Uuid> LocalCatalog::topic_id(const TopicPartition& id) const {
   return found->id;
 }
 
+// One copy of the metadata serves all partitions that have opened meanwhile.
+void LocalCatalog::publish_epoch(const TopicPartition& id, std::int32_t epoch) {
+  strand_.post([this, id, epoch] {
+    if (!topic_id(id)) return;
+    Topic& entry = topics_.find(id.topic)->second;
+    if (entry.metadata->partitions[static_cast<std::size_t>(id.partition)].leader_epoch == epoch)
+      return;
+    const auto next = std::make_shared<TopicMetadata>(*entry.metadata);
+    for (std::size_t i = 0; i < entry.partitions.size(); ++i)
+      if (const PartitionView view = entry.partitions[i]->view(); view.status.ok())
+        next->partitions[i].leader_epoch = view.leader_epoch;
+    const std::lock_guard lock(mutex_);
+    entry.metadata = by_id_[next->id] = next;
+  });
+}
+
 void LocalCatalog::count(BrokerCounters& counters) const {
   const std::lock_guard lock(mutex_);
   counters.topics = topics_.size();

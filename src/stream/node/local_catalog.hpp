@@ -38,6 +38,8 @@ class LocalCatalog final : public Catalog {
   Partitions partitions() const;
   // The id of the topic, if it has that partition.
   std::optional<Uuid> topic_id(const TopicPartition& id) const;
+  // Soon shows the partition's leader epoch in the metadata of its topic.
+  void publish_epoch(const TopicPartition& id, std::int32_t epoch);
   void count(BrokerCounters& counters) const;
 
   std::string cluster_id() const override { return cluster_id_; }

@@ -41,6 +41,9 @@ class LocalNode final : public BrokerNode {
     partition_ports_.owes_marker = [this](auto producer, const auto& id) {
       return shard_.transactions().handle(OwesMarker{producer, id}) == Errc::none;
     };
+    partition_ports_.on_epoch = [this](const auto& id, auto epoch) {
+      catalog_.publish_epoch(id, epoch);
+    };
     partition_ports_.rewind_offsets = [this](const auto& request, auto done) {
       shard_.rewind(request, std::move(done));
     };

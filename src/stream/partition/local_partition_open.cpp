@@ -50,12 +50,15 @@ Result<void> LocalPartition::load() {
     loss = RewindOffsets::Loss::certain;
     log_cache_loss(end);
   }
+  const EpochHistory epochs = cache()->find_epochs(end);
+  if (epochs.current() > 0) state().set_epochs(epochs);
   VARVE_TRY(state().check());
   VARVE_TRY(abort_orphans());
   VARVE_TRY(apply_policies());
   rewind_offsets(loss);
   mark_online();
   state().set_status({});
+  if (epochs.current() > 0 && ports().on_epoch) ports().on_epoch(id(), epochs.current());
   load_at_ = never;
   // Lets compaction proceed. Without it, the next start replays more.
   store_snapshot(/*warn=*/false);
@@ -108,8 +111,9 @@ void LocalPartition::rewind_offsets(RewindOffsets::Loss loss) {
             {varve::Errc::failed, "rewinding the offsets of groups: " + status.message});
       }
       --self->rewinds_;
-      if (self->rewinds_ == 0 && self->state().status().ok() && self->has_lost_cache())
-        self->cache()->end_loss(0);
+      const auto epochs = self->view().epochs;  // null while it is offline
+      if (self->rewinds_ == 0 && epochs && self->has_lost_cache())
+        self->cache()->end_loss(0, *epochs);
       for (const Task& task : std::exchange(self->held_back_, {})) task();
     });
   });

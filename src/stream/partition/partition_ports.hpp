@@ -48,6 +48,9 @@ struct PartitionPorts {
   // Whether the coordinator is going to send the partition a marker for the producer.
   std::function<bool(std::int64_t producer_id, const TopicPartition&)> owes_marker{};
 
+  // Optional. A single node's partition has opened in a leader epoch above 0.
+  std::function<void(const TopicPartition&, std::int32_t epoch)> on_epoch{};
+
   std::unique_ptr<Tiering> tiering{};  // null without a store
 
   // A node of a cluster sets the rest. Those marked optional may be empty.

@@ -20,6 +20,7 @@ Status out_of_range(const PartitionView& view, std::int64_t offset) {
 }
 
 std::int32_t epoch_of(const PartitionView& view, const BatchView& batch) {
+  if (view.epochs) return view.epochs->epoch_at(as_number(batch.offsets.begin));
   if (!view.replicated) return view.leader_epoch;
   return static_cast<std::int32_t>(std::min<std::int64_t>(batch.epoch.value, view.leader_epoch));
 }
@@ -312,6 +313,7 @@ OffsetResult find_epoch_end(const PartitionView& view, std::int32_t epoch) {
         {}, std::max(view.high_watermark, as_number(view.log->core().high_watermark())), -1, epoch};
   if (epoch == view.leader_epoch) return {{}, view.high_watermark, -1, epoch};
   if (epoch < 0 || epoch > view.leader_epoch || !view.log) return {};
+  if (view.epochs) return {{}, view.epochs->starts[static_cast<std::size_t>(epoch)], -1, epoch};
   OffsetResult found{{}, view.local_start, -1, epoch};
   for (std::int64_t limit = view.high_watermark; found.offset < limit;) {
     const std::int64_t middle = found.offset + (limit - found.offset) / 2;

@@ -9,6 +9,7 @@
 #include "stream/api/partitions.hpp"
 #include "stream/base/executor.hpp"
 #include "stream/partition/damage_watch.hpp"
+#include "stream/partition/epoch_history.hpp"
 #include "stream/partition/partition_log.hpp"
 #include "stream/partition/tiering.hpp"
 
@@ -29,6 +30,7 @@ struct VARVE_EXPORT PartitionView {
   std::shared_ptr<DamageWatch> damage{};  // is told of damage; may be null
   // When it changes, Partition::aborted() may no longer cover batches that were read before.
   std::uint64_t aborted_revision = 0;
+  std::shared_ptr<const EpochHistory> epochs{};  // null in a cluster, and in epoch 0
 
   std::int64_t visible_end(Isolation isolation) const {
     return isolation == Isolation::read_committed ? stable : high_watermark;

@@ -66,6 +66,7 @@ PartitionView PartitionState::view(bool whole) const {
   now.archive = archive_;
   now.local_start = start;
   now.damage = damage_;
+  now.epochs = epochs_;
   now.replicated = replicated_;
   now.aborted_revision = aborted_revision_;
   if (transactions_stale_) now.stable = start;
@@ -228,7 +229,8 @@ void PartitionState::wake_watchers(Deferred& after) const {
 void PartitionState::set_status(Status status) {
   Deferred after;
   const std::lock_guard lock(mutex_);
-  if (status.ok()) leader_epoch_ = static_cast<std::int32_t>(replication().epoch.value);
+  if (status.ok() && replicated_)
+    leader_epoch_ = static_cast<std::int32_t>(replication().epoch.value);
   replica_.status = std::move(status);
   wake_watchers(after);
 }
@@ -248,6 +250,12 @@ void PartitionState::set_caching(bool caches) {
   const std::lock_guard lock(mutex_);
   caches_ = caches;
   transactional_end_ = 0;
+}
+
+void PartitionState::set_epochs(EpochHistory epochs) {
+  const std::lock_guard lock(mutex_);
+  epochs_ = std::make_shared<const EpochHistory>(std::move(epochs));
+  leader_epoch_ = epochs_->current();
 }
 
 void PartitionState::set_archive(std::shared_ptr<PartitionArchive> archive) {

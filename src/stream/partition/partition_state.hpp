@@ -105,6 +105,7 @@ class VARVE_EXPORT PartitionState {
   // Returns the previous log.
   std::shared_ptr<PartitionLog> replace_log(std::shared_ptr<PartitionLog> log);
   void set_caching(bool caches);
+  void set_epochs(EpochHistory epochs);  // on a single node
   void set_archive(std::shared_ptr<PartitionArchive> archive);
   void change_producers(const auto& change) {
     const std::lock_guard lock(mutex_);
@@ -166,6 +167,7 @@ class VARVE_EXPORT PartitionState {
   mutable std::mutex mutex_;  // also to change the atomics
   ReplicaStatus replica_{{}, {Errc::not_leader_or_follower, "the partition is being opened"}};
   std::int32_t leader_epoch_ = 0;
+  std::shared_ptr<const EpochHistory> epochs_;
   std::shared_ptr<PartitionLog> log_;
   std::shared_ptr<PartitionArchive> archive_;
   ProducerState producers_;

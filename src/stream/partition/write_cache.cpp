@@ -17,15 +17,23 @@ constexpr SideFiles cache_marks{"_cached"};
 
 }  // namespace
 
-std::string CacheMark::encode() const { return fmt::format("1 {} {}\n", lost_epoch, state); }
+std::string CacheMark::encode() const {
+  std::string numbers = std::to_string(lost_epoch);
+  for (const std::int64_t start : epochs.starts) numbers += fmt::format(",{}", start);
+  return fmt::format("1 {} {}\n", numbers, state);
+}
 
 CacheMark CacheMark::decode(std::string_view stored) {
   CacheMark mark;
   if (const std::size_t space = stored.find(' ', 2); space != std::string_view::npos) {
-    std::from_chars(stored.data() + 2, stored.data() + space, mark.lost_epoch);
+    const char* const end = stored.data() + space;
+    const char* next = std::from_chars(stored.data() + 2, end, mark.lost_epoch).ptr;
+    while (*next == ',')
+      next = std::from_chars(next + 1, end, mark.epochs.starts.emplace_back()).ptr;
     mark.state = stored.substr(space + 1, stored.size() - space - 2);
   }
-  return mark.encode() == stored ? mark : CacheMark{0, std::string(lost)};
+  const bool is_valid = mark.encode() == stored && std::ranges::is_sorted(mark.epochs.starts);
+  return is_valid ? mark : CacheMark{0, std::string(lost)};
 }
 
 Result<void> remove_cache_mark(Volume& volume, const std::string& folder) {
@@ -47,6 +55,7 @@ Result<void> WriteCache::before_open(bool is_wanted) {
     is_lost_ = true;
   has_cached_ = is_enabled_ || is_lost_ || stored.has_value();
   lost_epoch_ = mark.lost_epoch;
+  epochs_ = mark.epochs;
   // It may describe lost records, whose offsets will be used again.
   return is_lost_ ? remove_time_index(*context_.volume, folder_) : Result<void>();
 }
@@ -72,7 +81,16 @@ void WriteCache::after_close(const Result<void>& closed) {
   update_mark();
 }
 
-void WriteCache::end_loss(std::uint32_t lost_epoch) {
+// No record is appended before end_loss(), so after a crash the same epoch begins at the same offset.
+EpochHistory WriteCache::find_epochs(std::int64_t end) {
+  epochs_.truncate(end);
+  EpochHistory found = epochs_;
+  if (is_lost_) found.starts.push_back(end);
+  return found;
+}
+
+void WriteCache::end_loss(std::uint32_t lost_epoch, EpochHistory epochs) {
+  epochs_ = std::move(epochs);
   is_lost_ = false;
   lost_epoch_ = lost_epoch;
   update_mark();
@@ -80,7 +98,7 @@ void WriteCache::end_loss(std::uint32_t lost_epoch) {
 
 // After an error either mark may be stored. The worst outcome is a false alarm.
 bool WriteCache::update_mark() {
-  CacheMark mark{lost_epoch_};
+  CacheMark mark{.lost_epoch = lost_epoch_, .epochs = epochs_};
   if (is_open_ && is_enabled_) mark.state = caching_state();
   if (is_lost_) mark.state = CacheMark::lost;
   const bool is_synced = mark.state == CacheMark::synced;

@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "stream/base/context.hpp"
+#include "stream/partition/epoch_history.hpp"
 #include "varve/log.hpp"
 
 namespace varve::inline v0::stream {
@@ -19,6 +20,7 @@ struct VARVE_EXPORT CacheMark {
 
   std::uint32_t lost_epoch = 0;  // the last of which this replica may have lost entries
   std::string state{synced};     // or "boot " and Volume::boot_id(), while it caches
+  EpochHistory epochs{};         // on a single node, each loss begins one
 
   std::string encode() const;
   // What cannot be read counts as a loss.
@@ -41,7 +43,9 @@ class WriteCache {
   void after_failed_open(const Error& error);
   void after_close(const Result<void>& closed);
   // The loss has been repaired or reported.
-  void end_loss(std::uint32_t lost_epoch);
+  void end_loss(std::uint32_t lost_epoch, EpochHistory epochs = {});
+  // Of a single node's log with this end. After a loss, a new epoch begins there.
+  EpochHistory find_epochs(std::int64_t end);
 
   bool is_enabled() const { return is_enabled_; }
   // Whether the mark is durable, so that records may be acknowledged before they are synced.
@@ -61,6 +65,7 @@ class WriteCache {
 
   Context& context_;
   const std::string folder_;
+  EpochHistory epochs_;
   bool is_open_ = false;
   bool may_be_marked_ = false;  // the file may have another state than `synced`
   std::atomic<bool> is_enabled_{false};
