@@ -158,10 +158,11 @@ void LossWatch::check_own(const std::string& witness, const Holding& claim) {
   if (is_void(claim)) return;
   const Tail& tail = context_.tail;
   // The tail is shorter than the log while damage is repaired, and both are while the log is reset.
-  const std::uint64_t end =
-      std::max({tail.last_index(), context_.log.end().index, context_.state->index});
+  // The log is asked last, because a write to a hung disk holds its lock.
+  const bool is_reached = claim.index <= std::max(tail.last_index(), context_.state->index) ||
+                          claim.index <= context_.log.end().index;
   const auto term = claim.index > context_.state->index ? tail.term_of(claim.index) : std::nullopt;
-  if (claim.index <= end && term.value_or(claim.term) == claim.term) return;
+  if (is_reached && term.value_or(claim.term) == claim.term) return;
   const std::string reason = witness + " knows that this replica had stored entry " +
                              std::to_string(claim.index) + ", which it lacks now; " +
                              old_copy_cause;
