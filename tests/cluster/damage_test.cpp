@@ -387,7 +387,8 @@ TEST_CASE("cluster: a topic that the others have lost is kept", "[cluster][damag
   const std::string folder = folder_on(nodes, 2, "t-").filename();
   nodes.stop_all();
   copy_over(old, directory);
-  std::this_thread::sleep_for(2s);  // for a later epoch
+  fs::remove_all(directory / "_stamp");  // a node that knows it is a copy would wait for node 2
+  std::this_thread::sleep_for(2s);       // for a later epoch
   nodes.start({1, 3});
 
   nodes.start({2});

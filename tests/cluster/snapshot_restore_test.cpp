@@ -38,6 +38,19 @@ class SnapshotSite final : public stream::ServiceCalls {
     nodes.start();
     settle();
   }
+  // Keeps the leader epochs. The copy is repeated until no file has changed during it.
+  void snapshot_running(std::int32_t id) {
+    settle();
+    REQUIRE(comes_true([&] {
+      try {
+        const auto before = change_times(id);
+        copy(id, "", ".snapshot");
+        return change_times(id) == before;
+      } catch (const std::filesystem::filesystem_error&) {
+        return false;
+      }
+    }));
+  }
   // The stamp does not show a snapshot of a disk.
   void revert(std::int32_t id, bool shows_copy = false) {
     copy(id, ".snapshot", "");
@@ -70,6 +83,12 @@ class SnapshotSite final : public stream::ServiceCalls {
   TestCluster nodes;
 
  private:
+  std::map<std::string, std::filesystem::file_time_type> change_times(std::int32_t id) {
+    std::map<std::string, std::filesystem::file_time_type> times;
+    for (const auto& file : std::filesystem::recursive_directory_iterator(nodes.node(id).directory))
+      times[file.path()] = file.last_write_time();
+    return times;
+  }
   void copy(std::int32_t id, const std::string& from, const std::string& to) {
     const std::string directory = nodes.node(id).directory;
     std::filesystem::remove_all(directory + to);
@@ -150,7 +169,7 @@ TEST_CASE("snapshots: a transaction is in all its logs or in none", "[cluster][h
   const auto transact = [&](const std::string& value, std::int64_t offset, int snapshot_after) {
     client.write(value, 1);
     for (int i = 0; i <= 2; ++i) {
-      if (i == snapshot_after) site.snapshot({1});
+      if (i == snapshot_after) site.snapshot_running(1);
       if (i < 2) client.write(value, 0);
     }
     client.commit_offset(offset);

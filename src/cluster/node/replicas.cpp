@@ -305,8 +305,12 @@ void Replicas::start_open(const GroupId& group, Slot& slot, const Assignment& wa
     if (!resolved) return fail(group, slot, resolved.error());
     settings = *std::move(resolved);
   }
-  const LocalReplica record{group, topic != nullptr ? topic->name : "", wanted.generation,
-                            core_.identity.generation, slot.record && slot.record->has_begun};
+  // A restored directory can predate the group. Its log is then created as in any recovery.
+  const bool must_recover =
+      !slot.record && wanted.restarts_empty && wanted.survivor == core_.self();
+  const LocalReplica record{group, topic != nullptr ? topic->name : "",
+                            wanted.generation - (must_recover ? 1 : 0), core_.identity.generation,
+                            slot.record && slot.record->has_begun};
   if (!slot.record || slot.record->metadata_generation != record.metadata_generation)
     return start_store(group, slot, record);
   slot.discard.reset();
