@@ -64,10 +64,11 @@ TEST_CASE("write caching: each power loss begins a leader epoch that shows the t
 
 TEST_CASE("write caching: a crash without a reboot loses and reports nothing") {
   CachedTopic topic;
+  topic.rig.volume->restore_power({0, 1.0});  // the page cache outlives the process
   topic.rig.volume->lose_power();
   topic.rig.broker.reset();
   topic.rig.volume->restore_power({0, 1.0});
-  --topic.rig.volume->boots;
+  topic.rig.volume->boots -= 2;
   topic.rig.restart();
   CHECK(topic.rig.read() == Strings{"a", "b"});
   CHECK(topic.losses() == 0);
