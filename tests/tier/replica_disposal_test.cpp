@@ -29,6 +29,13 @@ void delete_third_replica(Site& site) {
   REQUIRE(comes_true([&] { return site.events("replica_deleted") > deleted; }));
 }
 
+void fill_store(Site& site) {
+  site.store->before([](std::string_view operation, std::string_view key) -> Result<void> {
+    if (operation != "put" || !key.starts_with("partitions/")) return {};
+    return Error(std::make_error_code(std::errc::io_error), "the store is full");
+  });
+}
+
 // Backs up five records as "old".
 void back_up_first_records(Site& site) {
   stream::TopicConfig config = Site::tiered("-1");
@@ -61,32 +68,33 @@ TEST_CASE("replica disposal: one with records that the archive lacks is kept", "
   CHECK(Site::values_of(copy) == tagged("before", 40));
 }
 
-TEST_CASE("replica disposal: a running one is kept only if an object is lost", "[tier]") {
+TEST_CASE("replica disposal: a running one stays until a lost object is uploaded again", "[tier]") {
   const bool lost = GENERATE(true, false);
   Site site(3);
   site.create(Site::tiered("-1"));
   site.write("before", 40);
   site.await_end(3, 40);
   site.await_archived();
+  fill_store(site);
   if (lost) site.store->remove(site.segments().at(0), {}).value();
   delete_third_replica(site);
   if (lost) {
-    // It waits until the leader, which is unaware of the loss, has deleted those records.
     CHECK_FALSE(comes_true([&] { return site.retired_copy(3).empty(); }, 2s));
-    site.alter(Site::tiered());
+    CHECK(Site::values_of(site.retired_copy(3)) == tagged("before", 40));
   }
+  site.store->before({});
+  site.move_to({2, 1});
   site.await_collection(3);
-  REQUIRE(site.events("replica_kept") == (lost ? 1 : 0));
-  if (lost) CHECK(Site::values_of(site.await_kept_copy(3)) == tagged("before", 40));
+  CHECK(site.events("replica_kept") == 0);
+  site.alter(Site::tiered());
+  site.await_trimmed();
+  CHECK(site.read() == tagged("before", 40));
 }
 
 TEST_CASE("replica disposal: one is not kept for records that await their upload", "[tier]") {
   Site site(3);
   SECTION("the leader has not written to the archive yet") {
-    site.store->before([](std::string_view operation, std::string_view key) -> Result<void> {
-      if (operation != "put" || !key.starts_with("partitions/")) return {};
-      return Error(std::make_error_code(std::errc::io_error), "the store is full");
-    });
+    fill_store(site);
     site.create();
     site.write("before", 5);
   }

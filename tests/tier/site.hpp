@@ -64,7 +64,11 @@ class Site {
     }
     if (is_single() || level == Level::latest) return;
     start();
+    nodes.settle();
     cluster::undo_upgrade(nodes, 2);
+    // They can have a replica on the node that stays down.
+    for (const stream::TopicPtr& topic : broker().service()->catalog().topics())
+      broker().remove_topic(topic->name).value();
     nodes.node(size + 1).broker_options.tier = nodes.node(1).broker_options.tier;
   }
   // From the next start on.

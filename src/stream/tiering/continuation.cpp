@@ -71,14 +71,12 @@ Result<std::optional<Continuation>> find_continuation(const TierContext& context
                            .link = link.value_or(ArchiveLink())};
   VARVE_TRY_ASSIGN(const HistoryMatch match,
                    match_history(archive, fingerprints, local, MatchDepth::recover));
-  // Only committed records are archived, so a later leader has replaced an uncommitted end.
-  const bool overwritten =
-      match.difference.superseded && match.difference.at >= survivor->high_watermark();
-  if (!match.connected || (match.rest != HistoryMatch::Rest::ahead && !overwritten)) return none;
+  if (!match.goes_beyond(*survivor)) return none;
   const OffsetRange held = match.archive.offsets();
   const bool compared = held.begin <= std::max(local.start, local.link.verified);
   return std::optional(Continuation{folder, held.end, match.archive.history(),
-                                    fingerprints.origin(), compared && !overwritten});
+                                    fingerprints.origin(),
+                                    compared && !match.overwrites(*survivor)});
 }
 
 Result<void> create_continuation(const TierContext& context, const std::string& folder,

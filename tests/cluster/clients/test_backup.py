@@ -71,7 +71,7 @@ class Backups:
         create_topic(address, "tiered", 1, TIERED, replicas=len(nodes))
         values = [b"SECRET %06d" % n + b"." * 1000 for n in range(400)]
         self.write(address, "tiered", values[:200])
-        wait_until(lambda: len(list(store.glob("partitions/*/0*"))) >= 2, "uploads")
+        wait_until(lambda: len(list(store.rglob("*.segment"))) >= 2, "uploads")
         if len(nodes) == 1:  # a replica keeps its records for ten more seconds
             wait_until(lambda: not any(nodes[0].directory.glob("tiered-0*/" + "0" * 20 + ".log")),
                        "local retention")
@@ -91,7 +91,7 @@ class Backups:
             for one in running:
                 one.result()
         self.write(address, "tiered", [b"undone" * 170] * 200)
-        wait_until(lambda: len(list(store.glob("partitions/*/0*"))) >= 6, "later uploads")
+        wait_until(lambda: len(list(store.rglob("*.segment"))) >= 6, "later uploads")
         for node in nodes[:2]:
             node.kill()
         self.assertEqual(subprocess.run(["grep", "-rq", "SECRET", self.backup]).returncode, 1)

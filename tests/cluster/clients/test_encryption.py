@@ -110,14 +110,14 @@ class OneNode(Encryption, unittest.TestCase):
         wait_until(lambda: any(self.shared.rglob("*.segment")), "an upload")
         self.stop()
         folder = next(self.nodes[0].directory.glob("tiered-0*"))
-        archive = next(self.shared.rglob("*.segment")).parent
+        archive = next(self.shared.rglob("partitions/*"))
         for command in (["info", folder], ["archive", "list", archive.as_uri()]):
             [key] = json.loads(varve(*command, "--json").stdout)["keys"]
             self.assertRegex(varve(*command).stdout, f"key +1, check {key['check']}")
 
         rebuilt = self.enterContext(closing(Server(self.nodes[0].settings, ["--tier-restore"])))
         self.assert_refuses_other_keys(rebuilt)
-        expired = {path: path.read_bytes() for path in archive.glob("*.segment")}
+        expired = {path: path.read_bytes() for path in archive.rglob("*.segment")}
         for path in expired:
             path.unlink()
         rebuilt.settings["broker.key_file"] = ""

@@ -225,6 +225,8 @@ Result<HistoryMatch> choose_history(const tier::Archive& archive, const Fingerpr
     VARVE_TRY_ASSIGN(HistoryMatch match,
                      HistoryCheck(std::move(selected), fingerprints, local, depth, vouched).run());
     match.newest = one->id == newest;
+    // Each leader forks, so an earlier history can fit as well and end sooner.
+    if (depth == MatchDepth::recover && match.newest && match.goes_beyond(local.log)) return match;
     const bool compatible = linked ? one->shared_end >= link.verified : !link.history;
     if (!match.connected && !assumed && compatible &&
         may_precede(match, local, histories.size() == 1))

@@ -52,6 +52,14 @@ struct HistoryMatch {
 
   // Whether the log's own link says that records before its start were archived.
   bool expected = false;
+
+  // Only committed records are archived, so a later leader has replaced an uncommitted end.
+  bool overwrites(const Log& log) const {
+    return difference.superseded && difference.at >= log.high_watermark();
+  }
+  bool goes_beyond(const Log& log) const {
+    return connected && (rest == Rest::ahead || overwrites(log));
+  }
 };
 
 // Blocks, and may download objects. Errors: those of the store and of the log; varve::Errc::closed
