@@ -41,7 +41,15 @@ inline std::optional<std::int64_t> time_of_frame(const SegmentFile& file, Positi
 }
 
 inline std::optional<std::int64_t> first_append_ms(const SegmentFile& file, Position end) {
-  return time_of_frame(file, end, after_begin, std::nullopt);
+  const SegmentFrames frames(file, end);
+  for (Position at = after_begin; at < end;) {
+    const auto frame = frames.read(at);
+    if (!frame || !frame->good()) break;
+    // A replicator's own entry repeats the time of the previous record, or 0 in a new log.
+    if (!frame->header.is_control()) return frame->header.append_time_ms;
+    at = frame->end();
+  }
+  return std::nullopt;
 }
 
 inline std::optional<std::int64_t> first_append_ms(SegmentSet& segments,
