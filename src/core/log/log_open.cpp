@@ -189,6 +189,10 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
   encoder.emplace(core->options,
                   /*lacks_cipher=*/was_encrypted && !core->options.cipher && !has_own_codec,
                   core->options.replicator ? keys.get() : nullptr);
+  std::unique_ptr<ReplicaState> state;
+  if (core->options.replicator) {  // before the appender reads the manifest's flags
+    VARVE_TRY_ASSIGN(state, open_replica_state());
+  }
   appender = std::make_unique<Appender>(core, manifest, *encoder, recovered.end, std::move(active),
                                         std::move(journal));
   chores = std::make_unique<Chores>(core, manifest, *appender);
@@ -196,7 +200,6 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
   chores->warn_of_clock_skew();
   if (core->options.replicator) {
     core->replicated = true;
-    VARVE_TRY_ASSIGN(auto state, open_replica_state());
     replica = std::make_unique<ReplicaWriter>(core, manifest, *encoder, keys.get(), *appender,
                                               *chores, std::move(state));
     appender->mark_end();
@@ -212,7 +215,10 @@ Result<std::unique_ptr<ReplicaState>> Log::Impl::open_replica_state() {
     return ReplicaState::open(*core->storage);
   const auto page_bytes = static_cast<std::size_t>(::sysconf(_SC_PAGESIZE));
   VARVE_TRY_ASSIGN(auto state, ReplicaState::create(*core->storage, page_bytes));
-  VARVE_TRY(manifest->update([](Manifest& next) { next.replicated = true; }));
+  VARVE_TRY(manifest->update([](Manifest& next) {
+    next.replicated = true;
+    next.clean = false;  // saves the first append a manifest
+  }));
   return state;
 }
 

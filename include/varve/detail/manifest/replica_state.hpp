@@ -224,7 +224,10 @@ inline Result<std::unique_ptr<ReplicaState>> ReplicaState::create(StorageBackend
   // A release that knows only version 1 finds this and reports the version, not damage.
   if (wide) VARVE_TRY(file->write_at({first_copy}, encode_copy(layout.version, 0, {})));
   auto made = std::unique_ptr<ReplicaState>(new ReplicaState(std::move(file), layout));
-  VARVE_TRY(made->write_copies());
+  // One sync serves both copies, because no manifest refers to the file yet.
+  const std::vector<std::byte> copy = encode_copy(layout.version, ++made->generation_, {});
+  for (const std::uint64_t at : layout.copies) VARVE_TRY(made->file_->write_at({at}, copy));
+  VARVE_TRY(made->file_->sync());
   VARVE_TRY(storage.sync_names());
   VARVE_TRY(made->map());
   return made;

@@ -54,6 +54,9 @@ inline Manifest new_manifest(const Options& options) {
   Manifest manifest;
   manifest.log = {random_bits(options.environment.get()), random_bits(options.environment.get())};
   manifest.clean = true;
+  // A replica's next manifest changes two flags. Counting both keeps its files byte for byte those
+  // of releases that stored a manifest for each.
+  if (options.replicator) ++manifest.generation;
   manifest.start_offset = manifest.next_offset = options.first_offset.value;
   manifest.epochs = {{1, options.first_offset.value}};
   return manifest;
@@ -287,6 +290,23 @@ inline void remove_stray_indexes(StorageBackend& storage, const Manifest& manife
     if (!manifest.lists(base_offset)) (void)storage.remove(index_name({base_offset}));
 }
 
+// Whether the segment already ends as a truncation would leave it: with an empty frame header and
+// zeros. After a failed sync the page cache may hold frames that the scan of the disk did not see.
+inline Result<bool> needs_no_truncation(const TailSegment& segment) {
+  if (segment.scan.torn()) return false;
+  const SegmentFile& file = *segment.file;
+  const Position end = segment.scan.end.position;
+  MediumSource medium(*file.file, file.name, segment.file_size, block_bytes);
+  VARVE_TRY_ASSIGN(const Frame next, FrameReader(medium, file.header.salt).read(end));
+  if (next.state != FrameState::open || next.count != 0) return false;
+  std::vector<std::byte> cached(64u << 10);
+  for (Position at = end + frame_header_bytes;; at = at + cached.size()) {
+    VARVE_TRY_ASSIGN(const std::size_t size, file.file->read_at(at, cached));
+    if (!all_zero(Bytes(cached).first(size))) return false;
+    if (size < cached.size()) return true;
+  }
+}
+
 // Stores the manifest of a recovered replica and goes on in its last segment: segments are named by
 // their first offset, so after one without records the next would get the same name.
 inline Result<void> go_on_in_last(StorageBackend& storage, Recovered& recovered, TailSegment last,
@@ -294,10 +314,13 @@ inline Result<void> go_on_in_last(StorageBackend& storage, Recovered& recovered,
   Manifest& manifest = recovered.manifest;
   manifest.segments.back().sealed = last.meta.sealed = false;
   manifest.clean = false;
-  manifest.truncating = true;
+  VARVE_TRY_ASSIGN(const bool intact, needs_no_truncation(last));
+  manifest.truncating = !intact || last.meta.id != tail.back().meta.id;
   VARVE_TRY(store_recovered(storage, manifest, tail));
   recovered.active = std::move(last);
-  return finish_truncation(storage, manifest);
+  if (manifest.truncating) return finish_truncation(storage, manifest);
+  (void)storage.remove(index_name({manifest.segments.back().base_offset}));  // of another end
+  return {};
 }
 
 inline Result<void> check_replicator(const StorageBackend& storage, const Manifest& manifest,
