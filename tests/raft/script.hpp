@@ -59,6 +59,17 @@ class Script final : public ReplicaHost {
     REQUIRE(replica->start());
   }
 
+  // Starts on `disk` as NodeControl::found() does.
+  void found_on(std::shared_ptr<FaultyStorage> disk) {
+    replica.reset();
+    jobs_.clear();
+    log.reset();
+    storage = std::move(disk);
+    open(self);
+    if (replica->is_new()) REQUIRE(replica->bootstrap(founders, /*is_invited=*/true));
+    REQUIRE(replica->start());
+  }
+
   std::uint64_t now_ms() override { return now; }
   std::uint64_t random() override { return 20; }
   bool send(const Member& to, std::vector<std::byte> message) override {
@@ -165,7 +176,7 @@ class Script final : public ReplicaHost {
   std::unique_ptr<Replica> replica;
 
  private:
-  void open() {
+  void open(std::uint64_t given_id = 0) {
     replicator = std::make_shared<LoneReplicator>();
     options.replicator = replicator;
     log = open_log(storage, options);
@@ -174,7 +185,7 @@ class Script final : public ReplicaHost {
     settings.without = without_;
     settings.window_entries = window_;
     replica = std::make_unique<Replica>(*this, replicator->log(), settings);
-    REQUIRE(replica->open());
+    REQUIRE(replica->open(given_id));
   }
 
   const Rules without_{};

@@ -63,7 +63,7 @@ Replica::~Replica() {
   }
 }
 
-Result<void> Replica::open() {
+Result<void> Replica::open(std::uint64_t given_id) {
   had_entries_ = log_.end().index != 0;
   const Bytes saved = log_.saved();
   if (saved.empty()) {
@@ -71,6 +71,10 @@ Result<void> Replica::open() {
       return Error(Errc::invalid_argument,
                    "the log starts at offset " + std::to_string(first) +
                        "; Options::first_offset must be 0 for a replicated log");
+    if (given_id != 0 && is_new()) {
+      state_->id = given_id;
+      return cache_.open();
+    }
     // libraft takes ids for signed numbers here and there; zero is nobody.
     state_->id = (host_.random() >> 1) | 1;
     if (auto kept = log_.save(encode(*state_)); !kept) return kept;
@@ -143,7 +147,7 @@ void Replica::arrive() {
   if (!std::exchange(state_->arrived, true)) state_.changed();
 }
 
-Result<void> Replica::bootstrap(const Members& members) {
+Result<void> Replica::bootstrap(const Members& members, bool is_invited) {
   if (!is_new()) return Error(Errc::invalid_argument, "this replica already belongs to a group");
   const std::vector<std::byte> encoded = encode_members(members);
   if (encoded.empty())
@@ -159,6 +163,7 @@ Result<void> Replica::bootstrap(const Members& members) {
   if (auto appended = log_.append({&first, 1}); !appended) return appended;
   had_entries_ = true;
   if (auto synced = log_.sync(); !synced) return synced;
+  if (is_invited) state_->arrived = true;
   arrive();  // not earlier, or it would not join a group that has started meanwhile
   return {};
 }

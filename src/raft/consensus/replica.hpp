@@ -49,7 +49,9 @@ class Replica final : private ReplicaControl,
 
   // Reads the state and the end of the log. Blocks, so call it before the replica moves to its
   // thread. The replica takes part once it has members, from bootstrap() or from a leader.
-  Result<void> open();
+  // A replica without a state takes `given_id` unless it is 0. bootstrap() must then follow, and
+  // stores it.
+  Result<void> open(std::uint64_t given_id = 0);
 
   std::uint64_t id() const noexcept { return state_->id; }
   std::uint64_t group() const noexcept { return state_->group; }  // 0: none yet
@@ -61,7 +63,8 @@ class Replica final : private ReplicaControl,
   void arrive();  // persists that this replica has reached its intended role
 
   // Writes the first entry of a new log. Every initial member must pass the same list.
-  Result<void> bootstrap(const Members& members);
+  // `is_invited`: it never asks to join, so its arrival is stored only with the next change.
+  Result<void> bootstrap(const Members& members, bool is_invited = false);
 
   Result<void> start();
 

@@ -98,7 +98,9 @@ void StateStore::persist_if_old(const Tail& tail, const Membership& membership,
   const std::uint64_t every_ms =
       settings_.restart_point_every_ms / (log_.awaits_release() ? 50 : 1);
   if (now_ms - restart_point_ms_ < every_ms) return;
-  restart_point_ms_ = now_ms;
+  // A new group is about to elect a leader. Its first entry alone is not worth a write before that.
+  const bool is_new = state_.term <= 1 && tail.committed() <= 1;
+  if (std::exchange(restart_point_ms_, now_ms) == 0 && is_new) return;
   // An entry can commit before the local disk has it.
   if (tail.committed() <= restart_point_.index || stored < tail.committed()) return;
   set_committed(tail, membership);

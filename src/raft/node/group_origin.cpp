@@ -5,17 +5,16 @@
 #include <utility>
 
 #include "net/address.hpp"
-#include "raft/consensus/state_keeper.hpp"
 #include "raft/node/check_name.hpp"
 
 namespace varve::inline v0::raft {
 
 Result<std::unique_ptr<Replica>> GroupOrigin::open_replica(ReplicaLog& log,
                                                            ReplicaSettings settings) const {
-  if (given_)
-    if (auto assumed = assume_given_id(log); !assumed) return assumed.error();
+  const auto id = given_id();
+  if (!id.has_value()) return id.error();
   auto replica = std::make_unique<Replica>(core_.host, log, std::move(settings));
-  if (auto opened = replica->open(); !opened) return opened.error();
+  if (auto opened = replica->open(*id); !opened) return opened.error();
   if (replica->is_new())
     if (auto told = given_ ? found_as_given(*replica) : check_told(); !told) return told.error();
   return replica;
@@ -90,14 +89,16 @@ void GroupOrigin::begin() {
   core_.replica->set_write_quorum(core_.write_quorum);
 }
 
-// Before the replica is opened, which would choose a random id.
-Result<void> GroupOrigin::assume_given_id(ReplicaLog& log) const {
+// Checks the initial members and returns this node's id among them, or 0 if none were given.
+Result<std::uint64_t> GroupOrigin::given_id() const {
   std::uint64_t own = 0;
+  if (!given_) return own;
   std::set<std::uint64_t> ids;
   std::set<std::string> addresses;
   bool has_voter = false;
   for (const Founding::Member& member : given_->members) {
-    if (auto valid = net::check_address("a member's address", member.address); !valid) return valid;
+    if (auto valid = net::check_address("a member's address", member.address); !valid)
+      return valid.error();
     if (member.id == 0 || member.id >> 63 != 0 || !ids.insert(member.id).second ||
         !addresses.insert(member.address).second)
       return Error(Errc::invalid_argument,
@@ -110,8 +111,7 @@ Result<void> GroupOrigin::assume_given_id(ReplicaLog& log) const {
     return Error(Errc::invalid_argument, "the initial members of '" + core_.log +
                                              "' must include a voter, and this node, " +
                                              core_.address());
-  if (!log.saved().empty() || log.end() != ReplicaPoint{}) return {};
-  return log.save(encode(PersistentState{.id = own}));
+  return own;
 }
 
 Result<void> GroupOrigin::found_as_given(Replica& replica) const {
@@ -122,7 +122,8 @@ Result<void> GroupOrigin::found_as_given(Replica& replica) const {
   // A replica that was first opened in another way has another id, or may have voted since.
   const bool listed = std::any_of(members.begin(), members.end(),
                                   [&](const Member& one) { return one.id == replica.id(); });
-  return listed && replica.status().epoch.value <= 1 ? replica.bootstrap(members) : Result<void>();
+  if (!listed || replica.status().epoch.value > 1) return {};
+  return replica.bootstrap(members, origin_.invited);
 }
 
 void GroupOrigin::find_origin() {

@@ -36,7 +36,7 @@ class GroupOrigin {
   Member self() const;
 
  private:
-  Result<void> assume_given_id(ReplicaLog& log) const;
+  Result<std::uint64_t> given_id() const;
   Result<void> found_as_given(Replica& replica) const;
   Result<void> check_told() const;
   void find_origin();
