@@ -97,6 +97,20 @@ TEST_CASE("disk: a backup's temporary files do not count", "[stream][disk]") {
   CHECK(rig.used() < before + 3'000'000);
 }
 
+TEST_CASE("disk: the folder of snapshots stays open until it is replaced", "[stream][disk]") {
+  const test::TempDir directory;
+  const std::filesystem::path path = directory.path() / "_producers";
+  const auto volume = open_file_volume(directory.path()).value();
+  const auto open = [&] { return volume->open("_producers", false); };
+  std::filesystem::create_directory(path);
+  CHECK(open().value() == open().value());
+  std::filesystem::remove(path);
+  CHECK_FALSE(open());
+  std::filesystem::create_directory(path);
+  REQUIRE(open().value()->open("file", OpenMode::create));
+  CHECK(std::filesystem::exists(path / "file"));
+}
+
 TEST_CASE("disk: only the broker's files count, and each of them once", "[stream][disk]") {
   namespace fs = std::filesystem;
   const test::TempDir directory;

@@ -64,6 +64,28 @@ std::string read_boot_id() {
   return line.substr(0, line.find('\n'));
 }
 
+// Keeps a folder open that all partitions write to, because each new handle syncs the folder's
+// parent once. The handle also keeps the inode number from being reused.
+class SharedFolder {
+ public:
+  Result<std::shared_ptr<StorageBackend>> open(const std::filesystem::path& path, bool create) {
+    struct stat status {};
+    if (::stat(path.c_str(), &status) != 0) return open_file_storage(path, create);
+    const std::pair identity(status.st_dev, status.st_ino);
+    const std::lock_guard lock(mutex_);
+    if (!folder_ || identity != identity_) {
+      VARVE_TRY_ASSIGN(folder_, open_file_storage(path, create));
+      identity_ = identity;
+    }
+    return folder_;
+  }
+
+ private:
+  std::mutex mutex_;
+  std::shared_ptr<StorageBackend> folder_;
+  std::pair<dev_t, ino_t> identity_{};
+};
+
 class FileVolume final : public Volume {
  public:
   explicit FileVolume(std::shared_ptr<StorageBackend> root)
@@ -74,6 +96,7 @@ class FileVolume final : public Volume {
 
   Result<std::shared_ptr<StorageBackend>> open(std::string_view folder, bool create) override {
     VARVE_TRY(check(folder));
+    if (folder == "_producers") return snapshots_.open(path_ / folder, create);
     return open_file_storage(path_ / folder, create);
   }
 
@@ -115,6 +138,7 @@ class FileVolume final : public Volume {
 
   std::shared_ptr<StorageBackend> root_;
   std::filesystem::path path_;
+  SharedFolder snapshots_;
   const std::string boot_id_ = read_boot_id();
 };
 
