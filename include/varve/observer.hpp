@@ -55,7 +55,7 @@ struct RecoveryReport {
 // What compaction did to a log's sealed segments, or would do.
 struct CompactionReport {
   bool dry_run = false;  // nothing was changed
-  // Over the log; more than one where keys exceed Compaction::key_map_bytes.
+  // Over the log; Compaction::key_map_bytes says when there is more than one.
   std::uint64_t passes = 0;
   // Below it a record is the latest of its key, as far as segments are sealed.
   Offset cleaned_offset{};

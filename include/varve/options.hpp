@@ -95,7 +95,8 @@ struct Compaction {
   std::chrono::milliseconds delete_retention = std::chrono::hours(24);
 
   // The most memory that a pass takes to remember keys: 24 bytes a key, and a quarter of the memory
-  // stays free. If there are more keys, further passes handle the rest. Keys are identified by
+  // stays free. If there are more keys, the pass uses temporary files of up to 32 bytes a record.
+  // With a cipher, or without room for them, further passes handle the rest. Keys are identified by
   // 128-bit hashes with a random seed: among a million keys, the chance that any two collide is one
   // in 10^26.
   std::uint64_t key_map_bytes = 64u << 20;

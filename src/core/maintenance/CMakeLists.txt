@@ -6,6 +6,7 @@ target_sources(
   chores_commands.cpp
   cleaner.cpp
   key_map.cpp
+  key_spill.cpp
   log_structure.cpp
   named_pins.cpp
   pin_file.cpp

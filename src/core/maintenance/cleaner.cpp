@@ -240,7 +240,7 @@ Result<CompactionReport> Cleaner::run_pass(const Goal& goal, std::vector<Segment
   const auto begin = std::chrono::steady_clock::now();
   Compactor compactor(core_, std::move(sealed), {core_.cleaned.load(), left_alone_from_}, goal.how,
                       goal.pace, goal.progress);
-  VARVE_TRY(compactor.plan());
+  VARVE_TRY(compactor.plan(/*may_spill=*/!goal.dry_run));
   CompactionReport report = compactor.report();
   if (goal.dry_run) return report;
   report.segments_after = report.segments_before;

@@ -82,8 +82,8 @@ class Compactor {
   Compactor(LogCore& core, std::vector<SegmentMeta> sealed, const Done& done, const Compaction& how,
             Pace pace, const Progress& progress);
 
-  // Looks at all segments and decides. Changes nothing.
-  Result<void> plan();
+  // Looks at all segments and decides. Changes nothing. `may_spill`: it may use temporary files.
+  Result<void> plan(bool may_spill = false);
 
   // What is to be replaced, in the order in which it must be: a tombstone goes only when what it
   // superseded is gone.
@@ -130,9 +130,15 @@ class Compactor {
   template <class Visit>
   Result<bool> walk(const SegmentMeta& meta, Visit visit);
 
-  Result<bool> note_keys(const Frame& frame, const SegmentMeta& meta,
+  Result<bool> note_keys(const Frame& frame, const SegmentMeta& meta, std::uint64_t from,
                          std::optional<std::uint64_t>& left_out);
+  Result<std::uint64_t> note_keys_from(std::uint64_t from);
+  std::uint64_t new_records() const noexcept;
+  std::uint64_t end_offset() const noexcept {
+    return sealed_.empty() ? cleaned_ : sealed_.back().end_offset;
+  }
   Result<void> fill_map();
+  Result<void> spill_keys();
   Result<void> plan_segment(std::size_t i);
   void form_groups();
   Result<void> spent(std::uint64_t bytes);
@@ -147,6 +153,7 @@ class Compactor {
   const LogTime time_;
   FrameJudge judge_;
 
+  std::optional<KeySpill> spill_{};  // instead of the map
   std::optional<KeyMap> map_{};
   std::uint64_t map_end_ = 0;  // it knows the keys of [cleaned_, map_end_)
   std::vector<Plan> plans_{};
@@ -239,8 +246,9 @@ Result<bool> Compactor::walk(const SegmentMeta& meta, Visit visit) {
 // Notes the keys of a frame's records. False: what is in it cannot be known, or the map is full,
 // and `left_out` is the first record that found no room.
 inline Result<bool> Compactor::note_keys(const Frame& frame, const SegmentMeta& meta,
+                                         std::uint64_t from,
                                          std::optional<std::uint64_t>& left_out) {
-  if (frame.header.is_control() || frame.end_offset() <= cleaned_) return true;
+  if (frame.header.is_control() || frame.end_offset() <= from) return true;
   VARVE_TRY_ASSIGN(const auto plain, judge_.decrypt(frame, meta));
   if (!plain) return false;
   if (judge_.is_discarded(*plain)) return true;
@@ -251,50 +259,82 @@ inline Result<bool> Compactor::note_keys(const Frame& frame, const SegmentMeta& 
   for (std::uint32_t i = 0; i < frame.count; ++i) {
     if (!decode_record(left, held->base_time_ms(), record)) return false;
     const std::uint64_t offset = held->offset_of(i);
-    if (offset < cleaned_ || !record.key || map_->put(*record.key, offset)) continue;
+    if (offset < from || !record.key) continue;
+    if (spill_ ? spill_->put(*record.key, offset) : map_->put(*record.key, offset)) continue;
     left_out = offset;
     return false;
   }
   return true;
 }
 
-// Notes the keys of what was not looked at yet, until all of it is noted or the map is full.
-inline Result<void> Compactor::fill_map() {
-  const std::uint64_t end = sealed_.empty() ? cleaned_ : sealed_.back().end_offset;
-  map_end_ = std::min(cleaned_, end);
-  std::uint64_t records = 0;
-  for (const SegmentMeta& meta : sealed_)
-    if (meta.end_offset > cleaned_)
-      records += meta.end_offset - std::max(cleaned_, meta.base_offset);
-  VARVE_TRY_ASSIGN(map_, KeyMap::make(how_.key_map_bytes, records,
-                                      random_bits(core_.options.environment.get())));
-  report_.key_map_bytes = map_->bytes();
+// Notes the keys from that offset on, while there is room. Returns where it ended.
+inline Result<std::uint64_t> Compactor::note_keys_from(std::uint64_t from) {
   for (const SegmentMeta& meta : sealed_) {
-    if (meta.end_offset <= cleaned_) continue;
+    if (meta.end_offset <= from) continue;
     std::optional<std::uint64_t> left_out;
     VARVE_TRY_ASSIGN(const bool whole, walk(meta, [&](const Frame& frame) {
-                       return note_keys(frame, meta, left_out);
+                       return note_keys(frame, meta, from, left_out);
                      }));
     // The map lacks its keys, even if all of it can be read when it is looked at next.
     if (!whole && !is_forgotten(meta))
       left_alone_from_ = std::min(left_alone_from_, meta.base_offset);
-    map_end_ = left_out.value_or(meta.end_offset);
-    if (left_out) break;
+    if (left_out) return *left_out;
   }
+  return end_offset();
+}
+
+inline std::uint64_t Compactor::new_records() const noexcept {
+  std::uint64_t records = 0;
+  for (const SegmentMeta& meta : sealed_)
+    if (meta.end_offset > cleaned_)
+      records += meta.end_offset - std::max(cleaned_, meta.base_offset);
+  return records;
+}
+
+// Notes the keys of what was not looked at yet, until all of it is noted or the map is full.
+inline Result<void> Compactor::fill_map() {
+  VARVE_TRY_ASSIGN(map_, KeyMap::make(how_.key_map_bytes, new_records(),
+                                      random_bits(core_.options.environment.get())));
+  report_.key_map_bytes = map_->bytes();
+  VARVE_TRY_ASSIGN(map_end_, note_keys_from(cleaned_));
   report_.keys = map_->size();
-  report_.cleaned_offset = {map_end_};
+  return {};
+}
+
+// Replaces a full map by a spill, unless that fails or does not get as far.
+inline Result<void> Compactor::spill_keys() {
+  // The hashes would reveal something about encrypted keys.
+  if (core_.options.cipher || how_.key_map_bytes < KeySpill::memory_bytes_min) return {};
+  map_.reset();
+  spill_.emplace(*core_.storage, KeySpill::Setup{how_.key_map_bytes, cleaned_, new_records(),
+                                                 random_bits(core_.options.environment.get())});
+  total_bytes_ = done_bytes_;
+  for (const SegmentMeta& meta : sealed_) total_bytes_ += std::uint64_t{2} * meta.end_position;
+  VARVE_TRY_ASSIGN(const std::uint64_t end, note_keys_from(0));
+  const auto keys = spill_->resolve([this] { return spent(0); });
+  if (!keys.has_value() || end < map_end_) {
+    spill_.reset();
+    return fill_map();
+  }
+  map_end_ = end;
+  report_.keys = *keys;
   return {};
 }
 
 // ---- deciding ----------------------------------------------------------------------------------
 
-inline Result<void> Compactor::plan() {
+inline Result<void> Compactor::plan(bool may_spill) {
   std::int64_t log_time_ms = no_time;
   if (!sealed_.empty())
     log_time_ms =
         last_append_ms(core_.segments, sealed_, nullptr, sealed_.size() - 1).value_or(no_time);
   VARVE_TRY(fill_map());
-  judge_.use_keys(*map_, map_end_, log_time_ms);
+  if (may_spill && map_end_ < end_offset()) VARVE_TRY(spill_keys());
+  report_.cleaned_offset = {map_end_};
+  if (spill_)
+    judge_.use_keys(*spill_, map_end_, log_time_ms);
+  else
+    judge_.use_keys(*map_, map_end_, log_time_ms);
   plans_.resize(sealed_.size());
   for (std::size_t i = 0; i < sealed_.size(); ++i) VARVE_TRY(plan_segment(i));
   const auto left = std::find_if_not(sealed_.begin(), sealed_.end(),

@@ -12,6 +12,7 @@
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/compaction/batch_pass.hpp"
 #include "varve/detail/compaction/key_map.hpp"
+#include "varve/detail/compaction/key_spill.hpp"
 #include "varve/detail/policy/clock_skew.hpp"
 #include "varve/detail/segment/frame_merger.hpp"
 #include "varve/detail/segment/segment_meta.hpp"
@@ -42,6 +43,12 @@ class FrameJudge {
     map_end_ = map_end;
     log_time_ms_ = log_time_ms;
   }
+  // The same with a spill that is resolved.
+  void use_keys(KeySpill& spill, std::uint64_t map_end, std::int64_t log_time_ms) noexcept {
+    spill_ = &spill;
+    map_end_ = map_end;
+    log_time_ms_ = log_time_ms;
+  }
 
   // The members below take this form of a frame. It is valid until the next call. Nullopt: the
   // frame fails its authentication.
@@ -62,7 +69,8 @@ class FrameJudge {
  private:
   enum class Verdict : std::uint8_t { keep, superseded, expired };
 
-  Verdict verdict(const RecordView& record, std::int64_t horizon_ms, bool tombstones_may_go) const;
+  Result<Verdict> verdict(const RecordView& record, std::int64_t horizon_ms,
+                          bool tombstones_may_go) const;
 
   static std::int64_t add_time(std::int64_t time_ms, std::chrono::milliseconds more) noexcept {
     constexpr auto most = std::numeric_limits<std::int64_t>::max();
@@ -77,6 +85,7 @@ class FrameJudge {
   BatchPass batches_;
   std::optional<std::int64_t> next_expiry_ms_{};
   const KeyMap* map_ = nullptr;
+  KeySpill* spill_ = nullptr;  // instead of the map
   std::uint64_t map_end_ = 0;
   std::int64_t log_time_ms_ = no_time;
   std::vector<std::byte> unpacked_{};  // the records of the last compressed frame
@@ -119,12 +128,17 @@ inline void FrameJudge::apply_expiry(const Frame& frame, JudgedFrame& judged) {
     judged = {.superseded = frame.count, .sequences = 1, .changed = true};
 }
 
-inline FrameJudge::Verdict FrameJudge::verdict(const RecordView& record, std::int64_t horizon_ms,
-                                               bool tombstones_may_go) const {
+inline Result<FrameJudge::Verdict> FrameJudge::verdict(const RecordView& record,
+                                                       std::int64_t horizon_ms,
+                                                       bool tombstones_may_go) const {
   const std::uint64_t offset = record.offset.value;
   if (!record.key || offset >= map_end_) return Verdict::keep;
-  if (const auto latest = map_->find(*record.key); latest && *latest > offset)
+  if (spill_ != nullptr) {
+    VARVE_TRY_ASSIGN(const bool superseded, spill_->is_superseded(offset));
+    if (superseded) return Verdict::superseded;
+  } else if (const auto latest = map_->find(*record.key); latest && *latest > offset) {
     return Verdict::superseded;
+  }
   const bool over = !record.value && horizon_ms != no_time && expiry_ms_ >= horizon_ms;
   return over && tombstones_may_go ? Verdict::expired : Verdict::keep;
 }
@@ -168,7 +182,9 @@ inline Result<bool> FrameJudge::judge(const Frame& frame, const SegmentMeta& met
       ++judged.superseded;
       continue;
     }
-    switch (verdict(record, records->horizon_ms(), tombstones_may_go)) {
+    VARVE_TRY_ASSIGN(const Verdict found,
+                     verdict(record, records->horizon_ms(), tombstones_may_go));
+    switch (found) {
       case Verdict::superseded:
         ++judged.superseded;
         continue;
