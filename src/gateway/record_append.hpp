@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "stream/api/service.hpp"
+#include "stream/base/task_group.hpp"
 #include "stream/format/records.hpp"
 
 namespace varve::inline v0::gateway {
@@ -98,6 +99,7 @@ class RecordAppend : public std::enable_shared_from_this<RecordAppend> {
     if (batches_.empty()) return next({});
     // The call may end, and its server stop, before the last produce() returns.
     const std::shared_ptr<stream::Service> service = call.shared_service();
+    const stream::TaskGroup group;
     for (Batch& batch : batches_) {
       const auto done = [self = shared_from_this(), &batch, next](stream::ProduceResult result) {
         self->note_result(batch, std::move(result));

@@ -35,6 +35,7 @@ set(sources
     base/node_capacity.cpp
     base/metered_storage.cpp
     base/own_files.cpp
+    base/task_group.cpp
     base/volume.cpp
     client/async_appends.cpp
     client/broker.cpp

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "kafka/handlers/support.hpp"
+#include "stream/base/task_group.hpp"
 #include "stream/format/batch.hpp"
 #include "varve/detail/base/guard.hpp"
 
@@ -137,8 +138,11 @@ void handle(Call& call, wire::ProduceRequest& request, wire::ProduceResponse& re
       produce.transactional_id = request.transactional_id.value_or("");
     appends->start(std::move(produce), answer);
   };
-  for_each_partition(request.topics, response.topics,
-                     topic_check(call, Operation::write, check_produce(call, request)), append);
+  {
+    const stream::TaskGroup group;
+    for_each_partition(request.topics, response.topics,
+                       topic_check(call, Operation::write, check_produce(call, request)), append);
+  }
   appends->finish_one();
 }
 

@@ -1,5 +1,6 @@
 #include "stream/base/executor.hpp"
 
+#include "stream/base/task_group.hpp"
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/try.hpp"
 
@@ -156,7 +157,7 @@ void Strand::post(Task task) const {
     queue_->tasks.push_back(std::move(task));
     if (std::exchange(queue_->scheduled, true)) return;
   }
-  queue_->executor->post([queue = queue_] { drain(queue); });
+  TaskGroup::post(*queue_->executor, [queue = queue_] { drain(queue); });
 }
 
 // Runs what is queued now, then goes to the back of the pool's queue so that others get a turn.
@@ -167,7 +168,7 @@ void Strand::drain(const std::shared_ptr<Queue>& queue) {
     tasks.swap(queue->tasks);
   }
   for (Task& task : tasks) {
-    queue->executor->wake_for_next();
+    if (&task != tasks.data()) queue->executor->wake_for_next();
     (void)detail::guarded(task);
     task = nullptr;
   }
