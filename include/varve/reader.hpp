@@ -58,6 +58,11 @@ class VARVE_EXPORT Reader {
   Result<std::optional<BatchView>> next_batch(std::optional<CodecId> verbatim = std::nullopt) &;
   Result<std::optional<BatchView>> next_batch(std::optional<CodecId> = std::nullopt) && = delete;
 
+  // Keeps the bytes of the BatchView::encoded that next_batch() has just returned valid until the
+  // Reader is destroyed, without a copy. The Reader holds their segment, or their decrypted form,
+  // for that long.
+  void keep_batch();
+
   // Moves to the next record and says whether there is one; see record() and status().
   bool advance() { return cursor_->take() || go_on(); }
   const RecordView& record() const noexcept { return cursor_->record; }

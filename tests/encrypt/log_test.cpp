@@ -75,6 +75,35 @@ TEST_CASE("encryption: no way to append stores plain text", "[encrypt]") {
   CHECK_FALSE(shows(*storage, "SECRET"));
 }
 
+TEST_CASE("encryption: kept batches outlive their segments, as plain ones do", "[encrypt]") {
+  Options options = with_cipher(test_cipher({1}, 1), small_log());
+  if (GENERATE(false, true)) options.cipher = nullptr;
+  Log log = open_log(make_memory_storage(), options);
+  const auto batch = [](std::size_t i) { return Encoded({{"key", std::to_string(i)}}); };
+  for (std::size_t i = 0; i < 6; ++i) {
+    REQUIRE(batch(i).submit(log));
+    if (i % 2 == 1) REQUIRE(log.roll());
+  }
+  Reader reader = log.reader({0});
+  std::vector<Bytes> kept;
+  while (const auto next = reader.next_batch(app_codec).value()) {
+    kept.push_back(next->encoded.value().bytes);
+    reader.keep_batch();
+  }
+  REQUIRE(log.truncate_prefix({6}));
+  REQUIRE(log.close());
+  for (std::size_t i = 0; i < 6; ++i) CHECK(text(kept.at(i)) == text(batch(i).batch().bytes));
+}
+
+TEST_CASE("encryption: compaction writes no key hashes to the disk", "[encrypt]") {
+  Options options = with_cipher(test_cipher({1}, 1), small_log());
+  options.compaction = Compaction{.key_map_bytes = 32u << 10};
+  Log log = open_log(make_memory_storage(), options);
+  for (int i = 0; i < 1500; ++i) append_secret(log, std::to_string(i), "");
+  REQUIRE(log.roll());
+  CHECK(log.compact().value().passes == 2);
+}
+
 TEST_CASE("encryption: the largest batch fits a segment", "[encrypt]") {
   Log log = open_log(make_memory_storage(), with_cipher(test_cipher({1}, 1)));
   std::string value(small_options().segment_bytes, 'x');

@@ -100,6 +100,16 @@ TEST_CASE("kafka copies: borrowed and copied batches arrive in order, within the
   }
 }
 
+TEST_CASE("kafka copies: a long run of medium batches is borrowed across segments") {
+  MappedRig rig(1, {{"segment.bytes", "262144"}});
+  std::string all;
+  for (int i = 0; i < 4; ++i) all += rig.append(16'000);
+  CHECK(rig.count_borrowed(1) == 0);
+  for (int i = 0; i < 40; ++i) all += rig.append(16'000);
+  CHECK(rig.count_borrowed(1) == 40);
+  CHECK((records_of(rig.client.call(fetch_of(0), 12)) == all));
+}
+
 TEST_CASE("kafka copies: a damaged batch is not sent from the mapping") {
   MappedRig rig;
   const std::string good = rig.append(100'000);

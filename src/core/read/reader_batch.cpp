@@ -66,6 +66,19 @@ Result<std::optional<BatchView>> Reader::Impl::step_batch(std::optional<CodecId>
   }
 }
 
+// The batch is in the mapping or in one of these buffers.
+void Reader::Impl::keep_batch() {
+  if (kept_.empty() || kept_.back() != file_) kept_.emplace_back(file_);
+  for (std::vector<std::byte>* buffer : {&decrypted_, &copied_}) {
+    if (buffer->empty()) continue;
+    const auto kept = std::make_shared<std::vector<std::byte>>();
+    kept_.emplace_back(kept);
+    kept->swap(*buffer);
+  }
+}
+
+void Reader::keep_batch() { impl_->keep_batch(); }
+
 // An append never spans two frames, and becomes visible as a whole.
 bool Reader::Impl::at_batch_end() const noexcept {
   if (next == visible_ && (!options_.until || next < options_.until->value)) return true;

@@ -44,6 +44,7 @@ struct Reader::Impl : detail::RecordCursor {
   Result<bool> step();  // to the next record; false: there is none yet
   Result<std::optional<BatchView>> step_batch(std::optional<CodecId> verbatim);
   Result<bool> look();
+  void keep_batch();
   bool at_batch_end() const noexcept;
   Result<void> check_truncations();
   std::uint64_t forget_truncated() noexcept;
@@ -143,6 +144,7 @@ struct Reader::Impl : detail::RecordCursor {
   // For next_batch().
   std::optional<BatchView> encoded_{};  // the last compressed frame that was entered
   std::vector<RecordView> batch_records_{};
+  std::vector<std::shared_ptr<const void>> kept_{};
 };
 
 }  // namespace varve::inline v0

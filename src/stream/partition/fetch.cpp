@@ -25,7 +25,7 @@ class Fetch final : public std::enable_shared_from_this<Fetch> {
         done_(std::move(done)),
         deadline_(Clock::now() + std::min<Millis>(request_.wait, std::chrono::hours(24))) {
     // A borrowed batch must complete the fetch, or it would be held while the fetch waits.
-    if (request_.may_borrow && size_from(request_.bytes_min) <= BatchLender::batch_bytes_min)
+    if (request_.may_borrow && size_from(request_.bytes_min) <= BatchLender::result_bytes_min)
       limits_.lender = std::make_shared<BatchLender>(context.executor);
   }
 

@@ -14,6 +14,9 @@
 namespace varve::inline v0::stream {
 namespace {
 
+// Copying a smaller batch costs less than sending it as a piece and checking it again.
+constexpr std::size_t borrowed_bytes_min = 8u << 10;
+
 Status out_of_range(const PartitionView& view, std::int64_t offset) {
   return {Errc::offset_out_of_range,
           fmt::format("offset {} is outside [{}, {}]", offset, view.start, view.high_watermark)};
@@ -93,28 +96,31 @@ Result<void> read_whole(const PartitionView& view, std::int64_t begin, std::int6
 Result<bool> append_batches(const PartitionView& view, const ArchivedPart* part,
                             std::int64_t& offset, const ReadLimits& limits, FetchedPartition& out) {
   const Log& log = (part != nullptr ? part->log : view.log)->core();
-  const ReadOptions options{.until = as_offset(limits.end)};
-  Reader reader = log.reader(as_offset(offset), options);
+  auto own = std::optional(log.reader(as_offset(offset), {.until = as_offset(limits.end)}));
+  Reader* reader = &*own;  // moves to the lender with the first borrowed batch
   for (std::size_t size = out.size_bytes(); offset < limits.end && size <= limits.bytes_max;) {
-    const auto next = reader.next_batch(batch_codec_id);
+    const auto next = reader->next_batch(batch_codec_id);
     if (!next.has_value())
-      return read_failure(view, part, offset, as_number(reader.next_offset()), next.error());
+      return read_failure(view, part, offset, as_number(reader->next_offset()), next.error());
     if (!*next) break;
     const BatchView& batch = **next;
     const std::size_t stored = batch.encoded ? batch.encoded->bytes.size() : 0;
     const bool must = limits.at_least_one && size == 0;
     const auto fits = [&] { return size + stored <= limits.bytes_max + stored_prefix_bytes; };
     if (!must && !fits()) return true;
-    if (limits.lender && stored >= BatchLender::batch_bytes_min + stored_prefix_bytes &&
-        borrow_as_kafka(batch, epoch_of(view, batch), limits.lender, out)) {
+    const bool is_large = limits.lender && stored >= borrowed_bytes_min;
+    const bool borrows =
+        is_large && size + stored >= BatchLender::result_bytes_min + stored_prefix_bytes;
+    if (borrows && own) reader = &limits.lender->keep(*std::exchange(own, std::nullopt));
+    if (borrows) reader->keep_batch();
+    if (borrows && borrow_as_kafka(batch, epoch_of(view, batch), limits.lender, out)) {
       size += stored - stored_prefix_bytes;
       offset = as_number(batch.offsets.end);
-      limits.lender->keep(std::exchange(reader, log.reader(batch.offsets.end, options)));
       if (!fits()) return true;  // the next is probably as large, and would be verified in vain
       continue;
     }
     const std::size_t before = out.batches.size();
-    reserve_fetch(batch, limits, out.batches);
+    if (!is_large) reserve_fetch(batch, limits, out.batches);
     if (auto added = append_as_kafka(batch, epoch_of(view, batch), out.batches); !added)
       return read_failure(view, part, offset, offset, added.error());
     size += out.batches.size() - before;

@@ -39,11 +39,11 @@ struct VARVE_EXPORT PartitionView {
   Status check(std::int32_t client_epoch) const;
 };
 
-// Owns the borrowed batches of one fetch: a Reader keeps the batch that it returned last.
+// Owns the borrowed batches of one fetch, through the Readers that keep them.
 class BatchLender {
  public:
-  // Copying a smaller batch costs less than another Reader.
-  static constexpr std::size_t batch_bytes_min = 64u << 10;
+  // A partition's result borrows only the batches that take it to this size or beyond.
+  static constexpr std::size_t result_bytes_min = 64u << 10;
 
   explicit BatchLender(Executor& executor) : executor_(executor) {}
   BatchLender(const BatchLender&) = delete;
@@ -51,7 +51,8 @@ class BatchLender {
   // Leaves the Readers to a worker, because closing a deleted segment waits for the disk.
   ~BatchLender();
 
-  void keep(Reader reader) { readers_.push_back(std::move(reader)); }
+  // The result is valid until the next call.
+  Reader& keep(Reader reader) { return readers_.emplace_back(std::move(reader)); }
 
  private:
   Executor& executor_;
