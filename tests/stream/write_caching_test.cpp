@@ -106,6 +106,21 @@ TEST_CASE("write caching: each limit starts a sync, and its failure counts as a 
   CHECK(topic.losses() == 1);
 }
 
+TEST_CASE("write caching: an append beyond a limit waits for a sync") {
+  const Clock::time_point start{};
+  UnsyncedWindow window({1000, 1s});
+  CHECK(window.admit({1, 600, start}, 0));
+  CHECK(window.admit({2, 400, start}, 0));
+  CHECK_FALSE(window.admit({3, 1, start}, 0));
+  CHECK(window.admit({4, 1, start + 1s}, 1));
+  CHECK_FALSE(window.admit({5, 1, start + 1001ms}, 1));
+  CHECK(window.admit({6, 1, start + 1h}, 5));
+
+  CachedTopic topic(TopicConfig{{"flush.bytes", "1000"}});
+  topic.rig.volume->folder("t-0")->inject({.ops = {StorageOp::sync}});
+  CHECK_FALSE(topic.rig.produce(batch_of({std::string(1000, 'c')})).status.ok());
+}
+
 TEST_CASE("write caching: a partition that cannot store its mark syncs its records") {
   CachedTopic topic;
   topic.rig.broker.reset();
@@ -122,7 +137,7 @@ TEST_CASE("write caching: it needs a write quorum of most replicas, and an upgra
     config.emplace("write.caching", "true");
     return resolve_settings(config, {}, 3).value().write_caching;
   };
-  CHECK(limits({}) == FlushLimits{16u << 20, 1s});
+  CHECK(limits({}) == FlushLimits{32u << 20, 2s});
   CHECK_FALSE(limits({{"write.quorum", "1"}}));
   CHECK_FALSE(limits({{"flush.ms", "0"}}));
   CHECK_FALSE(resolve_settings({{"flush.ms", "5"}}, {}).value().write_caching);

@@ -112,8 +112,12 @@ Result<void> LocalPartition::append(StoredBatch& batch, const std::optional<Mark
     state().change_producers([&](auto& all) { all.add_failure(batch.header, batch.base_time_ms); });
     return stored;
   }
-  auto applied = state().apply(batch, marker, sent_after);
   const bool caches = cache()->is_active();
+  const std::int64_t end = batch.header.end_offset();
+  if (caches && (marker || batch.header.transactional() ||
+                 !cache()->admit(state().log()->core(), end, encoded.bytes.size())))
+    state().require_sync(end);
+  auto applied = state().apply(batch, marker, sent_after);
   if (caches) state().publish(*state().log());
   if (!caches || state().high_watermark() < state().end()) flusher().appended(flushes_);
   space()->fit_segments(state().log()->core());

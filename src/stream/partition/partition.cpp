@@ -134,8 +134,9 @@ Options Partition::log_options(std::function<void(const Offset&)> on_rolled) {
 
 Result<std::shared_ptr<PartitionLog>> Partition::open_files(Options options) {
   const std::optional<FlushLimits>& limits = settings_->write_caching;
-  VARVE_TRY(cache_->before_open(limits.has_value()));
-  if (limits) options.sync = {limits->bytes, limits->delay};
+  VARVE_TRY(cache_->before_open(limits));
+  // The other half is for what arrives during the sync.
+  if (limits) options.sync = {limits->bytes - limits->bytes / 2, limits->delay - limits->delay / 2};
   auto log =
       PartitionLog::open(context_, folder(), std::move(options), space_, cache_->is_enabled());
   if (log.has_value() && *log) {

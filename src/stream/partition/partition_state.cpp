@@ -113,7 +113,7 @@ void PartitionState::publish(const PartitionLog& log) {
   Deferred after;
   const std::lock_guard lock(mutex_);
   std::int64_t synced = std::min(end(), as_number(log.core().durable_offset()));
-  if (caches_ && synced >= transactional_end_) synced = end();
+  if (caches_ && synced >= uncached_end_) synced = end();
   if (&log != log_.get() || synced <= high_watermark_) return;
   high_watermark_ = synced;
   wake_watchers(after);
@@ -249,7 +249,12 @@ std::shared_ptr<PartitionLog> PartitionState::replace_log(std::shared_ptr<Partit
 void PartitionState::set_caching(bool caches) {
   const std::lock_guard lock(mutex_);
   caches_ = caches;
-  transactional_end_ = 0;
+  uncached_end_ = 0;
+}
+
+void PartitionState::require_sync(std::int64_t end) {
+  const std::lock_guard lock(mutex_);
+  uncached_end_ = end;
 }
 
 void PartitionState::set_epochs(EpochHistory epochs) {
@@ -304,7 +309,6 @@ Result<void> PartitionState::apply(const StoredBatch& batch, const std::optional
   producers_.note_sender(header.producer.id, sent_after);
   update_charge();
   end_ = header.end_offset();
-  if (marker || header.transactional()) transactional_end_ = end_;
   if (replicated_) high_watermark_ = header.end_offset();
   return finish_check(producers_.violation(end_, header.producer.id), lock);
 }

@@ -70,7 +70,7 @@ class VARVE_EXPORT PartitionState {
   }
 
   // Raises the high watermark to what `log` has synced, unless that log has been replaced. With
-  // write caching, only transactional batches wait for a sync.
+  // write caching, only what require_sync() has named waits for one.
   void publish(const PartitionLog& log);
   void close_idle_files() const;  // see Log::close_idle_files
   // The log has no aborted records below `offset` any more.
@@ -105,6 +105,7 @@ class VARVE_EXPORT PartitionState {
   // Returns the previous log.
   std::shared_ptr<PartitionLog> replace_log(std::shared_ptr<PartitionLog> log);
   void set_caching(bool caches);
+  void require_sync(std::int64_t end);   // before apply()
   void set_epochs(EpochHistory epochs);  // on a single node
   void set_archive(std::shared_ptr<PartitionArchive> archive);
   void change_producers(const auto& change) {
@@ -174,7 +175,7 @@ class VARVE_EXPORT PartitionState {
   RecentCommits recent_commits_;
   std::int64_t snapshot_offset_ = 0;
   bool caches_ = false;
-  std::int64_t transactional_end_ = 0;  // of the last such batch from apply()
+  std::int64_t uncached_end_ = 0;  // from require_sync()
   std::int64_t compacted_below_ = 0;
   std::int64_t end_when_compacted_ = 0;
   bool transactions_stale_ = false;  // changes under both locks

@@ -189,11 +189,17 @@ bool ReplicatedPartition::has_unreported_loss() const {
 
 // A member that does not vote could be left with the only copy, and could not be elected.
 bool ReplicatedPartition::may_cache(const AppendRound& round) const {
-  const auto is_transactional = [](const QueuedAppend& one) {
-    return one.marker || one.batch.header.transactional();
-  };
-  return cache()->is_active() && std::ranges::none_of(round.requests, is_transactional) &&
-         std::ranges::all_of(state().replication().members, &Replication::Member::votes);
+  if (!cache()->is_active()) return false;
+  std::int64_t end = state().end();
+  std::uint64_t bytes = 0;
+  for (const QueuedAppend& one : round.requests) {
+    if (one.marker || one.batch.header.transactional()) return false;
+    if (!one.is_appended()) continue;
+    end += one.batch.header.count;
+    bytes += one.batch.header.size;
+  }
+  return std::ranges::all_of(state().replication().members, &Replication::Member::votes) &&
+         cache()->admit(state().log()->core(), end, bytes);
 }
 
 // Once new records reach a group's offset, nothing shows that it is from records that were lost. A

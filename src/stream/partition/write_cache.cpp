@@ -45,11 +45,12 @@ std::string WriteCache::caching_state() const {
   return boot.empty() ? std::string(CacheMark::lost) : "boot " + boot;
 }
 
-Result<void> WriteCache::before_open(bool is_wanted) {
+Result<void> WriteCache::before_open(const std::optional<FlushLimits>& limits) {
+  window_ = UnsyncedWindow(limits.value_or(FlushLimits()));
   const auto stored = cache_marks.read(*context_.volume, folder_);
   if (!stored && !detail::is_missing(stored.error())) return stored.error();
   const CacheMark mark = stored ? CacheMark::decode(*stored) : CacheMark();
-  is_enabled_ = is_wanted && context_.supports(Feature::write_caching);
+  is_enabled_ = limits && context_.supports(Feature::write_caching);
   may_be_marked_ = mark.state != CacheMark::synced;
   if (may_be_marked_ && (mark.state == CacheMark::lost || mark.state != caching_state()))
     is_lost_ = true;
@@ -79,6 +80,10 @@ void WriteCache::after_close(const Result<void>& closed) {
   if (!std::exchange(is_open_, false) || (!closed && detail::is_transient(closed.error()))) return;
   if (!closed && was_active) is_lost_ = true;
   update_mark();
+}
+
+bool WriteCache::admit(const Log& log, std::int64_t end, std::uint64_t bytes) {
+  return is_active_ && window_.admit({end, bytes, Clock::now()}, as_number(log.durable_offset()));
 }
 
 // No record is appended before end_loss(), so after a crash the same epoch begins at the same offset.

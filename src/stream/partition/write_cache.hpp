@@ -9,6 +9,7 @@
 
 #include "stream/base/context.hpp"
 #include "stream/partition/epoch_history.hpp"
+#include "stream/partition/unsynced_window.hpp"
 #include "varve/log.hpp"
 
 namespace varve::inline v0::stream {
@@ -37,11 +38,13 @@ class WriteCache {
   WriteCache(Context& context, std::string folder)
       : context_(context), folder_(std::move(folder)) {}
 
-  // Call these around each opening of the log. `is_wanted`: the topic's setting.
-  Result<void> before_open(bool is_wanted);
+  // Call these around each opening of the log. `limits`: set if the topic asks for caching.
+  Result<void> before_open(const std::optional<FlushLimits>& limits);
   Result<void> after_open(Log& log);
   void after_failed_open(const Error& error);
   void after_close(const Result<void>& closed);
+  // Whether an append that ends at `end` may be acknowledged before `log` has synced it.
+  bool admit(const Log& log, std::int64_t end, std::uint64_t bytes);
   // The loss has been repaired or reported.
   void end_loss(std::uint32_t lost_epoch, EpochHistory epochs = {});
   // Of a single node's log with this end. After a loss, a new epoch begins there.
@@ -65,6 +68,7 @@ class WriteCache {
 
   Context& context_;
   const std::string folder_;
+  UnsyncedWindow window_;
   EpochHistory epochs_;
   bool is_open_ = false;
   bool may_be_marked_ = false;  // the file may have another state than `synced`

@@ -49,11 +49,11 @@ constexpr Setting known_settings[] = {
      "How long compaction keeps a tombstone or a transaction marker."},
     {"errors.deadletterqueue.group.enable", ConfigType::boolean, "false", 0, "", "", no_effect},
     {"file.delete.delay.ms", ConfigType::int64, "60000", 0, "", "", no_effect},
-    {"flush.bytes", ConfigType::int64, "16777216", 1, "", "",
-     "With write.caching, a replica syncs when this much is unsynced."},
+    {"flush.bytes", ConfigType::int64, "33554432", 1, "", "",
+     "With write.caching, at most this much is acknowledged and not synced."},
     {"flush.messages", ConfigType::int64, unlimited, 1, "", "", no_effect},
     {"flush.ms", ConfigType::int64, unlimited, 0, "", "",
-     "With write.caching, a replica syncs at this interval, by default every second."},
+     "With write.caching, the acknowledged records that are not synced span at most this time."},
     {"follower.replication.throttled.replicas", ConfigType::list, "", 0, "", "", throttle_help},
     {"index.interval.bytes", ConfigType::int32, "4096", 0, "", "", no_effect},
     {"internal.segment.bytes", ConfigType::int32, "0", 0, "", "", no_effect},
@@ -205,7 +205,7 @@ class EffectiveConfig {
     // A cold read waits for a whole segment.
     if (name == "segment.bytes" && found == defaults_.end() && flag("remote.storage.enable"))
       return "16777216";
-    if (name == "flush.ms" && found == defaults_.end() && flag("write.caching")) return "1000";
+    if (name == "flush.ms" && found == defaults_.end() && flag("write.caching")) return "2000";
     return found != defaults_.end() ? found->second : (*find_setting(name))->value;
   }
   std::string_view string(std::string_view name) const {
