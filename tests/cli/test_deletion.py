@@ -155,6 +155,11 @@ class Logs(DeletionTest):
             self.assertEqual((dry["uploaded"], dry["local"]), (real["uploaded"], real["local"]))
         self.assertEqual(self.column(f"archive prune {url} --yes --dry-run", "deleted"), [False])
 
+    def test_claim(self):
+        os.mkdir(f"{self.home}/store")
+        self.rehearse(f"archive claim file://{self.home}/store {'1' * 32} --empty",
+                      "delete the objects", self.files)
+
     def test_profile(self):
         self.varve("profile create p --broker 127.0.0.1:1 --user ana")
         self.rehearse("profile alter p --reset user", "remove --user", self.files)

@@ -47,6 +47,10 @@ enum class EmptyStore : std::uint8_t { refuse, accept };
 VARVE_EXPORT Result<void> claim_store(tier::ObjectStore& store, std::string_view claim_id,
                                       EmptyStore empty = EmptyStore::refuse);
 
+// Returns the error that claim_store() would find before it writes, and changes nothing. Blocks.
+VARVE_EXPORT Result<void> check_claim(tier::ObjectStore& store, std::string_view claim_id,
+                                      EmptyStore empty = EmptyStore::refuse);
+
 // Counters run from the opening of the broker.
 struct TierMetrics {
   std::uint64_t uploads = 0;

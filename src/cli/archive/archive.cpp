@@ -315,11 +315,17 @@ Exit run_archive_claim(const ArchiveCommand& command) {
   const auto store = open_named_store(command);
   if (!store) return fail_archive(store.error());
   const auto empty = command.empty ? stream::EmptyStore::accept : stream::EmptyStore::refuse;
-  if (const auto claimed = stream::claim_store(**store, command.claim_id, empty); !claimed)
+  announce(command.dry_run, "let the restored broker's retention delete the objects of this store");
+  const auto claim = command.dry_run ? stream::check_claim : stream::claim_store;
+  if (const auto claimed = claim(**store, command.claim_id, empty); !claimed)
     return fail_archive(claimed.error());
   Output output;
-  output.line(command.json ? Json({{"claim_id", command.claim_id}}).dump()
-                           : "claimed; the broker logs tier_claimed when it has noticed");
+  const char* const summary = command.dry_run
+                                  ? "would claim the store"
+                                  : "claimed; the broker logs tier_claimed when it has noticed";
+  output.line(command.json
+                  ? Json({{"claim_id", command.claim_id}, {"claimed", !command.dry_run}}).dump()
+                  : summary);
   return output.finish(Exit::ok);
 }
 #endif
@@ -399,6 +405,7 @@ void add_archive_commands(Command& varve) {
   add_archive_url(claim, settings);
   claim.argument("ID", settings.claim_id, "The claim_id in the broker's event tier_unclaimed");
   claim.flag("--empty", settings.empty, "Accept a store that no broker has used");
+  add_dry_run(claim, settings.dry_run);
   claim.on_run([&settings] { return run_archive_claim(settings); });
 #endif
 }

@@ -19,6 +19,10 @@ Result<void> claim_store(tier::ObjectStore& /*store*/, std::string_view /*claim_
                "claim_store needs a build with -DVARVE_WITH_TIER=ON");
 }
 
+Result<void> check_claim(tier::ObjectStore& store, std::string_view claim_id, EmptyStore empty) {
+  return claim_store(store, claim_id, empty);
+}
+
 Result<std::unique_ptr<Tiering>> open_tiering(Context& context, Table& /*metadata*/) {
   return refuse_store(context);
 }

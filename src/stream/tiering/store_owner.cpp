@@ -89,7 +89,10 @@ std::string claim_text(const Uuid& id) {
   return digits;
 }
 
-Result<void> claim_store(tier::ObjectStore& store, std::string_view claim_id, EmptyStore empty) {
+namespace {
+
+Result<StoreOwner> plan_claim(tier::ObjectStore& store, std::string_view claim_id,
+                              EmptyStore empty) {
   const auto refuse = [](std::string why) {
     return Error(varve::Errc::invalid_argument, std::move(why));
   };
@@ -107,7 +110,19 @@ Result<void> claim_store(tier::ObjectStore& store, std::string_view claim_id, Em
     return refuse(
         store.describe() +
         " belongs to another broker than the one that was restored; check the URL and the ID");
-  return StoreOwner{*id, owner ? owner->rebuilds : 0}.write(store, {});
+  return StoreOwner{*id, owner ? owner->rebuilds : 0};
+}
+
+}  // namespace
+
+Result<void> check_claim(tier::ObjectStore& store, std::string_view claim_id, EmptyStore empty) {
+  VARVE_TRY(plan_claim(store, claim_id, empty));
+  return {};
+}
+
+Result<void> claim_store(tier::ObjectStore& store, std::string_view claim_id, EmptyStore empty) {
+  VARVE_TRY_ASSIGN(const StoreOwner owner, plan_claim(store, claim_id, empty));
+  return owner.write(store, {});
 }
 
 }  // namespace varve::inline v0::stream
