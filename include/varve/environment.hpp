@@ -23,8 +23,8 @@ class Environment {
 
   // The time that has certainly been reached. Retention, tombstones, pins and a broker's offsets and
   // ids expire by it. Return a time before now() to delay deletion while the clock is in doubt, or
-  // Timestamp() to suspend it.
-  virtual Timestamp expiry_horizon() noexcept { return now(); }
+  // Timestamp() to suspend it. A time after now() counts as now().
+  virtual Timestamp expiry_horizon() noexcept { return Timestamp::max(); }
 };
 
 }  // namespace varve::inline v0

@@ -59,7 +59,10 @@ struct Context {
   std::int64_t now_ms() const { return options.environment->now().time_since_epoch().count(); }
   // The time that has certainly been reached, for all that expires. It can go back, and is
   // Timestamp() while a node does not know its cluster's time.
-  Timestamp expiry_time() const { return options.environment->expiry_horizon(); }
+  Timestamp expiry_time() const {
+    const Timestamp horizon = options.environment->expiry_horizon();
+    return std::min(horizon, options.environment->now());
+  }
   std::int64_t expiry_ms() const { return expiry_time().time_since_epoch().count(); }
 
   // A version 4 UUID whose text does not begin with '-', which would look like a flag.
