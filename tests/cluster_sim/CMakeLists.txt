@@ -15,6 +15,7 @@ endfunction()
 
 varve_cluster_sim_test("brokers keep their promises through faults" --seed 2 --seeds 4)
 varve_cluster_sim_test("write caching loses only what it may" --with write-caching --seed 1 --seeds 3)
+varve_cluster_sim_test("an outdated sole voter can be recovered" --seed 5012 --with write-caching --steps 1,2,3,4,5,6)
 varve_cluster_sim_test("a seed repeats exactly" --seed 1 --steps 1,2,3,4,5,6 --twice)
 varve_cluster_sim_test("a restored cluster keeps to its segment size" --scenario restore)
 

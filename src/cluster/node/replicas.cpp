@@ -352,7 +352,15 @@ void Replicas::start_last_entry(const GroupId& group, Slot& slot) {
     tell(last_entry_of(core_.broker, record));
     return Result<void>();
   };
-  run(group, slot, read, [](Slot&) {});
+  // A damaged sole voter leads for a moment when it opens, which would cancel the recovery.
+  run(group, slot, read, [this, group](Slot& done) {
+    if (damage_.find(group) != nullptr) pause(group, done);
+  });
+}
+
+void Replicas::pause(const GroupId& group, Slot& slot) {
+  slot.retry_at = Clock::now() + replica_retry;
+  core_.post_after(replica_retry, [this, group] { reconcile(group); });
 }
 
 Result<std::shared_ptr<const stream::TopicSettings>> Replicas::resolve(
@@ -394,8 +402,7 @@ void Replicas::run(const GroupId& group, Slot& slot, Work work,
 void Replicas::fail(const GroupId& group, Slot& slot, const Error& error) {
   ++core_.broker.counters.storage_errors;
   if (group == coordinator_group && !slot.open) damage_.note(group, error);
-  slot.retry_at = Clock::now() + replica_retry;
-  core_.post_after(replica_retry, [this, group] { reconcile(group); });
+  pause(group, slot);
   if (std::exchange(slot.warned, true)) return;
   const TopicPartition name = core_.metadata->name_of(group);
   core_.broker.log(LogLevel::error, "replica_failed",

@@ -105,6 +105,7 @@ class Replicas {
   void configure(const GroupId& group, Slot& slot, const Assignment& wanted);
   Result<std::shared_ptr<const stream::TopicSettings>> resolve(const Applied& applied) const;
   void run(const GroupId& group, Slot& slot, Work work, std::function<void(Slot&)> on_success);
+  void pause(const GroupId& group, Slot& slot);
   void fail(const GroupId& group, Slot& slot, const Error& error);
   Retirement retirement(const GroupId& group, RetireReason otherwise) const;
   raft::ReplicaHooks hooks(const LocalReplica& record) const;
