@@ -1,6 +1,8 @@
 #include "varve/handler_queue.hpp"
 
 #include <poll.h>
+#include <sys/epoll.h>
+#include <unistd.h>
 
 #include <memory>
 #include <new>
@@ -51,7 +53,13 @@ TEST_CASE("handler queue: results that a run leaves behind keep it readable", "[
   SECTION("a handler throws") {
     queue.wrap([](int) { throw std::runtime_error("handler"); })(0);
     note(7);
+    const int edges = ::epoll_create1(EPOLL_CLOEXEC);
+    epoll_event event{EPOLLIN | EPOLLET, {}};
+    REQUIRE(::epoll_ctl(edges, EPOLL_CTL_ADD, queue.descriptor(), &event) == 0);
+    CHECK(::epoll_wait(edges, &event, 1, 0) == 1);
     CHECK_THROWS_AS(queue.run(), std::runtime_error);
+    CHECK(::epoll_wait(edges, &event, 1, 0) == 1);
+    ::close(edges);
   }
   CHECK(seen.empty());
   CHECK(is_readable(queue));

@@ -64,6 +64,15 @@ void HandlerQueue::post(State& state, const std::function<Call()>& bind) noexcep
 Result<std::size_t> HandlerQueue::run() {
   const std::shared_ptr<State> state = state_;  // a handler may destroy this object
   std::unique_lock lock(state->mutex);
+  // Also after a handler has thrown.
+  const auto rearm = [&lock](State* queue) {
+    if (!lock.owns_lock()) lock.lock();
+    eventfd_t ignored = 0;
+    if (queue->descriptor >= 0 && std::exchange(queue->signaled, false))
+      (void)::eventfd_read(queue->descriptor, &ignored);
+    if (!queue->calls.empty()) queue->signal();  // a new edge, for EPOLLET
+  };
+  const std::unique_ptr<State, decltype(rearm)> at_exit(state.get(), rearm);
   std::size_t count = 0;
   for (const std::size_t due = state->calls.size(); count < due && !state->calls.empty(); ++count) {
     State::Calls next;
@@ -73,10 +82,6 @@ Result<std::size_t> HandlerQueue::run() {
     next.clear();
     lock.lock();
   }
-  eventfd_t ignored = 0;
-  if (state->descriptor >= 0 && std::exchange(state->signaled, false))
-    (void)::eventfd_read(state->descriptor, &ignored);
-  if (!state->calls.empty()) state->signal();  // a new edge, for EPOLLET
   if (std::exchange(state->lost, false))
     return detail::system_error(ENOMEM, "HandlerQueue: a result was discarded");
   return count;
