@@ -62,7 +62,8 @@ TEST_CASE("write caching: each power loss begins a leader epoch that shows the t
       [&] { return rig.service().catalog().topic("t")->partitions[0].leader_epoch == 2; }));
 }
 
-TEST_CASE("write caching: a crash without a reboot loses and reports nothing") {
+// The cluster simulator checks that such a crash keeps the cached records.
+TEST_CASE("write caching: a crash without a reboot is not reported as a loss") {
   CachedTopic topic;
   topic.rig.volume->restore_power({0, 1.0});  // the page cache outlives the process
   topic.rig.volume->lose_power();

@@ -157,7 +157,11 @@ Result<void> Partition::close_files(PartitionLog& log) {
 Result<void> Partition::sync_cached(const PartitionView& now, std::int64_t end) const {
   if (!cache_->has_cached() || !now.log || now.log->core().durable_offset() >= as_offset(end))
     return {};
-  return now.log->core().sync();
+  VARVE_TRY(now.log->core().sync());
+  // Followers can commit an entry before their leader has written it.
+  if (now.log->core().durable_offset() >= as_offset(end)) return {};
+  return Error(Errc::leader_not_available,
+               "the leader has not synced these records yet; try again");
 }
 
 bool Partition::has_lost_cache() const { return cache_->is_lost(); }

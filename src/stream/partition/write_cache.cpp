@@ -72,7 +72,8 @@ Result<void> WriteCache::after_open(Log& log) {
 void WriteCache::after_failed_open(const Error& error) {
   if (!may_be_marked_ || (error != varve::Errc::failed && error.code() != std::errc::io_error))
     return;
-  if (!is_lost_.exchange(true)) update_mark();
+  is_lost_ = true;
+  update_mark();  // each time, because the failing disk may have refused it
 }
 
 void WriteCache::after_close(const Result<void>& closed) {
@@ -86,7 +87,7 @@ bool WriteCache::admit(const Log& log, std::int64_t end, std::uint64_t bytes) {
   return is_active_ && window_.admit({end, bytes, Clock::now()}, as_number(log.durable_offset()));
 }
 
-// No record is appended before end_loss(), so after a crash the same epoch begins at the same offset.
+// No producer appends before end_loss(), so a crash until then can repeat the epoch.
 EpochHistory WriteCache::find_epochs(std::int64_t end) {
   epochs_.truncate(end);
   EpochHistory found = epochs_;
@@ -98,10 +99,10 @@ void WriteCache::end_loss(std::uint32_t lost_epoch, EpochHistory epochs) {
   epochs_ = std::move(epochs);
   is_lost_ = false;
   lost_epoch_ = lost_epoch;
-  update_mark();
+  if (!update_mark()) is_active_ = false;  // another loss would get the same epoch
 }
 
-// After an error either mark may be stored. The worst outcome is a false alarm.
+// After an error either mark may be stored.
 bool WriteCache::update_mark() {
   CacheMark mark{.lost_epoch = lost_epoch_, .epochs = epochs_};
   if (is_open_ && is_enabled_) mark.state = caching_state();
