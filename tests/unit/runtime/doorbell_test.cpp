@@ -43,6 +43,33 @@ TEST_CASE("doorbell: wakes who sleeps at the word in a mapping of its own", "[do
   sleeper.join();
 }
 
+TEST_CASE("doorbell: rings seldom without a reader, and always once it has found one",
+          "[doorbell]") {
+  alignas(8) const std::byte word[8] = {};
+  Doorbell bell;
+  std::int64_t now_ms = 0;
+  const auto calls_in = [&](int appends) {
+    int calls = 0;
+    for (int i = 0; i < appends; ++i) {
+      bell.watch(word, now_ms += 10);
+      calls += bell.ring() ? 1 : 0;
+    }
+    return calls;
+  };
+  CHECK(calls_in(32) == 32);
+  CHECK(calls_in(100) < 20);  // with those that the last period has left
+  CHECK(calls_in(100) == 10);
+
+  std::atomic<bool> woken{false};
+  const std::jthread sleeper([&] {
+    Doorbell::wait(word, 0, 1h);
+    woken = true;
+  });
+  bool found = false;
+  while (!woken) found = calls_in(10) == 10 || found;
+  CHECK((found || calls_in(10) == 10));
+}
+
 TEST_CASE("doorbell: nobody sleeps at a word that has changed", "[doorbell]") {
   alignas(8) std::byte word[8] = {};
   store_release(word, 1);
