@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <optional>
 #include <string>
+#include <tuple>
 #include <utility>
 
 #include "read/reader_impl.hpp"
@@ -185,16 +186,18 @@ Result<void> Reader::Impl::open_segment() {
       if (error != Errc::corrupt) return error;
       return lose(error.context(), next, meta->end_offset);
     }
-    file_ = opened->file();
-    index_ = opened->index();
+    std::tie(file_, index_) = std::move(*opened).take_parts();
     end_position_ = {meta->end_position};
     end_offset_ = meta->end_offset;
     segment_base_ = meta->base_offset;
     in_active_ = false;
   }
+  std::string name = source_ ? std::move(*source_).take_name() : std::string();
+  name = file_->name;
   source_.emplace(*file_->mapping, end_position_, in_active_ ? nullptr : file_->populated.get(),
-                  file_->name);
-  if (in_active_) VARVE_TRY(update_file_size());
+                  std::move(name));
+  if (in_active_ && sized_version_ != version_) VARVE_TRY(update_file_size());
+  if (in_active_) source_->set_limit(active_limit_);
   frames_.emplace(*source_, file_->header.salt);
   entered_version_ = version_;
   return {};
@@ -301,7 +304,9 @@ Result<void> Reader::Impl::grow() {
 // The file of the active segment grows; a mapping of it is longer than that.
 Result<void> Reader::Impl::update_file_size() {
   VARVE_TRY_ASSIGN(const std::uint64_t size, file_->file->size());
-  source_->set_limit(std::min(end_position_, Position{size}));
+  active_limit_ = std::min(end_position_, Position{size});
+  sized_version_ = version_;
+  source_->set_limit(active_limit_);
   return {};
 }
 

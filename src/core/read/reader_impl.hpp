@@ -110,6 +110,10 @@ struct Reader::Impl : detail::RecordCursor {
   std::shared_ptr<const detail::SegmentList> list_{};
   detail::RecentSegments recent_{};
 
+  // The last known size of the active segment in that version of the list.
+  Position active_limit_{};
+  std::optional<std::uint64_t> sized_version_{};
+
   // The segment last opened.
   bool in_segment_ = false;                            // position_ is a place in it
   bool in_active_ = false;                             // it is the one that grows

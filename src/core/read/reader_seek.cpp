@@ -32,7 +32,8 @@ void Reader::Impl::prefetch_between(const detail::IndexEntry& from,
   // Frames are sealed just short of the default index interval, so there are usually two.
   const std::uint64_t frame = bytes > small_frame ? bytes / 2 : bytes;
   const std::byte* const first = guess < frame ? begin : begin + frame;
-  for (std::uint64_t at = 0; at < frame; at += line) __builtin_prefetch(first + at);
+  // Into the second-level cache, which keeps more loads in flight than the first.
+  for (std::uint64_t at = 0; at < frame; at += line) __builtin_prefetch(first + at, 0, 2);
 }
 
 // Does what enter_frame() does. Leaves everything unusual to it, damage included.

@@ -73,6 +73,11 @@ class Segment {
   const std::shared_ptr<const SegmentFile>& file() const noexcept { return file_; }
   const Index& index() const noexcept { return index_; }
 
+  // Both, without the atomic operations of a copy.
+  std::pair<std::shared_ptr<const SegmentFile>, Index> take_parts() && noexcept {
+    return {std::move(file_), std::move(index_)};
+  }
+
   // See Index::find. The result is a hint: verify the frame that it points to.
   std::optional<IndexEntry> find(Offset offset) const { return index_.find(offset); }
   std::optional<IndexEntry> find(Timestamp time) const { return index_.find(time); }

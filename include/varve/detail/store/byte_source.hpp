@@ -78,6 +78,9 @@ class MappedSource final : public ByteSource {
 
   void set_limit(Position limit) noexcept { limit_ = limit; }
 
+  // Lets the next source reuse the name's memory.
+  std::string take_name() && noexcept { return std::move(name_); }
+
   Result<Bytes> at(Position position, std::uint64_t size) override {
     if (position >= limit_) return Bytes{};
     const Position end = std::min(limit_, position + size);
