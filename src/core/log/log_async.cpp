@@ -54,8 +54,9 @@ Result<void> Log::Impl::enqueue(const MeasuredBatch& batch, AsyncQueue::Requests
       return std::nullopt;
     });
   }
-  VARVE_TRY(async_queue.add(batch, request, core->options.async_bytes_max));
-  if (async_writer.place) async_writer.place->notify();
+  VARVE_TRY_ASSIGN(const bool is_first,
+                   async_queue.add(batch, request, core->options.async_bytes_max));
+  if (is_first && async_writer.place) async_writer.place->notify();
   return {};
 }
 
@@ -105,17 +106,22 @@ Result<void> Log::Impl::await_replicator(Offset needed, Visible visible, const D
 // The first request that needs a sync starts one for all. Returns whether any did.
 bool Log::Impl::sync_round(AsyncQueue::Requests& round) noexcept {
   bool synced = false;
+  std::uint64_t durable_end = 0;
+  std::chrono::steady_clock::time_point durable_at;
   for (AsyncQueue::Request& one : round) {
     if (one.ack == Ack::os || !*one.result) continue;
     synced = true;
     auto durable = keep_failure([&]() -> Result<void> {
       const std::uint64_t end = (*one.result)->end.value;
+      if (end <= durable_end) return {};
       VARVE_TRY(
           report_failure(appender->flusher().wait_durable(end, std::nullopt, /*appended=*/true)));
+      durable_end = core->marks.durable.load();
+      durable_at = std::chrono::steady_clock::now();
       return {};
     });
     if (durable)
-      core->counters.durable_append_time.add(std::chrono::steady_clock::now() - one.called);
+      core->counters.durable_append_time.add(durable_at - one.called);
     else
       async_queue.finish(one, std::move(durable).error());
   }

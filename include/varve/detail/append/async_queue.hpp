@@ -47,8 +47,9 @@ class AsyncQueue {
   using Requests = std::list<Request>;
 
   // Copies the records. Returns EAGAIN if the queue is not empty and would exceed `bytes_max`.
-  // Otherwise it takes the one element of `request`.
-  Result<void> add(const MeasuredBatch& batch, Requests& request, std::uint64_t bytes_max) {
+  // Otherwise it takes the one element of `request`, and returns whether no other is waiting to be
+  // written. Only then does the caller have to schedule a run.
+  Result<bool> add(const MeasuredBatch& batch, Requests& request, std::uint64_t bytes_max) {
     Request& one = request.front();
     one.count = batch.records.size();
     one.bytes = sizeof(Request) + batch.bytes;
@@ -65,7 +66,7 @@ class AsyncQueue {
     ++unfinished_;
     waiting_.splice(waiting_.end(), request);
     gathering_.arrive();
-    return {};
+    return waiting_.size() == 1;
   }
 
   // Makes add() fail with Errc::closed.

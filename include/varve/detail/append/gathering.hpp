@@ -22,8 +22,9 @@ class Gathering {
 
   // The rest is for who leads, one at a time.
 
-  // Before a flush: waits for at most an eighth of what the last flush took, and at most 1 ms. The
-  // more often that was in vain, the more flushes begin without it. Returns whether it waited.
+  // Before a flush: waits for an eighth of what the last flush took, from 0.1 to 1 ms, but no longer
+  // than that flush. The more often that was in vain, the more flushes begin without it. Returns
+  // whether it waited.
   bool wait() noexcept;
 
   // The flush begins: who arrives from now on is served by the next.
@@ -69,7 +70,9 @@ inline void Gathering::begin() noexcept {
 inline void Gathering::end(std::chrono::nanoseconds took) noexcept {
   wanted_ = arrived_.load(std::memory_order_relaxed) + served_;
   constexpr std::chrono::nanoseconds patience_max = std::chrono::milliseconds(1);
-  patience_ = std::min(took / 8, patience_max);  // a disk that hung once may not do so again
+  // A sleeping thread needs about this long to come back. A disk that hung once may not do so again.
+  constexpr std::chrono::nanoseconds wake_up = std::chrono::microseconds(100);
+  patience_ = std::clamp(took / 8, std::min(took, wake_up), patience_max);
 }
 
 }  // namespace varve::inline v0::detail
