@@ -91,6 +91,7 @@ template <class Operation>
 void random_latencies(Sample& sample, std::uint64_t count, Operation&& operation) {
   for (std::uint64_t i = 0; i < count; ++i) operation();
   Latencies latencies(count);
+  const Stopwatch watch;
   std::uint64_t last = ticks();
   for (std::uint64_t i = 0; i < count; ++i) {
     operation();
@@ -98,6 +99,7 @@ void random_latencies(Sample& sample, std::uint64_t count, Operation&& operation
     latencies.add(now - last);
     last = now;
   }
+  sample.took(watch.seconds(), count);
   sample.set(latencies);
 }
 
