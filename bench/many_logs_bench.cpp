@@ -158,9 +158,9 @@ void sustained(Sample& sample, const Workload& work) {
   partitions.write_back();
   ::sync();
 
-  // The journal holds up to twice write_back_bytes, so this fills it three times.
+  // Enough for three write-backs.
   const std::uint64_t requests =
-      6 * work.journal_bytes / work.batch_bytes / work.batches_per_request + 1;
+      3 * work.journal_bytes / work.batch_bytes / work.batches_per_request + 1;
   const std::uint64_t batches = requests * work.batches_per_request;
   const auto bytes = static_cast<double>(batches * work.batch_bytes);
   const auto disk_before = disk_writes(directory.path());

@@ -22,8 +22,9 @@ namespace varve::inline v0 {
 
 struct JournalOptions {
   // A write-back starts when the journal has grown by this much, at least 64 KiB, or by a sixteenth
-  // of the free disk space. At twice that, logs sync their own files until it has finished.
-  std::uint64_t write_back_bytes = 64u << 20;
+  // of the free disk space. At twice that, logs sync their own files until it has finished. Beyond
+  // 64 MiB, it starts as soon as there are 4 MiB for each log that depends on the journal.
+  std::uint64_t write_back_bytes = 256u << 20;
 
   // It also starts this long after the last one: from 1 ms to 1 hour.
   std::chrono::milliseconds write_back_age = std::chrono::seconds(30);

@@ -49,6 +49,10 @@ class StorageMapping {
   // Whether an access has met bytes that the storage could not deliver (the file was cut short
   // underneath, its medium failed). What was read is then worthless.
   virtual bool faulted() const noexcept = 0;
+
+  // Like finish(), for the whole pages in [begin, end). It is only a hint: any thread may read and
+  // store anywhere in the mapping, meanwhile and afterwards.
+  virtual void finish_range(Position /*begin*/, Position /*end*/) noexcept {}
 };
 
 // An open file. The const members may be called from any thread at any time. So may write_at,

@@ -154,7 +154,7 @@ struct BrokerOptions {
 
   // Partitions share their syncs through a Journal, and this is its write_back_bytes: at least
   // 64 KiB. With 0, or on a Volume that is not a directory, each partition syncs its own files.
-  std::uint64_t journal_bytes = 64u << 20;
+  std::uint64_t journal_bytes = 256u << 20;
 
   // How many partitions a node remembers for Kafka's consumers, in fetch sessions and for fetches
   // from followers. Each takes about 400 bytes. Further consumers send full fetches to the leader.

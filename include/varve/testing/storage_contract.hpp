@@ -337,6 +337,9 @@ inline void check_mappings(StorageBackend& storage) {
     const auto mapping = file->map(2 * storage_page_bytes, MapMode::read_write);
     REQUIRE(mapping);
     store_text(**mapping, storage_page_bytes, "stored");
+    (*mapping)->finish_range({1}, {3 * storage_page_bytes});
+    store_text(**mapping, storage_page_bytes + 6, "!");
+    CHECK(read_text(*file, storage_page_bytes, 7) == "stored!");
     (*mapping)->finish();
     CHECK(text_of(**mapping, storage_page_bytes, 6) == "stored");
     CHECK(read_text(*file, storage_page_bytes, 6) == "stored");

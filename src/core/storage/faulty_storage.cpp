@@ -111,6 +111,9 @@ class FaultyMapping final : public StorageMapping {
   std::size_t size() const noexcept override { return inner_->size(); }
 
   void finish() noexcept override { inner_->finish(); }
+  void finish_range(Position begin, Position end) noexcept override {
+    inner_->finish_range(begin, end);
+  }
 
   Result<void> populate(Position begin, Position end) override {
     const Call call = state_->begin(StorageOp::map, *inode_, life_);

@@ -81,6 +81,14 @@ class FileMapping final : public StorageMapping {
     }
   }
 
+  void finish_range(Position begin, Position end) noexcept override {
+    const auto page_bytes = static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
+    const std::uint64_t first = (begin.value + page_bytes - 1) / page_bytes * page_bytes;
+    const std::uint64_t last = std::min<std::uint64_t>(end.value, size()) / page_bytes * page_bytes;
+    if (first < last)
+      (void)::madvise(data() + first, static_cast<std::size_t>(last - first), MADV_DONTNEED);
+  }
+
   Result<void> populate(Position begin, Position end) override {
     if (end < begin || end.value > size()) {
       return Error(Errc::invalid_argument, path_ + ": populate beyond the mapping");

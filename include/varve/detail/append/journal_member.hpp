@@ -161,7 +161,7 @@ class JournalMember final : SharedFlush::Member {
     const bool leaves =
         store().is_stopped() || Steady::now() - used_at_ > 10 * store().options().write_back_age;
     if (collected_.position > files_.synced_position()) {
-      lock.unlock();
+      unlock_and_unmap(lock);
       if (!files_.flush(FileFlusher::Reach::all).has_value()) return 0;
       lock.lock();
       files_.prove_durable();
@@ -173,6 +173,19 @@ class JournalMember final : SharedFlush::Member {
     (void)store_mark({});
     release_if_unlisted();
     return lease;
+  }
+
+  // A sync write-protects each mapped page, and interrupts the other processors every time.
+  // Unmapping the pages first does so once.
+  void unlock_and_unmap(std::unique_lock<std::mutex>& lock) {
+    const SegmentWriter* const active = source_.written_segment();
+    if (active == nullptr) return lock.unlock();
+    const std::shared_ptr<SegmentFile> file = active->shared_file();
+    const std::uint64_t base = active->base_position();
+    const Position begin{std::max(files_.synced_position(), base) - base};
+    const Position end = active->position();
+    lock.unlock();
+    file->mapping->finish_range(begin, end);
   }
 
   void note_renewals() override {

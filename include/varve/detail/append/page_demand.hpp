@@ -15,7 +15,8 @@ class PageDemand {
  public:
   // `sync_bytes`: how much a sync of the log's file is expected to write.
   explicit constexpr PageDemand(std::uint64_t sync_bytes) noexcept
-      : piece_bytes_(std::bit_ceil(std::clamp(sync_bytes / 8, piece_bytes_min, piece_bytes_max))) {}
+      : piece_bytes_(std::bit_ceil(std::clamp(sync_bytes / 32, piece_bytes_min, piece_bytes_max))) {
+  }
 
   constexpr std::uint64_t piece_bytes() const noexcept { return piece_bytes_; }
 

@@ -2,6 +2,7 @@
 // all logs into the journal, syncs it, and tells each log.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <atomic>
 #include <chrono>
@@ -197,13 +198,19 @@ class SharedFlush {
     if (store_.needs_write_back()) wake_();
   }
 
-  // Visits one member after the other, which leaves the disk to the rounds. Once the journal fills
-  // faster than that, helper threads join, because a full journal costs each log a sync per append.
+  // How far for_each_member() is. Under mutex_.
+  struct Cursor {
+    std::uint64_t number = 0;
+    std::size_t visited = 0;
+  };
+
+  // Visits one member after the other, which leaves the disk to the rounds. While that is too
+  // slow, helper threads join, because a full journal costs each log a sync per append.
   template <class Visit>
   void for_each_member(const Visit& visit) noexcept {
-    std::uint64_t number = 0;  // under mutex_
+    Cursor cursor;
     const auto visit_next = [&] {
-      Member* const member = hold_next(number);
+      Member* const member = hold_next(cursor);
       if (member == nullptr) return false;
       (void)guarded([&] { visit(*member); });
       const std::lock_guard lock(mutex_);
@@ -211,28 +218,38 @@ class SharedFlush {
       unused_.notify_all();
       return true;
     };
-    const auto visit_rest = [&] {
-      while (visit_next()) {
+    const auto catch_up = [&] {
+      while (visit_next() && is_behind(cursor)) {
       }
     };
-    do {
-      if (!visit_next()) return;
-    } while (store_.options().background == Background::manual || !store_.is_filling());
+    while (visit_next())
+      if (is_behind(cursor)) run_in_parallel(catch_up);
+  }
+
+  bool is_behind(const Cursor& cursor) noexcept {
+    if (store_.options().background == Background::manual) return false;
+    const std::lock_guard lock(mutex_);
+    const std::size_t all = std::max(cursor.visited, members_.size());
+    return store_.is_behind(static_cast<double>(cursor.visited) / static_cast<double>(all));
+  }
+
+  template <class Work>
+  static void run_in_parallel(const Work& work) noexcept {
     std::array<std::unique_ptr<ServiceThread>, 3> helpers;
     (void)guarded([&] {
       for (auto& helper : helpers)
-        if (auto started = ServiceThread::start("varve-journal", visit_rest))
+        if (auto started = ServiceThread::start("varve-journal", work))
           helper = *std::move(started);
     });
-    visit_rest();
+    work();
   }
 
-  // Returns the member after `number`, which cannot detach while it is held.
-  Member* hold_next(std::uint64_t& number) noexcept {
+  // Returns the next member, which cannot detach while it is held.
+  Member* hold_next(Cursor& cursor) noexcept {
     const std::lock_guard lock(mutex_);
-    const auto next = members_.upper_bound(number);
+    const auto next = members_.upper_bound(cursor.number);
     if (next == members_.end()) return nullptr;
-    number = next->first;
+    cursor = {next->first, cursor.visited + 1};
     next->second->held_ = true;
     return next->second;
   }

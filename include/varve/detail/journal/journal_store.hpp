@@ -15,6 +15,7 @@
 
 #include "varve/detail/base/clock.hpp"
 #include "varve/detail/journal/lease_table.hpp"
+#include "varve/detail/journal/write_back_pace.hpp"
 #include "varve/detail/manifest/manifest.hpp"
 #include "varve/journal.hpp"
 
@@ -40,9 +41,10 @@ class JournalStore {
   bool accepts() const noexcept { return !stopped_ && grown_bytes_ / 2 < limit_bytes_; }
   // It accepts frames, or will after a write-back.
   bool is_working() const noexcept { return !stopped_ && limit_bytes_ != 0; }
-  bool needs_write_back() const noexcept { return stopped_ || grown_bytes_ >= limit_bytes_; }
-  // A quarter of the space that is left when a write-back starts has been used.
-  bool is_filling() const noexcept { return is_working() && grown_bytes_ / 5 >= limit_bytes_ / 4; }
+  bool needs_write_back() const noexcept { return stopped_ || grown_bytes_ >= threshold(); }
+  bool is_behind(double done) const noexcept {
+    return !stopped_ && is_write_back_behind(grown_bytes_, threshold(), done);
+  }
   // It has failed or is closing, so its logs should release their leases.
   bool is_stopped() const noexcept { return stopped_; }
   void stop() noexcept { stopped_ = true; }
@@ -114,6 +116,7 @@ class JournalStore {
     const std::lock_guard lock(mutex_);
     VARVE_TRY_ASSIGN(const OffsetRange range, noted(log_.append(records, {.ack = Ack::os})));
     changed_ = true;
+    lease_count_ = leases_.size();
     for (std::size_t i = 0; i < ids.size(); ++i) {
       if (const auto found = leases_.find(ids[i]); found != leases_.end())
         found->second.offsets.push_back(range.begin.value + i);
@@ -171,6 +174,10 @@ class JournalStore {
     if (result.error() == Errc::no_space) limit_bytes_ = 0;  // until the next write-back
     if (!is_transient(result.error())) stopped_ = true;
     return result;
+  }
+
+  std::uint64_t threshold() const noexcept {
+    return write_back_threshold(limit_bytes_, lease_count_);
   }
 
   // A nearly full disk is left to the logs.
@@ -243,6 +250,7 @@ class JournalStore {
   std::atomic<bool> stopped_{false};
   std::atomic<std::uint64_t> grown_bytes_{0};
   std::atomic<std::uint64_t> limit_bytes_{0};
+  std::atomic<std::uint64_t> lease_count_{0};  // at the last append
   std::int64_t renewed_ms_ = 0;
 };
 

@@ -1,0 +1,26 @@
+// When a journal's write-back starts, and how fast it proceeds.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+
+namespace varve::inline v0::detail {
+
+// The growth at which a write-back starts. Each log should have a large piece to sync, but a journal
+// that is larger than that only takes longer to replay.
+constexpr std::uint64_t write_back_threshold(std::uint64_t limit_bytes,
+                                             std::uint64_t leases) noexcept {
+  constexpr std::uint64_t bytes_min = 64u << 20;
+  constexpr std::uint64_t bytes_per_lease = 4u << 20;
+  return std::min(limit_bytes, std::max(bytes_min, leases * bytes_per_lease));
+}
+
+// A write-back must end before the journal has grown by its threshold once more. `done` is the share
+// of the logs that it has synced.
+constexpr bool is_write_back_behind(std::uint64_t grown_bytes, std::uint64_t threshold,
+                                    double done) noexcept {
+  return threshold != 0 &&
+         static_cast<double>(grown_bytes) >= (1.25 + 0.6 * done) * static_cast<double>(threshold);
+}
+
+}  // namespace varve::inline v0::detail
