@@ -121,6 +121,7 @@ void Replicas::stop(stream::Task done) {
 
 void Replicas::drain() {
   if (stopped_) due_.clear();
+  store_records();
   while (running_ < jobs_max() && !due_.empty()) {
     const GroupId group = due_.extract(due_.begin()).value();
     const auto found = slots_.find(group);
@@ -131,6 +132,7 @@ void Replicas::drain() {
         (wanted == nullptr || !wanted->has_host(core_.self())))
       slots_.erase(found);
   }
+  store_records();
   if (running_ > 0) return;
   for (const stream::Task& task : std::exchange(on_idle_, {})) task();
 }
@@ -191,13 +193,30 @@ void Replicas::step_wanted(const GroupId& group, Slot& slot, const Assignment& w
   if (!slot.has_begun || slot.record->has_begun) return;
   LocalReplica record = *slot.record;
   record.has_begun = true;
-  start_store(group, slot, record);
+  start_store(slot, record);
 }
 
-void Replicas::start_store(const GroupId& group, Slot& slot, const LocalReplica& record) {
-  run(
-      group, slot, [this, record] { return core_.local.store(std::vector{record}); },
-      [record](Slot& done) { done.record = record; });
+void Replicas::start_store(Slot& slot, const LocalReplica& record) {
+  slot.busy = true;
+  unstored_.push_back(record);
+}
+
+// The replicas of a new topic share a sync.
+void Replicas::store_records() {
+  constexpr std::ptrdiff_t records_max = 256;
+  if (unstored_.empty() || running_ >= jobs_max() || std::exchange(storing_, true)) return;
+  const auto end = unstored_.begin() + std::min(std::ssize(unstored_), records_max);
+  const std::vector<LocalReplica> records(unstored_.begin(), end);
+  unstored_.erase(unstored_.begin(), end);
+  ++running_;
+  core_.on_disk([this, records] { return core_.local.store(records); },
+                [this, records](const Result<void>& result) {
+                  --running_;
+                  storing_ = false;
+                  for (const LocalReplica& record : records)
+                    finish(record.group, result, [&](Slot& done) { done.record = record; });
+                  drain();
+                });
 }
 
 void Replicas::start_renew(const GroupId& group, Slot& slot, const Assignment& wanted) {
@@ -312,7 +331,7 @@ void Replicas::start_open(const GroupId& group, Slot& slot, const Assignment& wa
                             wanted.generation - (must_recover ? 1 : 0), core_.identity.generation,
                             slot.record && slot.record->has_begun};
   if (!slot.record || slot.record->metadata_generation != record.metadata_generation)
-    return start_store(group, slot, record);
+    return start_store(slot, record);
   slot.discard.reset();
   slot.start_offset = wanted.start_offset;
   steward_.track(group, log_name(folder_of(record), record.generation), record.generation);
@@ -390,13 +409,18 @@ void Replicas::run(const GroupId& group, Slot& slot, Work work,
   ++running_;
   core_.on_disk(std::move(work),
                 [this, group, on_success = std::move(on_success)](const Result<void>& result) {
-                  Slot& done = slots_[group];
                   --running_;
-                  done.busy = false;
-                  result ? on_success(done) : fail(group, done, result.error());
-                  due_.insert(group);
+                  finish(group, result, on_success);
                   drain();
                 });
+}
+
+void Replicas::finish(const GroupId& group, const Result<void>& result,
+                      const std::function<void(Slot&)>& on_success) {
+  Slot& done = slots_[group];
+  done.busy = false;
+  result ? on_success(done) : fail(group, done, result.error());
+  due_.insert(group);
 }
 
 void Replicas::fail(const GroupId& group, Slot& slot, const Error& error) {

@@ -97,7 +97,8 @@ class Replicas {
   void step_unwanted(const GroupId& group, Slot& slot);
   void step_wanted(const GroupId& group, Slot& slot, const Assignment& wanted);
   void start_renew(const GroupId& group, Slot& slot, const Assignment& wanted);
-  void start_store(const GroupId& group, Slot& slot, const LocalReplica& record);
+  void start_store(Slot& slot, const LocalReplica& record);
+  void store_records();
   void start_close(const GroupId& group, Slot& slot, Status reason);
   void start_open(const GroupId& group, Slot& slot, const Assignment& wanted);
   void start_voter_check(const GroupId& group, Slot& slot);
@@ -105,6 +106,8 @@ class Replicas {
   void configure(const GroupId& group, Slot& slot, const Assignment& wanted);
   Result<std::shared_ptr<const stream::TopicSettings>> resolve(const Applied& applied) const;
   void run(const GroupId& group, Slot& slot, Work work, std::function<void(Slot&)> on_success);
+  void finish(const GroupId& group, const Result<void>& result,
+              const std::function<void(Slot&)>& on_success);
   void pause(const GroupId& group, Slot& slot);
   void fail(const GroupId& group, Slot& slot, const Error& error);
   Retirement retirement(const GroupId& group, RetireReason otherwise) const;
@@ -129,6 +132,8 @@ class Replicas {
   std::map<GroupId, Slot> slots_;
   std::set<GroupId> due_;
   std::size_t running_ = 0;
+  std::vector<LocalReplica> unstored_;  // their slots are busy
+  bool storing_ = false;
   bool suspended_ = false;
   bool stopped_ = false;
   std::vector<stream::Task> on_idle_;
