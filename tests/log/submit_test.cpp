@@ -299,3 +299,21 @@ TEST_CASE("large submitted batches are stored whole, without a copy before the w
   CHECK((read_values(log, {0}) == values));
   CHECK(verify(*storage).value().intact());
 }
+
+TEST_CASE("one of many logs with a sync policy prepares no pages ahead", "[submit]") {
+  Options options = with_app_codec();
+  options.segment_bytes = 16u << 20;
+  options.reserve_bytes = 16u << 10;
+  options.sync.every_bytes = 8u << 20;
+  const auto storage = make_memory_storage();
+  Log log = open_log(storage, options);
+  std::string value;
+  while (value.size() < 5000) value += "ab";
+  for (int i = 0; i < 20; ++i) {
+    REQUIRE(Encoded({{"key", value}}).submit(log));  // about 10 KB
+    REQUIRE(log.tick());
+  }
+  CHECK(storage->stat("00000000000000000000.log").value().size == 256u << 10);
+  REQUIRE(log.sync());
+  CHECK(read_values(log, {0}) == Texts(20, value));
+}

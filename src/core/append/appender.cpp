@@ -300,11 +300,20 @@ bool Appender::wants_large_pages() const noexcept {
   return unsynced_bytes() >= 4 * large_page_bytes;
 }
 
-// Nullopt if the log syncs its own file. The background then prepares pages ahead.
+// For files that are synced only now and then: by a journal's write-back, or by the sync policy of
+// one of many logs. Nullopt: the background prepares pages ahead.
 std::optional<PageDemand> Appender::page_demand() const noexcept {
   const JournalMember* const member = flusher_.member();
-  if (member == nullptr || !member->serves(unsynced_bytes())) return std::nullopt;
-  return PageDemand(std::max(flushed_bytes_, end_position() - flusher_.files().synced_position()));
+  const bool is_frugal = core_->options.reserve_bytes != 0;
+  // A new log has no lease yet. Its first syncs would write several times its size in zeros.
+  const bool is_new = is_frugal && end_position() < 128u << 10;
+  const bool on_demand =
+      member != nullptr ? is_new || member->serves(unsynced_bytes()) : is_frugal && has_policy_;
+  if (!on_demand) return std::nullopt;
+  const std::uint64_t sync_bytes =
+      std::max(flushed_bytes_, end_position() - flusher_.files().synced_position());
+  // A piece costs three system calls, so pieces grow faster up to 16 KiB.
+  return PageDemand(std::max(sync_bytes, std::min<std::uint64_t>(4 * sync_bytes, 512u << 10)));
 }
 
 Result<void> Appender::wait_ready(std::uint64_t reach) {

@@ -14,6 +14,12 @@ Result<void> Appender::check_flush() {
 LogPoint Appender::seal_for_flush() noexcept {
   seal_and_open_frame();
   sync_noticed_ = false;
+  // As before a write-back: unmapping the pages costs less than write-protecting each.
+  if (active_ && flusher_.member() == nullptr && page_demand()) {
+    const std::uint64_t base = active_->base_position();
+    const Position begin{std::max(flusher_.files().synced_position(), base) - base};
+    active_->shared_file()->mapping->finish_range(begin, active_->position());
+  }
   return {next_offset(), end_position()};
 }
 
