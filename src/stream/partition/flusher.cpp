@@ -115,11 +115,13 @@ void Flusher::finish(const Due& due) {
 }
 
 void Flusher::wake_waiters(Member& member) {
-  Deferred after;
-  const std::lock_guard lock(member.mutex_);
+  decltype(member.waiters_) ready;  // moving the nodes allocates nothing
+  Lock lock(member.mutex_);
   auto& waiters = member.waiters_;
   while (!waiters.empty() && waiters.begin()->first <= member.state_.high_watermark())
-    after.reply(waiters.extract(waiters.begin()).mapped(), Status());
+    ready.insert(ready.end(), waiters.extract(waiters.begin()));
+  lock.unlock();
+  for (const auto& waiter : ready) (void)detail::guarded([&] { waiter.second(Status()); });
 }
 
 }  // namespace varve::inline v0::stream
