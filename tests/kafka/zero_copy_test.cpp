@@ -100,14 +100,28 @@ TEST_CASE("kafka copies: borrowed and copied batches arrive in order, within the
   }
 }
 
-TEST_CASE("kafka copies: a long run of medium batches is borrowed across segments") {
-  MappedRig rig(1, {{"segment.bytes", "262144"}});
-  std::string all;
-  for (int i = 0; i < 4; ++i) all += rig.append(16'000);
-  CHECK(rig.count_borrowed(1) == 0);
-  for (int i = 0; i < 40; ++i) all += rig.append(16'000);
-  CHECK(rig.count_borrowed(1) == 40);
-  CHECK((records_of(rig.client.call(fetch_of(0), 12)) == all));
+TEST_CASE("kafka copies: two workers fill a response as one would") {
+  constexpr std::int32_t partitions = 12;
+  MappedRig rig(partitions);
+  const std::size_t size = GENERATE(50'000U, 100'000U);  // copied, borrowed
+  std::vector<std::string> expected;
+  wire::FetchRequest fetch = fetch_of(0);
+  fetch.topics[0].partitions.clear();
+  for (std::int32_t index = 0; index < partitions; ++index) {
+    const auto batch = batch_of(std::string(size, static_cast<char>('a' + index)));
+    wire::ProduceRequest request = produce_of(batch);
+    request.topics[0].partitions[0].index = index;
+    for (int i = 0; i < 2; ++i) REQUIRE(errors_of(rig.client.call(request)).empty());
+    expected.push_back(MappedRig::as_fetched(batch, 0));
+    fetch.topics[0].partitions.push_back(
+        {.index = index, .bytes_max = static_cast<std::int32_t>(size + 1000)});
+  }
+  for (const std::size_t fitting : {12U, 9U}) {
+    fetch.bytes_max = static_cast<std::int32_t>(fitting * size + size / 2);
+    const auto fetched = rig.client.call(fetch, 12).topics.at(0).partitions;
+    for (std::size_t i = 0; i < expected.size(); ++i)
+      CHECK((text(fetched.at(i).records.data) == (i < fitting ? expected[i] : "")));
+  }
 }
 
 TEST_CASE("kafka copies: a damaged batch is not sent from the mapping") {

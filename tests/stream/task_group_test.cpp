@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "stream/base/executor.hpp"
+#include "stream/base/shared_loop.hpp"
 #include "support/catch.hpp"
 
 namespace varve::stream {
@@ -47,6 +48,19 @@ TEST_CASE("task group: a blocked strand holds up no other work", "[task_group]")
   }
   CHECK(result.get() == std::future_status::ready);
   executor.stop();
+}
+
+TEST_CASE("shared loop: it takes each step once, also if one throws", "[task_group]") {
+  Executor executor;
+  REQUIRE(executor.start(3));
+  const std::size_t failing = GENERATE(7U, 1000U);
+  std::vector<int> calls(1000);
+  const bool good = run_shared_loop(executor, calls.size(), [&](std::size_t index) {
+    ++calls[index];
+    if (index == failing) throw std::bad_alloc();
+  });
+  CHECK(good == (failing == calls.size()));
+  CHECK(calls == std::vector(1000, 1));
 }
 
 }  // namespace

@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "stream/base/shared_loop.hpp"
 #include "stream/format/aborted_list.hpp"
 #include "stream/partition/replica_selector.hpp"
 
@@ -13,6 +14,8 @@ namespace {
 
 // A fetch that waits no longer than this still gets the records that were appended before it.
 constexpr Millis short_fetch_wait{100};
+// A fetch that has read this much probably has a backlog, which is worth a second worker.
+constexpr std::size_t backlog_bytes_min = 256u << 10;
 
 // Reads in passes, one at a time. Each pass continues where the previous one stopped, and skips the
 // partitions that have not changed.
@@ -98,8 +101,7 @@ class Fetch final : public std::enable_shared_from_this<Fetch> {
         if (!running_) return;
       }
       bool complete = true;
-      if (!detail::guarded([&] { complete = pass(); }))
-        for (Cursor& cursor : cursors_) cursor.result = {{Errc::storage_error}};
+      if (!detail::guarded([&] { complete = pass(); })) fail_all();
       if (complete || cancelled_ || context_.closed || Clock::now() >= deadline_) return finish();
       if (!timer_) begin_waiting();
     }
@@ -110,17 +112,52 @@ class Fetch final : public std::enable_shared_from_this<Fetch> {
     if (feed_)
       for (FetchSource& source : feed_(callback(&Fetch::schedule))) add(std::move(source));
     results_.reserve(cursors_.size());
-    bool complete = cursors_.empty() && !feed_;
+    std::atomic<bool> complete = cursors_.empty() && !feed_;
     const bool all = all_changed_.exchange(false);
-    for (Cursor& cursor : cursors_) {
-      const bool changed = cursor.changed && cursor.changed.exchange(false);
-      if (changed || all) complete = visit(cursor) || complete;
+    const auto is_due = [all](Cursor& cursor) {
+      return (cursor.changed && cursor.changed.exchange(false)) || all;
+    };
+    for (std::size_t next = 0; next < cursors_.size();) {
+      const std::size_t count = count_independent(next);
+      if (count < 2) {
+        Cursor& cursor = cursors_[next++];
+        if (is_due(cursor) && visit(cursor, limits_)) complete = true;
+        continue;
+      }
+      const bool good = run_shared_loop(context_.executor, count, [&](std::size_t i) {
+        if (!is_due(cursors_[next + i])) return;
+        ReadLimits limits;
+        if (limits_.lender) limits.lender = std::make_shared<BatchLender>(context_.executor);
+        if (visit(cursors_[next + i], limits)) complete = true;
+      });
+      if (!good) return fail_all(), true;
+      next += count;
     }
     return complete || total_ >= size_from(request_.bytes_min);
   }
 
-  // The same for one partition.
-  bool visit(Cursor& cursor) {
+  // How many partitions from `first` on may be read in any order, because all their limits fit.
+  std::size_t count_independent(std::size_t first) const {
+    std::size_t size = total_;
+    if (size < backlog_bytes_min || request_.selector) return 0;  // a selector is for one thread
+    std::size_t last = first;
+    for (; last < cursors_.size(); ++last) {
+      size += size_from(cursors_[last].wanted.bytes_max);
+      if (size > total_max()) break;
+    }
+    return last - first;
+  }
+
+  std::size_t total_max() const {
+    return std::min<std::size_t>(size_from(request_.bytes_max), context_.options.fetch_bytes_max);
+  }
+
+  void fail_all() {
+    for (Cursor& cursor : cursors_) cursor.result = {{Errc::storage_error}};
+  }
+
+  // As pass(), for one partition.
+  bool visit(Cursor& cursor, ReadLimits& limits) {
     FetchedPartition& result = cursor.result;
     const PartitionView view = view_of(cursor);
     ReadProgress progress{view.check(cursor.wanted.leader_epoch)};
@@ -131,7 +168,7 @@ class Fetch final : public std::enable_shared_from_this<Fetch> {
       if (request_.selector && !cursor.follows && result.batches.empty())
         result.preferred_replica = request_.selector->follower_for(cursor.wanted, view);
       if (result.preferred_replica >= 0) return true;
-      if (!is_about_to_reach(cursor, view)) progress = read(cursor, view);
+      if (!is_about_to_reach(cursor, view)) progress = read(cursor, view, limits);
     }
     if (progress.status.ok()) return progress.full;
     if (result.batches.empty()) refuse(cursor, std::move(progress.status));
@@ -145,17 +182,15 @@ class Fetch final : public std::enable_shared_from_this<Fetch> {
            (cursor.follows ? view.log->end_offset() : as_number(view.log->core().high_watermark()));
   }
 
-  ReadProgress read(Cursor& cursor, const PartitionView& view) {
-    const std::size_t total_max =
-        std::min<std::size_t>(size_from(request_.bytes_max), context_.options.fetch_bytes_max);
+  ReadProgress read(Cursor& cursor, const PartitionView& view, ReadLimits& limits) {
     const std::size_t before = cursor.result.size_bytes();
     if (before == 0) cursor.aborted_revision = view.aborted_revision;
-    limits_.end = view.visible_end(request_.isolation);
-    limits_.bytes_max = std::min(size_from(cursor.wanted.bytes_max),
-                                 before + total_max - std::min(total_max, total_));
-    limits_.at_least_one = total_ == 0;
-    if (view.archive && !limits_.retry) limits_.retry = callback(&Fetch::wake);
-    ReadProgress progress = read_batches(view, cursor.offset, limits_, cursor.result);
+    limits.end = view.visible_end(request_.isolation);
+    limits.bytes_max = std::min(size_from(cursor.wanted.bytes_max),
+                                before + total_max() - std::min(total_max(), total_.load()));
+    limits.at_least_one = total_ == 0;
+    if (view.archive && !limits.retry) limits.retry = callback(&Fetch::wake);
+    ReadProgress progress = read_batches(view, cursor.offset, limits, cursor.result);
     if (progress.aborted) cursor.archived.swap(progress.aborted);
     total_ += cursor.result.size_bytes() - before;
     return progress;
@@ -234,7 +269,7 @@ class Fetch final : public std::enable_shared_from_this<Fetch> {
       results_.push_back(std::move(cursor.result));
     }
     ++context_.counters.fetches;
-    context_.counters.bytes_out += total_;
+    context_.counters.bytes_out += total_.load();
     std::exchange(done_, nullptr)(std::move(results_));
   }
 
@@ -250,7 +285,7 @@ class Fetch final : public std::enable_shared_from_this<Fetch> {
   FetchResult results_;
   std::deque<Cursor> cursors_;
   ReadLimits limits_;
-  std::size_t total_ = 0;
+  std::atomic<std::size_t> total_{0};
   std::optional<Executor::Timer> timer_;
   std::atomic<bool> cancelled_{false};
   std::atomic<bool> all_changed_{false};

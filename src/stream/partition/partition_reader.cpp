@@ -14,8 +14,9 @@
 namespace varve::inline v0::stream {
 namespace {
 
-// Copying a smaller batch costs less than sending it as a piece and checking it again.
-constexpr std::size_t borrowed_bytes_min = 8u << 10;
+// Copying a smaller batch costs less than checking it again on the socket thread.
+constexpr std::size_t borrowed_bytes_min = 64u << 10;
+static_assert(borrowed_bytes_min >= BatchLender::result_bytes_min);
 
 Status out_of_range(const PartitionView& view, std::int64_t offset) {
   return {Errc::offset_out_of_range,
@@ -108,9 +109,7 @@ Result<bool> append_batches(const PartitionView& view, const ArchivedPart* part,
     const bool must = limits.at_least_one && size == 0;
     const auto fits = [&] { return size + stored <= limits.bytes_max + stored_prefix_bytes; };
     if (!must && !fits()) return true;
-    const bool is_large = limits.lender && stored >= borrowed_bytes_min;
-    const bool borrows =
-        is_large && size + stored >= BatchLender::result_bytes_min + stored_prefix_bytes;
+    const bool borrows = limits.lender && stored >= borrowed_bytes_min + stored_prefix_bytes;
     if (borrows && own) reader = &limits.lender->keep(*std::exchange(own, std::nullopt));
     if (borrows) reader->keep_batch();
     if (borrows && borrow_as_kafka(batch, epoch_of(view, batch), limits.lender, out)) {
@@ -120,7 +119,7 @@ Result<bool> append_batches(const PartitionView& view, const ArchivedPart* part,
       continue;
     }
     const std::size_t before = out.batches.size();
-    if (!is_large) reserve_fetch(batch, limits, out.batches);
+    reserve_fetch(batch, limits, out.batches);
     if (auto added = append_as_kafka(batch, epoch_of(view, batch), out.batches); !added)
       return read_failure(view, part, offset, offset, added.error());
     size += out.batches.size() - before;
