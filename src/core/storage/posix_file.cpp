@@ -85,8 +85,10 @@ class FileMapping final : public StorageMapping {
     const auto page_bytes = static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
     const std::uint64_t first = (begin.value + page_bytes - 1) / page_bytes * page_bytes;
     const std::uint64_t last = std::min<std::uint64_t>(end.value, size()) / page_bytes * page_bytes;
-    if (first < last)
-      (void)::madvise(data() + first, static_cast<std::size_t>(last - first), MADV_DONTNEED);
+    if (first >= last) return;
+    (void)::madvise(data() + first, static_cast<std::size_t>(last - first), MADV_DONTNEED);
+    // Undoes the advice of map(), with which a reader would load evicted pages one at a time.
+    (void)::madvise(data(), static_cast<std::size_t>(last), MADV_NORMAL);
   }
 
   Result<void> populate(Position begin, Position end) override {
