@@ -91,8 +91,7 @@ Result<tier::Archive> HeadLeader::begin_refill(Partition& partition, const Parti
   if (!pin) return varve::Errc::closed;  // the log's start has moved
   const Offset at = std::min(missing.begin, listing.end);
   VARVE_TRY(uploader_.confirm_leadership(partition, view.leader_epoch));
-  VARVE_TRY_ASSIGN(const tier::Archive forked,
-                   listing.known.archive.fork_from(listing.history, at));
+  VARVE_TRY_ASSIGN(tier::Archive forked, listing.known.archive.fork_from(listing.history, at));
   // While this one is pending, a prune spares the objects of the committed head.
   VARVE_TRY(forked.fork_from(forked.history(), at));
   // Now every later leader lists both, and forks past them.
@@ -131,7 +130,7 @@ Result<ArchiveLeader::Outcome> HeadLeader::upload(Partition& partition, tier::Ar
                                        });
     if (!pushed && !is_outage(pushed.error()) && uploader_.deleted() != deleted)
       return Outcome::more;  // DeleteRecords came
-    VARVE_TRY(pushed);
+    if (!pushed) return pushed.error();
   }
   if (term_.refill && term_.head.end >= term_.refill->end) {
     const ArchiveHead head = term_.head;
