@@ -100,6 +100,14 @@ TEST_CASE("kafka copies: borrowed and copied batches arrive in order, within the
   }
 }
 
+TEST_CASE("kafka copies: a run of large batches is borrowed across segments") {
+  MappedRig rig(1, {{"segment.bytes", "262144"}});
+  std::string all;
+  for (int i = 0; i < 10; ++i) all += rig.append(70'000);
+  CHECK(rig.count_borrowed(1) == 10);
+  CHECK((records_of(rig.client.call(fetch_of(0), 12)) == all));
+}
+
 TEST_CASE("kafka copies: two workers fill a response as one would") {
   constexpr std::int32_t partitions = 12;
   MappedRig rig(partitions);
