@@ -152,6 +152,8 @@ void Socket::deliver() {
         (network().link(host_.id, peer_->host_.id).is_cut || !peer_->host_.has_power)) {
       if (now - packet.sent >= gives_up_after) {
         in_flight_.clear();
+        // Its data stays unacknowledged. With a full window, it would never send or fail again.
+        if (peer_->unread_bytes_ != 0) peer_->fail(ETIMEDOUT);
         return fail(ETIMEDOUT);
       }
       next = now + std::clamp<Time>(now - packet.sent, 200ms, 8s);
