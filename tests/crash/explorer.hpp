@@ -42,7 +42,7 @@ class Explorer {
                  compacts(seed) ? 5 : 0),
         compacts_(compacts(seed)),
         stores_checkpoints_(seed % 3 == 0),
-        grows_(seed % 20 == 10) {
+        grows_(seed % 20 == 10 || seed % 10 == 7) {
     if (seed % 5 == 0) shared_storage_ = std::make_shared<FaultyStorage>(make_memory_storage());
   }
 
@@ -97,6 +97,8 @@ class Explorer {
     if (grows_) {
       options.segment_bytes = 4 * small_segment;
       options.reserve_bytes = small_segment;
+      // As a partition with write caching.
+      if (!shared_storage_) options.sync.every_bytes = small_segment;
     }
     options.retention.bytes = retention_bytes_;
     if (compacts_) {
@@ -499,7 +501,7 @@ class Explorer {
   Offset compacted_below_{};
   const bool compacts_;
   const bool stores_checkpoints_;
-  const bool grows_;  // its segments start small, so journaled appends prepare their own pages
+  const bool grows_;  // its segments start small, so appends prepare their own pages
   const std::uint64_t retention_bytes_ = random_.one_in(2) ? 3 * small_segment : 0;
   std::shared_ptr<FaultyStorage> storage_ = std::make_shared<FaultyStorage>(make_memory_storage());
   std::shared_ptr<FaultyStorage> shared_storage_;  // of the varve::Journal; null: there is none
