@@ -28,21 +28,14 @@ TEST_CASE("time: a tie leaves both dates possible, and keeps a known one", "[clo
   CHECK(revise_time(right, ahead) == ahead);
 }
 
-TEST_CASE("time: during an upgrade, the clocks that can be read count", "[clock]") {
+TEST_CASE("time: a minority of the clocks sets no time, even if no other can be read", "[clock]") {
   AgreedTime time;
   time.note({3, {ahead}});
+  time.note({5, {ahead, ahead}});
   CHECK(!time.bounds());
-  SECTION("with the node's own") {
-    time.note({3, {ahead}, true, right});
-    CHECK(time.bounds().value().earliest_ms == right.earliest_ms);
-  }
-  SECTION("until a majority has replied") {
-    time.note({3, {ahead}, true});
-    CHECK(time.bounds() == ahead);
-    time.note({3, {ahead, right}, true});
-    time.note({3, {ahead}, true});
-    CHECK(time.bounds().value().earliest_ms == right.earliest_ms);
-  }
+  time.note({3, {ahead, right}});
+  time.note({3, {ahead}});
+  CHECK(time.bounds().value().earliest_ms == right.earliest_ms);
 }
 
 TEST_CASE("time: a node stamps by the latest bound and expires by the earliest", "[clock]") {

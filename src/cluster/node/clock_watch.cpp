@@ -60,7 +60,6 @@ void ClockWatch::begin_poll() {
   const NodeIds sources = time_sources();
   poll_ = std::make_shared<ClockPoll>(ClockPoll{.clocks = sources.size()});
   pending_ = 0;
-  if (!contains(sources, core_.self())) poll_->own = bounds_of_own_clock();
   const std::int64_t asked_ms = detail::uptime_ms();
   for (const NodeId id : sources) {
     if (id == core_.self()) {
@@ -70,7 +69,6 @@ void ClockWatch::begin_poll() {
     const auto note = [this, id, asked_ms, poll = poll_](const Response<NodeConditions>& reply) {
       if (poll != poll_) return;
       --pending_;
-      if (reply.status.code == stream::Errc::invalid_request) poll->has_old_release = true;
       if (reply.value.size() == 1 && reply.value[0].node == id &&
           reply.value[0].condition.clock_ms >= 0)
         poll->readings.push_back(bounds_of_reading(reply.value[0].condition.clock_ms, asked_ms));

@@ -36,23 +36,14 @@ inline TimeBounds revise_time(const std::optional<TimeBounds>& known, const Time
 struct ClockPoll {
   std::size_t clocks = 0;
   std::vector<TimeBounds> readings{};
-  bool has_old_release = false;     // one before 0.3, which does not report its clock
-  std::optional<TimeBounds> own{};  // unless it is among `clocks`
 };
 
 // What a node concludes from its polls.
 class AgreedTime {
  public:
   void note(ClockPoll poll) {
-    if (const auto found = majority_time(poll.readings, poll.clocks)) {
-      if (!std::exchange(has_majority_, true)) bounds_.reset();
+    if (const auto found = majority_time(std::move(poll.readings), poll.clocks))
       bounds_ = revise_time(bounds_, *found);
-    } else if (!has_majority_ && poll.has_old_release) {
-      // Retention must go on during an upgrade.
-      if (poll.own) poll.readings.push_back(*poll.own);
-      if (const auto guess = majority_time(poll.readings, poll.readings.size()))
-        bounds_ = revise_time(bounds_, *guess);
-    }
   }
 
   const std::optional<TimeBounds>& bounds() const { return bounds_; }
@@ -60,7 +51,6 @@ class AgreedTime {
 
  private:
   std::optional<TimeBounds> bounds_;
-  bool has_majority_ = false;
 };
 
 }  // namespace varve::inline v0::cluster
