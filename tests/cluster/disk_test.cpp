@@ -8,12 +8,13 @@ struct ClusterDisks final : suite::DiskRig {
   cluster::TestCluster members;
 
   // The first `limited` nodes get the limits.
-  explicit ClusterDisks(const DiskLimits& limits, std::int32_t limited = 3) {
+  explicit ClusterDisks(const DiskLimits& limits, std::int32_t limited = 3, Millis spread = 200ms) {
     for (std::int32_t id = 1; id <= members.size(); ++id) {
       auto& node = members.node(id);
       node.volume = make_memory_volume();
       node.broker_options.environment = clock;
       node.options.handover_timeout = 0ms;
+      node.options.snapshot_spread = spread;
       node.options.balance_leaders = false;
       if (id > limited) continue;
       node.broker_options.disk = limits;
@@ -48,6 +49,17 @@ TEST_CASE("cluster disk: retention.bytes bounds the files", "[cluster][disk]") {
 TEST_CASE("cluster disk: the oldest records go first, and state stays", "[cluster][disk]") {
   ClusterDisks rig(suite::evicting_disk);
   suite::check_eviction(rig);
+}
+
+TEST_CASE("cluster disk: a commit that a restore may undo is not evicted", "[cluster][disk]") {
+  ClusterDisks rig(suite::evicting_disk, 3, 10min);
+  rig.create();
+  TransactionalClient client(rig, "id");
+  client.write("recent");
+  REQUIRE(client.end(true) == Errc::none);
+  rig.fill();
+  CHECK(rig.events("disk_records_deleted") == 0);
+  CHECK(rig.read().front() == "recent");
 }
 
 TEST_CASE("cluster disk: a follower stops at its limit, and catches up later", "[cluster][disk]") {

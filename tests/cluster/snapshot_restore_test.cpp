@@ -16,6 +16,7 @@ class SnapshotSite final : public stream::ServiceCalls {
  public:
   // Partition N of the topic "t" is on the nodes `places[N]`.
   SnapshotSite(std::int32_t size, const std::vector<Ids>& places) : nodes(size) {
+    for (std::int32_t id = 1; id <= size; ++id) nodes.node(id).options.snapshot_spread = 10min;
     nodes.start();
     nodes.settle();
     nodes[1].create_topic("t", {.partitions = static_cast<std::uint32_t>(places.size())}).value();
@@ -240,6 +241,79 @@ TEST_CASE("snapshots: topics and offsets may change between them", "[cluster][hi
   CHECK(comes_true([&] { return nodes.folders(1, "deleted") == 0; }));
 }
 
+TEST_CASE("snapshots: a partition may move to a node with an earlier one", "[cluster][history]") {
+  SnapshotSite site(3, {{3}});
+  site.append("a");
+  site.snapshot({1});
+  site.nodes.admin().reassign("t", 0, {1}).value();
+  site.snapshot({2, 3});
+  site.revert_all();
+  site.start();
+  site.append("z");
+  CHECK(site.values() == Strings{"a", "z"});
+  CHECK(site.nodes.replicas("t") == Ids{1});
+
+  // The copy that is still kept is used again.
+  site.nodes.admin().reassign("t", 0, {3}).value();
+  site.settle();
+  CHECK(site.values() == Strings{"a", "z"});
+  CHECK(site.events("replica_kept") + site.events("restore_incomplete") == 0);
+}
+
+TEST_CASE("snapshots: the deleted input of an undone transaction returns", "[cluster][history]") {
+  SnapshotSite site(3, {{3}, {1}});
+  site.append("deleted");
+  site.append("input");
+  REQUIRE(site.ask(stream::DeleteRecords{{"t", 0}, 1}).status.ok());
+  site.snapshot({1});
+  stream::TransactionalClient client(site, "id");
+  client.write("output", 1);
+  client.commit_offset(2);
+  REQUIRE(client.end(true) == stream::Errc::none);
+  REQUIRE(site.ask(stream::DeleteRecords{{"t", 0}, 2}).status.ok());
+  site.snapshot({2, 3});
+  site.revert_all();
+  site.start();
+  CHECK(site.committed("g").offset == -1);
+  CHECK(all_values(site.nodes[1], "t") == Strings{"input"});
+}
+
+TEST_CASE("snapshots: a commit waits for a partition without a leader", "[cluster][history]") {
+  SnapshotSite site(3, {{1}, {3}});
+  site.snapshot({1});
+  stream::TransactionalClient client(site, "id");
+  client.write("a", 0);
+  client.write("a", 1);
+  site.nodes.stop(1);
+  const auto reply = site.send(stream::EndTransaction{client.ref, true});
+  std::this_thread::sleep_for(4s);  // longer than a request for a mark takes to fail
+  site.nodes.stop_all();
+  site.revert(1);
+  for (const std::int32_t id : {1, 2, 3}) site.nodes.node(id).broker_options.restore_name = "drill";
+  site.start();
+  for (const std::int32_t partition : {0, 1}) {
+    site.append("z", partition);
+    REQUIRE(comes_true([&] { return !site.values(partition).empty(); }));
+    CHECK(site.values(partition) == Strings{"z"});
+  }
+}
+
+TEST_CASE("snapshots: retired copies cost no records", "[cluster][history][disk]") {
+  constexpr std::size_t batches = 32;  // they fit once, but not twice
+  SnapshotSite site(3, {{1, 2, 3}});
+  site.nodes.stop_all();
+  for (const std::int32_t id : {1, 2, 3})
+    site.nodes.node(id).broker_options.disk = {48u << 20, stream::WhenFull::delete_oldest,
+                                               24u << 20};
+  site.start();
+  for (std::size_t i = 0; i < batches; ++i) site.append(std::string(320'000, 'x'));
+  site.snapshot({1, 2, 3});
+  site.revert_all();
+  site.start();
+  CHECK(site.events("disk_records_deleted") == 0);
+  CHECK(site.values().size() == batches);
+}
+
 TEST_CASE("snapshots: a node whose partitions are all offline names the remedy",
           "[cluster][history]") {
   SnapshotSite site(3, {{1}});
@@ -312,7 +386,8 @@ TEST_CASE("snapshots: records that a leader overwrites are saved", "[cluster][hi
 TEST_CASE("snapshots: their records and messages keep their encoding", "[formats]") {
   const ReplicaCopy copy{coordinator_group, 1, 2, 3, 4};
   const LogCuts cuts{{5, copy, 6, 7, {{8, 9, true}}, "p"}};
-  const StartState state{true, false, true, false, true, "n", copy, {"a:1"}, {copy}, true};
+  const StartState state{true, false,   true,   false, true,  "n",
+                         copy, {"a:1"}, {copy}, true,  false, {{coordinator_group, 5}}};
   const KeyValue assignment =
       put(coordinator_group, Assignment{.replicas = {1}, .restored_end = 7});
   const std::string marks = stream::encode_marks({{{1}, 2, 3, 4, 5}});
@@ -321,7 +396,7 @@ TEST_CASE("snapshots: their records and messages keep their encoding", "[formats
                 {"state", std::string(text(encode_response<StartState>({{}, state})))},
                 {"assignment", *assignment.value},
                 {"marks", marks},
-                {"restored", *plan_restore({}, {}, 3).back().value}},
+                {"restored", *plan_restore({}, {}, {}, 3).back().value}},
                "restore_level3.txt");
   Metadata metadata;
   REQUIRE(metadata.apply({assignment}, 1));

@@ -99,7 +99,8 @@ class TestCluster {
                      .election = 300ms,
                      .heartbeat = 30ms,
                      .balance_delay = 300ms,
-                     .request_timeout = patience};
+                     .request_timeout = patience,
+                     .snapshot_spread = 200ms};
     return added;
   }
 

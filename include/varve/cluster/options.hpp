@@ -68,6 +68,11 @@ struct Options {
   std::uint32_t auto_moves_max = 8;
   // The rate at which one node receives their copies; at least 1024, or zero for no limit.
   std::uint64_t auto_move_bytes_per_second = std::uint64_t{64} << 20;
+
+  // How far apart disk snapshots of the nodes may be taken. For so long, a node keeps what a restore
+  // from them may need: moved replicas, deleted records and recent transactions. A commit waits at
+  // most so long for a partition without a leader. Up to an hour; use the same on all nodes.
+  std::chrono::milliseconds snapshot_spread = std::chrono::seconds(20);
 };
 
 }  // namespace varve::inline v0::cluster

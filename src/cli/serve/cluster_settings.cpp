@@ -45,6 +45,7 @@ void ClusterSettings::declare(Settings& settings) {
   settings.add_duration("cluster.rebalance_after", options_.rebalance_after, {});
   settings.add_count("cluster.auto_moves_max", options_.auto_moves_max);
   settings.add_size("cluster.auto_move_bytes_per_second", options_.auto_move_bytes_per_second);
+  settings.add_duration("cluster.snapshot_spread", options_.snapshot_spread, {});
 }
 
 Result<void> ClusterSettings::resolve([[maybe_unused]] const Settings& settings, bool insecure) {

@@ -15,6 +15,7 @@ namespace varve::inline v0::cluster {
 ClusterNode::ClusterNode(std::shared_ptr<stream::Volume> volume, stream::BrokerOptions broker,
                          Options options)
     : BrokerNode(std::move(volume), std::move(broker)),
+      snapshot_spread_(options.snapshot_spread),
       coordinator_(context_, coordinator_ports()),
       agent_(context_, std::move(options), partition_ports_, coordinator_),
       catalog_(context_, agent_),
@@ -72,6 +73,7 @@ stream::ReplicatedCoordinator::Ports ClusterNode::coordinator_ports() {
     if (!group) return std::nullopt;
     return stream::EndMark{group->topic, group->partition, recoveries(*group)};
   };
+  ports.marks.snapshot_spread = snapshot_spread_;
   ports.marks.find_end = std::bind_front(&Peers::find_end, &peers_);
   return ports;
 }
@@ -122,7 +124,7 @@ void ClusterNode::connect_partitions() {
     return agent_.replicas().set_aside({topic, id.partition}, end);
   };
   ports.confirm_transaction = std::bind_front(&Peers::check_transaction, &peers_);
-  ports.commit_hold = stream::snapshot_spread_max;
+  ports.snapshot_spread = snapshot_spread_;
   ports.join_transaction = std::bind_front(&Peers::join_transaction, &peers_);
   ports.fence_transaction = std::bind_front(&Peers::fence_transaction, &peers_);
   ports.confirm_marker = std::bind_front(&Peers::confirm_marker, &peers_);

@@ -47,6 +47,7 @@ class ClusterNode final : public stream::BrokerNode {
   void connect_partitions();
   Result<void> open_tiering();
 
+  const Millis snapshot_spread_;
   stream::NodeService direct_{*this};
   stream::ReplicatedCoordinator coordinator_;
   Agent agent_;

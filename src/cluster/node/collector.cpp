@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "cluster/node/replica_files.hpp"
+#include "stream/base/disk_budget.hpp"
 #include "stream/partition/partition.hpp"
 #include "varve/detail/base/try.hpp"
 
@@ -19,7 +20,7 @@ Result<void> remove_draft(stream::Volume& volume, const std::string& replica,
 
 Result<void> Collector::load() {
   VARVE_TRY_ASSIGN(const auto copies, core_.local.retired());
-  for (const RetiredReplica& copy : copies) entries_.try_emplace(copy.folder, Entry{copy});
+  for (const RetiredReplica& copy : copies) track(copy);
   return {};
 }
 
@@ -95,8 +96,18 @@ void Collector::add(const RetiredReplica& copy) {
                    {{"folder", folder_of(copy.replica)},
                     {"copy", copy.folder},
                     {"reason", reason_name(copy.reason)}});
+  track(copy);
+}
+
+void Collector::track(const RetiredReplica& copy) {
+  Entry entry{copy};
+  if (const auto folder = core_.broker.volume->open(copy.folder, false).value_or(nullptr)) {
+    for (const FileEntry& file : folder->list().value_or(std::vector<FileEntry>()))
+      entry.bytes += static_cast<std::int64_t>(folder->stat(file.name).value_or(FileStatus()).size);
+  }
   const std::lock_guard lock(mutex_);
-  entries_.try_emplace(copy.folder, Entry{copy});
+  if (entries_.try_emplace(copy.folder, entry).second)
+    core_.broker.disk->count_retired(entry.bytes);
 }
 
 // ---- collecting --------------------------------------------------------------------------------
@@ -147,8 +158,11 @@ void Collector::conclude(const RetiredReplica& copy, const Result<Disposal>& ver
   if (done && fate != Disposal::Fate::wait) done = core_.local.erase_retired(copy.folder);
 
   std::unique_lock lock(mutex_);
-  if (done && fate != Disposal::Fate::wait) return (void)entries_.erase(copy.folder);
   Entry& entry = entries_.at(copy.folder);
+  if (done && fate != Disposal::Fate::wait) {
+    core_.broker.disk->count_retired(-entry.bytes);
+    return (void)entries_.erase(copy.folder);
+  }
   const Millis interval = core_.broker.options.tier.interval;
   entry.pause = std::clamp(2 * entry.pause, interval, pause_intervals_max * interval);
   entry.retry_at = Clock::now() + entry.pause;

@@ -42,6 +42,7 @@ class Collector {
  private:
   struct Entry {
     RetiredReplica copy;
+    std::int64_t bytes = 0;
     Clock::time_point retry_at{};
     Millis pause{0};
     bool has_warned = false;
@@ -54,6 +55,7 @@ class Collector {
   Result<void> move_aside(const RetiredReplica& copy);
   Result<void> copy_aside(RetiredReplica copy);
   void add(const RetiredReplica& copy);
+  void track(const RetiredReplica& copy);
 
   Result<void> collect(const std::vector<RetiredReplica>& due);
   void conclude(const RetiredReplica& copy, const Result<Disposal>& verdict);

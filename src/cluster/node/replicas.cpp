@@ -149,6 +149,16 @@ void Replicas::step(const GroupId& group, Slot& slot) {
   if (slot.record) step_unwanted(group, slot);
 }
 
+// Snapshots of the new nodes may predate the move, and then a restore needs this copy.
+bool Replicas::outlasts_move(const GroupId& group, Slot& slot) {
+  if (damage_.find(group) != nullptr) return false;
+  if (!slot.kept_until) {
+    slot.kept_until = Clock::now() + core_.options.snapshot_spread;
+    core_.post_after(core_.options.snapshot_spread, [this, group] { reconcile(group); });
+  }
+  return Clock::now() < *slot.kept_until;
+}
+
 void Replicas::step_unwanted(const GroupId& group, Slot& slot) {
   const LocalReplica record = *slot.record;
   if (slot.open) {
@@ -162,6 +172,7 @@ void Replicas::step_unwanted(const GroupId& group, Slot& slot) {
     return;
   }
   const bool exists = core_.metadata->assignment(group) != nullptr;
+  if (exists && outlasts_move(group, slot)) return;
   Retirement why = retirement(group, exists ? RetireReason::moved : RetireReason::deleted);
   // Metadata that shows a move has every setting from before it.
   const TopicRecord* const topic = core_.metadata->topic(group.topic);
@@ -183,6 +194,7 @@ void Replicas::step_unwanted(const GroupId& group, Slot& slot) {
 
 void Replicas::step_wanted(const GroupId& group, Slot& slot, const Assignment& wanted) {
   slot.listed = true;
+  slot.kept_until.reset();
   const bool outdated =
       slot.record && (slot.discard || slot.record->generation != wanted.generation);
   if (outdated)

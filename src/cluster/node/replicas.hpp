@@ -80,6 +80,7 @@ class Replicas {
     bool may_be_restored = false;  // its files predate this start, and were not examined yet
     bool listed = false;           // the current copy of the metadata has assigned it to this node
     Clock::time_point retry_at{};
+    std::optional<Clock::time_point> kept_until{};  // it has moved away
     Applied applied{};
     std::int64_t start_offset = 0;
     std::function<void(Result<raft::LastEntry>)> on_last_entry{};
@@ -94,6 +95,7 @@ class Replicas {
   void note_current(const GroupId& group, Slot& slot);
   void drain();
   void step(const GroupId& group, Slot& slot);
+  bool outlasts_move(const GroupId& group, Slot& slot);
   void step_unwanted(const GroupId& group, Slot& slot);
   void step_wanted(const GroupId& group, Slot& slot, const Assignment& wanted);
   void start_renew(const GroupId& group, Slot& slot, const Assignment& wanted);

@@ -16,7 +16,9 @@ class RestoreLeader : public std::enable_shared_from_this<RestoreLeader> {
   RestoreLeader(NodeCore& core, const DirectorySurvey& own, Done<Result<Identity>> done)
       : core_(core), own_(own), done_(std::move(done)) {}
 
-  void start(const LogCuts& chosen) {
+  void start(const std::map<NodeId, StartState>& nodes) {
+    const LogCuts chosen = choose_copies(own_.metadata, nodes);
+    starts_ = common_starts(chosen, nodes);
     for (const LogCut& one : chosen) logs_[one.copy.group] = one;
     const auto coordinator = logs_.find(coordinator_group);
     if (coordinator == logs_.end() || coordinator->second.node < 0) return commit();
@@ -56,9 +58,9 @@ class RestoreLeader : public std::enable_shared_from_this<RestoreLeader> {
     next.founding = false;
     LogCuts logs;
     for (const auto& [group, log] : logs_) logs.push_back(log);
-    const auto store = [&core = core_, next, end = own_.metadata_copy.end,
-                        plan =
-                            plan_restore(own_.metadata, logs, next.generation)]() -> Result<void> {
+    const auto store =
+        [&core = core_, next, end = own_.metadata_copy.end,
+         plan = plan_restore(own_.metadata, logs, starts_, next.generation)]() -> Result<void> {
       VARVE_TRY(restore_replica(core.broker, {metadata_group}, end));
       VARVE_TRY(core.local.carry_replicas_over(next.generation));
       return core.local.commit_restore(core.broker.options.restore_name, next, plan);
@@ -90,14 +92,14 @@ class RestoreLeader : public std::enable_shared_from_this<RestoreLeader> {
   const DirectorySurvey& own_;
   const Done<Result<Identity>> done_;
   std::map<GroupId, LogCut> logs_;
+  StartOffsets starts_;
 };
 
 }  // namespace
 
 void lead_restore(NodeCore& core, const DirectorySurvey& own,
                   const std::map<NodeId, StartState>& nodes, Done<Result<Identity>> done) {
-  std::make_shared<RestoreLeader>(core, own, std::move(done))
-      ->start(choose_copies(own.metadata, nodes));
+  std::make_shared<RestoreLeader>(core, own, std::move(done))->start(nodes);
 }
 
 }  // namespace varve::inline v0::cluster

@@ -77,7 +77,11 @@ StartState StartGate::describe(const std::string& caller) {
   if (!is_restoring()) return state;
   state.metadata = own_->metadata_copy;
   state.follows_caller = replicas_ && caller == leader_;
-  if (state.follows_caller) state.replicas = *replicas_;
+  if (!state.follows_caller) return state;
+  state.replicas = *replicas_;
+  own_->metadata.for_each_group([&](const GroupId& group, const Assignment& assignment) {
+    if (assignment.start_offset > 0) state.starts.push_back({group, assignment.start_offset});
+  });
   return state;
 }
 

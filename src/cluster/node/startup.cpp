@@ -109,6 +109,8 @@ Result<void> check_options(const Options& options) {
     if (time < Millis(0) || time > std::chrono::hours(24))
       return bad_start(fmt::format("cluster::Options::{} must be between zero and 24 hours", name));
   }
+  if (options.snapshot_spread < Millis(0) || options.snapshot_spread > std::chrono::hours(1))
+    return bad_start("snapshot_spread must be between zero and one hour");
   if (options.heal_nodes_max == 0) return bad_start("heal_nodes_max must be at least 1");
   if (options.auto_moves_max == 0 || options.auto_moves_max > 1000)
     return bad_start("auto_moves_max must be between 1 and 1000");

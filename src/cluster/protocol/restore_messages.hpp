@@ -22,6 +22,14 @@ struct ReplicaCopy {
   void fields(auto& io) { io(group, generation, epoch, index, end); }
 };
 
+// How far DeleteRecords has gone in a partition.
+struct StartOffset {
+  GroupId group{};
+  std::int64_t offset = 0;
+
+  void fields(auto& io) { io(group, offset); }
+};
+
 struct StartState {
   bool is_member = false;
   bool is_ready = false;
@@ -33,11 +41,12 @@ struct StartState {
   std::vector<std::string> nodes{};     // the addresses in that metadata
   std::vector<ReplicaCopy> replicas{};  // for the node that it takes for the restore's leader
   bool follows_caller = false;
-  bool is_restored = false;  // a restore, not a forced recovery, has begun its generation
+  bool is_restored = false;           // a restore, not a forced recovery, has begun its generation
+  std::vector<StartOffset> starts{};  // with `replicas`: those above zero in its metadata
 
   void fields(auto& io) {
     io(is_member, is_ready, is_copy, can_spare_caller, is_restoring, restore_name, metadata, nodes,
-       replicas, follows_caller, is_restored);
+       replicas, follows_caller, is_restored, starts);
   }
 };
 

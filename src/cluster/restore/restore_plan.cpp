@@ -1,6 +1,7 @@
 #include "cluster/restore/restore_plan.hpp"
 
 #include <algorithm>
+#include <optional>
 
 #include "cluster/metadata/record_format.hpp"
 
@@ -34,11 +35,26 @@ LogCuts choose_copies(const Metadata& metadata, const std::map<NodeId, StartStat
   return logs;
 }
 
+StartOffsets common_starts(const LogCuts& logs, const std::map<NodeId, StartState>& nodes) {
+  std::optional<StartOffsets> common;
+  for (const auto& [node, state] : nodes) {
+    // A log that no snapshot has yet is as old as the earliest one.
+    const auto supplies = [id = node](const LogCut& log) { return log.node == id || log.node < 0; };
+    if (!state.is_member || std::ranges::none_of(logs, supplies)) continue;
+    StartOffsets next;
+    for (const auto& [group, offset] : state.starts)
+      next[group] = common ? std::min(offset, (*common)[group]) : offset;
+    common = std::move(next);
+  }
+  return common.value_or(StartOffsets());
+}
+
 KeyValue restored_entry(std::uint32_t generation) {
   return {"restored", encode_record(generation)};
 }
 
-Changes plan_restore(const Metadata& metadata, const LogCuts& logs, std::uint32_t generation) {
+Changes plan_restore(const Metadata& metadata, const LogCuts& logs, const StartOffsets& starts,
+                     std::uint32_t generation) {
   Changes changes;
   for (const LogCut& log : logs) {
     Assignment next = *metadata.assignment(log.copy.group);
@@ -47,7 +63,9 @@ Changes plan_restore(const Metadata& metadata, const LogCuts& logs, std::uint32_
     next.restarts_empty = log.node < 0;
     next.survivor = next.restarts_empty ? next.replicas.front() : log.node;
     next.restored_end = log.end;
-    next.start_offset = std::min(next.start_offset, log.end);
+    const auto start = starts.find(log.copy.group);
+    next.start_offset =
+        start == starts.end() ? 0 : std::min({start->second, next.start_offset, log.end});
     next.founders.clear();
     // The replica moved away between the snapshots, so it moves again.
     if (!next.has_host(next.survivor)) next.leaving.push_back(next.survivor);

@@ -50,6 +50,10 @@ class VARVE_EXPORT DiskBudget {
   void count_partitions(std::int64_t change) { partitions_ += change; }
   std::int64_t partitions() const { return partitions_; }
 
+  // The size of the replicas that are set aside. No record is evicted to make room for them.
+  void count_retired(std::int64_t change) { retired_ += change; }
+  std::int64_t retired() const { return retired_; }
+
   // The nodes of the cluster whose disks are full, by address.
   void set_full_nodes(std::set<std::string> addresses);
   bool has_full_nodes() const { return has_full_nodes_; }
@@ -64,6 +68,7 @@ class VARVE_EXPORT DiskBudget {
   std::atomic<std::int64_t> reserve_{0};
   std::atomic<std::int64_t> promised_{0};
   std::atomic<std::int64_t> partitions_{0};
+  std::atomic<std::int64_t> retired_{0};
   std::atomic<bool> full_{false};
   std::atomic<bool> requested_{false};
   std::atomic<bool> has_full_nodes_{false};

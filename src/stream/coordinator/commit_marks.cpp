@@ -20,6 +20,10 @@ std::string committing_key(std::int64_t producer) {
   return committing_prefix + std::to_string(producer);
 }
 
+bool has_all_ends(const std::vector<EndMark>& seen) {
+  return std::ranges::count(seen, -1, &EndMark::offset) == 0;
+}
+
 }  // namespace
 
 std::string encode_marks(const std::vector<EndMark>& marks) {
@@ -107,31 +111,39 @@ void CommitMarks::enqueue(Store::Changes changes, Done<Status> done) {
                  std::move(done));
 }
 
-// A partition that is offline must not hold up the decision. Its last mark stands in.
+// All records of the transaction are stored by now. Once the spread has passed, a set of snapshots
+// that has the decision has them too, so the last mark of an offline partition can stand in.
 void CommitMarks::decide(std::int64_t producer, const std::vector<TopicPartition>& partitions,
                          Store::Changes changes, Done<Status> done) {
   const auto place = deciding_.emplace(deciding_.end());
-  observe(partitions, [this, producer, place, changes = std::move(changes),
-                       done = std::move(done)](Marks seen) mutable {
-    {
-      const std::lock_guard lock(mutex_);
-      raise(seen, changes);
-      for (EndMark& one : seen) {
-        const auto last = marks_.find(end_mark_key(one));
-        if (one.offset < 0) one.offset = last != marks_.end() ? last->second.offset : 0;
-      }
-      changes.push_back({committing_key(producer), encode_marks(seen)});
-      table_.enqueue(std::move(changes), done);
-      for (Done<Status>& barrier : *place) {
-        if (place == deciding_.begin())
-          table_.enqueue({}, std::move(barrier));
-        else
-          std::prev(place)->push_back(std::move(barrier));
-      }
-      deciding_.erase(place);
-    }
-    table_.kick();
-  });
+  const Clock::time_point deadline = Clock::now() + ports_.snapshot_spread;
+  observe_until(deadline, partitions,
+                [this, producer, place, changes = std::move(changes),
+                 done = std::move(done)](Marks seen) mutable {
+                  {
+                    const std::lock_guard lock(mutex_);
+                    raise(seen, changes);
+                    for (EndMark& one : seen) {
+                      const auto last = marks_.find(end_mark_key(one));
+                      if (one.offset < 0)
+                        one.offset = last != marks_.end() ? last->second.offset : 0;
+                    }
+                    changes.push_back({committing_key(producer), encode_marks(seen)});
+                    if (const Errc refusal = table_.refusal();
+                        refusal != Errc::none)  // the wait was cut short
+                      table_.enqueue({}, [done, refusal](const Status&) { done({refusal}); });
+                    else
+                      table_.enqueue(std::move(changes), done);
+                    for (Done<Status>& barrier : *place) {
+                      if (place == deciding_.begin())
+                        table_.enqueue({}, std::move(barrier));
+                      else
+                        std::prev(place)->push_back(std::move(barrier));
+                    }
+                    deciding_.erase(place);
+                  }
+                  table_.kick();
+                });
 }
 
 // `changes` are written only if every partition has replied.
@@ -139,7 +151,7 @@ void CommitMarks::write_observed(const std::vector<TopicPartition>& partitions,
                                  Store::Changes changes, Done<Status> done) {
   observe(partitions,
           [this, changes = std::move(changes), done = std::move(done)](const Marks& seen) mutable {
-            const bool has_all = std::ranges::count(seen, -1, &EndMark::offset) == 0;
+            const bool has_all = has_all_ends(seen);
             if (!has_all) changes.clear();
             {
               const std::lock_guard lock(mutex_);
@@ -150,6 +162,17 @@ void CommitMarks::write_observed(const std::vector<TopicPartition>& partitions,
             }
             table_.kick();
           });
+}
+
+void CommitMarks::observe_until(Clock::time_point deadline,
+                                const std::vector<TopicPartition>& partitions, Done<Marks> done) {
+  observe(partitions, [this, deadline, partitions, done = std::move(done)](Marks seen) {
+    if (has_all_ends(seen) || Clock::now() >= deadline || table_.refusal() != Errc::none)
+      return done(std::move(seen));
+    context_.executor.at(Clock::now() + Millis(50), [this, deadline, partitions, done] {
+      observe_until(deadline, partitions, done);
+    });
+  });
 }
 
 // Deleted partitions are left out. The caller may hold locks, so a worker asks.

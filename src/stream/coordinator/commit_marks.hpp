@@ -17,9 +17,6 @@
 
 namespace varve::inline v0::stream {
 
-// Logs keep what a restore needs to align snapshots that are this far apart.
-inline constexpr Millis snapshot_spread_max{20'000};
-
 // Keys of the coordinator's table.
 inline constexpr const char* marks_key = "marks";     // the generation in which marks are complete
 inline constexpr const char* end_mark_prefix = "e/";  // one EndMark for each partition
@@ -48,6 +45,7 @@ class CommitMarks {
     std::function<std::optional<EndMark>(const TopicPartition&)> identify{};
     // The high watermark after a barrier. It gives up within seconds.
     std::function<void(const TopicPartition&, Done<OffsetResult>)> find_end{};
+    Millis snapshot_spread{0};
   };
 
   // `table` is the whole table. With empty `ports`, no marks are recorded.
@@ -67,6 +65,8 @@ class CommitMarks {
   using Marks = std::vector<EndMark>;
 
   void observe(const std::vector<TopicPartition>& partitions, Done<Marks> done);
+  void observe_until(Clock::time_point deadline, const std::vector<TopicPartition>& partitions,
+                     Done<Marks> done);
   void write_observed(const std::vector<TopicPartition>& partitions, Store::Changes changes,
                       Done<Status> done);
 

@@ -39,9 +39,9 @@ void resign(ReplicatedTable& table) {
 }
 
 // A restore from snapshots may have to take the table back to the time of the earliest one.
-Millis history_for_restores(const ReplicatedTable& table) {
+Millis history_for_restores(Millis spread, const ReplicatedTable& table) {
   const bool has_commits = table.get(marks_key) && !table.scan(transactions_prefix).empty();
-  return has_commits ? snapshot_spread_max : Millis(0);
+  return has_commits ? spread : Millis(0);
 }
 
 }  // namespace
@@ -273,7 +273,8 @@ Result<void> ReplicatedCoordinator::open_replica() {
       context_, folder,
       ReplicatedTable::Ports{ports_.replicate, nullptr,
                              [this](auto leadership) { on_leadership(leadership); },
-                             ports_.on_replication, history_for_restores});
+                             ports_.on_replication,
+                             std::bind_front(history_for_restores, ports_.marks.snapshot_spread)});
   {
     const std::lock_guard lock(mutex_);
     if (table_) return {};

@@ -33,9 +33,10 @@ struct EvictionQueue {
 std::vector<SegmentInfo> evictable_segments(const Partition& partition, const PartitionView& view) {
   constexpr std::uint64_t active_bytes_min = 64u << 10;  // its successor takes space too
   std::vector<SegmentInfo> segments = view.log->core().segments();
+  const std::int64_t held = partition.first_held(view.stable);
   std::erase_if(segments, [&](const SegmentInfo& one) {
     const std::int64_t end = as_number(one.offsets.end);
-    return end <= partition.evicted_below() || end > view.stable ||
+    return end <= partition.evicted_below() || end > held ||
            (!one.sealed && one.bytes < active_bytes_min);
   });
   return segments;

@@ -92,7 +92,7 @@ class DiskKeeper final : public std::enable_shared_from_this<DiskKeeper> {
 
   void run_pass() {
     // First, so that a segment that disappears meanwhile cannot cause another deletion.
-    const std::int64_t pending = eviction_.pending_bytes();
+    const std::int64_t pending = eviction_.pending_bytes() + budget_.retired();
     if (!measure()) return finish_pass(false);
     if (measured_.free_on_volume < 2 * mib && context_.reserve.release(*context_.volume))
       return finish_pass(true);

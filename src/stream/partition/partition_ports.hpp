@@ -72,8 +72,8 @@ struct PartitionPorts {
   // Keeps a copy of the open replica's records below `end`, which are committed. Blocks.
   std::function<Result<void>(const TopicPartition&, const Uuid& topic_id, Offset end)> set_aside{};
 
-  // Optional. For so long after its commit, a transaction is safe from retention and compaction.
-  Millis commit_hold{0};
+  // Optional. For so long, committed transactions and deleted records stay in the log.
+  Millis snapshot_spread{0};
 
   // As check_transaction, from the coordinator. A retriable code means that it was not reached.
   std::function<void(ProducerId, const TopicPartition&, Done<Errc>)> confirm_transaction{};

@@ -138,6 +138,7 @@ class ReplicatedPartition final : public Partition {
   std::optional<std::size_t> donors_awaited_;  // once this leadership has asked its followers
   std::atomic<bool> replay_failing_{false};
   bool trimming_ = false;
+  std::int64_t trim_to_ = 0;  // deleted_below(), once no restore can undo the deletion
 
   AppendQueue queue_;
   Writes writes_ = Writes::open;

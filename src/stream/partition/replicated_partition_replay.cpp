@@ -161,6 +161,10 @@ void ReplicatedPartition::set_start_offset(std::int64_t offset) {
   if (!state().hide_below(offset)) return;
   post(shared(), [](Self& self) {
     self.state().wake_watchers();
+    self.share_deletion();
+  });
+  post_after(ports().snapshot_spread, [offset](Self& self) {
+    self.trim_to_ = std::max(self.trim_to_, offset);
     self.trim(Millis(0));
   });
 }
@@ -175,14 +179,13 @@ void ReplicatedPartition::share_deletion() {
 void ReplicatedPartition::trim(Millis retry_after) {
   if (!state().log()) return;
   share_deletion();
-  const std::int64_t start = state().first_held(std::min(state().deleted_below(), state().end()));
+  const std::int64_t start = state().first_held(std::min(trim_to_, state().end()));
   if (start > state().log()->start_offset()) {
     if (state().snapshot_offset() < start) store_snapshot();
     // The replicator reports a failure of the log.
     (void)state().log()->core().truncate_prefix(as_offset(start));
   }
-  if (state().log()->start_offset() >= state().deleted_below() || std::exchange(trimming_, true))
-    return;
+  if (state().log()->start_offset() >= trim_to_ || std::exchange(trimming_, true)) return;
   const Millis delay = std::clamp(2 * retry_after, Millis(100), trim_retry_max);
   post_after(delay, [delay](Self& self) {
     self.trimming_ = false;
