@@ -140,6 +140,23 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Group {{ $labels.group }} has members but does not commit {{ $labels.topic }}"
+      # By default, a Kafka consumer that hangs leaves its group after five minutes.
+      - alert: VarveGroupNeverCommitted
+        expr: |
+          sum by (job, instance, group, topic) (varve_group_partition_lag_records
+            unless varve_group_committed_offset) > 1
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "Group {{ $labels.group }} has partitions of {{ $labels.topic }} without a commit"
+      - alert: VarveTransactionBlocksConsumers
+        expr: |
+          varve_partition_held_back_records > 0
+            and changes(varve_partition_last_stable_offset[2m]) == 0
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "An open transaction holds back {{ $value }} offsets of {{ $labels.topic }}"
       - alert: VarveLoginFailures
         expr: |
           rate(varve_kafka_logins_failed_total[5m]) > 1 or sum by (job, instance)

@@ -5,6 +5,7 @@
 
 #include "auth/acl_names.hpp"
 #include "auth/session_token.hpp"
+#include "stream/client/open_transactions.hpp"
 #include "varve/detail/base/guard.hpp"
 
 namespace varve::inline v0::auth {
@@ -131,6 +132,12 @@ void Audit::delete_group(const std::string& group, Done<stream::Errc> done) cons
     done(code);
   };
   service_->send(stream::DeleteGroup{group}, std::move(deleted));
+}
+
+void Audit::abort_transaction(const std::string& id, std::optional<std::int64_t> start_ms,
+                              Done<Status> done) const {
+  stream::abort_open_transaction(*service_, id, start_ms,
+                                 noting("abort_transaction", id, "", std::move(done)));
 }
 
 void Audit::reset_group(const std::string& group, std::vector<stream::CommittedOffset> offsets,

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -35,6 +36,8 @@ class VARVE_EXPORT Audit {
   void delete_records(const stream::DeleteRecords& request,
                       stream::Done<stream::OffsetResult> done) const;
   void delete_group(const std::string& group, stream::Done<stream::Errc> done) const;
+  void abort_transaction(const std::string& id, std::optional<std::int64_t> start_ms,
+                         stream::Done<stream::Status> done) const;
   // Commits for a group without members, and reports the first error.
   void reset_group(const std::string& group, std::vector<stream::CommittedOffset> offsets,
                    stream::Done<stream::Status> done) const;

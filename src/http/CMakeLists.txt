@@ -43,6 +43,7 @@ set(sources
     handlers/status.cpp
     handlers/topic_changes.cpp
     handlers/topics.cpp
+    handlers/transactions.cpp
     handlers/users.cpp
     json_actions.cpp
     admission.cpp

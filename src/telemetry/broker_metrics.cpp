@@ -146,6 +146,8 @@ class Scrape {
     Family& offline = family("topic_partitions_offline", "Partitions that fail their requests.");
     Family& start = family("partition_start_offset", "Offset of the first retained record.");
     Family& high = family("partition_high_watermark", "End of the committed records.");
+    Family& stable = family("partition_last_stable_offset", "Where read_committed consumers stop.");
+    Family& held = family("partition_held_back_records", "Offsets behind an open transaction.");
     Family& part_size = family("partition_size_bytes", "Size on disk.");
     Family& damaged =
         family("partition_damaged_records", "Offsets in a range that cannot be read.");
@@ -172,6 +174,8 @@ class Scrape {
         const std::string labels = with_partition(topic.label, one.id.partition);
         start.add(labels, one.log_start_offset);
         high.add(labels, one.high_watermark);
+        stable.add(labels, one.last_stable_offset);
+        held.add(labels, one.held_back());
         part_size.add(labels, one.size_bytes);
       }
       records.add(topic.label, sum.records_in);
@@ -198,7 +202,7 @@ class Scrape {
         const std::string topic =
             group.label + ',' + prometheus_label("topic", one.partition.topic);
         const std::string labels = with_partition(topic, one.partition.partition);
-        committed.add(labels, one.committed);
+        if (one.committed >= 0) committed.add(labels, one.committed);
         if (one.high_watermark < 0) continue;  // offline, so the lag is unknown
         part_lag.add(labels, one.lag);
         topic_lags[topic] += one.lag;

@@ -73,6 +73,14 @@ class VARVE_EXPORT Broker {
   // Errc::invalid_config, Errc::invalid_request (a bad name), Errc::policy_violation (a limit).
   Result<void> configure_group(std::string_view name, const GroupConfig& config);
 
+  // The open transactions, ordered by id.
+  Result<std::vector<TransactionInfo>> transactions() const;
+
+  // Aborts the id's open transaction in all its partitions and groups, and fences its producer.
+  // Errors: Errc::transactional_id_not_found, Errc::invalid_txn_state (none is open, or its commit is
+  // decided), Errc::unsupported_version while a cluster is upgraded from release 0.1.
+  Result<void> abort_transaction(std::string_view transactional_id);
+
   Result<Producer> producer(ProducerOptions options = {});
 
   // Errors: Errc::invalid_topic; Errc::unknown_topic_or_partition if a topic is missing and

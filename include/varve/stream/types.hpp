@@ -1,6 +1,7 @@
 // The vocabulary of topics and consumer groups.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -61,6 +62,8 @@ struct TopicInfo {
   TopicReplication replication{};
 };
 
+// For a partition that has a committed offset or is assigned to a member. Until the first commit,
+// the position is the start of the partition.
 struct GroupPosition {
   Location committed{};   // the next record that the group reads
   std::uint64_t lag = 0;  // offsets between that and the end of the partition
@@ -71,6 +74,25 @@ struct GroupInfo {
   std::string state{};                 // Empty, PreparingRebalance, CompletingRebalance or Stable
   std::vector<std::string> members{};  // their ids
   std::vector<GroupPosition> positions{};
+};
+
+// A partition that an open transaction includes.
+struct TransactionPartition {
+  std::string topic{};
+  std::uint32_t partition = 0;
+  // Of the transaction's first record. Unset if it has none yet, or the partition is offline.
+  std::optional<Offset> first_offset{};
+  std::uint64_t held_back = 0;  // offsets from there on, which read_committed consumers wait for
+};
+
+// A transaction that has begun, and has not ended in all its partitions.
+struct TransactionInfo {
+  std::string transactional_id{};
+  std::string state{};  // Ongoing, PrepareCommit or PrepareAbort
+  Timestamp start_time{};
+  std::chrono::milliseconds age{0};      // by the broker's clock
+  std::chrono::milliseconds timeout{0};  // the age at which the broker aborts it
+  std::vector<TransactionPartition> partitions{};
 };
 
 }  // namespace varve::inline v0::stream

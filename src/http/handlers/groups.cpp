@@ -50,12 +50,14 @@ Json group_members(const stream::GroupDescription& group) {
 
 Json group_offsets(const Lags& lags) {
   Json offsets = Json::array();
-  for (const stream::PartitionLag& one : lags)
+  for (const stream::PartitionLag& one : lags) {
     offsets.push_back({{"topic", one.partition.topic},
                        {"partition", one.partition.partition},
                        {"offset", one.committed},
                        {"end_offset", one.high_watermark},
                        {"lag", one.lag}});
+    if (one.held_back > 0) offsets.back()["held_back"] = one.held_back;
+  }
   return offsets;
 }
 
@@ -89,7 +91,8 @@ std::vector<stream::CommittedOffset> offsets_to_commit(const Exchange& exchange)
 std::string group_revision(const Lags& lags) {
   Json state = Json::array();
   for (const stream::PartitionLag& one : lags)
-    state.push_back({one.partition.topic, one.partition.partition, one.committed});
+    if (one.committed >= 0)
+      state.push_back({one.partition.topic, one.partition.partition, one.committed});
   return revision_of(state);
 }
 

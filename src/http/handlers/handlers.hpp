@@ -70,4 +70,8 @@ void delete_group(Exchange& exchange);
 void get_offsets(Exchange& exchange);
 void commit_offsets(Exchange& exchange);
 
+// transactions.cpp
+void list_transactions(Exchange& exchange);
+void abort_transaction(Exchange& exchange);
+
 }  // namespace varve::inline v0::http

@@ -74,6 +74,7 @@ Json topic_detail(const Exchange& exchange, const stream::TopicMetadata& topic,
                   {"leader", placed.leader ? Json(*placed.leader) : Json(nullptr)},
                   {"replicas", replicas_json(placed)}};
     if (!one.status.ok()) entry["error"] = Failure(one.status).message;
+    if (one.held_back() > 0) entry["held_back"] = one.held_back();
     if (is_damaged(one)) entry["damage"] = split_at(one.status.message, '\n');
     partitions.push_back(std::move(entry));
   }

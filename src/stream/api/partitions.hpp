@@ -1,6 +1,7 @@
 // Requests that read and write partitions.
 #pragma once
 
+#include <algorithm>
 #include <concepts>
 #include <cstdint>
 #include <memory>
@@ -291,6 +292,11 @@ struct PartitionDescription {
   // In the tier store, as last listed. Only DescribePartitionsV2 sends it to another node.
   std::uint64_t archived_bytes = 0;
 
+  // The retained offsets that an open transaction hides from Isolation::read_committed.
+  std::int64_t held_back() const {
+    return std::max<std::int64_t>(high_watermark - std::max(last_stable_offset, log_start_offset),
+                                  0);
+  }
   void fields(auto& io) {
     io(id, status, log_start_offset, high_watermark, last_stable_offset, size_bytes, folder,
        records_in, bytes_in, bytes_out, producers);

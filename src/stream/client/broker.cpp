@@ -7,6 +7,7 @@
 #include "stream/base/context.hpp"
 #include "stream/client/consumer_impl.hpp"
 #include "stream/client/group_lag.hpp"
+#include "stream/client/open_transactions.hpp"
 #include "stream/client/producer_impl.hpp"
 #include "stream/client/topic_replication.hpp"
 #include "stream/node/local_node.hpp"
@@ -161,7 +162,8 @@ Result<std::vector<GroupInfo>> Broker::groups() const {
     if (lags.error != Errc::none) return Error(lags.error, "group '" + listed.group + "'");
     for (const PartitionLag& one : lags.items) {
       const auto partition = static_cast<std::uint32_t>(one.partition.partition);
-      info.positions.push_back({{one.partition.topic, partition, public_offset(one.committed)},
+      const std::int64_t next = one.committed < 0 ? one.high_watermark - one.lag : one.committed;
+      info.positions.push_back({{one.partition.topic, partition, public_offset(next)},
                                 static_cast<std::uint64_t>(one.lag)});
     }
   }
@@ -182,6 +184,24 @@ Result<void> Broker::configure_group(std::string_view name, const GroupConfig& c
   for (const auto& [key, value] : config) request.changes.push_back({key, ConfigOp::set, value});
   const auto status = wait_for<Status>(
       [&](auto done) { alter_group_config(service_->catalog(), request, std::move(done)); });
+  return status.result();
+}
+
+Result<std::vector<TransactionInfo>> Broker::transactions() const {
+  VARVE_TRY(service_->check_process());
+  if (service_->is_closed()) return closed_status().error();
+  auto open = wait_for<OpenTransactions>(
+      [&](auto done) { list_open_transactions(*service_, std::move(done)); });
+  if (open.error != Errc::none) return Error(open.error, "listing the transactions");
+  return std::move(open.items);
+}
+
+Result<void> Broker::abort_transaction(std::string_view transactional_id) {
+  VARVE_TRY(service_->check_process());
+  if (service_->is_closed()) return closed_status().error();
+  const auto status = wait_for<Status>([&](auto done) {
+    abort_open_transaction(*service_, std::string(transactional_id), {}, std::move(done));
+  });
   return status.result();
 }
 

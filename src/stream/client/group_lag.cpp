@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -13,8 +14,42 @@ namespace {
 PartitionLag lag_of(const CommittedOffset& committed, const PartitionDescription& partition) {
   if (!partition.status.ok()) return {committed.partition, committed.offset};
   const std::int64_t next = std::max(committed.offset, partition.log_start_offset);
-  return {committed.partition, committed.offset, partition.high_watermark,
-          std::max<std::int64_t>(partition.high_watermark - next, 0)};
+  const std::int64_t lag = std::max<std::int64_t>(partition.high_watermark - next, 0);
+  return {committed.partition, committed.offset, partition.high_watermark, lag,
+          std::min(lag, partition.held_back())};
+}
+
+void add_uncommitted(const Catalog& catalog, const GroupDescription& group,
+                     std::vector<CommittedOffset>& offsets) {
+  if (group.protocol_type != "consumer") return;
+  std::set<TopicPartition> known;
+  for (const CommittedOffset& one : offsets) known.insert(one.partition);
+  for (const MemberDescription& member : group.members) {
+    const auto assigned = decode_assignment(member.assignment);
+    if (!assigned) continue;
+    for (const TopicPartition& id : *assigned) {
+      // A client writes the assignment, so it can name anything.
+      const TopicPtr topic = catalog.topic(id.topic);
+      const bool exists =
+          topic && id.partition >= 0 && id.partition < std::ssize(topic->partitions);
+      if (exists && known.insert(id).second) offsets.push_back({id});
+    }
+  }
+  std::ranges::sort(offsets, {}, &CommittedOffset::partition);
+}
+
+void fetch_group_positions(Service& service, const std::string& name,
+                           Done<FetchOffsetsResult> done) {
+  auto fetched = [&service, name, done = std::move(done)](FetchOffsetsResult found) {
+    if (found.error != Errc::none) return done(std::move(found));
+    service.send(DescribeGroup{name},
+                 [&service, done, all = std::move(found)](const GroupDescription& group) mutable {
+                   all.error = group.error;
+                   add_uncommitted(service.catalog(), group, all.offsets);
+                   done(std::move(all));
+                 });
+  };
+  service.send(FetchOffsets{.group = name, .patience = Patience::report}, std::move(fetched));
 }
 
 }  // namespace
@@ -47,8 +82,7 @@ void group_lags(Service& service, std::vector<std::string> groups,
   };
   const Gather<FetchOffsetsResult> fetched(groups.size(), std::move(describe));
   for (std::size_t i = 0; i < groups.size(); ++i)
-    service.send(FetchOffsets{.group = std::move(groups[i]), .patience = Patience::report},
-                 fetched.slot(i));
+    fetch_group_positions(service, groups[i], fetched.slot(i));
 }
 
 }  // namespace varve::inline v0::stream

@@ -10,12 +10,14 @@ namespace varve::inline v0::stream {
 
 struct PartitionLag {
   TopicPartition partition{};
-  std::int64_t committed = -1;
+  std::int64_t committed = -1;       // -1: a member has the partition, and has not committed yet
   std::int64_t high_watermark = -1;  // -1: the partition is offline
   std::int64_t lag = 0;
+  std::int64_t held_back = 0;  // the part of the lag that is behind an open transaction
 };
 
-// For each partition in which the group has an offset. The listing's error is the coordinator's.
+// For each partition in which the group has an offset or a member, in order. Without an offset, all
+// retained records count. The listing's error is the coordinator's.
 // `done` is called as by Service, which must live until then.
 VARVE_EXPORT void group_lag(Service& service, std::string group, Done<Listing<PartitionLag>> done);
 // The same for several groups, in their order. Each partition is asked once.

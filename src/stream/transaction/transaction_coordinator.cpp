@@ -500,7 +500,8 @@ void TransactionCoordinator::handle(const FenceTransaction& request, Done<Errc> 
   const auto includes = [request](const Entries::value_type& item) {
     const TransactionRecord& record = item.second.record;
     return record.producer.id == request.producer.id &&
-           record.partitions.contains(request.partition);
+           (request.partition.topic.empty() ? record.is_open()
+                                            : record.partitions.contains(request.partition));
   };
   std::unique_lock lock(mutex_);
   const auto found = std::ranges::find_if(entries_, includes);

@@ -2,6 +2,19 @@ rule_files: [../../../docs/reference/alerts.yml]
 tests:
   - interval: 1m
     input_series:
+      - {series: 'varve_group_partition_lag_records{group="g",topic="unread"}', values: 5+0x10}
+      - {series: 'varve_partition_held_back_records{topic="blocked"}', values: 5+1x10}
+      - {series: 'varve_partition_last_stable_offset{topic="blocked"}', values: 7+0x10}
+      - {series: 'varve_partition_held_back_records{topic="busy"}', values: 5+0x10}
+      - {series: 'varve_partition_last_stable_offset{topic="busy"}', values: 7+5x10}
+    promql_expr_test:
+      - expr: count by (alertname, topic) (ALERTS{alertstate="firing"})
+        eval_time: 8m
+        exp_samples:
+          - {labels: '{alertname="VarveGroupNeverCommitted",topic="unread"}', value: 1}
+          - {labels: '{alertname="VarveTransactionBlocksConsumers",topic="blocked"}', value: 1}
+  - interval: 1m
+    input_series:
       - {series: 'varve_group_lag_records{group="slow",topic="t"}', values: 20000+100x40}
       - {series: 'varve_group_lag_records{group="recovering",topic="t"}', values: 90000-100x40}
       - {series: 'varve_group_partition_lag_records{group="stuck",topic="t"}', values: 5+0x40}
