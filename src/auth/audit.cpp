@@ -5,6 +5,7 @@
 
 #include "auth/acl_names.hpp"
 #include "auth/session_token.hpp"
+#include "stream/api/audit_event.hpp"
 #include "stream/client/open_transactions.hpp"
 #include "varve/detail/base/guard.hpp"
 
@@ -13,13 +14,6 @@ namespace {
 
 using stream::Done;
 using stream::Status;
-
-// After these errors a change may have been stored, or may still be.
-bool leaves_outcome_open(stream::Errc code) {
-  return code == stream::Errc::request_timed_out || code == stream::Errc::broker_not_available ||
-         code == stream::Errc::storage_error || code == stream::Errc::coordinator_not_available ||
-         code == stream::Errc::not_coordinator;
-}
 
 void add_detail(std::string& details, const std::string& item) {
   details.append(details.empty() ? "" : " ").append(item);
@@ -118,6 +112,27 @@ void Audit::reassign(const stream::ReassignRequest& request, Done<Status> done) 
                                                std::move(details), std::move(done)));
 }
 
+void Audit::rebalance(Done<Status> done) const {
+  service_->catalog().rebalance(noting("rebalance", "", "", std::move(done)));
+}
+
+void Audit::decommission_node(std::int32_t node, Done<Status> done) const {
+  service_->catalog().decommission_node(
+      node, noting("decommission_node", std::to_string(node), "", std::move(done)));
+}
+
+void Audit::remove_node(std::int32_t node, Done<Status> done) const {
+  service_->catalog().remove_node(node,
+                                  noting("remove_node", std::to_string(node), "", std::move(done)));
+}
+
+void Audit::abort_transaction(const stream::AbortTransaction& request, Done<Status> done) const {
+  std::string details = "partition=" + std::to_string(request.of.partition) +
+                        " producer=" + std::to_string(request.producer.id);
+  service_->send(
+      request, noting("abort_transaction", request.of.topic, std::move(details), std::move(done)));
+}
+
 void Audit::delete_records(const stream::DeleteRecords& request,
                            Done<stream::OffsetResult> done) const {
   std::string details = "partition=" + std::to_string(request.of.partition) +
@@ -178,6 +193,15 @@ void Audit::acl_deletion_failed(const AclFilter& filter, const Status& status) c
   note("delete_acl", filter.resource_name.value_or(""), acl_details(filter), status);
 }
 
+void Audit::quota_altered(std::string_view entity, std::string_view changes,
+                          const Status& status) const {
+  note("alter_quota", entity, changes, status);
+}
+
+void Audit::backup_admitted(std::uint64_t id) const {
+  note("backup", service_->catalog().cluster_id(), "id=" + std::to_string(id), {});
+}
+
 void Audit::logged_in() const { note("log_in", who_.name, "", {}); }
 
 void Audit::log_out(Done<Status> done) const {
@@ -195,18 +219,9 @@ void Audit::warn(std::string_view advice) const {
 
 void Audit::note(std::string_view action, std::string_view resource, std::string_view details,
                  const Status& status) const {
-  constexpr std::size_t field_bytes_max = 4096;
-  if (!status.ok() && !leaves_outcome_open(status.code)) return;
   detail::guarded([&] {  // the client must get its reply
-    const std::string principal = who_.to_text();
-    const LogField fields[] = {{"action", action},
-                               {"resource", resource.substr(0, field_bytes_max)},
-                               {"details", details.substr(0, field_bytes_max)},
-                               {"principal", principal},
-                               {"host", who_.host},
-                               {"listener", listener_},
-                               {"outcome", status.ok() ? "done" : "unknown"}};
-    log({LogLevel::info, "audit", fields});
+    stream::log_audit(logger_.get(),
+                      {action, resource, details, who_.to_text(), who_.host, listener_}, status);
   });
 }
 

@@ -33,6 +33,11 @@ class VARVE_EXPORT Audit {
   void place_partitions(const stream::PlacePartitionsRequest& request,
                         stream::Done<stream::Status> done) const;
   void reassign(const stream::ReassignRequest& request, stream::Done<stream::Status> done) const;
+  void rebalance(stream::Done<stream::Status> done) const;
+  void decommission_node(std::int32_t node, stream::Done<stream::Status> done) const;
+  void remove_node(std::int32_t node, stream::Done<stream::Status> done) const;
+  void abort_transaction(const stream::AbortTransaction& request,
+                         stream::Done<stream::Status> done) const;
   void delete_records(const stream::DeleteRecords& request,
                       stream::Done<stream::OffsetResult> done) const;
   void delete_group(const std::string& group, stream::Done<stream::Errc> done) const;
@@ -48,6 +53,9 @@ class VARVE_EXPORT Audit {
   void acl_created(const Acl& acl, const stream::Status& status) const;
   void acl_deleted(const Acl& acl) const;
   void acl_deletion_failed(const AclFilter& filter, const stream::Status& status) const;
+  void quota_altered(std::string_view entity, std::string_view changes,
+                     const stream::Status& status) const;
+  void backup_admitted(std::uint64_t id) const;
   void warn(std::string_view advice) const;
 
   // The start of a session, and its end, which revokes the principal's session tokens.

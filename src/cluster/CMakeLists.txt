@@ -22,6 +22,7 @@ set(sources
     node/clock_watch.cpp
     node/cluster_catalog.cpp
     node/collector.cpp
+    node/command_audit.cpp
     node/commands.cpp
     node/controller.cpp
     node/damage_list.cpp

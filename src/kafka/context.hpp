@@ -69,6 +69,7 @@ struct Session {
   RefusedBatches refused{};
   bool knows_old_versions = false;  // it was told the API versions during an upgrade
   bool encrypted = false;
+  std::optional<std::uint64_t> audited_backup{};
 };
 
 }  // namespace varve::inline v0::kafka

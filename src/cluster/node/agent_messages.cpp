@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include "cluster/node/agent.hpp"
+#include "cluster/node/command_audit.hpp"
 #include "cluster/node/recovery.hpp"
 #include "cluster/restore/restore_plan.hpp"
 #include "stream/topic/topic_rules.hpp"
@@ -97,7 +98,10 @@ void Agent::handle(const std::string& /*from*/, const message::Submit& request,
                    const Respond<Outcome>& done) {
   if (is_any_of<command::Register, command::RecoverGroup>(request.command))
     return done({{stream::Errc::invalid_request, "only a node may send this command"}});
-  commands_.submit(request.command, done);
+  commands_.submit(request.command, [this, request, done](const Response<Outcome>& response) {
+    audit_command(core_.broker.options.logger.get(), request.command, response.status);
+    done(response);
+  });
 }
 
 void Agent::handle(const std::string& from, const message::Report& report,
@@ -217,7 +221,12 @@ void Agent::handle(const std::string& /*from*/, const message::Recover& request,
   // This node's metadata must show the removals that came before.
   commands_.submit(command::Sync{}, [this, request, done](const Response<Outcome>& synced) {
     if (!synced.status.ok()) return done({synced.status});
-    recover_groups(core_, gossip_, commands_, request.dry_run, done);
+    const auto recovered = [logger = core_.broker.options.logger, request,
+                            done](const Response<std::vector<PartitionRecovery>>& response) {
+      if (!request.dry_run) audit_recovery(logger.get(), response);
+      done(response);
+    };
+    recover_groups(core_, gossip_, commands_, request.dry_run, recovered);
   });
 }
 

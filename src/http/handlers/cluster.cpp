@@ -179,12 +179,12 @@ void list_unsettled_partitions(Exchange& exchange) {
 
 void decommission_node(Exchange& exchange) {
   authorize_change(exchange);
-  exchange.catalog().decommission_node(node_in_path(exchange), respond_when_stored(exchange, 202));
+  exchange.audit().decommission_node(node_in_path(exchange), respond_when_stored(exchange, 202));
 }
 
 void remove_node(Exchange& exchange) {
   authorize_change(exchange);
-  exchange.catalog().remove_node(node_in_path(exchange), respond_when_stored(exchange, 204));
+  exchange.audit().remove_node(node_in_path(exchange), respond_when_stored(exchange, 204));
 }
 
 void reassign_partition(Exchange& exchange) {
@@ -202,7 +202,7 @@ void reassign_partition(Exchange& exchange) {
 
 void rebalance_cluster(Exchange& exchange) {
   authorize_change(exchange);
-  exchange.catalog().rebalance(respond_when_stored(exchange, 202));
+  exchange.audit().rebalance(respond_when_stored(exchange, 202));
 }
 
 }  // namespace varve::inline v0::http

@@ -17,6 +17,10 @@ void handle(Call& call, wire::VarveBackupRequest& request, wire::VarveBackupResp
         {wire::code::security_disabled,
          "the broker stores users or ACLs; back it up through a server with access control"});
   }
+  // At any step, because a client can continue a backup on another connection or under another login.
+  const auto id = stream::backup_id_of(request.body.data);
+  if (id && std::exchange(call.session().audited_backup, id) != id)
+    audit_of(call).backup_admitted(*id);
   using Reply = Result<std::string>;
   stream::relay_backup(*call.context().routed, request.body.data,
                        call.then<Reply>([&response](Reply reply) {

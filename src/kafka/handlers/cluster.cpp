@@ -124,7 +124,7 @@ void handle(Call& call, wire::UnregisterBrokerRequest& request,
   if (response.error != Code::none) return;
   if (!call.catalog().cluster() && request.id != stream::single_node_id)
     return set_status(response, {Code::broker_id_not_registered, "the only broker has ID 1"});
-  call.catalog().remove_node(request.id, then_set_status(call, response));
+  audit_of(call).remove_node(request.id, then_set_status(call, response));
 }
 
 void handle(Call& call, wire::ElectLeadersRequest& request, wire::ElectLeadersResponse& response) {

@@ -4,6 +4,7 @@
 #include <cmath>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "kafka/client_quotas.hpp"
 #include "kafka/handlers/support.hpp"
@@ -121,6 +122,19 @@ class QuotaAdmission {
   std::size_t added_ = 0;
 };
 
+// The entity and its new values, for the audit log.
+std::pair<std::string, std::string> quota_change_text(const QuotaChange& change) {
+  std::vector<std::string> parts;
+  for (const auto& [type, name] : to_quota_parts(change.entity))
+    parts.push_back(name ? type + "=" + *name : "default-" + type);
+  std::vector<std::string> values;
+  for (const auto& [kind, value] : change.values) {
+    const std::string_view key = quota_keys.at(static_cast<std::size_t>(kind));
+    values.push_back(value ? fmt::format("{}={}", key, *value) : fmt::format("-{}", key));
+  }
+  return {fmt::format("{}", fmt::join(parts, " ")), fmt::format("{}", fmt::join(values, " "))};
+}
+
 // Stores many changes with few writes, none of which divides a change.
 class QuotaWriter {
  public:
@@ -132,6 +146,7 @@ class QuotaWriter {
       bytes_ +=
           values_.emplace_back(QuotaTable::encode(change.entity, kind, value)).key.size() + 32;
     answers_.push_back(&answer);
+    if (!change.values.empty()) texts_.push_back(quota_change_text(change));
     if (bytes_ >= write_bytes_max) flush();
   }
 
@@ -140,14 +155,21 @@ class QuotaWriter {
     auto done = [answers = std::exchange(answers_, {})](const stream::Status& status) {
       for (QuotaAnswer* answer : answers) set_status(*answer, status);
     };
+    auto stored = [audit = audit_of(call_), texts = std::exchange(texts_, {}),
+                   reply =
+                       call_.then<stream::Status>(std::move(done))](const stream::Status& status) {
+      for (const auto& [entity, values] : texts) audit.quota_altered(entity, values, status);
+      reply(status);
+    };
     call_.catalog().write_values(std::string(QuotaTable::space), std::exchange(values_, {}),
-                                 call_.then<stream::Status>(std::move(done)));
+                                 std::move(stored));
   }
 
  private:
   Call& call_;
   std::vector<stream::KeyValue> values_;
   std::vector<QuotaAnswer*> answers_;
+  std::vector<std::pair<std::string, std::string>> texts_;
   std::size_t bytes_ = 0;
 };
 

@@ -166,10 +166,12 @@ void handle(Call& call, wire::WriteTxnMarkersRequest& request,
       return call.catalog().topic(topic) ? Code::none : Code::unknown_topic_or_partition;
     };
     const auto abort = [&](const std::string& topic, std::int32_t index, auto& answer) {
-      call.send(
+      audit_of(call).abort_transaction(
           stream::AbortTransaction{
               {topic, index}, {marker.producer_id, marker.epoch}, marker.coordinator_epoch},
-          [&answer](const stream::Status& status) { answer.error = partition_error(status.code); });
+          call.then<stream::Status>([&answer](const stream::Status& status) {
+            answer.error = partition_error(status.code);
+          }));
     };
     response.markers.push_back({marker.producer_id});
     for_each_partition(marker.topics, response.markers.back().topics, check, abort);

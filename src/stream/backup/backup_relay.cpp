@@ -21,6 +21,13 @@ bool fits_one_request(const std::vector<BackupStep>& steps) {
 
 }  // namespace
 
+std::optional<std::uint64_t> backup_id_of(std::string_view request) {
+  if (request.size() > backup_chunk_bytes) return std::nullopt;
+  const auto decoded = decode_backup<BackupRequest>(request);
+  if (!decoded || decoded->steps.empty()) return std::nullopt;
+  return decoded->steps.front().backup;
+}
+
 void relay_backup(Service& service, std::string_view request, Done<Result<std::string>> done) {
   const auto decoded =
       request.size() <= backup_chunk_bytes ? decode_backup<BackupRequest>(request) : std::nullopt;
