@@ -172,7 +172,8 @@ void add_backup(Command& varve) {
   Command& command =
       varve.add_command("backup", "Copy a log, a broker or a cluster, even while it is running");
   auto& copy = command.state<CopyCommand>();
-  add_copy_arguments(command, copy, "Directory of the log or broker; may be left out with --broker")
+  add_copy_arguments(command, copy,
+                     "Directory of the log or broker; may be left out with --broker or a profile")
       .optional();
   command.flag("--copy", copy.copy,
                "Copy all files. By default, sealed segments are hard links where possible, and "

@@ -15,6 +15,7 @@ set(sources
     handlers/cluster.cpp
     handlers/configs.cpp
     handlers/consumer_groups.cpp
+    handlers/diagnostics.cpp
     handlers/features.cpp
     handlers/fetch.cpp
     handlers/groups.cpp

@@ -115,6 +115,7 @@ std::span<const ApiEntry> api_table() {
     };
     wire::Requests::for_each(add);
     wire::RequestList<wire::VarveBackupRequest, wire::VarveSearchRequest>::for_each(add);
+    wire::DiagnosticRequests::for_each(add);
     return entries;
   }());
   return *table;

@@ -3,6 +3,8 @@
 #include <exception>
 #include <initializer_list>
 
+#include "kafka/wire/diagnostics.hpp"
+
 namespace varve::inline v0::kafka {
 
 Call::Call(Setup setup)
@@ -14,7 +16,8 @@ void Call::start(std::function<void()> completed) {
   completed_ = std::move(completed);
   run_step([this] {
     // A node without the metadata would deny that topics and users exist. Clients try another.
-    if (const auto cluster = service().catalog().cluster(); cluster && !cluster->ready) {
+    if (const auto cluster = service().catalog().cluster();
+        cluster && !cluster->ready && api().key != wire::VarveStatusRequest::api.key) {
       outcome = {.respond = false, .disconnect = ""};
     } else {
       handle();

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "kafka/wire/diagnostics.hpp"
 #include "kafka/wire/groups.hpp"
 #include "kafka/wire/records.hpp"
 #include "kafka/wire/security.hpp"
@@ -64,7 +65,7 @@ bool is_pipelined(int key) noexcept {
 
 bool is_allowed_before_login(int key) noexcept {
   return key == wire::api_versions_key || key == wire::SaslHandshakeRequest::api.key ||
-         key == wire::SaslAuthenticateRequest::api.key;
+         key == wire::SaslAuthenticateRequest::api.key || key == wire::VarveStatusRequest::api.key;
 }
 
 std::size_t login_bytes_max(const Session& session) noexcept {

@@ -43,6 +43,7 @@ set(sources
     client/consumer.cpp
     client/consumer_async.cpp
     client/group_lag.cpp
+    client/health_check.cpp
     client/open_transactions.cpp
     client/membership.cpp
     client/offset_reset.cpp

@@ -190,6 +190,68 @@ class MovingLeaders(CommandTest):
         self.assertEqual(len(trimmed), 1)
 
 
+class Operations(CommandTest):
+    def audited(self, server, action):
+        return [(one["resource"], one["details"]) for one in server.events("audit")
+                if one["action"] == action]
+
+    def check_quotas(self, server):
+        self.varve("quota set --principal User:ana --producer-byte-rate 1MiB/s")
+        self.varve("quota set --client-id * --request-percentage 12.5%")
+        self.varve("quota delete --principal ana --dry-run")
+        self.assertEqual(self.column("quota list --principal ana", "producer_byte_rate"), [1 << 20])
+        self.assertEqual(self.audited(server, "alter_quota"),
+                         [("user=ana", "producer_byte_rate=1048576"),
+                          ("default-client-id", "request_percentage=12.5")])
+        self.varve("quota delete --principal ana")
+        self.refused("quota delete --principal ana", "has no quotas")
+        self.assertEqual(self.column("quota list", "client_id"), ["*"])
+        self.varve("quota set --client-id * --request-percentage none")
+        self.assertEqual(self.column("quota list", "client_id"), [])
+
+    def test_a_node(self):
+        server = self.enterContext(Server())
+        self.varve("profile create local --broker " + server.address)
+        self.varve("produce t", "a\n")
+        self.assertEqual(self.varve("health").stdout, "healthy\n")
+        self.varve("backup copy", cwd=self.home)
+        self.assertEqual(len(self.audited(server, "backup")), 1)
+        self.check_quotas(server)
+        self.refused("quota set --producer-byte-rate 1M", "--principal", 2)
+        self.refused("quota set --principal ana --request-percentage 0", "above 0", 2)
+
+    def test_a_cluster_from_its_start_to_the_loss_of_its_majority(self):
+        cluster = Cluster(3)
+        self.addCleanup(cluster.close)
+        first, *others = cluster.nodes
+        self.address = first.address
+        first.launch()
+        wait_until(lambda: first.events("listening"), "the listener")
+        self.assertNotIn("--tls", self.refused("topic list --timeout 1s", "has not joined"))
+        for node in others:
+            node.launch()
+        self.varve("topic create t --timeout 60s")
+        wait_until(lambda: self.varve("health", status=None).stdout == "healthy\n", "health",
+                   pause=0.2)
+        wait_until(lambda: self.varve("quota set --client-id c --request-percentage 1 --dry-run",
+                                      status=None).returncode == 0, "the protocol level")
+        self.check_quotas(first)
+        self.varve("partition rebalance " + first.listen)
+        self.assertEqual(self.audited(first, "rebalance"), [("", "")])
+
+        def failed_checks():
+            found = json_lines(self.varve("health --json --timeout 2s", status=None).stdout)
+            return {one["check"] for one in found}
+
+        for node in others:
+            node.kill()
+        wait_until(lambda: {"unavailable", "down", "no-majority"} <= failed_checks(), "the outage",
+                   pause=0.2)
+        self.varve("health", status=3)
+        for words in ["topic create u", "quota set --client-id c --request-percentage 1"]:
+            self.assertNotIn("--tls", self.refused(words + " --timeout 1s", "majority"))
+
+
 class Profiles(CommandTest):
     def setUp(self):
         super().setUp()

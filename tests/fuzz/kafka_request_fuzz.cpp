@@ -17,6 +17,7 @@ namespace wire = kafka::wire;
 void for_each_request(const auto& visit) {
   wire::Requests::for_each(visit);
   visit(std::type_identity<wire::VarveSearchRequest>{});
+  wire::DiagnosticRequests::for_each(visit);
 }
 
 template <class Request>

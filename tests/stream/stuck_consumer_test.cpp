@@ -1,3 +1,4 @@
+#include "stream/client/health_check.hpp"
 #include "stream/client/open_transactions.hpp"
 #include "stream/rig.hpp"
 
@@ -13,6 +14,14 @@ TEST_CASE("group: a member has lag before its first commit", "[stream][group]") 
   const GroupPosition position = rig.broker->groups().value().at(0).positions.at(0);
   CHECK(position.committed == Location{"stuck", 0, {0}});
   CHECK(position.lag == 3);
+
+  const auto findings = [&] {
+    return wait_for<HealthFindings>(
+        [&](auto done) { check_data_health(*rig.broker->service(), std::move(done)); });
+  };
+  CHECK(findings().at(0).check == "never-committed");
+  consumer.commit().value();
+  CHECK(findings().empty());
 }
 
 TEST_CASE("transaction: an operator finds and aborts an open one", "[stream][transaction]") {

@@ -11,6 +11,7 @@ find_package(re2 MODULE REQUIRED)
 add_library(
   varve_cli_client OBJECT
   acl.cpp
+  broker_status.cpp
   client.cpp
   connection.cpp
   connection_flags.cpp
@@ -19,11 +20,14 @@ add_library(
   damage.cpp
   diagnosis.cpp
   group.cpp
+  health.cpp
+  held_back.cpp
   offset_queries.cpp
   positions.cpp
   produce.cpp
   profile.cpp
   profile_file.cpp
+  quota.cpp
   record_format.cpp
   record_printer.cpp
   remote_backup.cpp
@@ -37,6 +41,7 @@ add_library(
   topic_selection.cpp
   topic_trim.cpp
   topic_watch.cpp
+  transaction.cpp
   user.cpp
   wire_client.cpp)
 target_include_directories(varve_cli_client PRIVATE "${PROJECT_SOURCE_DIR}/src")

@@ -10,6 +10,7 @@
 
 #include <fmt/format.h>
 
+#include "broker_status.hpp"
 #include "diagnosis.hpp"
 #include "kafka/wire/software_name.hpp"
 #include "leader_retry.hpp"
@@ -103,6 +104,15 @@ Result<std::unique_ptr<Client>> Client::connect(const Connection& connection) {
 
 Result<std::unique_ptr<Client>> Client::connect(const Connection& connection, Settings settings) {
   std::unique_ptr<Client> client(new Client(connection, std::move(settings)));
+  VARVE_CLI_TRY(client->create_handle());
+  const Result<void> connected = client->wait_for_broker();
+  if (connected) return client;
+  if (client->login_failed_) return connected.error();
+  client->handle_.reset();
+  const Result<bool> started = await_broker_start(connection);
+  if (!started.has_value()) return started.error();
+  if (!*started) return connected.error();
+  client->last_error_.clear();
   VARVE_CLI_TRY(client->create_handle());
   VARVE_CLI_TRY(client->wait_for_broker());
   return client;
@@ -218,6 +228,12 @@ Error Client::failure(std::string_view what, rd_kafka_resp_err_t code, const cha
                                    RD_KAFKA_RESP_ERR__MSG_TIMED_OUT, RD_KAFKA_RESP_ERR__TRANSPORT,
                                    RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN};
   const bool in_storage = code == RD_KAFKA_RESP_ERR_KAFKA_STORAGE_ERROR && !positions.empty();
+  // librdkafka reports a partition without a leader as unknown.
+  const bool lacks_leader = !positions.empty() && (code == RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION ||
+                                                   code == RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE);
+  if (lacks_leader)
+    return broker_error(fmt::format("{}: {}", kafka_error(what, code, detail).context(),
+                                    diagnose(connection_, positions)));
   if (!in_storage && std::ranges::count(unexplained, code) == 0)
     return kafka_error(what, code, detail);
   if (positions.empty() && std::chrono::steady_clock::now() >= diagnosis_expires_) {

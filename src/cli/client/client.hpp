@@ -80,8 +80,8 @@ class Client {
     std::function<void(const rd_kafka_topic_partition_list_t*)> on_rebalance{};
   };
 
-  // Returns once a broker has sent metadata. A refused connection or login fails within about a
-  // second, although librdkafka would keep trying.
+  // Returns once a broker has sent metadata. It waits for a starting broker, but a refused
+  // connection or login fails within seconds, although librdkafka would keep trying.
   static Result<std::unique_ptr<Client>> connect(const Connection& connection, Settings settings);
   static Result<std::unique_ptr<Client>> connect(const Connection& connection);
 

@@ -13,6 +13,9 @@ void add_topic_trim_command(Command& topic);
 void add_group_commands(Command& varve);
 void add_acl_commands(Command& varve);
 void add_user_commands(Command& varve);
+void add_quota_commands(Command& varve);
+void add_transaction_commands(Command& varve);
+void add_health_command(Command& varve);
 void add_profile_commands(Command& varve);
 void add_node_commands(Command& varve);
 void add_partition_commands(Command& varve);
@@ -26,10 +29,13 @@ inline void add_client_commands(Command& varve) {
   add_group_commands(varve);
   add_acl_commands(varve);
   add_user_commands(varve);
+  add_quota_commands(varve);
+  add_transaction_commands(varve);
+  add_health_command(varve);
   add_profile_commands(varve);
 #else
-  for (const char* name :
-       {"produce", "consume", "search", "topic", "group", "acl", "user", "profile"})
+  for (const char* name : {"produce", "consume", "search", "topic", "group", "acl", "user", "quota",
+                           "transaction", "health", "profile"})
     varve.add_unavailable_command(
         name, "Client of a broker",
         "-DVARVE_WITH_COMPRESS=ON -DVARVE_WITH_STREAM=ON -DVARVE_WITH_AUTH=ON "

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "broker_status.hpp"
 #include "cli/parse.hpp"
 #include "report.hpp"
 
@@ -123,6 +124,12 @@ bool ConnectionFlags::names_broker() const {
   return profile_ || given_.contains("broker") || !environment_value("VARVE_BROKER").empty();
 }
 
+bool ConnectionFlags::selects_broker() const {
+  if (names_broker() || !environment_value("VARVE_PROFILE").empty()) return true;
+  const Result<Profiles> profiles = load_profiles();
+  return !profiles || !profiles->current.empty();
+}
+
 Result<Profile> ConnectionFlags::over(Profile base, const Profiles& profiles) const {
   if (profile_) {
     Result<Profile> named = profiles.find(*profile_);
@@ -159,7 +166,7 @@ void on_connection(Command& command, std::function<Exit(const Connection&)> run)
   const ConnectionFlags& flags = ConnectionFlags::add_to(command);
   command.on_run([&flags, run = std::move(run)] {
     const Result<Connection> connection = flags.resolve();
-    return connection ? run(*connection) : fail_request(connection.error());
+    return connection ? explaining_outage(*connection, run) : fail_request(connection.error());
   });
 }
 

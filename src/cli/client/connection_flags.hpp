@@ -17,6 +17,9 @@ class ConnectionFlags {
   // Whether --broker, VARVE_BROKER or --profile is given.
   bool names_broker() const;
 
+  // The same, or there is a current profile. Also true if resolve() must report an unreadable file.
+  bool selects_broker() const;
+
   // The flags, and then the profile of --profile, override `base`.
   Result<Profile> over(Profile base, const Profiles& profiles) const;
 

@@ -9,6 +9,7 @@
 
 #include "client.hpp"
 #include "damage.hpp"
+#include "held_back.hpp"
 #include "offset_queries.hpp"
 #include "positions.hpp"
 #include "report.hpp"
@@ -65,6 +66,8 @@ class TopicReader {
     bool at_end = false;
     std::optional<ConsumeClock::time_point> idle_since{};  // the first check after its last record
     std::string obstacle{};
+    bool is_held_back = false;
+    bool checked_transactions = false;
   };
 
   bool waits() const { return request_.follow && !request_.until; }
@@ -83,6 +86,7 @@ class TopicReader {
   Result<void> between_records(bool idle);
   PartitionOffsets stalled_partitions();
   void check_stalled();
+  void check_held_back();
   void stop_reading(const TopicPartition& id);
   void on_rebalance(const rd_kafka_topic_partition_list_t* assigned);
   Result<void> commit();
@@ -326,8 +330,25 @@ void TopicReader::check_stalled() {
     met_damage_ = met_damage_ || ends;
     if (ends) stop_reading(id);
   }
+  if (request_.follow && !request_.uncommitted) check_held_back();
   next_stall_check_ =
       ConsumeClock::now() + std::min<ConsumeClock::duration>(stall_time, timeout / 5);
+}
+
+// With --follow: once for each partition that has waited at its end while later offsets exist.
+void TopicReader::check_held_back() {
+  PartitionOffsets waiting;
+  for (auto& [id, position] : active_) {
+    if (!position.at_end || !position.next || position.checked_transactions) continue;
+    std::int64_t start = 0;
+    std::int64_t end = 0;
+    rd_kafka_get_watermark_offsets(client_->handle(), id.topic.c_str(), id.partition, &start, &end);
+    // The first sight may be of a transaction that is about to commit.
+    if (end <= *position.next || !std::exchange(position.is_held_back, true)) continue;
+    position.checked_transactions = true;
+    waiting[id] = *position.next;
+  }
+  warn_of_open_transactions(client_->connection(), waiting);
 }
 
 // Runs a few times a second.
@@ -467,8 +488,11 @@ Exit TopicReader::run(const Connection& connection) {
     return fail_request(connected.error());
   Result<void> done = start();
   if (done) done = read_all(connection);
+  const bool is_at_end =
+      done && !request_.follow && finished() && printer_.printed() != request_.max;
   const Result<void> committed = commit();
   close();
+  if (is_at_end && !request_.uncommitted) warn_of_open_transactions(connection, until_);
   Exit exit = done ? Exit::ok : fail_request(done.error());
   if (met_damage_) exit = Exit::corrupt;
   if (!committed) exit = fail_request(committed.error());

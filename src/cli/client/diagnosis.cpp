@@ -9,6 +9,7 @@
 
 #include <fmt/format.h>
 
+#include "broker_status.hpp"
 #include "damage.hpp"
 
 namespace varve::cli {
@@ -62,6 +63,7 @@ std::string diagnose(const Connection& connection, const PartitionOffsets& posit
     const auto& [id, obstacle] = *found.begin();
     return fmt::format("partition {} of topic '{}': {}", id.partition, id.topic, obstacle.text);
   }
+  if (!cluster_outage(connection).empty()) return "the cluster is unavailable";
   for (const auto& broker : metadata->brokers) {
     probe.brokers = {{broker.host, std::to_string(broker.port)}};
     if (const auto reached = metadata_of(probe, {}); !reached)

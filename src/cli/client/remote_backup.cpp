@@ -84,7 +84,7 @@ void on_backup(Command& command, CopyCommand& copy) {
                "If the backup of a running broker fails or is stopped, keep TO, so that the same "
                "command continues it");
   command.on_run([&copy, &flags, &options] {
-    if (copy.to.empty() && flags.names_broker()) {
+    if (copy.to.empty() && flags.selects_broker()) {
       std::swap(copy.from, copy.to);
     } else if (copy.to.empty() || !stream::is_broker_running(copy.from)) {
       if (copy.to.empty() || (options.previous.empty() && !options.include_archived))
@@ -94,8 +94,9 @@ void on_backup(Command& command, CopyCommand& copy) {
       return Exit::usage;
     }
     const Result<Connection> connection = flags.resolve();
-    return connection ? back_up_running(copy, *connection, options)
-                      : fail_request(connection.error());
+    if (!connection) return fail_request(connection.error());
+    return explaining_outage(
+        *connection, [&](const Connection& to) { return back_up_running(copy, to, options); });
   });
 }
 

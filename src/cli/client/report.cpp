@@ -32,6 +32,7 @@ std::string_view remedy_for(rd_kafka_resp_err_t code) {
       return "; stop the consumers of the group first";
     case RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED:
     case RD_KAFKA_RESP_ERR_GROUP_AUTHORIZATION_FAILED:
+    case RD_KAFKA_RESP_ERR_TRANSACTIONAL_ID_AUTHORIZATION_FAILED:
     case RD_KAFKA_RESP_ERR_CLUSTER_AUTHORIZATION_FAILED:
       return "; check --user, or ask an administrator to run 'varve acl create'";
     case RD_KAFKA_RESP_ERR_POLICY_VIOLATION:

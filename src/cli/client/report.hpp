@@ -4,10 +4,12 @@
 #include <functional>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <vector>
 
 #include <nlohmann/json.hpp>
 
+#include "broker_status.hpp"
 #include "cli/exit.hpp"
 #include "cli/record_json.hpp"
 #include "cli/terminal.hpp"
@@ -21,6 +23,8 @@
   } while (false)
 
 namespace varve::cli {
+
+class WireClient;
 
 // A failure with exit code 3. The contexts of all errors in this folder are complete messages.
 Error broker_error(std::string message);
@@ -65,6 +69,9 @@ void on_client(Command& command, const Request& request,
                Result<void> (*run)(AnyClient&, const Request&, Report&)) {
   on_request(command,
              [&request, run](const Connection& connection, Report& report) -> Result<void> {
+               // A Client waits by itself.
+               if constexpr (std::is_same_v<AnyClient, WireClient>)
+                 VARVE_CLI_TRY(await_broker_start(connection));
                const auto client = AnyClient::connect(connection);
                if (!client.has_value()) return client.error();
                return run(**client, request, report);

@@ -11,6 +11,7 @@
 
 #include <fmt/format.h>
 
+#include "kafka/wire/diagnostics.hpp"
 #include "kafka/wire/security.hpp"
 #include "scram.hpp"
 
@@ -123,7 +124,13 @@ Result<wire::Decoder> WireClient::exchange(const wire::Frame& request, const wir
   }
   const auto foreign = [&] { return connection_.unreachable("the reply is not a Kafka response"); };
   std::uint32_t size = 0;
-  VARVE_CLI_TRY(receive(sizeof size));
+  if (const Result<void> began = receive(sizeof size); !began) {
+    // If the node tells its status, the flags and its descriptors are not at fault.
+    if (api.key == wire::VarveStatusRequest::api.key || cluster_outage(connection_).empty())
+      return began.error();
+    return broker_error(fmt::format("{} did not answer {}: the cluster is unavailable",
+                                    connection_.broker_list(), api.name));
+  }
   wire::Decoder(bytes(received_), 0, false)(size);
   if (size > response_bytes_max) return foreign();
   VARVE_CLI_TRY(receive(size));

@@ -5,6 +5,7 @@
 #include "kafka/call.hpp"
 #include "kafka/wire/apis.hpp"
 #include "kafka/wire/backup.hpp"
+#include "kafka/wire/diagnostics.hpp"
 #include "kafka/wire/search.hpp"
 
 namespace varve::inline v0::kafka {
@@ -143,6 +144,13 @@ void handle(Call& call, wire::AlterClientQuotasRequest& request,
 
 // backup.cpp
 void handle(Call& call, wire::VarveBackupRequest& request, wire::VarveBackupResponse& response);
+
+// diagnostics.cpp
+void handle(Call& call, wire::VarveStatusRequest& request, wire::VarveStatusResponse& response);
+void handle(Call& call, wire::VarveHealthRequest& request, wire::VarveHealthResponse& response);
+void handle(Call& call, wire::VarveTransactionsRequest& request,
+            wire::VarveTransactionsResponse& response);
+void handle(Call& call, wire::VarveAbortRequest& request, wire::VarveAbortResponse& response);
 
 // search.cpp
 void handle(Call& call, wire::VarveSearchRequest& request, wire::VarveSearchResponse& response);

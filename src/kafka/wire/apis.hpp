@@ -5,6 +5,7 @@
 
 #include "kafka/wire/cluster.hpp"
 #include "kafka/wire/consumer_groups.hpp"
+#include "kafka/wire/diagnostics.hpp"
 #include "kafka/wire/groups.hpp"
 #include "kafka/wire/operations.hpp"
 #include "kafka/wire/quotas.hpp"
@@ -44,5 +45,8 @@ using Requests = RequestList<
     DescribeTopicPartitionsRequest, ShareGroupHeartbeatRequest, ShareGroupDescribeRequest,
     ShareFetchRequest, ShareAcknowledgeRequest, DescribeShareGroupOffsetsRequest,
     AlterShareGroupOffsetsRequest, DeleteShareGroupOffsetsRequest>;
+
+using DiagnosticRequests = RequestList<VarveStatusRequest, VarveHealthRequest,
+                                       VarveTransactionsRequest, VarveAbortRequest>;
 
 }  // namespace varve::inline v0::kafka::wire

@@ -1,5 +1,8 @@
 """Changes of topics and groups, with their previews. A cluster runs this suite too."""
 
+import json
+import os
+import subprocess
 import unittest
 
 from common import LISTENERS, GatewayTest, basic
@@ -191,6 +194,62 @@ class Changes(GatewayTest):
         self.commit(6)
         self.admin().delete_consumer_groups([self.name])
         self.assert_audit("delete_group", "", "", servers=getattr(self, "nodes", None))
+
+    def command(self, *words, user="admin", status=0):
+        done = subprocess.run(
+            [os.environ["VARVE"], *words, "-b", self.server.address, "--timeout", "60s"], text=True,
+            capture_output=True, timeout=TIMEOUT,
+            env={**os.environ, "VARVE_USER": user, "VARVE_PASSWORD": user + " secret"})
+        self.assertEqual(done.returncode, status, done.stderr)
+        return done
+
+    def test_lag_before_a_commit(self):
+        consumer = self.client(Consumer, {"group.id": self.name, "enable.auto.commit": False})
+        self.addCleanup(consumer.close)
+        consumer.subscribe([self.name])
+        self.assertIsNone(consumer.poll(TIMEOUT).error())
+        offsets = self.call("GET", self.group)["offsets"]
+        self.assertEqual([(one["offset"], one["lag"]) for one in offsets], [(4, 6), (-1, 2)])
+
+    def open_transaction(self):
+        producer = self.client(Producer, {"transactional.id": self.name,
+                                          "transaction.timeout.ms": 900_000})
+        producer.init_transactions(TIMEOUT)
+        producer.begin_transaction()
+        producer.produce(self.name, b"open", partition=1)
+        self.assertEqual(producer.flush(TIMEOUT), 0)
+        self.produce(self.name, ["late"], 1)
+
+    def assert_aborted(self):
+        wait_until(lambda: not self.call("GET", "/v1/transactions")["transactions"], "the abort")
+        read = self.command("consume", self.name, "-p", "1")
+        self.assertEqual((read.stdout, read.stderr), ("a\nb\nlate\n", ""))
+        self.assert_audit("abort_transaction", "")
+
+    def test_abort_over_http(self):
+        self.open_transaction()
+        [listed] = self.call("GET", "/v1/transactions")["transactions"]
+        self.assertEqual(listed["partitions"],
+                         [{"topic": self.name, "partition": 1, "first_offset": 2, "held_back": 2}])
+        self.assertEqual(self.call("GET", self.topic)["partitions"][1]["held_back"], 2)
+        self.assertEqual(self.call("GET", "/v1/transactions", None, basic("alice")),
+                         {"transactions": []})
+        abort = f"/v1/transactions/{self.name}/abort?start_time_ms="
+        self.refused(404, "unknown_transaction", "POST", "/v1/transactions/other/abort")
+        self.refused(400, "invalid_request", "POST", abort)
+        self.refused(409, "invalid_txn_state", "POST", abort + "1")
+        self.call("POST", abort + str(listed["start_time_ms"]), status=204)
+        self.assert_aborted()
+
+    def test_abort_with_the_command(self):
+        self.open_transaction()
+        self.assertIn("holds back 2 offsets", self.command("consume", self.name).stderr)
+        self.command("transaction", "abort", self.name, "--dry-run")
+        self.command("transaction", "abort", self.name, user="alice", status=3)
+        listed = json.loads(self.command("transaction", "list", "--json").stdout)
+        self.assertEqual((listed["topics"], listed["held_back"]), ([self.name], 2))
+        self.command("transaction", "abort", self.name)
+        self.assert_aborted()
 
     def test_acls(self):
         admin = self.admin()

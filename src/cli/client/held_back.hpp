@@ -1,0 +1,12 @@
+// Finds the records that open transactions hide from a consumer.
+#pragma once
+
+#include "client.hpp"
+
+namespace varve::cli {
+
+// Warns about the partitions that an open transaction blocks at their offset in `positions`. Says
+// nothing about those whose leader cannot be asked.
+void warn_of_open_transactions(const Connection& connection, const PartitionOffsets& positions);
+
+}  // namespace varve::cli

@@ -1,0 +1,114 @@
+// varve's own APIs for finding faults. Any node answers them. ApiVersions does not list them.
+#pragma once
+
+#include "kafka/wire/common.hpp"
+
+namespace varve::inline v0::kafka::wire {
+
+struct VarveStatusResponse {
+  bool has_joined = true;
+  String outage{};  // see stream::outage_of()
+  template <class A>
+  void io(A& a) {
+    a(has_joined), a(outage);
+  }
+};
+
+// Like /readyz, it is answered without a login, and before the node has joined its cluster.
+struct VarveStatusRequest {
+  static constexpr Api api{22010, "VarveStatus", 0, 0, 0};
+  using Response = VarveStatusResponse;
+  template <class A>
+  void io(A& /*a*/) {}
+};
+
+struct VarveHealthResponse {
+  struct Finding {
+    bool is_error = true;
+    String check{};
+    String problem{};
+    String remedy{};
+    template <class A>
+    void io(A& a) {
+      a(is_error), a(check), a(problem), a(remedy);
+    }
+  };
+  Code error = Code::none;
+  NullableString message{};
+  Array<Finding> findings{};
+  template <class A>
+  void io(A& a) {
+    a(error), a(message), a(findings);
+  }
+};
+
+struct VarveHealthRequest {
+  static constexpr Api api{22011, "VarveHealth", 0, 0, 0};
+  using Response = VarveHealthResponse;
+  bool of_data = false;  // instead of the nodes; it waits for partitions and the coordinator
+  template <class A>
+  void io(A& a) {
+    a(of_data);
+  }
+};
+
+struct VarveTransactionsResponse {
+  struct Partition {
+    String topic{};
+    Int32 index = 0;
+    Int64 first_offset = -1;
+    Int64 held_back = 0;
+    template <class A>
+    void io(A& a) {
+      a(topic), a(index), a(first_offset), a(held_back);
+    }
+  };
+  struct Transaction {
+    String id{};
+    String state{};
+    Int64 start_time_ms = 0;
+    Int64 age_ms = 0;
+    Int64 timeout_ms = 0;
+    Array<Partition> partitions{};
+    template <class A>
+    void io(A& a) {
+      a(id), a(state), a(start_time_ms), a(age_ms), a(timeout_ms), a(partitions);
+    }
+  };
+  Code error = Code::none;
+  NullableString message{};
+  Array<Transaction> transactions{};
+  template <class A>
+  void io(A& a) {
+    a(error), a(message), a(transactions);
+  }
+};
+
+struct VarveTransactionsRequest {
+  static constexpr Api api{22012, "VarveTransactions", 0, 0, 0};
+  using Response = VarveTransactionsResponse;
+  template <class A>
+  void io(A& /*a*/) {}
+};
+
+struct VarveAbortResponse {
+  Code error = Code::none;
+  NullableString message{};
+  template <class A>
+  void io(A& a) {
+    a(error), a(message);
+  }
+};
+
+struct VarveAbortRequest {
+  static constexpr Api api{22013, "VarveAbort", 0, 0, 0};
+  using Response = VarveAbortResponse;
+  String transactional_id{};
+  Int64 start_time_ms = 0;
+  template <class A>
+  void io(A& a) {
+    a(transactional_id), a(start_time_ms);
+  }
+};
+
+}  // namespace varve::inline v0::kafka::wire
