@@ -20,3 +20,7 @@ if(TARGET varve_cluster AND TARGET varve_kafka AND TARGET varve_tier AND TARGET 
     PROPERTIES LABELS cli TIMEOUT 900 ENVIRONMENT
                "VARVE=$<TARGET_FILE:varve_cli>;PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/support")
 endif()
+
+if(TARGET varve_kafka)
+  target_link_libraries(${target} PRIVATE varve::kafka)
+endif()

@@ -34,6 +34,7 @@ add_library(
   report.cpp
   scram.cpp
   search.cpp
+  share_group.cpp
   topic.cpp
   topic_configs.cpp
   topic_plan.cpp

@@ -10,6 +10,7 @@
 #include "commands.hpp"
 #include "positions.hpp"
 #include "report.hpp"
+#include "share_group.hpp"
 
 namespace varve::cli {
 namespace {
@@ -27,6 +28,7 @@ struct GroupMembers {
   rd_kafka_consumer_group_state_t state{};
   Json members = Json::array();
   std::map<TopicPartition, std::string> owners{};
+  Json share = nullptr;  // see describe_share_group()
 };
 
 Result<void> check_kafka(const rd_kafka_error_t* error, std::string_view what) {
@@ -96,6 +98,16 @@ Result<GroupMembers> members_of(const Client& client, const std::string& group,
          {"partitions", assigned->size()}});
   }
   return described;
+}
+
+// As members_of(), for a name that may be a share group's.
+Result<GroupMembers> find_group(const Client& client, const std::string& name) {
+  Result<GroupMembers> group = members_of(client, name);
+  if (!group || group->state != RD_KAFKA_CONSUMER_GROUP_STATE_DEAD) return group;
+  const Result<Json> share = describe_share_group(client, name);
+  if (!share.has_value()) return share.error();
+  if (share->is_null()) return group;
+  return GroupMembers{.members = share->at("members"), .share = *share};
 }
 
 // Knows which partitions can be asked for their end, so that a deleted topic or a partition
@@ -173,8 +185,9 @@ class LagCalculator {
 };
 
 Result<Json> group_json(const Client& client, const LagCalculator& lag, const std::string& name) {
-  const Result<GroupMembers> group = members_of(client, name);
+  const Result<GroupMembers> group = find_group(client, name);
   if (!group) return group.error();
+  if (!group->share.is_null()) return group->share;
   const Result<PartitionOffsets> committed = committed_offsets(client, name);
   if (!committed) return committed.error();
   if (group->state == RD_KAFKA_CONSUMER_GROUP_STATE_DEAD && committed->empty())
@@ -233,6 +246,7 @@ Result<void> list_groups(const Client& client, const GroupRequest&, Report& repo
   for (std::size_t i = 0; i < names.size(); i += step_groups)
     add_group_rows(client, *lag,
                    std::span(names).subspan(i, std::min(step_groups, names.size() - i)), groups);
+  add_share_group_rows(client, groups);
   report.list(groups, {"group", "state", "members", "lag"});
   for (const auto* error : span_of(rd_kafka_ListConsumerGroups_result_errors, event->get()))
     VARVE_CLI_TRY(check_kafka(error, what));
@@ -246,6 +260,7 @@ Result<void> describe_group(const Client& client, const GroupRequest& request, R
   if (!group.has_value()) return group.error();
   report.item(*group, "group  " + request.name);
   if (report.json()) return {};
+  if (group->contains("type")) report.line("type   " + group->at("type").get<std::string>());
   report.line("state  " + group->at("state").get<std::string>());
   report.line("lag    " + group->at("lag").dump());
   report.line("");
@@ -274,11 +289,13 @@ Result<void> commit_for_group(const Client& client, const std::string& group,
 
 Result<void> reset_group(const Client& client, const GroupRequest& request, Report& report) {
   const std::string what = fmt::format("cannot reset group '{}'", request.name);
-  const Result<GroupMembers> group = members_of(client, request.name);
+  const Result<GroupMembers> group = find_group(client, request.name);
   if (!group) return group.error();
   if (!group->members.empty() && !request.dry_run)
     return kafka_error(what, RD_KAFKA_RESP_ERR_NON_EMPTY_GROUP, "it has active members");
-  const Result<PartitionOffsets> committed = committed_offsets(client, request.name);
+  const bool is_share = !group->share.is_null();
+  const Result<PartitionOffsets> committed =
+      is_share ? share_group_starts(group->share) : committed_offsets(client, request.name);
   if (!committed) return committed.error();
   std::vector<std::string> topics = request.topics;
   for (const auto& entry : *committed)
@@ -296,7 +313,8 @@ Result<void> reset_group(const Client& client, const GroupRequest& request, Repo
   announce(request.dry_run,
            fmt::format("move group '{}' to {} in {}", request.name, in_words(request.to),
                        counted(offsets->size(), "partition")));
-  if (!request.dry_run) VARVE_CLI_TRY(commit_for_group(client, request.name, *offsets, what));
+  const auto store = is_share ? reset_share_group : commit_for_group;
+  if (!request.dry_run) VARVE_CLI_TRY(store(client, request.name, *offsets, what));
   Json rows = Json::array();
   for (const auto& [id, offset] : *offsets)
     rows.push_back({{"topic", json_of(id.topic)},
@@ -311,7 +329,7 @@ Result<void> reset_group(const Client& client, const GroupRequest& request, Repo
 
 Result<void> preview_group_deletion(const Client& client, const std::string& name,
                                     const std::string& what, Report& report) {
-  const Result<GroupMembers> group = members_of(client, name);
+  const Result<GroupMembers> group = find_group(client, name);
   if (!group) return group.error();
   if (!group->members.empty())
     return kafka_error(what, RD_KAFKA_RESP_ERR_NON_EMPTY_GROUP, "it has active members");
@@ -350,7 +368,7 @@ Result<void> delete_groups(const Client& client, const GroupRequest& request, Re
 }  // namespace
 
 void add_group_commands(Command& varve) {
-  Command& group = varve.add_command("group", "Manage the consumer groups of a broker");
+  Command& group = varve.add_command("group", "Manage the consumer and share groups of a broker");
   auto& request = group.state<GroupRequest>();
 
   on_client(group.add_command("list", "List the groups with their state and lag"), request,

@@ -1,0 +1,24 @@
+// Share groups for varve group. librdkafka does not list them, and describes them as dead.
+#pragma once
+
+#include <string>
+
+#include "client.hpp"
+#include "report.hpp"
+
+namespace varve::cli {
+
+// The object that 'group describe' prints; null if `name` is not a share group.
+Result<Json> describe_share_group(const Client& client, const std::string& name);
+
+// Adds them to the rows of 'group list', in the order of names. Prints a warning for each failure.
+void add_share_group_rows(const Client& client, Json& rows);
+
+// The first unfinished records in a result of describe_share_group().
+PartitionOffsets share_group_starts(const Json& group);
+
+// `what` starts errors.
+Result<void> reset_share_group(const Client& client, const std::string& name,
+                               const PartitionOffsets& starts, const std::string& what);
+
+}  // namespace varve::cli

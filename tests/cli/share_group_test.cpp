@@ -1,0 +1,56 @@
+// varve group with share groups.
+#ifdef VARVE_CLI_CLIENT
+
+#include <nlohmann/json.hpp>
+
+#include "command.hpp"
+#include "support/catch.hpp"
+#include "support/temp_dir.hpp"
+#include "varve/kafka/server.hpp"
+#include "varve/stream/broker.hpp"
+
+namespace varve::test {
+
+TEST_CASE("cli: share groups are listed, described and reset", "[cli][client]") {
+  const TempDir directory;
+  auto broker = stream::Broker::open(directory.path() / "data").value();
+  const auto server = kafka::Server::start(broker, {.listen = "127.0.0.1:0"}).value();
+  const auto group = [&](Arguments arguments) {
+    arguments.insert(arguments.begin(), "group");
+    arguments.insert(arguments.end(), {"--json", "--broker", server.address()});
+    return run_varve(arguments);
+  };
+  const auto object = [&](const Arguments& arguments) {
+    return nlohmann::json::parse(group(arguments).out);
+  };
+  const auto take = [](stream::ShareConsumer& worker) {
+    return worker.next(std::chrono::minutes(1)).value().value().location();
+  };
+  auto producer = broker.producer().value();
+  for (int i = 0; i < 3; ++i) producer.append("jobs", {.value = bytes("job")}).value();
+  {
+    auto worker = broker.share_consumer({"jobs"}, {.group = "workers"}).value();
+    take(worker);
+    worker.acknowledge(take(worker)).value();
+    worker.commit().value();
+    CHECK(object({"list"}) == nlohmann::json{{"group", "workers"},
+                                             {"type", "share"},
+                                             {"state", "Stable"},
+                                             {"members", 1},
+                                             {"lag", 2}});
+    auto described = object({"describe", "workers"});
+    CHECK(described["members"][0]["host"] == "in-process");
+    CHECK(described["partitions"][0]["committed_offset"] == 0);
+    CHECK(described["partitions"][0]["end_offset"] == 3);
+    CHECK_THAT(group({"reset", "workers", "--to", "end"}).err, Catch::Contains("active members"));
+    CHECK_THAT(group({"delete", "workers", "--dry-run"}).err, Catch::Contains("active members"));
+  }
+  CHECK(object({"reset", "workers", "--to", "end", "--dry-run"})["new_offset"] == 3);
+  CHECK(object({"reset", "workers", "--to", "1"})["old_offset"] == 0);
+  auto worker = broker.share_consumer({"jobs"}, {.group = "workers"}).value();
+  CHECK(take(worker).offset.value == 1);
+}
+
+}  // namespace varve::test
+
+#endif
