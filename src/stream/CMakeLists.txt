@@ -109,6 +109,7 @@ set(sources
     search/searcher.cpp
     search/text_finder.cpp
     search/topic_scan.cpp
+    share/dead_letter_copier.cpp
     share/group_settings.cpp
     share/share_batches.cpp
     share/share_coordinator.cpp

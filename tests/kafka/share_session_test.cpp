@@ -122,4 +122,39 @@ TEST_CASE("kafka share sessions: fetching and acknowledging need Read on the top
   CHECK(rig.broker.service()->counters().share_records_delivered == 0);
 }
 
+TEST_CASE("kafka share sessions: naming a dead-letter topic and copying to it need Write on it") {
+  using auth::Operation;
+  using auth::ResourceType;
+  KafkaShareRig rig;
+  rig.broker.create_topic("dead", {}).value();
+  const auto access = auth::AccessControl::open(rig.broker, {true}).value();
+  const auto allow = [&](Operation operation, ResourceType type, const char* name) {
+    const auth::Acl acl{.resource_type = type,
+                        .resource_name = name,
+                        .principal = "User:*",
+                        .operation = operation};
+    access->add_acls({&acl, 1}).value();
+  };
+  allow(Operation::all, ResourceType::group, "g");
+  allow(Operation::read, ResourceType::topic, "x");
+  const auto guarded =
+      kafka::Server::start(rig.broker, {.listen = "127.0.0.1:0", .security = {.access = access}});
+  KafkaClient client(guarded.value());
+  wire::IncrementalAlterConfigsRequest alter;
+  alter.resources.push_back({32, "g", {{"errors.deadletterqueue.topic.name", 0, "dead"}}});
+  CHECK(errors_of(client.call(alter)) == std::vector{29});
+  REQUIRE(errors_of(rig.client.call(alter)).empty());
+
+  const auto counters = [&] { return rig.broker.service()->counters(); };
+  client.call(rig.fetch("a", 0));
+  CHECK(errors_of(client.call(rig.fetch("a", 1, {{0, 1, {3}}}))).empty());
+  REQUIRE(comes_true([&] { return counters().share_dead_letter_errors > 0; }));
+  CHECK(counters().share_dead_letters == 0);
+
+  allow(Operation::write, ResourceType::topic, "dead");
+  CHECK(errors_of(client.call(alter)).empty());
+  client.call(rig.fetch("b", 0));
+  CHECK(comes_true([&] { return counters().share_dead_letters == 2; }));
+}
+
 }  // namespace varve::test

@@ -47,8 +47,8 @@ struct SharedMessage {
 
 enum class Disposition : std::uint8_t {
   accept,   // it is processed
-  release,  // deliver it again, unless it has reached share.delivery.count.limit
-  reject,   // it cannot be processed; do not deliver it again
+  release,  // deliver it again after the group's back-off, up to share.delivery.count.limit
+  reject,   // it cannot be processed; it goes to the group's dead-letter topic, if there is one
   renew,    // restart its lock; acknowledge it again later
 };
 
@@ -72,6 +72,13 @@ class VARVE_EXPORT ShareConsumer {
   // Notes what to do with a record that next() has returned. It takes effect with the next commit.
   // Errors: Errc::invalid_record_state if this consumer has no such record to acknowledge.
   Result<void> acknowledge(const Location& record, Disposition disposition = Disposition::accept);
+
+  // As acknowledge() with Disposition::release, but the record waits for `delay` instead of the
+  // group's back-off. The delay begins with the commit, and survives restarts and fail-overs.
+  //
+  // Further errors, after which the consumer still holds the record: Errc::invalid_request unless
+  // `delay` is from 0 to 7 days; Errc::unsupported_version while a node is older than release 0.3.
+  Result<void> release_after(const Location& record, std::chrono::milliseconds delay);
 
   // Durably stores the acknowledgements so far.
   //

@@ -6,6 +6,7 @@
 #include "cluster/metadata/backup_metadata.hpp"
 #include "cluster/node/partition_cache.hpp"
 #include "stream/node/disk_keeper.hpp"
+#include "stream/share/group_settings.hpp"
 #include "stream/topic/topic_rules.hpp"
 #include "stream/transaction/restores.hpp"
 #include "varve/detail/base/try.hpp"
@@ -35,6 +36,9 @@ stream::ReplicatedCoordinator::Ports ClusterNode::coordinator_ports() {
   ports.topic_id = [this](const TopicPartition& id) {
     const auto group = views().metadata()->find(id);
     return group ? std::optional(group->topic) : std::nullopt;
+  };
+  ports.retry_rules = [this](const std::string& group) {
+    return stream::group_settings(catalog_, group).retry_rules();
   };
   ports.metadata_position = [this] { return views().metadata()->position(); };
   ports.sync_metadata = [this](Done<Status> done) {

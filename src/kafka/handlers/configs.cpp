@@ -127,6 +127,17 @@ stream::Status add_change(stream::AlterConfigRequest& alter, wire::SettingChange
   return {};
 }
 
+stream::Status authorize_dead_letters(const Call& call, const stream::AlterConfigRequest& alter) {
+  for (const auto& [name, op, topic] : alter.changes) {
+    if (name != stream::dead_letter_setting || op != stream::ConfigOp::set || topic.empty())
+      continue;
+    if (const Code denied = call.authorize(Operation::write, ResourceType::topic, topic);
+        denied != Code::none)
+      return {denied, "setting a dead-letter topic needs Write on that topic"};
+  }
+  return {};
+}
+
 template <class Resource>
 void alter_configs(Call& call, Resource& resource, stream::AlterConfigRequest alter,
                    AlteredResource& answer) {
@@ -141,6 +152,7 @@ void alter_configs(Call& call, Resource& resource, stream::AlterConfigRequest al
                  ? add_change(alter, config)
                  : stream::Status{Code::invalid_request, config.name + " is given more than once"};
   }
+  if (status.ok() && resource.type == group_resource) status = authorize_dead_letters(call, alter);
   if (!status.ok()) return set_status(answer, std::move(status));
   if (resource.type == broker_resource) {
     const std::int32_t node = resource.name.empty() ? stream::every_node : Brokers(call).self();

@@ -182,8 +182,14 @@ ShareSessions::Current advance_share_session(Call& call, const ShareSessions::St
                                                  context.options.limits.share_sessions_max);
   set_status(response, current.status);
   if (response.error == Code::share_session_limit_reached) call.outcome.pause = share_retry_pause;
-  if (current.session)
-    response.lock_ms = static_cast<std::int32_t>(current.session->settings().lock_duration.count());
+  if (!current.session) return current;
+  const stream::GroupSettings settings = current.session->settings();
+  response.lock_ms = static_cast<std::int32_t>(settings.lock_duration.count());
+  // A session copies only what its client could read and append by itself.
+  const std::string& target = settings.dead_letter_topic;
+  const bool may_write =
+      !target.empty() && call.allows(Operation::write, ResourceType::topic, target);
+  current.session->restrict_dead_letters(may_write ? target : "");
   return current;
 }
 

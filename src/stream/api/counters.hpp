@@ -33,6 +33,9 @@
   X(share_records_accepted, "_total", "Shared records accepted.")             \
   X(share_records_rejected, "_total", "Shared records rejected.")             \
   X(share_records_discarded, "_total", "Records delivered too often.")        \
+  X(share_records_delayed, "_total", "Redeliveries that were delayed.")       \
+  X(share_dead_letters, "_total", "Records copied to dead-letter topics.")    \
+  X(share_dead_letter_errors, "_total", "Failed copies of dead letters.")     \
   X(share_locks_expired, "_total", "Record locks that expired.")              \
   X(transactions_committed, "_total", "Transactions committed.")              \
   X(transactions_aborted, "_total", "Transactions aborted.")                  \

@@ -34,8 +34,9 @@ using CoordinatorRequest =
             AddPartitionsToTransaction, AddOffsetsToTransaction, EndTransaction, ListTransactions,
             DescribeTransaction, CheckTransaction, OwesMarker, ConsumerHeartbeat,
             DescribeConsumerGroup, ShareHeartbeat, DescribeShareGroup, LocateShares, AcquireShares,
-            AcknowledgeShares, AlterShareOffsets, DeleteShareOffsets, JoinTransaction,
-            EndTransactionEpoch, FenceTransaction, CoordinatorBackup, ListGroupPage>;
+            AcknowledgeShares, AcknowledgeSharesV2, ClaimDeadLetters, AlterShareOffsets,
+            DeleteShareOffsets, JoinTransaction, EndTransactionEpoch, FenceTransaction,
+            CoordinatorBackup, ListGroupPage>;
 
 // For the classes that have a member dispatch() for LeaderRequest, CoordinatorRequest or both.
 template <class R>

@@ -1,4 +1,4 @@
-// Requests of share groups. Between nodes they need Feature::share_groups. Consumers use the three
+// Requests of share groups. Between nodes they need Feature::share_groups. Consumers use those
 // that deliver records through a ShareSession.
 #pragma once
 
@@ -197,6 +197,8 @@ struct ShareVerdicts {
 
   ShareId id{};
   std::vector<Range> ranges{};  // ascending; all of them apply, or none
+  // Replaces the back-off of released records. Only AcknowledgeSharesV2 sends it between nodes.
+  std::optional<Millis> delay{};
 
   void fields(auto& io) { io(id, ranges); }
 };
@@ -213,6 +215,72 @@ struct AcknowledgeShares {
   Reply failed(const Status& why) const { return Reply::all(why.code, items.size()); }
   std::optional<Subject> subject() const { return session.subject(); }
   void fields(auto& io) { io(session, items, lock_duration, ends_session); }
+};
+
+// What a group does with records whose delivery has failed.
+struct ShareRetryRules {
+  static constexpr Millis delay_max = std::chrono::hours(7 * 24);
+
+  Millis backoff{0};  // after the first delivery; it doubles with each further one
+  Millis backoff_max{900'000};
+  std::string dead_letter_topic{};  // empty: none
+
+  friend bool operator==(const ShareRetryRules&, const ShareRetryRules&) = default;
+  void fields(auto& io) { io(backoff, backoff_max, dead_letter_topic); }
+};
+
+// Needs Feature::share_retries.
+struct AcknowledgeSharesV2 {
+  using Reply = ItemErrors;
+  static constexpr RequestTraits traits{.kind = 42, .patience = Patience::report};
+  AcknowledgeShares request{};
+  ShareRetryRules rules{};  // the coordinator's node may not have heard of them yet
+
+  Reply failed(const Status& why) const { return request.failed(why); }
+  std::optional<Subject> subject() const { return request.subject(); }
+  void fields(auto& io) {
+    io(request, rules);
+    for (ShareVerdicts& item : request.items) io(item.delay);
+  }
+};
+
+// A record that is not delivered again, and stays unfinished until it is in the dead-letter topic.
+struct DeadLetter {
+  std::int64_t offset = 0;
+  std::int16_t deliveries = 0;
+  bool was_rejected = false;  // otherwise it has reached the delivery limit
+  // The outcome of a claim. With neither, the record can be claimed again.
+  bool is_copied = false;
+  bool is_gone = false;  // from its own topic
+
+  void fields(auto& io) { io(offset, deliveries, was_rejected, is_copied, is_gone); }
+};
+
+struct DeadLetterClaim {
+  Status status{};
+  SharePosition next{};               // the letters' partition, and where the search continues
+  std::vector<DeadLetter> letters{};  // ascending
+
+  void fields(auto& io) { io(status, next, letters); }
+};
+
+// Stores the outcome of `last`, and claims the next dead letters of one partition. Other sessions
+// do not get them for `duration`. Needs Feature::share_retries.
+struct ClaimDeadLetters {
+  using Reply = DeadLetterClaim;
+  static constexpr RequestTraits traits{.kind = 43, .patience = Patience::report};
+  static constexpr Millis duration{30'000};
+  static constexpr std::size_t letters_max = 100;
+
+  ShareSessionRef session{};
+  std::vector<ShareId> partitions{};  // sorted
+  DeadLetterClaim last{};
+
+  static Reply failed(const Status& why) { return {why}; }
+  std::optional<Subject> subject() const {
+    return Subject{{}, "dead-letters/" + std::to_string(session.id)};
+  }
+  void fields(auto& io) { io(session, partitions, last); }
 };
 
 // Restarts partitions of a group without members, which is created if it is missing.

@@ -53,6 +53,7 @@ struct ShareConsumer::Impl {
     give_back();
     wait_for<ItemErrors>(
         [&](auto done) { session_->close(std::move(verdicts_), std::move(done)); });
+    session_->await_dead_letters(std::chrono::seconds(5));
     member_.epoch = ShareHeartbeat::leave;
     service_->ask(member_);
   }
@@ -88,6 +89,16 @@ struct ShareConsumer::Impl {
                          {{offset, offset + 1, verdicts[static_cast<std::size_t>(disposition)]}}});
     found->second.forget_at = Clock::now() + 2 * lock_duration_;
     if (disposition != Disposition::renew) held_.erase(found);
+    return {};
+  }
+
+  Result<void> release_after(const Location& record, Millis delay) {
+    if (delay < Millis(0) || delay > ShareRetryRules::delay_max)
+      return Error(Errc::invalid_request, "the delay of a record must be from 0 to 7 days");
+    if (!service_->catalog().supports(Feature::share_retries))
+      return Error(Errc::unsupported_version, "delayed records need release 0.3 on every node");
+    VARVE_TRY(acknowledge(record, Disposition::release));
+    verdicts_.back().delay = delay;
     return {};
   }
 
@@ -218,6 +229,10 @@ Result<std::optional<SharedMessage>> ShareConsumer::next(Millis timeout) & {
 Result<void> ShareConsumer::acknowledge(const Location& record, Disposition disposition) {
   VARVE_TRY(impl_->check_open());
   return impl_->acknowledge(record, disposition);
+}
+Result<void> ShareConsumer::release_after(const Location& record, Millis delay) {
+  VARVE_TRY(impl_->check_open());
+  return impl_->release_after(record, delay);
 }
 Result<void> ShareConsumer::commit() {
   VARVE_TRY(impl_->check_open());

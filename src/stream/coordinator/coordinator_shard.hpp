@@ -29,6 +29,7 @@ class CoordinatorShard {
     bool is_replicated = false;
     std::function<std::optional<std::int64_t>(const TopicPartition&)> log_end{};
     std::function<void(Sent<CoordinatorBackup>&, const CoordinatorStores&)> backup{};
+    std::function<ShareRetryRules(const std::string&)> retry_rules{};
   };
 
   CoordinatorShard(Context& context, Stores stores, const Ports& ports);

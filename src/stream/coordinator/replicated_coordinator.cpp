@@ -96,7 +96,8 @@ class ReplicatedCoordinator::Session : public std::enable_shared_from_this<Sessi
                {.topic_id = ports.topic_id,
                 .write_marker = std::bind_front(&Session::write_marker, this),
                 .is_replicated = true,
-                .backup = ports.backup}) {}
+                .backup = ports.backup,
+                .retry_rules = ports.retry_rules}) {}
 
   CoordinatorShard& shard() { return shard_; }
 

@@ -51,6 +51,8 @@ class VARVE_EXPORT ReplicatedCoordinator {
     std::function<std::uint32_t()> recoveries{};
     // Optional. BackupServer::serve.
     std::function<void(Sent<CoordinatorBackup>&, const CoordinatorStores&)> backup{};
+    // Optional. As in ShareCoordinator::Ports.
+    std::function<ShareRetryRules(const std::string&)> retry_rules{};
     // Optional. Whether the metadata has restore_entry().
     std::function<bool()> was_restored{};
     // Optional. Makes a restored cluster stop counting as the owner of its object store.

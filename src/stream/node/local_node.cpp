@@ -9,6 +9,7 @@
 #include "stream/node/disk_keeper.hpp"
 #include "stream/node/local_catalog.hpp"
 #include "stream/node/node_service.hpp"
+#include "stream/share/group_settings.hpp"
 #include "stream/topic/broker_options.hpp"
 #include "stream/transaction/restores.hpp"
 #include "varve/detail/base/try.hpp"
@@ -22,12 +23,12 @@ class LocalNode final : public BrokerNode {
       : BrokerNode(std::move(volume), std::move(options)),
         catalog_(context_, metadata_, partition_ports_,
                  [this](const Uuid& id) { shard_.drop_topic(id); }),
-        shard_(
-            context_, {group_table_, transaction_table_, metadata_},
-            {.topic_id = [this](const auto& id) { return catalog_.topic_id(id); },
-             .write_marker = std::bind_front(&LocalNode::write_marker, this),
-             .log_end = [this](const auto& id) { return log_end(id); },
-             .backup = [this](auto& sent, const auto& stores) { backups().serve(sent, stores); }}) {
+        shard_(context_, {group_table_, transaction_table_, metadata_},
+               {.topic_id = [this](const auto& id) { return catalog_.topic_id(id); },
+                .write_marker = std::bind_front(&LocalNode::write_marker, this),
+                .log_end = [this](const auto& id) { return log_end(id); },
+                .backup = [this](auto& sent, const auto& stores) { backups().serve(sent, stores); },
+                .retry_rules = std::bind_front(&LocalNode::retry_rules, this)}) {
     partition_ports_.flusher = std::make_unique<Flusher>(context_);
     partition_ports_.check_transaction = [this](auto producer, const auto& id) {
       return shard_.transactions().check_write(producer, id);
@@ -130,6 +131,10 @@ class LocalNode final : public BrokerNode {
   }
 
  private:
+  ShareRetryRules retry_rules(const std::string& group) const {
+    return group_settings(catalog_, group).retry_rules();
+  }
+
   void write_marker(const MarkerRequest& marker, Done<Status> done) {
     const auto partition = catalog_.partition(marker.to);
     if (!partition) return done({});  // the topic was deleted

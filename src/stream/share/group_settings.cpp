@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "stream/base/features.hpp"
 #include "stream/format/wire.hpp"
 
 namespace varve::inline v0::stream {
@@ -65,9 +66,18 @@ bool set_group_isolation(GroupSettings& settings, std::string_view value) {
   return committed || value == "read_uncommitted";
 }
 
-bool set_group_renewal(GroupSettings& settings, std::string_view value) {
-  settings.may_renew = value == "true";
-  return settings.may_renew || value == "false";
+template <auto Field>
+bool set_group_flag(GroupSettings& settings, std::string_view value) {
+  settings.*Field = value == "true";
+  return settings.*Field || value == "false";
+}
+
+template <auto Field>
+constexpr auto set_group_delay = &set_group_number<Field, 0, ShareRetryRules::delay_max.count()>;
+
+bool set_dead_letter_topic(GroupSettings& settings, std::string_view value) {
+  settings.dead_letter_topic = value;
+  return value.empty() || check_topic_name(value).ok();
 }
 
 struct GroupSetting {
@@ -77,6 +87,7 @@ struct GroupSetting {
   bool (*set)(GroupSettings&, std::string_view);  // false if the value is invalid
   std::string_view help;
   Millis GroupLimits::*broker_default = nullptr;  // in place of `default_value`
+  bool needs_retries = false;                     // Feature::share_retries
 };
 
 constexpr GroupSetting known_group_settings[] = {
@@ -87,6 +98,13 @@ constexpr GroupSetting known_group_settings[] = {
      set_group_time<&GroupSettings::consumer_session_timeout>,
      "The time after which a silent member is removed, from 10 to 3600000.",
      &GroupLimits::consumer_session_timeout},
+    {"errors.deadletterqueue.copy.record.enable", "true", ConfigType::boolean,
+     set_group_flag<&GroupSettings::copies_dead_letters>,
+     "Whether a dead letter has the record's key, value and headers: true or false.", nullptr,
+     true},
+    {dead_letter_setting, "", ConfigType::string, set_dead_letter_topic,
+     "The topic for records that are rejected or delivered too often; empty for none.", nullptr,
+     true},
     {"share.auto.offset.reset", "latest", ConfigType::string, set_group_start,
      "Where the group begins: latest, earliest or by_duration:PnDTnHnMnS."},
     {"share.delivery.count.limit", "5", ConfigType::int32,
@@ -103,8 +121,14 @@ constexpr GroupSetting known_group_settings[] = {
     {"share.record.lock.duration.ms", "30000", ConfigType::int32,
      set_group_time<&GroupSettings::lock_duration>,
      "The time to acknowledge a record, from 10 to 3600000."},
-    {"share.renew.acknowledge.enable", "true", ConfigType::boolean, set_group_renewal,
-     "Whether members may renew locks: true or false."},
+    {"share.redelivery.backoff.max.ms", "900000", ConfigType::int32,
+     set_group_delay<&GroupSettings::backoff_max>,
+     "The delay at which the back-off stops doubling, from 0 to 604800000.", nullptr, true},
+    {"share.redelivery.backoff.ms", "0", ConfigType::int32,
+     set_group_delay<&GroupSettings::backoff>,
+     "The delay before a record's second delivery, from 0 to 604800000.", nullptr, true},
+    {"share.renew.acknowledge.enable", "true", ConfigType::boolean,
+     set_group_flag<&GroupSettings::may_renew>, "Whether members may renew locks: true or false."},
     {"share.session.timeout.ms", "45000", ConfigType::int32,
      set_group_time<&GroupSettings::session_timeout>,
      "The time after which a silent member is removed, from 10 to 3600000."},
@@ -134,7 +158,7 @@ Status plan_group_config(const Catalog& catalog, const AlterConfigRequest& reque
       return {Errc::invalid_config, change.name + " is not a list; set or delete it"};
     changed[change.name] = change.op == ConfigOp::set ? std::optional(change.value) : std::nullopt;
   }
-  constexpr std::size_t value_bytes_max = 100;
+  constexpr std::size_t value_bytes_max = 249;
   const GroupLimits& broker = catalog.options().groups;
   GroupSettings result{
       std::min(broker.consumer_heartbeat_interval, broker.consumer_session_timeout / 2),
@@ -146,6 +170,9 @@ Status plan_group_config(const Catalog& catalog, const AlterConfigRequest& reque
     if (value && (value->size() > value_bytes_max || !setting.set(result, *value)))
       return {Errc::invalid_config, fmt::format("{} is invalid. {}", setting.name, setting.help)};
     if (!changes) continue;
+    if (value && setting.needs_retries && !catalog.supports(Feature::share_retries))
+      return {Errc::invalid_config,
+              fmt::format("{} needs release 0.3 on every node", setting.name)};
     writes.push_back({group_setting_key(setting, request.topic)});
     if (value) writes.back().value = WireWriter::versioned().string(*value).take();
   }
@@ -153,6 +180,15 @@ Status plan_group_config(const Catalog& catalog, const AlterConfigRequest& reque
       result.consumer_heartbeat_interval >= result.consumer_session_timeout)
     return {Errc::invalid_config, "the heartbeat interval must be below the session timeout"};
   return {};
+}
+
+std::optional<std::string> missing_dead_letter_topic(const Catalog& catalog,
+                                                     const AlterConfigRequest& request) {
+  for (const auto& [name, op, value] : request.changes)
+    if (name == dead_letter_setting && op == ConfigOp::set && !value.empty() &&
+        !catalog.topic(value))
+      return value;
+  return std::nullopt;
 }
 
 }  // namespace
@@ -206,8 +242,20 @@ void alter_group_config(Catalog& catalog, const AlterConfigRequest& request, Don
     status = {Errc::policy_violation,
               "too many groups have settings; delete some, or raise groups.groups_max"};
   }
-  if (!status.ok() || request.validate_only || writes.empty()) return done(std::move(status));
-  catalog.write_values(group_config_space, std::move(writes), std::move(done));
+  if (!status.ok()) return done(std::move(status));
+  const auto write = [&catalog, request, writes = std::move(writes),
+                      done = std::move(done)](const Status& synced) {
+    if (!synced.ok()) return done(synced);
+    if (const auto topic = missing_dead_letter_topic(catalog, request))
+      return done(
+          {Errc::invalid_config,
+           fmt::format("the dead-letter topic '{}' does not exist; create it first", *topic)});
+    if (request.validate_only || writes.empty()) return done({});
+    catalog.write_values(group_config_space, writes, done);
+  };
+  // The topic may have just been created through another node.
+  if (missing_dead_letter_topic(catalog, request)) return await_group_settings(catalog, write);
+  write({});
 }
 
 }  // namespace varve::inline v0::stream

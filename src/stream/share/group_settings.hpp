@@ -7,10 +7,12 @@
 
 #include "stream/api/catalog.hpp"
 #include "stream/api/partitions.hpp"
+#include "stream/api/shares.hpp"
 
 namespace varve::inline v0::stream {
 
 inline constexpr ConfigSource group_config_source{8};
+inline constexpr std::string_view dead_letter_setting = "errors.deadletterqueue.topic.name";
 
 struct GroupSettings {
   Millis consumer_heartbeat_interval{5000};
@@ -25,6 +27,12 @@ struct GroupSettings {
   std::int64_t deliveries_max = 5;
   std::int64_t locks_max = 2000;
   bool may_renew = true;
+  Millis backoff = ShareRetryRules().backoff;
+  Millis backoff_max = ShareRetryRules().backoff_max;
+  std::string dead_letter_topic{};
+  bool copies_dead_letters = true;
+
+  ShareRetryRules retry_rules() const { return {backoff, backoff_max, dead_letter_topic}; }
 };
 
 // `defaults` with what the group sets.

@@ -104,8 +104,13 @@ ShareCoordinator::Keys ShareCoordinator::publish(Iterator entry, Deferred& after
   partition_count_ -= std::exchange(state.counted, state.group.size());
   partition_count_ += state.counted;
   state.charge.set(share_memory(name, state.counted) + state.group.members().memory_bytes());
+  schedule(entry, std::max(state.group.next_delay(), Clock::now() + share_timer_step));
   for (const ShareId& id : state.group.publish(name, after)) keys.push_back({name, id});
   return keys;
+}
+
+ShareRetryRules ShareCoordinator::rules_of(const std::string& group) const {
+  return ports_.retry_rules ? ports_.retry_rules(group) : ShareRetryRules();
 }
 
 void ShareCoordinator::schedule(Iterator entry, Clock::time_point when) {
@@ -113,11 +118,13 @@ void ShareCoordinator::schedule(Iterator entry, Clock::time_point when) {
   if (when == Clock::time_point::max() || (timer && timer->first <= when)) return;
   if (timer) context_.executor.cancel(*timer);
   timer = context_.executor.at(when, table_.guard([this, name = entry->first] {
+    ShareRetryRules rules = rules_of(name);
     Deferred after;
     const std::lock_guard lock(mutex_);
     const auto found = entries_.find(name);
     if (found == entries_.end()) return;
     if (const auto set = std::exchange(found->second.timer, {})) context_.executor.cancel(*set);
+    found->second.group.set_rules(std::move(rules));
     const auto now = Clock::now();
     schedule(found, std::max(found->second.group.expire(now, after), now + share_timer_step));
     store(publish(found, after), nullptr, after);
@@ -234,11 +241,13 @@ void ShareCoordinator::handle(LocateShares request, Done<LocateShares::Reply> do
 }
 
 void ShareCoordinator::handle(const AcquireShares& request, Done<AcquireShares::Reply> done) {
+  ShareRetryRules rules = rules_of(request.session.group);
   Deferred after;
   const std::lock_guard lock(mutex_);
   if (const Status status = check(request.session.group); !status.ok())
     return after.reply(done, {status.code});
   const auto entry = entries_.find(request.session.group);
+  entry->second.group.set_rules(std::move(rules));
   auto result = entry->second.group.acquire(request);
   schedule(entry, Clock::now() + request.lock_duration);
   // A full disk must not use up the deliveries of records that nobody has seen.
@@ -255,14 +264,41 @@ void ShareCoordinator::handle(const AcquireShares& request, Done<AcquireShares::
 }
 
 void ShareCoordinator::handle(const AcknowledgeShares& request, Done<ItemErrors> done) {
+  acknowledge(request, rules_of(request.session.group), std::move(done));
+}
+
+// If either node knows of a dead-letter topic, the records are kept for it.
+void ShareCoordinator::handle(const AcknowledgeSharesV2& request, Done<ItemErrors> done) {
+  ShareRetryRules rules = request.rules;
+  if (rules.dead_letter_topic.empty())
+    rules.dead_letter_topic = rules_of(request.request.session.group).dead_letter_topic;
+  acknowledge(request.request, std::move(rules), std::move(done));
+}
+
+void ShareCoordinator::acknowledge(const AcknowledgeShares& request, ShareRetryRules rules,
+                                   Done<ItemErrors> done) {
   Deferred after;
   const std::lock_guard lock(mutex_);
   if (const Status status = check(request.session.group); !status.ok())
     return after.reply(done, request.failed(status));
   const auto entry = entries_.find(request.session.group);
+  entry->second.group.set_rules(std::move(rules));
   ItemErrors result = entry->second.group.acknowledge(request, after);
   if (request.lock_duration > Millis(0)) schedule(entry, Clock::now() + request.lock_duration);
   store(publish(entry, after), reply_share_items(std::move(result), std::move(done)), after);
+}
+
+void ShareCoordinator::handle(const ClaimDeadLetters& request, Done<DeadLetterClaim> done) {
+  Deferred after;
+  const std::lock_guard lock(mutex_);
+  if (const Status status = check(request.session.group); !status.ok())
+    return after.reply(done, ClaimDeadLetters::failed(status));
+  const auto entry = entries_.find(request.session.group);
+  auto reply = [claim = entry->second.group.claim(request, after),
+                done = std::move(done)](Errc error) {
+    done(error == Errc::none ? claim : ClaimDeadLetters::failed({error}));
+  };
+  store(publish(entry, after), std::move(reply), after);
 }
 
 void ShareCoordinator::handle(const AlterShareOffsets& request, Done<ItemErrors> done) {

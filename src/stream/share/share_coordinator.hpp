@@ -23,6 +23,8 @@ class ShareCoordinator {
     std::function<std::optional<Uuid>(const TopicPartition&)> topic_id;  // called under the lock
     // Whether a group of another type has the name. Called without the lock.
     std::function<bool(const std::string&)> is_taken;
+    // Optional. From the group's settings on this node. Called without the lock.
+    std::function<ShareRetryRules(const std::string&)> retry_rules{};
   };
 
   // It has the keys of `table` that begin with 's'.
@@ -37,6 +39,8 @@ class ShareCoordinator {
   void handle(LocateShares request, Done<LocateShares::Reply> done);
   void handle(const AcquireShares& request, Done<AcquireShares::Reply> done);
   void handle(const AcknowledgeShares& request, Done<ItemErrors> done);
+  void handle(const AcknowledgeSharesV2& request, Done<ItemErrors> done);
+  void handle(const ClaimDeadLetters& request, Done<DeadLetterClaim> done);
   void handle(const AlterShareOffsets& request, Done<ItemErrors> done);
   void handle(const DeleteShareOffsets& request, Done<ItemErrors> done);
 
@@ -72,6 +76,8 @@ class ShareCoordinator {
   using Keys = std::vector<Key>;
 
   Status create(const std::string& group);
+  ShareRetryRules rules_of(const std::string& group) const;
+  void acknowledge(const AcknowledgeShares& request, ShareRetryRules rules, Done<ItemErrors> done);
 
   // These require the lock.
   Status check(const std::string& group, bool must_be_empty = false) const;

@@ -5,6 +5,13 @@
 #include <limits>
 
 namespace varve::inline v0::stream {
+namespace {
+
+constexpr std::int8_t share_retries_version = 2;
+// Waiting dead letters outlast their setting, because this node may only be late to learn of it.
+constexpr std::chrono::minutes dead_letter_grace{1};
+
+}  // namespace
 
 std::size_t ShareGroup::partition_count(const Uuid& topic) const {
   if (!topics_.contains(topic)) return 0;
@@ -66,6 +73,20 @@ void ShareGroup::clear() {
   topics_.clear();
 }
 
+void ShareGroup::set_rules(ShareRetryRules rules) {
+  rules_ = std::move(rules);
+  now_ = Clock::now();
+  now_ms_ = context_.now_ms();
+  if (!rules_.dead_letter_topic.empty()) had_dead_letter_topic_at_ = now_;
+}
+
+// A group that reads its own dead-letter topic would otherwise copy a record forever.
+ShareRetry ShareGroup::retry_in(const ShareId& id) const {
+  const std::string& target = rules_.dead_letter_topic;
+  return {rules_.backoff, rules_.backoff_max, !target.empty() && target != topics_.at(id.topic),
+          now_, now_ms_};
+}
+
 SharePosition ShareGroup::position(const ShareId& id, std::int64_t locks_max) const {
   const auto found = partitions_.find(id);
   return found == partitions_.end() ? SharePosition{id} : found->second.position(id, locks_max);
@@ -109,8 +130,10 @@ AcquireShares::Reply ShareGroup::acquire(const AcquireShares& request) {
   AcquireShares::Reply reply;
   for (const ShareOffer& offer : request.offers) {
     std::vector<ShareRange>& acquired = reply.items.emplace_back();
-    if (SharePartition* partition = touch(offer.from.id))
+    if (SharePartition* partition = touch(offer.from.id)) {
+      demand.retry = retry_in(offer.from.id);
       acquired = partition->acquire(offer, demand);
+    }
   }
   return reply;
 }
@@ -128,7 +151,8 @@ ItemErrors ShareGroup::acknowledge(const AcknowledgeShares& request, Deferred& a
     else if (std::ranges::any_of(item.ranges, is_refused))
       result.items.push_back(Errc::invalid_record_state);
     else
-      result.items.push_back(partition->acknowledge(request.session.member, item, until));
+      result.items.push_back(
+          partition->acknowledge(request.session.member, item, until, retry_in(item.id)));
   }
   if (request.ends_session) {
     release_if([&](const ShareLock& lock) { return lock.session == request.session.id; });
@@ -137,10 +161,37 @@ ItemErrors ShareGroup::acknowledge(const AcknowledgeShares& request, Deferred& a
   return result;
 }
 
+DeadLetterClaim ShareGroup::claim(const ClaimDeadLetters& request, Deferred& after) {
+  const auto now = Clock::now();
+  const DeadLetterClaim& last = request.last;
+  SharePartition* const settled = touch(last.next.id);
+  if (settled != nullptr) settled->settle(last);
+  if (!last.status.ok()) ++context_.counters.share_dead_letter_errors;
+  if (!last.status.ok() && settled != nullptr && now >= next_warning_) {
+    next_warning_ = now + std::chrono::minutes(1);
+    const TopicPartition of{topics_.at(last.next.id.topic), last.next.id.partition};
+    after.add([&context = context_, name = request.session.group, of, why = last.status] {
+      context.log(LogLevel::warn, "share_dead_letter_failed",
+                  {{"group", name},
+                   {"topic", of.topic},
+                   {"partition", std::int64_t{of.partition}},
+                   {"error", why.error().message()}});
+    });
+  }
+  for (const ShareId& id : request.partitions) {
+    const auto found = partitions_.find(id);
+    if (id < last.next.id || found == partitions_.end()) continue;
+    auto next =
+        found->second.claim_dead_letters(id, id == last.next.id ? last.next.offset : 0, now);
+    if (!next.letters.empty()) return next;
+  }
+  return {};
+}
+
 std::uint64_t ShareGroup::release_if(const std::function<bool(const ShareLock&)>& has_ended) {
   std::uint64_t total = 0;
   for (auto& [id, partition] : partitions_) {
-    const std::uint64_t count = partition.release_if(has_ended);
+    const std::uint64_t count = partition.release_if(has_ended, retry_in(id));
     if (count != 0) touched_.try_emplace(id, false);
     total += count;
   }
@@ -151,12 +202,27 @@ Clock::time_point ShareGroup::expire(Clock::time_point now, Deferred& after) {
   context_.counters.share_locks_expired +=
       release_if([now](const ShareLock& lock) { return lock.until <= now; });
   auto next = members_.expire(now);
-  for (const auto& [id, partition] : partitions_) next = std::min(next, partition.next_expiry());
+  const bool discards = now_ - had_dead_letter_topic_at_ > dead_letter_grace;
+  for (auto& [id, partition] : partitions_) {
+    if (partition.end_delays(now)) touch(id);
+    if (discards && partition.discard_dead_letters()) touch(id);
+    next = std::min(next, partition.next_expiry());
+  }
   for (auto waiter = waiters_.begin(); waiter != waiters_.end();) {
     if (waiter->second.until <= now)
       waiter = wake(waiter, after);
     else
       next = std::min(next, (waiter++)->second.until);
+  }
+  return next;
+}
+
+Clock::time_point ShareGroup::next_delay() const {
+  auto next = Clock::time_point::max();
+  for (const auto& [id, replaced] : touched_) {
+    const auto found = partitions_.find(id);
+    if (found != partitions_.end() && found->second.has_retry_state())
+      next = std::min(next, found->second.next_expiry());
   }
   return next;
 }
@@ -193,18 +259,23 @@ std::vector<ShareId> ShareGroup::publish(const std::string& name, Deferred& afte
 std::optional<std::string> ShareGroup::encode(const ShareId& id) const {
   const auto found = partitions_.find(id);
   if (found == partitions_.end()) return std::nullopt;
-  WireWriter out = WireWriter::versioned();
-  found->second.encode(out.string(topics_.at(id.topic)));
+  const bool with_retries = found->second.has_retry_state();
+  WireWriter out;
+  out.i8(with_retries ? share_retries_version : stored_version);
+  found->second.encode(out.string(topics_.at(id.topic)), with_retries);
   return out.take();
 }
 
 std::optional<std::string> ShareGroup::decode(const ShareId& id, std::string_view value) {
-  WireReader in = WireReader::versioned(value);
+  WireReader in(value);
+  const std::int8_t version = in.i8();
+  if (version != stored_version && version != share_retries_version) return std::nullopt;
   std::string topic = in.string();
   SharePartition partition(context_.counters, 0, context_.options.environment->random());
-  partition.decode(in);
+  partition.decode(in, version == share_retries_version, {.now = now_, .now_ms = now_ms_});
   if (!in.done() || id.partition < 0) return std::nullopt;
   partitions_.insert_or_assign(id, std::move(partition));
+  touch(id);
   return topics_[id.topic] = std::move(topic);
 }
 

@@ -32,13 +32,19 @@ class ShareGroup {
   bool drop_topic(const Uuid& topic);  // false if the group does not read it
   void clear();
 
+  // For the following calls.
+  void set_rules(ShareRetryRules rules);
+
   void locate(LocateShares request, Done<LocateShares::Reply> done, Deferred& after);
   AcquireShares::Reply acquire(const AcquireShares& request);
   ItemErrors acknowledge(const AcknowledgeShares& request, Deferred& after);
+  DeadLetterClaim claim(const ClaimDeadLetters& request, Deferred& after);
   void end_watches(Deferred& after);
 
-  // Ends the locks, watches and memberships that are due, and returns when the next one is.
+  // Ends the locks, delays, watches and memberships that are due, and returns when the next one is.
   Clock::time_point expire(Clock::time_point now, Deferred& after);
+  // When expire() is due for the delays that have begun since publish().
+  Clock::time_point next_delay() const;
   // Wakes the sessions whose positions have changed, and returns the partitions to store.
   std::vector<ShareId> publish(const std::string& name, Deferred& after);
 
@@ -56,6 +62,7 @@ class ShareGroup {
   using Waiters = std::map<std::uint64_t, Waiter>;  // by session
 
   SharePartition* touch(const ShareId& id);
+  ShareRetry retry_in(const ShareId& id) const;
   SharePosition position(const ShareId& id, std::int64_t locks_max) const;
   LocateShares::Reply positions(const LocateShares& request) const;
   Waiters::iterator wake(Waiters::iterator waiter, Deferred& after);
@@ -66,6 +73,12 @@ class ShareGroup {
   ShareMembers members_;
   std::map<Uuid, std::string> topics_;
   std::map<ShareId, SharePartition> partitions_;
+  ShareRetryRules rules_;
+  // Of set_rules(). Records that one request releases share it, and so stay one stored range.
+  Clock::time_point now_ = Clock::now();
+  std::int64_t now_ms_ = context_.now_ms();
+  Clock::time_point had_dead_letter_topic_at_ = now_;
+  Clock::time_point next_warning_{};
   Waiters waiters_;
   std::map<ShareId, bool> touched_;  // since publish(); true if it was added or removed
 };

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <tuple>
 
 namespace varve::inline v0::stream {
 namespace {
@@ -19,9 +20,15 @@ void add_share_range(std::vector<ShareRange>& ranges, const ShareRange& next) {
 
 }  // namespace
 
+Millis ShareRetry::delay_after(int deliveries) const {
+  const Millis first = std::clamp(backoff, Millis(0), ShareRetryRules::delay_max);
+  const Millis doubled = first * (std::int64_t{1} << std::clamp(deliveries - 1, 0, 30));
+  return std::max(first, std::min(doubled, backoff_max));
+}
+
 SharePosition SharePartition::position(const ShareId& id, std::int64_t locks_max) const {
   for (const auto& [begin, run] : runs_)
-    if (!run.lock) return {id, begin, history_};
+    if (run.is_available()) return {id, begin, history_};
   return {id, unfinished_ < locks_max ? end_ : SharePosition::full, history_};
 }
 
@@ -31,9 +38,16 @@ ShareProgress SharePartition::progress() const {
 
 Clock::time_point SharePartition::next_expiry() const {
   auto next = Clock::time_point::max();
-  for (const auto& [begin, run] : runs_)
+  for (const auto& [begin, run] : runs_) {
     if (run.lock) next = std::min(next, run.lock->until);
+    if (run.phase == Phase::delayed) next = std::min(next, run.held_until);
+  }
   return next;
+}
+
+bool SharePartition::has_retry_state() const {
+  return std::ranges::any_of(runs_,
+                             [](const auto& run) { return run.second.phase != Phase::active; });
 }
 
 // Afterwards no run spans `offset`. Returns the first run from there on.
@@ -47,7 +61,7 @@ SharePartition::Iterator SharePartition::split(std::int64_t offset) {
   return added;
 }
 
-// This and the next three return the following run.
+// This and the next four return the following run.
 SharePartition::Iterator SharePartition::finish(Iterator run) {
   changed_ = true;
   unfinished_ -= run->second.end - run->first;
@@ -60,27 +74,49 @@ SharePartition::Iterator SharePartition::discard(Iterator run) {
   return finish(run);
 }
 
-SharePartition::Iterator SharePartition::release(Iterator run) {
-  if (run->second.deliveries >= run->second.lock->deliveries_max) return discard(run);
+SharePartition::Iterator SharePartition::fail(Iterator run, Phase cause, const ShareRetry& retry) {
+  if (!retry.has_dead_letters) return cause == Phase::rejected ? finish(run) : discard(run);
   changed_ = true;
-  run->second.lock = nullptr;
+  run->second = {run->second.end, run->second.deliveries, nullptr, cause};
+  return std::next(run);
+}
+
+SharePartition::Iterator SharePartition::release(Iterator run, const ShareRetry& retry,
+                                                 std::optional<Millis> delay) {
+  Run& state = run->second;
+  if (state.deliveries >= state.lock->deliveries_max) return fail(run, Phase::exhausted, retry);
+  changed_ = true;
+  state.lock = nullptr;
+  const Millis wait =
+      std::min(delay.value_or(retry.delay_after(state.deliveries)), ShareRetryRules::delay_max);
+  if (wait > Millis(0)) {
+    state = {state.end,        state.deliveries, nullptr, Phase::delayed,
+             retry.now + wait, retry.now_ms,     wait};
+    counters_->share_records_delayed += static_cast<std::uint64_t>(state.end - run->first);
+  }
   return std::next(run);
 }
 
 SharePartition::Iterator SharePartition::judge(Iterator run, ShareVerdict verdict,
-                                               Clock::time_point renewed_until) {
+                                               Clock::time_point renewed_until,
+                                               const ShareRetry& retry,
+                                               std::optional<Millis> delay) {
   if (verdict == ShareVerdict::renew) {
     auto renewed = std::make_shared<ShareLock>(*run->second.lock);
     renewed->until = renewed_until;
     run->second.lock = std::move(renewed);
     return std::next(run);
   }
-  if (verdict == ShareVerdict::undo) --run->second.deliveries;
-  if (verdict == ShareVerdict::undo || verdict == ShareVerdict::release) return release(run);
+  if (verdict == ShareVerdict::undo) {
+    --run->second.deliveries;
+    return release(run, retry, Millis(0));
+  }
+  if (verdict == ShareVerdict::release) return release(run, retry, delay);
   const auto count = static_cast<std::uint64_t>(run->second.end - run->first);
   if (verdict == ShareVerdict::accept) counters_->share_records_accepted += count;
-  if (verdict == ShareVerdict::reject) counters_->share_records_rejected += count;
-  return finish(run);
+  if (verdict != ShareVerdict::reject) return finish(run);
+  counters_->share_records_rejected += count;
+  return fail(run, Phase::rejected, retry);
 }
 
 // A locked record stays, so that its holder can still acknowledge it.
@@ -110,10 +146,10 @@ bool SharePartition::acquire_again(const ShareRange& batch, ShareDemand& demand,
   const auto last = split(batch.end);
   for (auto run = split(batch.begin); run != last;) {
     const std::int64_t deliveries_left = request.deliveries_max - run->second.deliveries;
-    if (run->second.lock) {
+    if (!run->second.is_available()) {
       ++run;
     } else if (deliveries_left <= 0) {
-      run = discard(run);
+      run = fail(run, Phase::exhausted, demand.retry);
     } else if (deliveries_left == 1) {
       if (demand.records_left != request.records_max) return false;
       split(run->first + 1);
@@ -174,7 +210,7 @@ bool SharePartition::holds(const std::string& member, std::int64_t begin, std::i
 }
 
 Errc SharePartition::acknowledge(const std::string& member, const ShareVerdicts& verdicts,
-                                 Clock::time_point renewed_until) {
+                                 Clock::time_point renewed_until, const ShareRetry& retry) {
   std::int64_t next = 0;
   for (const auto& [begin, end, verdict] : verdicts.ranges) {
     if (begin < next || end <= begin) return Errc::invalid_request;
@@ -184,19 +220,65 @@ Errc SharePartition::acknowledge(const std::string& member, const ShareVerdicts&
   changed_ = true;  // a repeated acknowledgement must not succeed before the first is durable
   for (const auto& [begin, end, verdict] : verdicts.ranges) {
     const auto last = split(end);
-    for (auto run = split(begin); run != last;) run = judge(run, verdict, renewed_until);
+    for (auto run = split(begin); run != last;)
+      run = judge(run, verdict, renewed_until, retry, verdicts.delay);
   }
   return Errc::none;
 }
 
-std::uint64_t SharePartition::release_if(const std::function<bool(const ShareLock&)>& has_ended) {
+std::uint64_t SharePartition::release_if(const std::function<bool(const ShareLock&)>& has_ended,
+                                         const ShareRetry& retry) {
   std::uint64_t count = 0;
   for (auto run = runs_.begin(); run != runs_.end();) {
     const bool ends = run->second.lock && has_ended(*run->second.lock);
     if (ends) count += static_cast<std::uint64_t>(run->second.end - run->first);
-    run = ends ? release(run) : std::next(run);
+    run = ends ? release(run, retry) : std::next(run);
   }
   return count;
+}
+
+bool SharePartition::end_delays(Clock::time_point now) {
+  bool ended = false;
+  for (auto& [begin, run] : runs_) {
+    if (run.phase != Phase::delayed || run.held_until > now) continue;
+    run = {run.end, run.deliveries};
+    ended = true;
+  }
+  return ended;
+}
+
+DeadLetterClaim SharePartition::claim_dead_letters(const ShareId& id, std::int64_t from,
+                                                   Clock::time_point now) {
+  DeadLetterClaim claim{.next = {id, from, history_}};
+  for (auto run = split(from);
+       run != runs_.end() && claim.letters.size() < ClaimDeadLetters::letters_max; ++run) {
+    Run& state = run->second;
+    if (!state.is_dead() || state.held_until > now) continue;
+    claim.next.offset = run->first + 1;
+    split(claim.next.offset);
+    state.held_until = now + ClaimDeadLetters::duration;
+    claim.letters.push_back({run->first, state.deliveries, state.phase == Phase::rejected});
+  }
+  return claim;
+}
+
+// Within one history, a record that was claimed is a run by itself.
+void SharePartition::settle(const DeadLetterClaim& claim) {
+  if (claim.next.history != history_) return;
+  for (const DeadLetter& letter : claim.letters) {
+    const auto run = runs_.find(letter.offset);
+    if (run == runs_.end() || !run->second.is_dead()) continue;
+    run->second.held_until = {};
+    if (letter.is_copied) ++counters_->share_dead_letters;
+    if (letter.is_copied || letter.is_gone) finish(run);
+  }
+}
+
+bool SharePartition::discard_dead_letters() {
+  const std::int64_t before = unfinished_;
+  for (auto run = runs_.begin(); run != runs_.end();)
+    run = run->second.is_dead() ? fail(run, run->second.phase, {}) : std::next(run);
+  return unfinished_ != before;
 }
 
 void SharePartition::rewind(std::int64_t end) {
@@ -207,14 +289,28 @@ void SharePartition::rewind(std::int64_t end) {
   changed_ = true;
 }
 
-void SharePartition::encode(WireWriter& out) const {
-  std::vector<ShareRange> ranges;
-  for (const auto& [begin, run] : runs_) add_share_range(ranges, {begin, run.end, run.deliveries});
+void SharePartition::encode(WireWriter& out, bool with_retries) const {
+  const auto stored = [](const Run& run) {
+    return std::tie(run.deliveries, run.phase, run.delayed_at_ms, run.delay);
+  };
+  std::vector<std::pair<std::int64_t, const Run*>> ranges;  // the first offset and the last run
+  for (const auto& [begin, run] : runs_) {
+    if (!ranges.empty() && ranges.back().second->end == begin &&
+        stored(*ranges.back().second) == stored(run))
+      ranges.back().second = &run;
+    else
+      ranges.emplace_back(begin, &run);
+  }
   out.i64(end_).count(ranges.size());
-  for (const ShareRange& one : ranges) out.i64(one.begin).i64(one.end).i16(one.deliveries);
+  for (const auto& [begin, run] : ranges) {
+    out.i64(begin).i64(run->end).i16(run->deliveries);
+    if (with_retries) out.i8(static_cast<std::int8_t>(run->phase));
+    if (run->phase == Phase::delayed)
+      out.i64(run->delayed_at_ms).i32(static_cast<std::int32_t>(run->delay.count()));
+  }
 }
 
-void SharePartition::decode(WireReader& in) {
+void SharePartition::decode(WireReader& in, bool with_retries, const ShareRetry& retry) {
   end_ = in.i64();
   if (end_ < SharePosition::unstarted) return in.fail();
   std::int64_t next = 0;
@@ -222,7 +318,18 @@ void SharePartition::decode(WireReader& in) {
     const ShareRange one{in.i64(), in.i64(), in.i16()};
     if (one.begin < next || one.end <= one.begin || one.end > end_ || one.deliveries < 0)
       return in.fail();
-    runs_.emplace(one.begin, Run{one.end, one.deliveries});
+    Run& run = runs_[one.begin] = {one.end, one.deliveries};
+    if (with_retries) run.phase = static_cast<Phase>(in.i8());
+    if (run.phase < Phase::active || run.phase > Phase::rejected) return in.fail();
+    if (run.phase == Phase::delayed) {
+      run.delayed_at_ms = in.i64();
+      run.delay = Millis(in.i32());
+      if (run.delay <= Millis(0)) return in.fail();
+      // However wrong a clock is or was, the delay at most begins again.
+      const std::int64_t began =
+          std::clamp(run.delayed_at_ms, retry.now_ms - run.delay.count(), retry.now_ms);
+      run.held_until = retry.now + run.delay - Millis(retry.now_ms - began);
+    }
     unfinished_ += one.end - one.begin;
     next = one.end;
   }

@@ -5,6 +5,7 @@
 #include <mutex>
 
 #include "stream/base/executor.hpp"
+#include "stream/share/dead_letter_copier.hpp"
 #include "stream/share/share_batches.hpp"
 
 namespace varve::inline v0::stream {
@@ -21,6 +22,7 @@ class ShareSession::Fetcher : public std::enable_shared_from_this<Fetcher> {
         done_(std::move(done)) {}
 
   void locate() {
+    if (!settings_.dead_letter_topic.empty()) session_->copier_->poll(request_.partitions);
     LocateShares ask{session_->ref_, {}, settings_.locks_max};
     for (const ShareId& id : request_.partitions)
       if (!failed_.contains(id)) ask.known.push_back({id});
@@ -266,11 +268,12 @@ class ShareSession::Fetcher : public std::enable_shared_from_this<Fetcher> {
 };
 
 ShareSession::ShareSession(Service& service, Service& reader, std::string group, std::string member,
-                           const GroupSettings& defaults)
+                           GroupSettings defaults)
     : service_(service),
       reader_(reader),
       ref_{std::move(group), std::move(member), service.options().environment->random()},
-      defaults_(defaults) {}
+      defaults_(std::move(defaults)),
+      copier_(std::make_shared<DeadLetterCopier>(service, ref_)) {}
 
 Cancel ShareSession::fetch(ShareFetch request, Done<ShareFetchResult> done) {
   if (cancel_) cancel_();
@@ -290,9 +293,37 @@ Cancel ShareSession::fetch(ShareFetch request, Done<ShareFetchResult> done) {
 void ShareSession::acknowledge(std::vector<ShareVerdicts> items, Done<ItemErrors> done) {
   if (items.empty() && !closed_) return done({});
   const GroupSettings now = settings();
-  service_.send(AcknowledgeShares{ref_, std::move(items),
-                                  now.may_renew ? now.lock_duration : Millis(0), closed_},
-                std::move(done));
+  ShareRetryRules rules = now.retry_rules();
+  bool has_retries = rules != ShareRetryRules();
+  std::vector<ShareId> failed;
+  for (const ShareVerdicts& item : items) {
+    has_retries = has_retries || item.delay.has_value();
+    const bool fails = std::ranges::any_of(item.ranges, [](const ShareVerdicts::Range& range) {
+      return range.verdict == ShareVerdict::release || range.verdict == ShareVerdict::reject;
+    });
+    if (fails && !rules.dead_letter_topic.empty()) failed.push_back(item.id);
+  }
+  AcknowledgeShares request{ref_, std::move(items), now.may_renew ? now.lock_duration : Millis(0),
+                            closed_};
+  // Neither rules nor delays exist before every node has Feature::share_retries.
+  if (!has_retries) return service_.send(std::move(request), std::move(done));
+  service_.send(
+      AcknowledgeSharesV2{std::move(request), std::move(rules)},
+      [copier = copier_, failed = std::move(failed), done = std::move(done)](ItemErrors result) {
+        if (result.error == Errc::none) copier->copy(failed);
+        done(std::move(result));
+      });
+}
+
+void ShareSession::restrict_dead_letters(std::string topic) {
+  copier_->restrict_to(std::move(topic));
+}
+
+void ShareSession::await_dead_letters(Millis timeout) {
+  const auto idle = std::make_shared<std::promise<void>>();
+  const auto future = idle->get_future();
+  copier_->when_idle([idle] { idle->set_value(); });
+  future.wait_for(timeout);
 }
 
 void ShareSession::close(std::vector<ShareVerdicts> items, Done<ItemErrors> done) {

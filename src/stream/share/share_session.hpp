@@ -13,6 +13,8 @@
 
 namespace varve::inline v0::stream {
 
+class DeadLetterCopier;
+
 // Completes when it has acquired records, a partition has an error, or `wait` is over.
 struct ShareFetch {
   std::vector<ShareId> partitions{};
@@ -43,7 +45,7 @@ class VARVE_EXPORT ShareSession : public std::enable_shared_from_this<ShareSessi
  public:
   // It reads through `reader`, which is `service` or its direct().
   ShareSession(Service& service, Service& reader, std::string group, std::string member,
-               const GroupSettings& defaults = {});
+               GroupSettings defaults = {});
 
   GroupSettings settings() const {
     return group_settings(service_.catalog(), ref_.group, defaults_);
@@ -55,6 +57,12 @@ class VARVE_EXPORT ShareSession : public std::enable_shared_from_this<ShareSessi
   // Also releases the session's other records. A fetch returns none from now on.
   void close(std::vector<ShareVerdicts> items, Done<ItemErrors> done);
 
+  // Fetches and acknowledgements also copy the dead letters of their partitions, in the background.
+  // After this call, only to `topic`; if that is empty, to none.
+  void restrict_dead_letters(std::string topic);
+  // Blocks until that work has ended, or for `timeout`.
+  void await_dead_letters(Millis timeout);
+
  private:
   class Fetcher;
   static constexpr std::int32_t read_bytes_max = 4 << 20;
@@ -63,6 +71,7 @@ class VARVE_EXPORT ShareSession : public std::enable_shared_from_this<ShareSessi
   Service& reader_;
   const ShareSessionRef ref_;
   const GroupSettings defaults_;
+  const std::shared_ptr<DeadLetterCopier> copier_;
   std::size_t fetches_ = 0;
   Cancel cancel_;
   std::atomic<bool> closed_{false};

@@ -1,8 +1,8 @@
-// Share groups in a cluster. golden/shares_v1.txt holds their calls and stored values.
+// Share groups in a cluster. golden/shares_v*.txt hold their calls and stored values.
 #include "cluster/golden_samples.hpp"
 #include "cluster/routing/calls.hpp"
 #include "cluster/routing/deployment.hpp"
-#include "stream/share_suite.hpp"
+#include "stream/share_retry_suite.hpp"
 #include "varve/log.hpp"
 
 namespace varve::stream::suite {
@@ -27,6 +27,34 @@ TEST_CASE("cluster suite: share groups follow the rules, also through a fail-ove
   const Uuid topic = rig.service().catalog().topic("recovery")->id;
   CHECK(rig.ask(RewindOffsets{{"recovery", 0}, topic, 2}) == Errc::none);
   CHECK(rig.ask(DescribeShareGroup{"recovery"}).progress.at(0).end == 2);
+}
+
+TEST_CASE("cluster suite: delays and dead letters survive a fail-over", "[cluster][suite]") {
+  Deployment rig(3);
+  rig.move_coordinator(3);
+  check_share_delays(rig, rig.nodes[1]);
+  check_dead_letters(rig);
+  check_retry_recovery(rig, [&] { rig.nodes.stop(rig.coordinator_node()); });
+}
+
+std::string stored_share_retries() {
+  Rig rig;
+  enqueue_records(rig, "t", 3);
+  rig.create("d");
+  REQUIRE(configure_group(rig, "t",
+                          {{"errors.deadletterqueue.topic.name", "d"},
+                           {"share.redelivery.backoff.ms", "600000"}}) == Errc::none);
+  const ShareWorker a(rig, "t");
+  a.session->restrict_dead_letters("");
+  REQUIRE(a.take() == "0-3x1");
+  REQUIRE(a.say(ShareVerdict::release, 1, 2) == Errc::none);
+  REQUIRE(a.say(ShareVerdict::reject, 2, 3) == Errc::none);
+  rig.broker.reset();
+  const Log table = Log::open(rig.volume->folder("_groups")).value();
+  std::string last;
+  for (const RecordView& record : table.reader(table.start_offset()))
+    last = text(record.value.value());
+  return last;
 }
 
 void add_stored_shares(cluster::Samples& samples) {
@@ -82,6 +110,14 @@ TEST_CASE("routing: the calls and values of share groups keep their encoding",
   add("delete", DeleteShareOffsets{"g", {"t"}}, errors);
   add_stored_shares(samples);
   cluster::check_golden(samples, "shares_v1.txt");
+
+  samples = {{"stored-partition", stored_share_retries()}};
+  const ShareVerdicts delayed{at.id, {{6, 7, ShareVerdict::release}}, 9ms};
+  add("acknowledge", AcknowledgeSharesV2{{session, {delayed}, 8ms, true}, {10ms, 11ms, "d"}},
+      errors);
+  const DeadLetterClaim claim{why, at, {{7, 8, true, false, true}}};
+  add("claim", ClaimDeadLetters{session, {at.id}, claim}, claim);
+  cluster::check_golden(samples, "shares_v2.txt");
 }
 
 }  // namespace

@@ -119,6 +119,37 @@ final class ShareChecks extends Checks {
   }
 
   @Check
+  void failedRecordsBecomeDeadLetters() throws Exception {
+    String dead = "dlq." + name;
+    createTopic(dead, 1, "errors.deadletterqueue.group.enable=true");
+    createQueue(1, "errors.deadletterqueue.topic.name=" + dead,
+        "errors.deadletterqueue.copy.record.enable=true", "share.delivery.count.limit=2");
+    send(name, List.of("a", "b", "c"));
+    var consumer = join();
+    assertEquals(List.of("a1", "b1", "c1", "c2"),
+        receive(consumer, 4, Map.of("a", ACCEPT, "b", REJECT, "c", RELEASE)::get));
+    eventually(List.of("b", "c"), () -> {
+      consumer.poll(POLL);
+      return values(readAll(dead));
+    });
+    var headers = readAll(dead).get(1).headers();
+    Map.of("topic", name, "partition", "0", "offset", "2", "group", name, "delivery.count", "2")
+        .forEach((key, value) ->
+            assertEquals(value, new String(headers.lastHeader("__dlq.errors." + key).value())));
+  }
+
+  @Check
+  void releasedRecordWaitsForTheBackOff() throws Exception {
+    if (isKafka) return; // it has no back-off
+    createQueue(1, "share.redelivery.backoff.ms=3600000");
+    send(name, List.of("a"));
+    var consumer = join();
+    assertEquals(List.of("a1"), receive(consumer, 1, value -> RELEASE));
+    send(name, List.of("b"));
+    accepts(consumer, "b1");
+  }
+
+  @Check
   void lockExpires() throws Exception {
     createQueue(1, "share.record.lock.duration.ms=15000");
     send(name, List.of("a"));
