@@ -146,6 +146,10 @@ Result<void> share(World& world, Broker& broker, int /*node*/) {
     if (!message) continue;
     const RecordId id = see(world.ledger, *message);
     world.ledger.see_in_share_group(id, asked_at);
+    if (world.features.queues) {
+      VARVE_TRY(world.queue.work_on(world.ledger, consumer, *message, id));
+      continue;
+    }
     const bool accepts = !dice().one_in(10);
     VARVE_TRY(consumer.acknowledge(
         message->location(), accepts ? stream::Disposition::accept : stream::Disposition::release));

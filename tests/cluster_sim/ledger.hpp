@@ -75,6 +75,7 @@ class Ledger {
   // Whether varve has to keep the record, and whether it also has to serve it.
   bool is_owed(RecordId id) const;
   bool must_be_readable(RecordId id) const { return is_owed(id) && !records_[id].is_excused; }
+  bool may_be_lost(RecordId id) const { return records_[id].may_be_lost; }
   bool has_excuses(std::optional<PartitionId> in = std::nullopt) const;
   // After every partition was read to its end.
   void check_transactions() const;

@@ -223,6 +223,7 @@ bool restore(Scene& scene) {
   world.store->is_unclaimed = world.features.store;
   world.ledger.go_back_to(copy->ledger);
   world.topics = copy->topics;
+  world.queue.drop_promises();
   world.has_unrepaired_loss = true;
   world.has_disk_copy = false;
   if (!copy->has_archived_records) note_restored_archive(world);

@@ -43,9 +43,10 @@ class Planner {
     drawn.store = archive_ || !chance(loses_partitions_ ? 4 : 2);
     drawn.transactions = !loses_partitions_ && chance(archive_ ? 4 : 2);
     drawn.consumer_group = !loses_partitions_ && !archive_ && chance();
-    drawn.share_group = !loses_partitions_ && !archive_ && chance(3);
+    drawn.queues = !archive_ && switches_.contains("queues");
+    drawn.share_group = drawn.queues || (!loses_partitions_ && !archive_ && chance(3));
     drawn.disk_limit = !archive_ && chance(8);
-    drawn.evicts = drawn.disk_limit && chance();
+    drawn.evicts = drawn.disk_limit && !drawn.queues && chance();
     drawn.self_healing = chance(3);
     drawn.sync_latency = pick<Time>(random_, {200us, 2ms, 10ms});
     drawn.link_latency = pick<Time>(random_, {100us, 1ms, 8ms});
@@ -240,7 +241,7 @@ class Planner {
   const Switches& switches_;
   const bool archive_ = switches_.contains("archive");
   // Such a loss tears transactions and rewinds groups, so these seeds have neither.
-  const bool loses_partitions_ = !archive_ && chance(4);
+  const bool loses_partitions_ = !archive_ && !switches_.contains("queues") && chance(4);
   Plan plan_;
   Features& features_ = plan_.features;
 };
@@ -281,6 +282,7 @@ std::string Features::describe() const {
   add(transactions, "transactions");
   add(consumer_group, "consumer group");
   add(share_group, "share group");
+  add(queues, "dead letters");
   add(self_healing, "self-healing");
   add(disk_limit, evicts ? "disk limit that deletes" : "disk limit");
   for (const Topic& topic : topics) {

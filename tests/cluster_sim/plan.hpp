@@ -12,7 +12,7 @@
 namespace varve::cluster_sim {
 
 // Faults that are drawn only on request.
-inline constexpr std::array switch_names{"archive", "write-caching"};
+inline constexpr std::array switch_names{"archive", "queues", "write-caching"};
 using Switches = std::set<std::string>;
 
 struct Topic {
@@ -41,6 +41,7 @@ struct Features {
   bool transactions = false;
   bool consumer_group = false;
   bool share_group = false;
+  bool queues = false;  // the share group has a back-off and a dead-letter topic
   bool self_healing = false;
   bool disk_limit = false;
   bool evicts = false;

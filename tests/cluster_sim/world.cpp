@@ -132,6 +132,7 @@ void run(const Plan& plan, const fs::path& directory) {
             [&](stream::Broker& broker) { return broker.create_topic(topic.name, options); }))
       violate("a healthy cluster serves requests", "creating " + topic.name);
   }
+  if (world.features.queues) set_up_queue(world);
   await_health(world);
   world.clients_write = true;
   const ActionTable actions = all_actions();

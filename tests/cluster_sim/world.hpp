@@ -6,6 +6,7 @@
 
 #include "cluster_sim/ledger.hpp"
 #include "cluster_sim/node.hpp"
+#include "cluster_sim/queues.hpp"
 #include "cluster_sim/store.hpp"
 
 namespace varve::cluster_sim {
@@ -51,6 +52,7 @@ struct World {
   std::deque<Node> nodes;
   std::shared_ptr<Store> store = std::make_shared<Store>();
   Ledger ledger;
+  QueueLedger queue;
 
   bool clients_write = false;
   bool has_unrepaired_loss = false;  // until the next settle()

@@ -1,0 +1,122 @@
+#include "cluster_sim/queues.hpp"
+
+#include "cluster_sim/audit.hpp"
+#include "cluster_sim/world.hpp"
+#include "stream/api/service.hpp"
+#include "stream/format/records.hpp"
+#include "varve/detail/base/try.hpp"
+
+namespace varve::cluster_sim {
+namespace {
+
+constexpr const char* dead_letter_topic = "dead";
+constexpr std::uint32_t job_deliveries_max = 5;
+constexpr std::chrono::milliseconds job_backoff = 5s;  // it doubles once
+constexpr std::chrono::milliseconds job_delay = 15s;
+constexpr Time job_clock_tolerance = 2s;  // between the nodes' estimates of the date
+
+}  // namespace
+
+Result<void> QueueLedger::work_on(Ledger& ledger, stream::ShareConsumer& consumer,
+                                  const stream::SharedMessage& message, RecordId id) {
+  Job& job = jobs_[id];
+  const Time now = scheduler().now();
+  const std::uint32_t delivery = message.delivery_count;
+  if (trusts_clocks_ && !ledger.may_be_lost(id) && delivery > job.released_delivery &&
+      now + job_clock_tolerance < job.due)
+    violate("a delayed record is not delivered early", ledger.describe(id));
+  job.is_owed = true;
+  job.origin = ledger.may_be_lost(id) ? ""
+                                      : fmt::format("{}/{}/{}", message.topic, message.partition,
+                                                    message.record.offset.value);
+  Random& random = scheduler().random();
+  const bool always_fails = id % 16 == 0;
+  if (!always_fails && !random.one_in(6)) {
+    const bool rejects = random.one_in(8);
+    (rejects ? job.may_be_rejected : job.may_be_accepted) = true;
+    VARVE_TRY(consumer.acknowledge(
+        message.location(), rejects ? stream::Disposition::reject : stream::Disposition::accept));
+    VARVE_TRY(consumer.commit());
+    ledger.accept(id);  // neither is delivered again
+    count(rejects ? "client.rejected" : "client.shared");
+    return {};
+  }
+  const bool has_own_delay = random.one_in(3);
+  VARVE_TRY(has_own_delay ? consumer.release_after(message.location(), job_delay)
+                          : consumer.acknowledge(message.location(), stream::Disposition::release));
+  VARVE_TRY(consumer.commit());
+  job.released_delivery = delivery;
+  job.due = now + (has_own_delay ? job_delay : job_backoff * (delivery == 1 ? 1 : 2));
+  count("client.delayed");
+  return {};
+}
+
+void QueueLedger::see_dead_letter(const RecordView& letter) {
+  const auto header = [&](const std::string& name) {
+    return text(
+        letter.headers.find("__dlq.errors." + name).value_or(Header()).value.value_or(Bytes()));
+  };
+  const std::string origin =
+      fmt::format("{}/{}/{}", header("topic"), header("partition"), header("offset"));
+  const std::string_view value = text(letter.value.value_or(Bytes()));
+  const std::set<RecordId> named = records_in(value);
+  if (named.empty() || value != value_of(*named.begin()))
+    violate("records are unchanged", "the dead letter of " + origin);
+  Job& job = jobs_[*named.begin()];
+  if (!job.origin.empty() && job.origin != origin)
+    violate("a dead letter names its record", origin + " instead of " + job.origin);
+  const bool has_failed = header("message") == "rejected"
+                              ? job.may_be_rejected
+                              : header("delivery.count") == std::to_string(job_deliveries_max);
+  if (!has_failed) violate("only failed jobs become dead letters", origin);
+  if (!std::exchange(job.is_dead_letter, true)) count("client.dead_letters");
+}
+
+std::optional<RecordId> QueueLedger::first_unfinished(const Ledger& ledger) const {
+  for (const auto& [id, job] : jobs_)
+    if (job.is_owed && !job.may_be_accepted && !job.is_dead_letter && ledger.must_be_readable(id))
+      return id;
+  return std::nullopt;
+}
+
+void QueueLedger::drop_promises() {
+  for (auto& [id, job] : jobs_) job = {.may_be_rejected = job.may_be_rejected};
+}
+
+void set_up_queue(World& world) {
+  const int replicas = std::min(3, world.features.nodes);
+  stream::TopicOptions options = options_of({dead_letter_topic, 1, replicas, replicas / 2 + 1});
+  options.replicas = static_cast<std::uint32_t>(replicas);
+  require_success(world, "creating the dead-letter topic", [&](stream::Broker& broker) {
+    return broker.create_topic(dead_letter_topic, options);
+  });
+  require_success(world, "configuring the share group", [](stream::Broker& broker) {
+    return broker.configure_group(
+        "workers", {{"errors.deadletterqueue.topic.name", dead_letter_topic},
+                    {"share.delivery.count.limit", std::to_string(job_deliveries_max)},
+                    {"share.redelivery.backoff.ms", std::to_string(job_backoff.count())},
+                    {"share.redelivery.backoff.max.ms", std::to_string(2 * job_backoff.count())}});
+  });
+}
+
+std::string queue_problem(World& world) {
+  scheduler().sleep(5s);  // each call reads the whole topic
+  const bool was_read = world.operate([&](stream::Broker& broker) -> Result<void> {
+    for (std::int64_t from = 0;;) {
+      auto all = stream::wait_for<stream::FetchResult>([&](const auto& done) {
+        broker.service()->fetch(
+            {{{{dead_letter_topic, 0}, from}}, stream::Isolation::read_committed, 500ms}, done);
+      });
+      VARVE_TRY(all.at(0).status.result());
+      stream::FetchedRecords records(std::move(all[0]), from);
+      while (const auto letter = records.next().value()) world.queue.see_dead_letter(*letter);
+      if (records.next_offset() == from) return {};
+      from = records.next_offset();
+    }
+  });
+  if (!was_read) return "the dead-letter topic is not readable";
+  const auto unfinished = world.queue.first_unfinished(world.ledger);
+  return unfinished ? world.ledger.describe(*unfinished) : "";
+}
+
+}  // namespace varve::cluster_sim

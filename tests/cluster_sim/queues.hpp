@@ -1,0 +1,46 @@
+// The workload and the checks of `--with queues`: delayed redelivery and dead letters.
+#pragma once
+
+#include <map>
+#include <string>
+
+#include "cluster_sim/ledger.hpp"
+#include "varve/stream/share_consumer.hpp"
+
+namespace varve::cluster_sim {
+
+struct World;
+
+// What the workers have done with each record. It reports a contradiction with violate().
+class QueueLedger {
+ public:
+  // Checks a delivery, and commits a verdict on it.
+  Result<void> work_on(Ledger& ledger, stream::ShareConsumer& consumer,
+                       const stream::SharedMessage& message, RecordId id);
+  void see_dead_letter(const RecordView& letter);
+  std::optional<RecordId> first_unfinished(const Ledger& ledger) const;
+
+  void drop_promises();  // after a restore
+  // A new coordinator with a wrong date may end delays early.
+  void distrust_clocks() { trusts_clocks_ = false; }
+
+ private:
+  struct Job {
+    std::string origin{};  // topic, partition and offset
+    bool is_owed = false;
+    bool may_be_accepted = false;
+    bool may_be_rejected = false;
+    bool is_dead_letter = false;
+    std::uint32_t released_delivery = 0;
+    Time due{};  // of the deliveries after that one
+  };
+
+  std::map<RecordId, Job> jobs_;
+  bool trusts_clocks_ = true;
+};
+
+void set_up_queue(World& world);
+// Reads the dead-letter topic. Empty once every delivered record is accepted or there.
+std::string queue_problem(World& world);
+
+}  // namespace varve::cluster_sim
