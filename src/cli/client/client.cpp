@@ -14,12 +14,17 @@
 #include "diagnosis.hpp"
 #include "kafka/wire/software_name.hpp"
 #include "leader_retry.hpp"
+#include "offset_queries.hpp"
 #include "report.hpp"
 
 namespace varve::cli {
 namespace {
 
 constexpr int admin_timeout_ms_max = 3'600'000;  // the most that librdkafka accepts
+
+// librdkafka searches a list for each topic and partition. From this many on, it gets only those for
+// which a direct request has failed, to retry them and report their errors.
+constexpr std::size_t direct_lookups_min = 32;
 
 std::map<std::string, std::string> properties_of(const Connection& connection) {
   std::map<std::string, std::string> properties{
@@ -275,10 +280,15 @@ Result<KafkaMetadata> Client::topic(const std::string& name) const {
 Result<PartitionOffsets> Client::partitions(const std::vector<std::string>& topics,
                                             std::optional<std::int32_t> partition) const {
   PartitionOffsets partitions;
+  std::map<std::string, std::int32_t> counts;
+  if (topics.size() >= direct_lookups_min) counts = partition_counts_of(*this, topics);
   for (const std::string& name : topics) {
-    const Result<KafkaMetadata> metadata = topic(name);
-    if (!metadata.has_value()) return metadata.error();
-    const std::int32_t count = (*metadata)->topics->partition_cnt;
+    std::int32_t& count = counts[name];
+    if (count == 0) {
+      const Result<KafkaMetadata> metadata = topic(name);
+      if (!metadata.has_value()) return metadata.error();
+      count = (*metadata)->topics->partition_cnt;
+    }
     if (partition && *partition >= count)
       return broker_error(fmt::format("--partition {}: topic '{}' has partitions 0 to {}",
                                       *partition, name, count - 1));
@@ -289,6 +299,18 @@ Result<PartitionOffsets> Client::partitions(const std::vector<std::string>& topi
 }
 
 Result<PartitionOffsets> Client::offsets_at(PartitionOffsets partitions, std::int64_t time) const {
+  if (partitions.size() < direct_lookups_min) return look_up_offsets(std::move(partitions), time);
+  const auto level = settings_.properties.find("isolation.level");
+  const bool committed = level != settings_.properties.end() && level->second == "read_committed";
+  PartitionOffsets found = offsets_from_leaders(*this, partitions, time, committed);
+  for (const auto& entry : found) partitions.erase(entry.first);
+  Result<PartitionOffsets> rest = look_up_offsets(std::move(partitions), time);
+  if (rest) rest->merge(found);
+  return rest;
+}
+
+Result<PartitionOffsets> Client::look_up_offsets(PartitionOffsets partitions,
+                                                 std::int64_t time) const {
   if (partitions.empty()) return partitions;
   for (auto& entry : partitions) entry.second = time;
   const LeaderRetry retry(*this);

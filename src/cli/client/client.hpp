@@ -119,6 +119,7 @@ class Client {
  private:
   Client(Connection connection, Settings settings);
 
+  Result<PartitionOffsets> look_up_offsets(PartitionOffsets partitions, std::int64_t time) const;
   Result<void> create_handle();
   Result<void> wait_for_broker();
   void note_error(int code, std::string_view reason);

@@ -26,6 +26,9 @@ constexpr std::chrono::seconds stall_time{2};
 // Less than librdkafka's pause after a failed fetch, so that a topic's new ID is seen before its
 // new records.
 constexpr std::chrono::milliseconds topic_check_interval{100};
+// librdkafka's work for each topic grows with the number of topics that its client has ever used. A
+// read that ends by itself takes a new client after this many.
+constexpr std::size_t topics_per_client_max = 256;
 
 // The result borrows from `message` and `headers`.
 Record record_of(const rd_kafka_message_t& message, std::vector<Header>& headers) {
@@ -76,6 +79,7 @@ class TopicReader {
   Result<void> connect(const Connection& connection);
   Result<void> start();
   Result<void> start_partitions(const PartitionOffsets& from);
+  Result<void> start_next_topics();
   Result<void> subscribe();
   Result<void> read_all(const Connection& connection);
   Result<void> read_until_change(const StopSignals& stop);
@@ -110,7 +114,8 @@ class TopicReader {
   std::optional<TopicWatch> watch_;  // with --follow
   bool must_reopen_ = false;
   bool reopened_ = false;
-  PartitionOffsets resume_;  // without a group: where to continue after reopen()
+  PartitionOffsets resume_;     // without a group: where to continue after reopen()
+  PartitionOffsets unstarted_;  // left for later clients
   std::unique_ptr<Client> client_;
   // Without a group, librdkafka's simple consumer is used: it needs no group ID or group ACL.
   KafkaQueue queue_;
@@ -174,7 +179,9 @@ Result<void> TopicReader::start() {
       time_range_.emplace(*client_, *from, *from_time, *until_time);
     queue_.reset(rd_kafka_queue_new(client_->handle()));
     assigned_ = true;
-    return start_partitions(*from);
+    if (request_.follow) return start_partitions(*from);
+    unstarted_ = *from;
+    return start_next_topics();
   }
   return subscribe();
 }
@@ -198,6 +205,15 @@ Result<void> TopicReader::start_partitions(const PartitionOffsets& from) {
       return kafka_error("cannot read topic " + id.topic, rd_kafka_last_error());
     started_.insert(id);
     active_[id] = {offset};
+  }
+  return {};
+}
+
+Result<void> TopicReader::start_next_topics() {
+  for (; !unstarted_.empty(); unstarted_.erase(unstarted_.begin())) {
+    const auto& next = *unstarted_.begin();
+    if (topics_.size() >= topics_per_client_max && !topics_.contains(next.first.topic)) break;
+    VARVE_CLI_TRY(start_partitions({next}));
   }
   return {};
 }
@@ -427,6 +443,14 @@ Result<void> TopicReader::reopen(const Connection& connection) {
 Result<void> TopicReader::read_all(const Connection& connection) {
   const StopSignals stop;
   VARVE_CLI_TRY(read_until_change(stop));
+  while (!unstarted_.empty() && printer_.printed() != request_.max && !stop.requested() &&
+         output_.open()) {
+    close();
+    VARVE_CLI_TRY(connect(connection));
+    queue_.reset(rd_kafka_queue_new(client_->handle()));
+    VARVE_CLI_TRY(start_next_topics());
+    VARVE_CLI_TRY(read_until_change(stop));
+  }
   for (int failures = 0; must_reopen_ && !stop.requested() && output_.open();) {
     if (!waits()) return broker_error("cannot read up to --until, because the records are gone");
     if (const Result<void> opened = reopen(connection); !opened) {

@@ -1,8 +1,8 @@
 #include "offset_queries.hpp"
 
 #include <functional>
-#include <set>
 
+#include "damage.hpp"
 #include "kafka/wire/records.hpp"
 #include "wire_client.hpp"
 
@@ -14,46 +14,75 @@ using OffsetQuery = wire::ListOffsetsRequest::Partition;
 using NextQuery =
     std::function<std::optional<OffsetQuery>(const TopicPartition&, const wire::ListedOffset*)>;
 
-void query_leader(const Connection& connection, wire::Topic<OffsetQuery> topic,
+void add_offset_query(wire::ListOffsetsRequest& request, const std::string& topic,
+                      const std::optional<OffsetQuery>& query) {
+  if (!query) return;
+  if (request.topics.empty() || request.topics.back().name != topic)
+    request.topics.push_back({topic});
+  request.topics.back().partitions.push_back(*query);
+}
+
+void query_leader(const Connection& connection, wire::ListOffsetsRequest request,
                   const NextQuery& next) {
   constexpr int first_tagged_version = 6;
   const auto leader = WireClient::connect(connection);
-  while (leader && !topic.partitions.empty()) {
-    const auto response =
-        (*leader)->call(wire::ListOffsetsRequest{.topics = {topic}}, first_tagged_version);
-    if (!response || response->topics.size() != 1) return;
-    topic.partitions.clear();
-    for (const wire::ListedOffset& answer : response->topics.front().partitions) {
-      if (answer.error != wire::Code::none) continue;
-      if (const auto query = next({topic.name, answer.index}, &answer))
-        topic.partitions.push_back(*query);
-    }
+  while (leader && !request.topics.empty()) {
+    const auto response = (*leader)->call(request, first_tagged_version);
+    if (!response) return;
+    request.topics.clear();
+    for (const auto& topic : response->topics)
+      for (const wire::ListedOffset& answer : topic.partitions)
+        if (answer.error == wire::Code::none)
+          add_offset_query(request, topic.name, next({topic.name, answer.index}, &answer));
   }
 }
 
-void query_leaders(const Client& client, const PartitionOffsets& partitions,
-                   const NextQuery& next) {
-  std::set<std::string> names;
-  for (const auto& [id, offset] : partitions) names.insert(id.topic);
+void query_leaders(const Client& client, const PartitionOffsets& partitions, const NextQuery& next,
+                   bool committed = false) {
   Connection connection = client.connection();
-  for (const std::string& name : names) {
-    const Result<KafkaMetadata> metadata = client.topic(name);
-    if (!metadata.has_value()) return;
-    const rd_kafka_metadata_topic_t& topic = *(*metadata)->topics;
-    for (const auto& broker : span_of((*metadata)->brokers, (*metadata)->broker_cnt)) {
-      wire::Topic<OffsetQuery> led{name};
-      for (const auto& partition : span_of(topic.partitions, topic.partition_cnt)) {
-        if (partition.leader != broker.id || !partitions.contains({name, partition.id})) continue;
-        if (const auto query = next({name, partition.id}, nullptr))
-          led.partitions.push_back(*query);
+  const auto metadata = metadata_of(connection, partitions);
+  if (!metadata) return;
+  for (const auto& broker : metadata->brokers) {
+    wire::ListOffsetsRequest request{.isolation = static_cast<wire::Int8>(committed)};
+    for (const auto& topic : metadata->topics) {
+      for (const auto& partition : topic.partitions) {
+        const TopicPartition id{topic.name.value_or(""), partition.index};
+        if (partition.leader == broker.id && partitions.contains(id))
+          add_offset_query(request, id.topic, next(id, nullptr));
       }
-      connection.brokers = {{broker.host, std::to_string(broker.port)}};
-      if (!led.partitions.empty()) query_leader(connection, std::move(led), next);
     }
+    connection.brokers = {{broker.host, std::to_string(broker.port)}};
+    if (!request.topics.empty()) query_leader(connection, std::move(request), next);
   }
 }
 
 }  // namespace
+
+std::map<std::string, std::int32_t> partition_counts_of(const Client& client,
+                                                        const std::vector<std::string>& topics) {
+  PartitionOffsets asked;
+  for (const std::string& name : topics) asked[{name, 0}] = 0;
+  std::map<std::string, std::int32_t> counts;
+  const auto metadata = metadata_of(client.connection(), asked);
+  if (!metadata) return counts;
+  for (const auto& topic : metadata->topics)
+    if (topic.error == wire::Code::none && topic.name)
+      counts[*topic.name] = static_cast<std::int32_t>(topic.partitions.size());
+  return counts;
+}
+
+PartitionOffsets offsets_from_leaders(const Client& client, const PartitionOffsets& partitions,
+                                      std::int64_t time, bool committed) {
+  PartitionOffsets offsets;
+  const auto ask = [&](const TopicPartition& id,
+                       const wire::ListedOffset* answer) -> std::optional<OffsetQuery> {
+    if (answer == nullptr) return OffsetQuery{.index = id.partition, .timestamp = time};
+    if (partitions.contains(id)) offsets[id] = answer->offset;
+    return std::nullopt;
+  };
+  query_leaders(client, partitions, ask, committed);
+  return offsets;
+}
 
 PartitionOffsets archived_bytes_of(const Client& client, const PartitionOffsets& partitions) {
   PartitionOffsets sizes;

@@ -1,5 +1,5 @@
-// Questions to the leaders of partitions in varve's tagged fields of ListOffsets. A broker that does
-// not know them, or cannot be reached, gives no answer.
+// Questions about many partitions at once, some in varve's tagged fields of ListOffsets. A broker that
+// does not know those, fails or cannot be reached gives no answer.
 #pragma once
 
 #include <cstdint>
@@ -9,6 +9,13 @@
 #include "varve/types.hpp"
 
 namespace varve::cli {
+
+std::map<std::string, std::int32_t> partition_counts_of(const Client& client,
+                                                        const std::vector<std::string>& topics);
+
+// As Client::offsets_at(), for each partition that has answered.
+PartitionOffsets offsets_from_leaders(const Client& client, const PartitionOffsets& partitions,
+                                      std::int64_t time, bool committed);
 
 // The bytes in the tier store, for each partition that has answered.
 PartitionOffsets archived_bytes_of(const Client& client, const PartitionOffsets& partitions);
