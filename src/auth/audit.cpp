@@ -75,6 +75,7 @@ void Audit::resolve_topic(const std::string& name, Done<stream::TopicResult> don
   stream::Catalog& catalog = service_->catalog();
   if (!catalog.options().auto_create_topics || catalog.topic(name))
     return catalog.resolve_topic(name, false, std::move(done));
+  if (catalog.is_declaring()) return done({stream::still_declaring()});
   auto created = [&catalog, name, done = std::move(done)](stream::TopicResult result) {
     if (result.status.code != stream::Errc::topic_already_exists) return done(std::move(result));
     catalog.resolve_topic(name, false, done);

@@ -146,7 +146,8 @@ class Server::Impl {
   // A node serves once it has joined its cluster, and while it is healthy.
   void report_health() {
     const stream::ClusterViewPtr cluster = context_.service->catalog().cluster();
-    const bool ready = !cluster || (cluster->ready && cluster->own_condition().passes_probes());
+    const bool ready = !context_.service->catalog().is_declaring() &&
+                       (!cluster || (cluster->ready && cluster->own_condition().passes_probes()));
     if (std::exchange(serving_, ready) == ready) return;
     for (const char* service : {"", "varve.v1.Broker"})
       server_->GetHealthCheckService()->SetServingStatus(service, ready);

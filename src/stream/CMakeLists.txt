@@ -42,6 +42,7 @@ set(sources
     client/cluster_health.cpp
     client/consumer.cpp
     client/consumer_async.cpp
+    client/declared_topics.cpp
     client/group_lag.cpp
     client/health_check.cpp
     client/open_transactions.cpp

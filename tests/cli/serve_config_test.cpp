@@ -72,6 +72,23 @@ TEST_CASE("serve config: a file is accepted as editors save it", "[serve]") {
   CHECK(configure("// nothing yet").value() == configure("{}").value());
 }
 
+TEST_CASE("serve config: all sources declare topics", "[serve]") {
+  const auto settings =
+      configure(R"({"topics": {"declared": ["a:2", "B.c : 3:1: retention.ms = 1h"]}})",
+                {.environment = {"VARVE_TOPICS_DECLARED=d, e:2"},
+                 .flags = {{"--topic", "topics.declared", "a:cleanup.policy=compact,delete"}}})
+          .value();
+  CHECK(settings["topics.declared"] == nlohmann::json{"B.c:3:replicas=1:retention.ms=3600000",
+                                                      "a:cleanup.policy=compact,delete", "d",
+                                                      "e:2"});
+  CHECK(configure(settings.dump()).value() == settings);
+  for (const std::string bad : {":1", "a/b", "a:0", "a:x", "a:1:1:compact", "a:1000000", "a:no=1",
+                                "a:retention.ms=6M", "__consumer_offsets"}) {
+    CAPTURE(bad);
+    CHECK(config_refused(R"({"topics.declared": ")" + bad + "\"}", {"topics.declared"}));
+  }
+}
+
 TEST_CASE("serve config: maps, lists and addresses", "[serve]") {
   const auto settings =
       configure(R"({"topics": {"defaults": {"retention.ms": "7d", "retention.bytes": -1}}})",

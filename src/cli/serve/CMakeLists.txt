@@ -24,7 +24,8 @@ target_sources(
           security_settings.cpp
           serve.cpp
           server_log.cpp
-          settings.cpp)
+          settings.cpp
+          topic_declarations.cpp)
 target_link_libraries(
   varve_cli_parts
   PUBLIC varve::kafka

@@ -7,19 +7,6 @@
 namespace varve::cli::serve {
 namespace {
 
-// Topic settings have Kafka's names and values. Sizes and times may also have units.
-Result<std::string> topic_setting_text(const std::string& name, const std::string& given) {
-  std::string text = normalized(given);
-  if (text.find_first_not_of("-0123456789") == std::string::npos) return text;
-  if (name.ends_with(".ms"))
-    return parse_duration(text, std::chrono::milliseconds(1)).transform([](auto duration) {
-      return std::to_string(duration.count());
-    });
-  if (name.ends_with(".bytes"))
-    return parse_size(text).transform([](auto bytes) { return std::to_string(bytes); });
-  return given;
-}
-
 void declare_topics(Settings& settings, stream::BrokerOptions& broker) {
   settings.add_bool("topics.auto_create", broker.auto_create_topics);
   settings.add_count("topics.default_partitions", broker.default_partitions).field =
@@ -100,6 +87,7 @@ Configuration::Configuration() {
   security.declare(settings);
   cluster.declare(settings);
   declare_topics(settings, broker);
+  add_topic_declarations(settings, topics);
   declare_coordinators(settings, broker);
   declare_broker(settings, broker);
   settings.add_path("broker.key_file", key_file)
@@ -140,7 +128,11 @@ Result<void> Configuration::load(const Sources& sources) {
     if (auto checked = component->check(settings, security.listener()); !checked) return checked;
     if (auto prepared = component->prepare(broker); !prepared) return prepared;
   }
-  return settings.explain("broker.", stream::check_options(broker, cluster.is_on()));
+  if (const auto checked = stream::check_options(broker, cluster.is_on()); !checked)
+    return settings.explain("broker.", checked);
+  if (const auto checked = stream::check_declared_topics(topics, broker, cluster.is_on()); !checked)
+    return Error(Errc::invalid_argument, "topics.declared (--topic): " + checked.error().context());
+  return {};
 }
 
 std::string Configuration::to_json() const {

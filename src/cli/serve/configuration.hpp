@@ -12,6 +12,7 @@
 #include "security_settings.hpp"
 #include "server_log.hpp"
 #include "settings.hpp"
+#include "topic_declarations.hpp"
 
 namespace varve::cli::serve {
 
@@ -39,6 +40,7 @@ struct Configuration {
   std::string to_json() const;
 
   stream::BrokerOptions broker;
+  stream::DeclaredTopics topics;
   std::filesystem::path key_file;
   SecuritySettings security;
   ClusterSettings cluster;

@@ -30,6 +30,7 @@ lists every key. SIGTERM or SIGINT stops the server cleanly. SIGHUP reloads its 
 Examples:
   varve serve data
   varve serve data --kafka 127.0.0.1:0 --set topics.default_partitions=4
+  varve serve data --topic orders:6 --topic users:3:cleanup.policy=compact
   varve serve data --config varve.json --log-format json
   varve serve data --cluster 127.0.0.1:7401 --peers 127.0.0.1:7401,127.0.0.1:7402,127.0.0.1:7403)";
 
@@ -99,7 +100,11 @@ Result<void> await_cluster(const Configuration& configuration, const Runtime& ru
     if (!reason.has_value()) return reason.error();
     if (!*reason) {
       auto done = configuration.security.initialize(*runtime.security.access, *runtime.logger);
-      if (done || done.error() == Errc::invalid_argument) return done;
+      if (!done && done.error() == Errc::invalid_argument) return done;
+      if (done) {
+        done = stream::create_declared_topics(runtime.broker, configuration.topics);
+        if (done || !stream::is_retriable(done.error())) return done;
+      }
       *reason = done.error().message();
       wait_for_signal(signals, 500);
     }
@@ -116,9 +121,13 @@ Result<void> run_components(Configuration& configuration, stream::Broker& broker
   const bool in_cluster = configuration.cluster.is_on();
   auto security = configuration.security.open(broker, configuration.broker.logger);
   if (!security) return security.error();
-  if (!in_cluster)
+  if (!configuration.topics.empty()) stream::expect_declared_topics(broker);
+  if (!in_cluster) {
     if (auto done = configuration.security.initialize(*security->access, logger); !done)
       return done;
+    if (auto done = stream::create_declared_topics(broker, configuration.topics); !done)
+      return done;
+  }
   Runtime runtime{broker, *std::move(security), configuration.broker.logger, descriptors / 2};
   for (const auto& component : configuration.components)
     if (auto started = component->start(runtime); !started) return started;
@@ -209,7 +218,8 @@ void add_setting_flags(Command& serve, ServeCommand& command) {
       flags.push_back({setting.flag, setting.key, text});
       return Result<void>();
     };
-    serve.option(setting.flag, setting.flag_form, record, setting.flag_help);
+    Flag flag = serve.option(setting.flag, setting.flag_form, record, setting.flag_help);
+    if (setting.flag_repeats) flag.repeatable();
   }
   const auto record = [&flags](const std::string& text) -> Result<void> {
     const std::size_t equals = text.find('=');

@@ -50,6 +50,7 @@ struct Setting {
   std::string flag{};       // "--kafka"; empty if there is only --set
   std::string flag_form{};  // "HOST:PORT"; empty for a switch
   std::string flag_help{};
+  bool flag_repeats = false;
 
   void add_flag(std::string name, std::string form, std::string help) {
     flag = std::move(name);

@@ -32,6 +32,8 @@ void get_readiness(Exchange& exchange) {
     throw Failure(503, "broker_not_available", "the broker is stopping");
   if (!exchange.has_metadata())
     throw Failure(503, "broker_not_available", "this node has not joined its cluster yet");
+  if (exchange.catalog().is_declaring())
+    throw Failure(503, "broker_not_available", stream::still_declaring().message);
   // The reason is left out, because the probe needs no login.
   const auto cluster = exchange.catalog().cluster();
   if (const auto own = cluster ? cluster->own_condition() : stream::NodeCondition();

@@ -1,6 +1,7 @@
 // Catalog: the topics, nodes and stored values of a broker. Every node serves these by itself.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -16,6 +17,10 @@ enum class Feature : std::uint32_t;
 
 inline Status not_a_cluster() {
   return {Errc::invalid_request, "this broker is a single node; start it with a cluster address"};
+}
+
+inline Status still_declaring() {
+  return {Errc::leader_not_available, "this node is creating its declared topics; try again"};
 }
 
 // A LocalCatalog or a ClusterCatalog. The rules of Service for threads and callbacks apply.
@@ -71,6 +76,10 @@ class VARVE_EXPORT Catalog {
     add_partitions(request.topic, request.total, request.validate_only, done);
   }
 
+  // While it is set, this node is not ready and creates no topic on first use.
+  void set_declaring(bool declaring) noexcept { declaring_ = declaring; }
+  bool is_declaring() const noexcept { return declaring_; }
+
   // Settings by Kafka's names, ordered by name. See broker_settings.hpp for changing a node's.
   std::vector<ConfigEntry> describe_config(const TopicMetadata& topic) const;
   std::vector<ConfigEntry> describe_broker_config() const;
@@ -91,6 +100,7 @@ class VARVE_EXPORT Catalog {
   virtual std::vector<KeyValue> scan(std::string_view prefix) const = 0;
 
   const BrokerOptions& options_;
+  std::atomic<bool> declaring_{false};
 };
 
 }  // namespace varve::inline v0::stream

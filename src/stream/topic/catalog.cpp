@@ -18,6 +18,7 @@ void Catalog::resolve_topic(const std::string& name, bool create, Done<TopicResu
   if (TopicPtr found = topic(name)) return done({{}, std::move(found)});
   if (Status status = check_topic_name(name); !status.ok()) return done({std::move(status)});
   if (!create || !options_.auto_create_topics) return done({unknown_topic(name)});
+  if (is_declaring()) return done({still_declaring()});
   create_topic({name}, [this, name, done = std::move(done)](TopicResult result) {
     if (result.status.code != Errc::topic_already_exists) return done(std::move(result));
     resolve_topic(name, false, done);

@@ -1,0 +1,34 @@
+// The topics that `varve serve` creates before it is ready. varve::stream defines the functions.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+
+#include "varve/result.hpp"
+
+namespace varve::inline v0::stream {
+
+class Broker;
+struct BrokerOptions;
+
+struct DeclaredTopic {
+  std::int32_t partitions = -1;  // -1: the broker's default, or any number if the topic exists
+  std::int32_t replicas = -1;
+  std::map<std::string, std::string> settings{};
+};
+using DeclaredTopics = std::map<std::string, DeclaredTopic>;
+
+// The message of an error begins with the topic.
+VARVE_EXPORT Result<void> check_declared_topics(const DeclaredTopics& topics,
+                                                const BrokerOptions& options, bool in_cluster);
+
+// Until create_declared_topics() succeeds, this node fails its readiness probes, and clients must
+// retry what would create a topic with the defaults.
+VARVE_EXPORT void expect_declared_topics(Broker& broker);
+
+// Adds the missing topics and partitions, and logs other differences. It blocks. In a cluster, call
+// it again after an error that is_retriable().
+VARVE_EXPORT Result<void> create_declared_topics(Broker& broker, const DeclaredTopics& topics);
+
+}  // namespace varve::inline v0::stream

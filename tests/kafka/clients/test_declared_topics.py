@@ -1,0 +1,29 @@
+"""The topics of topics.declared exist when the server is ready."""
+
+import unittest
+
+from common import make_admin, make_producer, read_all, results, send, values_of
+from confluent_kafka.admin import ConfigResource
+from varve_server import TIMEOUT, Server
+
+
+class DeclaredTopics(unittest.TestCase):
+    def test_a_restart_adds_but_never_deletes_or_shrinks(self):
+        with Server(arguments=["--topic", "a:2:retention.ms=7d", "--topic", "b,c"]) as server:
+            self.assertEqual(send(make_producer(server.address), "a", [b"v"], partition=0), [])
+            server.stop()
+            server.arguments = ["--topic", "a:1:retention.ms=1; b:3; d"]
+            server.start()
+            admin = make_admin(server.address)
+            topics = admin.list_topics(timeout=TIMEOUT).topics
+            self.assertEqual({name: len(one.partitions) for name, one in topics.items()},
+                             {"a": 2, "b": 3, "c": 1, "d": 1})
+            [settings] = results(admin.describe_configs([ConfigResource("topic", "a")]))
+            self.assertEqual(settings["retention.ms"].value, "604800000")
+            self.assertEqual(values_of(read_all(server.address, "a")), [b"v"])
+            self.assertEqual([one["setting"] for one in server.events("declared_topic_differs")],
+                             ["partitions", "retention.ms"])
+
+
+if __name__ == "__main__":
+    unittest.main()
