@@ -21,6 +21,7 @@ set(sources
     handlers/groups.cpp
     handlers/metadata.cpp
     handlers/offsets.cpp
+    handlers/offsets_topic.cpp
     handlers/partitions.cpp
     handlers/produce.cpp
     handlers/quorum.cpp

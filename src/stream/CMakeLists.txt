@@ -72,6 +72,10 @@ set(sources
     group/group_cleanup.cpp
     group/group_coordinator.cpp
     group/group_offsets.cpp
+    group/group_publication.cpp
+    group/offsets_log.cpp
+    group/offsets_records.cpp
+    group/offsets_topic.cpp
     group/target_planner.cpp
     node/disk_eviction.cpp
     node/disk_keeper.cpp

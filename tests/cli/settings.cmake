@@ -3,7 +3,7 @@ add_test(NAME "cli: shell completion and the manual page"
 set_tests_properties("cli: shell completion and the manual page"
                      PROPERTIES LABELS cli ENVIRONMENT "VARVE=$<TARGET_FILE:varve_cli>")
 
-if(TARGET varve_cluster AND TARGET varve_kafka AND TARGET varve_tier)
+if(TARGET varve_cluster AND TARGET varve_kafka AND TARGET varve_tier AND TARGET varve_http)
   add_test(NAME "cli: the client commands on a node and a cluster"
            COMMAND Python3::Interpreter -B "${folder}/test_client.py" -v)
   set_tests_properties(

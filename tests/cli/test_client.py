@@ -9,6 +9,8 @@ import subprocess
 import tempfile
 import unittest
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+from http.client import HTTPConnection
 from pathlib import Path
 
 from varve_cluster import Cluster, json_lines
@@ -352,6 +354,21 @@ class Causes(CommandTest):
         self.serve()
         self.refused("topic create t --timeout 1s", "this command has run out of file descriptors",
                      preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_NOFILE, (7, 7)))
+
+
+class ManyTopics(CommandTest):
+    def test_a_pattern_reads_more_topics_than_one_client_takes(self):
+        names = [f"t{number:03}" for number in range(260)]
+        server = self.enterContext(Server(arguments=["--http", "127.0.0.1:0"]))
+        self.address = server.address
+        http = self.enterContext(closing(HTTPConnection(server.addresses["http"], timeout=TIMEOUT)))
+        for name in names:
+            http.request("POST", f"/v1/topics/{name}/records", json.dumps({"value": name}),
+                         {"Content-Type": "application/json"})
+            response = http.getresponse()
+            self.assertLess(response.status, 300, response.read())
+        self.assertEqual(sorted(self.column("consume --regex t(?<n>.*)", "topic")), names)
+        self.assertEqual(len(self.column("consume --regex t.* --max 258", "topic")), 258)
 
 
 if __name__ == "__main__":

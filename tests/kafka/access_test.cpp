@@ -55,6 +55,21 @@ Request plausible() {
 
 }  // namespace
 
+TEST_CASE("kafka access: the offsets topic needs its own ACL") {
+  SecuredRig rig;
+  KafkaClient guest(rig.server);
+  REQUIRE(log_in(guest, "guest") == Code::none);
+  wire::FetchRequest fetch = fetch_of(0);
+  const std::string name = fetch.topics[0].name = "__consumer_offsets";
+  const wire::ListOffsetsRequest list{.topics = {{name, {{.timestamp = -1}}}}};
+  CHECK(errors_of(guest.call(list)) == std::vector{29});
+  rig.allow(Operation::describe, ResourceType::topic, name);
+  CHECK(errors_of(guest.call(list)).empty());
+  CHECK(errors_of(guest.call(fetch, 12)) == std::vector{29});
+  rig.allow(Operation::read, ResourceType::topic, name);
+  CHECK(errors_of(guest.call(fetch, 12)).empty());
+}
+
 TEST_CASE("kafka access: every API needs a login and checks ACLs") {
   const std::set<std::string_view> before_login{"ApiVersions", "SaslHandshake", "SaslAuthenticate"};
   // These filter instead of refusing.

@@ -29,6 +29,7 @@ inline std::string node_setting(KafkaClient& client, const std::string& node,
 
 inline void check_node_settings(KafkaClient& client, const std::string& node) {
   CHECK(node_setting(client, node, "node.id") == node + "/4");
+  CHECK(node_setting(client, node, "inter.broker.protocol.version") == "4.0-IV3/4");
   CHECK(alter_node(client, node, leader_rate, std::nullopt) == Code::none);
   CHECK(node_setting(client, "", leader_rate).empty());
   CHECK(alter_node(client, "", leader_rate, "7") == Code::none);

@@ -1,6 +1,7 @@
 // The requests of Kafka's stock tools on a single node, and APIs that wait for an upgrade.
 #include "kafka/handlers/features.hpp"
 #include "kafka/tools_suite.hpp"
+#include "kafka/wire/pattern_syntax.hpp"
 #include "stream/node/node_service.hpp"
 #include "support/temp_dir.hpp"
 
@@ -19,6 +20,22 @@ TEST_CASE("kafka tools: a single node serves them, and keeps its settings") {
     }
     CHECK(node_setting(client, "1", leader_rate) == "5/2");
   }
+}
+
+TEST_CASE("kafka tools: group settings without an effect are checked and accepted") {
+  KafkaRig rig;
+  for (const char* name : {"consumer.assignment.interval.ms", "share.assignment.interval.ms",
+                           "streams.num.standby.replicas"}) {
+    CHECK(rig.broker.configure_group("g", {{name, "1"}}));
+    CHECK_FALSE(rig.broker.configure_group("g", {{name, "soon"}}));
+  }
+}
+
+TEST_CASE("kafka tools: a pattern may name its groups as in Java") {
+  CHECK(wire::to_re2_syntax(R"([a]\Qb\E(?<c>d)\\(?<e>f))") == R"([a]\Qb\E(?P<c>d)\\(?P<e>f))");
+  for (const char* same :
+       {"\\(?<a", "[(?<]", "[^](?<]", "[[:alpha:](?<]", "\\Q(?<", "(?<=a)", "\\"})
+    CHECK(wire::to_re2_syntax(same) == same);
 }
 
 TEST_CASE("kafka tools: new protocols and settings wait until all nodes have them") {

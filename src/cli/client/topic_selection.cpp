@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "kafka/wire/pattern_syntax.hpp"
 #include "positions.hpp"
 #include "report.hpp"
 
@@ -21,7 +22,8 @@ Flag TopicSelection::add_to(Command& command) {
 Result<TopicFilter> TopicSelection::filter() const {
   std::vector<std::shared_ptr<const RE2>> patterns;
   for (const std::string& word : words) {
-    patterns.push_back(std::make_shared<RE2>(regex ? word : RE2::QuoteMeta(word), RE2::Quiet));
+    patterns.push_back(std::make_shared<RE2>(
+        regex ? kafka::wire::to_re2_syntax(word) : RE2::QuoteMeta(word), RE2::Quiet));
     if (!patterns.back()->ok())
       return bad_value(word, fmt::format("is not a regular expression: {}; '.*' matches any text",
                                          patterns.back()->error()));

@@ -62,6 +62,8 @@ std::vector<stream::ConfigEntry> node_configs(const Call& call) {
   add("connections.max.idle.ms", ConfigType::int64, std::to_string(limits.idle_timeout.count()));
   add("connections.max.reauth.ms", ConfigType::int64,
       std::to_string(limits.session_lifetime_max.count()));
+  // Tools take it for the version of Kafka. Produce, Fetch and Metadata have the versions of 4.0.
+  add("inter.broker.protocol.version", ConfigType::string, "4.0-IV3");
   add("log.dirs", ConfigType::list, call.service().location());
   add("max.connections", ConfigType::int32, std::to_string(limits.connections_max));
   add("queued.max.request.bytes", ConfigType::int64, std::to_string(limits.request_memory_bytes));
@@ -99,7 +101,7 @@ void describe_configs(const Call& call, const wire::DescribeConfigsRequest& requ
                                     : node_configs(call);
   } else if (resource.type == group_resource) {
     entries = stream::describe_group_config(call.catalog(), resource.name);
-  } else if (const stream::TopicPtr topic = call.catalog().topic(resource.name)) {
+  } else if (const stream::TopicPtr topic = find_readable_topic(call, resource.name)) {
     entries = call.catalog().describe_config(*topic);
   } else {
     answer.error =

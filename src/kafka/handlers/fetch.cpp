@@ -25,7 +25,7 @@ struct Fetched {
 // Sets the name if the request has an ID, and returns whether there is one.
 bool name_fetch_topic(const Call& call, auto& topic) {
   if (call.version() < 13) return true;
-  const stream::TopicPtr found = call.catalog().topic(topic.id);
+  const stream::TopicPtr found = find_readable_topic(call, topic.id);
   if (found) topic.name = found->name;
   return found != nullptr;
 }
@@ -159,6 +159,41 @@ void start_fetch(Call& call, stream::FetchRequest fetch, std::vector<FetchAnswer
       }));
 }
 
+// The request's other partitions are fetched afterwards. A commit cannot end their wait, so that is
+// limited.
+void fetch_offsets_topic(Call& call, const wire::FetchRequest::Partition& wanted,
+                         FetchAnswer& answer, stream::FetchRequest rest,
+                         std::vector<FetchAnswer*> rest_answers) {
+  stream::FetchRequest own{.wait = rest.wait,
+                           .bytes_min = std::min(rest.bytes_min, 1),
+                           .bytes_max = std::clamp(wanted.bytes_max, 0, rest.bytes_max)};
+  limit_fetch_memory(call, own);
+  if (own.bytes_min == 0 || !rest_answers.empty()) own.wait = {};
+  const auto interruption = std::make_shared<stream::Interruption>();
+  call.on_interrupt([interruption] { interruption->request(); });
+  auto done = call.then<Fetched>([&call, &answer, rest = std::move(rest),
+                                  others = std::move(rest_answers)](Fetched fetched) mutable {
+    const auto size = static_cast<std::int32_t>(fetched.partitions.front().size_bytes());
+    const bool read_committed = rest.isolation == stream::Isolation::read_committed;
+    set_all_fetched(call, {&answer}, std::move(fetched), read_committed);
+    if (others.empty()) return;
+    const bool has_news = size > 0 || answer.error != Code::none;
+    rest.wait = std::min(rest.wait, stream::Millis(has_news ? 0 : 500));
+    rest.bytes_max = std::max(rest.bytes_max - size, 0);
+    start_fetch(call, std::move(rest), std::move(others));
+  });
+  auto admit = [pool = call.context().response_memory, &lease = call.response_lease(),
+                done = std::move(done)](stream::FetchedPartition fetched) {
+    fetched.status.code = offsets_topic_error(fetched.status.code);
+    stream::FetchResult result;
+    result.push_back(std::move(fetched));
+    done(admit_fetched(std::move(result), *pool, lease));
+  };
+  call.service().send(
+      stream::FetchOffsetsTopic{wanted.offset, own.bytes_max, own.wait, interruption},
+      std::move(admit));
+}
+
 stream::FetchRequest to_fetch(const Call& call, const wire::FetchRequest& request) {
   stream::FetchRequest fetch{.isolation = to_isolation(request.isolation),
                              .wait = std::clamp(stream::Millis(request.wait_ms), stream::Millis(0),
@@ -183,6 +218,8 @@ void fetch_without_session(Call& call, wire::FetchRequest& request, wire::FetchR
   fetch.partitions.reserve(count);
   std::vector<FetchAnswer*> answers;
   answers.reserve(count);
+  const wire::FetchRequest::Partition* offsets_wanted = nullptr;
+  FetchAnswer* offsets_answer = nullptr;
   response.topics.reserve(request.topics.size());
   for (auto& topic : request.topics) {
     const Code refused = resolve_fetch_topic(call, topic);
@@ -194,10 +231,18 @@ void fetch_without_session(Call& call, wire::FetchRequest& request, wire::FetchR
     for (const auto& partition : topic.partitions) {
       entry.partitions.push_back({.index = partition.index, .error = refused});
       if (refused != Code::none) continue;
+      if (offsets_answer == nullptr && partition.index == 0 && is_offsets_topic(call, topic.name)) {
+        offsets_wanted = &partition;
+        offsets_answer = &entry.partitions.back();
+        continue;
+      }
       answers.push_back(&entry.partitions.back());
       fetch.partitions.push_back(to_wanted(topic.name, partition));
     }
   }
+  if (offsets_answer != nullptr)
+    return fetch_offsets_topic(call, *offsets_wanted, *offsets_answer, std::move(fetch),
+                               std::move(answers));
   if (!answers.empty()) start_fetch(call, std::move(fetch), std::move(answers));
 }
 

@@ -56,6 +56,7 @@ void describe_topic(const Call& call, const Brokers& brokers, const wire::Metada
                     const stream::TopicMetadata& topic, MetadataEntry& entry) {
   entry.name = topic.name;
   entry.id = topic.id;
+  entry.internal = topic.id == offsets_topic_id;
   add_leaders(brokers, entry.partitions, topic, 0, topic.partitions.size());
   if (request.topic_operations) entry.operations = call.operations(ResourceType::topic, topic.name);
 }
@@ -63,7 +64,7 @@ void describe_topic(const Call& call, const Brokers& brokers, const wire::Metada
 void describe_topic_by_id(const Call& call, const Brokers& brokers,
                           const wire::MetadataRequest& request, const wire::Uuid& id,
                           MetadataEntry& entry) {
-  const stream::TopicPtr topic = call.catalog().topic(id);
+  const stream::TopicPtr topic = find_readable_topic(call, id);
   entry.id = id;
   if (call.version() < 12) entry.name = "";  // not nullable yet
   entry.error = topic ? call.authorize(Operation::describe, ResourceType::topic, topic->name)
@@ -77,7 +78,7 @@ void describe_topic_by_name(Call& call, const Brokers& brokers,
   entry.name = name;
   entry.error = call.authorize(Operation::describe, ResourceType::topic, name);
   if (entry.error != Code::none) return;
-  if (const stream::TopicPtr topic = call.catalog().topic(name))
+  if (const stream::TopicPtr topic = find_readable_topic(call, name))
     return describe_topic(call, brokers, request, *topic, entry);
 
   const bool create = request.allow_creation && call.service().options().auto_create_topics;
@@ -173,7 +174,7 @@ void handle(Call& call, wire::DescribeTopicPartitionsRequest& request,
     }
     auto& entry = response.topics.emplace_back();
     entry.name = name;
-    const stream::TopicPtr topic = call.catalog().topic(name);
+    const stream::TopicPtr topic = find_readable_topic(call, name);
     entry.error = call.authorize(Operation::describe, ResourceType::topic, name);
     if (entry.error == Code::none && !topic)
       entry.error =
@@ -186,6 +187,7 @@ void handle(Call& call, wire::DescribeTopicPartitionsRequest& request,
         static_cast<std::size_t>(resumes ? std::max(request.cursor->partition, 0) : 0);
     const std::size_t end = std::min(count, first + remaining);
     entry.id = topic->id;
+    entry.internal = topic->id == offsets_topic_id;
     entry.operations = call.operations(ResourceType::topic, name);
     add_leaders(brokers, entry.partitions, *topic, first, end);
     remaining -= entry.partitions.size();

@@ -17,6 +17,21 @@ bool accept_once(Seen& seen, const std::string& topic, Answer& answer) {
   return answer.error == Code::none;
 }
 
+void list_offset(Call& call, stream::ListOffset list, std::int32_t offsets_max,
+                 wire::ListedOffset& answer) {
+  const auto finish = [&answer, as_list = call.version() == 0 &&
+                                          offsets_max > 0](const stream::OffsetResult& result) {
+    answer.error = partition_error(offsets_topic_error(result.status.code));
+    answer.timestamp = result.timestamp;
+    answer.offset = result.offset;
+    answer.leader_epoch = result.leader_epoch;
+    if (as_list && result.offset >= 0) answer.offsets = {result.offset};
+  };
+  if (list.of.partition == 0 && is_offsets_topic(call, list.of.topic))
+    return call.send(stream::SeekOffsetsTopic{list.timestamp}, finish);
+  call.send(std::move(list), finish);
+}
+
 using Lags = std::map<stream::TopicPartition, std::int64_t>;
 
 // The requested partitions that have a replica on this node, with its lag.
@@ -70,16 +85,12 @@ void handle(Call& call, wire::ListOffsetsRequest& request, wire::ListOffsetsResp
         answer.part = wire::TimeRangeAnswer{part.end, part.is_last};
       });
     }
-    call.send(stream::ListOffset{.of = {topic, partition.index},
-                                 .timestamp = partition.timestamp,
-                                 .isolation = to_isolation(request.isolation),
-                                 .leader_epoch = partition.leader_epoch},
-              [&answer](const auto& result) {
-                answer.error = partition_error(result.status.code);
-                answer.timestamp = result.timestamp;
-                answer.offset = result.offset;
-                answer.leader_epoch = result.leader_epoch;
-              });
+    list_offset(call,
+                {.of = {topic, partition.index},
+                 .timestamp = partition.timestamp,
+                 .isolation = to_isolation(request.isolation),
+                 .leader_epoch = partition.leader_epoch},
+                partition.offsets_max, answer);
   };
   for_each_partition(request.topics, response.topics, topic_check(call, Operation::describe), list);
 }

@@ -10,6 +10,7 @@
 
 #include "auth/audit.hpp"
 #include "kafka/handlers/handlers.hpp"
+#include "kafka/handlers/offsets_topic.hpp"
 
 namespace varve::inline v0::kafka {
 
@@ -18,10 +19,12 @@ using auth::ResourceType;
 using wire::Code;
 
 // Call::authorize for a topic. It also refuses a name that no topic can have for its length, since
-// the name is then copied for each partition of the request.
+// the name is then copied for each partition of the request, and changes of the offsets topic.
 inline Code authorize_topic(const Call& call, Operation operation, std::string_view topic) {
   constexpr std::size_t name_bytes_max = 249;
   const Code denied = call.authorize(operation, ResourceType::topic, topic);
+  const bool changes = operation == Operation::write || operation == Operation::remove;
+  if (denied == Code::none && changes && is_offsets_topic(call, topic)) return Code::invalid_topic;
   if (denied != Code::none || topic.size() <= name_bytes_max) return denied;
   return Code::unknown_topic_or_partition;
 }

@@ -5,6 +5,8 @@
 
 #include <chrono>
 
+#include "kafka/wire/pattern_syntax.hpp"
+
 namespace varve::inline v0::kafka {
 namespace {
 
@@ -22,7 +24,7 @@ MatchedTopics match_topics(const std::string& expression, const stream::Catalog&
   const auto limit = matcher_cpu_time() + std::chrono::seconds(1);
   RE2::Options options(RE2::Quiet);
   options.set_max_mem(1 << 20);
-  const RE2 pattern(expression, options);
+  const RE2 pattern(wire::to_re2_syntax(expression), options);
   if (!pattern.ok()) return {{invalid, "the pattern is not valid in RE2: " + pattern.error()}};
   MatchedTopics matched;
   std::size_t count = 0;

@@ -7,6 +7,7 @@
 
 #include "kafka/handlers/brokers.hpp"
 #include "kafka/handlers/support.hpp"
+#include "kafka/wire/pattern_syntax.hpp"
 #include "varve/environment.hpp"
 
 namespace varve::inline v0::kafka {
@@ -74,7 +75,7 @@ std::shared_ptr<const RE2> compile_id_pattern(const wire::NullableString& patter
   if (!pattern || pattern->empty()) return nullptr;
   RE2::Options options(RE2::Quiet);
   options.set_max_mem(256 << 10);
-  return std::make_shared<const RE2>(*pattern, options);
+  return std::make_shared<const RE2>(wire::to_re2_syntax(*pattern), options);
 }
 
 }  // namespace

@@ -162,9 +162,10 @@ struct ListedOffset {
   Int32 leader_epoch = -1;
   std::optional<TimeRangeAnswer> part{};
   std::optional<Int64> archived_bytes{};
+  Array<Int64> offsets{};
   template <class A>
   void io(A& a) {
-    a(index), a(error), a(timestamp), a(offset), a(leader_epoch, 4);
+    a(index), a(error), a(offsets, 0, 0), a(timestamp, 1), a(offset, 1), a(leader_epoch, 4);
   }
   void tags(auto visit) { visit(time_range_tag, part), visit(archived_bytes_tag, archived_bytes); }
 };
@@ -172,7 +173,7 @@ struct ListedOffset {
 using ListOffsetsResponse = TopicsResponse<Topic<ListedOffset>, 2>;
 
 struct ListOffsetsRequest {
-  static constexpr Api api{2, "ListOffsets", 1, 10, 6};
+  static constexpr Api api{2, "ListOffsets", 0, 10, 6};
   using Response = ListOffsetsResponse;
   struct Partition {
     Int32 index = 0;
@@ -180,9 +181,10 @@ struct ListOffsetsRequest {
     Int64 timestamp = 0;
     std::optional<TimeRangeQuery> range{};
     std::optional<bool> with_archived_bytes{};
+    Int32 offsets_max = 1;
     template <class A>
     void io(A& a) {
-      a(index), a(leader_epoch, 4), a(timestamp);
+      a(index), a(leader_epoch, 4), a(timestamp), a(offsets_max, 0, 0);
     }
     void tags(auto visit) {
       visit(time_range_tag, range), visit(archived_bytes_tag, with_archived_bytes);

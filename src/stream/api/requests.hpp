@@ -7,6 +7,7 @@
 #include "stream/api/backups.hpp"
 #include "stream/api/consumer_groups.hpp"
 #include "stream/api/groups.hpp"
+#include "stream/api/offsets_topic.hpp"
 #include "stream/api/partitions.hpp"
 #include "stream/api/shares.hpp"
 #include "stream/api/time_range.hpp"
@@ -36,7 +37,7 @@ using CoordinatorRequest =
             DescribeConsumerGroup, ShareHeartbeat, DescribeShareGroup, LocateShares, AcquireShares,
             AcknowledgeShares, AcknowledgeSharesV2, ClaimDeadLetters, AlterShareOffsets,
             DeleteShareOffsets, JoinTransaction, EndTransactionEpoch, FenceTransaction,
-            CoordinatorBackup, ListGroupPage>;
+            CoordinatorBackup, ListGroupPage, FetchOffsetsTopic, SeekOffsetsTopic>;
 
 // For the classes that have a member dispatch() for LeaderRequest, CoordinatorRequest or both.
 template <class R>

@@ -35,6 +35,7 @@ enum class Feature : std::uint32_t {
   shared_brokers = 2,      // named listeners and quotas
   account_marks = 2,       // a mark tells a user from an earlier one of the same name
   capacity_hints = 2,      // a node reports how many replicas it can serve
+  offsets_topic = 3,       // the coordinator serves __consumer_offsets
   kafka_tools = 2,         // the status of the metadata quorum, and placing added partitions
   self_healing = 2,        // an assignment marks a move that the controller has begun by itself
   commit_marks = 3,        // the coordinator records the ends of partitions at each commit

@@ -61,7 +61,9 @@ CoordinatorShard::CoordinatorShard(Context& context, Stores stores, const Ports&
            ports.write_marker,
            [this](const auto& group, auto producer, bool commit, auto done) {
              groups_.complete_transaction(group, producer.id, commit, std::move(done));
-           }}) {}
+           }}),
+      offsets_topic_(std::make_shared<OffsetsTopic>(
+          context, stores.producer_ids, [this] { groups_.publish_to(*offsets_topic_); })) {}
 
 Result<void> CoordinatorShard::load() {
   VARVE_TRY(producer_ids_.load(context_.options.environment->random()));
@@ -73,7 +75,7 @@ Result<void> CoordinatorShard::load() {
 template <class R>
 void CoordinatorShard::serve(Sent<R>& sent) {
   if (MayAddGroup<R> && group_budget_->take_sweep()) evict_groups();
-  serve_by(sent, groups_, shares_, transactions_);
+  serve_by(sent, groups_, shares_, transactions_, *offsets_topic_);
 }
 
 void CoordinatorShard::evict_groups() {
@@ -153,6 +155,7 @@ void CoordinatorShard::dispatch(CoordinatorRequest sent) {
 
 void CoordinatorShard::close() {
   commit_gate_.close();
+  offsets_topic_->close();
   groups_.close();
   shares_.close();
 }

@@ -74,6 +74,7 @@ class CoordinatorShard {
   GroupCoordinator groups_;
   ShareCoordinator shares_;
   TransactionCoordinator transactions_;
+  const std::shared_ptr<OffsetsTopic> offsets_topic_;
 };
 
 }  // namespace varve::inline v0::stream

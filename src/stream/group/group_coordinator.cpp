@@ -94,6 +94,7 @@ void GroupCoordinator::changed(Iterator entry, Deferred& after) {
   if (update.has_settled || ++state.uncounted_changes > state.group.size() / 4)
     recount_members(entry);
   if (update.has_settled) {
+    publish_group(name, &state.group);
     if (state.group.state() == GroupState::stable) ++context_.counters.rebalances;
     after.add([this, group = name, now = state.group.state(),
                generation = state.group.generation()] {
@@ -179,6 +180,7 @@ void GroupCoordinator::write(Iterator entry, Store::Changes changes, Done<Status
 bool GroupCoordinator::apply_offset(Entry& entry, const GroupKey& key,
                                     std::optional<StoredOffset> value) {
   const bool exists = value && ports_.topic_id(key.partition) == value->topic_id;
+  publish_offset(key, exists ? &*value : nullptr);
   entry.offsets.apply(key, exists ? std::move(value) : std::nullopt);
   return exists;
 }
@@ -354,6 +356,7 @@ bool GroupCoordinator::erase(Iterator entry, Deferred& after) {
     table_.enqueue({{std::move(key)}}, nullptr);
     after.add([this] { table_.kick(); });
   }
+  publish_group(entry->first, nullptr);
   entries_.erase(entry);
   return true;
 }

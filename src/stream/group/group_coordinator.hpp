@@ -13,6 +13,7 @@
 #include "stream/base/id_budget.hpp"
 #include "stream/group/any_group.hpp"
 #include "stream/group/group_offsets.hpp"
+#include "stream/group/offsets_topic.hpp"
 #include "stream/table/store.hpp"
 
 namespace varve::inline v0::stream {
@@ -65,6 +66,9 @@ class GroupCoordinator {
   // The members of the groups concerned are evicted before this returns.
   void rewind(const RewindOffsets& request, Done<Status> done);
 
+  // Appends all offsets and memberships to `topic`, and from then on their changes.
+  void publish_to(OffsetsTopic& topic);
+
   void drop_topic(const Uuid& topic_id);
   void expire();
   // Erases the groups that have neither members nor offsets, and returns their number.
@@ -103,6 +107,8 @@ class GroupCoordinator {
   bool erase(Iterator entry, Deferred& after);
   Store::Changes expired_offsets(Iterator entry) const;
   bool apply_offset(Entry& entry, const GroupKey& key, std::optional<StoredOffset> value);
+  void publish_offset(const GroupKey& key, const StoredOffset* value);  // null: it was deleted
+  void publish_group(const std::string& name, const AnyGroup* group);
   StoredOffset to_stored(const CommitOffsets& request, const CommittedOffset& offset,
                          const Uuid& topic_id) const;
 
@@ -116,6 +122,7 @@ class GroupCoordinator {
 
   mutable std::mutex mutex_;
   Entries entries_;
+  OffsetsTopic* published_ = nullptr;
   // New groups begin here, so that a member of an evicted one does not meet its epoch again.
   std::int32_t evicted_generation_ = 0;
 };

@@ -65,6 +65,7 @@ class VARVE_EXPORT GroupOffsets {
   bool is_writing() const { return !writes_.empty(); }
 
   bool empty() const { return committed_.empty() && pending_.empty(); }
+  const std::map<TopicPartition, StoredOffset>& committed() const { return committed_; }
   bool has_pending() const { return !pending_.empty(); }
   bool has_pending(const TopicPartition& partition) const;
   FetchOffsetsResult fetch(const FetchOffsets& request) const;

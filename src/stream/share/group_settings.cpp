@@ -88,9 +88,35 @@ struct GroupSetting {
   std::string_view help;
   Millis GroupLimits::*broker_default = nullptr;  // in place of `default_value`
   bool needs_retries = false;                     // Feature::share_retries
+  bool is_inert = false;
 };
 
+// Kafka's settings that have no effect here. Tools that copy or declare settings still send them.
+constexpr GroupSetting inert_group_number(std::string_view name, const char* default_value) {
+  const auto check = [](GroupSettings&, std::string_view value) {
+    GroupSettings unused;
+    return set_group_number<&GroupSettings::locks_max, 0, INT32_MAX>(unused, value);
+  };
+  return {name,    default_value, ConfigType::int32, check, "A number from 0. It has no effect.",
+          nullptr, true};
+}
+
+constexpr GroupSetting inert_group_flag(std::string_view name) {
+  const auto check = [](GroupSettings&, std::string_view value) {
+    return value == "true" || value == "false";
+  };
+  return {name,    "true", ConfigType::boolean, check, "Either true or false. It has no effect.",
+          nullptr, true};
+}
+
+constexpr GroupSetting inert_group_text(std::string_view name) {
+  const auto check = [](GroupSettings&, std::string_view) { return true; };
+  return {name, "", ConfigType::string, check, "Up to 100 bytes. It has no effect.", nullptr, true};
+}
+
 constexpr GroupSetting known_group_settings[] = {
+    inert_group_number("consumer.assignment.interval.ms", "1000"),
+    inert_group_flag("consumer.assignor.offload.enable"),
     {"consumer.heartbeat.interval.ms", nullptr, ConfigType::int32,
      set_group_time<&GroupSettings::consumer_heartbeat_interval>,
      "The time between heartbeats, from 10 to 3600000.", &GroupLimits::consumer_heartbeat_interval},
@@ -105,6 +131,8 @@ constexpr GroupSetting known_group_settings[] = {
     {dead_letter_setting, "", ConfigType::string, set_dead_letter_topic,
      "The topic for records that are rejected or delivered too often; empty for none.", nullptr,
      true},
+    inert_group_number("share.assignment.interval.ms", "1000"),
+    inert_group_flag("share.assignor.offload.enable"),
     {"share.auto.offset.reset", "latest", ConfigType::string, set_group_start,
      "Where the group begins: latest, earliest or by_duration:PnDTnHnMnS."},
     {"share.delivery.count.limit", "5", ConfigType::int32,
@@ -132,6 +160,17 @@ constexpr GroupSetting known_group_settings[] = {
     {"share.session.timeout.ms", "45000", ConfigType::int32,
      set_group_time<&GroupSettings::session_timeout>,
      "The time after which a silent member is removed, from 10 to 3600000."},
+    inert_group_number("streams.acceptable.recovery.lag", "10000"),
+    inert_group_number("streams.assignment.interval.ms", "1000"),
+    inert_group_text("streams.assignor.name"),
+    inert_group_flag("streams.assignor.offload.enable"),
+    inert_group_number("streams.heartbeat.interval.ms", "5000"),
+    inert_group_number("streams.initial.rebalance.delay.ms", "3000"),
+    inert_group_number("streams.num.standby.replicas", "0"),
+    inert_group_number("streams.num.warmup.replicas", "2"),
+    inert_group_text("streams.rack.aware.assignment.tags"),
+    inert_group_number("streams.session.timeout.ms", "45000"),
+    inert_group_number("streams.task.offset.interval.ms", "60000"),
 };
 
 // Each setting has its own key, so that concurrent changes of different ones are all kept.
@@ -195,9 +234,11 @@ std::optional<std::string> missing_dead_letter_topic(const Catalog& catalog,
 
 GroupSettings group_settings(const Catalog& catalog, const std::string& group,
                              GroupSettings defaults) {
-  for (const GroupSetting& setting : known_group_settings)
+  for (const GroupSetting& setting : known_group_settings) {
+    if (setting.is_inert) continue;
     if (const auto value = stored_group_setting(catalog, setting, group))
       setting.set(defaults, *value);
+  }
   return defaults;
 }
 

@@ -15,6 +15,7 @@ import unittest
 from pathlib import Path
 
 from jvm import Jvm
+from lag_monitors import LagMonitors
 from migration import Migration
 from stock_tools import StockTools
 from targets import Kafka, OneNode, ThreeNodes
@@ -29,6 +30,7 @@ PARTS = {
     "rack": ("RackChecks", ["cluster"]),
     "admin": ("AdminChecks", EVERYWHERE),
     "tools": (StockTools, EVERYWHERE),
+    "lag": (LagMonitors, EVERYWHERE),
     "streams": ("StreamsChecks", EVERYWHERE),
     "connect": ("ConnectChecks", EVERYWHERE),
     "migration": (Migration, list(VARVE)),
