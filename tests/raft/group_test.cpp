@@ -48,7 +48,10 @@ TEST_CASE("replica: who is new stays with the group that speaks to it first", "[
   script.handle(3, AppendEntries{9, 0, 0, 0, {}});
   CHECK(script.replica->term() == 1);
   --script.group;
-  script.handle(2, AppendEntries{2, 0, 0, 0, Script::entries(2, 3)});
+  const std::vector<std::byte> founders = encode_members(script.founders);
+  std::vector<WireEntry> entries = Script::entries(2, 3);
+  entries.front() = {1, entry_change, founders};  // as in every log
+  script.handle(2, AppendEntries{2, 0, 0, 0, entries});
   script.finish_storing();
   CHECK(script.replica->group() == script.group);
   script.restart();

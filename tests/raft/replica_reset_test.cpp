@@ -86,6 +86,7 @@ TEST_CASE("replica: no power cut during the reset loses the first entry", "[raft
       continue;
     }
     leader.check_has_first();
+    CHECK(script.replica->term() == 3);  // never below that of its entries
     ++finished_by_restart;
   }
   CHECK(finished_by_restart > 10);

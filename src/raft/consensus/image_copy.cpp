@@ -14,6 +14,8 @@ void move_commit_position(PersistentState& state, const Forgotten& position) {
   state.offset = position.offset;
   state.time_ms = position.time_ms;
   state.index_term = position.epoch;
+  // Otherwise the replica would accept a leader that is older than its own entries.
+  if (position.epoch > state.term) state.enter(position.epoch);
   state.configuration_index = std::min(position.configuration_index, position.index);
   state.members = position.members;
 }
