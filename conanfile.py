@@ -6,7 +6,6 @@ from conan.errors import ConanInvalidConfiguration
 from conan.tools.build import check_min_cppstd, stdcpp_library
 from conan.tools.cmake import CMake, CMakeDeps, CMakeToolchain, cmake_layout
 from conan.tools.files import copy, load, rmdir
-from conan.tools.system.package_manager import Apt
 
 required_conan_version = ">=2.0"
 
@@ -18,7 +17,7 @@ PARTS = {
     "c": ([], []),
     "compress": ([], ["lz4", "snappy", "zlib", "zstd"]),
     "encrypt": ([], ["openssl"]),
-    "raft": ([], ["asio", "openssl"]),
+    "raft": ([], ["asio", "openssl", "varve-libraft"]),
     "tier": ([], ["fmt", "libcurl", "nlohmann_json", "openssl", "pugixml"]),
     "stream": (["compress"], ["fmt", "isa-l"]),
     "cluster": (["raft", "stream"], ["asio", "fmt", "openssl"]),
@@ -38,6 +37,7 @@ VERSIONS = {
     "asio": ">=1.22 <2",
     "boost": ">=1.81 <2",
     "cli11": ">=2.1 <3",
+    "crc32c": ">=1.1.1 <2",
     "date": ">=3.0.1 <4",
     "fmt": ">=9",
     "isa-l": ">=2.30 <3",
@@ -49,6 +49,7 @@ VERSIONS = {
     "re2": ">=20220601",
     "snappy": ">=1.1 <2",
     "utfcpp": ">=3.2 <5",
+    "varve-libraft": "0.22.1",
     "xxhash": ">=0.8.1 <1",
     "zlib": ">=1.2.11 <2",
     "zstd": ">=1.4 <2",
@@ -65,6 +66,9 @@ COMPONENTS = {
     "openssl": ["ssl"],
     "protobuf": ["libprotobuf"],
 }
+
+# What the command needs of librdkafka to reach any broker and read any topic.
+RDKAFKA_OPTIONS = ("ssl", "zlib", "zstd")
 
 
 class VarveConan(ConanFile):
@@ -83,13 +87,22 @@ class VarveConan(ConanFile):
         "shared": False,
         "fPIC": True,
         **{f"with_{part}": False for part in PARTS},
-        "librdkafka/*:ssl": True,
-        "librdkafka/*:zlib": True,
-        "librdkafka/*:zstd": True,
     }
     implements = ["auto_shared_fpic"]
+
+    # Begin: only in a checkout.
+    # Conan Center allows none of this, so packaging/make_recipes.py replaces it.
+    default_options.update({f"librdkafka/*:{option}": True for option in RDKAFKA_OPTIONS})
     exports_sources = ("CMakeLists.txt", "cmake/*", "include/*", "proto/*", "src/*", "LICENSE",
                        "packaging/varve.json", "packaging/systemd/*")
+
+    def set_version(self):
+        header = load(self, os.path.join(self.recipe_folder, "include/varve/version.hpp"))
+        self.version = re.search(r'VARVE_VERSION_STRING "([^"]+)"', header).group(1)
+
+    def layout(self):
+        cmake_layout(self)
+    # End: only in a checkout.
 
     @staticmethod
     def _enabled(options):
@@ -103,35 +116,33 @@ class VarveConan(ConanFile):
     def _packages(self, part):
         if part == "cli" and "kafka" in self._enabled(self.options):
             return [*PARTS[part][1], "librdkafka", "spdlog"]
+        if self.settings.arch != "x86_64":  # Conan Center's isa-l refuses ARM
+            return ["crc32c" if package == "isa-l" else package for package in PARTS[part][1]]
         return PARTS[part][1]
-
-    def set_version(self):
-        header = load(self, os.path.join(self.recipe_folder, "include/varve/version.hpp"))
-        self.version = re.search(r'VARVE_VERSION_STRING "([^"]+)"', header).group(1)
-
-    def layout(self):
-        cmake_layout(self)
 
     def package_id(self):
         for part in self._enabled(self.info.options):
             setattr(self.info.options, f"with_{part}", True)
 
     def validate(self):
-        if self.settings.os != "Linux":
-            raise ConanInvalidConfiguration("varve supports only Linux")
+        is_portable = set(self._enabled(self.options)) <= {"c"}
+        if self.settings.os != "Linux" and not (self.settings.os == "Macos" and is_portable):
+            raise ConanInvalidConfiguration(
+                "varve supports only Linux, and macOS for the core and with_c")
         check_min_cppstd(self, 20)
-
-    def system_requirements(self):
-        # libraft has no recipe. If the system lacks it, Conan says so, or installs it if it may.
-        if "raft" in self._enabled(self.options):
-            Apt(self).install(["libraft-dev"], check=True)
+        if self.options.with_cli and self.options.with_kafka:
+            missing = [f"-o 'librdkafka/*:{option}=True'" for option in RDKAFKA_OPTIONS
+                       if not self.dependencies["librdkafka"].options.get_safe(option)]
+            if missing:
+                raise ConanInvalidConfiguration(f"the varve command needs {' '.join(missing)}")
 
     def requirements(self):
         needed = {"xxhash"}.union(*map(self._packages, self._enabled(self.options)))
         for package, versions in VERSIONS.items():
             if package in needed:
                 traits = {"headers": True, "libs": False} if package in HEADERS_ONLY else {}
-                self.requires(f"{package}/[{versions}]", **traits)
+                wanted = f"[{versions}]" if versions.startswith(">") else versions
+                self.requires(f"{package}/{wanted}", **traits)
 
     def build_requirements(self):
         if self.options.with_grpc:
@@ -143,6 +154,8 @@ class VarveConan(ConanFile):
         for part in PARTS:
             variable = "VARVE_BUILD_CLI" if part == "cli" else f"VARVE_WITH_{part.upper()}"
             toolchain.cache_variables[variable] = part in enabled
+        toolchain.cache_variables["VARVE_LIBRAFT"] = "package"
+        toolchain.cache_variables["VARVE_USE_GOOGLE_CRC32C"] = "crc32c" in self._packages("stream")
         toolchain.cache_variables["VARVE_BUILD_TESTS"] = False
         toolchain.cache_variables["VARVE_BUILD_EXAMPLES"] = False
         toolchain.generate()
@@ -163,6 +176,7 @@ class VarveConan(ConanFile):
         # Conan writes its own.
         rmdir(self, os.path.join(self.package_folder, "lib", "cmake"))
         rmdir(self, os.path.join(self.package_folder, "lib", "pkgconfig"))
+        rmdir(self, os.path.join(self.package_folder, "share", "doc"))
 
     def _add_library(self, name, library, requires):
         component = self.cpp_info.components[name]
@@ -193,5 +207,3 @@ class VarveConan(ConanFile):
         if "c" in enabled and not self.options.shared:
             # A C program is linked without the C++ runtime.
             components["c"].system_libs = [name for name in (stdcpp_library(self), "m") if name]
-        if "raft" in enabled:
-            components["raft"].system_libs = ["raft"]

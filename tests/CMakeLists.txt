@@ -69,7 +69,6 @@ include(Catch)
 
 if(TARGET varve_raft AND NOT BUILD_SHARED_LIBS AND (NOT VARVE_TEST_FOLDERS OR "sim" IN_LIST
                                                     VARVE_TEST_FOLDERS))
-  find_package(raft REQUIRED)
   add_subdirectory(sim)
 endif()
 
@@ -177,8 +176,7 @@ foreach(folder IN LISTS folders)
     target_link_libraries(${target} PRIVATE varve_cli_parts)
     add_dependencies(${target} varve_cli)
   elseif(name STREQUAL "raft")
-    find_package(raft REQUIRED) # to tell the engine's stories
-    target_link_libraries(${target} PRIVATE varve::raft $<LINK_ONLY:raft::raft>)
+    target_link_libraries(${target} PRIVATE varve::raft)
   elseif(name STREQUAL "compress")
     find_package(ZLIB REQUIRED) # to compare with
     target_link_libraries(${target} PRIVATE varve::compress ZLIB::ZLIB)

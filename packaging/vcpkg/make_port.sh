@@ -1,5 +1,6 @@
 #!/bin/sh
-# Writes a vcpkg port that contains the current sources to DIR/varve. Use DIR as an overlay.
+# Writes a vcpkg port that contains the current sources to DIR/varve, and libraft's port beside it.
+# Use DIR as an overlay.
 # Equal sources give an equal port, so vcpkg reuses a cached binary exactly if they are unchanged.
 set -eu
 
@@ -9,8 +10,8 @@ if [ $# -ne 1 ] || [ "${1#-}" != "$1" ]; then
 fi
 checkout=$(cd "$(dirname "$0")/../.." && pwd)
 
-mkdir -p "$1/varve"
-cp "$checkout"/packaging/vcpkg/ports/varve/* "$1/varve"
+mkdir -p "$1"
+cp -RL "$checkout"/packaging/vcpkg/ports/* "$1"
 tar -cf "$1/varve/sources.tar" -C "$checkout" --format=gnu --sort=name --mtime=@0 --numeric-owner \
   --owner=0 --group=0 --mode=a=rX,u+w \
   CMakeLists.txt LICENSE cmake include packaging/systemd packaging/varve.json proto src

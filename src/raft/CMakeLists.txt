@@ -1,9 +1,9 @@
 # varve::raft: logs that are replicated by Raft.
 
-# Each supported version of libraft has its own engine. Findraft.cmake refuses the others.
-find_package(raft MODULE REQUIRED)
-string(REGEX MATCH "[0-9]+$" raft_minor "${raft_SERIES}")
-math(EXPR raft_next_minor "${raft_minor} + 1")
+include(VarveLibraft)
+# For the tests.
+set(raft_SERIES "${raft_SERIES}" PARENT_SCOPE)
+set(raft_INCLUDE_DIR "${raft_INCLUDE_DIR}" PARENT_SCOPE)
 
 set(sources
   node/caller.cpp
@@ -30,16 +30,16 @@ varve_add_component(
   raft
   TARGET varve_raft
   DESCRIPTION "Logs of varve's that are replicated by Raft"
-  SOURCES ${consensus_sources} ${sources}
+  SOURCES ${consensus_sources} ${sources} ${libraft_objects}
   HEADERS ${headers}
   REQUIRES core
-  FIND_STATIC_DEPENDENCIES "raft ${raft_SERIES} EXACT" "OpenSSL 3"
-  FIND_MODULES Findraft.cmake
-  PKG_CONFIG_STATIC_REQUIRES "raft >= ${raft_SERIES}" "raft < 0.${raft_next_minor}" "libssl" "libcrypto")
-target_link_libraries(
-  varve_raft
-  PUBLIC varve::core
-  PRIVATE $<LINK_ONLY:raft::raft>)
+  ${libraft_dependencies}
+  FIND_STATIC_DEPENDENCIES "OpenSSL 3"
+  PKG_CONFIG_STATIC_REQUIRES "libssl" "libcrypto")
+target_link_libraries(varve_raft PUBLIC varve::core)
+if(libraft_target)
+  target_link_libraries(varve_raft PRIVATE $<LINK_ONLY:${libraft_target}>)
+endif()
 varve_use_net(varve_raft)
 # Headers only, which our sources alone include.
 target_include_directories(

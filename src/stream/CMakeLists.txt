@@ -3,7 +3,20 @@
 if(NOT TARGET varve_compress)
   message(FATAL_ERROR "VARVE_WITH_STREAM needs VARVE_WITH_COMPRESS=ON")
 endif()
-find_package(isal MODULE REQUIRED)
+if(VARVE_USE_GOOGLE_CRC32C)
+  find_package(Crc32c CONFIG REQUIRED)
+  set_source_files_properties(format/crc.cpp PROPERTIES COMPILE_DEFINITIONS VARVE_USE_GOOGLE_CRC32C)
+  set(crc_target Crc32c::crc32c)
+  set(crc_dependencies FIND_STATIC_DEPENDENCIES "Crc32c CONFIG")
+  if(NOT BUILD_SHARED_LIBS) # it has no pkg-config file
+    list(APPEND crc_dependencies PKG_CONFIG_LIBS -lcrc32c)
+  endif()
+else()
+  find_package(isal MODULE REQUIRED)
+  set(crc_target isal::isal)
+  set(crc_dependencies FIND_STATIC_DEPENDENCIES "isal MODULE" FIND_MODULES Findisal.cmake
+                       PKG_CONFIG_STATIC_REQUIRES libisal)
+endif()
 if(NOT TARGET fmt::fmt)
   find_package(fmt 9 REQUIRED)
 endif()
@@ -59,6 +72,7 @@ set(sources
     format/aborted_list.cpp
     format/batch.cpp
     format/compacted_batch.cpp
+    format/crc.cpp
     format/records.cpp
     format/stored_batch.cpp
     group/any_group.cpp
@@ -182,13 +196,13 @@ varve_add_component(
   SOURCES ${sources}
   HEADERS ${headers}
   REQUIRES ${requires}
-  FIND_STATIC_DEPENDENCIES "isal MODULE" "fmt 9"
-  FIND_MODULES Findisal.cmake
-  PKG_CONFIG_STATIC_REQUIRES "libisal" "fmt")
+  ${crc_dependencies}
+  FIND_STATIC_DEPENDENCIES "fmt 9"
+  PKG_CONFIG_STATIC_REQUIRES "fmt")
 target_link_libraries(
   varve_stream
   PUBLIC varve::core varve::compress
-  PRIVATE isal::isal fmt::fmt)
+  PRIVATE ${crc_target} fmt::fmt)
 if(TARGET varve_tier)
   target_link_libraries(varve_stream PUBLIC varve::tier)
 endif()

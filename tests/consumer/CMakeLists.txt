@@ -76,7 +76,7 @@ if(TARGET varve_raft)
     SETTINGS -DOPTIONAL_COMPONENTS=raft -Draft_INCLUDE_DIR=
     RUN hello)
   varve_consumer_test("a replicated log" INSTALLED SOURCE "${CMAKE_CURRENT_SOURCE_DIR}/raft" RUN alone)
-  if(NOT BUILD_SHARED_LIBS)
+  if(NOT BUILD_SHARED_LIBS AND VARVE_LIBRAFT STREQUAL "system")
     varve_consumer_test(
       "another version of the Raft engine is refused" INSTALLED
       SOURCE "${CMAKE_CURRENT_SOURCE_DIR}/raft"

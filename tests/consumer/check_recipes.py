@@ -25,12 +25,22 @@ class Recipes(unittest.TestCase):
         own = json.loads((ROOT / "vcpkg.json").read_text())["features"]
         self.assertEqual({part: own[part] for part in PARTS}, features)
 
+    def test_all_pin_the_same_libraft(self):
+        cmake = (ROOT / "cmake/VarveLibraft.cmake").read_text()
+        url, sha256 = re.search(r'set\(url (".+")\)\s+set\(sha256 (\w{64})\)', cmake).groups()
+        conan = (ROOT / "packaging/conan/recipes/varve-libraft/all/conandata.yml").read_text()
+        self.assertIn(url, conan)
+        self.assertIn(sha256, conan)
+        self.assertIn(url, (PORT.parent / "varve-libraft/portfile.cmake").read_text())
+
     def test_every_required_library_has_a_debian_package(self):
         table = (ROOT / "cmake/dependencies/CMakeLists.txt").read_text()
         files = [ROOT / "CMakeLists.txt", *(ROOT / "src").rglob("CMakeLists.txt")]
         required = {name for file in files
                     for name in re.findall(r"find_package\((\w+)[^)]* REQUIRED", file.read_text())}
-        self.assertEqual(required - set(re.findall(r"set\(debian_(\w+)", table)), {"Threads"})
+        # Crc32c replaces ISA-L only on request, and Debian 12 has no package of it.
+        self.assertEqual(required - set(re.findall(r"set\(debian_(\w+)", table)),
+                         {"Threads", "Crc32c"})
 
 
 if __name__ == "__main__":

@@ -67,10 +67,6 @@ foreach(source IN LISTS sources)
     find_package(nlohmann_json REQUIRED)
     target_link_libraries(${target} PRIVATE varve::http nlohmann_json::nlohmann_json)
   endif()
-  if(of_raft) # only its headers
-    find_package(raft REQUIRED)
-    target_link_libraries(${target} PRIVATE raft::raft)
-  endif()
   add_test(NAME "fuzz: ${name}: its seeds are written" COMMAND ${target} --seeds seeds/${name})
   set_tests_properties("fuzz: ${name}: its seeds are written"
                        PROPERTIES LABELS fuzz FIXTURES_SETUP ${name}_seeds)

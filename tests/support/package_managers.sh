@@ -1,15 +1,19 @@
 # shellcheck shell=bash disable=SC2154
 # Shared by the suites that build varve as a dependency. Source scripts/packages.sh first.
+source tests/support/libraft.sh
 
 # begin_suite NAME: enters an empty directory with a copy of the sources in ./varve.
 # The directory is the same in every run, so that ccache serves the next one.
 begin_suite() {
   need "${build_packages[@]}" "${module_packages[@]}" git
+  need_libraft
   local work=$VARVE_TOOLS/work/$1
   rm -rf "$work"
   mkdir -p "$work/varve"
   tar -c --exclude=./build --exclude=./.git --exclude=./bench-data . | tar -x -C "$work/varve"
   cd "$work" || exit
+  export CCACHE_BASEDIR=$work # Conan builds in folders with random names
+  hide_system_libraft
   git -C varve init -q -b main
   git -C varve add -A
   git -C varve -c user.name=test -c user.email=test@localhost commit -q -m sources
@@ -52,4 +56,30 @@ build_and_run() {
 # Prints the names of the optional modules.
 all_modules() {
   sed -nE 's/^option\(VARVE_WITH_([A-Z]+) .*/\L\1/p' varve/CMakeLists.txt
+}
+
+# Makes every use of the system's libraft fail: its header and its library are shadowed.
+hide_system_libraft() {
+  mkdir hidden
+  echo '#error this is the libraft of the system' >hidden/raft.h
+  echo 'INPUT(the-libraft-of-the-system)' >hidden/libraft.so
+  export C_INCLUDE_PATH=$PWD/hidden CPLUS_INCLUDE_PATH=$PWD/hidden LDFLAGS="-L$PWD/hidden ${LDFLAGS:-}"
+}
+
+# Runs three replicas through a fail-over. The program must contain the private libraft, without
+# assertions, and use no other.
+run_replicated_log() {
+  quietly env -C consumer ./replicated_log
+  output_has "has all 201"
+  quietly nm consumer/replicated_log
+  output_has " varve_raft_step"
+  if grep -E ' (raft_[a-z_]+|logInit)$' output; then die "these symbols of libraft are not private"; fi
+  if grep -qF 'r->update == NULL' consumer/replicated_log; then die "libraft has its assertions on"; fi
+}
+
+# Publishes the sources as ./release.tar.gz, and writes the recipes for it to ./registry.
+publish_sources() {
+  git -C varve archive --prefix=varve/ -o "$PWD/release.tar.gz" HEAD
+  quietly varve/packaging/make_recipes.py --archive release.tar.gz --url "file://$PWD/release.tar.gz" \
+    --homepage https://example.com/varve registry
 }

@@ -1,12 +1,11 @@
 #include "stream/format/batch.hpp"
 
-#include <isa-l/crc.h>
-
 #include <algorithm>
 #include <cstring>
 
 #include <fmt/format.h>
 
+#include "stream/format/crc.hpp"
 #include "stream/format/records.hpp"
 #include "stream/format/wire.hpp"
 #include "varve/compress/codecs.hpp"
@@ -19,12 +18,7 @@ namespace {
 constexpr std::size_t crc_position = 17;
 constexpr std::size_t crc_covers_from = 21;
 
-std::uint32_t batch_crc(Bytes batch) noexcept {
-  const Bytes covered = batch.subspan(crc_covers_from);
-  // ISA-L only reads the buffer, but does not declare it const.
-  auto* data = reinterpret_cast<unsigned char*>(const_cast<std::byte*>(covered.data()));
-  return ~crc32_iscsi(data, static_cast<int>(covered.size()), ~0u);
-}
+std::uint32_t batch_crc(Bytes batch) noexcept { return crc32c_of(batch.subspan(crc_covers_from)); }
 
 }  // namespace
 

@@ -1,11 +1,10 @@
 #include "stream/search/search_cursor.hpp"
 
-#include <isa-l/crc.h>
-
 #include <charconv>
 
 #include <fmt/format.h>
 
+#include "stream/format/crc.hpp"
 #include "stream/format/wire.hpp"
 
 namespace varve::inline v0::stream {
@@ -23,9 +22,8 @@ std::string encode_search_cursor(const SearchCursor& cursor, const SearchQuery& 
   all.flag(query.in_key).flag(query.in_value).flag(query.in_headers).flag(query.ignore_case);
   all.flag(query.isolation == Isolation::read_committed);
   for (const std::int32_t partition : query.partitions) all.i32(partition);
-  std::string covered = all.take();
-  fields.i32(static_cast<std::int32_t>(~crc32_iscsi(
-      reinterpret_cast<unsigned char*>(covered.data()), static_cast<int>(covered.size()), ~0u)));
+  const std::string covered = all.take();
+  fields.i32(static_cast<std::int32_t>(crc32c_of(bytes(covered))));
 
   std::string encoded;
   for (const char one : fields.take())

@@ -18,3 +18,8 @@ foreach(module IN LISTS MODULES)
     hello_${module} PRIVATE main -Wl,--whole-archive "${${module}_library}" -Wl,--no-whole-archive
                             varve::${module})
 endforeach()
+
+if(REPLICATED_LOG)
+  add_executable(replicated_log ../../../examples/replicated_log.cpp)
+  target_link_libraries(replicated_log PRIVATE varve::raft)
+endif()

@@ -1,6 +1,7 @@
 """A recipe that offers a system library under the names that ConanCenter gives it."""
 
 from conan import ConanFile
+from conan.errors import ConanInvalidConfiguration
 
 # name: version, CMake package, CMake target, libraries, {component: (target, libraries)}.
 # Without a CMake package the system's own is used: it has the protobuf compiler.
@@ -8,6 +9,7 @@ PACKAGES = {
     "asio": ("1.22.1", "asio", "asio::asio", [], {}),
     "boost": ("1.81.0", "Boost", "boost::boost", [], {"headers": ("Boost::headers", [])}),
     "cli11": ("2.1.2", "CLI11", "CLI11::CLI11", [], {}),
+    "crc32c": ("1.1.2", "Crc32c", "Crc32c::crc32c", ["crc32c"], {}),
     "date": ("3.0.1", "date", "date::date", [], {}),
     "fmt": ("12.0.0", "fmt", "fmt::fmt", ["fmt"], {}),
     "grpc": ("1.51.1", None, "grpc::grpc", [], {
@@ -36,11 +38,16 @@ PACKAGES = {
 
 class StandIn(ConanFile):
     package_type = "static-library"
+    settings = "arch"
     options = {"ssl": [True, False], "zlib": [True, False], "zstd": [True, False]}
     default_options = {"ssl": False, "zlib": False, "zstd": False}
 
     def set_version(self):
         self.version = PACKAGES[self.name][0]
+
+    def validate(self):
+        if self.name == "isa-l" and str(self.settings.arch).startswith("arm"):
+            raise ConanInvalidConfiguration("isa-l does not support ARM")
 
     def requirements(self):
         if self.name == "grpc":  # its CMake package looks for RE2

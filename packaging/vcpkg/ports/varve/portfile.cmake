@@ -1,3 +1,4 @@
+# Begin: only in a checkout.
 # vcpkg keys its binary cache on the files of a port, not on the sources that the port builds. So this
 # port builds either an archive inside the port, which make_port.sh puts there, or the checkout around
 # it with the cache turned off.
@@ -15,6 +16,7 @@ else()
         "overlay.")
   endif()
 endif()
+# End: only in a checkout.
 
 vcpkg_check_features(
   OUT_FEATURE_OPTIONS options
@@ -35,7 +37,8 @@ vcpkg_check_features(
 
 vcpkg_cmake_configure(
   SOURCE_PATH "${SOURCE_PATH}"
-  OPTIONS -DVARVE_BUILD_TESTS=OFF -DVARVE_BUILD_EXAMPLES=OFF -DVARVE_INSTALL=ON ${options})
+  OPTIONS -DVARVE_BUILD_TESTS=OFF -DVARVE_BUILD_EXAMPLES=OFF -DVARVE_INSTALL=ON -DVARVE_LIBRAFT=package
+          ${options})
 vcpkg_cmake_install()
 vcpkg_cmake_config_fixup(CONFIG_PATH lib/cmake/varve)
 vcpkg_fixup_pkgconfig()

@@ -1,0 +1,70 @@
+# Provides the libraft that VARVE_LIBRAFT chooses. Sets:
+#
+#   raft_SERIES, raft_INCLUDE_DIR   as Findraft.cmake does
+#   libraft_target                  the library to link, or
+#   libraft_objects                 the objects to include
+#   libraft_dependencies            what users of a static varve need, as arguments of varve_add_component
+
+# Unpacks the pinned release into the build directory, once. Sets LIBRAFT_SOURCE_DIR.
+function(varve_fetch_libraft)
+  set(url "https://deb.debian.org/debian/pool/main/r/raft/raft_0.22.1.orig.tar.gz")
+  set(sha256 7e45b6f24f3671c9bfd5b146814493f87cb2e560712bd469c1f5969a4b94291a)
+  set(remedy "Set VARVE_LIBRAFT_ARCHIVE to the path or URL of a copy of ${url}")
+  set(directory "${PROJECT_BINARY_DIR}/libraft-source")
+  set(LIBRAFT_SOURCE_DIR "${directory}/raft-0.22.1" PARENT_SCOPE)
+  if(EXISTS "${directory}/${sha256}")
+    return()
+  endif()
+
+  set(origin "${url}")
+  if(VARVE_LIBRAFT_ARCHIVE)
+    set(origin "${VARVE_LIBRAFT_ARCHIVE}")
+  endif()
+  if(origin MATCHES "^[a-z]+://")
+    set(archive "${directory}/download.tar.gz")
+    message(STATUS "Downloading libraft from ${origin}")
+    file(DOWNLOAD "${origin}" "${archive}" STATUS status INACTIVITY_TIMEOUT 60)
+    list(POP_FRONT status failed)
+    if(failed)
+      message(FATAL_ERROR "Cannot download libraft from ${origin}: ${status}\n${remedy}")
+    endif()
+  else()
+    file(REAL_PATH "${origin}" archive BASE_DIRECTORY "${CMAKE_SOURCE_DIR}" EXPAND_TILDE)
+    if(NOT EXISTS "${archive}" OR IS_DIRECTORY "${archive}")
+      message(FATAL_ERROR "Cannot read libraft: ${archive} is not a file.\n${remedy}")
+    endif()
+  endif()
+  file(SHA256 "${archive}" actual)
+  if(NOT actual STREQUAL sha256)
+    message(FATAL_ERROR "Wrong checksum of libraft: ${origin} has the SHA-256 ${actual}, not ${sha256}.\n${remedy}")
+  endif()
+  file(ARCHIVE_EXTRACT INPUT "${archive}" DESTINATION "${directory}")
+  file(TOUCH "${directory}/${sha256}")
+endfunction()
+
+set(raft_SERIES 0.22)
+set(libraft_target "")
+set(libraft_objects "")
+set(libraft_dependencies "")
+if(VARVE_LIBRAFT STREQUAL "fetch")
+  varve_fetch_libraft()
+  add_subdirectory("${CMAKE_CURRENT_LIST_DIR}/libraft" "${PROJECT_BINARY_DIR}/libraft")
+  set(raft_INCLUDE_DIR "${PROJECT_BINARY_DIR}/libraft/include")
+  set(libraft_objects $<TARGET_OBJECTS:varve_libraft>)
+  if(VARVE_INSTALL)
+    include(GNUInstallDirs)
+    install(FILES "${LIBRAFT_SOURCE_DIR}/LICENSE" RENAME libraft COMPONENT runtime
+            DESTINATION "${CMAKE_INSTALL_DOCDIR}/third-party")
+  endif()
+elseif(VARVE_LIBRAFT STREQUAL "package")
+  find_package(varve-libraft CONFIG REQUIRED)
+  set(libraft_target varve-libraft::varve-libraft)
+  get_target_property(raft_INCLUDE_DIR ${libraft_target} INTERFACE_INCLUDE_DIRECTORIES)
+  set(libraft_dependencies FIND_STATIC_DEPENDENCIES "varve-libraft CONFIG"
+                           PKG_CONFIG_STATIC_REQUIRES varve-libraft)
+else()
+  find_package(raft MODULE REQUIRED)
+  set(libraft_target raft::raft)
+  set(libraft_dependencies FIND_STATIC_DEPENDENCIES "raft ${raft_SERIES} EXACT" FIND_MODULES Findraft.cmake
+                           PKG_CONFIG_STATIC_REQUIRES "raft = ${raft_VERSION}")
+endif()

@@ -1,0 +1,1 @@
+../../../../../cmake/libraft/CMakeLists.txt

@@ -1,0 +1,3 @@
+versions:
+  "0.22.1":
+    folder: all
