@@ -8,6 +8,8 @@
 #include <type_traits>
 #include <utility>
 
+#include "varve/export.hpp"
+
 namespace varve::inline v0 {
 
 template <class Signature, auto Neutral>

@@ -5,6 +5,8 @@
 #include <span>
 #include <utility>
 
+#include "varve/export.hpp"
+
 namespace varve::inline v0 {
 
 // A span that keeps its elements alive. Copies share them. A plain span that is made from it does

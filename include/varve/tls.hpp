@@ -5,6 +5,8 @@
 #include <filesystem>
 #include <string>
 
+#include "varve/export.hpp"
+
 namespace varve::inline v0 {
 
 // Files in PEM format.

@@ -12,6 +12,8 @@
 #include <type_traits>
 #include <utility>
 
+#include "varve/export.hpp"
+
 namespace varve::inline v0 {
 
 // Bytes borrowed from somebody else, never owned. How long they live is said where they are handed

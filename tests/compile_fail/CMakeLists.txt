@@ -11,3 +11,8 @@ foreach(source IN LISTS sources)
   add_test(NAME "compile_fail: ${name} is refused with its bug" COMMAND ${compile} -DWITH_BUG)
   set_tests_properties("compile_fail: ${name} is refused with its bug" PROPERTIES WILL_FAIL ON)
 endforeach()
+
+set(test "compile_fail: without C++20, the first error asks for it")
+add_test(NAME "${test}" COMMAND "${CMAKE_CXX_COMPILER}" -std=c++17 -fsyntax-only -Wfatal-errors
+                                "-I${PROJECT_SOURCE_DIR}/include" "${PROJECT_SOURCE_DIR}/examples/hello.cpp")
+set_tests_properties("${test}" PROPERTIES PASS_REGULAR_EXPRESSION "varve needs C\\+\\+20")

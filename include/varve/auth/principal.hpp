@@ -4,6 +4,8 @@
 #include <cstdint>
 #include <string>
 
+#include "varve/export.hpp"
+
 namespace varve::inline v0::auth {
 
 struct Principal {

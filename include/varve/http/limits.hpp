@@ -5,6 +5,8 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "varve/export.hpp"
+
 namespace varve::inline v0::http {
 
 // All must be positive, except where 0 has a meaning.
