@@ -1,4 +1,4 @@
-cmake_minimum_required(VERSION 3.23...3.30)
+cmake_minimum_required(VERSION 3.22...3.30)
 
 # version.hpp is the one place where the version is written.
 file(STRINGS include/varve/version.hpp varve_version_line REGEX "VARVE_VERSION_STRING")
@@ -10,10 +10,22 @@ project(
   DESCRIPTION "An embeddable, durable commit log"
   LANGUAGES CXX)
 
+# The command and the tests need Linux.
+if(CMAKE_SYSTEM_NAME MATCHES "Linux|Android")
+  set(varve_platform linux)
+  set(varve_with_tools ${PROJECT_IS_TOP_LEVEL})
+elseif(UNIX)
+  set(varve_platform posix)
+  set(varve_with_tools OFF)
+else()
+  message(FATAL_ERROR "varve does not support ${CMAKE_SYSTEM_NAME}; build it for Linux or macOS")
+endif()
+set(VARVE_PLATFORM ${varve_platform} CACHE STRING "The system calls that the core uses: linux or posix")
+
 # Everything but the library is for those who work on varve itself; a project that embeds varve with
 # add_subdirectory gets one target and nothing else.
-option(VARVE_BUILD_CLI "Build the varve command" ${PROJECT_IS_TOP_LEVEL})
-option(VARVE_BUILD_TESTS "Build the tests" ${PROJECT_IS_TOP_LEVEL})
+option(VARVE_BUILD_CLI "Build the varve command" ${varve_with_tools})
+option(VARVE_BUILD_TESTS "Build the tests" ${varve_with_tools})
 option(VARVE_BUILD_EXAMPLES "Build the examples" ${PROJECT_IS_TOP_LEVEL})
 option(VARVE_BUILD_BENCH "Build the benchmarks (needs Google Benchmark)" OFF)
 option(VARVE_INSTALL "Generate install rules" ${PROJECT_IS_TOP_LEVEL})
@@ -95,7 +107,7 @@ varve_add_component(
 # dladdr and dlopen are in libdl before glibc 2.34.
 target_link_libraries(varve PUBLIC Threads::Threads PRIVATE ${CMAKE_DL_LIBS})
 target_include_directories(varve PRIVATE "${PROJECT_SOURCE_DIR}/src/core")
-foreach(folder IN ITEMS runtime storage append read maintenance admin log)
+foreach(folder IN ITEMS platform runtime storage append read maintenance admin log)
   add_subdirectory(src/core/${folder})
 endforeach()
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")

@@ -20,7 +20,8 @@ CORE = [
     *(f"{DETAIL}/{name}"
       for name in ("base store index segment checkpoint manifest policy recovery state journal "
                    "append compaction").split()),
-    *(f"src/core/{name}" for name in "runtime storage append read maintenance admin log".split()),
+    *(f"src/core/{name}"
+      for name in "platform runtime storage append read maintenance admin log".split()),
 ]
 
 # Each module (src/NAME and include/varve/NAME) with the modules whose private headers it may use.

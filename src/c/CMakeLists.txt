@@ -21,7 +21,7 @@ varve_add_component(
   REQUIRES core
   PKG_CONFIG_LIBS ${pkg_config_libs})
 target_link_libraries(varve_c PRIVATE varve::core INTERFACE ${runtime})
-if(BUILD_SHARED_LIBS)
+if(BUILD_SHARED_LIBS AND NOT APPLE) # whose linker has no version scripts
   set(exports "${CMAKE_CURRENT_SOURCE_DIR}/exports.map")
   target_link_options(varve_c PRIVATE "LINKER:--version-script=${exports}")
   set_target_properties(varve_c PROPERTIES LINK_DEPENDS "${exports}")

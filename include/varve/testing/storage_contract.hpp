@@ -317,21 +317,22 @@ inline void check_mappings(StorageBackend& storage) {
     CHECK(read_text(*file, 9 * storage_page_bytes, 5) == "blown");
   }
   SECTION("populate changes no byte and fails where the file has none") {
-    const auto mapping = file->map(4 * storage_page_bytes, MapMode::read_write);
+    constexpr std::size_t mapped_bytes = 128U << 10U;  // a system's pages may have up to 64 KiB
+    const auto mapping = file->map(mapped_bytes, MapMode::read_write);
     REQUIRE(mapping);
     CHECK((*mapping)->populate({0}, {2 * storage_page_bytes}));
     CHECK((*mapping)->populate({5}, {6}));
     CHECK((*mapping)->populate({7}, {7}));
     CHECK(text_of(**mapping, 0, 10) == "hello, log");
-    CHECK(failed_with((*mapping)->populate({0}, {3 * storage_page_bytes}), std::errc::io_error));
-    CHECK(failed_with((*mapping)->populate({0}, {5 * storage_page_bytes}), Errc::invalid_argument));
+    CHECK(!(*mapping)->faulted());  // a failed populate may set it
+    CHECK(failed_with((*mapping)->populate({0}, {mapped_bytes}), std::errc::io_error));
+    CHECK(failed_with((*mapping)->populate({0}, {mapped_bytes + 1}), Errc::invalid_argument));
     CHECK(failed_with((*mapping)->populate({2}, {1}), Errc::invalid_argument));
-    const auto reading = file->map(4 * storage_page_bytes, MapMode::read);
+    const auto reading = file->map(mapped_bytes, MapMode::read);
     REQUIRE(reading);
     CHECK((*reading)->populate({0}, {2 * storage_page_bytes}));
-    CHECK(failed_with((*reading)->populate({0}, {3 * storage_page_bytes}), std::errc::io_error));
+    CHECK(failed_with((*reading)->populate({0}, {mapped_bytes}), std::errc::io_error));
     CHECK(size_of(*file) == 2 * storage_page_bytes);
-    CHECK(!(*mapping)->faulted());
   }
   SECTION("finishing loses nothing that was stored, and shows what is stored elsewhere") {
     const auto mapping = file->map(2 * storage_page_bytes, MapMode::read_write);

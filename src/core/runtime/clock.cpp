@@ -1,22 +1,22 @@
 #include "varve/detail/base/clock.hpp"
 
-#include <sys/random.h>
-
 #include <chrono>
 #include <ctime>
+
+#include "platform/platform.hpp"
 
 namespace varve::inline v0::detail {
 
 std::int64_t now_ms(Environment* environment, Precision precision) noexcept {
   if (environment != nullptr) return environment->now().time_since_epoch().count();
   timespec now{};
-  clock_gettime(precision == Precision::tick ? CLOCK_REALTIME_COARSE : CLOCK_REALTIME, &now);
+  clock_gettime(precision == Precision::tick ? platform::fast_wall_clock : CLOCK_REALTIME, &now);
   return std::int64_t{now.tv_sec} * 1000 + now.tv_nsec / 1'000'000;
 }
 
 std::int64_t uptime_ms() noexcept {
   timespec now{};
-  clock_gettime(CLOCK_BOOTTIME, &now);
+  clock_gettime(platform::uptime_clock, &now);
   return std::int64_t{now.tv_sec} * 1000 + now.tv_nsec / 1'000'000;
 }
 
@@ -31,10 +31,7 @@ ClockReading read_system_clock() noexcept {
 
 std::uint64_t random_bits(Environment* environment) noexcept {
   if (environment != nullptr) return environment->random();
-  std::uint64_t bits = 0;
-  // Up to 256 bytes come whole once the kernel's pool is ready, which it is before any service
-  // runs.
-  if (getrandom(&bits, sizeof bits, 0) == static_cast<ssize_t>(sizeof bits)) return bits;
+  if (const auto bits = platform::entropy()) return *bits;
   timespec now{};
   clock_gettime(CLOCK_REALTIME, &now);
   return static_cast<std::uint64_t>(now.tv_sec) * 0x9E3779B97F4A7C15 +

@@ -1,12 +1,13 @@
 #include "varve/handler_queue.hpp"
 
-#include <sys/eventfd.h>
 #include <unistd.h>
 
 #include <cerrno>
 #include <list>
 #include <mutex>
+#include <tuple>
 
+#include "platform/platform.hpp"
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/system_error.hpp"
 
@@ -18,22 +19,24 @@ struct HandlerQueue::State {
 
   // The caller holds the mutex. Results that arrive before the next run() share one wake-up.
   void signal() noexcept {
-    if (descriptor >= 0 && !std::exchange(signaled, true)) (void)::eventfd_write(descriptor, 1);
+    const std::uint64_t one = 1;
+    if (descriptor >= 0 && !signaled) signaled = ::write(writer, &one, sizeof one) > 0;
   }
 
   std::mutex mutex;
   Calls calls;
   int descriptor = -1;  // -1 once the queue is destroyed
+  int writer = -1;      // makes `descriptor` readable, and may equal it
   bool signaled = false;
   bool lost = false;
 };
 
 Result<HandlerQueue> HandlerQueue::open() {
   auto state = std::make_shared<State>();
-  state->descriptor = ::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-  if (state->descriptor >= 0) return HandlerQueue(std::move(state));
+  if (detail::platform::open_notifier(state->descriptor, state->writer) == 0)
+    return HandlerQueue(std::move(state));
   const int error = errno;
-  return detail::system_error(error, "HandlerQueue::open: eventfd");
+  return detail::system_error(error, "HandlerQueue::open: create a descriptor");
 }
 
 HandlerQueue& HandlerQueue::operator=(HandlerQueue&& other) noexcept {
@@ -47,6 +50,7 @@ HandlerQueue::~HandlerQueue() {
   State::Calls discarded;
   const std::lock_guard lock(state_->mutex);
   discarded.swap(state_->calls);
+  if (state_->writer != state_->descriptor) ::close(state_->writer);
   ::close(std::exchange(state_->descriptor, -1));
 }
 
@@ -67,9 +71,9 @@ Result<std::size_t> HandlerQueue::run() {
   // Also after a handler has thrown.
   const auto rearm = [&lock](State* queue) {
     if (!lock.owns_lock()) lock.lock();
-    eventfd_t ignored = 0;
+    std::uint64_t ignored = 0;
     if (queue->descriptor >= 0 && std::exchange(queue->signaled, false))
-      (void)::eventfd_read(queue->descriptor, &ignored);
+      std::ignore = ::read(queue->descriptor, &ignored, sizeof ignored);
     if (!queue->calls.empty()) queue->signal();  // a new edge, for EPOLLET
   };
   const std::unique_ptr<State, decltype(rearm)> at_exit(state.get(), rearm);

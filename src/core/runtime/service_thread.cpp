@@ -6,6 +6,7 @@
 #include <string>
 #include <utility>
 
+#include "platform/platform.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/thread_role.hpp"
 #include "varve/detail/base/try.hpp"
@@ -28,15 +29,30 @@ class PosixThread final : public ServiceThread {
     sigfillset(&all);
     for (const int fault : {SIGBUS, SIGSEGV, SIGFPE, SIGILL, SIGABRT}) sigdelset(&all, fault);
     pthread_sigmask(SIG_SETMASK, &all, &before);
-    const int error = pthread_create(&thread_, nullptr, &PosixThread::main, this);
+    const int error = create();
     pthread_sigmask(SIG_SETMASK, &before, nullptr);
     if (error != 0) return system_error(error, "starting the thread " + std::string(name));
-    pthread_setname_np(thread_, name);
+    platform::name_thread(thread_, name);
     started_ = true;
     return {};
   }
 
  private:
+  // The application's callbacks run on these threads, and musl's default stack is only 128 KiB.
+  int create() noexcept {
+    constexpr std::size_t stack_bytes_min = 1U << 20U;
+    pthread_attr_t attributes{};
+    if (const int error = pthread_attr_init(&attributes); error != 0) return error;
+    std::size_t stack_bytes = 0;
+    pthread_attr_getstacksize(&attributes, &stack_bytes);
+    const bool raised = stack_bytes < stack_bytes_min &&
+                        pthread_attr_setstacksize(&attributes, stack_bytes_min) == 0;
+    const int error =
+        pthread_create(&thread_, raised ? &attributes : nullptr, &PosixThread::main, this);
+    pthread_attr_destroy(&attributes);
+    return error;
+  }
+
   static void* main(void* self) {
     current_role = ThreadRole::service;
     static_cast<PosixThread*>(self)->work_();

@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 
+#include "platform/platform.hpp"
 #include "storage/file_access.hpp"
 #include "storage/held_locks.hpp"
 #include "varve/detail/base/try.hpp"
@@ -83,7 +84,7 @@ class FileLock final : public StorageLock, IdleDescriptors::Holder {
     using std::chrono::nanoseconds, std::chrono::seconds;
     struct stat status {};
     if (::fstat(directory_->fd.get(), &status) != 0) return true;
-    const nanoseconds stamp = seconds(status.st_ctim.tv_sec) + nanoseconds(status.st_ctim.tv_nsec);
+    const nanoseconds stamp = platform::change_time(status);
     const bool changed = stamp != stamp_ || !stamp_is_old_;
     // A second change within the file system's time resolution leaves the stamp as it is.
     stamp_is_old_ = std::chrono::system_clock::now().time_since_epoch() - stamp > seconds(2);
@@ -134,10 +135,8 @@ class FileLock final : public StorageLock, IdleDescriptors::Holder {
     const std::string name(lock_name);
     Descriptor other = open_at(*directory_, name, O_RDWR);
     if (!other || !is_named(*directory_, file_, name)) return false;
-    void* const page = ::mmap(nullptr, 1, PROT_NONE, MAP_SHARED, file_.get(), 0);
-    if (page == MAP_FAILED) return false;
-    mapping_ = page;
-    (void)::madvise(page, 1, MADV_DONTFORK);
+    mapping_ = platform::map_to_keep_locks(file_.get());
+    if (mapping_ == nullptr) return false;
     held_->watch(mark_fd(), other.get());
     file_ = Descriptor(other.release());
     const auto taken = lock_file(*directory_, file_, recovered_);

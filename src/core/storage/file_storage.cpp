@@ -17,6 +17,7 @@
 #include <utility>
 #include <vector>
 
+#include "platform/platform.hpp"
 #include "storage/file_access.hpp"
 #include "storage/file_lock.hpp"
 #include "storage/free_space.hpp"
@@ -35,7 +36,7 @@ Result<void> sync_own_name(const Directory& directory) {
   const Descriptor parent(retry(
       [&] { return ::openat(directory.fd.get(), "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC); }));
   if (!parent) return failure(directory.path, "open the parent directory to sync it");
-  if (retry([&] { return ::fsync(parent.get()); }) != 0)
+  if (retry([&] { return platform::sync_directory(parent.get()); }) != 0)
     return failure(directory.path, "sync the parent directory");
   return {};
 }
@@ -151,7 +152,8 @@ class FileStorage final : public StorageBackend {
   Result<void> sync_names() override {
     VARVE_TRY_ASSIGN(const auto use, directory_->idle.use());
     if (auto synced = sync_own_name_once(); !synced) return synced;
-    if (retry([&] { return ::fsync(fd()); }) != 0) return failure(directory_->path, "sync names");
+    if (retry([&] { return platform::sync_directory(fd()); }) != 0)
+      return failure(directory_->path, "sync names");
     return {};
   }
 
@@ -287,7 +289,7 @@ Result<std::shared_ptr<StorageBackend>> open_file_storage(const std::filesystem:
     full = full.parent_path();
   }
   auto opened = std::make_shared<Directory>();
-  opened->copy_on_write = is_copy_on_write(fd);
+  opened->copy_on_write = platform::is_copy_on_write(fd.get());
   opened->fd = std::move(fd);
   opened->path = full.native();
   opened->file_mode = file_mode;
@@ -295,7 +297,7 @@ Result<std::shared_ptr<StorageBackend>> open_file_storage(const std::filesystem:
     auto synced = sync_own_name(*opened);
     // Of a parent that may be written but not read, all of the file system will do.
     if (!synced && synced.error().code() == std::errc::permission_denied &&
-        ::syncfs(opened->fd.get()) == 0)
+        platform::sync_file_system(opened->fd.get()) == 0)
       synced = {};
     if (!synced) return synced.error();
   }

@@ -5,7 +5,7 @@
 // fault. So varve leaves some space free there and returns Errc::no_space early.
 #pragma once
 
-#include <sys/vfs.h>
+#include <sys/statvfs.h>
 
 #include <cstdint>
 #include <string>
@@ -21,25 +21,15 @@ inline constexpr std::uint64_t rewrite_reserve_bytes = 1U << 20U;
 // Must stay free after a file has grown. The difference lets a full log be truncated and rolled.
 inline constexpr std::uint64_t growth_reserve_bytes = 4U << 20U;
 
-inline bool is_copy_on_write(const Descriptor& fd) noexcept {
-  constexpr std::uint32_t btrfs = 0x9123683E;
-  constexpr std::uint32_t zfs = 0x2FC12FC1;
-  constexpr std::uint32_t bcachefs = 0xCA451A4E;
-  struct statfs status {};
-  if (::fstatfs(fd.get(), &status) != 0) return false;
-  const auto type = static_cast<std::uint32_t>(status.f_type);
-  return type == btrfs || type == zfs || type == bcachefs;
-}
-
 // Returns Errc::no_space if `directory` is on a copy-on-write file system with less than `bytes`
 // free. `path` names the file in the error.
 inline Result<void> require_free(const Directory& directory, std::uint64_t bytes,
                                  const std::string& path) {
-  struct statfs status {};
+  struct statvfs status {};
   if (!directory.copy_on_write) return {};
   VARVE_TRY_ASSIGN(const auto use, directory.idle.use());
-  if (::fstatfs(directory.fd.get(), &status) != 0) return {};
-  const std::uint64_t available = status.f_bavail * static_cast<std::uint64_t>(status.f_bsize);
+  if (::fstatvfs(directory.fd.get(), &status) != 0) return {};
+  const std::uint64_t available = status.f_bavail * static_cast<std::uint64_t>(status.f_frsize);
   if (available >= bytes) return {};
   return Error(Errc::no_space, path + ": the copy-on-write file system has " +
                                    std::to_string(available) + " bytes free and " +

@@ -7,6 +7,8 @@
 #include <mutex>
 #include <utility>
 
+#include "platform/platform.hpp"
+
 namespace varve::inline v0::detail {
 namespace {
 
@@ -40,8 +42,8 @@ void HeldLock::release_in_child() noexcept {
     one->link_ = nullptr;
     const int fresh = ::openat(one->directory_fd_, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fresh < 0) continue;
-    (void)::dup3(fresh, one->directory_fd_, O_CLOEXEC);
-    (void)::dup3(fresh, one->file_fd_, O_CLOEXEC);
+    platform::replace_descriptor(fresh, one->directory_fd_);
+    platform::replace_descriptor(fresh, one->file_fd_);
     (void)::close(fresh);
   }
   held_locks_mutex.unlock();

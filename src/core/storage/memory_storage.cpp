@@ -19,6 +19,7 @@
 #include <utility>
 #include <vector>
 
+#include "platform/platform.hpp"
 #include "storage/storage_name.hpp"
 #include "varve/detail/base/system_error.hpp"
 
@@ -84,7 +85,7 @@ class Pages {
     std::memset(data_ + begin, 0, first - begin);
     if (first == end) return;
     const std::size_t last = std::min(round_to_page(end), size_);
-    if (::madvise(data_ + first, last - first, MADV_DONTNEED) != 0) {
+    if (detail::platform::zero_pages(data_ + first, last - first) != 0) {
       std::memset(data_ + first, 0, end - first);
     }
   }

@@ -19,10 +19,6 @@ namespace {
 
 constexpr std::size_t direct_alignment = 4096;
 
-// Linux 5.14; older headers lack them.
-constexpr int advice_populate_read = 22;
-constexpr int advice_populate_write = 23;
-
 // Beyond RLIMIT_FSIZE the kernel sends SIGXFSZ, which ends a host that does not expect it.
 Result<void> check_limit(std::uint64_t end, const std::string& path, std::string_view action) {
   struct rlimit limit {};
@@ -73,9 +69,7 @@ class FileMapping final : public StorageMapping {
     constexpr std::size_t least = 256u << 10;
     for (std::size_t at = 0, piece = least; at < size(); at += piece) {
       // Most of the mapping of a short file has no pages.
-      unsigned char cached = 1;
-      (void)::mincore(data() + at, 1, &cached);
-      piece = (cached & 1) != 0 ? least : std::min(4 * piece, 1024 * least);
+      piece = platform::may_be_resident(data() + at) ? least : std::min(4 * piece, 1024 * least);
       (void)::madvise(data() + at, std::min(piece, size() - at), MADV_DONTNEED);
       sched_yield();
     }
@@ -102,9 +96,9 @@ class FileMapping final : public StorageMapping {
     const auto first = static_cast<std::size_t>(begin.value) / page_bytes * page_bytes;
     const auto last =
         (static_cast<std::size_t>(end.value) + page_bytes - 1) / page_bytes * page_bytes;
-    const int advice = mode_ == MapMode::read ? advice_populate_read : advice_populate_write;
+    const bool writable = mode_ == MapMode::read_write;
     const bool populated =
-        retry([&] { return ::madvise(data() + first, last - first, advice); }) == 0;
+        retry([&] { return platform::populate(data() + first, last - first, writable); }) == 0;
     if (!populated && errno == EFAULT) return no_bytes();
     if (!populated && errno != EINVAL) return failure(path_, "populate");
     if (!populated) touch(first, last, page_bytes);
@@ -112,7 +106,7 @@ class FileMapping final : public StorageMapping {
     // takes 4 us. Whoever stores before `begin` has done so. A flush undoes it, so it is in vain
     // where only a little is wanted ahead.
     constexpr std::uint64_t much = 512u << 10;
-    if (populated && mode_ == MapMode::read_write && end - begin >= much)
+    if (populated && writable && end - begin >= much)
       touch((static_cast<std::size_t>(begin.value) + page_bytes - 1) / page_bytes * page_bytes,
             last, page_bytes);
     if (faulted()) return no_bytes();
@@ -149,7 +143,8 @@ class FileMapping final : public StorageMapping {
 // A second descriptor, because O_DIRECT on the first would disturb its other readers. None is
 // returned where the file system refuses or the name stands for another file by now.
 Descriptor PosixFile::open_direct() const {
-  Descriptor direct = open_at(*directory_, name_, O_RDONLY | O_DIRECT);
+  if (platform::direct_io_flag == 0) return Descriptor();
+  Descriptor direct = open_at(*directory_, name_, O_RDONLY | platform::direct_io_flag);
   if (!direct) return direct;
   struct stat mine {};
   struct stat theirs {};
@@ -178,9 +173,9 @@ Result<std::size_t> PosixFile::read_medium(Position position, std::span<std::byt
                         path_ + ": read from disk at " + std::to_string(position.value + done));
   }
   if (done == out.size()) return done;
-  const int refused = ::posix_fadvise(fd_.get(), static_cast<off_t>(position.value),
-                                      static_cast<off_t>(out.size()), POSIX_FADV_DONTNEED);
-  if (refused != 0) return system_error(refused, path_ + ": drop the cache");
+  if (platform::drop_cache(fd_.get(), static_cast<off_t>(position.value),
+                           static_cast<off_t>(out.size())) != 0)
+    return failure(path_, "drop the cache");
   return read_at(position, out);
 }
 
@@ -189,9 +184,9 @@ Result<std::size_t> PosixFile::read_cached(Position position, std::span<std::byt
   VARVE_TRY_ASSIGN(const auto use, directory_->idle.use());
   std::size_t done = 0;
   while (done < out.size()) {
-    const iovec piece{out.data() + done, out.size() - done};
     const ssize_t got = retry([&] {
-      return ::preadv2(fd_.get(), &piece, 1, static_cast<off_t>(position.value + done), RWF_NOWAIT);
+      return platform::read_cached(fd_.get(), out.subspan(done),
+                                   static_cast<off_t>(position.value + done));
     });
     if (got <= 0) break;
     done += static_cast<std::size_t>(got);
@@ -237,7 +232,7 @@ Result<void> PosixFile::allocate(std::uint64_t size) {
   }
   // What is there already costs the kernel a look, so a repeated call needs no shortcut.
   Result<void> done;
-  if (retry([&] { return ::fallocate(fd_.get(), 0, 0, static_cast<off_t>(size)); }) != 0) {
+  if (retry([&] { return platform::allocate(fd_.get(), static_cast<off_t>(size)); }) != 0) {
     const bool unsupported = errno == EOPNOTSUPP || errno == ENOSYS;
     done = unsupported ? fill({*before}, {size}, "allocate")
                        : Result<void>(failure(path_, "allocate"));

@@ -9,6 +9,7 @@
 #include <string>
 #include <string_view>
 
+#include "platform/platform.hpp"
 #include "storage/posix.hpp"
 #include "varve/storage.hpp"
 
@@ -64,33 +65,31 @@ class PosixFile final : public StorageFile, IdleDescriptors::Holder {
 
   Result<void> sync() override {
     VARVE_TRY_ASSIGN(const auto use, directory_->idle.use());
-    if (retry([&] { return ::fdatasync(fd_.get()); }) != 0) return failure(path_, "sync");
+    if (retry([&] { return platform::sync_data(fd_.get()); }) != 0) return failure(path_, "sync");
     return {};
   }
 
   void release(Position begin, Position end) noexcept override {
     const auto use = directory_->try_use();
     if (!use) return;
-    (void)::fallocate(fd_.get(), FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
-                      static_cast<off_t>(begin.value), static_cast<off_t>(end - begin));
+    platform::punch_hole(fd_.get(), static_cast<off_t>(begin.value),
+                         static_cast<off_t>(end - begin));
   }
 
   void write_out() const noexcept override {
     const auto use = directory_->try_use();
     if (!use) return;
     constexpr off_t step = 1 << 20;
-    constexpr unsigned wait_for_it =
-        SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
     const auto size = this->size();
     const off_t end = size ? static_cast<off_t>(*size) : 0;
     for (off_t at = 0; at < end; at += step)
-      if (::sync_file_range(fd_.get(), at, step, wait_for_it) != 0) return;
+      if (platform::write_back(fd_.get(), at, step) != 0) return;
   }
 
   void drop_cache() const noexcept override {
     const auto use = directory_->try_use();
     if (!use) return;
-    (void)::posix_fadvise(fd_.get(), 0, 0, POSIX_FADV_DONTNEED);
+    (void)platform::drop_cache(fd_.get(), 0, 0);
   }
 
  private:

@@ -13,6 +13,8 @@
 #include <mutex>
 #include <utility>
 
+#include "platform/platform.hpp"
+
 namespace varve::inline v0::detail {
 
 // One guarded range. The handler may look at it at any time, on any thread, so everything it reads
@@ -74,12 +76,11 @@ Slot* find_slot(std::uintptr_t address) noexcept {
 
 // Whether the signal stands for an access of this very thread, rather than being sent by somebody.
 bool is_synchronous(const siginfo_t& info) noexcept {
-  return info.si_code == BUS_ADRALN || info.si_code == BUS_ADRERR || info.si_code == BUS_OBJERR ||
-         info.si_code == BUS_MCEERR_AR;
+  return platform::bus_error(info) != platform::BusError::sent;
 }
 
 bool replace_page(const siginfo_t& info) noexcept {
-  if (!is_synchronous(info) || info.si_code == BUS_ADRALN) return false;
+  if (platform::bus_error(info) != platform::BusError::bad_page) return false;
   const auto address = reinterpret_cast<std::uintptr_t>(info.si_addr);
   Slot* const slot = find_slot(address);
   if (slot == nullptr) return false;

@@ -295,6 +295,16 @@ TEST_CASE("storage: room is made without fallocate too", "[storage][file]") {
   CHECK(read_text(*file, 0, 6) == std::string("kept\0\0", 6));
 }
 
+TEST_CASE("storage: a failed populate leaves the mapping usable", "[storage][file]") {
+  const TempDir directory;
+  auto storage = GENERATE(true, false) ? file_storage(directory) : make_memory_storage();
+  if (GENERATE(true, false)) storage = std::make_shared<FaultyStorage>(storage);
+  const auto file = make_file(*storage, "a", "kept");
+  const auto mapping = file->map(2 * page_bytes, MapMode::read_write).value();
+  CHECK(failed_with(mapping->populate({0}, {2 * page_bytes}), std::errc::io_error));
+  CHECK(!mapping->faulted());
+}
+
 TEST_CASE("storage: mappings are populated without MADV_POPULATE too", "[storage][file]") {
   const TempDir directory;
   const auto storage = file_storage(directory);

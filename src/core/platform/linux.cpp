@@ -1,0 +1,162 @@
+// The platform layer for Linux, with glibc or musl.
+#include <fcntl.h>
+#include <linux/futex.h>
+#include <sys/eventfd.h>
+#include <sys/mman.h>
+#include <sys/random.h>
+#include <sys/syscall.h>
+#include <sys/uio.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <climits>
+#include <thread>
+
+#include "platform/platform.hpp"
+
+namespace varve::inline v0::detail::platform {
+namespace {
+
+static_assert(sizeof(std::atomic<std::uint32_t>) == sizeof(std::uint32_t));
+
+long futex(const void* word, int operation, std::uint32_t value, const timespec* time) noexcept {
+  return ::syscall(SYS_futex, word, operation, value, time, nullptr, FUTEX_BITSET_MATCH_ANY);
+}
+
+timespec to_timespec(std::chrono::nanoseconds time) noexcept {
+  const auto count = std::max(time, std::chrono::nanoseconds::zero()).count();
+  timespec result{};
+  result.tv_sec = static_cast<time_t>(count / 1'000'000'000);
+  result.tv_nsec = static_cast<long>(count % 1'000'000'000);
+  return result;
+}
+
+}  // namespace
+
+const clockid_t fast_wall_clock = CLOCK_REALTIME_COARSE;
+const clockid_t uptime_clock = CLOCK_BOOTTIME;
+const int direct_io_flag = O_DIRECT;
+
+std::optional<std::uint64_t> entropy() noexcept {
+  std::uint64_t bits = 0;
+  if (::getrandom(&bits, sizeof bits, 0) != static_cast<ssize_t>(sizeof bits)) return std::nullopt;
+  return bits;
+}
+
+void name_thread(pthread_t thread, const char* name) noexcept {
+  ::pthread_setname_np(thread, name);
+}
+
+bool wait(const std::atomic<std::uint32_t>& word, std::uint32_t value,
+          const Deadline& deadline) noexcept {
+  // FUTEX_WAIT_BITSET takes an absolute time of CLOCK_MONOTONIC, which is steady_clock.
+  const timespec until = deadline ? to_timespec(deadline->time_since_epoch()) : timespec{};
+  return futex(&word, FUTEX_WAIT_BITSET_PRIVATE, value, deadline ? &until : nullptr) == 0 ||
+         errno != ETIMEDOUT;
+}
+
+void wake(const std::atomic<std::uint32_t>& word, int threads_max) noexcept {
+  futex(&word, FUTEX_WAKE_BITSET_PRIVATE, static_cast<std::uint32_t>(threads_max), nullptr);
+}
+
+void wait_shared(const std::byte* word, std::uint32_t value,
+                 std::chrono::microseconds longest) noexcept {
+  const timespec timeout = to_timespec(longest);
+  if (futex(word, FUTEX_WAIT, value, &timeout) == 0) return;
+  // The call fails at once if the file was truncated. The caller must not spin then.
+  if (errno != EAGAIN && errno != EINTR && errno != ETIMEDOUT) std::this_thread::sleep_for(longest);
+}
+
+bool wake_shared(const std::byte* word) noexcept {
+  return futex(word, FUTEX_WAKE, INT_MAX, nullptr) > 0;
+}
+
+int open_notifier(int& reader, int& writer) noexcept {
+  reader = writer = ::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+  return reader < 0 ? -1 : 0;
+}
+
+int sync_data(int fd) noexcept { return ::fdatasync(fd); }
+int sync_directory(int fd) noexcept { return ::fsync(fd); }
+int sync_file_system(int fd) noexcept { return ::syncfs(fd); }
+
+int allocate(int fd, off_t size) noexcept { return ::fallocate(fd, 0, 0, size); }
+
+void punch_hole(int fd, off_t begin, off_t size) noexcept {
+  (void)::fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, begin, size);
+}
+
+int write_back(int fd, off_t begin, off_t size) noexcept {
+  return ::sync_file_range(
+      fd, begin, size,
+      SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER);
+}
+
+int drop_cache(int fd, off_t begin, off_t size) noexcept {
+  const int error = ::posix_fadvise(fd, begin, size, POSIX_FADV_DONTNEED);
+  if (error == 0) return 0;
+  errno = error;
+  return -1;
+}
+
+#ifdef RWF_NOWAIT
+ssize_t read_cached(int fd, std::span<std::byte> out, off_t position) noexcept {
+  const iovec piece{out.data(), out.size()};
+  return ::preadv2(fd, &piece, 1, position, RWF_NOWAIT);
+}
+#else  // older versions of musl
+ssize_t read_cached(int /*fd*/, std::span<std::byte> /*out*/, off_t /*position*/) noexcept {
+  return 0;
+}
+#endif
+
+bool is_copy_on_write(int fd) noexcept {
+  constexpr std::uint32_t btrfs = 0x9123683E;
+  constexpr std::uint32_t zfs = 0x2FC12FC1;
+  constexpr std::uint32_t bcachefs = 0xCA451A4E;
+  struct statfs status {};
+  if (::fstatfs(fd, &status) != 0) return false;
+  const auto type = static_cast<std::uint32_t>(status.f_type);
+  return type == btrfs || type == zfs || type == bcachefs;
+}
+
+std::chrono::nanoseconds change_time(const struct stat& status) noexcept {
+  return std::chrono::seconds(status.st_ctim.tv_sec) +
+         std::chrono::nanoseconds(status.st_ctim.tv_nsec);
+}
+
+void replace_descriptor(int from, int to) noexcept { (void)::dup3(from, to, O_CLOEXEC); }
+
+void* map_to_keep_locks(int fd) noexcept {
+  void* const page = ::mmap(nullptr, 1, PROT_NONE, MAP_SHARED, fd, 0);
+  if (page == MAP_FAILED) return nullptr;
+  (void)::madvise(page, 1, MADV_DONTFORK);
+  return page;
+}
+
+int populate(std::byte* begin, std::size_t size, bool writable) noexcept {
+  // MADV_POPULATE_* of Linux 5.14, which older headers lack.
+  constexpr int populate_read = 22;
+  constexpr int populate_write = 23;
+  return ::madvise(begin, size, writable ? populate_write : populate_read);
+}
+
+bool may_be_resident(std::byte* page) noexcept {
+  unsigned char state = 1;
+  (void)::mincore(page, 1, &state);
+  return (state & 1U) != 0;
+}
+
+int zero_pages(std::byte* begin, std::size_t size) noexcept {
+  return ::madvise(begin, size, MADV_DONTNEED);
+}
+
+BusError bus_error(const siginfo_t& info) noexcept {
+  if (info.si_code == BUS_ADRERR || info.si_code == BUS_OBJERR || info.si_code == BUS_MCEERR_AR)
+    return BusError::bad_page;
+  return info.si_code == BUS_ADRALN ? BusError::misaligned : BusError::sent;
+}
+
+}  // namespace varve::inline v0::detail::platform

@@ -1,0 +1,97 @@
+// The system calls that differ between operating systems. VARVE_PLATFORM selects linux.cpp or
+// posix.cpp. The rest of the core uses only calls that Linux and macOS have in common.
+//
+// Functions that return int or ssize_t report a failure as -1 with errno, which may be EINTR.
+#pragma once
+
+#include <pthread.h>
+#include <sys/stat.h>
+#include <sys/types.h>
+
+#include <atomic>
+#include <chrono>
+#include <csignal>
+#include <cstddef>
+#include <cstdint>
+#include <ctime>
+#include <optional>
+#include <span>
+
+#include "varve/detail/base/deadline.hpp"
+
+namespace varve::inline v0::detail::platform {
+
+// Clocks and randomness.
+
+extern const clockid_t fast_wall_clock;  // may lag by a scheduler tick
+extern const clockid_t uptime_clock;     // includes suspended time where the system counts it
+
+std::optional<std::uint64_t> entropy() noexcept;
+
+// Threads and wake-ups.
+
+void name_thread(pthread_t thread, const char* name) noexcept;
+
+// Sleeps if `word` has `value`, until wake() or spuriously. Returns false at the deadline.
+bool wait(const std::atomic<std::uint32_t>& word, std::uint32_t value,
+          const Deadline& deadline) noexcept;
+void wake(const std::atomic<std::uint32_t>& word, int threads_max) noexcept;
+
+// The same between processes, for a word in a mapped file. The waiter may sleep for all of
+// `longest` despite a wake-up. wake_shared() returns whether it woke a waiter.
+void wait_shared(const std::byte* word, std::uint32_t value,
+                 std::chrono::microseconds longest) noexcept;
+bool wake_shared(const std::byte* word) noexcept;
+
+// Opens non-blocking descriptors, which may be the same one. Writing a non-zero 64-bit value to
+// `writer` makes `reader` readable until the value is read.
+int open_notifier(int& reader, int& writer) noexcept;
+
+// Files.
+
+// Makes the contents and size durable, including stores into mappings.
+int sync_data(int fd) noexcept;
+int sync_directory(int fd) noexcept;
+int sync_file_system(int fd) noexcept;
+
+// Reserves the first `size` bytes and grows the file to them. May fail with EOPNOTSUPP or ENOSYS.
+int allocate(int fd, off_t size) noexcept;
+
+// Hints, which may do nothing. For drop_cache(), a size of zero means the rest of the file.
+void punch_hole(int fd, off_t begin, off_t size) noexcept;
+int write_back(int fd, off_t begin, off_t size) noexcept;
+int drop_cache(int fd, off_t begin, off_t size) noexcept;
+
+// The open(2) flag that bypasses the page cache, or 0 if there is none.
+extern const int direct_io_flag;
+
+// Reads only what is known to be in the page cache.
+ssize_t read_cached(int fd, std::span<std::byte> out, off_t position) noexcept;
+
+bool is_copy_on_write(int fd) noexcept;
+std::chrono::nanoseconds change_time(const struct stat& status) noexcept;
+
+// dup2(2) with close-on-exec, for a child between fork and exec.
+void replace_descriptor(int from, int to) noexcept;
+
+// Maps one byte, so that the locks of `fd` can outlast the descriptor. Children do not inherit the
+// mapping. Returns null if that is not possible.
+void* map_to_keep_locks(int fd) noexcept;
+
+// Memory. Addresses are page-aligned.
+
+// Faults pages in without raising SIGBUS. Fails with EINVAL if the system cannot.
+int populate(std::byte* begin, std::size_t size, bool writable) noexcept;
+
+// Returns false only if the page is known not to be in memory.
+bool may_be_resident(std::byte* page) noexcept;
+
+// Frees private anonymous pages, which then read as zeros.
+int zero_pages(std::byte* begin, std::size_t size) noexcept;
+
+enum class BusError : std::uint8_t { sent, misaligned, bad_page };
+
+// Classifies a SIGBUS. Async-signal-safe.
+BusError bus_error(const siginfo_t& info) noexcept;
+
+}  // namespace varve::inline v0::detail::platform
