@@ -1,6 +1,6 @@
 # The benchmarks, one program a subject. They are built with varve, and they build alone against an
 # installed one. scripts/bench.py runs them.
-cmake_minimum_required(VERSION 3.23...3.30)
+cmake_minimum_required(VERSION 3.22...3.30)
 project(varve_bench LANGUAGES CXX)
 
 option(VARVE_BENCH_PEERS "Measure RocksDB, LevelDB, LMDB and SQLite beside varve" OFF)

@@ -38,9 +38,14 @@ function(varve_add_component name)
 
   add_library(${target} ${arg_SOURCES})
   add_library(varve::${name} ALIAS ${target})
-  target_sources(
-    ${target} PUBLIC FILE_SET HEADERS BASE_DIRS "${PROJECT_SOURCE_DIR}/include" FILES
-                     ${arg_HEADERS})
+  # CMake 3.22 has no file sets, and ignores those of an installed package.
+  if(CMAKE_VERSION VERSION_GREATER_EQUAL 3.23)
+    target_sources(
+      ${target} PUBLIC FILE_SET HEADERS BASE_DIRS "${PROJECT_SOURCE_DIR}/include" FILES
+                       ${arg_HEADERS})
+  else()
+    target_include_directories(${target} PUBLIC "$<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include>")
+  endif()
   target_include_directories(${target} PRIVATE "${PROJECT_SOURCE_DIR}/src")
   set_target_properties(
     ${target}
@@ -90,13 +95,24 @@ macro(varve_install_component)
     set(development core_development)
   endif()
 
+  if(CMAKE_VERSION VERSION_GREATER_EQUAL 3.23)
+    set(header_set FILE_SET HEADERS DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}" COMPONENT ${development})
+  else()
+    set(header_set "")
+    foreach(header IN LISTS arg_HEADERS)
+      cmake_path(GET header PARENT_PATH folder)
+      file(RELATIVE_PATH folder "${PROJECT_SOURCE_DIR}/include" "${folder}")
+      install(FILES "${header}" DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}/${folder}" COMPONENT ${development})
+    endforeach()
+  endif()
   install(
     TARGETS ${target}
     EXPORT varve-${name}
     RUNTIME DESTINATION "${CMAKE_INSTALL_BINDIR}"
     LIBRARY DESTINATION "${CMAKE_INSTALL_LIBDIR}" COMPONENT ${runtime} NAMELINK_COMPONENT ${development}
     ARCHIVE DESTINATION "${CMAKE_INSTALL_LIBDIR}"
-    FILE_SET HEADERS DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}" COMPONENT ${development})
+    ${header_set}
+    INCLUDES DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}")
   install(
     EXPORT varve-${name}
     FILE varve-${name}-targets.cmake
@@ -163,7 +179,11 @@ function(varve_find_own_libraries target dir)
   if(BUILD_SHARED_LIBS AND NOT DEFINED CMAKE_INSTALL_RPATH)
     include(GNUInstallDirs)
     file(RELATIVE_PATH way "${CMAKE_INSTALL_FULL_${dir}}" "${CMAKE_INSTALL_FULL_LIBDIR}")
-    set_target_properties(${target} PROPERTIES INSTALL_RPATH "$ORIGIN/${way}")
+    set(origin "$ORIGIN")
+    if(APPLE)
+      set(origin "@loader_path")
+    endif()
+    set_target_properties(${target} PROPERTIES INSTALL_RPATH "${origin}/${way}")
   endif()
 endfunction()
 

@@ -2,7 +2,7 @@
 # installed one:
 #
 #   cmake -S examples -B build && cmake --build build
-cmake_minimum_required(VERSION 3.23...3.30)
+cmake_minimum_required(VERSION 3.22...3.30)
 project(varve_examples LANGUAGES CXX)
 
 if(NOT TARGET varve::core)

@@ -1,4 +1,4 @@
-cmake_minimum_required(VERSION 3.23)
+cmake_minimum_required(VERSION 3.22)
 project(varve_test_package LANGUAGES CXX)
 
 find_package(varve REQUIRED CONFIG)

@@ -7,7 +7,7 @@ foreach(part IN ITEMS CMakeLists.txt LICENSE cmake include src)
   file(COPY "${source}/${part}" DESTINATION "${binary}/source")
 endforeach()
 file(WRITE "${binary}/consumer/CMakeLists.txt" [[
-cmake_minimum_required(VERSION 3.23)
+cmake_minimum_required(VERSION 3.22)
 project(consumer LANGUAGES NONE)
 find_package(varve 0.1 REQUIRED PATHS "${CMAKE_SOURCE_DIR}" NO_DEFAULT_PATH)
 if(NOT varve_VERSION STREQUAL EXPECTED)

@@ -3,7 +3,7 @@
 
 file(REMOVE_RECURSE "${scratch}")
 file(WRITE "${scratch}/CMakeLists.txt" [[
-cmake_minimum_required(VERSION 3.23)
+cmake_minimum_required(VERSION 3.22)
 project(probe NONE)
 find_package(raft ${wanted} REQUIRED)
 message(STATUS "series ${raft_SERIES}.")

@@ -1,5 +1,5 @@
 # Embeds varve, and makes sure that nothing but the target arrives.
-cmake_minimum_required(VERSION 3.23)
+cmake_minimum_required(VERSION 3.22)
 project(consumer LANGUAGES CXX)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 

@@ -1,5 +1,5 @@
 # Fetches varve from the git URL in REPOSITORY.
-cmake_minimum_required(VERSION 3.23)
+cmake_minimum_required(VERSION 3.22)
 project(consumer LANGUAGES C CXX)
 
 include(FetchContent)

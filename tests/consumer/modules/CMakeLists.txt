@@ -1,6 +1,6 @@
 # Links all of each library in MODULES through its target alone, so that a dependency that the
 # package does not declare is an undefined symbol. The programs are examples/hello.cpp.
-cmake_minimum_required(VERSION 3.23)
+cmake_minimum_required(VERSION 3.22)
 project(consumer LANGUAGES CXX)
 
 string(REPLACE "," ";" MODULES "${MODULES}")

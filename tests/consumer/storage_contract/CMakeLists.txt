@@ -1,5 +1,5 @@
 # Runs the installed storage contract on a backend of the application's.
-cmake_minimum_required(VERSION 3.23)
+cmake_minimum_required(VERSION 3.22)
 project(consumer LANGUAGES CXX)
 
 find_package(varve 0.2 REQUIRED)

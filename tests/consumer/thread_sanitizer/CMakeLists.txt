@@ -1,5 +1,5 @@
 # The application is built with ThreadSanitizer, and the installed library without.
-cmake_minimum_required(VERSION 3.23)
+cmake_minimum_required(VERSION 3.22)
 project(consumer LANGUAGES CXX)
 
 find_package(varve REQUIRED)

@@ -84,7 +84,7 @@ check_files() {
 # build_readme_program DIRECTORY [CMAKE_ARG..]
 build_readme_program() {
   cat >CMakeLists.txt <<'END'
-cmake_minimum_required(VERSION 3.23)
+cmake_minimum_required(VERSION 3.22)
 project(readme LANGUAGES CXX)
 find_package(varve 0.1 REQUIRED COMPONENTS auth c cluster compress encrypt grpc http kafka raft stream telemetry tier)
 add_executable(readme readme.cpp)
