@@ -10,7 +10,7 @@ project(
   DESCRIPTION "An embeddable, durable commit log"
   LANGUAGES CXX)
 
-# The command and the tests need Linux.
+# The command, the tests and some examples need Linux.
 if(CMAKE_SYSTEM_NAME MATCHES "Linux|Android")
   set(varve_platform linux)
   set(varve_with_tools ${PROJECT_IS_TOP_LEVEL})
@@ -26,7 +26,7 @@ set(VARVE_PLATFORM ${varve_platform} CACHE STRING "The system calls that the cor
 # add_subdirectory gets one target and nothing else.
 option(VARVE_BUILD_CLI "Build the varve command" ${varve_with_tools})
 option(VARVE_BUILD_TESTS "Build the tests" ${varve_with_tools})
-option(VARVE_BUILD_EXAMPLES "Build the examples" ${PROJECT_IS_TOP_LEVEL})
+option(VARVE_BUILD_EXAMPLES "Build the examples" ${varve_with_tools})
 option(VARVE_BUILD_BENCH "Build the benchmarks (needs Google Benchmark)" OFF)
 option(VARVE_INSTALL "Generate install rules" ${PROJECT_IS_TOP_LEVEL})
 option(VARVE_PACKAGE "Generate CPack settings for Debian packages and a tarball" OFF)
