@@ -45,7 +45,7 @@ Result<void> set_access(const Directory& directory, const Descriptor& fd, const 
   auto model = regular_file(directory, manifest_name);
   if (!model && name != lock_name) model = regular_file(directory, lock_name);
   mode_t mode = model ? (model->st_mode & read_write_bits) | default_file_mode : default_file_mode;
-  if (directory.file_mode) mode = *directory.file_mode;
+  if (directory.file_mode) mode = static_cast<mode_t>(*directory.file_mode);
   if (model && (mode & S_IRWXG) != 0) {
     const auto parent = status_at(directory, ".");
     const bool inherits_group = parent && (parent->st_mode & S_ISGID) != 0;
@@ -63,8 +63,8 @@ Result<void> set_access(const Directory& directory, const Descriptor& fd, const 
 }  // namespace
 
 Result<void> check_file_mode(std::optional<std::uint32_t> mode) {
-  if (!mode ||
-      ((*mode & ~read_write_bits) == 0 && (*mode & default_file_mode) == default_file_mode))
+  if (!mode || ((*mode & ~std::uint32_t{read_write_bits}) == 0 &&
+                (*mode & default_file_mode) == default_file_mode))
     return {};
   std::array<char, 12> digits{};
   char* const end = std::to_chars(digits.data(), digits.data() + digits.size(), *mode, 8).ptr;
@@ -74,7 +74,7 @@ Result<void> check_file_mode(std::optional<std::uint32_t> mode) {
 }
 
 mode_t directory_mode_for(std::optional<std::uint32_t> mode) noexcept {
-  const mode_t files = mode.value_or(default_file_mode);
+  const auto files = static_cast<mode_t>(mode.value_or(default_file_mode));
   return files | (files & 0444U) >> 2U;
 }
 
@@ -109,7 +109,7 @@ Result<void> apply_file_mode(const Directory& directory, const std::string& name
     return {};
   // Through a descriptor, because fchmodat follows symbolic links.
   const Descriptor fd = open_at(directory, name, O_RDONLY);
-  if (fd && ::fchmod(fd.get(), *directory.file_mode) == 0) return {};
+  if (fd && ::fchmod(fd.get(), static_cast<mode_t>(*directory.file_mode)) == 0) return {};
   if (errno == EPERM || errno == EACCES || errno == ENOENT) return {};
   return failure(directory.path_of(name), "chmod");
 }

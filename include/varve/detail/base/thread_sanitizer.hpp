@@ -5,7 +5,8 @@
 // whatever the last owner of a shared_ptr frees.
 #pragma once
 
-#if defined(__SANITIZE_THREAD__)
+// Only ELF linkers accept weak symbols that nothing defines.
+#if defined(__SANITIZE_THREAD__) || !defined(__ELF__)
 #define VARVE_ANNOTATE_ORDER 0
 #elif defined(__has_feature)
 #define VARVE_ANNOTATE_ORDER !__has_feature(thread_sanitizer)
