@@ -218,6 +218,13 @@ auto async_wait(const Log& log, Offset offset, Token&& token) {
   return varve::async_wait(log, offset, Visible::committed, std::forward<Token>(token));
 }
 
+// The same for Log::watch_room.
+template <class Token>
+auto async_wait_room(const Log& log, Token&& token) {
+  return detail::VARVE_DETAIL_ASIO_NAME::initiate<void>(
+      std::forward<Token>(token), [&log](const auto& ready) { return log.watch_room(ready); });
+}
+
 // The same for Reader::watch and stream::Consumer::watch.
 template <detail::VARVE_DETAIL_ASIO_NAME::Watchable Source, class Token>
 auto async_wait(Source& source, Token&& token) {

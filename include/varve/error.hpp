@@ -28,6 +28,8 @@ enum class Errc {
   not_leader,          // another replica takes appends; the context names it if it is known
   indeterminate,  // whether the replicas agreed on it is not known: it may yet turn out either way
   timed_out,      // the time was over before there was an answer
+  conflict,       // a condition of AppendOptions does not hold; nothing was appended
+  full,           // the log has reached Options::log_bytes_max; nothing was appended
 };
 
 // The category named "varve" of the codes above.

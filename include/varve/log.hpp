@@ -86,7 +86,7 @@ class VARVE_EXPORT Log {
   // acknowledged before are what they were, this one may or may not be there after reopening.
   // Errc::closed, Errc::read_only. Errc::corrupt: a file that is not the log's has the name of its
   // next segment. Errc::offset_out_of_range: there are no more offsets. May throw std::bad_alloc:
-  // then the record may or may not be in the log.
+  // then the record may or may not be in the log. Errc::conflict, Errc::full: see AppendOptions.
   Result<Offset> append(const Record& record, AppendOptions options = {});
 
   // Appends the records as one atomic batch: all of them or none, even across a crash. An empty
@@ -107,7 +107,7 @@ class VARVE_EXPORT Log {
   // those that are not committed within two seconds, with Errc::closed or Errc::indeterminate.
   //
   // Errors, after which nothing is appended and `done` is not called: EAGAIN (more than
-  // Options::async_bytes_max would be in flight; try again after a handler has run),
+  // Options::async_bytes_max would be in flight; see watch_room()),
   // Errc::invalid_argument, Errc::batch_too_large, Errc::failed, Errc::closed, Errc::read_only.
   Result<void> append_async(const Record& record, AppendOptions options, SubmitHandler done);
   Result<void> append_async(std::span<const Record> records, AppendOptions options,
@@ -162,6 +162,11 @@ class VARVE_EXPORT Log {
   // called: Errc::closed, Errc::invalid_argument (it is empty), or the system's if no thread starts.
   Result<Watch> watch(Offset offset, WatchHandler ready,
                       Visible visible = Visible::committed) const;
+
+  // Like watch(), for a retry after Errc::full or EAGAIN: calls `ready` when the log is not full and
+  // the queue of append_async() has shrunk since its last refusal. It reserves nothing, so the retry
+  // can be refused again. Errors: as watch(), and Errc::read_only.
+  Result<Watch> watch_room(WatchHandler ready) const;
 
   // A cursor that reads `from` first. Never fails by itself: the first read does, if `from` is out
   // of range.
@@ -313,13 +318,16 @@ class VARVE_EXPORT Log {
   // free disk space. Like a Pin it does not hold back truncate_prefix() or compaction. Snapshots
   // include it. In a replicated log it belongs to this replica only.
   //
+  // With Options::reader_pins, one read-only log at a time may use each name. It syncs no records:
+  // if a crash removes some, the pin moves back. Errc::timed_out: the writer is stalled.
+  //
   // Errors: Errc::invalid_argument (the name is empty, longer than pin_name_bytes_max or has control
   // characters, or there are named_pins_max pins), Errc::offset_out_of_range outside
   // [start_offset(), high_watermark()], Errc::no_space, Errc::failed, Errc::closed, Errc::read_only.
   Result<NamedPin> pin(std::string_view name, Offset offset, const PinOptions& options = {});
 
   // Durably removes the named pin. Succeeds if there is none. Errors: Errc::failed, Errc::closed,
-  // Errc::read_only.
+  // Errc::read_only (also with Options::reader_pins, if the writer has set this pin).
   Result<void> unpin(std::string_view name);
 
   // Return one named pin (nullopt if there is none), or all of them sorted by name. A read-only log

@@ -149,6 +149,7 @@ enum class Access : std::uint8_t {
   // here: a second or so, even if nobody uses this log any more, but for up to five, and two for
   // each Reader. Once more than four sealed segments were read that takes a thread, shared by all
   // logs of the process; with Background::manual there is none, and no more are kept open.
+  // The one exception to writing nothing is Options::reader_pins.
   read_only,
 };
 
@@ -276,6 +277,22 @@ struct Options {
   // then call `install` once and return its result. Any other error fails the replica. It must not
   // call the log or throw.
   std::function<Result<void>(const std::function<Result<void>()>& install)> install_image{};
+
+  // Bounds the log: appends fail with Errc::full while the sealed segments leave less than
+  // `segment_bytes` of this size. So Metrics::bytes exceeds it by at most one append and a 4 KiB
+  // header. The limit deletes nothing: retention, truncation, checkpoints and compaction make room.
+  // It must be at least Retention::bytes plus twice `segment_bytes`. A replica checks its own size
+  // before it proposes an append, and stores all that was proposed. Zero: no limit.
+  std::uint64_t log_bytes_max = 0;
+
+  // For the writer: lets read-only logs set and remove named pins, which hold back retention like
+  // the writer's own. They need write access to the directory. The log stores this setting, so it
+  // stays on when a later writer omits it.
+  bool reader_pins = false;
+
+  // For a read-only log: how long Log::open waits for a writer to create the log and its directory.
+  // After that it fails as it does without waiting.
+  std::chrono::milliseconds open_timeout{0};
 };
 
 struct AppendOptions {
@@ -284,6 +301,16 @@ struct AppendOptions {
   // Null: Options::compression. An empty Compression stores this batch as it is. The codec, if
   // there is one, is among those that the log was opened with. Borrowed until append returns.
   const Compression* compression = nullptr;
+
+  // Conditions, which are checked atomically with the append: that its first record gets this
+  // offset, and that its records get this epoch (see Log::epoch). If one does not hold, nothing is
+  // appended and the result is Errc::conflict.
+  std::optional<Offset> expected_end{};
+  std::optional<Epoch> expected_epoch{};
+
+  // How long Log::append waits while the log is full, before it returns Errc::full. Must be zero
+  // for append_async, which never waits: use Log::watch_room.
+  std::chrono::milliseconds room_timeout{0};
 };
 
 // Up to where a reader sees.

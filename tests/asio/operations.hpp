@@ -48,6 +48,26 @@ TEST_CASE(VARVE_TEST_ASIO ": coroutines append to a log and follow it", "[asio]"
   CHECK(fails_with(ended, Errc::closed));
 }
 
+inline io::awaitable<void> append_with_room(Log& log, Result<OffsetRange>& result) {
+  const Record record{.value = bytes("a")};
+  const Result<void> room = co_await async_wait_room(log, io::use_awaitable);
+  if (room) result = co_await async_append(log, record, {}, io::use_awaitable);
+}
+
+TEST_CASE(VARVE_TEST_ASIO ": a coroutine awaits room in a full log", "[asio]") {
+  Log log = open_log(make_memory_storage(), {.segment_bytes = small_segment,
+                                             .log_bytes_max = std::uint64_t{2} * small_segment});
+  fill_segments(log, 3);
+  Result<OffsetRange> result = log.append(std::vector<Record>(1));
+  io::io_context loop;
+  io::co_spawn(loop, append_with_room(log, result), io::detached);
+  loop.poll();
+  CHECK(fails_with(result, Errc::full));
+  REQUIRE(log.truncate_prefix(log.end_offset()));
+  loop.run();
+  CHECK(result);
+}
+
 TEST_CASE(VARVE_TEST_ASIO ": a wait completes once, with its record or its cancellation",
           "[asio]") {
   Log log = open_log(make_memory_storage());

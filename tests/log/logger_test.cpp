@@ -400,6 +400,20 @@ TEST_CASE("logger: hears once of a compaction that failed, whatever the reason",
   REQUIRE(log.append({.key = bytes("same"), .value = bytes(value)}));
 }
 
+TEST_CASE("logger: warns once when a pin makes the log large or full", "[log][logger]") {
+  Logged world;
+  const bool bounded = GENERATE(false, true);
+  world.options.retention.bytes = small_segment;
+  world.options.log_bytes_max = bounded ? 4 * small_segment : 0;
+  Log log = world.open();
+  REQUIRE(log.pin("stuck", {0}));
+  for (int i = 0; i < 120; ++i) {
+    (void)append_text(log, std::string(1000, 'x'));
+    REQUIRE(log.tick());
+  }
+  CHECK(world.logger->only(bounded ? "log_full" : "retention_exceeded").level == LogLevel::warn);
+}
+
 TEST_CASE("logger: hears what retention forgets, and once what it may not", "[log][logger]") {
   Logged world;
   world.options.retention.bytes = 1;

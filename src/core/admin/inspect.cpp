@@ -52,7 +52,7 @@ Result<VerifyReport> verify(StorageBackend& storage, const Progress& progress) {
   report.damage = std::move(found.damage);
   if (view.damage) report.damage.push_back(*view.damage);
   VARVE_TRY_ASSIGN(const auto pins_damage, check_pins(storage, found.manifest.log));
-  if (pins_damage) report.damage.push_back(*pins_damage);
+  report.damage.insert(report.damage.end(), pins_damage.begin(), pins_damage.end());
   VARVE_TRY(verify_listed_checkpoint(storage, found.manifest, progress, report));
   report.torn = std::move(found.torn);
   report.unknown_files = std::move(found.inventory.unknown);

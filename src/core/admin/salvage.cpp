@@ -94,10 +94,12 @@ class Salvager {
 
   Result<void> set_aside_damaged_pins() {
     VARVE_TRY_ASSIGN(const auto damage, check_pins(storage_, found_.manifest.log));
-    if (!damage) return {};
+    if (damage.empty()) return {};
     report_.needed = true;
-    report_.lost.push_back(*damage);
-    VARVE_TRY(move_aside(damage->file));
+    for (const Damage& one : damage) {
+      report_.lost.push_back(one);
+      VARVE_TRY(move_aside(one.file));
+    }
     return storage_.sync_names();
   }
 

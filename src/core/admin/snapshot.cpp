@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "maintenance/pin_file.hpp"
+#include "maintenance/reader_pins.hpp"
 #include "varve/detail/base/clock.hpp"
 #include "varve/detail/base/file_copy.hpp"
 #include "varve/detail/base/guard.hpp"

@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "varve/detail/append/conditions.hpp"
 #include "varve/detail/base/clock.hpp"
 #include "varve/detail/base/thread_buffer.hpp"
 #include "varve/detail/base/try.hpp"
@@ -48,7 +49,7 @@ inline bool Appender::joins(std::uint64_t bytes, std::uint64_t count) const noex
   {
     const std::lock_guard lock(mutex_);
     if (core_->failure.happened() || core_->closed.load(std::memory_order_relaxed) ||
-        !joins(size.total, 1))
+        core_->room.is_log_full() || !joins(size.total, 1))
       return false;
     tick_clock(Ack::os);
     if (files_.time_moved()) [[unlikely]]
@@ -68,7 +69,7 @@ Result<OffsetRange> Appender::append(const MeasuredBatch& batch, const AppendOpt
   const Compression* const how = encoder_.compression_of(options);
   if (how != nullptr || encoder_.encrypts() ||
       (encoder_.is_large(batch) && !streaming_.load(std::memory_order_relaxed))) [[unlikely]] {
-    VARVE_TRY_ASSIGN(const std::optional<OffsetRange> range, append_packed(batch, how, ack));
+    VARVE_TRY_ASSIGN(const std::optional<OffsetRange> range, append_packed(batch, how, options));
     if (range) return *range;
   }
   const auto [records, sizes, bytes] = batch;
@@ -79,6 +80,8 @@ Result<OffsetRange> Appender::append(const MeasuredBatch& batch, const AppendOpt
     const std::lock_guard lock(mutex_);
     if (core_->failure.happened() || core_->closed.load(std::memory_order_relaxed)) [[unlikely]]
       return check_open().error();
+    if (is_conditional(options) || core_->room.is_log_full()) [[unlikely]]
+      VARVE_TRY(admit(options));
     tick_clock(ack);
     if (files_.time_moved()) [[unlikely]]
       VARVE_TRY(check_files());
@@ -102,6 +105,13 @@ Result<OffsetRange> Appender::append(const MeasuredBatch& batch, const AppendOpt
   return range;
 }
 
+// Checks the append's conditions and the size limit. The caller holds mutex_ until it has appended.
+Result<void> Appender::admit(const AppendOptions& options) const {
+  VARVE_TRY(check_conditions(options, {next_offset()}, epoch()));
+  if (core_->room.is_log_full()) return core_->room.refusal();
+  return {};
+}
+
 // For an append with Ack::disk that was called then.
 Result<void> Appender::wait_disk(std::uint64_t end, std::chrono::steady_clock::time_point called) {
   VARVE_TRY(flusher_.wait_durable(end, std::nullopt, /*appended=*/true));
@@ -113,7 +123,9 @@ Result<void> Appender::wait_disk(std::uint64_t end, std::chrono::steady_clock::t
 // or take less room compressed. Nullopt: they are not, or another append moved the log's clock
 // meanwhile; nothing was appended, and they belong in the open frame.
 Result<std::optional<OffsetRange>> Appender::append_packed(const MeasuredBatch& batch,
-                                                           const Compression* how, Ack ack) {
+                                                           const Compression* how,
+                                                           const AppendOptions& options) {
+  const Ack ack = options.ack.value_or(Ack::disk);
   if (how != nullptr) {
     VARVE_TRY(encoder_.check_compression(*how));
     if (batch.bytes < BatchPacker::native_bytes_min && !encoder_.encrypts())
@@ -134,7 +146,7 @@ Result<std::optional<OffsetRange>> Appender::append_packed(const MeasuredBatch& 
                    encoder_.encode_frame(*packer, batch, how, base_time_ms, timestamp_ms));
   if (!body) return std::optional<OffsetRange>();
   VARVE_TRY_ASSIGN(const std::optional<OffsetRange> range,
-                   append_frame(*body, batch.bytes, base_time_ms, ack));
+                   append_frame(*body, batch.bytes, base_time_ms, options));
   if (!range) return range;
   core_->marks.appended.notify_all();
   if (ack != Ack::os) VARVE_TRY(wait_disk(range->end.value, called));
@@ -143,13 +155,15 @@ Result<std::optional<OffsetRange>> Appender::append_packed(const MeasuredBatch& 
 
 Result<std::optional<OffsetRange>> Appender::append_frame(const FrameBody& body,
                                                           std::uint64_t bytes,
-                                                          std::int64_t base_time_ms, Ack ack) {
+                                                          std::int64_t base_time_ms,
+                                                          const AppendOptions& options) {
   const std::lock_guard lock(mutex_);
   VARVE_TRY(check_open());
+  VARVE_TRY(admit(options));
   // Times of plain records count from that of their frame. It keeps the time at which it was made,
   // unless there are later ones in the log by now.
   if (body.is_plain() && now_ms_ != base_time_ms) return std::optional<OffsetRange>();
-  tick_clock(ack);
+  tick_clock(options.ack.value_or(Ack::disk));
   if (body.is_plain()) now_ms_ = base_time_ms;
   VARVE_TRY_ASSIGN(const OffsetRange range, place_frame(body, bytes));
   return std::optional<OffsetRange>(range);
@@ -165,6 +179,7 @@ Result<void> Appender::append_at(std::span<const FrameBody>& frames, Offset& end
       return Error(std::make_error_code(std::errc::resource_unavailable_try_again),
                    "expected_end is " + std::to_string(end.value) + " but the log ends at " +
                        std::to_string(actual) + "; read the new records and submit again");
+    VARVE_TRY(admit({}));
     tick_clock(Ack::disk);
     for (; !frames.empty(); frames = frames.subspan(1)) {
       const auto placed = place_frame(frames.front(), frames.front().size());

@@ -144,10 +144,13 @@ class Appender final : FlushSource {
 
  private:
   Result<std::optional<OffsetRange>> append_packed(const MeasuredBatch& batch,
-                                                   const Compression* how, Ack ack);
+                                                   const Compression* how,
+                                                   const AppendOptions& options);
   Result<void> append_entry(const ReplicaEntry& entry);
   Result<std::optional<OffsetRange>> append_frame(const FrameBody& body, std::uint64_t bytes,
-                                                  std::int64_t base_time_ms, Ack ack);
+                                                  std::int64_t base_time_ms,
+                                                  const AppendOptions& options);
+  Result<void> admit(const AppendOptions& options) const;
   Result<OffsetRange> place_frame(const FrameBody& body, std::uint64_t counted_bytes);
   bool joins(std::uint64_t bytes, std::uint64_t count) const noexcept;
   void count_rolled() noexcept;

@@ -53,6 +53,7 @@ Result<void> Appender::close() {
   }
   auto synced = flusher_.sync_files();
   core_->marks.appended.notify_all();
+  core_->room.changed().notify_all();
   return synced;
 }
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "log/log_impl.hpp"
+#include "varve/detail/append/conditions.hpp"
 #include "varve/detail/base/clock.hpp"
 #include "varve/detail/base/thread_buffer.hpp"
 #include "varve/detail/policy/clock_skew.hpp"
@@ -42,6 +43,7 @@ Result<OffsetRange> Log::Impl::append(std::span<const Record> records,
 Result<ReplicaEntry> Log::Impl::encode_entry(BatchPacker& packer, const MeasuredBatch& batch,
                                              const AppendOptions& options) {
   VARVE_TRY(appender->check_open());  // the replicator may have another log by now
+  if (core->room.is_log_full()) return core->room.refusal();
   // Another leader's clock, or this one's before it was set back, may have been ahead.
   const std::int64_t time_ms = default_timestamp(
       appender->end().append_time_ms, now_ms(core->options.environment.get(), Precision::exact));
@@ -62,7 +64,7 @@ Result<OffsetRange> Log::Impl::replicate(const MeasuredBatch& batch, const Appen
 Result<Offset> Log::append(const Record& record, AppendOptions options) {
   Impl& log = *impl_;
   if (options.ack == Ack::os && options.compression == nullptr && log.appender && !log.replica &&
-      !log.async_queue.has_unfinished() && log.here() &&
+      !log.async_queue.has_unfinished() && log.here() && !is_conditional(options) &&
       (record.key || !log.core->policies.compacts())) {
     Offset offset;
     const auto joined = log.appender->try_join(record, offset);
@@ -78,11 +80,35 @@ Result<OffsetRange> Log::append(std::span<const Record> records, AppendOptions o
   return impl_->append(records, options);
 }
 
-// Retries an append once if the disk was full and deleting files made room. Reports a lasting error.
+Result<void> Log::Impl::await_room(const Deadline& deadline) const {
+  Room& room = core->room;
+  for (std::chrono::milliseconds pause{1};; pause = std::min(2 * pause, Room::poll_interval)) {
+    VARVE_TRY(appender->check_open());
+    if (room.is_log_full()) chores->trim_now();
+    if (!room.is_log_full()) return {};
+    if (deadline && std::chrono::steady_clock::now() >= *deadline) return room.refusal();
+    Deadline next = deadline;
+    be_called_in(next, pause);
+    const std::uint32_t key = room.changed().prepare();
+    if (room.is_log_full())
+      room.changed().wait(key, next);
+    else
+      room.changed().cancel();
+  }
+}
+
+// Retries an append when a full log has room again, and once if the disk was full and deleting files
+// made room. Reports a lasting error.
 Result<OffsetRange> Log::Impl::settle_failed(Result<OffsetRange> failed,
                                              std::span<const Record> records,
                                              const AppendOptions& options) {
-  if (failed.error() == Errc::no_space && chores->make_room())
+  const Deadline deadline = deadline_after(options.room_timeout);
+  while (!failed && failed.error() == Errc::full) {
+    const auto room = await_room(deadline);
+    failed = room ? try_append(records, options) : room.error();
+    if (!room) break;
+  }
+  if (!failed && failed.error() == Errc::no_space && chores->make_room())
     failed = try_append(records, options);
   if (!failed) note_refused(failed.error());
   return report_failure(std::move(failed));
@@ -92,6 +118,9 @@ void Log::Impl::note_refused(const Error& error) {
   core->counters.refused.fetch_add(1, std::memory_order_relaxed);
   const std::uint64_t end = core->marks.end.load(std::memory_order_relaxed);
   if (error == Errc::no_space && full_at.exchange(end) != end) core->tell_trouble(error);
+  if (error == Errc::full && full_at.exchange(end) != end)
+    core->events.write(events::log_full, Offset{core->marks.start.load()},
+                       core->options.log_bytes_max);
 }
 
 }  // namespace varve::inline v0

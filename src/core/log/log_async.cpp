@@ -21,10 +21,14 @@ Result<void> Log::append_async(std::span<const Record> records, AppendOptions op
                                SubmitHandler done) {
   Impl& log = *impl_;
   VARVE_TRY(log.check_writable());
+  if (options.room_timeout.count() > 0)
+    return Error(Errc::invalid_argument,
+                 "append_async does not wait for AppendOptions::room_timeout; use Log::watch_room");
   AsyncQueue::Requests request;
   request.push_back({options.ack.value_or(log.replica ? Ack::quorum : Ack::disk),
                      options.compression ? std::optional(*options.compression) : std::nullopt,
-                     std::move(done), std::chrono::steady_clock::now()});
+                     std::move(done), std::chrono::steady_clock::now(), options.expected_end,
+                     options.expected_epoch});
   const auto queued = log.encoder->with_measured(
       records, log.core->policies.compacts(),
       [&](const MeasuredBatch& batch) -> Result<OffsetRange> {
@@ -76,7 +80,9 @@ void Log::Impl::write_async_appends() noexcept {
       return;
     }
     Result<OffsetRange> range = Error(std::make_error_code(std::errc::not_enough_memory));
-    (void)guarded([&] { range = append(records, {Ack::os, one.options().compression}); });
+    AppendOptions options = one.options();
+    options.ack = Ack::os;
+    (void)guarded([&] { range = append(records, options); });
     async_queue.finish(one, std::move(range));
   });
 }
@@ -181,6 +187,11 @@ void Log::Impl::end_async_appends() noexcept {
 Result<Watch> Log::watch(Offset offset, WatchHandler ready, Visible visible) const {
   VARVE_TRY(impl_->check_open());
   return start_watch(impl_->core, {offset.value, visible, std::nullopt, std::move(ready)});
+}
+
+Result<Watch> Log::watch_room(WatchHandler ready) const {
+  VARVE_TRY(impl_->check_writable());
+  return start_watch(impl_->core, {.ready = std::move(ready), .for_room = true});
 }
 
 }  // namespace varve::inline v0

@@ -189,6 +189,9 @@ struct Log::Impl {
   Result<OffsetRange> settle_failed(Result<OffsetRange> failed, std::span<const Record> records,
                                     const AppendOptions& options);
 
+  // Applies retention until the log is not full. Returns Errc::full at the deadline.
+  Result<void> await_room(const detail::Deadline& deadline) const;
+
   // Who records what rolls may lag, or there is nobody. What was appended is: nothing may throw.
   void help_record() const noexcept {
     if (chores->is_behind()) [[unlikely]]
@@ -233,6 +236,7 @@ struct Log::Impl {
   static void destroy(std::unique_ptr<Impl>& impl) noexcept;
   Result<void> close_writer();
   Result<void> prepare_snapshot() const;
+  Result<detail::PinList> list_pins(std::string_view name) const;
 };
 
 }  // namespace varve::inline v0

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <chrono>
 #include <string>
+#include <thread>
 #include <utility>
 
 #include "log/log_impl.hpp"
@@ -15,6 +16,7 @@
 #include "varve/detail/policy/retention.hpp"
 #include "varve/detail/recovery/recovery.hpp"
 #include "varve/detail/segment/segment_meta.hpp"
+#include "varve/detail/state/readers_file.hpp"
 #include "varve/detail/store/format.hpp"
 #include "varve/detail/store/native_body.hpp"
 #include "varve/file_storage.hpp"
@@ -39,6 +41,7 @@ Result<void> check_times(const Options& options) {
       {"compaction.min_lag", compaction.min_lag},
       {"compaction.max_lag", compaction.max_lag},
       {"compaction.delete_retention", compaction.delete_retention},
+      {"open_timeout", options.open_timeout},
       {"sync.every", options.sync.every}};
   for (const auto& [name, time] : times)
     if (time < time.zero()) return bad_option("Options::" + std::string(name) + " is negative");
@@ -67,6 +70,7 @@ Result<void> check(const Options& options) {
   if (options.first_offset > offset_max)
     return bad_option("Options::first_offset must not exceed offset_max (2^63)");
   VARVE_TRY(check_times(options));
+  VARVE_TRY(Room::check_options(options));
   if (std::find(options.codecs.begin(), options.codecs.end(), nullptr) != options.codecs.end())
     return bad_option("Options::codecs must not contain a null pointer");
   if (options.cipher && options.cipher->overhead_bytes() > Cipher::overhead_bytes_max)
@@ -90,11 +94,28 @@ Result<void> check(const Options& options) {
   return check_level(options.compression);
 }
 
+// Spends Options::open_timeout. `locate` opens the storage anew each time, because the directory
+// may be missing, or be replaced by one with the log.
+template <class Locate>
+void await_creation(Options& options, const Locate& locate) {
+  using namespace std::chrono_literals;
+  if (options.access != Access::read_only || options.open_timeout <= 0ms) return;
+  const Deadline deadline = deadline_after(std::exchange(options.open_timeout, 0ms));
+  for (auto pause = 1ms; !deadline || std::chrono::steady_clock::now() < *deadline;
+       pause = std::min(2 * pause, 20ms)) {
+    const Result<std::shared_ptr<StorageBackend>> storage = locate();
+    const auto manifest = storage ? (*storage)->stat(manifest_name) : storage.error();
+    if (manifest || !is_missing(manifest.error())) return;
+    std::this_thread::sleep_for(pause);
+  }
+}
+
 }  // namespace
 
 Result<Log> Log::open(const std::filesystem::path& directory, Options options) {
   const bool create = options.create && options.access == Access::read_write;
   auto checked = check(options);
+  if (checked) await_creation(options, [&] { return open_file_storage(directory, false); });
   auto storage = checked ? open_file_storage(directory, create, options.file_mode)
                          : std::move(checked).error();
   if (storage) return open(*std::move(storage), std::move(options));
@@ -126,6 +147,7 @@ Result<Log> Log::open(std::shared_ptr<StorageBackend> storage, Options options) 
 Result<std::unique_ptr<Log::Impl>> Log::Impl::open(std::shared_ptr<StorageBackend> storage,
                                                    Options options) {
   VARVE_TRY(check(options));
+  await_creation(options, [&] { return storage; });
   auto impl = std::make_unique<Impl>();
   const auto begin = std::chrono::steady_clock::now();
   // Taken out of the options, which a Reader may keep long after the log is closed.
@@ -150,6 +172,9 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
   auto locked = storage->lock();
   if (!locked && locked.error() == Errc::locked && await_disposals()) locked = storage->lock();
   VARVE_TRY_ASSIGN(lock, std::move(locked));
+  // A waiting reader may set its pin as soon as the manifest exists.
+  if (options.reader_pins && !storage->stat(manifest_name))
+    VARVE_TRY(create_readers_file(*storage));
   VARVE_TRY_ASSIGN(const std::uint64_t lease,
                    replay_journal(*storage, journal ? &journal->store() : nullptr));
   VARVE_TRY_ASSIGN(Recovered recovered, recover_for_writing(*storage, options));
@@ -158,6 +183,8 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
   report = std::move(recovered.report);
   VARVE_TRY(guard_cipher(storage, options));
   core = std::make_shared<LogCore>(std::move(storage), recovered.manifest.log, std::move(options));
+  if (core->options.log_bytes_max != 0) core->segments.report_to(core->room);
+  async_queue.report_to(core->room);
 
   std::shared_ptr<SegmentWriter> active;
   auto list = std::make_shared<SegmentList>();
@@ -264,6 +291,8 @@ Result<void> Log::set_retention(const Retention& retention) {
   VARVE_TRY(impl_->check_writable());
   Options changed;
   changed.retention = retention;
+  changed.segment_bytes = impl_->core->options.segment_bytes;
+  changed.log_bytes_max = impl_->core->options.log_bytes_max;
   VARVE_TRY(check(changed));
   const std::lock_guard lock(impl_->control);
   VARVE_TRY(impl_->check_open());

@@ -1,37 +1,54 @@
 // Log: named pins.
+#include <mutex>
 #include <optional>
 #include <utility>
 #include <vector>
 
 #include "log/log_impl.hpp"
 #include "maintenance/named_pins.hpp"
+#include "maintenance/reader_pins.hpp"
 #include "varve/detail/base/log_error.hpp"
 
 namespace varve::inline v0 {
 
 Result<NamedPin> Log::pin(std::string_view name, Offset offset, const PinOptions& options) {
+  if (impl_->follower) {
+    VARVE_TRY(impl_->check_open());
+    const detail::LogCore& core = *impl_->core;
+    const std::lock_guard one_at_a_time(impl_->control);
+    // No refresh otherwise: the offset belongs to the epoch that the caller has read.
+    if (offset.value > core.visible_end(Visible::committed))
+      VARVE_TRY(impl_->follower->refresh_structure());
+    auto stored = detail::pin_as_reader(core, name, offset, epoch(), options);
+    return stored ? stored : detail::in_log(*core.storage, stored.error());
+  }
   VARVE_TRY(impl_->begin_change(offset, Visible::committed));
   return impl_->report_failure(impl_->chores->pin(name, offset, options));
 }
 
 Result<void> Log::unpin(std::string_view name) {
-  VARVE_TRY(impl_->check_writable());
-  return impl_->report_failure(impl_->chores->unpin(name));
+  VARVE_TRY(impl_->check_open());
+  if (impl_->chores) return impl_->report_failure(impl_->chores->unpin(name));
+  const std::lock_guard one_at_a_time(impl_->control);
+  return detail::unpin_as_reader(*impl_->core, name);
 }
 
-Result<std::vector<NamedPin>> Log::pins() const {
-  VARVE_TRY(impl_->check_open());
-  if (impl_->chores) return impl_->chores->named_pins().list();
-  const detail::LogCore& core = *impl_->core;
-  auto stored = detail::read_pins(*core.storage, core.log);
-  if (!stored) return detail::in_log(*core.storage, stored.error());
+// With a `name`, the pins of other readers are left out.
+Result<detail::PinList> Log::Impl::list_pins(std::string_view name) const {
+  VARVE_TRY(check_open());
+  auto stored = chores ? chores->named_pins().list_all(name)
+                       : detail::read_all_pins(*core->storage, core->log, name);
+  if (!stored) return detail::in_log(*core->storage, stored.error());
   return stored;
 }
 
+Result<std::vector<NamedPin>> Log::pins() const { return impl_->list_pins({}); }
+
 Result<std::optional<NamedPin>> Log::find_pin(std::string_view name) const {
   VARVE_TRY(impl_->check_open());
-  if (impl_->chores) return impl_->chores->named_pins().find(name);
-  VARVE_TRY_ASSIGN(const detail::PinList all, pins());
+  if (impl_->chores && !impl_->chores->named_pins().has_readers())
+    return impl_->chores->named_pins().find(name);
+  VARVE_TRY_ASSIGN(const detail::PinList all, impl_->list_pins(name));
   return detail::find_named_pin(all, name);
 }
 

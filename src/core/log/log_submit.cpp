@@ -16,6 +16,7 @@ using namespace detail;
 // The Replicator stores the entries through ReplicaWriter, on this replica as on the others.
 Result<void> Log::Impl::submit_replicated(std::span<const EncodedBatch> batches,
                                           Offset expected_end, SubmitHandler done) {
+  if (core->room.is_log_full()) return core->room.refusal();
   const auto called = std::chrono::steady_clock::now();
   ThreadBuffer<EncodedFrames> buffer;
   VARVE_TRY_ASSIGN(const auto frames, encoder->wrap(*buffer, batches));
@@ -55,6 +56,7 @@ Result<void> Log::submit(std::span<const EncodedBatch> batches, Offset expected_
     if (!submitted) impl_->note_refused(submitted.error());
     return submitted;
   }
+  if (impl_->core->room.is_log_full()) impl_->chores->trim_now();
   SubmitQueue::Submissions submission;
   submission.push_back({{expected_end, expected_end},
                         ack != Ack::os,

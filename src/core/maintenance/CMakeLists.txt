@@ -10,6 +10,7 @@ target_sources(
   log_structure.cpp
   named_pins.cpp
   pin_file.cpp
+  reader_pins.cpp
   segment_ages.cpp
   segment_prefix.cpp
   tail_editor.cpp

@@ -38,6 +38,10 @@ class Chores {
   // Removes what the log has forgotten at once, for want of room. Whether there was anything.
   bool make_room();
 
+  // Applies retention and deferred trims on the calling thread, so that a bounded log does not
+  // refuse appends only because the background is behind. Errors are left for run() to report.
+  void trim_now();
+
   // Whether there are files that run() is to remove.
   bool has_removals() const { return trimmer_.has_removals() || trimmer_.has_spent(); }
 

@@ -64,6 +64,14 @@ bool Chores::make_room() {
   return (all_trimmed && end_stays && seal_active() && trimmer_.trim_to(start)) || removed;
 }
 
+void Chores::trim_now() {
+  Deadline ignored;
+  (void)record_rolled();
+  (void)trimmer_.trim_when_due(ignored);
+  (void)trim_deferred(ignored);
+  trimmer_.remove_all();
+}
+
 Result<void> Chores::truncate_prefix(Offset new_start, Offset allowed) {
   const std::shared_lock end_stays(end_stays_);
   Watermarks& marks = core_.marks;

@@ -28,6 +28,19 @@ auto pin_position(List& pins, std::string_view name) {
                               [&](const NamedPin& pin) { return pin.name.compare(name) < 0; });
 }
 
+std::optional<std::uint64_t> lowest_unexpired(const PinList& pins, LogTime time) {
+  std::optional<std::uint64_t> found;
+  for (const NamedPin& pin : pins) {
+    // One that expires at once only stores its name, and must not stop retention by size.
+    const bool is_label = pin.expire_after == std::chrono::milliseconds(1);
+    const Timestamp now{std::chrono::milliseconds(is_label ? time.now_ms : time.expiry_ms)};
+    if (!pin.expired_at(now)) found = std::min(found.value_or(pin.offset.value), pin.offset.value);
+  }
+  return found;
+}
+
+}  // namespace
+
 Result<void> check_pin_arguments(std::string_view name, const PinOptions& options) {
   if (name.empty() || name.size() > pin_name_bytes_max)
     return Error(Errc::invalid_argument, "a pin name must have 1 to " +
@@ -41,7 +54,18 @@ Result<void> check_pin_arguments(std::string_view name, const PinOptions& option
   return {};
 }
 
-}  // namespace
+Result<void> check_pin_count(std::size_t count) {
+  if (count < named_pins_max) return {};
+  return Error(Errc::invalid_argument, "the log has " + std::to_string(named_pins_max) +
+                                           " named pins, which is the limit; remove one");
+}
+
+Error pin_out_of_range(Offset offset, OffsetRange log, bool replicated) {
+  return {Errc::offset_out_of_range, "cannot pin offset " + std::to_string(offset.value) +
+                                         "; choose one from " + std::to_string(log.begin.value) +
+                                         " to " + std::to_string(log.end.value) +
+                                         (replicated ? ", the high watermark" : "")};
+}
 
 std::optional<NamedPin> find_named_pin(const PinList& pins, std::string_view name) {
   const auto found = pin_position(pins, name);
@@ -51,6 +75,9 @@ std::optional<NamedPin> find_named_pin(const PinList& pins, std::string_view nam
 
 Result<void> NamedPins::recover() {
   VARVE_TRY_ASSIGN(pins_, file_.recover());
+  VARVE_TRY_ASSIGN(has_readers_, core_.options.reader_pins ? Result<bool>(true)
+                                                           : has_readers_file(*core_.storage));
+  if (has_readers_) VARVE_TRY(create_readers_file(*core_.storage));
   // A replica gets its committed records back, so its pins stay valid beyond its end.
   if (core_.options.replicator) return {};
   // Completes an interrupted truncate_suffix, and follows a salvage that shortened the log.
@@ -63,10 +90,7 @@ Result<void> NamedPins::check_offset(std::string_view name, Offset offset) const
   if (offset.value >= start && offset.value <= end) return {};
   // The high watermark of a restarted replica can lag behind its stored pins.
   if (const auto old = find(name); old && offset.value > end && offset <= old->offset) return {};
-  return Error(Errc::offset_out_of_range, "cannot pin offset " + std::to_string(offset.value) +
-                                              "; choose one from " + std::to_string(start) +
-                                              " to " + std::to_string(end) +
-                                              (core_.replicated ? ", the high watermark" : ""));
+  return pin_out_of_range(offset, {{start}, {end}}, core_.replicated);
 }
 
 Result<NamedPin> NamedPins::set(std::string_view name, Offset offset, const PinOptions& options) {
@@ -81,10 +105,12 @@ Result<NamedPin> NamedPins::set(std::string_view name, Offset offset, const PinO
   PinList pins = list();
   auto pin = pin_position(pins, name);
   if (pin == pins.end() || pin->name != name) {
-    if (pins.size() >= named_pins_max)
-      return Error(Errc::invalid_argument, "the log has " + std::to_string(named_pins_max) +
-                                               " named pins, which is the limit; remove one");
+    VARVE_TRY(check_pin_count(pins.size()));
     pin = pins.insert(pin, NamedPin{std::string(name)});
+  }
+  if (has_readers_) {  // a reader may have set its expiry; an unreadable file is replaced
+    const auto all = list_all(name);
+    if (all) *pin = find_named_pin(*all, name).value_or(*pin);
   }
   pin->offset = offset;
   pin->updated = Timestamp(
@@ -92,6 +118,7 @@ Result<NamedPin> NamedPins::set(std::string_view name, Offset offset, const PinO
   pin->expire_after = options.expire_after.value_or(pin->expire_after);
   NamedPin stored = *pin;
   VARVE_TRY(store(std::move(pins)));
+  VARVE_TRY(remove_from_reader(name));
   return stored;
 }
 
@@ -99,8 +126,9 @@ Result<void> NamedPins::remove(std::string_view name) {
   const auto retention_waits = core_.pins.lock();
   const std::lock_guard lock(structure_.mutex);
   PinList pins = list();
-  if (std::erase_if(pins, [&](const NamedPin& pin) { return pin.name == name; }) == 0) return {};
-  return store(std::move(pins));
+  if (std::erase_if(pins, [&](const NamedPin& pin) { return pin.name == name; }) != 0)
+    VARVE_TRY(store(std::move(pins)));
+  return remove_from_reader(name);
 }
 
 Result<void> NamedPins::lower_to(Offset end) {
@@ -117,14 +145,25 @@ Result<void> NamedPins::rewrite_if_deleted() {
   return core_.storage->stat(manifest_name) ? store(list()) : Result<void>();
 }
 
-Result<void> NamedPins::store(PinList pins) {
+template <class Change>
+Result<void> NamedPins::change_files(const Change& change) {
   if (structure_.retired) return Errc::closed;
   if (core_.failure.happened()) return core_.failure.answer();
-  if (auto stored = file_.store(pins); !stored) {
+  if (auto stored = change(); !stored) {
     if (is_transient(stored.error())) return stored;
     core_.fail(stored.error());
     return core_.failure.answer();
   }
+  return {};
+}
+
+Result<void> NamedPins::remove_from_reader(std::string_view name) {
+  if (!has_readers_) return {};
+  return change_files([&] { return delete_reader_pin(*core_.storage, name); });
+}
+
+Result<void> NamedPins::store(PinList pins) {
+  VARVE_TRY(change_files([&] { return file_.store(pins); }));
   const std::lock_guard lock(mutex_);
   pins_ = std::move(pins);
   return {};
@@ -140,16 +179,25 @@ std::optional<NamedPin> NamedPins::find(std::string_view name) const {
   return find_named_pin(pins_, name);
 }
 
-std::optional<std::uint64_t> NamedPins::lowest(LogTime time) const {
-  const std::lock_guard lock(mutex_);
-  std::optional<std::uint64_t> found;
-  for (const NamedPin& pin : pins_) {
-    // One that expires at once only stores its name, and must not stop retention by size.
-    const bool is_label = pin.expire_after == std::chrono::milliseconds(1);
-    const Timestamp now{std::chrono::milliseconds(is_label ? time.now_ms : time.expiry_ms)};
-    if (!pin.expired_at(now)) found = std::min(found.value_or(pin.offset.value), pin.offset.value);
+Result<PinList> NamedPins::list_all(std::string_view name) const {
+  if (!has_readers_) return list();
+  const auto log = structure_.manifest->look([](const ManifestFacts& now) { return now; });
+  return with_reader_pins(list(), *core_.storage, log, name);
+}
+
+Result<std::optional<std::uint64_t>> NamedPins::lowest(LogTime time) const {
+  if (has_readers_) {
+    VARVE_TRY_ASSIGN(const PinList all, list_all());
+    return lowest_unexpired(all, time);
   }
-  return found;
+  const std::lock_guard lock(mutex_);
+  return lowest_unexpired(pins_, time);
+}
+
+Result<TrimPass> NamedPins::begin_trim() const {
+  if (!has_readers_) return TrimPass();
+  if (core_.closed.load()) return Errc::closed;  // the file may be another writer's by now
+  return TrimPass::begin(*core_.storage);
 }
 
 }  // namespace detail

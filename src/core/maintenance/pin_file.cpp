@@ -26,6 +26,7 @@ constexpr std::size_t pins_header_bytes = 48;
 constexpr std::size_t pin_fixed_bytes = 25;
 constexpr std::size_t pins_checksum_bytes = 8;
 constexpr std::uint64_t pins_file_bytes_max = 8u << 20;
+constexpr std::size_t reader_slot_bytes = 4096;
 
 struct PinCopy {
   std::uint64_t generation = 0;
@@ -38,9 +39,9 @@ struct PinCopies {
   bool both_current = false;
 };
 
-Error damaged_pins(const std::string& what) {
+Error damaged_pins(const std::string& what, std::string_view file = pins_name) {
   return damage_error(
-      std::string(pins_name),
+      std::string(file),
       what + "; after a salvage, or after deleting the file, create the pins again");
 }
 
@@ -87,7 +88,8 @@ std::optional<PinList> decode_pin_entries(Bytes entries, std::uint32_t count) {
 }
 
 // Returns nullopt if the copy at the start of `slot` is torn or damaged.
-Result<std::optional<PinCopy>> decode_pin_copy(Bytes slot, LogId log) {
+Result<std::optional<PinCopy>> decode_pin_copy(Bytes slot, LogId log,
+                                               std::string_view file = pins_name) {
   constexpr std::size_t least = pins_header_bytes + pins_checksum_bytes;
   std::optional<PinCopy> none;
   const std::byte* at = slot.data();
@@ -96,9 +98,9 @@ Result<std::optional<PinCopy>> decode_pin_copy(Bytes slot, LogId log) {
   if (size < least || size > slot.size()) return none;
   const Bytes checked = slot.first(size - pins_checksum_bytes);
   if (checksum(checked) != load_le<std::uint64_t>(at + checked.size())) return none;
-  VARVE_TRY(check_version(checked, std::string(pins_name), "format"));
+  VARVE_TRY(check_version(checked, std::string(file), "format"));
   if (LogId{load_le<std::uint64_t>(at + 16), load_le<std::uint64_t>(at + 24)} != log)
-    return damaged_pins("the file belongs to another log");
+    return damaged_pins("the file belongs to another log", file);
   auto pins =
       decode_pin_entries(checked.subspan(pins_header_bytes), load_le<std::uint32_t>(at + 40));
   if (!pins) return none;
@@ -116,8 +118,9 @@ Result<PinCopies> decode_pin_file(Bytes file, LogId log) {
 }
 
 // Returns null if there is no such file.
-Result<std::unique_ptr<StorageFile>> open_pin_file(StorageBackend& storage, OpenMode mode) {
-  auto file = storage.open(pins_name, mode);
+Result<std::unique_ptr<StorageFile>> open_pin_file(StorageBackend& storage, OpenMode mode,
+                                                   std::string_view name = pins_name) {
+  auto file = storage.open(name, mode);
   if (!file && is_missing(file.error())) return std::unique_ptr<StorageFile>();
   return file;
 }
@@ -137,6 +140,30 @@ Result<void> sync_pins(Sync sync) {
     return Error(std::make_error_code(std::errc::io_error),
                  std::string(pins_name) + ": sync failed (" + synced.error().message() + ")");
   });
+}
+
+// The caller syncs the names.
+Result<void> create_pin_file(StorageBackend& storage, const std::string& name, Bytes copy,
+                             std::size_t slot_bytes) {
+  const std::string new_name = name + ".new";
+  std::vector<std::byte> content(2 * slot_bytes);
+  put_bytes(content.data(), copy);
+  put_bytes(content.data() + slot_bytes, copy);
+  VARVE_TRY_ASSIGN(auto file, storage.open(new_name, OpenMode::create));
+  auto written = file->write_at({0}, content);
+  if (written) written = file->sync();
+  file.reset();
+  if (written) written = storage.rename(new_name, name);
+  if (!written) (void)storage.remove(new_name);
+  return written;
+}
+
+Result<void> write_reader_slots(StorageFile& file, Bytes copy) {
+  for (const std::size_t position : {std::size_t{0}, reader_slot_bytes}) {
+    VARVE_TRY(file.write_at({position}, copy));
+    VARVE_TRY(file.sync());
+  }
+  return {};
 }
 
 }  // namespace
@@ -184,20 +211,9 @@ Result<void> PinFile::overwrite(StorageFile& file, Bytes copy) {
 
 Result<void> PinFile::replace(Bytes copy) {
   const auto slot_bytes = static_cast<std::size_t>(whole_pages(2 * copy.size()));
-  std::vector<std::byte> content(2 * slot_bytes);
-  put_bytes(content.data(), copy);
-  put_bytes(content.data() + slot_bytes, copy);
-  VARVE_TRY_ASSIGN(auto file, storage_->open(pins_new_name, OpenMode::create));
-  auto written = file->write_at({0}, content);
-  if (written) written = file->sync();
-  file.reset();
-  if (written) written = storage_->rename(pins_new_name, pins_name);
-  if (!written) {
-    (void)storage_->remove(pins_new_name);
-    return written;
-  }
+  VARVE_TRY(create_pin_file(*storage_, std::string(pins_name), copy, slot_bytes));
   slot_bytes_ = slot_bytes;
-  return sync_pins([&] { return storage_->sync_names(); });
+  return sync_pin_names(*storage_);
 }
 
 Result<PinList> read_pins(StorageBackend& storage, LogId log) {
@@ -214,15 +230,21 @@ Result<PinList> read_pins(StorageBackend& storage, LogId log) {
   }
 }
 
-Result<std::optional<Damage>> check_pins(StorageBackend& storage, LogId log) {
+Result<std::vector<Damage>> check_pins(StorageBackend& storage, LogId log) {
+  std::vector<Damage> found;
+  const auto note = [&](const std::string& name, const auto& read) -> Result<void> {
+    if (read) return {};
+    if (read.error() != Errc::corrupt) return read.error();
+    found.push_back(file_damage(name, without_name(read.error().context(), name)));
+    return {};
+  };
   // The inventory reports a link or directory under this name.
   const auto status = storage.stat(pins_name);
-  if (status && status->kind != FileKind::file) return std::optional<Damage>();
-  const auto pins = read_pins(storage, log);
-  if (pins) return std::optional<Damage>();
-  if (pins.error() != Errc::corrupt) return pins.error();
-  const std::string name(pins_name);
-  return std::optional(file_damage(name, without_name(pins.error().context(), name)));
+  if (!status || status->kind == FileKind::file)
+    VARVE_TRY(note(std::string(pins_name), read_pins(storage, log)));
+  VARVE_TRY_ASSIGN(const auto files, list_reader_pin_files(storage));
+  for (const std::string& file : files) VARVE_TRY(note(file, read_reader_pin(storage, file, log)));
+  return found;
 }
 
 bool lower_pins(PinList& pins, Offset end) noexcept {
@@ -234,11 +256,52 @@ bool lower_pins(PinList& pins, Offset end) noexcept {
   return any;
 }
 
-Result<void> copy_pins(StorageBackend& from, StorageBackend& to, LogId log, Offset end) {
-  VARVE_TRY_ASSIGN(PinList pins, read_pins(from, log));
-  if (pins.empty()) return {};
-  lower_pins(pins, end);
-  return PinFile(to, log).store(pins);
+Result<void> sync_pin_names(StorageBackend& storage) {
+  return sync_pins([&] { return storage.sync_names(); });
+}
+
+// A hash, because a pin's name may be too long for a file, or contain a slash.
+std::string reader_pin_file(std::string_view pin_name) {
+  return offset_name({checksum(bytes(pin_name)) >> 1U}, reader_pin_suffix);
+}
+
+Result<std::vector<std::string>> list_reader_pin_files(const StorageBackend& storage) {
+  VARVE_TRY_ASSIGN(auto entries, storage.list());
+  std::vector<std::string> files;
+  for (FileEntry& entry : entries)
+    if (entry.kind == FileKind::file && parse_offset_name(entry.name, reader_pin_suffix))
+      files.push_back(std::move(entry.name));
+  return files;
+}
+
+Result<std::vector<ReaderPin>> read_reader_pin(StorageBackend& storage, const std::string& file,
+                                               LogId log) {
+  std::vector<ReaderPin> copies;
+  VARVE_TRY_ASSIGN(const auto opened, open_pin_file(storage, OpenMode::read, file));
+  if (!opened) return copies;
+  std::vector<std::byte> slot(reader_slot_bytes);
+  for (int attempt = 0; attempt < attempts_beside_writer; ++attempt) {
+    for (const std::size_t position : {std::size_t{0}, reader_slot_bytes}) {
+      VARVE_TRY_ASSIGN(const std::size_t read, opened->read_at({position}, slot));
+      VARVE_TRY_ASSIGN(auto copy, decode_pin_copy(Bytes(slot).first(read), log, file));
+      if (copy && copy->pins.size() == 1 && reader_pin_file(copy->pins.front().name) == file)
+        copies.push_back({std::move(copy->pins.front()), copy->generation});
+    }
+    if (!copies.empty()) return copies;
+  }
+  return damaged_pins("both copies of a reader's pin are damaged", file);
+}
+
+Result<void> store_reader_pin(StorageBackend& storage, const ReaderPin& stored, LogId log) {
+  const std::string name = reader_pin_file(stored.pin.name);
+  const std::vector<std::byte> copy = encode_pins({stored.pin}, log, stored.epoch);
+  VARVE_TRY_ASSIGN(const auto file, open_pin_file(storage, OpenMode::write, name));
+  if (file) {
+    VARVE_TRY(write_reader_slots(*file, copy));
+  } else {
+    VARVE_TRY(create_pin_file(storage, name, copy, reader_slot_bytes));
+  }
+  return sync_pin_names(storage);  // always: the file's creator may have crashed before this step
 }
 
 }  // namespace varve::inline v0::detail

@@ -7,6 +7,8 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <string>
+#include <string_view>
 #include <vector>
 
 #include "varve/detail/store/format.hpp"
@@ -47,13 +49,30 @@ class PinFile {
 // PinFile::recover().
 Result<PinList> read_pins(StorageBackend& storage, LogId log);
 
-// Describes the damage if the file exists and has no valid copy.
-Result<std::optional<Damage>> check_pins(StorageBackend& storage, LogId log);
+// Describes the damage of PINS and of each reader's file that has no valid copy.
+Result<std::vector<Damage>> check_pins(StorageBackend& storage, LogId log);
 
 // Moves the pins above `end` to `end`. Returns whether there were any.
 bool lower_pins(PinList& pins, Offset end) noexcept;
 
-// Copies the pins into a snapshot that ends at `end`.
-Result<void> copy_pins(StorageBackend& from, StorageBackend& to, LogId log, Offset end);
+// A reader's file has the same layout, with one pin, and an epoch in place of the generation.
+struct ReaderPin {
+  NamedPin pin{};
+  std::uint64_t epoch = 0;
+  friend bool operator==(const ReaderPin&, const ReaderPin&) = default;
+};
+
+std::string reader_pin_file(std::string_view pin_name);
+Result<std::vector<std::string>> list_reader_pin_files(const StorageBackend& storage);
+
+// Returns the valid copies, the latest first, or none if there is no such file.
+Result<std::vector<ReaderPin>> read_reader_pin(StorageBackend& storage, const std::string& file,
+                                               LogId log);
+
+// Durably creates or overwrites the pin's file. After an error it holds the old or the new pin.
+Result<void> store_reader_pin(StorageBackend& storage, const ReaderPin& stored, LogId log);
+
+// StorageBackend::sync_names, with an error that is never transient.
+Result<void> sync_pin_names(StorageBackend& storage);
 
 }  // namespace varve::inline v0::detail

@@ -36,7 +36,8 @@ Result<void> Trimmer::trim_when_due(Deadline& next) {
     if (expiry.next_in) be_called_in(next, *expiry.next_in);
     if (expiry.segments == 0) return {};
     std::uint64_t start = sealed[expiry.segments - 1].end_offset;
-    auto pinned = lowest_pin(time);
+    VARVE_TRY_ASSIGN(const TrimPass pass, named_pins_.begin_trim());
+    VARVE_TRY_ASSIGN(auto pinned, lowest_pin(time));
     if (const auto checkpoint = core_.checkpoint.get())
       pinned = std::min(pinned.value_or(checkpoint->offset), checkpoint->offset);
     auto lowest = pinned;
@@ -47,8 +48,9 @@ Result<void> Trimmer::trim_when_due(Deadline& next) {
     }
     if (lowest && *lowest < start) {
       // Replicas soon agree on more, and on a full disk only that makes room for the next record.
-      const std::chrono::milliseconds again =
-          core_.replicated ? std::chrono::seconds(1) : std::chrono::minutes(1);
+      const std::chrono::milliseconds again = core_.replicated || named_pins_.has_readers()
+                                                  ? std::chrono::seconds(1)
+                                                  : std::chrono::minutes(1);
       be_called_in(next, retention.age.count() > 0
                              ? std::clamp<std::chrono::milliseconds>(retention.age,
                                                                      std::chrono::seconds(1), again)
@@ -65,17 +67,36 @@ Result<void> Trimmer::trim_when_due(Deadline& next) {
   }
   tell_forgotten(forgotten, "retention");
   if (held && hold_changed) core_.events.write(events::retention_held, held->pinned, held->wanted);
+  if (!held)
+    warned_bytes_ = 0;
+  else if (hold_changed)
+    warn_of_growth(retention, *held);
   return {};
 }
 
-std::optional<std::uint64_t> Trimmer::lowest_pin(LogTime time) const {
+// Warns at twice the size that retention would leave, and again at each doubling.
+void Trimmer::warn_of_growth(const Retention& retention, const Held& held) {
+  if (retention.bytes == 0 || core_.options.log_bytes_max != 0 || !core_.events.has_logger())
+    return;
+  std::uint64_t bytes = 0;
+  for (const SegmentMeta& meta : structure_.sealed()) bytes += meta.end_position;
+  if (bytes / 2 <= std::max({retention.bytes, std::uint64_t{2} * core_.options.segment_bytes,
+                             warned_bytes_.load()}))
+    return;
+  warned_bytes_ = bytes;
+  core_.events.write(events::retention_exceeded, held.pinned, bytes, retention.bytes);
+}
+
+Result<std::optional<std::uint64_t>> Trimmer::lowest_pin(LogTime time) const {
   const auto unnamed = core_.pins.lowest(core_.policies.retention(), time.expiry_ms);
-  const auto named = named_pins_.lowest(time);
+  VARVE_TRY_ASSIGN(const auto named, named_pins_.lowest(time));
   return unnamed && named ? std::min(unnamed, named) : unnamed ? unnamed : named;
 }
 
 std::uint64_t Trimmer::allowed_start(std::uint64_t wanted) const {
-  const auto pinned = lowest_pin(core_.clock.read());
+  const auto lowest = lowest_pin(core_.clock.read());
+  if (!lowest.has_value()) return 0;  // an unreadable pin may protect any record
+  const auto pinned = *lowest;
   wanted = std::min(wanted, pinned.value_or(wanted));
   return core_.replicated ? std::min(wanted, core_.needed_offset.load()) : wanted;
 }
@@ -92,6 +113,7 @@ Result<void> Trimmer::replace_checkpoint(const std::optional<CheckpointMeta>& ch
     previous = core_.checkpoint.get();
     if (!previous && !checkpoint) return {};
     const NewCheckpoint replacement{checkpoint};
+    VARVE_TRY_ASSIGN(const TrimPass pass, named_pins_.begin_trim());
     const std::uint64_t start = checkpoint ? allowed_start(checkpoint->trim_offset) : 0;
     VARVE_TRY_ASSIGN(forgotten, forget_below(start, &replacement));
   }
@@ -134,6 +156,7 @@ Result<void> Trimmer::trim_deferred() {
   {
     const auto pins_stay = core_.pins.lock();
     const std::lock_guard lock(structure_.mutex);
+    VARVE_TRY_ASSIGN(const TrimPass pass, named_pins_.begin_trim());
     const auto start = deferred_start();
     if (!start) return {};
     VARVE_TRY_ASSIGN(forgotten, forget_below(std::min(*start, core_.marks.durable.load())));
@@ -200,7 +223,11 @@ Result<Trimmer::Forgotten> Trimmer::forget_below(std::uint64_t new_start,
     gone.clear();
     manifest.start_offset = forgotten.start;
     manifest.checkpoint = checkpoint;
-    manifest.forget_epochs();
+    // A reader's pin is capped by later epochs. One must still begin below the start, or a pin that
+    // the start has passed could appear to be at it.
+    std::vector<EpochStart>& epochs = manifest.epochs;
+    while (epochs.size() > 1 && epochs[1].offset < forgotten.start) epochs.erase(epochs.begin());
+    if (!named_pins_.has_readers()) manifest.forget_epochs();
     std::erase_if(manifest.segments, [&](const SegmentMeta& meta) {
       if (!meta.sealed || meta.end_offset > new_start) return false;
       gone.push_back(meta);

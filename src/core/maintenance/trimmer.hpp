@@ -87,7 +87,8 @@ class Trimmer {
   struct NewCheckpoint {
     std::optional<CheckpointMeta> meta{};
   };
-  std::optional<std::uint64_t> lowest_pin(LogTime time) const;
+  Result<std::optional<std::uint64_t>> lowest_pin(LogTime time) const;
+  void warn_of_growth(const Retention& retention, const Held& held);
   std::uint64_t requested_start() const;
   Result<void> trim_sealed();
   std::uint64_t spare_entries(std::uint64_t new_start) const;
@@ -105,6 +106,7 @@ class Trimmer {
   std::vector<DroppedSegment> removals_{};  // the next one last
   std::optional<Held> held_{};
   std::atomic<std::uint64_t> expired_below_{0};
+  std::atomic<std::uint64_t> warned_bytes_{0};  // the size at the last warning of this hold
   std::chrono::steady_clock::time_point next_removal_{};
 };
 

@@ -39,6 +39,10 @@ class Category final : public std::error_category {
         return "the entry may or may not have been committed";
       case Errc::timed_out:
         return "timed out";
+      case Errc::conflict:
+        return "the append's condition does not hold";
+      case Errc::full:
+        return "the log is at its size limit";
     }
     return "unknown error " + std::to_string(code);
   }

@@ -24,6 +24,8 @@ constexpr EventInfo all_events[] = {
     info(all::segment_removed),
     info(all::records_forgotten),
     info(all::retention_held),
+    info(all::retention_exceeded),
+    info(all::log_full),
     info(all::suffix_truncated),
     info(all::replica_rewritten),
     info(all::records_skipped),

@@ -24,6 +24,7 @@
 #include "varve/detail/base/deadline.hpp"
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/runner.hpp"
+#include "varve/detail/state/room.hpp"
 #include "varve/options.hpp"
 
 namespace varve::inline v0::detail {
@@ -36,15 +37,22 @@ class AsyncQueue {
     std::optional<Compression> compression{};
     SubmitHandler done{};
     std::chrono::steady_clock::time_point called{};
+    std::optional<Offset> expected_end{};
+    std::optional<Epoch> expected_epoch{};
     std::size_t first = 0;  // its records within those of its round
     std::size_t count = 0;
     std::uint64_t number = 0;                     // in the order of the calls, from 1
     std::uint64_t bytes = 0;                      // its share of the limit
     std::optional<Result<OffsetRange>> result{};  // see finish()
 
-    AppendOptions options() const noexcept { return {ack, compression ? &*compression : nullptr}; }
+    AppendOptions options() const noexcept {
+      return {ack, compression ? &*compression : nullptr, expected_end, expected_epoch};
+    }
   };
   using Requests = std::list<Request>;
+
+  // Marks `room` as full from each EAGAIN until a request ends. Must be called before add().
+  void report_to(Room& room) noexcept { room_ = &room; }
 
   // Copies the records. Returns EAGAIN if the queue is not empty and would exceed `bytes_max`.
   // Otherwise it takes the one element of `request`, and returns whether no other is waiting to be
@@ -173,7 +181,8 @@ class AsyncQueue {
     std::size_t missing = 0;
   };
 
-  [[gnu::cold]] Error full(std::uint64_t bytes_max) const {
+  [[gnu::cold]] Error full(std::uint64_t bytes_max) {
+    room_->set_queue_full(true);
     return {std::make_error_code(std::errc::resource_unavailable_try_again),
             std::to_string(bytes_) + " bytes of appends are in flight, and the limit is " +
                 std::to_string(bytes_max) +
@@ -216,6 +225,7 @@ class AsyncQueue {
       const std::lock_guard lock(mutex_);
       while (!started_.empty() && started_.front().result) {
         bytes_ -= started_.front().bytes;
+        room_->set_queue_full(false);
         due_.splice(due_.end(), started_, started_.begin());
       }
     }
@@ -252,6 +262,7 @@ class AsyncQueue {
   Requests waiting_;
   Batch records_;  // of waiting_
   std::uint64_t bytes_ = 0;
+  Room* room_ = nullptr;
   bool closed_ = false;
 };
 

@@ -54,6 +54,13 @@ inline constexpr auto records_forgotten =
 inline constexpr auto retention_held =
     event("retention_held", LogLevel::info, "a pin or checkpoint prevents deleting more",
           "pinned_offset", "wanted_start_offset");
+inline constexpr auto retention_exceeded =
+    event("retention_exceeded", LogLevel::warn,
+          "a pin or checkpoint keeps the log at over twice its retention size", "pinned_offset",
+          "bytes", "retention_bytes");
+inline constexpr auto log_full =
+    event("log_full", LogLevel::warn, "an append was refused at the log's size limit",
+          "start_offset", "log_bytes_max");
 inline constexpr auto suffix_truncated =
     event("suffix_truncated", LogLevel::info, "truncate_suffix removed the newest records",
           "old_end_offset", "end_offset", "segments");

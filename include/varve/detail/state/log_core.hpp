@@ -24,6 +24,7 @@
 #include "varve/detail/state/current_checkpoint.hpp"
 #include "varve/detail/state/event_log.hpp"
 #include "varve/detail/state/log_clock.hpp"
+#include "varve/detail/state/room.hpp"
 #include "varve/detail/state/segment_set.hpp"
 #include "varve/detail/state/truncations.hpp"
 #include "varve/detail/state/watermarks.hpp"
@@ -75,6 +76,7 @@ struct LogCore {
   Failure failure;
   Counters counters;
   std::atomic<bool> closed{false};
+  Room room{options};
   std::atomic<std::uint64_t> cleaned{0};  // compaction has looked at the records below it
   // Calls of Log::compact() that wait for a pass to end. While there are any, that pass ignores its
   // rate limit.
@@ -112,6 +114,7 @@ struct LogCore {
     if (!failure.set(error)) return;
     marks.appended.notify_all();
     marks.synced.notify_all();
+    room.changed().notify_all();
     for (EventCount& turn : marks.covered) turn.notify_all();
   }
 

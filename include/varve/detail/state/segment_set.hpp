@@ -21,6 +21,7 @@
 #include "varve/detail/index/index.hpp"
 #include "varve/detail/manifest/segment_table.hpp"
 #include "varve/detail/segment/segment.hpp"
+#include "varve/detail/state/room.hpp"
 #include "varve/export.hpp"
 #include "varve/options.hpp"
 #include "varve/storage.hpp"
@@ -62,6 +63,9 @@ class SegmentSet {
     removed_.clear();
     count_open();
   }
+
+  // Has every publish() update `room`. Must be called before the first.
+  void report_to(Room& room) noexcept { room_ = &room; }
 
   // Goes up with every publish(); cheap to poll.
   std::uint64_t version() const noexcept { return version_.load(std::memory_order_acquire); }
@@ -128,6 +132,7 @@ class SegmentSet {
   std::shared_ptr<StorageBackend> storage_;
   LogId log_;
   std::uint32_t index_interval_;
+  Room* room_ = nullptr;  // null: the log has no size limit
   std::atomic<std::uint64_t> version_{0};
   std::mutex update_mutex_;
   mutable std::mutex list_mutex_;  // held for a pointer's copy
@@ -169,6 +174,7 @@ inline void SegmentSet::publish(std::shared_ptr<const SegmentList> list) noexcep
   {
     const std::lock_guard lock(list_mutex_);
     list_.swap(list);
+    if (room_ != nullptr) room_->set_sealed(list_->sealed);
   }
   version_.fetch_add(1, std::memory_order_release);
 }

@@ -29,6 +29,7 @@ struct WatchRequest {
   // For a Reader: any suffix truncation after this many ends the wait.
   std::optional<std::uint64_t> truncations_seen{};
   WatchHandler ready{};
+  bool for_room = false;  // waits for Room instead of a record
 };
 
 // Thread-safe. A writer wakes the hub through a WatchedEvent. A read-only log is polled, because
@@ -44,8 +45,9 @@ class WatchHub {
   explicit WatchHub(WatchedEvent::Listener listener) : listener_(listener) {}
 
   Ticket add(const std::shared_ptr<LogCore>& core, WatchRequest request) {
-    WatchedEvent& event =
-        request.visible == Visible::durable ? core->marks.synced : core->marks.appended;
+    WatchedEvent& event = request.for_room                      ? core->room.changed()
+                          : request.visible == Visible::durable ? core->marks.synced
+                                                                : core->marks.appended;
     // Allocated first, so that a lack of memory changes nothing.
     Requests staged;
     staged.emplace(0, std::move(request));
@@ -133,7 +135,9 @@ class WatchHub {
     // These first: what is visible after them does not change any more.
     const bool failed = core.failure.happened();
     const bool over = core.refresher ? core.closed.load() : is_over(core, request.visible);
-    if (request.offset < core.visible_end(request.visible)) return State::readable;
+    if (request.for_room ? !failed && !over && core.room.is_available()
+                         : request.offset < core.visible_end(request.visible))
+      return State::readable;
     if (request.truncations_seen && *request.truncations_seen != core.truncations.count().load())
       return State::readable;
     if (failed) return State::failed;

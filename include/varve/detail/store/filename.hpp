@@ -19,6 +19,9 @@ inline constexpr std::string_view replica_name = "REPLICA";
 inline constexpr std::string_view journal_name = "JOURNAL";
 inline constexpr std::string_view pins_name = "PINS";
 inline constexpr std::string_view pins_new_name = "PINS.new";
+inline constexpr std::string_view readers_name = "READERS";
+inline constexpr std::string_view reader_pin_suffix = ".pin";
+inline constexpr std::string_view reader_pin_new_suffix = ".pin.new";
 inline constexpr std::string_view staged_name = "REPLICA.staged";
 inline constexpr std::string_view segment_suffix = ".log";
 inline constexpr std::string_view index_suffix = ".idx";
@@ -103,7 +106,8 @@ inline bool is_varve_name(std::string_view name) {
          parse_offset_name(name, segment_suffix) || parse_offset_name(name, index_suffix) ||
          parse_offset_name(name, index_new_suffix) || parse_offset_name(name, salvage_new_suffix) ||
          parse_offset_name(name, compact_suffix) || is_checkpoint_name(name) ||
-         parse_key_marker(name);
+         name == readers_name || parse_offset_name(name, reader_pin_suffix) ||
+         parse_offset_name(name, reader_pin_new_suffix) || parse_key_marker(name);
 }
 
 }  // namespace varve::inline v0::detail

@@ -1,0 +1,150 @@
+#include "maintenance/reader_pins.hpp"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "maintenance/named_pins.hpp"
+#include "varve/detail/state/readers_file.hpp"
+
+namespace varve::inline v0::detail {
+namespace {
+
+// A later epoch reuses the offsets that a crash or truncate_suffix removed. A replica's pins are
+// at committed offsets, which are never reused.
+Offset surviving_offset(Offset offset, std::uint64_t epoch, const ManifestFacts& log) {
+  if (log.replicated) return offset;
+  for (const EpochStart& start : log.epochs)
+    if (start.epoch > epoch) offset = std::min(offset, Offset{start.offset});
+  return offset;
+}
+
+// The copies differ during a move, and after an interrupted one. The lower one counts, because a
+// power loss can undo the first. The exception is a second copy that the log's start has passed:
+// retention saw its new value, and then the power failed.
+bool is_first_current(const std::vector<ReaderPin>& copies, const ManifestFacts& log) {
+  const Offset first = surviving_offset(copies.front().pin.offset, copies.front().epoch, log);
+  const Offset second = surviving_offset(copies.back().pin.offset, copies.back().epoch, log);
+  return first <= second || second.value < log.start_offset;
+}
+
+Result<Manifest> manifest_for_pins(StorageBackend& storage, LogId log) {
+  VARVE_TRY_ASSIGN(auto manifest, load_manifest(storage));
+  if (manifest && manifest->log == log) return *std::move(manifest);
+  return Error(Errc::corrupt, "the log was deleted or replaced; open it again");
+}
+
+// Completes an interrupted move, so that the next one cannot tear the only current copy.
+Result<void> settle_reader_pin(StorageBackend& storage, std::string_view name, LogId log) {
+  VARVE_TRY_ASSIGN(const auto copies, read_reader_pin(storage, reader_pin_file(name), log));
+  if (copies.empty() || (copies.size() == 2 && copies.front() == copies.back())) return {};
+  VARVE_TRY_ASSIGN(const Manifest manifest, manifest_for_pins(storage, log));
+  if (!is_first_current(copies, manifest)) return {};
+  return store_reader_pin(storage, copies.front(), log);
+}
+
+Result<void> check_readers_may_pin(const StorageBackend& storage) {
+  VARVE_TRY_ASSIGN(const bool allowed, has_readers_file(storage));
+  if (allowed) return {};
+  return Error(Errc::read_only,
+               "to let readers change pins, set Options::reader_pins in the writer");
+}
+
+// Returns the offset that the pin has in the log as it is stored now.
+Result<Offset> check_reader_offset(const LogCore& core, Offset offset, Epoch epoch, Offset end) {
+  VARVE_TRY_ASSIGN(const Manifest manifest, manifest_for_pins(*core.storage, core.log));
+  const Offset start{manifest.start_offset};
+  const Offset kept = surviving_offset(offset, epoch.value, manifest);
+  end = std::max(start, end);
+  if (kept >= start && offset <= end) return kept;
+  return pin_out_of_range(offset, {start, end}, manifest.replicated);
+}
+
+}  // namespace
+
+Result<PinList> with_reader_pins(PinList pins, StorageBackend& storage, const ManifestFacts& log,
+                                 std::string_view name) {
+  std::vector<std::string> files{reader_pin_file(name)};
+  if (name.empty()) {
+    VARVE_TRY_ASSIGN(files, list_reader_pin_files(storage));
+  }
+  for (const std::string& file : files) {
+    VARVE_TRY_ASSIGN(auto copies, read_reader_pin(storage, file, log.log));
+    if (copies.empty()) continue;
+    auto& [pin, epoch] = is_first_current(copies, log) ? copies.front() : copies.back();
+    pin.offset = surviving_offset(pin.offset, epoch, log);
+    const auto place = std::ranges::lower_bound(pins, pin.name, {}, &NamedPin::name);
+    if (place != pins.end() && place->name == pin.name)
+      *place = std::move(pin);
+    else
+      pins.insert(place, std::move(pin));
+  }
+  return pins;
+}
+
+Result<PinList> read_all_pins(StorageBackend& storage, LogId log, std::string_view name) {
+  VARVE_TRY_ASSIGN(PinList pins, read_pins(storage, log));
+  VARVE_TRY_ASSIGN(const bool has_readers, has_readers_file(storage));
+  if (!has_readers) return pins;
+  VARVE_TRY_ASSIGN(const Manifest manifest, manifest_for_pins(storage, log));
+  return with_reader_pins(std::move(pins), storage, manifest, name);
+}
+
+Result<void> delete_reader_pin(StorageBackend& storage, std::string_view name) {
+  auto removed = storage.remove(reader_pin_file(name));
+  if (removed) return sync_pin_names(storage);
+  return is_missing(removed.error()) ? Result<void>() : removed;
+}
+
+Result<NamedPin> pin_as_reader(const LogCore& core, std::string_view name, Offset offset,
+                               Epoch epoch, const PinOptions& options) {
+  StorageBackend& storage = *core.storage;
+  VARVE_TRY(check_readers_may_pin(storage));
+  VARVE_TRY(check_pin_arguments(name, options));
+  const auto stored = read_all_pins(storage, core.log, name);
+  if (!stored && stored.error() != Errc::corrupt) return stored.error();  // damage is overwritten
+  const auto old = stored ? find_named_pin(*stored, name) : std::nullopt;
+  if (stored && !old) {
+    VARVE_TRY_ASSIGN(const auto files, list_reader_pin_files(storage));
+    VARVE_TRY(check_pin_count(stored->size() + files.size()));
+  }
+  // The high watermark of a restarted replica can lag behind its stored pins.
+  const Offset end =
+      std::max(Offset{core.visible_end(Visible::committed)}, old ? old->offset : Offset{});
+  const std::chrono::milliseconds now(now_ms(core.options.environment.get(), Precision::exact));
+  NamedPin pin = old.value_or(NamedPin{std::string(name)});
+  VARVE_TRY_ASSIGN(pin.offset, check_reader_offset(core, offset, epoch, end));
+  pin.updated = Timestamp(now);
+  pin.expire_after = options.expire_after.value_or(pin.expire_after);
+  if (old) VARVE_TRY(settle_reader_pin(storage, name, core.log));
+  VARVE_TRY(store_reader_pin(storage, {pin, epoch.value}, core.log));
+  if (old && old->offset <= pin.offset && old->expire_after.count() == 0) return pin;
+
+  // The records were not protected before, so retention may be deleting them right now.
+  const auto waited = TrimPass::await_end(storage);
+  const auto kept = waited ? check_reader_offset(core, offset, epoch, end) : waited.error();
+  if (kept) return pin;
+  VARVE_TRY(old ? store_reader_pin(storage, {*old, epoch.value}, core.log)
+                : delete_reader_pin(storage, name));
+  return kept.error();
+}
+
+Result<void> unpin_as_reader(const LogCore& core, std::string_view name) {
+  VARVE_TRY(check_readers_may_pin(*core.storage));
+  VARVE_TRY_ASSIGN(const PinList writers, read_pins(*core.storage, core.log));
+  if (find_named_pin(writers, name))
+    return Error(Errc::read_only, "the writer has set this pin; remove it in the writer");
+  return delete_reader_pin(*core.storage, name);
+}
+
+Result<void> copy_pins(StorageBackend& from, StorageBackend& to, LogId log, Offset end) {
+  VARVE_TRY_ASSIGN(const bool has_readers, has_readers_file(from));
+  if (has_readers) VARVE_TRY(create_readers_file(to));
+  VARVE_TRY_ASSIGN(PinList pins, has_readers ? read_all_pins(from, log) : read_pins(from, log));
+  if (pins.empty()) return {};
+  lower_pins(pins, end);
+  return PinFile(to, log).store(pins);
+}
+
+}  // namespace varve::inline v0::detail

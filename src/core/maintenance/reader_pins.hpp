@@ -1,0 +1,32 @@
+// The named pins that read-only logs store; see Options::reader_pins. Each has a file of its own, so
+// no process needs a lock. It takes precedence over an entry of the same name in PINS.
+#pragma once
+
+#include <string_view>
+
+#include "maintenance/pin_file.hpp"
+#include "varve/detail/manifest/manifest.hpp"
+#include "varve/detail/state/log_core.hpp"
+
+namespace varve::inline v0::detail {
+
+// Returns the writer's `pins` together with those of readers. With a `name`, it reads only that
+// reader's file.
+Result<PinList> with_reader_pins(PinList pins, StorageBackend& storage, const ManifestFacts& log,
+                                 std::string_view name = {});
+
+// Like read_pins(), and includes those of readers.
+Result<PinList> read_all_pins(StorageBackend& storage, LogId log, std::string_view name = {});
+
+// Durably deletes the reader's file of that pin, if there is one.
+Result<void> delete_reader_pin(StorageBackend& storage, std::string_view name);
+
+// Log::pin and Log::unpin of a read-only log. `epoch` is the one in which the reader saw `offset`.
+Result<NamedPin> pin_as_reader(const LogCore& core, std::string_view name, Offset offset,
+                               Epoch epoch, const PinOptions& options);
+Result<void> unpin_as_reader(const LogCore& core, std::string_view name);
+
+// Copies all pins into a snapshot that ends at `end`.
+Result<void> copy_pins(StorageBackend& from, StorageBackend& to, LogId log, Offset end);
+
+}  // namespace varve::inline v0::detail

@@ -1,0 +1,127 @@
+#include <chrono>
+#include <future>
+#include <memory>
+#include <string>
+
+#include "support/log_tools.hpp"
+#include "support/lone_replica.hpp"
+#include "support/run_codec.hpp"
+
+namespace varve::test {
+namespace bounded_log_tests {
+
+using namespace std::chrono_literals;
+
+constexpr std::uint64_t limit = std::uint64_t{4} * small_segment;
+
+Options bounded(std::uint64_t retention_bytes = 0, Options options = small_log()) {
+  options.log_bytes_max = limit;
+  options.retention.bytes = retention_bytes;
+  return options;
+}
+
+void fill_up(Log& log) {
+  Result<Offset> last = Offset{};
+  for (int i = 0; last && i < 5000; ++i) last = append_text(log, std::string(1000, 'x'));
+  REQUIRE(fails_with(last, Errc::full, {"log_bytes_max"}));
+}
+
+struct RoomWatch {
+  explicit RoomWatch(const Log& log)
+      : watch(
+            log.watch_room([this](const Result<void>& room) { called.set_value(room); }).value()) {}
+  Result<void> get() {
+    REQUIRE(result.wait_for(30s) == std::future_status::ready);
+    return result.get();
+  }
+  bool is_pending() const { return result.wait_for(10ms) == std::future_status::timeout; }
+
+  std::promise<Result<void>> called{};
+  std::future<Result<void>> result = called.get_future();
+  Watch watch;
+};
+
+TEST_CASE("bounded log: refuses at its limit, also after a restart", "[log][bounded]") {
+  const auto storage = make_memory_storage();
+  Options options = bounded();
+  if (GENERATE(false, true)) options.compression.codec = run_codec();
+  Log log = open_log(storage, options);
+  fill_up(log);
+  CHECK(log.metrics().bytes > limit - small_segment);
+  CHECK(log.metrics().bytes < limit + 4096 + 2000);
+  CHECK(fails_with(append_text(log, "x", {.room_timeout = 3ms}), Errc::full));
+  CHECK(log.metrics().appends_refused == 2);
+  REQUIRE(log.close());
+  log = open_log(storage, options);
+  CHECK(fails_with(append_text(log, "x"), Errc::full));
+  CHECK(read_values(log, {0}).size() == log.end_offset().value);
+  REQUIRE(log.truncate_prefix(log.end_offset()));
+  CHECK(append_text(log, "x"));
+}
+
+TEST_CASE("bounded log: a replica proposes nothing at its limit", "[log][bounded]") {
+  const LoneReplica replica;
+  Log log = open_log(make_memory_storage(), bounded(0, replica.options()));
+  fill_up(log);
+  CHECK(log.metrics().bytes < limit + 4096 + 2000);
+}
+
+TEST_CASE("bounded log: is never full while retention can delete", "[log][bounded]") {
+  const auto storage = make_memory_storage();
+  if (GENERATE(false, true)) {  // one segment from earlier settings exceeds the limit
+    Log earlier = open_log(storage, {.segment_bytes = 8 * small_segment});
+    fill_segments(earlier, 1, 100'000);
+    REQUIRE(earlier.roll());
+  }
+  Log log = open_log(storage, bounded(limit / 2));
+  for (int i = 0; i < 400; ++i) REQUIRE(append_text(log, std::string(1000, 'x')));
+  CHECK(log.start_offset() > Offset{0});
+}
+
+TEST_CASE("bounded log: rejects settings that would stay full", "[log][bounded]") {
+  CHECK(fails_with(Log::open(make_memory_storage(), {.log_bytes_max = 4u << 20}),
+                   Errc::invalid_argument, {"segment_bytes"}));
+  Log log = open_log(make_memory_storage(), bounded());
+  CHECK(log.set_retention({.bytes = limit / 2}));
+  CHECK(fails_with(log.set_retention({.bytes = limit / 2 + 1}), Errc::invalid_argument));
+  CHECK(fails_with(log.append_async(Record(), {.room_timeout = 1s}, {}), Errc::invalid_argument));
+}
+
+TEST_CASE("bounded log: waits end when a pin moves or the log closes", "[log][bounded]") {
+  Options options = bounded(1);
+  options.background = Background::thread;
+  Log log = open_log(make_memory_storage(), options);
+  Pin pin = log.pin({0}).value();
+  fill_up(log);
+  RoomWatch room(log);
+  // A deferred append leaves it to the background to notice the move.
+  auto append = std::async(GENERATE(std::launch::async, std::launch::deferred),
+                           [&] { return append_text(log, "x", {.room_timeout = 30s}); });
+  CHECK(room.is_pending());
+  if (GENERATE(false, true)) {
+    pin.move_to(log.end_offset());
+    CHECK(room.get());
+    CHECK(append.get());
+  } else {
+    REQUIRE(log.close());
+    CHECK(fails_with(room.get(), Errc::closed));
+    CHECK(fails_with(append.get(), Errc::closed));
+  }
+}
+
+TEST_CASE("bounded log: a watch waits for room in the append queue", "[log][bounded]") {
+  Options options = small_log();
+  options.async_bytes_max = 1;
+  Log log = open_log(make_memory_storage(), options);
+  CHECK(RoomWatch(log).get());
+  REQUIRE(log.append_async(Record(), {}, {}));
+  REQUIRE(!log.append_async(Record(), {}, {}));
+  RoomWatch room(log);
+  CHECK(room.is_pending());
+  REQUIRE(log.tick());
+  CHECK(room.get());
+  CHECK(log.append_async(Record(), {}, {}));
+}
+
+}  // namespace bounded_log_tests
+}  // namespace varve::test
