@@ -20,6 +20,15 @@ struct CipherKeyName {
   friend auto operator<=>(const CipherKeyName&, const CipherKeyName&) = default;
 };
 
+// What a log stores with one key: see Log::key_usage.
+struct KeyUsage {
+  CipherKeyName key{};
+  std::uint64_t records = 0;  // includes removed records that are still in a segment
+  OffsetRange offsets{};      // from the first of them to the last; empty if there are none
+  bool checkpoint = false;    // whether the checkpoint uses the key
+  friend bool operator==(const KeyUsage&, const KeyUsage&) = default;
+};
+
 // Authenticated encryption of record batches and checkpoints: see Options::cipher. A message must
 // name its key and carry its nonce. The members may be called from any number of threads at once,
 // and throw nothing but std::bad_alloc. Inputs and outputs do not overlap.

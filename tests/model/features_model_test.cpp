@@ -18,12 +18,13 @@
 namespace varve::test::features_model {
 namespace {
 
-// Keys 1 to `count`, of which the last encrypts. Null in a build without encryption.
-std::shared_ptr<const Cipher> cipher_of([[maybe_unused]] std::uint32_t count,
+// Keys `first` to `count`, of which the last encrypts. Null in a build without encryption.
+std::shared_ptr<const Cipher> cipher_of([[maybe_unused]] std::uint32_t first,
+                                        [[maybe_unused]] std::uint32_t count,
                                         [[maybe_unused]] std::byte secret = std::byte{1}) {
 #ifdef VARVE_TEST_WITH_ENCRYPT
   std::vector<encrypt::Key> keys;
-  for (std::uint32_t id = 1; id <= count; ++id)
+  for (std::uint32_t id = first; id <= count; ++id)
     keys.push_back({id, {secret, static_cast<std::byte>(id)}});
   if (count != 0) return encrypt::make_cipher(keys, count).value();
 #endif
@@ -55,6 +56,7 @@ class Run {
     compresses_ = draws("codec");
     journals_ = draws("journal");
     expected_.compacts = draws("compaction");
+    if (cipher_of(first_key_, keys_)) offer("retire_key", &Run::retire_key);
     if (journals_) offer("write_back", &Run::write_back);
     if (expected_.compacts) offer("compact", &Run::compact);
     if (draws("callbacks")) offer("append_async", &Run::append_async, 12);
@@ -99,7 +101,7 @@ class Run {
     options.background = background_;
     options.environment = environment_;
     options.journal = journal_;
-    options.cipher = cipher_of(keys_);
+    options.cipher = cipher_of(first_key_, keys_);
     if (compresses_) options.compression.codec = run_codec();
     if (expected_.compacts) options.compaction = Compaction{.key_map_bytes = 1u << 16};
     return options;
@@ -174,6 +176,18 @@ class Run {
   void tick() { log_->tick().value(); }
   void write_back() { journal_->write_back().value(); }
   void compact() { REQUIRE(log_->compact().value().segments_left_alone == 0); }
+
+  // No later cipher has the key, so every read checks that nothing needs it.
+  void retire_key() {
+    const auto retired = log_->retire_key(first_key_);
+    if (first_key_ == keys_) {
+      REQUIRE(fails_with(retired, Errc::invalid_argument));
+      return;
+    }
+    retired.value();
+    ++first_key_;
+    for (const KeyUsage& usage : log_->key_usage().value()) REQUIRE(usage.key.id >= first_key_);
+  }
 
   void pin() {
     const std::string name = random().one_in(2) ? "outbox" : "audit";
@@ -273,7 +287,7 @@ class Run {
     close();
     if (random().one_in(2)) journal_.reset();
     Options wrong = options();
-    wrong.cipher = cipher_of(keys_, std::byte{2});
+    wrong.cipher = cipher_of(first_key_, keys_, std::byte{2});
     if (wrong.cipher && (expected_.checkpoint || expected_.start_max < expected_.end))
       REQUIRE(fails_with(Log::open(disk_, wrong), Errc::unsupported_format));
     open();
@@ -313,6 +327,7 @@ class Run {
   std::string features_;
   std::string history_;
   Background background_ = Background::manual;
+  std::uint32_t first_key_ = 1;
   std::uint32_t keys_ = 0;
   bool compresses_ = false;
   bool journals_ = false;

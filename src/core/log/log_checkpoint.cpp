@@ -28,13 +28,26 @@ Result<CheckpointInfo> Log::checkpoint(Offset offset, const SaveHandler& save,
   VARVE_TRY(impl_->report_failure(check()));
   VARVE_TRY(check_checkpoint_keeps(core, offset, options.keep_from.value_or(offset)));
 
-  Environment* const environment = core.options.environment.get();
   VARVE_TRY(impl_->encoder->check_cipher());
-  const Cipher* const cipher = encrypting(core.options.cipher);
-  CheckpointOutput output(*core.storage,
-                          {core.log, checkpoint_id(random_bits(environment), cipher != nullptr),
-                           offset.value, now_ms(environment, Precision::exact)},
-                          &core.closed);
+  const CheckpointMeta like{
+      .offset = offset.value,
+      .time_ms = now_ms(core.options.environment.get(), Precision::exact),
+      .trim_offset = std::min(offset, options.keep_from.value_or(offset)).value};
+  VARVE_TRY_ASSIGN(const CheckpointMeta meta,
+                   impl_->write_checkpoint(like, encrypting(core.options.cipher), save, check));
+  core.events.write(events::checkpoint_stored, offset, meta.bytes,
+                    std::chrono::steady_clock::now() - begin);
+  return meta.info();
+}
+
+// Stores a checkpoint with the offsets and the time of `like`. `cipher` may be null.
+Result<CheckpointMeta> Log::Impl::write_checkpoint(const CheckpointMeta& like, const Cipher* cipher,
+                                                   const SaveHandler& save,
+                                                   const Chores::Check& check) const {
+  const std::uint64_t id =
+      checkpoint_id(random_bits(core->options.environment.get()), cipher != nullptr);
+  CheckpointOutput output(*core->storage, {core->log, id, like.offset, like.time_ms},
+                          &core->closed);
   if (cipher != nullptr) {
     EncryptingWriter writer(*cipher, output.meta(), output);
     VARVE_TRY(save(writer));
@@ -44,18 +57,34 @@ Result<CheckpointInfo> Log::checkpoint(Offset offset, const SaveHandler& save,
   }
   VARVE_TRY(output.finish());
   CheckpointMeta meta = output.meta();
-  meta.trim_offset = std::min(offset, options.keep_from.value_or(offset)).value;
+  meta.trim_offset = like.trim_offset;
 
   // From here on the manifest may list the file, even after an error or an exception.
   output.keep();
-  const auto stored = impl_->report_failure(impl_->chores->store_checkpoint(meta, check));
-  if (!stored) {
-    if (!core.failure.happened()) remove_replaced_checkpoint(core, meta);
-    return in_log(*core.storage, stored.error());
-  }
-  core.events.write(events::checkpoint_stored, offset, meta.bytes,
-                    std::chrono::steady_clock::now() - begin);
-  return meta.info();
+  const auto stored = report_failure(chores->store_checkpoint(meta, check));
+  if (stored) return meta;
+  if (!core->failure.happened()) remove_replaced_checkpoint(*core, meta);
+  return in_log(*core->storage, stored.error());
+}
+
+// A checkpoint that the application stores meanwhile has the current key, and stays.
+Result<void> Log::Impl::reencrypt_checkpoint() const {
+  const auto old = core->checkpoint.get();
+  VARVE_TRY_ASSIGN(auto state, read_checkpoint(core));
+  if (!old || !state) return {};
+  const auto copy = [&](CheckpointWriter& writer) -> Result<void> {
+    for (;;) {
+      VARVE_TRY_ASSIGN(const Bytes piece, state->next());
+      if (piece.empty()) return {};
+      VARVE_TRY(writer.write(piece));
+    }
+  };
+  bool superseded = false;
+  const auto stored = write_checkpoint(*old, core->options.cipher.get(), copy, [&] {
+    superseded = core->checkpoint.get() != old;
+    return superseded ? Result<void>(Errc::invalid_argument) : Result<void>();
+  });
+  return stored || superseded ? Result<void>() : stored.error();
 }
 
 Result<CheckpointInfo> Log::checkpoint(Offset offset, Bytes state,

@@ -230,6 +230,11 @@ struct Log::Impl {
   bool watch_removals();
   Result<void> guard_cipher(const std::shared_ptr<StorageBackend>& storage, Options& options);
   Result<void> try_keys(bool unrelated) const;
+  Result<void> check_retirable(std::uint32_t key_id) const;
+  Result<void> reencrypt_checkpoint() const;
+  Result<detail::CheckpointMeta> write_checkpoint(const detail::CheckpointMeta& like,
+                                                  const Cipher* cipher, const SaveHandler& save,
+                                                  const detail::Chores::Check& check) const;
   Result<std::unique_ptr<detail::ReplicaState>> open_replica_state();
   Result<void> close();
   void end() noexcept;

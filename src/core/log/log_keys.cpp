@@ -1,16 +1,74 @@
 // Log: its encryption keys.
+#include <algorithm>
+#include <string>
 #include <utility>
 
 #include "log/log_impl.hpp"
 #include "read/reader_impl.hpp"
+#include "varve/detail/base/key_sample.hpp"
 #include "varve/detail/base/log_error.hpp"
+#include "varve/detail/compaction/key_scan.hpp"
 #include "varve/detail/state/checkpoint_cursor.hpp"
 
 namespace varve::inline v0 {
+namespace {
+
+Result<void> check_names_keys(const Options& options) {
+  if (options.cipher && !options.cipher->held_key_names().empty()) return {};
+  return Error(Errc::invalid_argument,
+               "cannot identify the keys of the data; set Options::cipher to a cipher that "
+               "implements held_key_names and key_name_of");
+}
+
+}  // namespace
 
 Result<std::vector<CipherKeyName>> Log::key_names() const {
   VARVE_TRY(impl_->check_open());
   return detail::load_key_markers(*impl_->core->storage);
+}
+
+Result<std::vector<KeyUsage>> Log::key_usage() const {
+  VARVE_TRY(impl_->check_open());
+  VARVE_TRY(check_names_keys(impl_->core->options));
+  impl_->show_queued();
+  return detail::KeyScan::run(impl_->core);
+}
+
+Result<void> Log::retire_key(std::uint32_t id) {
+  VARVE_TRY(impl_->begin_change());
+  const auto alive = impl_->in_use.lock();
+  const Impl& log = *impl_;
+  VARVE_TRY(log.check_retirable(id));
+  VARVE_TRY_ASSIGN(const auto all, detail::KeyScan::run(log.core));
+  for (const KeyUsage& usage : all) {
+    if (usage.key.id != id) continue;
+    if (usage.checkpoint) VARVE_TRY(log.reencrypt_checkpoint());
+    if (!usage.offsets.empty()) VARVE_TRY(log.report_failure(log.chores->reencrypt(usage)));
+  }
+  return {};
+}
+
+Result<void> Log::Impl::check_retirable(std::uint32_t key_id) const {
+  if (core->failure.happened()) return core->failure.answer();
+  VARVE_TRY(check_names_keys(core->options));
+  const auto refuse = [&](const char* why) {
+    return Error(Errc::invalid_argument,
+                 "cannot retire key " + std::to_string(key_id) + ": " + why);
+  };
+  if (replica && !core->options.replicator->supports_compaction())
+    return refuse("the replicator of this log does not support compaction");
+  const Cipher& cipher = keys->configured();
+  // A mistyped id must not be reported as retired.
+  VARVE_TRY_ASSIGN(auto known, detail::load_key_markers(*core->storage));
+  for (const CipherKeyName key : cipher.held_key_names()) known.push_back(key);
+  if (std::ranges::count(known, key_id, &CipherKeyName::id) == 0)
+    return refuse("neither the log nor the cipher has that id; see Log::key_usage");
+  const Bytes sample = bytes(detail::key_sample_text);
+  std::vector<std::byte> message(sample.size() + cipher.overhead_bytes());
+  VARVE_TRY(cipher.encrypt(sample, sample, message));
+  if (const auto current = cipher.key_name_of(message); current && current->id == key_id)
+    return refuse("the cipher still encrypts with it; put a new key first, and reopen the log");
+  return {};
 }
 
 Result<void> Log::Impl::guard_cipher(const std::shared_ptr<StorageBackend>& storage,

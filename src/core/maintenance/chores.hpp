@@ -106,6 +106,9 @@ class Chores {
   // Compacts all that is sealed.
   Result<CompactionReport> compact(const CompactOptions& options);
 
+  // Replaces the segments that hold the records of `usage` by ones without its key.
+  Result<void> reencrypt(const KeyUsage& usage);
+
   // See Cleaner::compact_when_due().
   Result<void> compact_when_due(Deadline& next, Pace pace);
 

@@ -18,6 +18,14 @@ Result<Offset> Chores::roll() {
   return Offset{sealed.empty() ? core_.marks.start.load() : sealed.back().end_offset};
 }
 
+Result<void> Chores::reencrypt(const KeyUsage& usage) {
+  if (const SegmentMeta active = appender_.active_meta();
+      active.id != 0 && active.base_offset < usage.offsets.end.value)
+    VARVE_TRY(roll());
+  VARVE_TRY(record_rolled());
+  return cleaner_.reencrypt(usage);
+}
+
 // A roll does not block appends for a sync, but needs disk space for the next segment.
 Result<void> Chores::roll_or_seal(const SegmentWriter& segment) {
   {

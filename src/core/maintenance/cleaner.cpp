@@ -6,6 +6,7 @@
 
 #include "varve/detail/base/clock.hpp"
 #include "varve/detail/base/try.hpp"
+#include "varve/detail/compaction/reencryption.hpp"
 #include "varve/detail/manifest/dropped.hpp"
 #include "varve/detail/policy/clock_skew.hpp"
 #include "varve/detail/policy/compaction.hpp"
@@ -277,11 +278,7 @@ Result<CompactionReport> Cleaner::run_pass(const Goal& goal, std::vector<Segment
 Result<std::optional<Rewritten>> Cleaner::rewrite(Compactor& compactor,
                                                   const Compactor::Group& group, bool asked_for) {
   const SegmentMeta& first = compactor.segment(group.first);
-  // One that has not got its own name yet, durably, must not be written over.
-  if (first.is_compacted()) {
-    VARVE_TRY(take_name(*core_.storage, compact_name({first.base_offset}), core_.log, first));
-    VARVE_TRY(structure_.sync_names());
-  }
+  VARVE_TRY(free_scratch_name(first));
   auto made = compactor.rewrite(group);
   if (!made) {
     const std::lock_guard lock(structure_.mutex);
@@ -291,6 +288,51 @@ Result<std::optional<Rewritten>> Cleaner::rewrite(Compactor& compactor,
   }
   VARVE_TRY_ASSIGN(const bool replaced, replace(*made, asked_for));
   return replaced ? std::optional<Rewritten>(*std::move(made)) : std::nullopt;
+}
+
+// A segment that has not got its own name yet, durably, must not be written over.
+Result<void> Cleaner::free_scratch_name(const SegmentMeta& meta) {
+  if (!meta.is_compacted()) return {};
+  VARVE_TRY(take_name(*core_.storage, compact_name({meta.base_offset}), core_.log, meta));
+  return structure_.sync_names();
+}
+
+Result<void> Cleaner::reencrypt(const KeyUsage& usage) {
+  const std::unique_lock no_compaction = pause();
+  if (core_.closed.load()) return Errc::closed;
+  if (core_.compaction_suspended.load()) return suspended_for_image();
+  const Runner::Scope running(runner_);
+  std::vector<SegmentMeta> sealed = structure_.sealed();
+  std::erase_if(sealed, [&](const SegmentMeta& meta) {
+    return meta.end_offset <= usage.offsets.begin.value ||
+           meta.base_offset >= usage.offsets.end.value;
+  });
+  for (const SegmentMeta& meta : sealed) {
+    if (core_.replicated) VARVE_TRY(check_released(meta, sealed.back().end_offset));
+    VARVE_TRY(free_scratch_name(meta));
+    const auto made = reencrypt_segment(core_, meta, usage.key.id);
+    if (made) {
+      VARVE_TRY(replace(*made, /*asked_for=*/true));
+      continue;
+    }
+    const std::lock_guard lock(structure_.mutex);
+    discard_rewritten(meta);
+    // Otherwise retention has deleted it meanwhile.
+    if (std::ranges::count(structure_.sealed(), meta) != 0) return made.error();
+  }
+  return {};
+}
+
+// Rewritten entries differ from those of other replicas, so they join the compacted prefix, and its
+// limits apply. `end`: of all segments that are to be rewritten.
+Result<void> Cleaner::check_released(const SegmentMeta& meta, std::uint64_t end) const {
+  if (!compactable({}, {&meta, 1}).empty()) return {};
+  return Error(std::make_error_code(std::errc::device_or_resource_busy),
+               "this replica cannot rewrite offsets [" + std::to_string(meta.base_offset) + ", " +
+                   std::to_string(end) + ") yet: " +
+                   (below_checkpoint(core_, {&meta, 1}).empty()
+                        ? "store a checkpoint that includes them, and try again"
+                        : "replication still needs them; try again in some seconds"));
 }
 
 // Notes how far compaction has come. A damaged segment is not tried again until the log is opened

@@ -25,6 +25,9 @@ class Cleaner {
   // Compacts all that is recorded as sealed.
   Result<CompactionReport> compact(const CompactOptions& options);
 
+  // Rewrites the sealed segments that overlap `usage` without its key.
+  Result<void> reencrypt(const KeyUsage& usage);
+
   // Runs a pass if one is due; `next` is set to when there may be another. At no Pace but
   // Pace::free it may take very long; it ends soon after the log is closed.
   Result<void> compact_when_due(Deadline& next, Pace pace);
@@ -61,6 +64,8 @@ class Cleaner {
   Result<CompactionReport> run_pass(const Goal& goal, std::vector<SegmentMeta> sealed);
   Result<std::optional<Rewritten>> rewrite(Compactor& compactor, const Compactor::Group& group,
                                            bool asked_for);
+  Result<void> free_scratch_name(const SegmentMeta& meta);
+  Result<void> check_released(const SegmentMeta& meta, std::uint64_t end) const;
   Result<void> note_done(const Compactor::Done& done);
   std::unique_lock<std::mutex> lock_files(bool asked_for);
   Result<bool> replace(const Rewritten& made, bool asked_for);

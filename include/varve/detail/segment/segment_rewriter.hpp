@@ -19,6 +19,18 @@
 
 namespace varve::inline v0::detail {
 
+// The body that a frame which was left open would have got: its records, and where each ends.
+inline Bytes sealed_body(const Frame& frame, std::vector<std::byte>& body) {
+  std::vector<std::uint32_t> ends;
+  RecordView ignored;
+  for (Bytes left = frame.body; decode_record(left, frame.header.append_time_ms, ignored);)
+    ends.push_back(static_cast<std::uint32_t>(frame.body.size() - left.size()));
+  body.assign(frame.body.begin(), frame.body.end());
+  body.resize(static_cast<std::size_t>(body_size(frame.body.size(), ends.size())));
+  put_ends(body.data() + frame.body.size(), ends);
+  return body;
+}
+
 class SegmentRewriter {
  public:
   SegmentRewriter(StorageFile& file, const SegmentHeader& header, SegmentMeta meta)
@@ -75,7 +87,7 @@ class SegmentRewriter {
     }
     const bool sealed = frame.state == FrameState::sealed;
     VARVE_TRY(output_.append(
-        FrameFields::like(header, header.flags), sealed ? frame.body : sealed_body(frame),
+        FrameFields::like(header, header.flags), sealed ? frame.body : sealed_body(frame, body_),
         frame.count, header.is_compacted() ? header.sync_lag : sync_lag_unknown, newest_ms));
     next_offset_ = frame.end_offset();
     next_sequence_ = header.sequence + sequences;
@@ -113,18 +125,6 @@ class SegmentRewriter {
   Result<void> control(Bytes body) {
     return output_.append({next_offset_, next_sequence_, time_ms_, epoch_, flag_control}, body, 0,
                           sync_lag_unknown, no_time);
-  }
-
-  // The body that a frame which was left open would have got: its records, and where each ends.
-  Bytes sealed_body(const Frame& frame) {
-    std::vector<std::uint32_t> ends;
-    RecordView ignored;
-    for (Bytes left = frame.body; decode_record(left, frame.header.append_time_ms, ignored);)
-      ends.push_back(static_cast<std::uint32_t>(frame.body.size() - left.size()));
-    body_.assign(frame.body.begin(), frame.body.end());
-    body_.resize(static_cast<std::size_t>(body_size(frame.body.size(), ends.size())));
-    put_ends(body_.data() + frame.body.size(), ends);
-    return body_;
   }
 
   SegmentHeader header_;
