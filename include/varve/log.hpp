@@ -76,7 +76,7 @@ class VARVE_EXPORT Log {
 
   // Appends a record and returns its offset once it is as safe as `options.ack` asks for.
   //
-  // A replicated log accepts appends only on its leader, and has two more errors. Errc::not_leader:
+  // A replica must lead or have raft::Origin::forwards, and has two more errors. Errc::not_leader:
   // nothing was appended; the context names the leader if it is known. Errc::indeterminate:
   // leadership was lost during the append, and the record may or may not end up in the log.
   //
@@ -376,8 +376,8 @@ class VARVE_EXPORT Log {
 
   // For reads that must not be stale: returns an offset such that every record that any replica
   // acknowledged before the call is below it. Asks a majority, and works only on the leader
-  // (Errc::not_leader). Errc::timed_out. Errc::read_only: the log is a replica that another process
-  // has open, and only that one can ask. Without replication: high_watermark().
+  // (Errc::not_leader) or with raft::Origin::forwards. Errc::timed_out. Errc::read_only: the log is
+  // a replica that another process has open. Without replication: high_watermark().
   Result<Offset> read_barrier(std::chrono::milliseconds timeout) const;
 
   std::vector<SegmentInfo> segments() const;

@@ -389,6 +389,13 @@ class Replicator {
   // warns with the event `records_skipped` when it skips some without receiving a checkpoint.
   virtual bool expects_skipped_records() const noexcept { return false; }
 
+  // Like append_async(), but gives Errc::conflict unless the conditions of `options` hold.
+  // NOLINTNEXTLINE(performance-unnecessary-value-param): implementations keep the callback
+  virtual void append_if(const ReplicaEntry& /*batch*/, const AppendOptions& /*options*/,
+                         std::function<void(const Result<OffsetRange>&)> done) {
+    done(unsupported("append_if, which conditional appends need"));
+  }
+
  private:
   static Error unsupported(const char* member) {
     return {std::make_error_code(std::errc::not_supported),

@@ -171,6 +171,7 @@ class Script final : public ReplicaHost {
   std::vector<std::pair<std::uint64_t, std::vector<std::byte>>> sent;
   std::shared_ptr<FaultyStorage> storage = std::make_shared<FaultyStorage>(make_memory_storage());
   Options options = small_log();  // from the next restart on
+  bool forwards = false;          // likewise
   std::shared_ptr<LoneReplicator> replicator;
   std::optional<Log> log;
   std::unique_ptr<Replica> replica;
@@ -182,6 +183,7 @@ class Script final : public ReplicaHost {
     log = open_log(storage, options);
     ReplicaSettings settings;
     settings.address = "self";
+    settings.forwards = forwards;
     settings.without = without_;
     settings.window_entries = window_;
     replica = std::make_unique<Replica>(*this, replicator->log(), settings);

@@ -23,6 +23,7 @@ void World::append() {
   Node* const leader = any_leader();
   if (leader == nullptr || leader->shunned) return;
   fit_write_quorum(*leader);
+  if (plan_.forwards && random_.one_in(2)) return call_any_replica();
   if (random_.one_in(6)) {
     leader->replica->read_barrier([this, least = acknowledged_end_](const Result<Offset>& end) {
       if (end && end->value < least)
@@ -60,7 +61,7 @@ void World::propose(Node& leader) {
     const std::uint64_t end = leader.replica->tail().last().end_offset;
     const bool stale = end > 0 && random_.one_in(4);
     expected_end = Offset{stale ? end - 1 : end};
-    must_fit = !stale && leader.unanswered == 0;
+    must_fit = !stale && leader.unanswered == 0 && !plan_.forwards;
   }
   std::vector<Replica::Proposal> proposals;
   for (std::uint64_t count = random_.one_in(8) ? 3 : 1; count > 0; --count)

@@ -25,6 +25,7 @@ int usage() {
       "see what it is "
       "good for\n"
       "                 [--forgive-lies]   only what comes of them counts\n"
+      "                 [--forward]   clients also call followers, and set conditions\n"
       "                 [--until-wrong]   ends well at the first violation, and badly without one\n"
       "rules:");
   for (std::size_t rule = 0; rule < std::size(rules); ++rule)
@@ -67,6 +68,7 @@ std::string replay(const varve::sim::Plan& plan) {
     command += " --milliseconds " + std::to_string(plan.milliseconds);
   for (std::size_t rule = 0; rule < std::size(rules); ++rule)
     if (plan.without[rule]) command.append(" --without ").append(rules[rule]);
+  if (plan.forwards) command += " --forward";
   return command + (plan.forgive_lies ? " --forgive-lies --print" : " --print");
 }
 
@@ -80,6 +82,7 @@ int main(int count, char** arguments) {
     const std::string_view name = arguments[i];
     bool* const asked = name == "--print"          ? &plan.print
                         : name == "--forgive-lies" ? &plan.forgive_lies
+                        : name == "--forward"      ? &plan.forwards
                         : name == "--until-wrong"  ? &until_wrong
                                                    : nullptr;
     if (asked != nullptr) {
@@ -117,6 +120,7 @@ int main(int count, char** arguments) {
     all.acknowledged += one.acknowledged;
     all.quorum_checks += one.quorum_checks;
     all.conflicts += one.conflicts;
+    all.forwarded += one.forwarded;
     all.elections += one.elections;
     all.installations += one.installations;
     all.changes += one.changes;
@@ -160,6 +164,7 @@ int main(int count, char** arguments) {
   print(all.wakes, "wakes, ");
   print(all.idle_failovers, "idle fail-overs, ");
   print(all.acknowledged, "acknowledged appends, ");
+  print(all.forwarded, "forwarded appends, ");
   print(all.quorum_checks, "write quorums, ");
   print(all.conflicts, "refused conditional appends, ");
   print(violations, "violations; ");

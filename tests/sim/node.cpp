@@ -55,6 +55,8 @@ Result<void> Node::open() {
   settings.scrub_every_ms = world.weather().rots ? 30 : 300;
   settings.write_quorum_timeout_ms = 700;
   settings.holdings_every_ms = 100;
+  settings.forwards = world.plan().forwards;
+  settings.forward_elections = 4;
   settings.without = world.plan().without;
   if (world.sleeps() && !node_links) node_links = world.make_links(*this);
   sleep_justified_us = world.now;

@@ -41,6 +41,9 @@ void World::deliver(Node& from, const Member& to, std::vector<std::byte> message
   transmit(from, **node, arrive);
   if (std::holds_alternative<raft::Sleep>(*said) || std::holds_alternative<raft::Asleep>(*said))
     repeat_late(arrive);
+  if (raft::has_kind<raft::OpenForwarding, raft::ForwardingOpened, raft::Forward, raft::Forwarded>(
+          message))
+    repeat_late(arrive);
 }
 
 void World::transmit(const Node& from, const Node& to, const std::function<void()>& arrive) {
@@ -134,6 +137,7 @@ Outcome World::run() {
     check_end();
     if (sleeps()) check_idle_failover();
     check_refused();
+    if (plan_.forwards) check_appended_once();
   } catch (const Violation& violation) {
     outcome.violation = violation.what;
     say("VIOLATION: " + violation.what);

@@ -246,6 +246,11 @@ class World {
   void damage_checkpoint(Node& node);
   void check_checkpoint(Node& node, bool at_end = false);
 
+  // forwarding.cpp
+  void call_any_replica();
+  Replica::Proposal make_forwardable(Node& node);
+  void check_appended_once() const;
+
   // sleep.cpp
   void deliver_pulse(Node& from, Node& to, const std::vector<std::byte>& pulse);
   void repeat_late(std::function<void()> arrive);

@@ -92,6 +92,11 @@ struct Origin {
   bool invited = false;
 
   bool votes = true;  // else it only follows, and counts in no majority: a copy to read
+
+  // A replica that does not lead sends its appends and read barriers to the leader. Set it on every
+  // replica, each time the log is opened. An append whose reply is lost is Errc::indeterminate.
+  // Log::submit is not forwarded.
+  bool forwards = false;
 };
 
 // One listener and a connection to each other node, for all replicated logs of a process. The

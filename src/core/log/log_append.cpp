@@ -1,6 +1,9 @@
 // Log::append: encodes records and passes them to the Appender, or to the Replicator.
 #include <algorithm>
 #include <chrono>
+#include <condition_variable>
+#include <mutex>
+#include <optional>
 #include <utility>
 
 #include "log/log_impl.hpp"
@@ -18,6 +21,21 @@ Result<Offset> first_offset_of(const Result<OffsetRange>& range) {
   if (!range) [[unlikely]]
     return range.error();
   return range->begin;
+}
+
+Result<OffsetRange> await_append_if(Replicator& replicator, const ReplicaEntry& entry,
+                                    const AppendOptions& options) {
+  std::mutex mutex;
+  std::condition_variable finished;
+  std::optional<Result<OffsetRange>> result;
+  replicator.append_if(entry, options, [&](const Result<OffsetRange>& range) {
+    const std::lock_guard lock(mutex);
+    if (!guarded([&] { result = range; })) result = Error(range.error().code());
+    finished.notify_one();
+  });
+  std::unique_lock lock(mutex);
+  finished.wait(lock, [&] { return result.has_value(); });
+  return *std::move(result);
 }
 }  // namespace
 
@@ -55,7 +73,10 @@ Result<OffsetRange> Log::Impl::replicate(const MeasuredBatch& batch, const Appen
   const auto called = std::chrono::steady_clock::now();
   ThreadBuffer<BatchPacker> packer;
   VARVE_TRY_ASSIGN(const ReplicaEntry entry, encode_entry(*packer, batch, options));
-  auto range = core->options.replicator->append(entry, options.ack.value_or(Ack::quorum));
+  Replicator& replicator = *core->options.replicator;
+  auto range = is_conditional(options)
+                   ? await_append_if(replicator, entry, options)
+                   : replicator.append(entry, options.ack.value_or(Ack::quorum));
   if (range && options.ack != Ack::os)
     core->counters.durable_append_time.add(std::chrono::steady_clock::now() - called);
   return range;

@@ -6,6 +6,7 @@
 
 #include "log/log_impl.hpp"
 #include "read/watch.hpp"
+#include "varve/detail/append/conditions.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/thread_buffer.hpp"
 
@@ -141,11 +142,14 @@ Result<void> Log::Impl::propose(AsyncQueue::Request& request, std::span<const Re
       records, /*needs_keys=*/false, [&](const MeasuredBatch& batch) -> Result<OffsetRange> {
         ThreadBuffer<BatchPacker> packer;
         VARVE_TRY_ASSIGN(const ReplicaEntry entry, encode_entry(*packer, batch, request.options()));
-        core->options.replicator->append_async(
-            entry, request.ack, [this, &request](const Result<OffsetRange>& range) {
-              if (!guarded([&] { finish_proposal(request, range); }))
-                finish_proposal(request, Error(range.error().code()));
-            });
+        const auto done = [this, &request](const Result<OffsetRange>& range) {
+          if (!guarded([&] { finish_proposal(request, range); }))
+            finish_proposal(request, Error(range.error().code()));
+        };
+        if (is_conditional(request.options()))
+          core->options.replicator->append_if(entry, request.options(), done);
+        else
+          core->options.replicator->append_async(entry, request.ack, done);
         return OffsetRange{};
       }));
   return {};

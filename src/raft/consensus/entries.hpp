@@ -21,6 +21,7 @@ void free_entry(void* memory) noexcept;
 // The bytes of one entry in the engine's form, in memory that the engine can take over.
 class EntryBuffer {
  public:
+  EntryBuffer() = default;  // empty, and not for the engine
   // These may throw std::bad_alloc.
   explicit EntryBuffer(const ReplicaEntry& stored);
   static EntryBuffer copy_of(Bytes data) { return {0, data}; }

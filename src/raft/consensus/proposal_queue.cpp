@@ -15,9 +15,13 @@ std::uint32_t records_in(const Proposal& proposal) noexcept {
 
 }  // namespace
 
+std::uint64_t ProposalQueue::end_offset() const {
+  return tail_.last().end_offset + queued_records_;
+}
+
 std::optional<Error> ProposalQueue::check(const std::vector<Proposal>& proposals,
                                           std::uint64_t term) const {
-  std::uint64_t end = tail_.last().end_offset + queued_records_;
+  std::uint64_t end = end_offset();
   for (const Proposal& one : proposals) {
     if (one.expected_epoch && one.expected_epoch->value != term)
       return Error(Errc::not_leader, "this replica leads in epoch " + std::to_string(term) +
@@ -29,6 +33,21 @@ std::optional<Error> ProposalQueue::check(const std::vector<Proposal>& proposals
     end += records_in(one);
   }
   return std::nullopt;
+}
+
+void ProposalQueue::push_if(Proposal proposal, std::uint64_t term) {
+  const Proposal::Conditions& wanted = proposal.conditions;
+  const std::uint64_t end = end_offset();
+  std::string why;
+  if (wanted.epoch && wanted.epoch->value != term)
+    why = "expected_epoch is " + std::to_string(wanted.epoch->value) +
+          " but the leader is in epoch " + std::to_string(term);
+  else if (wanted.end && wanted.end->value != end)
+    why = "expected_end is " + std::to_string(wanted.end->value) +
+          " but the leader's log ends at " + std::to_string(end);
+  if (why.empty()) return push(std::move(proposal));
+  const Error error(Errc::conflict, why + "; read the new records before you retry");
+  completions_.post([done = std::move(proposal.done), error] { done(error); });
 }
 
 void ProposalQueue::push(Proposal proposal) {

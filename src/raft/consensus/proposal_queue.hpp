@@ -21,6 +21,13 @@ struct Proposal {
   std::optional<Offset> expected_end{};
   // The term in which it must be appended.
   std::optional<Epoch> expected_epoch{};
+  // Those of AppendOptions. Unlike the two above, they fail only this proposal.
+  struct Conditions {
+    std::optional<Offset> end{};
+    std::optional<Epoch> epoch{};
+  };
+  Conditions conditions{};
+  bool may_forward = false;  // with ReplicaSettings::forwards
 };
 
 class ProposalQueue {
@@ -31,6 +38,8 @@ class ProposalQueue {
   // Returns why the expectations of `proposals`, appended in order in `term`, are not met.
   std::optional<Error> check(const std::vector<Proposal>& proposals, std::uint64_t term) const;
   void push(Proposal proposal);
+  // Queues it, or fails it with Errc::conflict if its conditions do not hold.
+  void push_if(Proposal proposal, std::uint64_t term);
 
   bool has_queued() const noexcept { return !queue_.empty(); }
   // Returns the next batches. The caller must append them to the tail at once.
@@ -57,6 +66,7 @@ class ProposalQueue {
     OffsetRange range{};
   };
 
+  std::uint64_t end_offset() const;  // after the queued batches
   void acknowledge(Waiting& one);
 
   const Tail& tail_;

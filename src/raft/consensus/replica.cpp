@@ -57,6 +57,7 @@ Replica::Replica(ReplicaHost& host, ReplicaLog& log, ReplicaSettings settings)
       quiescence_(context_, *engine_) {}
 
 Replica::~Replica() {
+  forward_server_.close();
   try {
     stop_engine();
   } catch (...) {  // out of memory: the engine leaks what it has
@@ -205,6 +206,7 @@ void Replica::stop_engine() {
   writes_.clear();
   engine_->stop([this] {
     was_deposed("the replica stopped");
+    forwarder_.abandon("the replica stopped");
     while (!completions_.empty()) completions_.run();
   });
 }
@@ -301,6 +303,7 @@ void Replica::settle_all() {
       submit_proposals();
       release_waiters();
     }
+    if (!forwarder_.empty()) forwarder_.advance();
     if (!failure_) state_.flush();  // before the entries that depend on it
     if (!failure_ && writes_.can_start()) writes_.start(proposals_.waits_for(Ack::os));
     if (completions_.empty()) return;
@@ -418,10 +421,12 @@ void Replica::append(std::vector<Proposal> proposals) {
   std::optional<Error> why = refusal();
   if (!why) why = proposals_.check(proposals, term());
   for (Proposal& one : proposals) {
-    if (why)
+    if (why && one.may_forward && forwarder_.has_target())
+      forwarder_.append(std::move(one));
+    else if (why)
       completions_.post([done = std::move(one.done), error = *why] { done(error); });
     else
-      proposals_.push(std::move(one));
+      proposals_.push_if(std::move(one), term());
   }
   settle();
 }
@@ -466,6 +471,12 @@ void Replica::await_write_quorum(Offset end, Done<void> done) {
 }
 
 void Replica::read_barrier(Done<Offset> done) {
+  if (!forwarder_.has_target()) return add_barrier(std::move(done));
+  forwarder_.read_barrier(std::move(done));
+  settle();
+}
+
+void Replica::add_barrier(Done<Offset> done) {
   if (leads()) {
     const std::uint64_t index = std::max(engine_->commit_index(), engine_->first_of_term());
     barriers_.add(id(), index, host_.now_ms(), std::move(done));
@@ -501,6 +512,7 @@ bool Replica::quiet() const {
       installing() || damage() || engine_->transferring())
     return false;
   if (cache_.is_suspect()) return false;
+  if (!forwarder_.empty()) return false;
   if (!leads()) return !leader().empty();
   if (keys_.lacks_key()) return false;
   if (proposals_.has_queued() || !quorum_.empty() || !barriers_.empty() ||

@@ -19,6 +19,8 @@
 #include "raft/consensus/cache_watch.hpp"
 #include "raft/consensus/catch_up.hpp"
 #include "raft/consensus/fetch_server.hpp"
+#include "raft/consensus/forward_server.hpp"
+#include "raft/consensus/forwarder.hpp"
 #include "raft/consensus/image_server.hpp"
 #include "raft/consensus/key_watch.hpp"
 #include "raft/consensus/loss_watch.hpp"
@@ -193,6 +195,7 @@ class Replica final : private ReplicaControl,
   bool has_faster_voter() const;
   bool commits_stalled() const;
   bool responds(std::uint64_t member) const;
+  void add_barrier(Done<Offset> done);
   void ask_to_confirm();
 
   // replica_messages.cpp
@@ -224,6 +227,10 @@ class Replica final : private ReplicaControl,
   void handle(const Member& from, const SuspectVote& message);
   void handle(const Member& from, const AskCaughtUp& message);
   void handle(const Member& from, const CaughtUp& message);
+  void handle(const Member& from, const OpenForwarding& message);
+  void handle(const Member& from, const ForwardingOpened& message);
+  void handle(const Member& from, const Forward& message);
+  void handle(const Member& from, const Forwarded& message) { forwarder_.receive(from, message); }
 
   ReplicaHost& host_;
   ReplicaLog& log_;
@@ -254,6 +261,8 @@ class Replica final : private ReplicaControl,
   CatchUp catch_up_;
   Quiescence quiescence_;
   NoteFinder notes_{context_};
+  Forwarder forwarder_{context_, *engine_, leaders_};
+  ForwardServer forward_server_{context_, *engine_};
 
   std::optional<LogSuffix> suffix_{};  // read ahead for start()
   bool had_entries_ = false;           // after open() or bootstrap()

@@ -138,7 +138,9 @@ struct ReplicaSettings {
   // The group is known to have several voters. A replica that is its only voter is then an old
   // copy, and fails to open with ESTALE.
   bool has_other_voters = false;
-  std::string log{};  // its name in NodeLinks, the same on all nodes
+  std::string log{};                      // its name in NodeLinks, the same on all nodes
+  bool forwards = false;                  // see Origin::forwards
+  std::uint64_t forward_elections = 100;  // election timeouts that a forwarded request may take
 };
 
 template <class T>

@@ -125,6 +125,27 @@ void Replica::handle(const Member& from, const Confirmed& message) {
   if (leads() && message.term == term()) barriers_.confirm(from.id, message.round);
 }
 
+void Replica::handle(const Member& from, const OpenForwarding& message) {
+  forward_server_.receive(from, message);
+}
+
+void Replica::handle(const Member& from, const ForwardingOpened& message) {
+  forwarder_.receive(from, message);
+}
+
+// A former leader refuses the request, and does not pass it on.
+void Replica::handle(const Member& from, const Forward& message) {
+  auto request = forward_server_.admit(from, message);
+  if (!request) return;
+  if (message.batch.empty())
+    return add_barrier([reply = std::move(request->done)](const Result<Offset>& end) {
+      reply(end ? Result<OffsetRange>(OffsetRange{*end, *end}) : end.error());
+    });
+  std::vector<Proposal> alone;
+  alone.push_back(*std::move(request));
+  append(std::move(alone));
+}
+
 void Replica::handle(const Member& from, const Removed& message) {
   leaders_.receive(from, message);
 }

@@ -4,6 +4,8 @@ set(consensus_sources
   consensus/catch_up.cpp
   consensus/entries.cpp
   consensus/fetch_server.cpp
+  consensus/forward_server.cpp
+  consensus/forwarder.cpp
   consensus/image_copy.cpp
   consensus/image_server.cpp
   consensus/key_watch.cpp

@@ -36,6 +36,11 @@ class Group final : public Replicator, public ReplicaHost {
   void append_async(const ReplicaEntry& batch, Ack ack, GroupSubmissions::Appended done) override {
     submissions_.append_async(batch, ack, std::move(done));
   }
+  void append_if(const ReplicaEntry& batch, const AppendOptions& options,
+                 GroupSubmissions::Appended done) override {
+    submissions_.append_async(batch, options.ack.value_or(Ack::quorum), std::move(done),
+                              {options.expected_end, options.expected_epoch});
+  }
   Result<void> submit(std::span<const ReplicaEntry> entries, Offset expected_end,
                       GroupSubmissions::Appended done) override {
     return submissions_.submit(entries, expected_end, std::move(done));

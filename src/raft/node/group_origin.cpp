@@ -13,6 +13,7 @@ Result<std::unique_ptr<Replica>> GroupOrigin::open_replica(ReplicaLog& log,
                                                            ReplicaSettings settings) const {
   const auto id = given_id();
   if (!id.has_value()) return id.error();
+  settings.forwards = origin_.forwards;
   auto replica = std::make_unique<Replica>(core_.host, log, std::move(settings));
   if (auto opened = replica->open(*id); !opened) return opened.error();
   if (replica->is_new())

@@ -72,6 +72,7 @@ bool GroupSubmissions::queue_if_open(Replica::Proposal& proposal) {
     asio::post(core_.shared->io, [this, round] { take_proposals(*round); });
     round_ = std::move(round);
   }
+  proposal.may_forward = true;
   round_->push_back(std::move(proposal));
   return true;
 }
@@ -126,9 +127,11 @@ Result<void> GroupSubmissions::submit(std::span<const ReplicaEntry> entries, Off
   return posted ? Result<void>() : closed_error();
 }
 
-void GroupSubmissions::append_async(const ReplicaEntry& batch, Ack ack, Appended done) {
+void GroupSubmissions::append_async(const ReplicaEntry& batch, Ack ack, Appended done,
+                                    const Proposal::Conditions& conditions) {
   if (const auto fits = check_size(batch); !fits) return done(fits.error());
   Replica::Proposal proposal{EntryBuffer(batch), ack};
+  proposal.conditions = conditions;
   proposal.done = once<OffsetRange>(std::move(done), Errc::indeterminate);
   // `done` is certain to be called now, so no exception may leave.
   (void)detail::guarded([&] {

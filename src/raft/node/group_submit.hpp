@@ -22,7 +22,8 @@ class GroupSubmissions {
 
   // By any thread. See Replicator.
   Result<OffsetRange> append(const ReplicaEntry& batch, Ack ack);
-  void append_async(const ReplicaEntry& batch, Ack ack, Appended done);
+  void append_async(const ReplicaEntry& batch, Ack ack, Appended done,
+                    const Proposal::Conditions& conditions = {});
   Result<void> submit(std::span<const ReplicaEntry> entries, Offset expected_end, Appended done);
   Result<Offset> read_barrier(std::chrono::milliseconds timeout);
   void submit_barrier(Replicator::OffsetHandler done);

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "raft/protocol/archive.hpp"
+#include "raft/protocol/forwarding.hpp"
 #include "raft/protocol/pulse.hpp"
 #include "varve/types.hpp"
 
@@ -260,11 +261,11 @@ struct CaughtUp {
 void io(auto& archive, CaughtUp& message) { archive(message.term); }
 
 // The order is that of the bytes that stand for them: only ever add at the end.
-using Message =
-    std::variant<AppendEntries, AppendResult, RequestVote, VoteResult, InstallSnapshot, TimeoutNow,
-                 Fetch, Fetched, Confirm, Confirmed, Compare, Differs, Removed, Forgotten, Ended,
-                 Compacted, FetchImage, ImagePart, Holdings, Sleep, Asleep, Throttled, KeySample,
-                 SuspectVote, AskCaughtUp, CaughtUp>;
+using Message = std::variant<AppendEntries, AppendResult, RequestVote, VoteResult, InstallSnapshot,
+                             TimeoutNow, Fetch, Fetched, Confirm, Confirmed, Compare, Differs,
+                             Removed, Forgotten, Ended, Compacted, FetchImage, ImagePart, Holdings,
+                             Sleep, Asleep, Throttled, KeySample, SuspectVote, AskCaughtUp,
+                             CaughtUp, OpenForwarding, ForwardingOpened, Forward, Forwarded>;
 
 // Whether an encoded message claims to be one of these.
 template <class... Kinds>

@@ -1,0 +1,164 @@
+#include "raft/consensus/forwarder.hpp"
+
+#include <utility>
+
+#include "varve/detail/base/key_sample.hpp"
+
+namespace varve::inline v0::raft {
+namespace {
+
+// Limits what one follower adds to its connection and to the leader's queue.
+constexpr std::uint64_t forwarded_bytes_max = 4u << 20;
+
+Errc code_of(ForwardOutcome outcome, bool is_barrier) {
+  if (outcome == ForwardOutcome::not_leader) return Errc::not_leader;
+  if (outcome == ForwardOutcome::no_space) return Errc::no_space;
+  if (outcome == ForwardOutcome::conflict) return Errc::conflict;
+  return is_barrier ? Errc::timed_out : Errc::indeterminate;
+}
+
+}  // namespace
+
+void Forwarder::append(Proposal proposal) {
+  follow_leader();
+  const std::size_t size = proposal.batch.size();
+  queued_.push_back({std::move(proposal), size, context_.host.now_ms()});
+}
+
+void Forwarder::read_barrier(Done<Offset> done) {
+  append({EntryBuffer(), Ack::quorum, [done = std::move(done)](const Result<OffsetRange>& range) {
+            done(range ? Result<Offset>(range->end) : range.error());
+          }});
+}
+
+void Forwarder::follow_leader() {
+  Member now = target();
+  if (now.id == leader_.id && engine_.term() == term_) return;
+  abandon("the leader changed or was lost while the request was forwarded");
+  leader_ = std::move(now);
+  term_ = engine_.term();
+  nonce_ = context_.host.random();
+  session_ = send_at_ms_ = 0;
+}
+
+void Forwarder::advance() {
+  while (!confirmed_.empty() && confirmed_.begin()->first <= context_.log.committed()) {
+    auto& [end, barrier] = *confirmed_.begin();
+    finish(barrier, OffsetRange{end, end});
+    confirmed_.erase(confirmed_.begin());
+  }
+  follow_leader();
+  expire();
+  if (queued_.empty() || context_.host.now_ms() < send_at_ms_) return;
+  session_ == 0 ? open_session() : send_queued();
+}
+
+void Forwarder::open_session() {
+  const std::uint64_t now_ms = context_.host.now_ms();
+  if (now_ms - queued_.front().since_ms > 2 * context_.patience_ms(leader_))
+    return refuse_queued("does not reply; forwarding needs release 0.3 or later there");
+  send_at_ms_ = now_ms + context_.settings.election_ms / 2;
+  context_.outbox.send(
+      leader_,
+      OpenForwarding{term_, nonce_, detail::make_key_sample(context_.log.configured_cipher())});
+}
+
+void Forwarder::send_queued() {
+  const std::uint64_t now_ms = context_.host.now_ms();
+  for (; !queued_.empty(); queued_.pop_front()) {
+    Request& next = queued_.front();
+    if (!sent_.empty() && sent_bytes_ + next.bytes > forwarded_bytes_max) return;
+    // It counts as sent first, so that an exception cannot make it look unsent.
+    Request& request = sent_.try_emplace(++sequence_).first->second;
+    std::swap(request, next);
+    const auto& [end, epoch] = request.proposal.conditions;
+    const Forward message{term_,
+                          session_,
+                          sequence_,
+                          static_cast<std::uint8_t>(request.proposal.ack),
+                          end.has_value(),
+                          epoch.has_value(),
+                          end.value_or(Offset{}).value,
+                          epoch.value_or(Epoch{}).value,
+                          request.proposal.batch.bytes()};
+    if (!context_.outbox.send(leader_, message)) {
+      std::swap(request, next);
+      sent_.erase(sequence_);
+      send_at_ms_ = now_ms + context_.settings.heartbeat_ms;
+      return;
+    }
+    request.proposal.batch = EntryBuffer();
+    request.since_ms = now_ms;
+    sent_bytes_ += request.bytes;
+  }
+}
+
+bool Forwarder::is_overdue(const Request& request) const {
+  return context_.host.now_ms() - request.since_ms >
+         context_.settings.forward_elections * context_.settings.election_ms;
+}
+
+void Forwarder::expire() {
+  for (; !sent_.empty() && is_overdue(sent_.begin()->second); sent_.erase(sent_.begin())) {
+    Request& request = sent_.begin()->second;
+    finish(request, Error(code_of(ForwardOutcome::unknown, request.is_barrier()),
+                          "the leader " + leader_.address + " did not reply"));
+    sent_bytes_ -= request.bytes;
+  }
+  for (; !confirmed_.empty() && is_overdue(confirmed_.begin()->second);
+       confirmed_.erase(confirmed_.begin()))
+    finish(confirmed_.begin()->second,
+           Error(Errc::timed_out, "this replica has not caught up with the leader"));
+  if (!queued_.empty() && is_overdue(queued_.front())) refuse_queued("is unreachable or too slow");
+}
+
+void Forwarder::receive(const Member& from, const ForwardingOpened& message) {
+  if (session_ != 0 || from.id != leader_.id || message.term != term_ || message.nonce != nonce_)
+    return;
+  session_ = message.session;
+  send_at_ms_ = 0;
+  if (session_ == 0) refuse_queued("refuses forwarded requests: " + message.refusal);
+}
+
+void Forwarder::receive(const Member& from, const Forwarded& message) {
+  const auto found = sent_.find(message.sequence);
+  if (found == sent_.end() || from.id != leader_.id || message.term != term_ ||
+      message.session != session_)
+    return;
+  Request& request = found->second;
+  sent_bytes_ -= request.bytes;
+  if (message.outcome != ForwardOutcome::done)
+    finish(request, Error(code_of(message.outcome, request.is_barrier()),
+                          "forwarded to " + leader_.address + ": " + message.context));
+  else if (request.is_barrier())
+    confirmed_.emplace(Offset{message.end}, std::move(request));
+  else
+    finish(request, OffsetRange{{message.begin}, {message.end}});
+  sent_.erase(found);
+}
+
+void Forwarder::abandon(const char* why) {
+  for (auto& [sequence, request] : sent_)
+    finish(request, Error(request.is_barrier() ? Errc::not_leader : Errc::indeterminate, why));
+  for (auto& [end, barrier] : confirmed_) finish(barrier, Error(Errc::not_leader, why));
+  for (Request& request : queued_) finish(request, Error(Errc::not_leader, why));
+  sent_.clear();
+  confirmed_.clear();
+  queued_.clear();
+  sent_bytes_ = 0;
+}
+
+void Forwarder::refuse_queued(const std::string& why) {
+  const Error error(Errc::not_leader, "the leader is " + leader_.address + ", and it " + why);
+  for (Request& request : queued_) finish(request, error);
+  queued_.clear();
+}
+
+// After an exception, a request may still be listed although it is finished.
+void Forwarder::finish(Request& request, Result<OffsetRange> result) {
+  if (!request.proposal.done) return;
+  context_.completions.post([done = std::exchange(request.proposal.done, nullptr),
+                             result = std::move(result)] { done(result); });
+}
+
+}  // namespace varve::inline v0::raft
