@@ -198,6 +198,8 @@ class VarveConan(ConanFile):
             requires = ["core", *PARTS[part][0]]
             for package in self._packages(part):
                 requires += [f"{package}::{one}" for one in COMPONENTS.get(package, [package])]
+            if part == "c":
+                requires += [one for one in ("compress", "encrypt") if one in enabled]
             if part == "stream" and "tier" in enabled:
                 requires.append("tier")
             if part == "cli":

@@ -27,9 +27,9 @@ CORE = [
 # Each module (src/NAME and include/varve/NAME) with the modules whose private headers it may use.
 # It may also use detail/base and the public headers of the modules before it.
 MODULES = {
-    "c": [],
     "compress": [],
     "encrypt": [],
+    "c": [],
     "json": [],
     "net": [],
     "options": [],

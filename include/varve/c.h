@@ -7,6 +7,9 @@
  * errno such as -EACCES or -ENOMEM. No function throws. Pointers must not be NULL unless their
  * description allows it, and are borrowed until the call returns. Do not cancel a thread inside a call.
  *
+ * A handler receives the `context` that was passed with it, which may be NULL. It borrows its other
+ * arguments until it returns, and must not call longjmp.
+ *
  * Offsets number the records. Ranges are half-open. Times are milliseconds since 1970 in UTC. */
 #ifndef VARVE_C_H
 #define VARVE_C_H
@@ -29,7 +32,7 @@ enum {
   VARVE_ERROR_BATCH_TOO_LARGE = 3,     /* The append exceeds the setting batch_bytes_max. */
   VARVE_ERROR_INVALID_ARGUMENT = 4,    /* Nothing was done. */
   VARVE_ERROR_LOCKED = 5,              /* Another writer has the log open. */
-  VARVE_ERROR_UNSUPPORTED_FORMAT = 6,  /* A newer file format, or a compressed batch. */
+  VARVE_ERROR_UNSUPPORTED_FORMAT = 6,  /* A newer file format, or a missing codec or key. */
   VARVE_ERROR_NOT_A_LOG = 7,           /* The directory holds something else. */
   VARVE_ERROR_NO_SPACE = 8,            /* The disk is full. Appends resume when it has space. */
   VARVE_ERROR_CLOSED = 9,              /* The log was closed. */
@@ -39,7 +42,7 @@ enum {
 
   /* These two are not errors, and do not change varve_last_error(). */
   VARVE_END = 1000,      /* The reader has caught up. */
-  VARVE_NOT_FOUND = 1001 /* No pin has that name. */
+  VARVE_NOT_FOUND = 1001 /* There is no such pin or checkpoint. */
 };
 
 /* Describes the calling thread's last error; "" if it had none. The text belongs to the library and
@@ -103,6 +106,10 @@ int varve_open(const char* directory, const char* const* settings, varve_log** l
  * NULL. Its readers stay usable, and those that wait return VARVE_ERROR_CLOSED. */
 int varve_close(varve_log* log);
 
+/* Closes the log but does not free it, so other threads may be using it: their calls finish or return
+ * VARVE_ERROR_CLOSED. It may be repeated. Call varve_close when they are done. */
+int varve_shutdown(varve_log* log);
+
 /* What an append survives once it has returned. */
 enum {
   VARVE_ACK_DISK = 0, /* Power loss. */
@@ -112,7 +119,7 @@ enum {
 /* Appends `count` records, at least one, as an atomic batch with consecutive offsets. Sets
  * *first_offset unless that is NULL.
  * Errors that append nothing: INVALID_ARGUMENT, BATCH_TOO_LARGE, NO_SPACE, READ_ONLY,
- * UNSUPPORTED_FORMAT (the log is encrypted).
+ * UNSUPPORTED_FORMAT (the log needs a key).
  * After FAILED or -ENOMEM the batch may or may not be in the log. */
 int varve_append(varve_log* log, const varve_record* records, size_t count, int ack,
                  uint64_t* first_offset);
@@ -200,6 +207,138 @@ typedef void (*varve_pin_visitor)(void* context, const varve_pin* pin);
 
 /* Calls `visit` on this thread with each pin, in the order of their names. `context` may be NULL. */
 int varve_pin_list(const varve_log* log, varve_pin_visitor visit, void* context);
+
+/* ---- Checkpoints ----------------------------------------------------------------------------- */
+
+#define VARVE_KEEP_NONE UINT64_MAX
+
+/* Stores the application's state after all records below `offset`, replaces the previous checkpoint,
+ * and removes those records, durably and atomically. Pinned records and those from `keep_from` on
+ * stay. If `offset` is above the end, the log drops all records and continues there.
+ * Errors: OFFSET_OUT_OF_RANGE, INVALID_ARGUMENT (compacted beyond it), NO_SPACE, FAILED, READ_ONLY. */
+int varve_checkpoint_set(varve_log* log, uint64_t offset, uint64_t keep_from, varve_bytes state);
+
+/* The same for a state of any size. `save` runs on this thread and writes it in pieces. If a write
+ * fails or `save` does not return VARVE_OK, the log is unchanged and the call returns that status. */
+typedef struct varve_checkpoint_writer varve_checkpoint_writer;
+typedef int (*varve_save_handler)(void* context, varve_checkpoint_writer* writer);
+int varve_checkpoint_save(varve_log* log, uint64_t offset, uint64_t keep_from,
+                          varve_save_handler save, void* context);
+int varve_checkpoint_write(varve_checkpoint_writer* writer, varve_bytes piece);
+
+/* Durably deletes the checkpoint, if there is one. Errors: NO_SPACE, FAILED, READ_ONLY. */
+int varve_checkpoint_remove(varve_log* log);
+
+/* An open checkpoint, for one thread at a time. It may outlive its replacement and its log. */
+typedef struct varve_checkpoint varve_checkpoint;
+
+/* Sets *checkpoint, to NULL on VARVE_NOT_FOUND or an error: CORRUPT, UNSUPPORTED_FORMAT, an errno. */
+int varve_checkpoint_open(const varve_log* log, varve_checkpoint** checkpoint);
+void varve_checkpoint_close(varve_checkpoint* checkpoint); /* Frees it. It may be NULL. */
+
+/* The offset to replay from, and the size of the state. They return 0 if `checkpoint` is NULL. */
+uint64_t varve_checkpoint_offset(const varve_checkpoint* checkpoint);
+uint64_t varve_checkpoint_bytes(const varve_checkpoint* checkpoint);
+
+/* Sets *piece to the next bytes, valid until the next call, or returns VARVE_END. Any piece can fail
+ * like varve_checkpoint_open, so use the state only after VARVE_END. */
+int varve_checkpoint_next(varve_checkpoint* checkpoint, varve_bytes* piece);
+
+/* ---- Callbacks ------------------------------------------------------------------------------- */
+
+/* A handler may start before the call that registers it returns, but not before that has set its
+ * handle. So a handler may close its own watch or subscription. */
+
+/* These two run on threads that all logs share. They must not block, or close or shut down a log.
+ * Inside them, varve_last_error() describes a `status` that is an error. */
+typedef void (*varve_append_handler)(void* context, int status, uint64_t first_offset);
+typedef void (*varve_watch_handler)(void* context, int status);
+
+/* Copies the records and returns without waiting for the disk. After VARVE_OK, `done` (which may be
+ * NULL) gets the result of varve_append exactly once, in the order of the calls, at the latest while
+ * the log closes. After an error it is not called. -EAGAIN: async_bytes_max is reached. */
+int varve_append_async(varve_log* log, const varve_record* records, size_t count, int ack,
+                       varve_append_handler done, void* context);
+
+/* Calls `ready` once: with VARVE_OK when reading is worth another try, or with CLOSED or FAILED.
+ * Sets *watch, to NULL on an error. The watch may outlive the reader and the log. */
+typedef struct varve_watch varve_watch;
+int varve_reader_watch(const varve_reader* reader, varve_watch_handler ready, void* context,
+                       varve_watch** watch);
+
+/* Cancels and frees the watch, which may be NULL. Waits for its handler if another thread runs it. */
+void varve_watch_close(varve_watch* watch);
+
+/* These two run on their subscription's own thread, and may block and use the log. A record handler
+ * returns VARVE_OK to continue, and any other value to end the subscription without an error. A
+ * restore handler returns VARVE_OK or VARVE_END on success, and must not close `checkpoint`. */
+typedef int (*varve_record_handler)(void* context, const varve_record_view* record);
+typedef int (*varve_restore_handler)(void* context, varve_checkpoint* checkpoint);
+
+/* Calls `handle` with each existing and future record from `from` on. `flags` is as for a reader.
+ * Unless `restore` is NULL, it receives a checkpoint that replaces undelivered records, and delivery
+ * continues after that. Sets *subscription, to NULL on an error: OFFSET_OUT_OF_RANGE, an errno. */
+typedef struct varve_subscription varve_subscription;
+int varve_subscribe(const varve_log* log, uint64_t from, uint32_t flags,
+                    varve_restore_handler restore, varve_record_handler handle, void* context,
+                    varve_subscription** subscription);
+
+/* VARVE_OK while it runs, VARVE_END if the record handler ended it, CLOSED after the last record of a
+ * closed log, or the error of a read or of the restore handler. Any thread. */
+int varve_subscription_status(const varve_subscription* subscription);
+
+/* Ends and frees it; it may be NULL. Waits for a handler that another thread runs. */
+void varve_subscription_close(varve_subscription* subscription);
+
+/* ---- Journals, keys and events --------------------------------------------------------------- */
+
+/* What settings cannot express as text. Change it on one thread at a time. Opening copies it. */
+typedef struct varve_options varve_options;
+int varve_options_new(varve_options** options);  /* Sets *options, to NULL on an error. */
+void varve_options_free(varve_options* options); /* It may be NULL. */
+
+/* Like varve_open. `options` may be NULL. */
+int varve_open_with(const char* directory, const char* const* settings,
+                    const varve_options* options, varve_log** log);
+
+typedef struct varve_key {
+  uint32_t id;        /* Stored with the data. Never reuse it for another secret. */
+  varve_bytes secret; /* 32 random bytes. */
+} varve_key;
+
+/* Copies 1 to 256 keys. The first encrypts new data, and all decrypt.
+ * Errors: INVALID_ARGUMENT, also if the library was built without encryption. */
+int varve_options_set_keys(varve_options* options, const varve_key* keys, size_t count);
+
+enum { VARVE_LEVEL_DEBUG = 0, VARVE_LEVEL_INFO = 1, VARVE_LEVEL_WARN = 2, VARVE_LEVEL_ERROR = 3 };
+
+/* Receives an event of docs/reference/logging.md, with its fields as text. It runs on any thread,
+ * also on several at once. It should return quickly, and must not use the log. */
+typedef void (*varve_event_handler)(void* context, int level, const char* name,
+                                    const varve_header* fields, size_t field_count);
+
+/* Reports the events at `level` and above. `context` must outlive all handles of the log or journal. */
+int varve_options_set_logger(varve_options* options, int level, varve_event_handler handle,
+                             void* context);
+
+/* Makes the appends to many logs durable with one sync. After a crash a log needs its journal, so keep
+ * the two together. Threads may share it, except during varve_journal_close. */
+typedef struct varve_journal varve_journal;
+int varve_options_set_journal(varve_options* options, const varve_journal* journal);
+
+/* Like varve_open_with, in a directory of its own. It uses only the logger of `options`. */
+int varve_journal_open(const char* directory, const char* const* settings,
+                       const varve_options* options, varve_journal** journal);
+
+/* Closes and frees it, also on an error; it may be NULL. Its open logs then sync their own files. */
+int varve_journal_close(varve_journal* journal);
+
+/* Syncs the open logs' files, and deletes their entries. Errors: NO_SPACE, FAILED, an errno. */
+int varve_journal_write_back(varve_journal* journal);
+
+/* Drops the entries of a log that was deleted after a crash. If it was only moved, it loses its last
+ * records. Errors: INVALID_ARGUMENT (no such log is missing), those of varve_journal_write_back. */
+int varve_journal_release_missing(varve_journal* journal, const char* log_directory);
 
 #ifdef __cplusplus
 }

@@ -1,24 +1,19 @@
-// varve_append: checks the caller's records and passes them on without copying their bytes.
+// Appends: checks the caller's records and passes them on without copying their bytes.
 #include <chrono>
 #include <cstddef>
 #include <optional>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
+#include "c/convert.hpp"
 #include "c/handle.hpp"
 #include "c/status.hpp"
 #include "varve/detail/base/thread_buffer.hpp"
 
 namespace varve::inline v0::c {
 namespace {
-
-bool is_valid(varve_bytes from) { return from.data != nullptr || from.size == 0; }
-
-std::optional<Bytes> to_bytes(varve_bytes from) {
-  if (from.data == nullptr) return std::nullopt;
-  return Bytes(static_cast<const std::byte*>(from.data), from.size);
-}
 
 // What is wrong with the record, or null.
 [[gnu::always_inline]] inline const char* fault_of(const varve_record& record) {
@@ -64,8 +59,9 @@ void convert_headers(std::span<const varve_record> from, std::span<Record> to,
   }
 }
 
-[[gnu::noinline]] int append_batch(Log& log, std::span<const varve_record> from, Ack ack,
-                                   uint64_t* first_offset) {
+// Returns the status of `use`, which borrows the converted records.
+template <class Use>
+int with_records(std::span<const varve_record> from, Use use) {
   detail::ThreadBuffer<std::vector<Record>> records;
   records->clear();
   records->reserve(from.size());
@@ -81,9 +77,23 @@ void convert_headers(std::span<const varve_record> from, std::span<Record> to,
     headers->reserve(header_count);
     convert_headers(from, *records, *headers);
   }
-  const auto offsets = log.append(*records, {.ack = ack});
-  if (offsets && first_offset != nullptr) *first_offset = offsets->begin.value;
-  return status_of(offsets);
+  return use(std::span<const Record>(*records));
+}
+
+[[gnu::noinline]] int append_batch(Log& log, std::span<const varve_record> from,
+                                   const AppendOptions& options, uint64_t* first_offset) {
+  return with_records(from, [&](std::span<const Record> records) {
+    const auto offsets = log.append(records, options);
+    if (offsets && first_offset != nullptr) *first_offset = offsets->begin.value;
+    return status_of(offsets);
+  });
+}
+
+[[gnu::always_inline]] inline int convert_ack(int from, Ack& to) {
+  to = from == VARVE_ACK_OS ? Ack::os : Ack::disk;
+  if (from == VARVE_ACK_DISK || from == VARVE_ACK_OS) return VARVE_OK;
+  return fail(VARVE_ERROR_INVALID_ARGUMENT,
+              "invalid argument: ack must be VARVE_ACK_DISK or VARVE_ACK_OS");
 }
 
 }  // namespace
@@ -93,13 +103,30 @@ VARVE_C_EXPORT int varve_append(varve_log* log, const varve_record* records, siz
                                 uint64_t* first_offset) {
   namespace c = varve::c;
   if (log == nullptr || records == nullptr) return c::fail_null(__func__, "log and records");
-  if (ack != VARVE_ACK_DISK && ack != VARVE_ACK_OS)
-    return c::fail(VARVE_ERROR_INVALID_ARGUMENT,
-                   "invalid argument: ack must be VARVE_ACK_DISK or VARVE_ACK_OS");
-  const varve::Ack level = ack == VARVE_ACK_OS ? varve::Ack::os : varve::Ack::disk;
+  varve::Ack level{};
+  if (const int status = c::convert_ack(ack, level)) return status;
   return c::shielded([&] {
     if (count == 1 && records->header_count == 0)
       return c::append_plain(log->log, *records, level, first_offset);
-    return c::append_batch(log->log, {records, count}, level, first_offset);
+    return c::append_batch(log->log, {records, count}, {.ack = level}, first_offset);
+  });
+}
+
+VARVE_C_EXPORT int varve_append_async(varve_log* log, const varve_record* records, size_t count,
+                                      int ack, varve_append_handler done, void* context) {
+  namespace c = varve::c;
+  if (log == nullptr || records == nullptr) return c::fail_null(__func__, "log and records");
+  varve::Ack level{};
+  if (const int status = c::convert_ack(ack, level)) return status;
+  return c::shielded([&] {
+    varve::SubmitHandler handler;
+    if (done != nullptr) {
+      handler = [done, context](const varve::Result<varve::OffsetRange>& offsets) {
+        done(context, c::status_of(offsets), offsets ? offsets->begin.value : 0);
+      };
+    }
+    return c::with_records({records, count}, [&](std::span<const varve::Record> batch) {
+      return c::status_of(log->log.append_async(batch, {.ack = level}, std::move(handler)));
+    });
   });
 }

@@ -10,12 +10,19 @@
 namespace c = varve::c;
 
 VARVE_C_EXPORT int varve_open(const char* directory, const char* const* settings, varve_log** log) {
+  return varve_open_with(directory, settings, nullptr, log);
+}
+
+VARVE_C_EXPORT int varve_open_with(const char* directory, const char* const* settings,
+                                   const varve_options* options, varve_log** log) {
   if (log != nullptr) *log = nullptr;
-  if (directory == nullptr || log == nullptr) return c::fail_null(__func__, "directory and log");
+  if (directory == nullptr || log == nullptr)
+    return c::fail_null("varve_open", "directory and log");
   return c::shielded([&]() -> int {
-    auto options = c::parse_settings(settings);
-    if (!options) return c::fail(options.error());
-    auto opened = varve::Log::open(directory, std::move(*options));
+    auto parsed =
+        c::parse_settings(settings, options != nullptr ? options->options : varve::Options());
+    if (!parsed) return c::fail(parsed.error());
+    auto opened = varve::Log::open(directory, std::move(*parsed));
     if (!opened) return c::fail(opened.error());
     *log = new varve_log{std::move(*opened)};
     return VARVE_OK;
@@ -25,6 +32,11 @@ VARVE_C_EXPORT int varve_open(const char* directory, const char* const* settings
 VARVE_C_EXPORT int varve_close(varve_log* log) {
   if (log == nullptr) return VARVE_OK;
   const std::unique_ptr<varve_log> owned(log);
+  return varve_shutdown(log);
+}
+
+VARVE_C_EXPORT int varve_shutdown(varve_log* log) {
+  if (log == nullptr) return c::fail_null(__func__, "log");
   return c::shielded([&] { return c::status_of(log->log.close()); });
 }
 

@@ -1,9 +1,13 @@
 // Readers of the C API.
 #include <chrono>
+#include <memory>
 #include <optional>
+#include <utility>
 #include <vector>
 
+#include "c/convert.hpp"
 #include "c/handle.hpp"
+#include "c/start_gate.hpp"
 #include "c/status.hpp"
 #include "varve/detail/base/deadline.hpp"
 
@@ -13,25 +17,20 @@ struct varve_reader {  // NOLINT(readability-identifier-naming): c.h names it
   std::vector<varve_header> headers{};  // of `view`
 };
 
+struct varve_watch {  // NOLINT(readability-identifier-naming): c.h names it
+  varve::Watch watch;
+};
+
 namespace varve::inline v0::c {
 namespace {
 
-// What a reader returns points into a frame, so the data of an empty value is not null.
-varve_bytes from_bytes(const std::optional<Bytes>& from) {
-  return from ? varve_bytes{from->data(), from->size()} : varve_bytes{};
-}
-
-[[gnu::noinline]] int show_headers(varve_reader& self) noexcept {
+[[gnu::noinline]] int load_headers(varve_reader& self) noexcept {
   const RecordView& record = self.reader.record();
   const int status = shielded([&]() -> int {
-    self.headers.clear();
-    for (const Header& header : record.headers)
-      self.headers.push_back({{header.name.data(), header.name.size()}, from_bytes(header.value)});
+    show_headers(record, self.headers, self.view);
     return VARVE_OK;
   });
   if (status != VARVE_OK) self.reader.seek(record.offset);  // or the caller would miss the record
-  self.view.headers = self.headers.data();
-  self.view.header_count = self.headers.size();
   return status;
 }
 
@@ -63,12 +62,10 @@ VARVE_C_EXPORT int varve_reader_open(const varve_log* log, uint64_t from, uint32
                                      varve_reader** reader) {
   if (reader != nullptr) *reader = nullptr;
   if (log == nullptr || reader == nullptr) return c::fail_null(__func__, "log and reader");
-  if (flags > VARVE_READ_DURABLE)
-    return c::fail(VARVE_ERROR_INVALID_ARGUMENT,
-                   "invalid argument: flags must be 0 or VARVE_READ_DURABLE");
   return c::shielded([&]() -> int {
-    const auto visible = flags != 0 ? varve::Visible::durable : varve::Visible::committed;
-    *reader = new varve_reader{log->log.reader({from}, {.visible = visible})};
+    const auto visible = c::visible_of(flags);
+    if (!visible) return c::fail(visible.error());
+    *reader = new varve_reader{log->log.reader({from}, {.visible = *visible})};
     return VARVE_OK;
   });
 }
@@ -85,15 +82,9 @@ VARVE_C_EXPORT int varve_reader_next(varve_reader* reader, int64_t timeout_ms,
     }
     const varve::RecordView& from = reader->reader.record();
     varve_record_view& view = reader->view;
-    view.offset = from.offset.value;
-    view.key = c::from_bytes(from.key);
-    view.value = c::from_bytes(from.value);
-    view.header_count = 0;
-    view.timestamp_ms = from.timestamp.time_since_epoch().count();
-    view.append_time_ms = from.append_time.time_since_epoch().count();
-    view.epoch = from.epoch.value;
+    c::show(from, view);
     if (!from.headers.empty()) [[unlikely]] {
-      if (const int status = c::show_headers(*reader)) return status;
+      if (const int status = c::load_headers(*reader)) return status;
     }
     *record = &view;
     return VARVE_OK;
@@ -109,3 +100,25 @@ VARVE_C_EXPORT int varve_reader_seek(varve_reader* reader, uint64_t offset) {
 VARVE_C_EXPORT uint64_t varve_reader_offset(const varve_reader* reader) {
   return reader == nullptr ? 0 : reader->reader.next_offset().value;
 }
+
+VARVE_C_EXPORT int varve_reader_watch(const varve_reader* reader, varve_watch_handler ready,
+                                      void* context, varve_watch** watch) {
+  if (watch != nullptr) *watch = nullptr;
+  if (reader == nullptr || ready == nullptr || watch == nullptr)
+    return c::fail_null(__func__, "reader, ready and watch");
+  return c::shielded([&]() -> int {
+    auto handle = std::make_unique<varve_watch>();
+    c::StartGate gate;
+    auto started = reader->reader.watch(
+        [ready, context, pass = gate.waiter()](const varve::Result<void>& result) {
+          pass();
+          ready(context, c::status_of(result));
+        });
+    if (!started) return c::fail(started.error());
+    handle->watch = std::move(*started);
+    *watch = handle.release();
+    return VARVE_OK;
+  });
+}
+
+VARVE_C_EXPORT void varve_watch_close(varve_watch* watch) { delete watch; }

@@ -5,10 +5,13 @@
 #include <chrono>
 #include <cstdint>
 #include <limits>
+#include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 
+#include "c/modules.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::c {
@@ -66,6 +69,20 @@ struct Value {
     return {};
   }
 
+  Result<void> to(Compression& out) const {
+    out = {};
+    if (text == "none") return {};
+    if (modules().parse_compression == nullptr) return missing_module("compression", "COMPRESS");
+    VARVE_TRY_ASSIGN(out, modules().parse_compression(text));
+    return {};
+  }
+
+  Result<void> to(std::shared_ptr<const Cipher>& out) const {
+    if (modules().load_key_file == nullptr) return missing_module("encryption", "ENCRYPT");
+    VARVE_TRY_ASSIGN(out, modules().load_key_file(text));
+    return {};
+  }
+
   Result<void> to(Access& out) const {
     if (text != "read_write" && text != "read_only") return expected("read_write or read_only");
     out = text == "read_write" ? Access::read_write : Access::read_only;
@@ -80,20 +97,24 @@ struct Value {
   }
 };
 
+template <class Target>
 struct Setting {
   std::string_view name;
-  Result<void> (*apply)(Value, Options&);
+  Result<void> (*apply)(Value, Target&);
 };
 
-constexpr Setting known_settings[] = {
+constexpr Setting<Options> log_settings[] = {
     {"access", [](Value v, Options& o) { return v.to(o.access); }},
+    {"async_bytes_max", [](Value v, Options& o) { return v.to(o.async_bytes_max); }},
     {"backlog_bytes_max", [](Value v, Options& o) { return v.to(o.backlog_bytes_max); }},
     {"batch_bytes_max", [](Value v, Options& o) { return v.to(o.batch_bytes_max); }},
     {"compaction", [](Value v, Options& o) { return v.to(o.compaction); }},
+    {"compression", [](Value v, Options& o) { return v.to(o.compression); }},
     {"create", [](Value v, Options& o) { return v.to(o.create); }},
     {"file_mode", [](Value v, Options& o) { return v.to(o.file_mode, 8); }},
     {"first_offset", [](Value v, Options& o) { return v.to(o.first_offset.value); }},
     {"index_interval_bytes", [](Value v, Options& o) { return v.to(o.index_interval_bytes); }},
+    {"key_file", [](Value v, Options& o) { return v.to(o.cipher); }},
     {"page_cache_bytes", [](Value v, Options& o) { return v.to(o.page_cache_bytes); }},
     {"recovery", [](Value v, Options& o) { return v.to(o.recovery); }},
     {"reserve_bytes", [](Value v, Options& o) { return v.to(o.reserve_bytes); }},
@@ -105,26 +126,45 @@ constexpr Setting known_settings[] = {
     {"sync.every_ms", [](Value v, Options& o) { return v.to(o.sync.every); }},
 };
 
-Result<void> apply_setting(std::string_view text, Options& options) {
+constexpr Setting<JournalOptions> journal_settings[] = {
+    {"file_mode", [](Value v, JournalOptions& o) { return v.to(o.file_mode, 8); }},
+    {"flush_bytes_max", [](Value v, JournalOptions& o) { return v.to(o.flush_bytes_max); }},
+    {"write_back_age_ms", [](Value v, JournalOptions& o) { return v.to(o.write_back_age); }},
+    {"write_back_bytes", [](Value v, JournalOptions& o) { return v.to(o.write_back_bytes); }},
+};
+
+template <class Target>
+Result<void> apply_setting(std::string_view text, std::span<const Setting<Target>> known,
+                           Target& options) {
   const std::size_t equals = text.find('=');
   if (equals == std::string_view::npos)
     return Error(Errc::invalid_argument,
                  "write the setting '" + std::string(text) + "' as name=value");
   const Value value{trimmed(text.substr(0, equals)), trimmed(text.substr(equals + 1))};
-  for (const Setting& setting : known_settings)
+  for (const auto& setting : known)
     if (setting.name == value.name) return setting.apply(value, options);
 
   std::string message = "unknown setting '" + std::string(value.name) + "'; use one of:";
-  for (const Setting& setting : known_settings) message.append(" ").append(setting.name);
+  for (const auto& setting : known) message.append(" ").append(setting.name);
   return Error(Errc::invalid_argument, message);
 }
 
 }  // namespace
 
-Result<Options> parse_settings(const char* const* settings) {
-  Options options;
+Result<Options> parse_settings(const char* const* settings, Options options) {
+  const std::shared_ptr<const Cipher> keys = options.cipher;
   for (; settings != nullptr && *settings != nullptr; ++settings)
-    VARVE_TRY(apply_setting(*settings, options));
+    VARVE_TRY(apply_setting<Options>(*settings, log_settings, options));
+  if (keys && options.cipher != keys)
+    return Error(Errc::invalid_argument, "pass either keys or the setting key_file, not both");
+  if (modules().all_codecs != nullptr) options.codecs = modules().all_codecs();
+  return options;
+}
+
+Result<JournalOptions> parse_journal_settings(const char* const* settings) {
+  JournalOptions options;
+  for (; settings != nullptr && *settings != nullptr; ++settings)
+    VARVE_TRY(apply_setting<JournalOptions>(*settings, journal_settings, options));
   return options;
 }
 

@@ -2,9 +2,11 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <climits>
 #include <cstdio>
 #include <exception>
 #include <new>
+#include <string>
 #include <system_error>
 
 #include "varve/version.hpp"
@@ -51,6 +53,14 @@ int fail(const Error& error) noexcept {
   if (shielded([&] { return fail(VARVE_OK, error.message()); }) != VARVE_OK)
     fail(status, error.context());
   return status;
+}
+
+Result<void> result_of(int status, std::string_view handler) {
+  if (status == VARVE_OK) return {};
+  const auto code = status < 0 && status != INT_MIN
+                        ? std::error_code(-status, std::generic_category())
+                        : std::error_code(status, error_category());
+  return Error(code, "the " + std::string(handler) + " handler returned " + std::to_string(status));
 }
 
 int fail_null(const char* function, const char* arguments) noexcept {

@@ -17,6 +17,9 @@ int fail(const Error& error) noexcept;
 int fail_null(const char* function, const char* arguments) noexcept;
 int fail_with_current_exception() noexcept;
 
+// What a handler of the application returned. status_of() gives the same status back.
+Result<void> result_of(int status, std::string_view handler);
+
 template <class T>
 int status_of(const Result<T>& result) noexcept {
   return result.has_value() ? VARVE_OK : fail(result.error());

@@ -7,19 +7,26 @@ function(varve_c_test name)
   set_tests_properties("c: ${name}" PROPERTIES LABELS c)
 endfunction()
 
-add_executable(varve_c_api api.c layout.c)
-target_link_libraries(varve_c_api PRIVATE varve::c Threads::Threads)
-target_compile_options(varve_c_api PRIVATE -Wall -Wextra -Wconversion -Wstrict-prototypes -pedantic-errors
-                                           $<$<BOOL:${VARVE_WERROR}>:-Werror>)
-# The C++ compiler links it, because that one has the sanitizer flags.
-set_target_properties(varve_c_api PROPERTIES C_STANDARD 99 C_EXTENSIONS OFF LINKER_LANGUAGE CXX UNITY_BUILD OFF)
-file(STRINGS api.c cases REGEX "^ +CASE\\([a-z_]+\\),$")
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS api.c)
-foreach(case IN LISTS cases)
-  string(REGEX REPLACE ".*\\((.*)\\),.*" "\\1" case "${case}")
-  string(REPLACE "_" " " name "${case}")
-  varve_c_test("${name}" varve_c_api ${case})
+set(programs api callbacks checkpoints)
+if(TARGET varve_compress AND TARGET varve_encrypt)
+  list(APPEND programs modules)
+endif()
+foreach(program IN LISTS programs)
+  add_executable(varve_c_${program} ${program}.c)
+  target_link_libraries(varve_c_${program} PRIVATE varve::c Threads::Threads)
+  target_compile_options(varve_c_${program} PRIVATE -Wall -Wextra -Wconversion -Wstrict-prototypes -pedantic-errors
+                                             $<$<BOOL:${VARVE_WERROR}>:-Werror>)
+  # The C++ compiler links it, because that one has the sanitizer flags.
+  set_target_properties(varve_c_${program} PROPERTIES C_STANDARD 99 C_EXTENSIONS OFF LINKER_LANGUAGE CXX UNITY_BUILD OFF)
+  file(STRINGS ${program}.c cases REGEX "^ +CASE\\([a-z_]+\\),$")
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${program}.c)
+  foreach(case IN LISTS cases)
+    string(REGEX REPLACE ".*\\((.*)\\),.*" "\\1" case "${case}")
+    string(REPLACE "_" " " name "${case}")
+    varve_c_test("${name}" varve_c_${program} ${case})
+  endforeach()
 endforeach()
+target_sources(varve_c_api PRIVATE layout.c)
 
 if(CMAKE_CXX_FLAGS MATCHES "-fsanitize") # Python cannot load such a library
   return()

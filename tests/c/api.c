@@ -1,77 +1,5 @@
 /* Tests of the C API in C99. usage: varve_c_api CASE. Each case runs in an empty directory. */
-#define _XOPEN_SOURCE 700
-
-#include <errno.h>
-#include <ftw.h>
-#include <glob.h>
-#include <pthread.h>
-#include <signal.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-#include <sys/stat.h>
-#include <sys/wait.h>
-#include <unistd.h>
-
-#include <varve/c.h>
-
-static void check(int holds, const char* what, int line) {
-  if (holds) return;
-  fprintf(stderr, "api.c:%d: %s\nlast error: %s\n", line, what, varve_last_error());
-  exit(1);
-}
-#define CHECK(condition) check((condition) != 0, #condition, __LINE__)
-#define OK(call) CHECK((call) == VARVE_OK)
-#define FAILS(call, status, text) CHECK((call) == (status) && strstr(varve_last_error(), text))
-#define REFUSED(call, text) FAILS(call, VARVE_ERROR_INVALID_ARGUMENT, text)
-
-static varve_bytes bytes(const char* text) {
-  const varve_bytes result = {text, strlen(text)};
-  return result;
-}
-
-static int equals(varve_bytes got, const char* text) {
-  return got.data && got.size == strlen(text) && memcmp(got.data, text, got.size) == 0;
-}
-
-/* `setting` may be NULL. */
-static int open_with(const char* setting, varve_log** log) {
-  const char* const settings[] = {"segment_bytes=16384", setting, NULL};
-  return varve_open("log", settings, log);
-}
-
-static varve_log* open_log(const char* setting) {
-  varve_log* log;
-  OK(open_with(setting, &log));
-  return log;
-}
-
-static uint64_t append(varve_log* log, const char* value, int ack) {
-  const varve_record record = {.value = bytes(value)};
-  uint64_t offset;
-  OK(varve_append(log, &record, 1, ack, &offset));
-  return offset;
-}
-
-static varve_log* open_abc(void) {
-  varve_log* log = open_log(NULL);
-  append(log, "a", VARVE_ACK_OS);
-  append(log, "b", VARVE_ACK_OS);
-  append(log, "c", VARVE_ACK_OS);
-  return log;
-}
-
-static varve_reader* open_reader(varve_log* log, uint64_t from, uint32_t flags) {
-  varve_reader* reader;
-  OK(varve_reader_open(log, from, flags, &reader));
-  return reader;
-}
-
-static const varve_record_view* next(varve_reader* reader) {
-  const varve_record_view* record;
-  OK(varve_reader_next(reader, 0, &record));
-  return record;
-}
+#include "support.h"
 
 static int next_status(varve_reader* reader, int64_t timeout_ms) {
   const varve_record_view* record;
@@ -350,12 +278,7 @@ static void each_thread_has_its_own_message(void) {
   }
 }
 
-#define CASE(name) \
-  { #name, name }
-static const struct {
-  const char* name;
-  void (*run)(void);
-} cases[] = {
+static const struct test_case cases[] = {
     CASE(every_field_is_read_back_after_reopening),
     CASE(a_durable_reader_sees_only_synced_records),
     CASE(a_reader_tails_until_the_log_is_closed),
@@ -370,20 +293,6 @@ static const struct {
     CASE(each_thread_has_its_own_message),
 };
 
-static int remove_entry(const char* path, const struct stat* status, int kind, struct FTW* walk) {
-  (void)status, (void)kind, (void)walk;
-  return remove(path);
-}
-
 int main(int argc, char** argv) {
-  for (size_t i = 0; argc == 2 && i < sizeof cases / sizeof *cases; ++i) {
-    if (strcmp(argv[1], cases[i].name) != 0) continue;
-    char directory[] = "c-api-XXXXXX";
-    CHECK(mkdtemp(directory) && chdir(directory) == 0);
-    cases[i].run();
-    CHECK(chdir("..") == 0 && nftw(directory, remove_entry, 8, FTW_DEPTH | FTW_PHYS) == 0);
-    return 0;
-  }
-  fprintf(stderr, "usage: varve_c_api CASE (varve %s)\n", varve_version());
-  return 2;
+  return run_case(argc, argv, cases, sizeof cases / sizeof *cases);
 }

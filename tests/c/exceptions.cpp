@@ -56,6 +56,13 @@ void run(const std::string& directory) {
   starve("pin_list", VARVE_ERROR_INTERNAL, [&] { return varve_pin_list(log, thrower, nullptr); });
   check(std::string_view(varve_last_error()) == "from the visitor", "the exception's message");
 
+  varve_options* options = nullptr;
+  varve_checkpoint* checkpoint = nullptr;
+  starve("options_new", 0, [&] { return varve_options_new(&options); });
+  varve_options_free(options);
+  starve("checkpoint_open", VARVE_NOT_FOUND,
+         [&] { return varve_checkpoint_open(log, &checkpoint); });
+
   starve("pin_remove", 0, [&] { return varve_pin_remove(log, "a name that is allocated"); });
   starve("a refusal", VARVE_ERROR_OFFSET_OUT_OF_RANGE,
          [&] { return varve_truncate_suffix(log, 99); });

@@ -67,3 +67,10 @@ int varve_pin_set(varve_log*, const char*, uint64_t, int64_t);
 int varve_pin_get(const varve_log*, const char*, uint64_t*);
 int varve_pin_remove(varve_log*, const char*);
 int varve_pin_list(const varve_log*, void (*)(void*, const varve_pin*), void*);
+
+/* Since 0.3. */
+SIZE(varve_key, 24);
+FIELD(varve_key, id, 0, 4);
+FIELD(varve_key, secret, 8, 16);
+HOLDS(VARVE_LEVEL_DEBUG == 0 && VARVE_LEVEL_INFO == 1 && VARVE_LEVEL_WARN == 2);
+HOLDS(VARVE_LEVEL_ERROR == 3 && VARVE_KEEP_NONE == UINT64_MAX);

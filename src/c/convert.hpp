@@ -1,0 +1,53 @@
+// Conversions between the types of c.h and those of the C++ API. None copies bytes.
+#pragma once
+
+#include <cstddef>
+#include <optional>
+#include <vector>
+
+#include "varve/c.h"
+#include "varve/options.hpp"
+#include "varve/record.hpp"
+#include "varve/result.hpp"
+
+namespace varve::inline v0::c {
+
+inline bool is_valid(varve_bytes from) { return from.data != nullptr || from.size == 0; }
+
+inline std::optional<Bytes> to_bytes(varve_bytes from) {
+  if (from.data == nullptr) return std::nullopt;
+  return Bytes(static_cast<const std::byte*>(from.data), from.size);
+}
+
+// What a reader returns points into a frame, so the data of an empty value is not null.
+inline varve_bytes from_bytes(const std::optional<Bytes>& from) {
+  return from ? varve_bytes{from->data(), from->size()} : varve_bytes{};
+}
+
+// Everything but the headers.
+[[gnu::always_inline]] inline void show(const RecordView& from, varve_record_view& view) {
+  view.offset = from.offset.value;
+  view.key = from_bytes(from.key);
+  view.value = from_bytes(from.value);
+  view.header_count = 0;
+  view.timestamp_ms = from.timestamp.time_since_epoch().count();
+  view.append_time_ms = from.append_time.time_since_epoch().count();
+  view.epoch = from.epoch.value;
+}
+
+inline void show_headers(const RecordView& from, std::vector<varve_header>& headers,
+                         varve_record_view& view) {
+  headers.clear();
+  for (const Header& header : from.headers)
+    headers.push_back({{header.name.data(), header.name.size()}, from_bytes(header.value)});
+  view.headers = headers.data();
+  view.header_count = headers.size();
+}
+
+inline Result<Visible> visible_of(uint32_t flags) {
+  if (flags > VARVE_READ_DURABLE)
+    return Error(Errc::invalid_argument, "flags must be 0 or VARVE_READ_DURABLE");
+  return flags != 0 ? Visible::durable : Visible::committed;
+}
+
+}  // namespace varve::inline v0::c

@@ -1,0 +1,118 @@
+// varve_options: keys and the logger.
+#include <algorithm>
+#include <locale>
+#include <memory>
+#include <sstream>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "c/convert.hpp"
+#include "c/handle.hpp"
+#include "c/modules.hpp"
+#include "c/status.hpp"
+
+namespace varve::inline v0::c {
+namespace {
+
+static_assert(VARVE_LEVEL_DEBUG == static_cast<int>(LogLevel::debug));
+static_assert(VARVE_LEVEL_ERROR == static_cast<int>(LogLevel::error));
+
+std::string field_text(const LogValue& value) {
+  std::ostringstream out;
+  out.imbue(std::locale::classic());
+  std::visit([&](auto held) { out << held; }, value);
+  return out.str();
+}
+
+class HandlerLogger final : public Logger {
+ public:
+  HandlerLogger(LogLevel lowest, varve_event_handler handle, void* context)
+      : level_(lowest), handle_(handle), context_(context) {}
+
+  LogLevel level() const noexcept override { return level_; }
+
+  void log(const LogEvent& event) override {
+    std::vector<std::string> texts(event.fields.size());
+    std::vector<varve_header> fields(event.fields.size());
+    for (std::size_t i = 0; i < fields.size(); ++i) {
+      const LogField& field = event.fields[i];
+      texts[i] = field_text(field.value);
+      fields[i] = {{field.name.data(), field.name.size()}, {texts[i].data(), texts[i].size()}};
+    }
+    handle_(context_, static_cast<int>(event.level), std::string(event.name).c_str(), fields.data(),
+            fields.size());
+  }
+
+ private:
+  LogLevel level_;
+  varve_event_handler handle_;
+  void* context_;
+};
+
+// Leaves no secret in freed memory.
+struct KeyCopies {
+  std::vector<encrypt::Key> keys;
+
+  ~KeyCopies() {
+    for (encrypt::Key& key : keys)
+      for (volatile std::byte& byte : key.secret) byte = std::byte{};
+  }
+};
+
+Result<std::shared_ptr<const Cipher>> cipher_of(std::span<const varve_key> from) {
+  if (modules().make_cipher == nullptr) return missing_module("encryption", "ENCRYPT");
+  if (from.empty()) return Error(Errc::invalid_argument, "pass at least one key");
+  KeyCopies copies;
+  copies.keys.reserve(from.size());
+  for (const varve_key& key : from) {
+    encrypt::Key& copy = copies.keys.emplace_back();
+    const Bytes secret = to_bytes(key.secret).value_or(Bytes());
+    if (secret.size() != copy.secret.size())
+      return Error(Errc::invalid_argument, "the secret of key " + std::to_string(key.id) +
+                                               " must have 32 bytes, not " +
+                                               std::to_string(secret.size()));
+    copy.id = key.id;
+    std::copy(secret.begin(), secret.end(), copy.secret.begin());
+  }
+  return modules().make_cipher(copies.keys, from.front().id);
+}
+
+}  // namespace
+}  // namespace varve::inline v0::c
+
+namespace c = varve::c;
+
+VARVE_C_EXPORT int varve_options_new(varve_options** options) {
+  if (options == nullptr) return c::fail_null(__func__, "options");
+  *options = nullptr;
+  return c::shielded([&]() -> int {
+    *options = new varve_options{};
+    return VARVE_OK;
+  });
+}
+
+VARVE_C_EXPORT void varve_options_free(varve_options* options) { delete options; }
+
+VARVE_C_EXPORT int varve_options_set_keys(varve_options* options, const varve_key* keys,
+                                          size_t count) {
+  if (options == nullptr || keys == nullptr) return c::fail_null(__func__, "options and keys");
+  return c::shielded([&] {
+    const auto cipher = c::cipher_of({keys, count});
+    if (cipher.has_value()) options->options.cipher = *cipher;
+    return c::status_of(cipher);
+  });
+}
+
+VARVE_C_EXPORT int varve_options_set_logger(varve_options* options, int level,
+                                            varve_event_handler handle, void* context) {
+  if (options == nullptr || handle == nullptr) return c::fail_null(__func__, "options and handle");
+  if (level < VARVE_LEVEL_DEBUG || level > VARVE_LEVEL_ERROR)
+    return c::fail(VARVE_ERROR_INVALID_ARGUMENT,
+                   "invalid argument: level must be from VARVE_LEVEL_DEBUG to VARVE_LEVEL_ERROR");
+  return c::shielded([&]() -> int {
+    options->options.logger =
+        std::make_shared<c::HandlerLogger>(static_cast<varve::LogLevel>(level), handle, context);
+    return VARVE_OK;
+  });
+}

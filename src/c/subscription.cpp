@@ -1,0 +1,81 @@
+// Subscriptions of the C API.
+#include <memory>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "c/convert.hpp"
+#include "c/handle.hpp"
+#include "c/start_gate.hpp"
+#include "c/status.hpp"
+
+struct varve_subscription {  // NOLINT(readability-identifier-naming): c.h names it
+  std::optional<varve::Subscription> running;  // set before the application sees it
+};
+
+namespace varve::inline v0::c {
+namespace {
+
+RecordHandler adapt(varve_record_handler handle, void* context, const StartGate& gate) {
+  return [handle, context, pass = gate.waiter(), first = true,
+          headers = std::vector<varve_header>()](const RecordView& record) mutable {
+    if (std::exchange(first, false)) pass();
+    varve_record_view view{};
+    show(record, view);
+    show_headers(record, headers, view);
+    return handle(context, &view) == VARVE_OK;
+  };
+}
+
+RestoreHandler adapt(varve_restore_handler restore, void* context, const StartGate& gate) {
+  return [restore, context, pass = gate.waiter()](CheckpointReader& reader) -> Result<void> {
+    pass();
+    varve_checkpoint lent{std::move(reader)};
+    const int status = restore(context, &lent);
+    reader = std::move(lent.reader);
+    if (lent.failure) return *lent.failure;
+    // A loop over varve_checkpoint_next ends with VARVE_END.
+    return result_of(status == VARVE_END ? VARVE_OK : status, "restore");
+  };
+}
+
+}  // namespace
+}  // namespace varve::inline v0::c
+
+namespace c = varve::c;
+
+VARVE_C_EXPORT int varve_subscribe(const varve_log* log, uint64_t from, uint32_t flags,
+                                   varve_restore_handler restore, varve_record_handler handle,
+                                   void* context, varve_subscription** subscription) {
+  if (subscription != nullptr) *subscription = nullptr;
+  if (log == nullptr || handle == nullptr || subscription == nullptr)
+    return c::fail_null(__func__, "log, handle and subscription");
+  return c::shielded([&]() -> int {
+    const auto visible = c::visible_of(flags);
+    if (!visible) return c::fail(visible.error());
+    const varve::SubscribeOptions options{.visible = *visible};
+    auto made = std::make_unique<varve_subscription>();
+    const c::StartGate gate;
+    const varve::RecordHandler apply = c::adapt(handle, context, gate);
+    auto started = restore == nullptr
+                       ? log->log.subscribe({from}, apply, options)
+                       : log->log.replay({from}, c::adapt(restore, context, gate), apply, options);
+    if (!started) return c::fail(started.error());
+    made->running = std::move(*started);
+    *subscription = made.release();
+    return VARVE_OK;
+  });
+}
+
+VARVE_C_EXPORT int varve_subscription_status(const varve_subscription* subscription) {
+  if (subscription == nullptr) return c::fail_null(__func__, "subscription");
+  return c::shielded([&]() -> int {
+    if (subscription->running->active()) return VARVE_OK;
+    const int status = c::status_of(subscription->running->status());
+    return status == VARVE_OK ? VARVE_END : status;
+  });
+}
+
+VARVE_C_EXPORT void varve_subscription_close(varve_subscription* subscription) {
+  delete subscription;
+}
