@@ -31,6 +31,7 @@ def main():
             json.loads(read("packaging/vcpkg/ports/varve/vcpkg.json")).get("version"),
         "packaging/helm/varve/Chart.yaml":
             first(r'^appVersion: "([^"]+)"', read("packaging/helm/varve/Chart.yaml")),
+        "pyproject.toml": first(r'^version = "([^"]+)"', read("pyproject.toml")),
         # The newest release in it, whatever stands above as unreleased.
         "CHANGELOG.md": first(r"^## \[?v?(\d+\.\d+\.\d+)", read("CHANGELOG.md")),
     }

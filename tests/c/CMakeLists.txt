@@ -50,3 +50,8 @@ else()
 endif()
 varve_c_test("the shared library serves Python and exports the header's functions" Python3::Interpreter -B
              "${CMAKE_CURRENT_SOURCE_DIR}/test_library.py" $<TARGET_FILE:${library}>)
+varve_c_test(
+  "the Python package works" ${CMAKE_COMMAND} -E env "PYTHONPATH=${PROJECT_SOURCE_DIR}/python"
+  VARVE_C_LIBRARY=$<TARGET_FILE:${library}>
+  "VARVE_TEST_MODULES=$<$<TARGET_EXISTS:varve_compress>:compress> $<$<TARGET_EXISTS:varve_encrypt>:encrypt>"
+  $<TARGET_FILE:Python3::Interpreter> -B "${CMAKE_CURRENT_SOURCE_DIR}/test_package.py")

@@ -1,0 +1,18 @@
+"""An embeddable, durable commit log.
+
+    with varve.Log("orders") as log:
+        log.append(b"paid", key=b"order-1")
+        for record in log.read():
+            print(record.offset, record.value)
+"""
+
+from ._errors import Code, Error
+from ._journal import Journal
+from ._log import Log
+from ._native import lib as _lib
+from ._reader import Reader
+from ._records import Checkpoint, Pin, Record, StoredRecord
+
+__all__ = ["Checkpoint", "Code", "Error", "Journal", "Log", "Pin", "Reader", "Record",
+           "StoredRecord"]
+__version__: str = _lib.varve_version().decode()

@@ -1,0 +1,31 @@
+"""The errors of the log."""
+
+import enum
+
+
+class Code(enum.IntEnum):
+    """The causes that docs/reference/errors.md describes."""
+
+    OFFSET_OUT_OF_RANGE = 1
+    CORRUPT = 2
+    BATCH_TOO_LARGE = 3
+    INVALID_ARGUMENT = 4
+    LOCKED = 5
+    UNSUPPORTED_FORMAT = 6
+    NOT_A_LOG = 7
+    NO_SPACE = 8
+    CLOSED = 9
+    READ_ONLY = 10
+    FAILED = 11
+    INTERNAL = 999
+
+
+class Error(Exception):
+    """Compare `code` with a Code. Errors of the operating system are raised as OSError instead."""
+
+    def __init__(self, code: int, message: str) -> None:
+        super().__init__(code, message)
+        self.code = code
+
+    def __str__(self) -> str:
+        return str(self.args[1])

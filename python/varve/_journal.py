@@ -1,0 +1,51 @@
+"""Journal: one sync for the appends to many logs."""
+
+import threading
+
+from . import _arguments
+from ._arguments import Setting, StrPath
+from ._errors import Code, Error
+from ._native import Handle, lib
+
+
+class Journal:
+    """Pass it to each Log. After a crash a log needs its journal, so keep the two together.
+
+    Threads may share it. The settings are those of a journal in docs/library/c-api.md.
+    """
+
+    def __init__(self, directory: StrPath, **settings: Setting) -> None:
+        self._lock = threading.RLock()
+        self._journal = Handle(lib.varve_journal_close)
+        lib.varve_journal_open(_arguments.path(directory), _arguments.settings(settings), None,
+                               self._journal.pointer)
+
+    def write_back(self) -> None:
+        """Syncs the files of the open logs, and deletes their entries from the journal."""
+        with self._lock:
+            lib.varve_journal_write_back(self._handle())
+
+    def release_missing(self, directory: StrPath) -> None:
+        """Drops the entries of a log that was deleted after a crash. A moved log loses records."""
+        with self._lock:
+            lib.varve_journal_release_missing(self._handle(), _arguments.path(directory))
+
+    def close(self) -> None:
+        """Closes the journal. Its open logs then sync their own files."""
+        with self._lock:
+            self._journal.free()
+
+    def __enter__(self) -> "Journal":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def _add_to(self, options: Handle) -> None:
+        with self._lock:
+            lib.varve_options_set_journal(options, self._handle())
+
+    def _handle(self) -> Handle:
+        if not self._journal.pointer:
+            raise Error(Code.CLOSED, "the journal is closed")
+        return self._journal

@@ -1,0 +1,73 @@
+"""The values that a log takes and returns. Times are milliseconds since 1970 in UTC."""
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
+from typing import Optional, Union
+
+from . import _arguments, _native
+from ._arguments import Data
+
+Headers = Union[Mapping[str, Optional[Data]], Iterable[tuple[str, Optional[Data]]]]
+
+
+@dataclass(slots=True)
+class Record:
+    """A record to append. A str is stored as UTF-8. A key without a value is a tombstone."""
+
+    value: Data | None
+    key: Data | None = None
+    headers: Headers = ()
+    timestamp_ms: int | None = None  # None: the time of the append
+
+
+@dataclass(slots=True)
+class StoredRecord:
+    """A copy of a record that was read."""
+
+    offset: int
+    key: bytes | None
+    value: bytes | None
+    headers: list[tuple[str, bytes | None]]
+    timestamp_ms: int
+    append_time_ms: int
+    epoch: int
+
+
+@dataclass(slots=True)
+class Checkpoint:
+    """The application's state after all records below `offset`."""
+
+    offset: int
+    state: bytes
+
+
+@dataclass(slots=True)
+class Pin:
+    """A durable offset from which retention keeps the records."""
+
+    offset: int
+    updated_ms: int
+    expire_after_ms: int  # 0: never
+
+
+def to_native(record: Record | StoredRecord | Data) -> _native.Record:
+    if not isinstance(record, (Record, StoredRecord)):
+        return _native.Record(value=_arguments.data(record))
+    result = _native.Record(_arguments.data(record.key), _arguments.data(record.value))
+    if record.headers:
+        pairs = record.headers.items() if isinstance(record.headers, Mapping) else record.headers
+        headers = [_native.Header(_arguments.data(name), _arguments.data(value))
+                   for name, value in pairs]
+        result.headers = (_native.Header * len(headers))(*headers)
+        result.header_count = len(headers)
+    if record.timestamp_ms is not None:
+        result.timestamp_ms = _arguments.timestamp(record.timestamp_ms)
+        result.flags = _native.HAS_TIMESTAMP
+    return result
+
+
+def from_native(view: _native.RecordView) -> StoredRecord:
+    headers = [((header.name.copy() or b"").decode(errors="surrogateescape"), header.value.copy())
+               for header in view.headers[:view.header_count]]
+    return StoredRecord(view.offset, view.key.copy(), view.value.copy(), headers,
+                        view.timestamp_ms, view.append_time_ms, view.epoch)
