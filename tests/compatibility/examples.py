@@ -48,6 +48,10 @@ def main():
         files = [*sources(scratch), Path(__file__).with_name("earlier_source.cpp").resolve()]
         print(f"compiling {len(files)} programs", flush=True)
         units = files if separately else [combined(files, scratch)]
+        for source in sorted(Path(scratch).glob("*/examples/**/*.c")):
+            print(f"compiling {source.relative_to(scratch)}", flush=True)
+            subprocess.run([*compiler, "-x", "c", "-std=c99", "-pedantic-errors", "-fsyntax-only",
+                            f"-I{releases.ROOT}/include", source], check=True)
         return subprocess.run([*compiler, "-std=c++20", "-fsyntax-only", "-w", f"-I{scratch}",
                                f"-I{releases.ROOT}/include", *units], check=False).returncode
 
