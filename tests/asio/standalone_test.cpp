@@ -9,3 +9,27 @@
 namespace io = asio;
 #define VARVE_TEST_ASIO "asio"
 #include "operations.hpp"
+
+namespace varve::test {
+
+TEST_CASE("asio: the loop of the guide copies records of any size", "[asio]") {
+#include "copy_loop.inc"
+  Log source = Log::open(make_memory_storage()).value();
+  Log target = Log::open(make_memory_storage()).value();
+  std::vector<std::string> values;
+  for (int i = 0; i < 150; ++i) {
+    values.push_back(std::to_string(i) + std::string(i == 120 ? 1'040'000 : 11'000, 'x'));
+    REQUIRE(source.append({.value = bytes(values.back())}, os_ack));
+  }
+  io::io_context loop;
+  io::co_spawn(loop, copy(source.reader({0}), target), [](const std::exception_ptr& thrown) {
+    if (thrown) std::rethrow_exception(thrown);
+  });
+  REQUIRE(source.close());
+  loop.run();
+  std::vector<std::string> copied;
+  for (const RecordView& record : target.reader({0})) copied.emplace_back(text(*record.value));
+  CHECK((copied == values));
+}
+
+}  // namespace varve::test

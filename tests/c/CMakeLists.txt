@@ -7,7 +7,7 @@ function(varve_c_test name)
   set_tests_properties("c: ${name}" PROPERTIES LABELS c)
 endfunction()
 
-set(programs api callbacks checkpoints)
+set(programs api callbacks checkpoints guide)
 if(TARGET varve_compress AND TARGET varve_encrypt)
   list(APPEND programs modules)
 endif()
@@ -27,6 +27,8 @@ foreach(program IN LISTS programs)
   endforeach()
 endforeach()
 target_sources(varve_c_api PRIVATE layout.c)
+include("${PROJECT_SOURCE_DIR}/tests/docs/excerpt.cmake")
+varve_doc_excerpt(varve_c_guide library/c-api.md "Tail a log" consumer.inc)
 
 if(CMAKE_CXX_FLAGS MATCHES "-fsanitize") # Python cannot load such a library
   return()
