@@ -38,6 +38,9 @@ enum {
   VARVE_ERROR_CLOSED = 9,              /* The log was closed. */
   VARVE_ERROR_READ_ONLY = 10,          /* The log was opened with access=read_only. */
   VARVE_ERROR_FAILED = 11,             /* A write or sync failed. Reopen the log. */
+  VARVE_ERROR_TIMED_OUT = 14,          /* A read-only log's pin waited for a stalled writer. */
+  VARVE_ERROR_CONFLICT = 15,           /* A condition of the append does not hold. */
+  VARVE_ERROR_FULL = 16,               /* The log has reached the setting log_bytes_max. */
   VARVE_ERROR_INTERNAL = 999,          /* An unexpected failure inside varve. */
 
   /* These two are not errors, and do not change varve_last_error(). */
@@ -118,11 +121,30 @@ enum {
 
 /* Appends `count` records, at least one, as an atomic batch with consecutive offsets. Sets
  * *first_offset unless that is NULL.
- * Errors that append nothing: INVALID_ARGUMENT, BATCH_TOO_LARGE, NO_SPACE, READ_ONLY,
+ * Errors that append nothing: INVALID_ARGUMENT, BATCH_TOO_LARGE, NO_SPACE, FULL, READ_ONLY,
  * UNSUPPORTED_FORMAT (the log needs a key).
  * After FAILED or -ENOMEM the batch may or may not be in the log. */
 int varve_append(varve_log* log, const varve_record* records, size_t count, int ack,
                  uint64_t* first_offset);
+
+enum { VARVE_EXPECT_END = 1, VARVE_EXPECT_EPOCH = 2 };
+
+/* Zero it, then set what you need. An expected value without its flag must be 0. */
+typedef struct varve_append_options {
+  uint64_t flags;
+  uint64_t expected_end;   /* With VARVE_EXPECT_END: the offset that the first record must get. */
+  uint32_t expected_epoch; /* With VARVE_EXPECT_EPOCH: the epoch that it must get. */
+  int32_t ack;
+  int64_t room_timeout_ms; /* How long to wait while the log is full. Negative: no limit. */
+} varve_append_options;
+
+/* Like varve_append. `options` may be NULL. Its conditions are checked atomically with the append;
+ * after VARVE_ERROR_CONFLICT nothing was appended. */
+int varve_append_with(varve_log* log, const varve_record* records, size_t count,
+                      const varve_append_options* options, uint64_t* first_offset);
+
+/* The epoch that new records get; 0 if `log` is NULL. */
+uint32_t varve_epoch(const varve_log* log);
 
 /* Makes every record appended before the call durable. Errors: FAILED, READ_ONLY. */
 int varve_sync(varve_log* log);
@@ -193,7 +215,8 @@ enum { VARVE_PIN_KEEP_EXPIRY = -1 };
 /* Creates or moves a pin. On return it and all records below it are durable. `name` has 1 to 255
  * bytes and no control characters. Retention ignores the pin once it has not moved for
  * `expire_after_ms`; 0 means never. VARVE_PIN_KEEP_EXPIRY keeps that time, which is 0 for a new pin.
- * Errors: INVALID_ARGUMENT, OFFSET_OUT_OF_RANGE, NO_SPACE, FAILED, READ_ONLY. */
+ * A read-only log may set pins if the writer has the setting reader_pins; that syncs no records.
+ * Errors: INVALID_ARGUMENT, OFFSET_OUT_OF_RANGE, NO_SPACE, FAILED, READ_ONLY, TIMED_OUT. */
 int varve_pin_set(varve_log* log, const char* name, uint64_t offset, int64_t expire_after_ms);
 
 /* Sets *offset to the pin's, or returns VARVE_NOT_FOUND and leaves *offset unchanged. */
@@ -256,15 +279,21 @@ typedef void (*varve_watch_handler)(void* context, int status);
 
 /* Copies the records and returns without waiting for the disk. After VARVE_OK, `done` (which may be
  * NULL) gets the result of varve_append exactly once, in the order of the calls, at the latest while
- * the log closes. After an error it is not called. -EAGAIN: async_bytes_max is reached. */
-int varve_append_async(varve_log* log, const varve_record* records, size_t count, int ack,
-                       varve_append_handler done, void* context);
+ * the log closes. After an error it is not called. -EAGAIN: async_bytes_max is reached.
+ * `options` may be NULL, and its room_timeout_ms must be 0. */
+int varve_append_async(varve_log* log, const varve_record* records, size_t count,
+                       const varve_append_options* options, varve_append_handler done,
+                       void* context);
 
 /* Calls `ready` once: with VARVE_OK when reading is worth another try, or with CLOSED or FAILED.
  * Sets *watch, to NULL on an error. The watch may outlive the reader and the log. */
 typedef struct varve_watch varve_watch;
 int varve_reader_watch(const varve_reader* reader, varve_watch_handler ready, void* context,
                        varve_watch** watch);
+
+/* The same, for the retry of an append after -EAGAIN or VARVE_ERROR_FULL. It reserves nothing. */
+int varve_watch_room(const varve_log* log, varve_watch_handler ready, void* context,
+                     varve_watch** watch);
 
 /* Cancels and frees the watch, which may be NULL. Waits for its handler if another thread runs it. */
 void varve_watch_close(varve_watch* watch);
@@ -309,6 +338,14 @@ typedef struct varve_key {
 /* Copies 1 to 256 keys. The first encrypts new data, and all decrypt.
  * Errors: INVALID_ARGUMENT, also if the library was built without encryption. */
 int varve_options_set_keys(varve_options* options, const varve_key* keys, size_t count);
+
+/* Reads the whole log, and sets *uses to the number of stored records and checkpoints that need the
+ * key. Errors: INVALID_ARGUMENT (the log was opened without keys), CORRUPT, an errno. */
+int varve_key_usage(const varve_log* log, uint32_t id, uint64_t* uses);
+
+/* Durably encrypts those with the current key. After an error or a crash, the next call continues.
+ * Errors: INVALID_ARGUMENT (the key is current or unknown), CORRUPT, NO_SPACE, READ_ONLY, an errno. */
+int varve_key_retire(varve_log* log, uint32_t id);
 
 enum { VARVE_LEVEL_DEBUG = 0, VARVE_LEVEL_INFO = 1, VARVE_LEVEL_WARN = 2, VARVE_LEVEL_ERROR = 3 };
 

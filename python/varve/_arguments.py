@@ -27,6 +27,23 @@ def timestamp(value: int) -> int:
     return integer("timestamp_ms", value, -2**63, 2**63 - 1)
 
 
+def key_id(value: int) -> int:
+    return integer("a key id", value, high=2**32 - 1)
+
+
+def append_options(ack: str, end: int | None, epoch: int | None) -> _native.AppendOptions:
+    if ack not in _native.ACKS:
+        raise ValueError(f"ack must be 'disk' or 'os', not {ack!r}")
+    options = _native.AppendOptions(ack=_native.ACKS[ack])
+    if end is not None:
+        options.flags |= _native.EXPECT_END
+        options.expected_end = integer("expected_end", end)
+    if epoch is not None:
+        options.flags |= _native.EXPECT_EPOCH
+        options.expected_epoch = integer("expected_epoch", epoch, high=2**32 - 1)
+    return options
+
+
 def encoded(value: Data) -> bytes:
     if isinstance(value, str):
         return value.encode(errors="surrogateescape")
@@ -65,13 +82,12 @@ def settings(values: Mapping[str, Setting]) -> "Array[c_char_p]":
 
 
 def waits_ms(timeout: float | None) -> Iterator[int]:
-    """Splits a timeout in seconds into short waits, at least one. None has no limit."""
+    """Splits a timeout in seconds into short waits; only the last is 0. None has no limit."""
     if timeout is not None and not timeout >= 0:
         raise ValueError(f"timeout must be at least 0 seconds, or None for no limit, not {timeout}")
     left = math.inf if timeout is None else timeout
     deadline = time.monotonic() + left
-    while True:
+    while left > 0:
         yield math.ceil(min(left * 1000, _native.WAIT_SLICE_MS))
         left = deadline - time.monotonic()
-        if left <= 0:
-            return
+    yield 0

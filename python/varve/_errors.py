@@ -17,6 +17,9 @@ class Code(enum.IntEnum):
     CLOSED = 9
     READ_ONLY = 10
     FAILED = 11
+    TIMED_OUT = 14
+    CONFLICT = 15
+    FULL = 16
     INTERNAL = 999
 
 

@@ -1,5 +1,6 @@
 """Log: a durable sequence of records in a directory."""
 
+import time
 from collections.abc import Iterable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from ctypes import c_uint64
@@ -7,6 +8,7 @@ from typing import Any, Literal
 
 from . import _arguments, _native
 from ._arguments import Data, Setting, StrPath, integer
+from ._errors import Code, Error
 from ._journal import Journal
 from ._native import Handle, lib
 from ._reader import Reader
@@ -19,24 +21,34 @@ class Log:
     """An open log. Threads may share it, also while one closes it. Do not use it after a fork."""
 
     def __init__(self, directory: StrPath, *, journal: Journal | None = None,
-                 keys: Mapping[int, bytes] | None = None, **settings: Setting) -> None:
+                 keys: Mapping[int, bytes] | None = None, open_timeout_ms: float = 0,
+                 **settings: Setting) -> None:
         """Opens the log, creates it if there is none, and recovers it after a crash.
 
         `keys` maps ids to secrets of 32 random bytes; the first encrypts new data. `settings` are
-        those of docs/library/c-api.md, with an underscore for each dot.
+        those of docs/library/c-api.md, with an underscore for each dot. A read-only log waits up to
+        `open_timeout_ms` for a writer to create it.
         """
         options = Handle(lib.varve_options_free)
         lib.varve_options_new(options.pointer)
         if journal is not None:
             journal._add_to(options)
         if keys is not None:
-            held = [_native.Key(integer("a key id", name, high=2**32 - 1), _arguments.data(secret))
+            held = [_native.Key(_arguments.key_id(name), _arguments.data(secret))
                     for name, secret in keys.items()]
             lib.varve_options_set_keys(options, (_native.Key * len(held))(*held), len(held))
         self._log = Handle(lib.varve_close)
         self._journal = journal  # collecting it would close it
-        lib.varve_open_with(_arguments.path(directory), _arguments.settings(settings), options,
-                            self._log.pointer)
+        path, lines = _arguments.path(directory), _arguments.settings(settings)
+        for wait_ms in _arguments.waits_ms(open_timeout_ms / 1000):
+            try:
+                lib.varve_open_with(path, lines, options, self._log.pointer)
+                return
+            except (FileNotFoundError, Error) as error:
+                missing = not isinstance(error, Error) or error.code == Code.NOT_A_LOG
+                if not (missing and wait_ms and settings.get("access") == "read_only"):
+                    raise
+            time.sleep(wait_ms / 1000)
 
     def close(self) -> None:
         """Makes all records durable and unlocks the log. It may be repeated."""
@@ -49,24 +61,37 @@ class Log:
         self.close()
 
     def append(self, value: Data | None, *, key: Data | None = None, headers: Headers = (),
-               timestamp_ms: int | None = None, ack: Ack = "disk") -> int:
+               timestamp_ms: int | None = None, ack: Ack = "disk", expected_end: int | None = None,
+               expected_epoch: int | None = None, timeout: float | None = 0) -> int:
         """Appends one record as append_batch does, and returns its offset."""
-        return self.append_batch([Record(value, key, headers, timestamp_ms)], ack=ack).start
+        return self.append_batch([Record(value, key, headers, timestamp_ms)], ack=ack,
+                                 expected_end=expected_end, expected_epoch=expected_epoch,
+                                 timeout=timeout).start
 
     def append_batch(self, records: Iterable[Record | StoredRecord | Data], *,
-                     ack: Ack = "disk") -> range:
+                     ack: Ack = "disk", expected_end: int | None = None,
+                     expected_epoch: int | None = None, timeout: float | None = 0) -> range:
         """Appends records or values atomically, and returns their offsets.
 
         They then survive power loss, or with ack="os" a crash of the process.
+
+        Nothing is appended after Code.CONFLICT (end_offset or epoch is not the expected one) and
+        Code.FULL (the log stayed at log_bytes_max for `timeout` seconds; None has no limit).
         """
         if isinstance(records, (str, bytes, bytearray, memoryview)):
             raise TypeError("append_batch takes a list of records; use append for one value")
-        if ack not in _native.ACKS:
-            raise ValueError(f"ack must be 'disk' or 'os', not {ack!r}")
+        options = _arguments.append_options(ack, expected_end, expected_epoch)
         converted = [to_native(record) for record in records]
         batch = (_native.Record * len(converted))(*converted)
         first = c_uint64()
-        lib.varve_append(self._log, batch, len(batch), _native.ACKS[ack], first)
+        for wait_ms in _arguments.waits_ms(timeout):
+            options.room_timeout_ms = wait_ms
+            try:
+                lib.varve_append_with(self._log, batch, len(batch), options, first)
+                break
+            except Error as error:
+                if error.code != Code.FULL or not wait_ms:
+                    raise
         return range(first.value, first.value + len(batch))
 
     def sync(self) -> None:
@@ -100,6 +125,11 @@ class Log:
     def durable_offset(self) -> int:
         """The records below this offset survive power loss."""
         return int(lib.varve_durable_offset(self._log))
+
+    @property
+    def epoch(self) -> int:
+        """The epoch of new records. It rises after a crash or a suffix truncation."""
+        return int(lib.varve_epoch(self._log))
 
     def find_time(self, timestamp_ms: int) -> int:
         """The offset of the first record with that timestamp or a later one, or else the end."""
@@ -172,3 +202,13 @@ class Log:
     def remove_checkpoint(self) -> None:
         """Durably deletes the checkpoint, if there is one."""
         lib.varve_checkpoint_remove(self._log)
+
+    def key_usage(self, key_id: int) -> int:
+        """How many stored records and checkpoints need the key. Reads the whole log."""
+        uses = c_uint64()
+        lib.varve_key_usage(self._log, _arguments.key_id(key_id), uses)
+        return uses.value
+
+    def retire_key(self, key_id: int) -> None:
+        """Encrypts what needs the key with the current one. After a crash, call it again."""
+        lib.varve_key_retire(self._log, _arguments.key_id(key_id))

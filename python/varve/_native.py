@@ -16,6 +16,7 @@ KEEP_NONE = 2**64 - 1
 KEEP_EXPIRY = -1
 HAS_TIMESTAMP = 1
 READ_DURABLE = 1
+EXPECT_END, EXPECT_EPOCH = 1, 2
 
 # Python runs signal handlers only between calls, so no call waits for longer than this.
 WAIT_SLICE_MS = 50
@@ -55,6 +56,11 @@ class RecordView(Structure):
                 ("timestamp_ms", c_int64), ("append_time_ms", c_int64), ("epoch", c_uint32)]
 
 
+class AppendOptions(Structure):
+    _fields_ = [("flags", c_uint64), ("expected_end", c_uint64), ("expected_epoch", c_uint32),
+                ("ack", ctypes.c_int32), ("room_timeout_ms", c_int64)]
+
+
 class Pin(Structure):
     _fields_ = [("name", c_char_p), ("offset", c_uint64), ("updated_ms", c_int64),
                 ("expire_after_ms", c_int64)]
@@ -77,7 +83,11 @@ _FUNCTIONS: dict[str, list[Any]] = {
     "open_with": [c_int, c_char_p, POINTER(c_char_p), c_void_p, POINTER(c_void_p)],
     "shutdown": [c_int, c_void_p],
     "close": [None, c_void_p],  # only frees; shutdown reports the errors
-    "append": [c_int, c_void_p, POINTER(Record), c_size_t, c_int, POINTER(c_uint64)],
+    "append_with": [c_int, c_void_p, POINTER(Record), c_size_t, POINTER(AppendOptions),
+                    POINTER(c_uint64)],
+    "epoch": [c_uint32, c_void_p],
+    "key_usage": [c_int, c_void_p, c_uint32, POINTER(c_uint64)],
+    "key_retire": [c_int, c_void_p, c_uint32],
     "sync": [c_int, c_void_p],
     "start_offset": [c_uint64, c_void_p],
     "end_offset": [c_uint64, c_void_p],

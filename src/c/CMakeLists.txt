@@ -31,8 +31,8 @@ varve_add_component(
   c
   TARGET varve_c
   DESCRIPTION "The C API of varve's log"
-  SOURCES append.cpp checkpoint.cpp journal.cpp log.cpp modules.cpp options.cpp pins.cpp reader.cpp
-          settings.cpp status.cpp subscription.cpp
+  SOURCES append.cpp checkpoint.cpp journal.cpp keys.cpp log.cpp modules.cpp options.cpp pins.cpp
+          reader.cpp settings.cpp status.cpp subscription.cpp
   HEADERS "${PROJECT_SOURCE_DIR}/include/varve/c.h"
   C_ABI 1
   REQUIRES core ${linked_modules}

@@ -96,6 +96,24 @@ int with_records(std::span<const varve_record> from, Use use) {
               "invalid argument: ack must be VARVE_ACK_DISK or VARVE_ACK_OS");
 }
 
+int convert_options(const varve_append_options* from, AppendOptions& to) {
+  using std::chrono::milliseconds;
+  if (from == nullptr) return VARVE_OK;
+  if (from->flags > (VARVE_EXPECT_END | VARVE_EXPECT_EPOCH))
+    return fail(VARVE_ERROR_INVALID_ARGUMENT,
+                "invalid argument: the options have unknown flags; zero them before use");
+  if ((from->flags & VARVE_EXPECT_END) != 0) to.expected_end = Offset{from->expected_end};
+  if ((from->flags & VARVE_EXPECT_EPOCH) != 0) to.expected_epoch = Epoch{from->expected_epoch};
+  if ((from->expected_end != 0 && !to.expected_end) ||
+      (from->expected_epoch != 0 && !to.expected_epoch))
+    return fail(VARVE_ERROR_INVALID_ARGUMENT,
+                "invalid argument: set VARVE_EXPECT_END or VARVE_EXPECT_EPOCH in flags for each "
+                "expected value");
+  to.room_timeout =
+      from->room_timeout_ms < 0 ? milliseconds::max() : milliseconds(from->room_timeout_ms);
+  return convert_ack(from->ack, to.ack.emplace());
+}
+
 }  // namespace
 }  // namespace varve::inline v0::c
 
@@ -112,12 +130,24 @@ VARVE_C_EXPORT int varve_append(varve_log* log, const varve_record* records, siz
   });
 }
 
-VARVE_C_EXPORT int varve_append_async(varve_log* log, const varve_record* records, size_t count,
-                                      int ack, varve_append_handler done, void* context) {
+VARVE_C_EXPORT int varve_append_with(varve_log* log, const varve_record* records, size_t count,
+                                     const varve_append_options* options, uint64_t* first_offset) {
   namespace c = varve::c;
   if (log == nullptr || records == nullptr) return c::fail_null(__func__, "log and records");
-  varve::Ack level{};
-  if (const int status = c::convert_ack(ack, level)) return status;
+  varve::AppendOptions converted;
+  if (const int status = c::convert_options(options, converted)) return status;
+  return c::shielded([&] {
+    return c::append_batch(log->log, {records, count}, converted, first_offset);
+  });
+}
+
+VARVE_C_EXPORT int varve_append_async(varve_log* log, const varve_record* records, size_t count,
+                                      const varve_append_options* options,
+                                      varve_append_handler done, void* context) {
+  namespace c = varve::c;
+  if (log == nullptr || records == nullptr) return c::fail_null(__func__, "log and records");
+  varve::AppendOptions converted;
+  if (const int status = c::convert_options(options, converted)) return status;
   return c::shielded([&] {
     varve::SubmitHandler handler;
     if (done != nullptr) {
@@ -126,7 +156,7 @@ VARVE_C_EXPORT int varve_append_async(varve_log* log, const varve_record* record
       };
     }
     return c::with_records({records, count}, [&](std::span<const varve::Record> batch) {
-      return c::status_of(log->log.append_async(batch, {.ack = level}, std::move(handler)));
+      return c::status_of(log->log.append_async(batch, converted, std::move(handler)));
     });
   });
 }

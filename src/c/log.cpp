@@ -57,6 +57,10 @@ VARVE_C_EXPORT uint64_t varve_durable_offset(const varve_log* log) {
   return log == nullptr ? 0 : log->log.durable_offset().value;
 }
 
+VARVE_C_EXPORT uint32_t varve_epoch(const varve_log* log) {
+  return log == nullptr ? 0 : log->log.epoch().value;
+}
+
 VARVE_C_EXPORT int varve_find_time(const varve_log* log, int64_t timestamp_ms, uint64_t* offset) {
   if (log == nullptr || offset == nullptr) return c::fail_null(__func__, "log and offset");
   return c::shielded([&] {

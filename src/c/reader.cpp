@@ -1,4 +1,4 @@
-// Readers of the C API.
+// Readers and watches of the C API.
 #include <chrono>
 #include <memory>
 #include <optional>
@@ -51,6 +51,22 @@ namespace {
     if (reader.advance()) return VARVE_OK;
     if (const auto status = reader.status(); !status) return fail(status.error());
   }
+}
+
+template <class Start>
+int start_watch(varve_watch_handler ready, void* context, varve_watch** watch, Start start) {
+  return shielded([&]() -> int {
+    auto handle = std::make_unique<varve_watch>();
+    const StartGate gate;
+    auto started = start([ready, context, pass = gate.waiter()](const Result<void>& result) {
+      pass();
+      ready(context, status_of(result));
+    });
+    if (!started) return fail(started.error());
+    handle->watch = std::move(*started);
+    *watch = handle.release();
+    return VARVE_OK;
+  });
 }
 
 }  // namespace
@@ -106,18 +122,18 @@ VARVE_C_EXPORT int varve_reader_watch(const varve_reader* reader, varve_watch_ha
   if (watch != nullptr) *watch = nullptr;
   if (reader == nullptr || ready == nullptr || watch == nullptr)
     return c::fail_null(__func__, "reader, ready and watch");
-  return c::shielded([&]() -> int {
-    auto handle = std::make_unique<varve_watch>();
-    c::StartGate gate;
-    auto started = reader->reader.watch(
-        [ready, context, pass = gate.waiter()](const varve::Result<void>& result) {
-          pass();
-          ready(context, c::status_of(result));
-        });
-    if (!started) return c::fail(started.error());
-    handle->watch = std::move(*started);
-    *watch = handle.release();
-    return VARVE_OK;
+  return c::start_watch(ready, context, watch, [&](const varve::WatchHandler& handler) {
+    return reader->reader.watch(handler);
+  });
+}
+
+VARVE_C_EXPORT int varve_watch_room(const varve_log* log, varve_watch_handler ready, void* context,
+                                    varve_watch** watch) {
+  if (watch != nullptr) *watch = nullptr;
+  if (log == nullptr || ready == nullptr || watch == nullptr)
+    return c::fail_null(__func__, "log, ready and watch");
+  return c::start_watch(ready, context, watch, [&](const varve::WatchHandler& handler) {
+    return log->log.watch_room(handler);
   });
 }
 

@@ -26,6 +26,9 @@ static_assert(VARVE_ERROR_NO_SPACE == static_cast<int>(Errc::no_space));
 static_assert(VARVE_ERROR_CLOSED == static_cast<int>(Errc::closed));
 static_assert(VARVE_ERROR_READ_ONLY == static_cast<int>(Errc::read_only));
 static_assert(VARVE_ERROR_FAILED == static_cast<int>(Errc::failed));
+static_assert(VARVE_ERROR_TIMED_OUT == static_cast<int>(Errc::timed_out));
+static_assert(VARVE_ERROR_CONFLICT == static_cast<int>(Errc::conflict));
+static_assert(VARVE_ERROR_FULL == static_cast<int>(Errc::full));
 
 // An array needs no allocation, and still exists while atexit handlers run.
 thread_local char last_error[1024];

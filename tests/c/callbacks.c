@@ -21,11 +21,11 @@ static void asynchronous_appends_are_copied_and_complete_in_order(void) {
   char value[] = "one";
   const varve_record records[] = {{.value = bytes(value)}, {.value = bytes("two")}};
   const varve_record bad = {.value = {NULL, 1}};
-  OK(varve_append_async(log, records, 2, VARVE_ACK_DISK, appended, log));
+  OK(varve_append_async(log, records, 2, NULL, appended, log));
   value[0] = 'x';
-  REFUSED(varve_append_async(log, &bad, 1, VARVE_ACK_DISK, appended, log), "record 0");
-  OK(varve_append_async(log, records, 1, VARVE_ACK_DISK, NULL, NULL));
-  OK(varve_append_async(log, records, 1, VARVE_ACK_DISK, appended, log));
+  REFUSED(varve_append_async(log, &bad, 1, NULL, appended, log), "record 0");
+  OK(varve_append_async(log, records, 1, NULL, NULL, NULL));
+  OK(varve_append_async(log, records, 1, NULL, appended, log));
   varve_reader* reader = open_reader(log, 0, 0);
   CHECK(equals(next(reader)->value, "one"));
   varve_reader_close(reader);
@@ -56,6 +56,39 @@ static void a_watch_reports_records_and_a_shutdown_unless_cancelled(void) {
   CHECK(received() == VARVE_ERROR_CLOSED);
   CHECK(varve_sync(log) == VARVE_ERROR_CLOSED);
   varve_reader_close(reader);
+  OK(varve_close(log));
+}
+
+static void report(void* context, int status, uint64_t first_offset) {
+  (void)context, (void)first_offset;
+  send_number(status);
+}
+
+static void an_append_checks_its_conditions(void) {
+  varve_log* log = open_abc();
+  const varve_record record = {.value = bytes("d")};
+  varve_append_options options = {.expected_end = 3, .expected_epoch = varve_epoch(log)};
+  REFUSED(varve_append_with(log, &record, 1, &options, NULL), "VARVE_EXPECT_END");
+  options.flags = VARVE_EXPECT_END | VARVE_EXPECT_EPOCH;
+  OK(varve_append_with(log, &record, 1, &options, NULL));
+  OK(varve_append_async(log, &record, 1, &options, report, NULL));
+  CHECK(received() == VARVE_ERROR_CONFLICT && varve_end_offset(log) == 4);
+  OK(varve_close(log));
+}
+
+static void a_watch_reports_room_in_a_full_log(void) {
+  varve_log* log = open_log("log_bytes_max=65536");
+  static char value[4000];
+  const varve_record record = {.value = {value, sizeof value}};
+  int status = VARVE_OK;
+  for (int i = 0; i < 100 && status == VARVE_OK; ++i)
+    status = varve_append(log, &record, 1, VARVE_ACK_OS, NULL);
+  CHECK(status == VARVE_ERROR_FULL);
+  varve_watch* watch;
+  OK(varve_watch_room(log, ready, &watch, &watch));
+  OK(varve_truncate_prefix(log, varve_end_offset(log)));
+  OK(received());
+  OK(varve_append_with(log, &record, 1, NULL, NULL));
   OK(varve_close(log));
 }
 
@@ -136,6 +169,8 @@ static void a_logger_receives_the_events_of_its_level(void) {
 static const struct test_case cases[] = {
     CASE(asynchronous_appends_are_copied_and_complete_in_order),
     CASE(a_watch_reports_records_and_a_shutdown_unless_cancelled),
+    CASE(an_append_checks_its_conditions),
+    CASE(a_watch_reports_room_in_a_full_log),
     CASE(a_subscription_delivers_until_its_handler_ends_it),
     CASE(a_subscription_restores_the_checkpoint_first),
     CASE(a_logger_receives_the_events_of_its_level),

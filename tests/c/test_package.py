@@ -206,6 +206,50 @@ class Package(unittest.TestCase):
                 self.assertEqual(values(log), [value])
             self.assertNotIn(value, min(self.folder.glob(f"{module}/0*.log")).read_bytes())
 
+    def test_an_append_checks_its_conditions(self):
+        log = self.open()
+        log.append("a", expected_end=0, expected_epoch=log.epoch)
+        for condition in [{"expected_end": 0}, {"expected_epoch": log.epoch + 1}]:
+            with self.fails(Code.CONFLICT):
+                log.append("b", **condition)
+        self.assertEqual(values(log), [b"a"])
+
+    def test_a_full_log_refuses_or_waits(self):
+        log = self.open(log_bytes_max=65536)
+        with self.fails(Code.FULL):
+            for _ in range(100):
+                log.append(bytes(4000), timeout=0.01)
+        end = log.end_offset
+        with self.interrupted():
+            log.append("a", timeout=None)
+        with ThreadPoolExecutor(1) as pool:
+            waiting = pool.submit(log.append, "b", timeout=120)
+            log.truncate_prefix(end)
+        self.assertEqual(waiting.result(), end)
+
+    def test_a_reader_starts_first_and_resumes_by_name(self):
+        with self.interrupted():
+            self.open(access="read_only", open_timeout_ms=120_000)
+        with ThreadPoolExecutor(1) as pool:
+            early = pool.submit(self.open, access="read_only", open_timeout_ms=120_000)
+            self.open(reader_pins=True).append_batch(["a", "b"])
+        with early.result() as log:
+            log.pin("mailer", log.read().poll(120).offset + 1)
+        log = self.open(access="read_only")
+        self.assertEqual(values(log.read(log.find_pin("mailer"))), [b"b"])
+
+    @unittest.skipUnless("encrypt" in MODULES, "needs encryption")
+    def test_a_retired_key_is_not_needed(self):
+        old, new = {1: b"1" * 32}, {2: b"2" * 32}
+        with self.open(keys=old) as log:
+            log.append("a")
+            log.checkpoint(0, "state")
+        with self.open(keys=new | old) as log:
+            self.assertEqual(log.key_usage(1), 2)
+            log.retire_key(1)
+            self.assertEqual(log.key_usage(1), 0)
+        self.assertEqual(values(self.open(keys=new)), [b"a"])
+
     def test_the_codes_are_those_of_the_header(self):
         header = (ROOT / "include/varve/c.h").read_text()
         self.assertEqual(re.findall(r"VARVE_ERROR_(\w+) = (\d+)", header),
