@@ -97,21 +97,24 @@ constexpr GroupSetting inert_group_number(std::string_view name, const char* def
     GroupSettings unused;
     return set_group_number<&GroupSettings::locks_max, 0, INT32_MAX>(unused, value);
   };
-  return {name,    default_value, ConfigType::int32, check, "A number from 0. It has no effect.",
-          nullptr, true};
+  return {
+      name,  default_value, ConfigType::int32, check, "A number from 0. It has no effect.", nullptr,
+      false, true};
 }
 
 constexpr GroupSetting inert_group_flag(std::string_view name) {
   const auto check = [](GroupSettings&, std::string_view value) {
     return value == "true" || value == "false";
   };
-  return {name,    "true", ConfigType::boolean, check, "Either true or false. It has no effect.",
-          nullptr, true};
+  return {
+      name,  "true", ConfigType::boolean, check, "Either true or false. It has no effect.", nullptr,
+      false, true};
 }
 
 constexpr GroupSetting inert_group_text(std::string_view name) {
   const auto check = [](GroupSettings&, std::string_view) { return true; };
-  return {name, "", ConfigType::string, check, "Up to 100 bytes. It has no effect.", nullptr, true};
+  return {name,  "",  ConfigType::string, check, "Up to 100 bytes. It has no effect.", nullptr,
+          false, true};
 }
 
 constexpr GroupSetting known_group_settings[] = {
