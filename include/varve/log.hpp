@@ -163,9 +163,8 @@ class VARVE_EXPORT Log {
   Result<Watch> watch(Offset offset, WatchHandler ready,
                       Visible visible = Visible::committed) const;
 
-  // Like watch(), for a retry after Errc::full or EAGAIN: calls `ready` when the log is not full and
-  // the queue of append_async() has shrunk since its last refusal. It reserves nothing, so the retry
-  // can be refused again. Errors: as watch(), and Errc::read_only.
+  // Like watch(), for a retry after Errc::full or EAGAIN: calls `ready` when the log and the queue
+  // of append_async() have room. It reserves nothing. Errors: as watch(), and Errc::read_only.
   Result<Watch> watch_room(WatchHandler ready) const;
 
   // A cursor that reads `from` first. Never fails by itself: the first read does, if `from` is out
@@ -317,7 +316,6 @@ class VARVE_EXPORT Log {
   // return the pin and all records below it are durable; this takes two syncs. Moving a pin needs no
   // free disk space. Like a Pin it does not hold back truncate_prefix() or compaction. Snapshots
   // include it. In a replicated log it belongs to this replica only.
-  //
   // With Options::reader_pins, one read-only log at a time may use each name. It syncs no records:
   // if a crash removes some, the pin moves back. Errc::timed_out: the writer is stalled.
   //
@@ -338,11 +336,9 @@ class VARVE_EXPORT Log {
   // The encryption keys that this log's data has used, in order of their ids. Needs no cipher, and
   // lists the directory on each call. Errors: Errc::closed, or the system's.
   Result<std::vector<CipherKeyName>> key_names() const;
-
   // The keys of the data that is stored now, in order of their ids. Reads the whole log. Errors:
   // Errc::invalid_argument (Options::cipher names no keys), Errc::corrupt, or as key_names().
   Result<std::vector<KeyUsage>> key_usage() const;
-
   // Durably encrypts the records and the checkpoint that use key `id` with the current key. Appends
   // and reads go on. An error or a crash loses nothing, and the next call continues. Errors:
   // Errc::invalid_argument (the key is current or unknown), EBUSY (a replica cannot rewrite its

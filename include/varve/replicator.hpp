@@ -19,6 +19,7 @@
 
 #include "varve/export.hpp"
 #include "varve/options.hpp"
+#include "varve/replication.hpp"
 #include "varve/result.hpp"
 #include "varve/storage.hpp"
 #include "varve/types.hpp"
@@ -233,41 +234,6 @@ class ReplicaLog {
   }
 };
 
-// How a replicated log fares, as far as this replica knows.
-struct Replication {
-  enum class Role : std::uint8_t { follower, candidate, leader, none };
-
-  struct Member {
-    std::string id{};
-    std::string address{};
-    bool votes = false;
-    bool leads = false;
-    // What only the leader knows:
-    std::optional<std::uint64_t> lag{};                       // in entries
-    std::optional<std::chrono::milliseconds> last_contact{};  // since it was heard of last
-    bool in_sync = false;  // answers, and has what the leader had a second ago
-    // The lag in records. May be unset for a member that is far behind.
-    std::optional<std::uint64_t> lag_records{};
-  };
-
-  Role role = Role::none;
-  Epoch epoch{};
-  std::string leader{};  // its address; empty: not known
-  Offset high_watermark{};
-  std::vector<Member> members{};
-
-  // Since this replica was opened: entries that were found damaged here and replaced by what others
-  // have, and stretches of the log that are not what the leader has, which only a bug or somebody's
-  // hand can cause.
-  std::uint64_t repaired = 0;
-  std::uint64_t differences = 0;
-  // Why this replica does not take part any more: it failed, or was removed, as the leader says.
-  // Errc::corrupt: it has lost entries, and must join again with an empty directory. EPROTO: the
-  // leader lacks records that were committed here, so this directory may be their only copy.
-  std::optional<Error> failure{};
-  std::string id{};  // of this replica, as in `members`; only in the process that runs it
-};
-
 constexpr std::string_view to_text(Replication::Role role) noexcept {
   switch (role) {
     case Replication::Role::follower:
@@ -390,9 +356,8 @@ class Replicator {
   virtual bool expects_skipped_records() const noexcept { return false; }
 
   // Like append_async(), but gives Errc::conflict unless the conditions of `options` hold.
-  // NOLINTNEXTLINE(performance-unnecessary-value-param): implementations keep the callback
   virtual void append_if(const ReplicaEntry& /*batch*/, const AppendOptions& /*options*/,
-                         std::function<void(const Result<OffsetRange>&)> done) {
+                         const std::function<void(const Result<OffsetRange>&)>& done) {
     done(unsupported("append_if, which conditional appends need"));
   }
 

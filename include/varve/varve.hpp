@@ -25,6 +25,7 @@
 #include "varve/prometheus.hpp"
 #include "varve/reader.hpp"
 #include "varve/record.hpp"
+#include "varve/replication.hpp"
 #include "varve/replicator.hpp"
 #include "varve/result.hpp"
 #include "varve/salvage.hpp"

@@ -37,8 +37,8 @@ class Group final : public Replicator, public ReplicaHost {
     submissions_.append_async(batch, ack, std::move(done));
   }
   void append_if(const ReplicaEntry& batch, const AppendOptions& options,
-                 GroupSubmissions::Appended done) override {
-    submissions_.append_async(batch, options.ack.value_or(Ack::quorum), std::move(done),
+                 const GroupSubmissions::Appended& done) override {
+    submissions_.append_async(batch, options.ack.value_or(Ack::quorum), done,
                               {options.expected_end, options.expected_epoch});
   }
   Result<void> submit(std::span<const ReplicaEntry> entries, Offset expected_end,
