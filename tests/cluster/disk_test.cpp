@@ -57,6 +57,13 @@ TEST_CASE("cluster disk: a commit that a restore may undo is not evicted", "[clu
   TransactionalClient client(rig, "id");
   client.write("recent");
   REQUIRE(client.end(true) == Errc::none);
+  if (GENERATE(false, true)) {
+    REQUIRE(comes_true([&] { return !rig.read().empty(); }));
+    rig.members.settle();
+    rig.members.stop_all();
+    rig.members.start();
+    rig.members.settle();
+  }
   rig.fill();
   CHECK(rig.events("disk_records_deleted") == 0);
   CHECK(rig.read().front() == "recent");

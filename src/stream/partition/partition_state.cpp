@@ -289,6 +289,8 @@ Result<std::int64_t> PartitionState::restore(const PartitionLog* log) {
   producers_ = {};
   if (start > 0) producers_.reset_sequences();
   if (stored) producers_ = *std::move(stored);
+  // The snapshot does not say which of its commits are recent.
+  if (producers_.has_coordinator_epochs()) recent_commits_.add(start);
   update_charge();
   return offset;
 }

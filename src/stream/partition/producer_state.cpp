@@ -126,6 +126,11 @@ void ProducerState::add_marker(const BatchHeader& header, Marker marker, std::in
       {{header.producer.id, first}, header.base_offset, stable_offset(header.base_offset + 1)});
 }
 
+bool ProducerState::has_coordinator_epochs() const {
+  return std::any_of(producers_.begin(), producers_.end(),
+                     [](const auto& item) { return item.second.coordinator_epoch != 0; });
+}
+
 void ProducerState::note_sender(std::int64_t producer_id, const SentAfter& sent_after) {
   const auto found = sent_after ? producers_.find(producer_id) : producers_.end();
   if (!sent_after || found == producers_.end()) return;
@@ -315,8 +320,7 @@ std::string ProducerState::encode(std::int64_t end_offset) const {
     out.i64(one.transaction.producer_id).i64(one.transaction.first_offset);
     out.i64(one.marker_offset).i64(one.stable_offset);
   }
-  const auto has_coordinator = [](const auto& item) { return item.second.coordinator_epoch != 0; };
-  if (partial_ || std::any_of(producers_.begin(), producers_.end(), has_coordinator)) {
+  if (partial_ || has_coordinator_epochs()) {
     out.flag(partial_);
     for (const auto& [id, entry] : producers_) out.i32(entry.coordinator_epoch);
   }

@@ -79,6 +79,8 @@ class VARVE_EXPORT ProducerState {
   // The transaction of the producer's last batch in that epoch, if it was aborted.
   std::optional<AbortedTransaction> last_aborted(ProducerId producer) const;
   std::size_t aborted_count() const { return aborted_.size(); }
+  // Whether the coordinator of a cluster has ended a transaction of a known producer.
+  bool has_coordinator_epochs() const;
   // Whether the marker's producer is known, and has neither a later batch nor a later epoch.
   bool ends_with(const BatchHeader& marker) const;
 
