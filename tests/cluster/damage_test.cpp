@@ -4,10 +4,12 @@
 
 #include "cluster/test_cluster.hpp"
 #include "raft/node/recover.hpp"
+#include "stream/transactional_client.hpp"
 #include "varve/detail/journal/journal_store.hpp"
 #include "varve/file_storage.hpp"
 #include "varve/journal.hpp"
 #include "varve/log.hpp"
+#include "varve/stream/backup.hpp"
 
 namespace varve::cluster {
 namespace {
@@ -438,6 +440,34 @@ TEST_CASE("cluster: a replica that cannot open is rebuilt", "[cluster][damage]")
   append_values(nodes[1], "t", numbered(1, 2));
   CHECK(all_values(nodes[1], "t") == numbered(0, 2));
   CHECK(kept_on(nodes, 1, 1).empty());
+}
+
+TEST_CASE("cluster: a damaged commit marker is repaired, also after a salvage",
+          "[cluster][damage]") {
+  struct Site final : stream::ServiceCalls {
+    TestCluster nodes;
+    stream::Service& service() override { return nodes.service(1); }
+  } site;
+  TestCluster& nodes = site.nodes;
+  start_with_topic(nodes);
+  stream::TransactionalClient client(site, "id");
+  client.write("committed");
+  REQUIRE(client.end(true) == stream::Errc::none);
+  append_each(nodes[1], {"later"});
+  nodes.settle();
+  nodes.stop(1);
+  const fs::path segment = folder_on(nodes, 1, "t-") / "00000000000000000000.log";
+  const std::string_view commit_key("\x08\0\0\0\x01\x0c", 6);  // between the two lengths
+  flip_bit(segment, content_of(segment).find(commit_key) + 4);
+  fs::remove_all(nodes.node(1).directory / "_producers");  // so that it has to replay the marker
+  if (GENERATE(false, true)) CHECK(stream::salvage_broker(nodes.node(1).directory)->size() == 1);
+
+  nodes.start({1});
+  REQUIRE(comes_true([&] { return content_of(segment).find(commit_key) != std::string::npos; }));
+  nodes.admin().reassign("t", 0, {1}).value();
+  nodes.settle();
+  CHECK(site.read() == Strings{"v00", "committed", "later"});
+  CHECK(nodes.node(1).events->count("orphan_transaction_aborted") == 0);
 }
 
 TEST_CASE("cluster: the only replica is not deleted, and a recovery saves its intact records",
