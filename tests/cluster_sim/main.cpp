@@ -21,7 +21,7 @@ constexpr const char* usage = R"(usage: varve_cluster_sim [OPTION..]
   --seed S        the first seed (1)
   --seeds N       how many seeds to run (1)
   --seconds N     instead, run seeds for so long
-  --with A,B      also draw these faults: archive
+  --with A,B      also draw the faults of: archive, queues, write-caching
   --scenario NAME instead, measure one of: slow-disk, hung-disk, dead-disk, healing, equally-slow,
                   cut-off, fail-over, fail-over-1000, slow-catch-up, large-batch, hung-follower,
                   wrong-clock, clock-jump, restore
