@@ -6,6 +6,7 @@
 #include <future>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "support/comes_true.hpp"
 #include "support/fork.hpp"
@@ -109,6 +110,31 @@ TEST_CASE("reader pins: retention does not follow a move that is not durable", "
   REQUIRE(fails_with(log.reader.pin("a/b", {40}), std::errc::io_error));
   CHECK(log.trimmed_start() == Offset{0});
   CHECK(position(log.reader) == Offset{0});  // so the reader will move it again
+}
+
+TEST_CASE("reader pins: move back after a power loss, also before the writer restarts",
+          "[log][pin]") {
+  Shared log;
+  const Offset durable = append_text(log.writer, "kept", {.ack = Ack::disk}).value() + 1;
+  const Offset seen = append_text(log.writer, "lost", {.ack = Ack::os}).value() + 1;
+  REQUIRE(log.reader.pin("a/b", seen));
+  const auto storage = make_memory_storage();
+  REQUIRE(log.storage->copy_medium({.keep = 0}, *storage));
+  const Log reader = open_log(storage, read_only());
+  REQUIRE(reader.end_offset() == durable);
+  const Offset resumed = position(reader);
+  CHECK(reader.pins().value().at(0).offset == durable);
+  Log writer = open_log(storage, queue_options());
+  for (const char* value : {"first", "second"}) REQUIRE(append_text(writer, value));
+  REQUIRE(comes_true([&] { return reader.end_offset() == writer.end_offset(); }));
+  CHECK(read_values(reader, resumed) == std::vector<std::string>{"first", "second"});
+}
+
+TEST_CASE("reader pins: a reader that lags behind shows the pins of others", "[log][pin]") {
+  Shared log;
+  const Offset end = append_text(log.writer, "new").value() + 1;
+  REQUIRE(log.writer.pin("a/b", end));
+  CHECK(position(log.reader) == end);
 }
 
 TEST_CASE("reader pins: a pin that retention has missed is refused", "[log][pin]") {

@@ -36,8 +36,8 @@ Result<void> Log::unpin(std::string_view name) {
 // With a `name`, the pins of other readers are left out.
 Result<detail::PinList> Log::Impl::list_pins(std::string_view name) const {
   VARVE_TRY(check_open());
-  auto stored = chores ? chores->named_pins().list_all(name)
-                       : detail::read_all_pins(*core->storage, core->log, name);
+  auto stored =
+      chores ? chores->named_pins().list_all(name) : detail::list_pins_as_reader(*core, name);
   if (!stored) return detail::in_log(*core->storage, stored.error());
   return stored;
 }

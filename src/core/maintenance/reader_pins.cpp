@@ -91,6 +91,24 @@ Result<PinList> read_all_pins(StorageBackend& storage, LogId log, std::string_vi
   return with_reader_pins(std::move(pins), storage, manifest, name);
 }
 
+Result<PinList> list_pins_as_reader(const LogCore& core, std::string_view name) {
+  StorageBackend& storage = *core.storage;
+  const Offset known_end{core.marks.end.load()};
+  VARVE_TRY_ASSIGN(PinList before, read_all_pins(storage, core.log, name));
+  const auto is_known = [&](const NamedPin& pin) { return pin.offset <= known_end; };
+  if (core.replicated || std::ranges::all_of(before, is_known)) return before;
+  VARVE_TRY_ASSIGN(const bool has_readers, has_readers_file(storage));
+  if (!has_readers) return before;
+
+  // A pin that has changed since was set or recovered after the crash, and may be beyond this end.
+  VARVE_TRY(core.refresher->refresh_structure());
+  const Offset end{core.marks.end.load()};
+  VARVE_TRY_ASSIGN(PinList pins, read_all_pins(storage, core.log, name));
+  for (NamedPin& pin : pins)
+    if (find_named_pin(before, pin.name) == pin) pin.offset = std::min(pin.offset, end);
+  return pins;
+}
+
 Result<void> delete_reader_pin(StorageBackend& storage, std::string_view name) {
   auto removed = storage.remove(reader_pin_file(name));
   if (removed) return sync_pin_names(storage);

@@ -18,6 +18,10 @@ Result<PinList> with_reader_pins(PinList pins, StorageBackend& storage, const Ma
 // Like read_pins(), and includes those of readers.
 Result<PinList> read_all_pins(StorageBackend& storage, LogId log, std::string_view name = {});
 
+// Like read_all_pins(), for a read-only log. A pin whose records a crash has removed is moved back
+// even if the writer has not recovered the log yet.
+Result<PinList> list_pins_as_reader(const LogCore& core, std::string_view name);
+
 // Durably deletes the reader's file of that pin, if there is one.
 Result<void> delete_reader_pin(StorageBackend& storage, std::string_view name);
 
