@@ -66,6 +66,20 @@ TEST_CASE("bounded log: a replica proposes nothing at its limit", "[log][bounded
   CHECK(log.metrics().bytes < limit + 4096 + 2000);
 }
 
+TEST_CASE("bounded log: a replica waits for its own room only", "[log][bounded]") {
+  const LoneReplica replica;
+  Log log = open_log(make_memory_storage(), bounded(0, replica.options()));
+  replica.replicator->refusal = Error(Errc::full, "the leader is full");
+  CHECK(fails_with(append_text(log, "x"), Errc::full, {"leader"}));
+  fill_up(log);
+  auto append =
+      std::async(std::launch::async, [&] { return append_text(log, "x", {.room_timeout = 30s}); });
+  CHECK(append.wait_for(10ms) == std::future_status::timeout);
+  replica.log().release(replica.log().end());
+  REQUIRE(log.truncate_prefix(log.end_offset()));
+  CHECK(append.get());
+}
+
 TEST_CASE("bounded log: is never full while retention can delete", "[log][bounded]") {
   const auto storage = make_memory_storage();
   if (GENERATE(false, true)) {  // one segment from earlier settings exceeds the limit

@@ -19,6 +19,7 @@
 
 #include "support/comes_true.hpp"
 #include "support/log_tools.hpp"
+#include "support/lone_replica.hpp"
 #include "support/lone_replicator.hpp"
 #include "support/paths.hpp"
 #include "support/temp_dir.hpp"
@@ -412,6 +413,27 @@ TEST_CASE("logger: warns once when a pin makes the log large or full", "[log][lo
     REQUIRE(log.tick());
   }
   CHECK(world.logger->only(bounded ? "log_full" : "retention_exceeded").level == LogLevel::warn);
+}
+
+TEST_CASE("logger: warns when a pin keeps a replica at or beyond its size limit", "[log][logger]") {
+  const LoneReplica replica;
+  Logged world;
+  world.options.replicator = replica.replicator;
+  world.options.retention.bytes = small_segment;
+  world.options.log_bytes_max = std::uint64_t{4} * small_segment;
+  Log log = world.open();
+  REQUIRE(log.pin("stuck", {0}));
+  REQUIRE(append_text(log, std::string(1000, 'x')));
+  // Like a follower, it stores what others have proposed.
+  const auto proposed = replica.log().read(replica.log().start().value(), 1).value();
+  while (log.metrics().bytes < 3 * world.options.log_bytes_max) {
+    REQUIRE(replica.replicator->append(proposed.entries.front(), Ack::os));
+    REQUIRE(log.tick());
+  }
+  CHECK(world.logger->only("retention_exceeded").level == LogLevel::warn);
+  REQUIRE(log.append_async(Record(), {}, {}));
+  REQUIRE(log.tick());
+  CHECK(world.logger->only("log_full").level == LogLevel::warn);
 }
 
 TEST_CASE("logger: hears what retention forgets, and once what it may not", "[log][logger]") {

@@ -4,6 +4,7 @@
 
 #include <atomic>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -28,6 +29,7 @@ class LoneReplicator final : public Replicator {
   Result<OffsetRange> append(const ReplicaEntry& batch, Ack ack) override {
     const std::lock_guard lock(mutex_);
     if (!leads) return Error(Errc::not_leader, "another:1");
+    if (refusal) return *std::exchange(refusal, std::nullopt);
     ReplicaEntry entry = batch;
     entry.epoch = epoch;
     const Offset begin = log_->end().offset;
@@ -53,7 +55,8 @@ class LoneReplicator final : public Replicator {
   ReplicaLog& log() const { return *log_; }
 
   bool leads = true;
-  bool agrees = true;  // whether what is appended is agreed on at once
+  std::optional<Error> refusal{};  // the result of the next append
+  bool agrees = true;              // whether what is appended is agreed on at once
   bool compacts = false;
   bool checkpoints = true;
   Epoch epoch{1};

@@ -61,7 +61,6 @@ Result<OffsetRange> Log::Impl::append(std::span<const Record> records,
 Result<ReplicaEntry> Log::Impl::encode_entry(BatchPacker& packer, const MeasuredBatch& batch,
                                              const AppendOptions& options) {
   VARVE_TRY(appender->check_open());  // the replicator may have another log by now
-  if (core->room.is_log_full()) return core->room.refusal();
   // Another leader's clock, or this one's before it was set back, may have been ahead.
   const std::int64_t time_ms = default_timestamp(
       appender->end().append_time_ms, now_ms(core->options.environment.get(), Precision::exact));
@@ -70,6 +69,7 @@ Result<ReplicaEntry> Log::Impl::encode_entry(BatchPacker& packer, const Measured
 
 // The Replicator stores the entry through ReplicaWriter, on this replica as on the others.
 Result<OffsetRange> Log::Impl::replicate(const MeasuredBatch& batch, const AppendOptions& options) {
+  if (core->room.is_log_full()) VARVE_TRY(await_room(deadline_after(options.room_timeout)));
   const auto called = std::chrono::steady_clock::now();
   ThreadBuffer<BatchPacker> packer;
   VARVE_TRY_ASSIGN(const ReplicaEntry entry, encode_entry(*packer, batch, options));
@@ -119,12 +119,13 @@ Result<void> Log::Impl::await_room(const Deadline& deadline) const {
 }
 
 // Retries an append when a full log has room again, and once if the disk was full and deleting files
-// made room. Reports a lasting error.
+// made room. Reports a lasting error. A replica has waited already, and its Errc::full may also be
+// the replicator's.
 Result<OffsetRange> Log::Impl::settle_failed(Result<OffsetRange> failed,
                                              std::span<const Record> records,
                                              const AppendOptions& options) {
   const Deadline deadline = deadline_after(options.room_timeout);
-  while (!failed && failed.error() == Errc::full) {
+  while (!replica && !failed && failed.error() == Errc::full) {
     const auto room = await_room(deadline);
     failed = room ? try_append(records, options) : room.error();
     if (!room) break;
@@ -139,7 +140,12 @@ void Log::Impl::note_refused(const Error& error) {
   core->counters.refused.fetch_add(1, std::memory_order_relaxed);
   const std::uint64_t end = core->marks.end.load(std::memory_order_relaxed);
   if (error == Errc::no_space && full_at.exchange(end) != end) core->tell_trouble(error);
-  if (error == Errc::full && full_at.exchange(end) != end)
+  if (error == Errc::full) note_full();
+}
+
+void Log::Impl::note_full() {
+  const std::uint64_t end = core->marks.end.load(std::memory_order_relaxed);
+  if (full_at.exchange(end) != end)
     core->events.write(events::log_full, Offset{core->marks.start.load()},
                        core->options.log_bytes_max);
 }

@@ -138,6 +138,10 @@ bool Log::Impl::sync_round(AsyncQueue::Requests& round) noexcept {
 
 Result<void> Log::Impl::propose(AsyncQueue::Request& request, std::span<const Record> records) {
   if (replicator_stopped) return Errc::closed;
+  if (core->room.is_log_full()) {
+    note_full();
+    return core->room.refusal();
+  }
   VARVE_TRY(encoder->with_measured(
       records, /*needs_keys=*/false, [&](const MeasuredBatch& batch) -> Result<OffsetRange> {
         ThreadBuffer<BatchPacker> packer;

@@ -199,6 +199,7 @@ struct Log::Impl {
   }
 
   void note_refused(const Error& error);
+  void note_full();
   Result<void> submit(std::span<const detail::FrameBody> frames,
                       detail::SubmitQueue::Submissions& submission);
   Result<void> submit_replicated(std::span<const EncodedBatch> batches, Offset expected_end,

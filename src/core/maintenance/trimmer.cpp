@@ -74,14 +74,14 @@ Result<void> Trimmer::trim_when_due(Deadline& next) {
   return {};
 }
 
-// Warns at twice the size that retention would leave, and again at each doubling.
+// Warns at twice the size that retention would leave, and again at each doubling. A bounded log
+// gets that large only as a replica, which stores what the others have proposed.
 void Trimmer::warn_of_growth(const Retention& retention, const Held& held) {
-  if (retention.bytes == 0 || core_.options.log_bytes_max != 0 || !core_.events.has_logger())
-    return;
+  if (retention.bytes == 0 || !core_.events.has_logger()) return;
   std::uint64_t bytes = 0;
   for (const SegmentMeta& meta : structure_.sealed()) bytes += meta.end_position;
   if (bytes / 2 <= std::max({retention.bytes, std::uint64_t{2} * core_.options.segment_bytes,
-                             warned_bytes_.load()}))
+                             core_.options.log_bytes_max, warned_bytes_.load()}))
     return;
   warned_bytes_ = bytes;
   core_.events.write(events::retention_exceeded, held.pinned, bytes, retention.bytes);
