@@ -1,5 +1,6 @@
 """Log: a durable sequence of records in a directory."""
 
+import threading
 import time
 from collections.abc import Iterable, Mapping
 from concurrent.futures import ThreadPoolExecutor
@@ -174,9 +175,17 @@ class Log:
             name = pin.name.decode(errors="surrogateescape")
             found[name] = Pin(pin.offset, pin.updated_ms, pin.expire_after_ms)
 
+        def visit_all() -> None:
+            lib.varve_pin_list(self._log, _native.PinVisitor(visit), None)
+
         # On the main thread, ctypes would drop a KeyboardInterrupt in the callback, and a pin too.
-        with ThreadPoolExecutor(1) as worker:
-            worker.submit(lib.varve_pin_list, self._log, _native.PinVisitor(visit), None).result()
+        # Once that thread has ended, Python refuses to start a worker.
+        main = threading.main_thread()
+        if threading.current_thread() is main and main.is_alive():
+            with ThreadPoolExecutor(1) as worker:
+                worker.submit(visit_all).result()
+        else:
+            visit_all()
         return found
 
     def checkpoint(self, offset: int, state: Data, *, keep_from: int | None = None) -> None:

@@ -158,6 +158,18 @@ class Package(unittest.TestCase):
         log.remove_checkpoint()
         self.assertEqual((log.find_pin("é"), log.last_checkpoint()), (None, None))
 
+    def test_pins_are_listed_after_the_main_thread_has_ended(self):
+        printed = self.run_python("""if True:
+            import atexit, threading, varve
+            log = varve.Log("log")
+            log.pin("mailer", 0)
+            def show():
+                print(*log.pins())
+            threading.Thread(target=lambda: (threading.main_thread().join(), show())).start()
+            atexit.register(show)
+            """)
+        self.assertEqual(printed, "mailer\nmailer\n")
+
     def test_a_log_outlives_its_journal(self):
         with varve.Journal(self.folder / "journal", write_back_age_ms=60000) as journal:
             log = self.open(journal=journal)
