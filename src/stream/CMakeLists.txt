@@ -122,7 +122,10 @@ set(sources
     partition/time_range_lookup.cpp
     partition/transaction_checks.cpp
     partition/write_cache.cpp
+    search/backward_scan.cpp
     search/batch_scanner.cpp
+    search/json_escapes.cpp
+    search/scan_steps.cpp
     search/search_cursor.cpp
     search/search_thread.cpp
     search/searcher.cpp

@@ -33,8 +33,8 @@ TEST_CASE("kafka search: scanned bytes count against the consumer's quota") {
 
 TEST_CASE("kafka search: the messages keep their encoding") {
   using namespace std::string_literals;
-  const auto encoded = [](auto message) {
-    wire::Encoder encoder(0, true);
+  const auto encoded = [](auto message, int version = 0) {
+    wire::Encoder encoder(version, true);
     encoder(message);
     return joined(std::move(encoder).finish()).substr(4);
   };
@@ -43,6 +43,8 @@ TEST_CASE("kafka search: the messages keep their encoding") {
   CHECK(encoded(
             wire::VarveSearchRequest{"t", {"x"}, true, false, true, false, {2}, 3, 4, 1, 5, "c"}) ==
         "\2t\2x\1\0\1\0\2"s + i32(2) + i64(3) + i64(4) + '\1' + i32(5) + "\2c\0"s);
+  CHECK(encoded(wire::VarveSearchRequest{.cursor = "c", .newest_first = true}, 1)
+            .ends_with("\2c\1\0"s));
   using Response = wire::VarveSearchResponse;
   const Response::Match match{2, 3, 4, {}, Response::Data{{"v"}}, {{{"h"}}}};
   CHECK(encoded(Response{1, {}, {}, {match}, {{5, 6, 7, "r"}}, 8, 9, 1, "c"}) ==

@@ -12,6 +12,49 @@ TEST_CASE("search: it finds what a plain filter finds, whatever its limits", "[s
   suite::check_search_model(rig);
 }
 
+TEST_CASE("search: it can begin with the newest records of all partitions", "[stream]") {
+  Rig rig;
+  suite::check_search_from_newest(rig);
+}
+
+TEST_CASE("search: it finds text in escaped JSON", "[stream]") {
+  Rig rig;
+  suite::check_search_of_escaped_text(rig);
+}
+
+TEST_CASE("search: the finder reads each of JSON's escapes", "[stream]") {
+  const auto finds = [](std::string_view wanted, std::string_view data) {
+    return TextFinder(wanted, false).is_escaped_in(data);
+  };
+  CHECK(finds("\"\\/\b\f\n\r\t", R"(\"\\\/\b\f\n\r\t)"));
+  CHECK(finds("<a€߿ࠀ", R"(\u003ca\u20Ac\u07ff\u0800)"));
+  CHECK(finds(std::string(1, '\0'), R"(\u0000)"));
+  CHECK(finds("a😀b", R"(a\ud83d\uDE00b)"));
+  CHECK(finds(R"(\ud83dü\ude00\x\u12ü\)", R"(\ud83d\u00fc\ude00\x\u12\u00fc\)"));
+  CHECK(TextFinder("Я", true).is_escaped_in(R"(\u044f)"));
+  for (const char* data : {R"(\\u00fc)", R"(\u00f)", R"(\u+0fc)", R"(\U00fc)", R"(\u00dc)", "\\"})
+    CHECK(!finds("ü", data));
+}
+
+TEST_CASE("search: a backward cursor keeps its format, and any change is detected", "[stream]") {
+  const SearchQuery query{.topic = "t", .text = "x", .newest_first = true};
+  const BackwardCursor cursor{{9}, 5, {{1, 2, 3, 4}}};
+  const std::string golden =
+      "0109000000000000000000000000000000000000000000000500000001"
+      "00000001000000000000000200000000000000030000000000000004b35a8e02";
+  CHECK(encode_backward_cursor(cursor, query) == golden);
+  CHECK(decode_backward_cursor(golden, query) == cursor);
+  for (std::size_t at = 0; at < golden.size(); ++at) {
+    std::string changed = golden;
+    ++changed[at];
+    CHECK(!decode_backward_cursor(changed, query));
+    CHECK(!decode_backward_cursor(golden.substr(0, at), query));
+  }
+  CHECK(!decode_backward_cursor(encode_backward_cursor({{9}, 5, {{1, 3, 2}}}, query), query));
+  const BackwardCursor widest{{9}, 5, {search_merged_partitions_max, cursor.positions[0]}};
+  CHECK(encode_backward_cursor(widest, query).size() <= INT16_MAX);
+}
+
 TEST_CASE("search: aborted records are hidden, and an open transaction is reported", "[stream]") {
   Rig rig;
   suite::check_search_transactions(rig);

@@ -66,11 +66,14 @@ Result<SearchResponse> TopicSearch::ask_once() {
     if (!connected.has_value()) return connected.error();
     client_ = *std::move(connected);
   }
-  auto response = client_->call(request_, 0);
+  // An earlier broker knows only version 0.
+  auto response = client_->call(request_, request_.newest_first ? 1 : 0);
   answered_ = answered_ || response.has_value();
   if (answered_) return response;
   return broker_error(response.error().context() +
-                      ". A search needs a broker of varve 0.2 or later");
+                      (request_.newest_first
+                           ? ". --newest-first needs a broker of a later release than 0.2"
+                           : ". A search needs a broker of varve 0.2 or later"));
 }
 
 Result<SearchResponse> TopicSearch::ask() {
@@ -191,14 +194,18 @@ void add_search_command(Command& varve) {
                  "Only records with this timestamp or a later one");
   command.option("--until", "TIME", request.until_ms, read_search_time,
                  "Only records with an earlier timestamp");
+  command.flag("--newest-first", request.newest_first,
+               "Begin with the newest records of all partitions");
   command.option("--max", "N", search.max, count_between(1, UINT64_MAX), "Stop after N matches");
   command.flag("--uncommitted", search.uncommitted,
                "Also search the records of open and aborted transactions");
   command.flag("--stats", search.stats, "At the end, say how much was searched");
   add_print_flags(command, search.output);
   command.footer(
-      "The broker scans the records and sends only the matches. TEXT is not a pattern. TIME is a "
-      "time such as '2024-02-29 12:30' (UTC) or '2h ago'.");
+      "The broker scans the records and sends only the matches. TEXT is not a pattern, and is also "
+      "found "
+      "where JSON has it with escapes. TIME is a time such as '2024-02-29 12:30' (UTC) or '2h "
+      "ago'.");
   on_connection(command, [&search](const Connection& connection) {
     return TopicSearch(search, connection).run();
   });

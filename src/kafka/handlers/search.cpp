@@ -44,7 +44,7 @@ void handle(Call& call, wire::VarveSearchRequest& request, wire::VarveSearchResp
   stream::SearchRequest search{
       {request.topic, std::move(request.text.data), request.in_key, request.in_value,
        request.in_headers, request.ignore_case, std::move(request.partitions), request.from_ms,
-       request.until_ms, to_isolation(request.isolation)},
+       request.until_ms, to_isolation(request.isolation), request.newest_first},
       request.cursor,
       request.matches_max};
   search.match_bytes_max = memory.fair_share(search.match_bytes_max);

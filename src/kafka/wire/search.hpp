@@ -63,7 +63,7 @@ struct VarveSearchResponse {
 };
 
 struct VarveSearchRequest {
-  static constexpr Api api{22001, "VarveSearch", 0, 0, 0};
+  static constexpr Api api{22001, "VarveSearch", 0, 1, 0};
   using Response = VarveSearchResponse;
   String topic{};
   Blob text{};
@@ -77,10 +77,11 @@ struct VarveSearchRequest {
   Int8 isolation = 1;
   Int32 matches_max = 10'000;
   String cursor{};
+  bool newest_first = false;
   template <class A>
   void io(A& a) {
     a(topic), a(text), a(in_key), a(in_value), a(in_headers), a(ignore_case), a(partitions);
-    a(from_ms), a(until_ms), a(isolation), a(matches_max), a(cursor);
+    a(from_ms), a(until_ms), a(isolation), a(matches_max), a(cursor), a(newest_first, 1);
   }
 };
 

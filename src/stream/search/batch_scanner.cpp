@@ -16,6 +16,20 @@ void pass_batch(const BatchHeader& header, SearchCursor& cursor) {
   cursor.next = std::clamp(header.end_offset(), cursor.next, cursor.end);
 }
 
+Result<void> copy_fields(RawRecord record, SearchMatch& match) {
+  const auto copy = [](const std::optional<Bytes>& field) {
+    return field ? std::optional(std::string(text(*field))) : std::nullopt;
+  };
+  match.key = copy(record.key);
+  match.value = copy(record.value);
+  for (std::uint32_t i = 0; i < record.header_count; ++i) {
+    Header one;
+    if (!take_header(record.headers, one)) return unsearchable_batch();
+    match.headers.push_back({std::string(one.name), copy(one.value)});
+  }
+  return {};
+}
+
 }  // namespace
 
 BatchScanner::BatchScanner(const SearchRequest& request, SearchReply& reply)
@@ -34,7 +48,8 @@ bool BatchScanner::is_spent() const {
          std::chrono::steady_clock::now() >= deadline_;
 }
 
-Result<void> BatchScanner::scan(FetchedPartition fetched, SearchCursor& cursor) {
+Result<void> BatchScanner::scan(FetchedPartition fetched, SearchCursor& cursor,
+                                const Found& found) {
   reply_.scanned_bytes += fetched.batches.size();
   std::vector<AbortedTransaction>& aborted = fetched.aborted;
   std::ranges::sort(aborted, std::greater(), &AbortedTransaction::first_offset);
@@ -53,7 +68,7 @@ Result<void> BatchScanner::scan(FetchedPartition fetched, SearchCursor& cursor) 
     if (header->control() || (header->transactional() && aborting.contains(header->producer.id))) {
       pass_batch(*header, cursor);
     } else {
-      VARVE_TRY(scan_batch(rest.first(header->size), *header, cursor));
+      VARVE_TRY(scan_batch(rest.first(header->size), *header, cursor, found));
     }
     rest = rest.subspan(header->size);
     // Only decompression can make one fetch expensive.
@@ -62,17 +77,22 @@ Result<void> BatchScanner::scan(FetchedPartition fetched, SearchCursor& cursor) 
   return {};
 }
 
-Result<void> BatchScanner::scan_batch(Bytes batch, const BatchHeader& header,
-                                      SearchCursor& cursor) {
+Result<void> BatchScanner::scan_batch(Bytes batch, const BatchHeader& header, SearchCursor& cursor,
+                                      const Found& found) {
   Buffer decompressed;
   VARVE_TRY_ASSIGN(Bytes rest, batch_records(batch, header, records_bytes_limit, decompressed));
   if (!std::exchange(tuned_, true)) finder_.tune(text(rest));
-  // The text can only be in this many bytes at the end of the batch.
+  const auto bytes_from_escape = [&] {
+    return request_.query.unescape ? rest.size() - finder_.skip_to_escape(text(rest)) : 0;
+  };
+  // The text can only be in this many bytes at the end of the batch, as it is and with escapes.
+  std::size_t escaped_bytes = bytes_from_escape();
   std::size_t suspect_bytes = rest.size() - finder_.skip(text(rest));
   bool is_within = header.base_offset >= cursor.next;
   for (std::int32_t left = header.count; left > 0; --left) {
     if (is_full()) return {};
-    if (suspect_bytes == 0 && is_within && header.end_offset() <= cursor.end) {
+    if (suspect_bytes == 0 && escaped_bytes == 0 && is_within &&
+        header.end_offset() <= cursor.end) {
       reply_.scanned_records += static_cast<std::uint64_t>(left);
       break;
     }
@@ -82,12 +102,16 @@ Result<void> BatchScanner::scan_batch(Bytes batch, const BatchHeader& header,
     if (offset >= cursor.end) break;
     is_within = offset >= cursor.next;
     if (!is_within) continue;
-    if (suspect_bytes > rest.size()) {
+    if (std::max(suspect_bytes, escaped_bytes) > rest.size()) {
       const std::int64_t time = header.timestamp(record.timestamp_delta);
-      VARVE_TRY_ASSIGN(const bool found, matches(record, time));
-      if (found)
-        VARVE_TRY(keep({cursor.partition, offset, std::max(header.leader_epoch, 0), time}, record));
-      suspect_bytes = rest.size() - finder_.skip(text(rest));
+      VARVE_TRY_ASSIGN(const bool is_match, matches(record, time));
+      if (is_match) {
+        SearchMatch match{cursor.partition, offset, std::max(header.leader_epoch, 0), time};
+        VARVE_TRY(copy_fields(record, match));
+        found(std::move(match));
+      }
+      if (suspect_bytes > rest.size()) suspect_bytes = rest.size() - finder_.skip(text(rest));
+      if (escaped_bytes > rest.size()) escaped_bytes = bytes_from_escape();
     }
     ++reply_.scanned_records;
     cursor.next = offset + 1;
@@ -101,7 +125,7 @@ Result<bool> BatchScanner::matches(RawRecord record, std::int64_t timestamp) {
   if (timestamp < query.from_ms || (timestamp >= query.until_ms && query.until_ms != INT64_MAX))
     return false;
   const auto has_text = [&](const std::optional<Bytes>& field) {
-    return field && finder_.is_in(text(*field));
+    return field && contains_text(text(*field));
   };
   if (query.text.empty() || (query.in_key && has_text(record.key)) ||
       (query.in_value && has_text(record.value)))
@@ -109,28 +133,18 @@ Result<bool> BatchScanner::matches(RawRecord record, std::int64_t timestamp) {
   for (std::uint32_t i = 0; query.in_headers && i < record.header_count; ++i) {
     Header one;
     if (!take_header(record.headers, one)) return unsearchable_batch();
-    if (finder_.is_in(one.name) || has_text(one.value)) return true;
+    if (contains_text(one.name) || has_text(one.value)) return true;
   }
   return false;
 }
 
-Result<void> BatchScanner::keep(SearchMatch match, RawRecord record) {
-  const auto copy = [&](const std::optional<Bytes>& field) -> std::optional<std::string> {
-    if (!field) return std::nullopt;
-    match_bytes_ += field->size();
-    return std::string(text(*field));
-  };
-  match.key = copy(record.key);
-  match.value = copy(record.value);
-  for (std::uint32_t i = 0; i < record.header_count; ++i) {
-    Header one;
-    if (!take_header(record.headers, one)) return unsearchable_batch();
-    match.headers.push_back({std::string(one.name), copy(one.value)});
-    match_bytes_ += sizeof(SearchMatch::OwnedHeader) + one.name.size();
-  }
-  match_bytes_ += sizeof match;
+bool BatchScanner::contains_text(std::string_view field) {
+  return finder_.is_in(field) || (request_.query.unescape && finder_.is_escaped_in(field));
+}
+
+void BatchScanner::add(SearchMatch match) {
+  match_bytes_ += match.size_bytes();
   reply_.matches.push_back(std::move(match));
-  return {};
 }
 
 }  // namespace varve::inline v0::stream

@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <cstddef>
+#include <functional>
 
 #include "stream/api/partitions.hpp"
 #include "stream/format/batch.hpp"
@@ -14,20 +15,27 @@ namespace varve::inline v0::stream {
 // It looks for the text in a whole batch first, and parses only the batches that may contain it.
 class BatchScanner {
  public:
+  using Found = std::function<void(SearchMatch)>;
+
   // Both must outlive it. The request's time begins now.
   BatchScanner(const SearchRequest& request, SearchReply& reply);
 
-  // Adds to the reply, and moves `cursor.next` past what it has examined, also if it fails.
-  Result<void> scan(FetchedPartition fetched, SearchCursor& cursor);
+  // Counts in the reply what it examines, and moves `cursor.next` past that, also if it fails. It
+  // passes a match to `found` before it counts the record.
+  Result<void> scan(FetchedPartition fetched, SearchCursor& cursor, const Found& found);
+
+  // Adds a match to the reply.
+  void add(SearchMatch match);
+  bool is_full() const;
 
   // Whether the request has reached one of its limits.
   bool is_spent() const;
 
  private:
-  bool is_full() const;
-  Result<void> scan_batch(Bytes batch, const BatchHeader& header, SearchCursor& cursor);
+  Result<void> scan_batch(Bytes batch, const BatchHeader& header, SearchCursor& cursor,
+                          const Found& found);
   Result<bool> matches(RawRecord record, std::int64_t timestamp);
-  Result<void> keep(SearchMatch match, RawRecord record);
+  bool contains_text(std::string_view field);
 
   const SearchRequest& request_;
   SearchReply& reply_;

@@ -15,6 +15,8 @@ namespace varve::inline v0::stream {
 
 inline constexpr std::size_t search_text_bytes_max = 1024;
 inline constexpr std::int32_t search_matches_max = 10'000;
+// A cursor has a position in each, and must fit into a string of Kafka's protocol.
+inline constexpr std::size_t search_merged_partitions_max = 500;
 
 // The same in all requests of a search.
 struct SearchQuery {
@@ -28,6 +30,10 @@ struct SearchQuery {
   std::int64_t from_ms = INT64_MIN;
   std::int64_t until_ms = INT64_MAX;  // exclusive, but INT64_MAX is no limit
   Isolation isolation = Isolation::read_committed;
+  // Each partition by descending offset, and all merged by timestamp.
+  bool newest_first = false;
+  // A field also matches if it has the text once the escapes of JSON strings are replaced.
+  bool unescape = true;
 };
 
 // A request ends at the first limit that it reaches. It may exceed one by a batch or a match.
@@ -53,6 +59,17 @@ struct SearchMatch {
   std::optional<std::string> key{};
   std::optional<std::string> value{};
   std::vector<OwnedHeader> headers{};
+
+  // About what it takes in memory.
+  std::size_t size_bytes() const {
+    const auto size_of = [](const std::optional<std::string>& field) {
+      return field ? field->size() : 0;
+    };
+    std::size_t size = sizeof(SearchMatch) + size_of(key) + size_of(value);
+    for (const OwnedHeader& one : headers)
+      size += sizeof one + one.name.size() + size_of(one.value);
+    return size;
+  }
 };
 
 // Offsets that could not be searched.
@@ -71,11 +88,11 @@ struct SearchGap {
 
 struct SearchReply {
   Status status{};                     // after an error, the request's cursor is still valid
-  std::vector<SearchMatch> matches{};  // by partition and offset
+  std::vector<SearchMatch> matches{};  // by partition and offset, unless `newest_first`
   std::vector<SearchGap> gaps{};
   std::uint64_t scanned_records = 0;
   std::uint64_t scanned_bytes = 0;      // as they were fetched, before decompression
-  double progress = 0;                  // from 0 to 1; all partitions have the same weight
+  double progress = 0;                  // from 0 to 1
   std::optional<std::string> cursor{};  // nullopt: the search is complete
 };
 

@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "stream/search/search.hpp"
 
@@ -22,12 +23,34 @@ struct SearchCursor {
   friend bool operator==(const SearchCursor&, const SearchCursor&) = default;
 };
 
+// The same with SearchQuery::newest_first.
+struct BackwardCursor {
+  struct Position {
+    std::int32_t partition = 0;
+    std::int64_t begin = 0;  // [begin, next) is left to search
+    std::int64_t next = 0;
+    std::int64_t time = INT64_MAX;  // how far back the search has got in this partition
+
+    friend bool operator==(const Position&, const Position&) = default;
+  };
+
+  Uuid topic{};
+  std::int64_t offsets = 0;  // of all partitions, when the search began
+  std::vector<Position> positions{};
+
+  friend bool operator==(const BackwardCursor&, const BackwardCursor&) = default;
+};
+
 // In hexadecimal: a version, the fields, and a checksum that also covers the query. A cursor grants
 // no access, so it needs no signature.
 VARVE_EXPORT std::string encode_search_cursor(const SearchCursor& cursor, const SearchQuery& query);
+VARVE_EXPORT std::string encode_backward_cursor(const BackwardCursor& cursor,
+                                                const SearchQuery& query);
 
 // Nullopt if it is malformed or belongs to another query.
 VARVE_EXPORT std::optional<SearchCursor> decode_search_cursor(std::string_view encoded,
                                                               const SearchQuery& query);
+VARVE_EXPORT std::optional<BackwardCursor> decode_backward_cursor(std::string_view encoded,
+                                                                  const SearchQuery& query);
 
 }  // namespace varve::inline v0::stream

@@ -36,11 +36,12 @@ void Searcher::search(const std::string& client, SearchRequest request, Done<Sea
     return done({to_status(started.error())});
   auto slot = std::make_shared<const std::string>(client);
   running_.push_back(slot);
-  start_topic_scan(service_, thread_, std::move(request),
-                   [slot = std::move(slot), done = std::move(done)](SearchReply reply) mutable {
-                     slot.reset();  // before the client can send its next request
-                     done(std::move(reply));
-                   });
+  const auto start = request.query.newest_first ? start_backward_scan : start_topic_scan;
+  start(service_, thread_, std::move(request),
+        [slot = std::move(slot), done = std::move(done)](SearchReply reply) mutable {
+          slot.reset();  // before the client can send its next request
+          done(std::move(reply));
+        });
 }
 
 }  // namespace varve::inline v0::stream

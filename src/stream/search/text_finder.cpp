@@ -9,6 +9,8 @@
 #include <numeric>
 #include <vector>
 
+#include "stream/search/json_escapes.hpp"
+
 namespace varve::inline v0::stream {
 namespace {
 
@@ -61,6 +63,7 @@ TextFinder::TextFinder(std::string_view wanted, bool ignore_case)
     change_case(wanted_, false);
     change_case(case_bits_, true);
   }
+  for (const char one : wanted_ + case_bits_) bytes_.set(static_cast<unsigned char>(one));
   for (std::size_t i = 0; i < wanted_.size(); ++i)
     case_bits_[i] = static_cast<char>(case_bits_[i] ^ wanted_[i]);
 }
@@ -129,6 +132,22 @@ bool TextFinder::is_in(std::string_view data) {
     data = folded_;
   }
   return ::memmem(data.data(), data.size(), wanted_.data(), wanted_.size()) != nullptr;
+}
+
+// `data` may begin anywhere, so each backslash counts, also one that is itself escaped.
+std::size_t TextFinder::skip_to_escape(std::string_view data) const {
+  const auto is_wanted = [&](char one) { return bytes_[static_cast<unsigned char>(one)]; };
+  for (auto at = data.find('\\'); at != std::string_view::npos; at = data.find('\\', at + 1)) {
+    const auto escape = read_json_escape(data.substr(at));
+    if (escape && std::ranges::any_of(escape->character(), is_wanted)) return at;
+  }
+  return data.size();
+}
+
+bool TextFinder::is_escaped_in(std::string_view data) {
+  if (skip_to_escape(data) == data.size()) return false;
+  replace_json_escapes(data, unescaped_);
+  return is_in(unescaped_);
 }
 
 }  // namespace varve::inline v0::stream

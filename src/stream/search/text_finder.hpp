@@ -2,6 +2,7 @@
 #pragma once
 
 #include <array>
+#include <bitset>
 #include <cstddef>
 #include <string>
 #include <string_view>
@@ -25,6 +26,13 @@ class VARVE_EXPORT TextFinder {
 
   bool is_in(std::string_view data);
 
+  // The position of the first JSON escape that may stand for a character of the text, or
+  // data.size(). Without one, replacing the escapes adds no occurrence.
+  std::size_t skip_to_escape(std::string_view data) const;
+
+  // Whether the text occurs once the JSON escapes are replaced. It may miss what is_in() finds.
+  bool is_escaped_in(std::string_view data);
+
  private:
   std::size_t similar_bytes(const char* data) const;
 
@@ -32,7 +40,9 @@ class VARVE_EXPORT TextFinder {
   std::string wanted_;     // in lower case, if case is ignored
   std::string case_bits_;  // for each of its bytes, the bits that differ in upper case
   std::array<std::size_t, 3> anchors_{};  // the positions in it that are compared first
+  std::bitset<256> bytes_;                // those of the text, in both cases
   std::string folded_;
+  std::string unescaped_;
 };
 
 }  // namespace varve::inline v0::stream

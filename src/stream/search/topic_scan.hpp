@@ -1,4 +1,4 @@
-// One search request: it walks through the partitions from its cursor until it reaches a limit.
+// One search request: it reads the partitions from its cursor until it reaches a limit.
 #pragma once
 
 #include <memory>
@@ -9,8 +9,14 @@
 
 namespace varve::inline v0::stream {
 
-// Refuses an invalid request at once. All later steps and `done` run on `thread`.
+// Both refuse an invalid request at once. All later steps and `done` run on `thread`.
+
+// Reads one partition after the other, each from its start.
 void start_topic_scan(Service& service, std::shared_ptr<SearchThread> thread, SearchRequest request,
                       Done<SearchReply> done);
+
+// Reads all partitions from their ends, and merges them by timestamp.
+void start_backward_scan(Service& service, std::shared_ptr<SearchThread> thread,
+                         SearchRequest request, Done<SearchReply> done);
 
 }  // namespace varve::inline v0::stream

@@ -73,6 +73,8 @@ TEST_CASE("cluster suite: a node reports its own id and default replicas", "[clu
 TEST_CASE("cluster suite: a search reaches every leader", "[cluster][suite]") {
   ClusterRig rig;
   suite::check_search_model(rig);
+  suite::check_search_from_newest(rig);
+  suite::check_search_of_escaped_text(rig);
   suite::check_search_transactions(rig);
   suite::check_search_of_changing_topic(rig);
 }
