@@ -33,6 +33,7 @@ set(sources
     record_body.cpp
     revision.cpp
     routes.cpp
+    truncation.cpp
     handlers/acls.cpp
     handlers/cluster.cpp
     handlers/group_reset.cpp

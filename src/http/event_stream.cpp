@@ -1,5 +1,6 @@
 #include "http/event_stream.hpp"
 
+#include <algorithm>
 #include <iterator>
 #include <utility>
 
@@ -74,6 +75,11 @@ std::string EventStream::pull() {
   if (!failure_) check_topic();
   if (!failure_) {
     request_pages();
+    ended_ = !setup_.follows && std::ranges::none_of(setup_.cursors, &Cursor::reading);
+    if (!ended_) return out;
+    write_id(out);
+    out += "event: end\ndata: " + to_line(Json{{"more", has_more_}}) + '\n';
+    write_tagged_id(out);
     return out;
   }
   ended_ = true;
@@ -109,6 +115,7 @@ void EventStream::write_events(std::string& out) {
   const bool moved = !entries.empty() || page_->next_offset > cursor.next;
   cursor.next = page_->next_offset;
   cursor.behind = moved && cursor.next < page_->end_offset;
+  if (!setup_.follows && std::exchange(cursor.behind, false)) has_more_ = true;
   page_ = nullptr;
   entry_ = 0;
 }
@@ -152,7 +159,7 @@ void EventStream::request_pages() {
   for (std::size_t step = 0; step < count; ++step) {
     const std::size_t index = (turn_ + step) % count;
     const Cursor& cursor = setup_.cursors[index];
-    if (cursor.reading || (cursor.behind && catching_up_)) continue;
+    if (cursor.reading || (cursor.behind ? catching_up_.has_value() : !setup_.follows)) continue;
     if (cursor.behind) catching_up_ = index;
     request_page(index);
   }

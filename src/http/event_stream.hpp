@@ -41,6 +41,7 @@ class EventStream : public std::enable_shared_from_this<EventStream> {
     std::int64_t next = 0;
     bool behind = false;   // there are records to read
     bool reading = false;  // a page is requested
+    std::int64_t end = 0;  // of the partition, when the request arrived
   };
   struct Setup {
     auth::Principal principal{};
@@ -50,6 +51,7 @@ class EventStream : public std::enable_shared_from_this<EventStream> {
     std::vector<Cursor> cursors{};
     std::optional<std::int64_t> topic_tag{};  // of the topic that `cursors` refer to
     bool unverified = false;  // tells the client that `cursors` may refer to an earlier topic
+    bool follows = true;      // otherwise it ends after one page of each partition that is behind
   };
 
   EventStream(Context& context, Setup setup);
@@ -60,7 +62,7 @@ class EventStream : public std::enable_shared_from_this<EventStream> {
   // The next text, which may end within an event. Empty if there is none now.
   std::string pull();
 
-  // Whether pull() has returned the event that reports a failure.
+  // Whether pull() has returned the last event.
   bool has_ended() const noexcept { return ended_; }
   // Whether its user has been deleted. If so, pull() ends the stream.
   bool is_revoked() const { return context_.security.is_revoked(setup_.principal); }
@@ -81,6 +83,7 @@ class EventStream : public std::enable_shared_from_this<EventStream> {
   std::size_t turn_ = 0;                    // where the search for the next such cursor begins
   std::optional<Failure> failure_;
   bool ended_ = false;
+  bool has_more_ = false;  // without `follows`: a page did not reach its partition's end
 
   PagePtr page_;
   std::size_t page_cursor_ = 0;

@@ -83,7 +83,7 @@ void plan_reset(Exchange& exchange, const ResetPartitions& partitions, stream::R
     // The plan reports a coordinator's error. It would show no offsets for a share group.
     if (group.protocol_type == "share")
       throw Failure(400, "invalid_request",
-                    in_quotes(name) + " is a share group; reset it with kafka-share-groups.sh");
+                    in_quotes(name) + " is a share group; reset it with `varve group reset`");
     stream::plan_offset_reset(exchange.service(), name, list, target,
                               exchange.then<ResetPlan>(planned));
   };

@@ -25,21 +25,74 @@ void hide_denied_topics(const Exchange& exchange, Lags& lags) {
 
 Json group_summary(const stream::GroupDescription& group, const Lags& lags) {
   std::int64_t lag = 0;
-  for (const stream::PartitionLag& one : lags) lag += one.lag;
-  return {{"name", group.group},
-          {"state", std::string(stream::to_text(group.state))},
-          {"member_count", group.members.size()},
-          {"lag", lag}};
+  std::int64_t held_back = 0;
+  for (const stream::PartitionLag& one : lags) {
+    lag += one.lag;
+    held_back += one.held_back;
+  }
+  Json summary = {{"name", group.group},
+                  {"state", std::string(stream::to_text(group.state))},
+                  {"member_count", group.members.size()},
+                  {"lag", lag}};
+  if (held_back > 0) summary["held_back"] = held_back;
+  if (group.protocol_type == "share") summary["type"] = "share";
+  return summary;
+}
+
+// Other protocols have assignments of their own form.
+std::vector<stream::TopicPartition> assigned_partitions(const stream::GroupDescription& group,
+                                                        const stream::MemberDescription& member) {
+  if (group.protocol_type != "consumer" && group.protocol_type != "share") return {};
+  return stream::decode_assignment(member.assignment)
+      .value_or(std::vector<stream::TopicPartition>());
+}
+
+// Gives a share group the assignments of a consumer group, and takes finished records off its lag.
+void add_shares(const stream::ShareGroupDescription& shares, stream::GroupDescription& group,
+                Lags& lags) {
+  group.error = shares.status.code;
+  group.members.clear();
+  for (const stream::ShareMember& member : shares.members) {
+    std::vector<stream::TopicPartition> assigned;
+    for (const stream::SharedTopic& topic : member.assignment)
+      for (const std::int32_t index : topic.partitions) assigned.push_back({topic.name, index});
+    group.members.push_back({member.id, std::nullopt, member.client_id, member.client_host});
+    group.members.back().assignment = stream::encode_assignment(std::move(assigned));
+  }
+  for (stream::PartitionLag& one : lags) {
+    const auto found = std::ranges::lower_bound(shares.progress, one.partition, {},
+                                                &stream::ShareProgress::partition);
+    if (found == shares.progress.end() || found->partition != one.partition) continue;
+    one.lag = std::min(one.lag, found->lag(one.high_watermark));
+    one.held_back = std::min(one.held_back, one.lag);
+  }
+}
+
+using GroupStep = std::function<void(const stream::GroupDescription&, const Lags&)>;
+
+// Runs `next` as a step, with the lags in the topics that the client may see.
+void describe_group(Exchange& exchange, const std::string& name, Lags lags, const GroupStep& next) {
+  hide_denied_topics(exchange, lags);
+  const auto described = [&exchange, lags, next](const stream::GroupDescription& group) {
+    if (group.protocol_type != "share") return next(group, lags);
+    const auto shared = [group, lags, next](const stream::ShareGroupDescription& shares) {
+      auto [whole, unfinished] = std::pair(group, lags);
+      // It may have been deleted meanwhile.
+      if (shares.status.code != stream::Errc::group_id_not_found)
+        add_shares(shares, whole, unfinished);
+      next(whole, unfinished);
+    };
+    exchange.send(stream::DescribeShareGroup{group.group}, shared);
+  };
+  exchange.send(stream::DescribeGroup{name}, described);
 }
 
 Json group_members(const stream::GroupDescription& group) {
   Json members = Json::array();
   for (const stream::MemberDescription& member : group.members) {
     Json assignment = Json::array();
-    const auto assigned = stream::decode_assignment(member.assignment);
-    if (assigned && group.protocol_type == "consumer")
-      for (const stream::TopicPartition& one : *assigned)
-        assignment.push_back({{"topic", one.topic}, {"partition", one.partition}});
+    for (const stream::TopicPartition& one : assigned_partitions(group, member))
+      assignment.push_back({{"topic", one.topic}, {"partition", one.partition}});
     members.push_back({{"id", member.member_id},
                        {"client_id", member.client_id},
                        {"host", member.client_host},
@@ -100,25 +153,23 @@ std::string group_revision(const Lags& lags) {
 Json consumer_summary(stream::GroupDescription group, Lags lags, const std::string& topic) {
   std::erase_if(lags, [&](const auto& one) { return one.partition.topic != topic; });
   std::erase_if(group.members, [&](const stream::MemberDescription& member) {
-    const auto assigned = stream::decode_assignment(member.assignment);
-    return !assigned || group.protocol_type != "consumer" ||
-           std::ranges::count(*assigned, topic, &stream::TopicPartition::topic) == 0;
+    return std::ranges::count(assigned_partitions(group, member), topic,
+                              &stream::TopicPartition::topic) == 0;
   });
   return lags.empty() && group.members.empty() ? Json(nullptr) : group_summary(group, lags);
 }
 
-// Runs `next` as a step, with the lags in the topics that the client may see.
-void measure_group(Exchange& exchange, const std::string& name,
-                   const std::function<void(const stream::GroupDescription&, const Lags&)>& next) {
+// As describe_group(), and finds the lags first.
+void measure_group(Exchange& exchange, const std::string& name, const GroupStep& next) {
   using Measured = stream::Listing<stream::PartitionLag>;
   const auto measured = [&exchange, name, next](Measured found) {
-    hide_denied_topics(exchange, found.items);
-    const auto described = [next, found](stream::GroupDescription group) {
+    const auto described = [next, error = found.error](stream::GroupDescription group,
+                                                       const Lags& lags) {
       if (group.error == stream::Errc::none && group.state != stream::GroupState::dead)
-        group.error = found.error;
-      next(group, found.items);
+        group.error = error;
+      next(group, lags);
     };
-    exchange.send(stream::DescribeGroup{name}, described);
+    describe_group(exchange, name, std::move(found.items), described);
   };
   stream::group_lag(exchange.service(), name, exchange.then<Measured>(measured));
 }
@@ -195,16 +246,15 @@ class GroupList : public std::enable_shared_from_this<GroupList> {
     std::size_t index = measured_;
     for (auto& one : lags) {
       require_ok({one.error});
-      hide_denied_topics(exchange_, one.items);
-      auto add = [self = shared_from_this(), index, end,
-                  seen = std::move(one.items)](const stream::GroupDescription& group) {
+      const auto add = [self = shared_from_this(), index, end](
+                           const stream::GroupDescription& group, const Lags& seen) {
         require_ok({group.error});
         self->reply_["groups"][index] = self->topic_.empty()
                                             ? group_summary(group, seen)
                                             : consumer_summary(group, seen, self->topic_);
         if (++self->measured_ == end) self->measure();
       };
-      exchange_.send(stream::DescribeGroup{names_[index++]}, std::move(add));
+      describe_group(exchange_, names_[index++], std::move(one.items), add);
     }
   }
 

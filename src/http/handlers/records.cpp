@@ -9,6 +9,7 @@
 #include "http/fields.hpp"
 #include "http/handlers/handlers.hpp"
 #include "http/record_body.hpp"
+#include "http/truncation.hpp"
 #include "stream/client/topic_replication.hpp"
 
 namespace varve::inline v0::http {
@@ -45,6 +46,24 @@ stream::Isolation isolation_of(const Exchange& exchange) {
   if (given == "read_committed") return stream::Isolation::read_committed;
   if (given == "read_uncommitted") return stream::Isolation::read_uncommitted;
   throw invalid_field("isolation", "must be read_committed or read_uncommitted");
+}
+
+bool follows(const Exchange& exchange) {
+  const std::string given = exchange.parameter("follow").value_or("true");
+  if (given != "true" && given != "false") throw invalid_field("follow", "must be true or false");
+  return given == "true";
+}
+
+std::string format_truncated(const RecordView& view, std::int32_t partition,
+                             std::size_t bytes_max) {
+  std::vector<Header> headers;
+  for (const Header one : view.headers) headers.push_back(one);
+  Record record{view.key, view.value, headers};
+  record.timestamp = view.timestamp;
+  Json json = {
+      {"partition", partition}, {"offset", view.offset.value}, {"epoch", view.epoch.value}};
+  json.update(truncated_json(record, bytes_max));
+  return to_line(json);
 }
 
 stream::TopicPartition partition_in_path(const Exchange& exchange,
@@ -84,7 +103,7 @@ void locate(Exchange& exchange, std::vector<stream::TopicPartition> partitions, 
       std::int64_t offset = from.kind == From::Kind::offset ? std::min(from.value, end) : end;
       if (from.kind == From::Kind::before_end) offset -= from.value;
       offset = std::max(offset, one.log_start_offset);
-      cursors.push_back({one.id.partition, offset, offset < end});
+      cursors.push_back({one.id.partition, offset, offset < end, false, end});
     }
     if (from.kind != From::Kind::time) return next(std::move(cursors));
     seek_time(exchange, all.front().id.topic, from.value, std::move(cursors), next);
@@ -145,10 +164,11 @@ void tail(Exchange& exchange, bool whole_topic) {
                   "the topic was deleted and created again; start a new stream", "topic_id");
   const auto resumed = parse_event_id(exchange.request.header("last-event-id").value_or(""));
   const From from = parse_from(exchange, "end");
-  const auto located = [&exchange, topic, resumed, whole_topic](Cursors cursors) {
+  const bool follow = follows(exchange);
+  const auto located = [&exchange, topic, resumed, whole_topic, follow](Cursors cursors) {
     for (EventStream::Cursor& cursor : cursors)
       if (const auto found = resumed.find(cursor.partition); found != resumed.end())
-        cursor = {cursor.partition, found->second, true};
+        cursor = {cursor.partition, found->second, follow || found->second != cursor.end};
     const bool unverified = !resumed.empty() && !resumed.contains(topic_tag_partition) &&
                             !exchange.parameter("topic_id");
     describe_stream(exchange.response_headers, *topic, unverified);
@@ -156,7 +176,7 @@ void tail(Exchange& exchange, bool whole_topic) {
         exchange.context(),
         EventStream::Setup{exchange.caller.principal, topic, isolation_of(exchange), whole_topic,
                            std::move(cursors), topic_tag_for(exchange, *topic, resumed),
-                           unverified && is_browser_event_source(exchange.request)}));
+                           unverified && is_browser_event_source(exchange.request), follow}));
   };
   std::vector<stream::TopicPartition> partitions;
   if (whole_topic) {
@@ -236,8 +256,16 @@ void read_records(Exchange& exchange) {
   request.isolation = isolation_of(exchange);
   request.records_max =
       static_cast<std::size_t>(exchange.number("max", 1, INT32_MAX).value_or(100));
+  request.end = exchange.number("until", 0, INT64_MAX).value_or(request.end);
+  if (const auto limit = exchange.number("truncate", 0, INT32_MAX)) {
+    request.format = [bytes_max = static_cast<std::size_t>(*limit)](const RecordView& record,
+                                                                    std::int32_t partition) {
+      return format_truncated(record, partition, bytes_max);
+    };
+  }
   auto located = [&exchange, request](const Cursors& cursors) mutable {
     request.offset = cursors.front().next;
+    request.end = std::max(request.end, request.offset);
     exchange.context().pages->read(
         request,
         exchange.then<PagePtr>([&exchange](const PagePtr& page) { send_page(exchange, *page); }));

@@ -5,6 +5,7 @@
 
 #include "http/fields.hpp"
 #include "http/handlers/handlers.hpp"
+#include "http/truncation.hpp"
 #include "varve/detail/base/guard.hpp"
 
 namespace varve::inline v0::http {
@@ -35,11 +36,22 @@ const InputJson* search_list(const Fields& fields, const char* name) {
   throw invalid_field(name, "must be an array with at least one element");
 }
 
-stream::SearchRequest parse_search(std::string_view body, const stream::TopicMetadata& topic) {
+bool search_flag(const Fields& fields, const char* name) {
+  const InputJson* const given = fields.find(name);
+  if (given != nullptr && !given->is_boolean()) throw invalid_field(name, "must be true or false");
+  return given != nullptr && given->get<bool>();
+}
+
+struct ParsedSearch {
+  stream::SearchRequest request{};
+  std::size_t field_bytes_max = SIZE_MAX;
+};
+
+ParsedSearch parse_search(std::string_view body, const stream::TopicMetadata& topic) {
   const InputJson input = parse_input(body.empty() ? "{}" : without_bom(body));
   const Fields fields(input);
-  fields.allow_only(
-      {"text", "in", "ignore_case", "partitions", "from", "until", "isolation", "max", "cursor"});
+  fields.allow_only({"text", "in", "ignore_case", "partitions", "from", "until", "isolation", "max",
+                     "cursor", "newest_first", "truncate"});
   stream::SearchQuery query{topic.name, search_text(fields)};
   if (const InputJson* const parts = search_list(fields, "in")) {
     query.in_key = query.in_value = query.in_headers = false;
@@ -51,10 +63,10 @@ stream::SearchRequest parse_search(std::string_view body, const stream::TopicMet
       query.in_headers = query.in_headers || part == "headers";
     }
   }
-  if (const InputJson* const flag = fields.find("ignore_case")) {
-    if (!flag->is_boolean()) throw invalid_field("ignore_case", "must be true or false");
-    query.ignore_case = flag->get<bool>();
-  }
+  query.ignore_case = search_flag(fields, "ignore_case");
+  query.newest_first = search_flag(fields, "newest_first");
+  const InputJson* const wanted = fields.find("text");
+  query.unescape = wanted == nullptr || !wanted->is_object();  // base64 asks for these very bytes
   if (const InputJson* const partitions = search_list(fields, "partitions")) {
     for (const InputJson& one : *partitions) {
       if (!one.is_number_integer()) throw invalid_field("partitions", "must contain whole numbers");
@@ -69,10 +81,11 @@ stream::SearchRequest parse_search(std::string_view body, const stream::TopicMet
     query.isolation = stream::Isolation::read_uncommitted;
   }
   const std::int64_t max = fields.integer("max", 1, stream::search_matches_max).value_or(100);
-  return {std::move(query), fields.text("cursor").value_or(""), static_cast<std::int32_t>(max)};
+  return {{std::move(query), fields.text("cursor").value_or(""), static_cast<std::int32_t>(max)},
+          static_cast<std::size_t>(fields.integer("truncate", 0, INT32_MAX).value_or(INT32_MAX))};
 }
 
-Json match_json(const stream::SearchMatch& match) {
+Json match_json(const stream::SearchMatch& match, std::size_t field_bytes_max) {
   const auto view = [](const std::optional<std::string>& field) {
     return field ? std::optional(bytes(*field)) : std::nullopt;
   };
@@ -82,11 +95,11 @@ Json match_json(const stream::SearchMatch& match) {
   Record record{view(match.key), view(match.value), headers};
   record.timestamp = Timestamp(stream::Millis(match.timestamp));
   Json json = {{"partition", match.partition}, {"offset", match.offset}, {"epoch", match.epoch}};
-  json.update(json_form::json_of(record));
+  json.update(truncated_json(record, field_bytes_max));
   return json;
 }
 
-std::string format_search_reply(const stream::SearchReply& reply) {
+std::string format_search_reply(const stream::SearchReply& reply, std::size_t field_bytes_max) {
   Json json = {{"records", Json::array()},
                {"gaps", Json::array()},
                {"scanned_records", reply.scanned_records},
@@ -94,7 +107,7 @@ std::string format_search_reply(const stream::SearchReply& reply) {
                {"progress", reply.progress},
                {"cursor", reply.cursor ? Json(*reply.cursor) : Json()}};
   for (const stream::SearchMatch& match : reply.matches)
-    json["records"].push_back(match_json(match));
+    json["records"].push_back(match_json(match, field_bytes_max));
   for (const stream::SearchGap& gap : reply.gaps) {
     json["gaps"].push_back({{"partition", gap.partition},
                             {"begin", gap.begin},
@@ -104,7 +117,7 @@ std::string format_search_reply(const stream::SearchReply& reply) {
   return to_line(json);
 }
 
-void run_search(Exchange& exchange, stream::SearchRequest request) {
+void run_search(Exchange& exchange, stream::SearchRequest request, std::size_t field_bytes_max) {
   struct Formatted {
     stream::Status status{};
     std::string body{};
@@ -120,9 +133,9 @@ void run_search(Exchange& exchange, stream::SearchRequest request) {
     exchange.respond(Response{200, std::move(formatted.body)});
   });
   // It runs on the searcher's thread, so it delays no other kind of request.
-  const auto format = [respond](const stream::SearchReply& reply) {
+  const auto format = [respond, field_bytes_max](const stream::SearchReply& reply) {
     Formatted formatted{reply.status};
-    if (!detail::guarded([&] { formatted.body = format_search_reply(reply); }))
+    if (!detail::guarded([&] { formatted.body = format_search_reply(reply, field_bytes_max); }))
       formatted.status = {stream::Errc::unknown_server_error, "out of memory"};
     respond(std::move(formatted));
   };
@@ -137,13 +150,15 @@ void search_records(Exchange& exchange) {
   // Status 404 would tell the client that the topic was deleted and its cursor is void.
   exchange.require_metadata();
   const stream::TopicPtr topic = exchange.find_topic(Operation::read, exchange.variable("topic"));
-  const auto request = std::make_shared<stream::SearchRequest>();
+  const auto parsed = std::make_shared<ParsedSearch>();
   exchange.offload(
       *exchange.context().worker,
-      [request, topic, body = std::move(exchange.request.body)] {
-        *request = parse_search(body, *topic);
+      [parsed, topic, body = std::move(exchange.request.body)] {
+        *parsed = parse_search(body, *topic);
       },
-      [&exchange, request] { run_search(exchange, std::move(*request)); });
+      [&exchange, parsed] {
+        run_search(exchange, std::move(parsed->request), parsed->field_bytes_max);
+      });
 }
 
 }  // namespace varve::inline v0::http

@@ -8,6 +8,7 @@
 #include "http/handlers/handlers.hpp"
 #include "stream/client/topic_replication.hpp"
 #include "stream/topic/quorum_preset.hpp"
+#include "stream/topic/topic_settings.hpp"
 
 namespace varve::inline v0::http {
 namespace {
@@ -27,14 +28,17 @@ bool is_damaged(const stream::PartitionDescription& partition) {
   return partition.status.ok() && !partition.status.message.empty();
 }
 
-Json topic_summary(const stream::TopicMetadata& topic, const stream::TopicReplication& replication,
+Json topic_summary(const stream::Service& service, const stream::TopicMetadata& topic,
+                   const stream::TopicReplication& replication,
                    std::span<const stream::PartitionDescription> partitions) {
   stream::PartitionDescription sum;
   std::int64_t records = 0;
+  std::int64_t held_back = 0;
   std::size_t offline = 0;
   for (const stream::PartitionDescription& one : partitions) {
     offline += one.status.ok() ? 0U : 1U;
     records += one.high_watermark - one.log_start_offset;
+    held_back += one.held_back();
     sum.size_bytes += one.size_bytes;
     sum.archived_bytes += one.archived_bytes;
     sum.records_in += one.records_in;
@@ -43,21 +47,26 @@ Json topic_summary(const stream::TopicMetadata& topic, const stream::TopicReplic
   }
   const auto under_replicated = std::ranges::count_if(
       topic.partitions, [&](const auto& one) { return one.in_sync.size() < replication.replicas; });
-  return {{"name", topic.name},
-          {"id", stream::to_text(topic.id)},
-          {"partition_count", partitions.size()},
-          {"partitions_offline", offline},
-          {"size_bytes", sum.size_bytes},
-          {"archived_bytes", sum.archived_bytes},
-          {"record_count", records},
-          {"records_in", sum.records_in},
-          {"bytes_in", sum.bytes_in},
-          {"bytes_out", sum.bytes_out},
-          {"replicas", replication.replicas},
-          {"write_quorum", replication.write_quorum},
-          {"read_quorum", replication.read_quorum},
-          {"partitions_under_replicated", under_replicated},
-          {"partitions_damaged", std::ranges::count_if(partitions, is_damaged)}};
+  const auto settings =
+      stream::resolve_settings(topic.config, service.options(), replication.replicas);
+  Json summary = {{"name", topic.name},
+                  {"id", stream::to_text(topic.id)},
+                  {"partition_count", partitions.size()},
+                  {"partitions_offline", offline},
+                  {"size_bytes", sum.size_bytes},
+                  {"archived_bytes", sum.archived_bytes},
+                  {"record_count", records},
+                  {"compacted", settings && settings->compaction},
+                  {"records_in", sum.records_in},
+                  {"bytes_in", sum.bytes_in},
+                  {"bytes_out", sum.bytes_out},
+                  {"replicas", replication.replicas},
+                  {"write_quorum", replication.write_quorum},
+                  {"read_quorum", replication.read_quorum},
+                  {"partitions_under_replicated", under_replicated},
+                  {"partitions_damaged", std::ranges::count_if(partitions, is_damaged)}};
+  if (held_back > 0) summary["held_back"] = held_back;
+  return summary;
 }
 
 Json topic_detail(const Exchange& exchange, const stream::TopicMetadata& topic,
@@ -87,7 +96,7 @@ Json topic_detail(const Exchange& exchange, const stream::TopicMetadata& topic,
                         {"is_default", entry.source != stream::ConfigSource::topic},
                         {"help", std::string(entry.help)}});
   }
-  Json detail = topic_summary(topic, replication, described);
+  Json detail = topic_summary(exchange.service(), topic, replication, described);
   detail["partitions"] = std::move(partitions);
   detail["config"] = std::move(config);
   return detail;
@@ -149,7 +158,8 @@ void list_topics(Exchange& exchange) {
     Json list = Json::array();
     std::span<const stream::PartitionDescription> rest(partitions);
     for (const stream::TopicPtr& topic : topics) {
-      list.push_back(topic_summary(*topic, stream::describe_replication(exchange.service(), *topic),
+      list.push_back(topic_summary(exchange.service(), *topic,
+                                   stream::describe_replication(exchange.service(), *topic),
                                    rest.first(topic->partitions.size())));
       rest = rest.subspan(topic->partitions.size());
     }

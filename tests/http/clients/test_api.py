@@ -93,6 +93,20 @@ class Api(GatewayTest):
         self.call("DELETE", "/v1/topics/t", status=204)
         self.refused(404, "unknown_topic", "GET", "/v1/topics/t")
 
+    def test_a_page_can_end_at_an_offset_and_truncate_records(self):
+        headers = [{"name": "a", "value": "bcdefg"}, {"name": "h", "value": None}]
+        self.call("POST", "/v1/topics/t/records", [
+            {"value": "abcd"}, {"key": "abc€", "value": "abcde", "headers": headers},
+            {"value": ""}])
+        page = self.page("t", "until=2&truncate=4")
+        short, cut = page["records"]
+        self.assertEqual((short, page["next_offset"]), (self.page("t")["records"][0], 2))
+        self.assertEqual((cut["key"], cut["value"], cut["headers"], cut["truncated"]),
+                         ("abc", "abcd", [{"name": "a", "value": "bc"}], True))
+        page = self.page("t", "from=2&until=1")
+        self.assertEqual((page["records"], page["next_offset"]), ([], 2))
+        self.refused(400, "invalid_record", "POST", "/v1/topics/t/records", cut)
+
     def test_groups_are_shared_with_kafka(self):
         self.produce("t", "abc")
         path = "/v1/groups/a%2Fb%20%C3%A9"

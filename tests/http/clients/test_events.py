@@ -29,6 +29,26 @@ class Tailing(GatewayTest):
         self.assertEqual((sorted(seen), last_id), (list("abcdef"), "0:4,1:2,2:1"))
         self.assertEqual(self.tail("t/partitions/1/events?from=-1").values(1), ["e"])
 
+    def test_a_stream_that_does_not_follow_ends_after_a_page_of_each_partition(self):
+        def poll(last_id):
+            events = self.tail("t/events?follow=false", {"Last-Event-ID": last_id})
+            values = []
+            while "more" not in (data := events.next()):
+                values.append(data["value"][0])
+            self.assertRaises(EOFError, events.block)
+            return values, data["more"], events.last_id
+
+        self.serve()
+        self.create("t", 2)
+        self.assertEqual(poll(""), ([], False, "0:0,1:0"))
+        for letter in "ab":
+            self.produce("t", [letter * 600_000], 0)
+        self.produce("t", "c", 1)
+        self.assertEqual(poll("0:0,1:0"), (["a", "c"], True, "0:1,1:1"))
+        self.assertEqual(poll("0:1,1:1"), (["b"], False, "0:2,1:1"))
+        self.assertEqual(poll("0:2,1:1"), ([], False, "0:2,1:1"))
+        self.refused(400, "invalid_request", "GET", "/v1/topics/t/events?follow=no")
+
     def test_a_stream_does_not_resume_in_a_recreated_topic(self):
         self.serve()
         self.produce("t", ["old"])

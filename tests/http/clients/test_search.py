@@ -1,5 +1,6 @@
 """Searches over HTTP and with `varve search`."""
 
+import json
 import os
 import tempfile
 import unittest
@@ -50,6 +51,9 @@ class Search(GatewayTest):
                  "--from 2024-01-02 --until 2024-01-03", "two-größe"),
                 ({"until": "2024-01-02"}, "--max 1", "one"),
                 ({"text": {"base64": "/wA="}}, "\udcff", "three"),
+                ({"newest_first": True, "max": 1}, "--newest-first", "three two-größe one"),
+                ({"newest_first": True, "text": "größe", "from": "2024-01-03"},
+                 "größe --newest-first --max 1", "three"),
                 ({"text": "absent"}, "absent", "")]:
             self.assertEqual(self.search(**query), (expected.split(), []), query)
             self.assertEqual(self.command(*words.split()).stdout.split(), expected.split(), words)
@@ -63,6 +67,37 @@ class Search(GatewayTest):
         self.serve()
         self.create("t", 3, {"retention.ms": -1})
         self.check_queries()
+
+    def test_escaped_json(self):
+        self.serve()
+        value = json.dumps({"name": "Müller 😀"})
+        self.produce("t", [value])
+        self.assertEqual(self.search(text="Müller 😀"), ([value], []))
+        self.assertEqual(self.command("MÜLLER", "-i").stdout, value + "\n")
+        self.assertEqual(self.search(text={"base64": "w7w="}), ([], []))  # the bytes of ü
+        self.assertEqual(self.search(text="Müller", truncate=4), (['{"na'], []))
+
+    def test_newest_first_crosses_compacted_offsets(self):
+        self.serve()
+        self.create("t", 1, {"cleanup.policy": "compact", "segment.bytes": 16384,
+                             "min.cleanable.dirty.ratio": 0})
+        for n in range(50):
+            records = [{"key": "same", "value": "x"}] * 99 + [{"key": str(n // 9), "value": str(n)}]
+            self.call("POST", "/v1/topics/t/records", records)
+        self.call("POST", "/v1/topics/t/records", {"key": "last", "value": "." * 8000})
+        wait_until(lambda: len(self.search()[0]) < 2000, "compaction")
+        wait_until(lambda: self.search(newest_first=True, max=7)[0] == self.search()[0][::-1],
+                   "the same records in both orders")
+
+    def test_newest_first_has_a_limit_of_partitions(self):
+        self.serve()
+        self.create("t", 501)
+        records = [{"partition": n, "value": str(n), "timestamp": n} for n in range(501)]
+        self.call("POST", "/v1/topics/t/records?ack=os", records[:500])
+        self.assertEqual(self.command("--newest-first").stdout.split(),
+                         [str(n) for n in reversed(range(500))])
+        self.call("POST", "/v1/topics/t/records", records[500])
+        self.assertIn("at most 500 partitions", self.command("--newest-first", status=3).stderr)
 
     def test_a_cluster(self):
         self.need("--peers")
@@ -105,7 +140,8 @@ class Search(GatewayTest):
         for query in [{"text": 1}, {"text": "x" * 1025}, {"text": {"base64": "!"}}, {"in": []},
                       {"in": ["body"]}, {"in": "key"}, {"ignore_case": 1}, {"partitions": ["0"]},
                       {"from": "soon"}, {"from": 2, "until": 1}, {"isolation": "x"}, {"max": 0},
-                      {"cursor": "x"}, {"regex": "x"}, []]:
+                      {"cursor": "x"}, {"regex": "x"}, [], {"newest_first": 1}, {"truncate": -1},
+                      {"cursor": "x", "newest_first": True}]:
             self.refused(400, "invalid_request", *SEARCH, query)
         self.assertIn("kafka.searches_max", self.command(status=3).stderr)
         self.assertIn("is not a time", self.command("--from", 5, status=2).stderr)
@@ -143,6 +179,8 @@ class Search(GatewayTest):
         gap = {"partition": 0, "begin": 2, "end": 3, "reason": "damaged"}
         self.assertEqual(self.search(text="entry"), (values, [gap]))
         self.assertEqual(self.search(text="entry", until="2999-01-01"), (values, [gap]))
+        for query in {}, {"until": "2999-01-01"}:
+            self.assertEqual(self.search(newest_first=True, **query), (values[::-1], [gap]))
         printed = self.command("entry", status=4)
         self.assertEqual(printed.stdout.split(), values)
         self.assertIn("offsets [2, 3) of partition 0 were not searched", printed.stderr)
