@@ -6,24 +6,26 @@
  *   size_bytes: number,
  *   record_count: number, records_in: number, bytes_in: number, bytes_out: number,
  *   replicas: number, write_quorum: number, read_quorum: number,
- *   partitions_under_replicated: number, partitions_damaged: number, archived_bytes?: number}} Topic
+ *   partitions_under_replicated: number, partitions_damaged: number, archived_bytes?: number,
+ *   compacted: boolean, held_back?: number}} Topic
  * @typedef {{partition: number, start_offset: number, end_offset: number, size_bytes: number,
  *   leader: number | null, replicas: {node: number, in_sync: boolean, lag: number | null}[],
- *   error?: string, damage?: string[], archived_bytes?: number}} Partition
+ *   error?: string, damage?: string[], archived_bytes?: number, held_back?: number}} Partition
  * @typedef {{name: string, value: string, default_value: string, is_default: boolean,
  *   help: string}} Setting
  * @typedef {{changes: {name: string, old_value: string, value: string}[], warnings: string[],
  *   revision: string}} ConfigPreview
  * @typedef {Topic & {partitions: Partition[], config: Setting[]}} TopicDetail
  * @typedef {{partition: number, offset: number, timestamp: string | number, key: Data, value: Data,
- *   headers: {name: Data, value: Data}[]}} LogRecord
+ *   headers: {name: Data, value: Data}[], truncated?: true}} LogRecord
  * @typedef {{records: LogRecord[], next_offset: number, start_offset: number,
  *   end_offset: number}} RecordPage
- * @typedef {{name: string, state: string, member_count: number, lag: number}} Group
+ * @typedef {{name: string, state: string, member_count: number, lag: number, held_back?: number,
+ *   type?: 'share'}} Group
  * @typedef {{id: string, client_id: string, host: string,
  *   assignment: {topic: string, partition: number}[]}} Member
  * @typedef {{topic: string, partition: number, offset: number, end_offset: number,
- *   lag: number}} GroupOffset
+ *   lag: number, held_back?: number}} GroupOffset `offset` is -1 before the first commit.
  * @typedef {Group & {members: Member[], offsets: GroupOffset[], revision: string}} GroupDetail
  * @typedef {{topic: string, partition: number, old_offset: number | null, offset: number,
  *   start_offset: number, end_offset: number}} PartitionReset
@@ -37,6 +39,9 @@
  * @typedef {{topic: string, partition: number, leader: number | null, replicas: number[],
  *   in_sync: number[], adding: number[], removing: number[]}} UnsettledPartition
  */
+
+/** How much of each key, value and set of headers a list of records downloads. */
+export const PREVIEW_BYTES = 8192;
 
 /** @param {string} name */
 export const topicPath = (name) => `v1/topics/${encodeURIComponent(name)}`;
@@ -64,6 +69,20 @@ export async function request(path, { method = 'GET', body, signal } = {}) {
   const reply = response.status === 204 ? {} : await response.json().catch(() => null);
   if (response.ok && reply) return reply;
   throw new Error(reply?.error?.message ?? `Unexpected reply with status ${response.status}.`);
+}
+
+/**
+ * The record itself, or all of it from the server if it is truncated.
+ * @type {(topic: string, record: LogRecord, signal?: AbortSignal) => Promise<LogRecord>}
+ */
+export async function wholeRecord(topic, record, signal) {
+  if (!record.truncated) return record;
+  const { partition, offset, timestamp } = record;
+  /** @type {RecordPage} */
+  const { records: [whole] } = await request(
+    `${topicPath(topic)}/partitions/${partition}/records?from=${offset}&until=${offset + 1}`, { signal });
+  if (whole?.offset === offset && whole.timestamp === timestamp) return whole;
+  throw new Error(`The record at offset ${offset} of partition ${partition} is no longer available. Refresh the list.`);
 }
 
 /** @type {(signal: AbortSignal) => Promise<Topic[]>} */

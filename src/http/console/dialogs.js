@@ -2,6 +2,7 @@
 import { request, topicPath } from './api.js';
 import { h, select } from './dom.js';
 import { openForm } from './form.js';
+import { settingValue } from './units.js';
 
 /** @type {(text: string, what: string) => {name: string, value: string}[]} */
 function parsePairs(text, what) {
@@ -17,11 +18,11 @@ export function createTopic() {
     Name: h('input', { name: 'name', required: '', autocomplete: 'off', placeholder: 'orders' }),
     Partitions: h('input', { name: 'partitions', type: 'number', min: '1', value: '1', required: '' }),
     'Settings, one per line (optional)': h('textarea',
-      { name: 'config', rows: '3', placeholder: 'retention.ms=86400000\ncleanup.policy=compact' }),
+      { name: 'config', rows: '3', placeholder: 'retention.ms=30d\nretention.bytes=10GB\ncleanup.policy=compact' }),
   }, async (values) => {
     const name = values.name.trim();
     const config = Object.fromEntries(
-      parsePairs(values.config, 'Settings').map((pair) => [pair.name, pair.value]));
+      parsePairs(values.config, 'Settings').map((pair) => [pair.name, settingValue(pair.name, pair.value)]));
     await request('v1/topics',
       { method: 'POST', body: { name, partitions: Number(values.partitions), config } });
     location.hash = `#/topics/${encodeURIComponent(name)}`;

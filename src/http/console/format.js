@@ -11,6 +11,17 @@ export function size(bytes) {
 }
 
 /**
+ * In the largest unit that fits, such as "1.5 hours".
+ * @param {number} milliseconds
+ */
+export function duration(milliseconds) {
+  const units = Object.entries({ day: 86_400_000, hour: 3_600_000, minute: 60_000 });
+  const [unit, length] = units.find((entry) => milliseconds >= entry[1]) ?? ['second', 1000];
+  const amount = count(milliseconds / length);
+  return `${amount} ${unit}${amount === '1' ? '' : 's'}`;
+}
+
+/**
  * Local time, with milliseconds.
  * @param {string | number} timestamp
  */

@@ -92,11 +92,12 @@ export function resetGroup(group, done) {
 
 /** @param {GroupDetail} group */
 export function deleteGroup(group) {
+  const committed = group.offsets.filter((row) => row.offset >= 0);
   confirmAction(`Delete ${group.name}`, {
     content: [
       h('div', {}, 'This deletes all offsets of the group, also in topics that you may not see. '
         + 'Its consumers then start where their auto.offset.reset says. No records are deleted.'),
-      !group.offsets.length ? '' : card('', table(group.offsets, [
+      !committed.length ? '' : card('', table(committed, [
         partitionColumn,
         { title: 'Offset', numeric: true, cell: (row) => count(row.offset) },
         { title: 'Lag', numeric: true, cell: (row) => count(row.lag) },

@@ -3,6 +3,9 @@ import { groupPath, listGroups, request, topicPath } from './api.js';
 import { announce, badge, button, card, h, heading, link, notice, poll, show, stack, stats, table } from './dom.js';
 import { count } from './format.js';
 import { deleteGroup, resetGroup } from './group_changes.js';
+import { heldBackAlerts, heldBackBadge, heldBackColumn } from './transactions.js';
+
+/** @typedef {import('./api.js').GroupDetail} GroupDetail */
 
 /** @param {string} state */
 const stateBadge = (state) =>
@@ -17,7 +20,8 @@ export function groupTable(groups) {
     return notice('No consumer groups yet', 'A group appears when a consumer joins it or commits an offset.');
   }
   return table(groups, [
-    { title: 'Name', cell: (group) => link('groups', group.name) },
+    { title: 'Name', cell: (group) => h('span', {}, link('groups', group.name), ' ',
+      group.type === 'share' ? badge('share group', 'muted') : '', ' ', heldBackBadge(group)) },
     { title: 'State', cell: (group) => stateBadge(group.state) },
     { title: 'Members', numeric: true, cell: (group) => count(group.member_count) },
     { title: 'Lag', numeric: true, cell: lag },
@@ -68,15 +72,28 @@ export function consumersTab(signal, topic) {
   }, 10_000), list);
 }
 
-/** @param {import('./api.js').GroupOffset[]} offsets */
-const offsetTable = (offsets) => !offsets.length
-  ? notice('No committed offsets', 'Lag is shown once a consumer commits.')
+/** @param {GroupDetail} group */
+function uncommittedAlert({ offsets }) {
+  const waiting = offsets.filter((row) => row.offset < 0 && row.lag > 0).length;
+  return !waiting ? '' : h('div', { class: 'alert warn', role: 'status' },
+    `The group has not committed yet in ${count(waiting)} of its partitions, so all records there count as lag. `
+      + 'If this lasts, check the members that hold them.');
+}
+
+/** @param {GroupDetail} group */
+const offsetTable = ({ offsets, type }) => !offsets.length
+  ? notice('No offsets', `Lag is shown once a member ${type === 'share' ? 'fetches records' : 'has a partition'}.`)
   : table(offsets, [
     { title: 'Topic', cell: (row) => link('topics', row.topic) },
     { title: 'Partition', numeric: true, cell: (row) => `${row.partition}` },
-    { title: 'Committed', numeric: true, cell: (row) => count(row.offset) },
+    {
+      title: type === 'share' ? 'First unfinished' : 'Committed',
+      numeric: true,
+      cell: (row) => (row.offset < 0 ? h('span', { class: 'absent' }, 'none yet') : count(row.offset)),
+    },
     { title: 'End', numeric: true, cell: (row) => (row.end_offset < 0 ? 'offline' : count(row.end_offset)) },
     { title: 'Lag', numeric: true, cell: lag },
+    ...heldBackColumn(offsets),
   ]);
 
 /** @param {import('./api.js').Member[]} members */
@@ -92,22 +109,24 @@ const memberTable = (members) => !members.length
 /** @type {(signal: AbortSignal, name: string) => HTMLElement} */
 export function groupPage(signal, name) {
   const [message, content] = [stack(), stack()];
-  /** @type {import('./api.js').GroupDetail} */
+  const heldBackAlert = heldBackAlerts();
+  /** @type {GroupDetail} */
   let group;
-  const actions = [
-    button('Delete', () => deleteGroup(group), 'danger'),
-    button('Reset offsets', () => resetGroup(group, (text) => {
-      announce(message, text);
-      status.now();
-    }), 'primary'),
-  ];
+  const reset = button('Reset offsets', () => resetGroup(group, (text) => {
+    announce(message, text);
+    status.now();
+  }), 'primary');
+  const actions = [button('Delete', () => deleteGroup(group), 'danger'), reset];
   for (const action of actions) action.disabled = true;
   const status = poll(signal, async () => {
     group = await request(groupPath(name), { signal });
     for (const action of actions) action.disabled = false;
-    show(content, stack(
+    reset.hidden = group.type === 'share';
+    show(content, stack(heldBackAlert(group.offsets), uncommittedAlert(group),
       stats({ State: group.state, Members: count(group.member_count), Lag: count(group.lag) }),
-      card('Offsets', offsetTable(group.offsets)), card('Members', memberTable(group.members))));
+      card('Offsets', offsetTable(group)), card('Members', memberTable(group.members)),
+      reset.hidden ? h('div', { class: 'muted' }, 'This is a share group. Its lag counts the records that are not finished. '
+        + 'To reset it, use ', h('code', {}, 'varve group reset'), '.') : ''));
   });
   return stack(heading(name, ...actions), status, message, content);
 }

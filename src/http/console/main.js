@@ -7,6 +7,7 @@ import { overviewPage } from './overview.js';
 import { securityPage } from './security.js';
 import { logoutButton, showLogin, watchSession } from './session.js';
 import { topicPage, topicsPage } from './topics.js';
+import { transactionsPage } from './transactions.js';
 
 const main = /** @type {HTMLElement} */ (document.getElementById('page'));
 let principal = '';
@@ -25,6 +26,7 @@ function page(signal, [section, name, tab]) {
   if (!section) return overviewPage(signal);
   if (section === 'topics') return name ? topicPage(signal, name, tab) : topicsPage(signal);
   if (section === 'groups') return name ? groupPage(signal, name) : groupsPage(signal);
+  if (section === 'transactions') return transactionsPage(signal);
   if (section === 'cluster') return clusterPage(signal);
   if (section === 'security') return securityPage(signal, principal, name, tab);
   return card('', notice('Page not found', 'Choose a section from the menu.'));

@@ -1,5 +1,6 @@
 // The record browser: its controls, and the records of one source (pages, a search or a live tail).
 import { button, card, errorBox, h, select, show, stack } from './dom.js';
+import { exportRecords } from './record_export.js';
 import { RecordPages } from './record_pages.js';
 import { RecordQuery } from './record_query.js';
 import { RecordSearch } from './record_search.js';
@@ -48,6 +49,9 @@ export class RecordBrowser {
     this.#open('pages');
     this.#query.text.focus();
   });
+  #export = button('Export', () => this.#exportShown());
+  /** @type {unknown} */
+  #exportError = null;
   #progress = h('progress', { 'aria-label': 'Search progress' });
   #summary = h('span', { class: 'muted grow', role: 'status' });
   #problems = h('div');
@@ -61,6 +65,7 @@ export class RecordBrowser {
   constructor(topic, signal) {
     this.#topic = topic;
     this.update(topic);
+    this.#export.title = 'Save the listed records as JSON Lines';
     const offset = h('label', { hidden: '' }, 'Offset', this.#offset);
     const time = h('label', { hidden: '' }, 'Local time', this.#time);
     this.#start.addEventListener('change', () => {
@@ -82,7 +87,7 @@ export class RecordBrowser {
         button('Search', () => this.#open('search')),
         button('Refresh', () => this.#open(this.#mode === 'search' ? 'search' : 'pages')), this.#tail),
       this.#query.options, this.#problems,
-      h('div', { class: 'row record-status' }, this.#summary, this.#progress, this.#control, this.#clear),
+      h('div', { class: 'row record-status' }, this.#summary, this.#progress, this.#control, this.#clear, this.#export),
       card('', h('div', {}, this.#table.element, this.#placeholder)), h('div', { class: 'row' }, this.#more));
     this.#open('pages');
   }
@@ -118,6 +123,7 @@ export class RecordBrowser {
       restart: () => this.#open(mode),
     };
     this.#mode = mode;
+    this.#exportError = null;
     this.#tail.setAttribute('aria-pressed', `${mode === 'tail'}`);
     this.#clear.hidden = mode !== 'search';
     for (const field of [this.#start, this.#offset, this.#time]) field.disabled = mode === 'search';
@@ -126,14 +132,25 @@ export class RecordBrowser {
     this.#source.run();
   }
 
+  async #exportShown() {
+    const { signal } = this.#reading;
+    this.#export.disabled = true;
+    this.#exportError = await exportRecords(this.#topic.name, this.#source?.view().records ?? [], signal)
+      .catch((error) => !signal.aborted && error);
+    this.#export.disabled = false;
+    this.#render();
+  }
+
   #render() {
     if (!this.#source) return;
     const view = this.#source.view();
-    this.#table.update(view.records);
+    const problems = [...view.problems, this.#exportError].filter(Boolean);
+    this.#table.update(this.#topic.name, view.records);
     show(this.#placeholder, view.records.length ? h('div') : view.placeholder);
     show(this.#summary, h('span', {}, view.summary));
-    show(this.#problems, stack(...view.problems.map(errorBox)));
-    this.#problems.hidden = !view.problems.length;
+    show(this.#problems, stack(...problems.map(errorBox)));
+    this.#problems.hidden = !problems.length;
+    this.#export.hidden = !view.records.length;
     this.#progress.value = view.progress ?? 0;
     this.#progress.hidden = view.progress === undefined;
     show(this.#control, new Text(view.control?.title));

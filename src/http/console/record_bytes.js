@@ -23,6 +23,12 @@ export const utf8 = (bytes) => decoder.decode(bytes);
 export const textOf = (data) => (typeof data === 'string' ? data : utf8(bytesOf(data)));
 
 /**
+ * The text with each of JSON's escapes replaced by its character, as a search on the server reads it.
+ * @param {string} text
+ */
+export const unescaped = (text) => text.replace(/\\(?:["\\/bfnrt]|u[0-9a-fA-F]{4})/g, (escape) => JSON.parse(`"${escape}"`));
+
+/**
  * Binary data is often valid UTF-8, but then it has control characters.
  * @param {string} text
  */

@@ -1,5 +1,5 @@
 // Reads several partitions page by page, forwards or backwards, merged by time.
-import { request, topicPath } from './api.js';
+import { PREVIEW_BYTES, request, topicPath } from './api.js';
 
 /** @typedef {import('./api.js').LogRecord} LogRecord */
 
@@ -14,9 +14,10 @@ class PartitionCursor {
    * @param {string} topic
    * @param {number} partition
    * @param {string} from the API's `from`; "end" reads backwards
+   * @param {number} share how many records to fetch first
    * @param {AbortSignal} signal
    */
-  constructor(topic, partition, from, signal) {
+  constructor(topic, partition, from, share, signal) {
     this.path = `${topicPath(topic)}/partitions/${partition}/records`;
     this.partition = partition;
     this.from = from;
@@ -24,20 +25,23 @@ class PartitionCursor {
     this.backwards = from === 'end';
     /** @type {{start: number, end: number} | null} What is left to read backwards. */
     this.left = null;
-    this.stride = PAGE;
+    this.share = this.stride = share;
+    /** A step back to below this offset had too many records, so the next ones bisect. */
+    this.crowded = Infinity;
   }
 
-  /** @type {(from: string | number, max: number) => Promise<import('./api.js').RecordPage>} */
-  async #get(from, max) {
+  /** @type {(from: string | number, max: number, until?: number) => Promise<import('./api.js').RecordPage>} */
+  async #get(from, max, until) {
     /** @type {import('./api.js').RecordPage} */
     const page = await request(
-      `${this.path}?from=${encodeURIComponent(from)}&max=${max}`, { signal: this.signal });
+      `${this.path}?from=${encodeURIComponent(from)}&max=${max}&until=${until ?? ''}&truncate=${PREVIEW_BYTES}`,
+      { signal: this.signal });
     for (const record of page.records) record.partition = this.partition;
     return page;
   }
 
   async #forward() {
-    const page = await this.#get(this.from, PAGE);
+    const page = await this.#get(this.from, this.share);
     this.buffer = page.records;
     this.done = page.next_offset >= page.end_offset || `${page.next_offset}` === this.from;
     this.from = `${page.next_offset}`;
@@ -49,23 +53,32 @@ class PartitionCursor {
       this.left = { start: page.start_offset, end: page.next_offset };
     }
     const { start, end } = this.left;
-    const begin = Math.max(start, end - this.stride);
+    const stride = this.crowded < end ? Math.min(this.stride, Math.ceil((end - this.crowded) / 2)) : this.stride;
+    const begin = Math.max(start, end - Math.max(stride, this.share));
     const records = [];
+    let next = begin;
     // A reply is limited in bytes, so a range may take several.
-    for (let next = begin; next < end;) {
-      const page = await this.#get(next, Math.min(end - next, 1000));
-      records.push(...page.records.filter((record) => record.offset < end));
+    while (next < end && records.length < this.share) {
+      const page = await this.#get(next, this.share - records.length, end);
+      records.push(...page.records);
       next = page.next_offset > next ? page.next_offset : end;
     }
+    if (next < end) {
+      this.crowded = next;
+      return;
+    }
     // Compaction leaves gaps, which longer steps cross quickly.
-    this.stride = records.length ? PAGE : Math.min(this.stride * 4, 50_000);
+    this.stride = (end - begin) * (2 * records.length < this.share ? 4 : 1);
     this.buffer = records.reverse();
     this.left.end = begin;
     this.done = begin <= start;
   }
 
   async fill() {
+    if (this.buffer.length) return;
     while (!this.buffer.length && !this.done) await (this.backwards ? this.#backward() : this.#forward());
+    // The records may come mostly from this partition.
+    this.share = Math.min(2 * this.share, PAGE);
   }
 }
 
@@ -77,7 +90,8 @@ export class RecordCursor {
    * @param {AbortSignal} signal
    */
   constructor(topic, partitions, from, signal) {
-    this.cursors = partitions.map((partition) => new PartitionCursor(topic, partition, from, signal));
+    const share = Math.ceil(PAGE / partitions.length);
+    this.cursors = partitions.map((partition) => new PartitionCursor(topic, partition, from, share, signal));
     this.direction = from === 'end' ? -1 : 1;
   }
 

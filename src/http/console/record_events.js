@@ -8,6 +8,7 @@ const LOST = { message: 'the connection was lost', final: false };
 /**
  * @typedef {{id?: string, event?: string, data?: string}} ServerEvent
  * @typedef {{message: string, final: boolean}} Ending
+ * @typedef {{more: boolean}} Completion The server has sent what it had, or a part if there is `more`.
  */
 
 /**
@@ -33,7 +34,7 @@ async function refusal(response) {
  * @param {string} lastId where to resume, or empty
  * @param {AbortSignal} signal
  * @param {(event: ServerEvent) => void} receive
- * @returns {Promise<Ending>}
+ * @returns {Promise<Ending | Completion>}
  */
 export async function readEvents(path, lastId, signal, receive) {
   const connection = new AbortController();
@@ -58,6 +59,7 @@ export async function readEvents(path, lastId, signal, receive) {
           return { ...error, final: !retry };
         }
         receive(event);
+        if (event.event === 'end') return JSON.parse(event.data ?? '');
       }
     }
   } catch {

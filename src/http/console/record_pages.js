@@ -1,6 +1,7 @@
 // Records from a position, loaded page by page and filtered in the browser.
+import { PREVIEW_BYTES } from './api.js';
 import { loading, notice } from './dom.js';
-import { count } from './format.js';
+import { count, size } from './format.js';
 import { RecordCursor } from './record_cursor.js';
 
 const MERGED_MAX = 64;
@@ -56,10 +57,12 @@ export class RecordPages {
   /** @returns {import('./record_browser.js').View} */
   view() {
     const records = this.#records.filter((record) => this.#scope.query.matches(record));
+    const isPartial = this.#scope.query.text.value && this.#records.some((record) => record.truncated);
     return {
       records,
       placeholder: this.#placeholder(),
       summary: [`Showing ${count(records.length)} of ${count(this.#records.length)} loaded records`,
+        ...(isPartial ? [`The filter sees the first ${size(PREVIEW_BYTES)} of long records: search to cover all`] : []),
         ...this.#omissions].join('. '),
       problems: this.#error ? [this.#error] : [],
       more: !this.#cursor.done,

@@ -1,6 +1,6 @@
 // The fields that say which records are wanted: a filter in the browser, or a search on the server.
 import { h, select } from './dom.js';
-import { bytesOf, hex, textOf } from './record_bytes.js';
+import { bytesOf, hex, textOf, unescaped } from './record_bytes.js';
 
 /** @typedef {import('./api.js').LogRecord} LogRecord */
 
@@ -8,10 +8,11 @@ export class RecordQuery {
   text = h('input', { name: 'filter', type: 'search', placeholder: 'Type to filter, Enter to search' });
   #part = select('in', [['', 'Everything'], ['key', 'Key'], ['value', 'Value'], ['headers', 'Headers']]);
   #form = select('match', [['any', 'Text, any case'], ['exact', 'Text, exact case'], ['hex', 'Hex bytes']]);
+  #order = select('order', [['oldest', 'Oldest first'], ['newest', 'Newest first']]);
   #from = h('input', { name: 'from', type: 'datetime-local', step: '1' });
   #until = h('input', { name: 'until', type: 'datetime-local', step: '1' });
   options = h('details', {}, h('summary', {}, 'Search options'), h('div', { class: 'row' },
-    h('label', {}, 'Look in', this.#part), h('label', {}, 'Match', this.#form),
+    h('label', {}, 'Look in', this.#part), h('label', {}, 'Match', this.#form), h('label', {}, 'Order', this.#order),
     h('label', {}, 'From (local time)', this.#from), h('label', {}, 'Before (local time)', this.#until)));
 
   /** @param {() => void} changed */
@@ -44,7 +45,7 @@ export class RecordQuery {
 
   clear() {
     this.text.value = this.#from.value = this.#until.value = '';
-    this.#part.selectedIndex = this.#form.selectedIndex = 0;
+    this.#part.selectedIndex = this.#form.selectedIndex = this.#order.selectedIndex = 0;
   }
 
   /** Points the user to the first field that is wrong, if any. */
@@ -64,6 +65,7 @@ export class RecordQuery {
       : { base64: btoa(this.#hexPairs.map((pair) => String.fromCharCode(parseInt(pair, 16))).join('')) };
     return {
       text, ignore_case: this.#form.value === 'any', ...this.#range,
+      ...(this.#order.value === 'newest' && { newest_first: true }),
       ...(this.#part.value && { in: [this.#part.value] }),
     };
   }
@@ -73,6 +75,7 @@ export class RecordQuery {
     return [
       this.text.value && `“${this.text.value}”`,
       { exact: 'exact case', hex: 'as hex' }[this.#form.value],
+      this.#order.value === 'newest' && 'newest first',
       this.#part.value && `in the ${this.#part.value}`,
       this.#from.value && `from ${this.#from.value.replace('T', ' ')}`,
       this.#until.value && `before ${this.#until.value.replace('T', ' ')}`,
@@ -83,8 +86,9 @@ export class RecordQuery {
   #occursIn(data) {
     if (data === null) return false;
     if (this.#form.value === 'hex') return hex(bytesOf(data)).includes(this.#hexPairs.join(' '));
-    if (this.#form.value === 'exact') return textOf(data).includes(this.text.value);
-    return textOf(data).toLowerCase().includes(this.text.value.toLowerCase());
+    const folded = (/** @type {string} */ text) => (this.#form.value === 'exact' ? text : text.toLowerCase());
+    const [text, wanted] = [textOf(data), folded(this.text.value)];
+    return folded(text).includes(wanted) || folded(unescaped(text)).includes(wanted);
   }
 
   /** @param {LogRecord} record */

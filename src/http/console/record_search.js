@@ -1,5 +1,5 @@
 // A search on the server. Each request scans a bounded part and returns a cursor for the next.
-import { request, topicPath } from './api.js';
+import { PREVIEW_BYTES, request, topicPath } from './api.js';
 import { notice } from './dom.js';
 import { count, size } from './format.js';
 
@@ -28,7 +28,7 @@ export class RecordSearch {
   constructor(scope) {
     this.#scope = scope;
     const { query, partition, signal } = scope;
-    this.#body = { ...query.body(), ...(partition && { partitions: [Number(partition)] }) };
+    this.#body = { ...query.body(), truncate: PREVIEW_BYTES, ...(partition && { partitions: [Number(partition)] }) };
     this.#conditions = [...query.describe(), partition ? `partition ${partition}` : 'all partitions'].join(', ');
     signal.addEventListener('abort', () => this.#running.abort());
   }

@@ -1,23 +1,29 @@
 // A table of records. A row opens to show the whole record.
-import { h, stack } from './dom.js';
+import { wholeRecord } from './api.js';
+import { errorBox, h, loading, stack } from './dom.js';
 import { time } from './format.js';
 import { dataView, headersView, preview } from './record_views.js';
 
 /** @typedef {import('./api.js').LogRecord} LogRecord */
 
 /** @param {LogRecord} record */
-function detail(record) {
-  return h('tr', { class: 'detail' }, h('td', { colspan: '5' }, stack(
-    record.key === null ? '' : dataView('Key', record.key),
-    dataView('Value', record.value),
-    record.headers.length ? headersView(record.headers) : '')));
+const contents = (record) => stack(
+  record.key === null ? '' : dataView('Key', record.key),
+  dataView('Value', record.value),
+  record.headers.length ? headersView(record.headers) : '');
+
+/** @type {(topic: string, record: LogRecord) => HTMLElement} */
+function detail(topic, record) {
+  const cell = h('td', { colspan: '5' }, loading());
+  wholeRecord(topic, record).then(contents, errorBox).then((content) => cell.replaceChildren(content));
+  return h('tr', { class: 'detail' }, cell);
 }
 
 /** @type {WeakMap<LogRecord, HTMLElement>} Kept, so that a record stays open as others arrive. */
 const bodies = new WeakMap();
 
-/** @param {LogRecord} record */
-function body(record) {
+/** @type {(topic: string, record: LogRecord) => HTMLElement} */
+function body(topic, record) {
   const known = bodies.get(record);
   if (known) return known;
   const row = h('tr', { class: 'record', tabindex: '0', 'aria-expanded': 'false' },
@@ -29,7 +35,7 @@ function body(record) {
   const toggle = () => {
     const open = row.nextElementSibling;
     if (open) open.remove();
-    else row.after(detail(record));
+    else row.after(detail(topic, record));
     row.setAttribute('aria-expanded', `${!open}`);
   };
   row.addEventListener('click', toggle);
@@ -47,10 +53,11 @@ export class RecordTable {
 
   /**
    * Rows that stay are not moved, so they keep their focus, selection and scroll position.
+   * @param {string} topic
    * @param {LogRecord[]} records
    */
-  update(records) {
-    const wanted = new Set(records.map(body));
+  update(topic, records) {
+    const wanted = new Set(records.map((record) => body(topic, record)));
     for (const old of [...this.element.tBodies]) if (!wanted.has(old)) old.remove();
     /** @type {HTMLElement} */
     let previous = this.#head;

@@ -1,4 +1,5 @@
 // The live tail. After an interruption it resumes behind the last record that it received.
+// It polls, because a browser has six connections for all tabs of a host, and a stream would keep one.
 import { topicPath } from './api.js';
 import { loading, notice } from './dom.js';
 import { readEvents } from './record_events.js';
@@ -6,6 +7,12 @@ import { readEvents } from './record_events.js';
 const RECORDS_MAX = 500;
 const RENDER_MS = 250;
 const RETRY_MS = 1000;
+const POLL_MS = 500;
+// The position in more partitions may not fit into a request's headers, so their stream stays open.
+const POLLED_PARTITIONS_MAX = 1000;
+
+/** @param {number} milliseconds */
+const sleep = (milliseconds) => new Promise((resolve) => setTimeout(resolve, milliseconds));
 
 export class RecordTail {
   /** @type {import('./api.js').LogRecord[]} Newest first. */
@@ -26,19 +33,25 @@ export class RecordTail {
   async run() {
     const { topic, partition, signal, changed } = this.#scope;
     const path = `${topicPath(topic.name)}${partition && `/partitions/${partition}`}/events`
-      + `?from=end&topic_id=${topic.id}`;
+      + `?from=end&topic_id=${topic.id}&follow=${!partition && topic.partition_count > POLLED_PARTITIONS_MAX}`;
     changed();
     while (!signal.aborted) {
-      this.#ending = await readEvents(path, this.#lastId, signal, (event) => this.#receive(event));
+      const outcome = await readEvents(path, this.#lastId, signal, (event) => this.#receive(event));
+      if ('more' in outcome) {
+        if (!outcome.more) await sleep(POLL_MS);
+        continue;
+      }
+      this.#ending = outcome;
       changed();
-      if (this.#ending.final) return;
-      await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
+      if (outcome.final) return;
+      await sleep(RETRY_MS);
     }
   }
 
   /** @param {import('./record_events.js').ServerEvent} event */
-  #receive({ id, data }) {
-    if (data) this.#add(JSON.parse(data));
+  #receive({ id, event, data }) {
+    if (id === this.#lastId && !this.#ending && (event || !data)) return;
+    if (data && !event) this.#add(JSON.parse(data));
     this.#lastId = id ?? this.#lastId;
     this.#ending = null;
     if (this.#renderPending) return;

@@ -2,7 +2,8 @@
 import { request, topicPath } from './api.js';
 import { badge, button, card, h, notice, select, show, stack, table, warning } from './dom.js';
 import { openForm } from './form.js';
-import { count, size } from './format.js';
+import { count, duration, size } from './format.js';
+import { settingValue } from './units.js';
 
 /** @typedef {import('./api.js').Setting} Setting */
 
@@ -14,9 +15,22 @@ function inUnits(name, value) {
   const number = Number(value);
   if (!Number.isSafeInteger(number)) return '';
   if (name.endsWith('.bytes')) return number >= 1024 ? size(number) : '';
-  const units = Object.entries({ day: 86_400_000, hour: 3_600_000, minute: 60_000, second: 1000 });
-  const [unit, length] = units.find((entry) => number >= entry[1]) ?? [];
-  return name.endsWith('.ms') && length ? `${count(number / length)} ${unit}${number === length ? '' : 's'}` : '';
+  return name.endsWith('.ms') && number >= 1000 ? duration(number) : '';
+}
+
+/**
+ * What a typed value amounts to, and which units the setting takes.
+ * @type {(name: string, typed: string) => string}
+ */
+function unitsHint(name, typed) {
+  const examples = { ms: '90s, 12h or 30d', bytes: '64MiB or 1.5GB' }[name.slice(name.lastIndexOf('.') + 1)];
+  const hint = examples ? `You can use units, as in ${examples}.` : '';
+  try {
+    const amount = inUnits(name, settingValue(name, typed));
+    return amount ? `This value is ${amount}. ${hint}` : hint;
+  } catch {
+    return hint; // The preview says what is wrong.
+  }
 }
 
 /** @type {(name: string, value: string) => HTMLElement} */
@@ -31,14 +45,13 @@ function editSetting(topic, { name, value, default_value: fallback, help }, done
   const update = () => {
     input.disabled = source.value === 'default';
     if (input.disabled) input.value = fallback;
-    const amount = inUnits(name, input.value);
-    meaning.textContent = amount ? `${help} This value is ${amount}.` : help;
+    meaning.textContent = `${help} ${unitsHint(name, input.value)}`;
   };
   for (const field of [input, source]) field.addEventListener('input', update);
   update();
   openForm(`Edit ${name}`, 'Preview', { Value: input, Source: source }, async (values) => {
     const path = `${topicPath(topic)}/config`;
-    const config = { [name]: values.value?.trim() ?? null };
+    const config = { [name]: input.disabled ? null : settingValue(name, values.value) };
     /** @type {import('./api.js').ConfigPreview} */
     const { changes, warnings, revision } = await request(`${path}/preview`, { method: 'POST', body: { config } });
     return {

@@ -8,6 +8,7 @@ import { consumersTab } from './groups.js';
 import { RecordBrowser } from './record_browser.js';
 import { Throughput } from './throughput.js';
 import { addPartitions, settingsTab } from './topic_changes.js';
+import { heldBackAlerts, heldBackBadge, heldBackColumn } from './transactions.js';
 
 /**
  * @typedef {import('./api.js').Topic} Topic
@@ -30,10 +31,11 @@ export function topicTable(topics) {
       cell: (topic) => h('span', {}, link('topics', topic.name), ' ',
         topic.partitions_offline ? badge(`${topic.partitions_offline} offline`, 'bad') : '', ' ',
         topic.partitions_damaged ? badge(`${topic.partitions_damaged} damaged`, 'bad') : '', ' ',
-        topic.partitions_under_replicated ? badge(`${topic.partitions_under_replicated} under-replicated`, 'warn') : ''),
+        topic.partitions_under_replicated ? badge(`${topic.partitions_under_replicated} under-replicated`, 'warn') : '', ' ',
+        topic.compacted ? badge('compacted', 'muted') : '', ' ', heldBackBadge(topic)),
     },
     { title: 'Partitions', numeric: true, cell: (topic) => count(topic.partition_count) },
-    { title: 'Records', numeric: true, cell: (topic) => count(topic.record_count) },
+    { title: 'Records', numeric: true, cell: (topic) => (topic.compacted ? `${count(topic.record_count)} offsets` : count(topic.record_count)) },
     { title: 'Size', numeric: true, cell: (topic) => size(topic.size_bytes) },
     ...archivedColumn(topics),
   ]);
@@ -80,12 +82,14 @@ const partitionTable = (topic) => card('', table(topic.partitions, [
   { title: 'End offset', numeric: true, cell: (row) => (row.error ? '' : count(row.end_offset)) },
   { title: 'Size', numeric: true, cell: (row) => size(row.size_bytes) },
   ...archivedColumn(topic.partitions),
+  ...heldBackColumn(topic.partitions),
 ]));
 
 /** @type {(signal: AbortSignal, name: string, tab?: string) => HTMLElement} */
 export function topicPage(signal, name, tab = 'records') {
   const [message, summary, content] = [stack(), stack(), stack()];
   const throughput = new Throughput();
+  const heldBackAlert = heldBackAlerts();
   /** @type {TopicDetail} */
   let topic;
   /** @type {RecordBrowser | undefined} */
@@ -111,9 +115,10 @@ export function topicPage(signal, name, tab = 'records') {
     topic = await request(topicPath(name), { signal });
     produce.disabled = grow.disabled = false;
     throughput.add([topic]);
-    show(summary, stack(...damageAlerts(topic), stats({
+    show(summary, stack(...damageAlerts(topic), heldBackAlert(topic.partitions), stats({
       Partitions: count(topic.partition_count),
-      Records: count(topic.record_count),
+      // Compaction removes records and keeps their offsets.
+      [topic.compacted ? 'Offsets (compacted topic)' : 'Records']: count(topic.record_count),
       Size: size(topic.size_bytes),
       ...(topic.archived_bytes ? { Archived: size(topic.archived_bytes) } : {}),
       ...(topic.replicas > 1 && {

@@ -40,7 +40,7 @@ const steps = {
     await press(page, 'Edit retention.ms');
     await dialog.getByLabel('Value').fill(MARKUP);
     await page.keyboard.press('Enter');
-    await dialog.getByText('it must be an integer').waitFor();
+    await dialog.getByText('is not a duration such as').waitFor();
     await dialog.getByLabel('Value').fill('86400000');
     await picture(page, 'setting-form');
     await page.keyboard.press('Enter');

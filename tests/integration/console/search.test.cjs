@@ -87,6 +87,19 @@ async function suite(node, where) {
     await page.getByText('Not searched: offsets 10 to 49 of partition 0 (damaged).').waitFor();
   });
 
+  await step(`${where}: escaped JSON is found, from the newest records`, async () => {
+    for (const [partition, minute] of [[0, 1], [1, 2], [0, 3]]) {
+      await node.call('POST', 'v1/topics/orders/records',
+        { partition, value: '{"name":"M\\u00fcller"}', timestamp: START + 60_000 * (1000 + minute) });
+    }
+    await click('Clear');
+    await text.fill('müller');
+    await status('Showing 3 of 50');
+    await page.getByLabel('Order').selectOption('newest');
+    assert.deepEqual(await search('müller'), [1001, 2, 1000]);
+    await shot(page, 'search-newest', page.locator('.tabs'));
+  });
+
   await step(`${where}: a denied user cannot search`, async () => {
     const denied = await openPage(node, 'denied', '#/topics/orders');
     await denied.getByLabel('Contains').fill('refunded');

@@ -1,0 +1,107 @@
+// Why a consumer is stuck: no first commit, an open transaction, or unfinished jobs.
+const assert = require('node:assert/strict');
+const { spawn } = require('node:child_process');
+const { MARKUP, cleanUp, openPage, password, shot, startCluster, step, until } = require('./harness.cjs');
+
+const ID = `checkout/${MARKUP}`;
+const clients = [];
+
+async function startClient(node, ...words) {
+  const client = spawn('/usr/bin/python3', ['-B', `${__dirname}/stuck_client.py`, node.kafka, ...words],
+    { env: { ...process.env, PASSWORD: password('admin') } });
+  clients.push(client);
+  let output = '';
+  for (const stream of [client.stdout, client.stderr]) stream.on('data', (text) => { output += text; });
+  await until('a stuck client', () => {
+    assert.equal(client.exitCode, null, output);
+    return /^stuck$/m.test(output);
+  });
+}
+
+const produce = (node, count) => node.call('POST', 'v1/topics/orders/records', Array(count).fill({ value: 'paid' }));
+const press = (scope, name) => scope.getByRole('button', { name, exact: true }).click();
+
+const steps = {
+  async 'a consumer without a commit has lag'({ node, page, picture }) {
+    await produce(node, 5000);
+    await startClient(node, 'consumer', 'orders', 'billing');
+    await page.goto('#/groups/billing');
+    await page.getByRole('row', { name: 'orders 0 none yet 5,000 5,000' }).waitFor();
+    await page.getByText('has not committed yet in 1 of its partitions').waitFor();
+    await picture(page, 'group-uncommitted');
+  },
+
+  async 'records behind an open transaction are shown'({ node, page, picture }) {
+    await startClient(node, 'transaction', 'orders', ID);
+    await produce(node, 41);
+    await page.getByRole('row', { name: 'orders 0 none yet 5,042 5,042 42' }).waitFor();
+    await page.getByText('holds back 42 records').waitFor();
+    await picture(page, 'group-held-back');
+    for (const [fragment, name] of [['groups', 'billing'], ['topics', 'orders'], ['topics/orders/consumers', 'billing']]) {
+      await page.goto(`#/${fragment}`);
+      await page.getByRole('row', { name: `${name} 42 held back` }).waitFor();
+    }
+    await page.goto('#/topics/orders/partitions');
+    await page.getByRole('row', { name: /^0 online.* 42$/ }).waitFor();
+    await page.getByText('holds back 42 records').waitFor();
+    await picture(page, 'topic-held-back');
+    await page.getByRole('link', { name: 'Show transactions' }).click();
+    await page.getByRole('row', { name: /^checkout.* Ongoing orders .* 15 minutes 42/ }).waitFor();
+    await picture(page, 'transactions');
+  },
+
+  async 'a share group has members and the lag of the command'({ node, page, picture }) {
+    await node.call('POST', 'v1/topics', { name: 'jobs' });
+    await startClient(node, 'worker', 'jobs', 'workers');
+    const { lag, partitions: [job] } = JSON.parse(node.varve('group', 'describe', 'workers', '--json'));
+    assert.ok(lag > 0 && lag < job.end_offset - job.committed_offset);
+    for (const fragment of ['topics/jobs/consumers', 'groups', '']) {
+      await page.goto(`#/${fragment}`);
+      await page.getByRole('row', { name: `workers share group Stable 1 ${lag}`, exact: true }).waitFor();
+    }
+    await picture(page, 'overview-stuck');
+    await page.getByRole('link', { name: 'workers' }).click();
+    await page.getByRole('cell', { name: 'jobs/0' }).waitFor();
+    assert.equal(await page.getByRole('button', { name: 'Reset offsets' }).count(), 0);
+    await picture(page, 'share-group');
+  },
+
+  async 'a denied user cannot abort a transaction'({ node }) {
+    node.varve('acl', 'create', '--principal', 'denied', '--operation', 'describe', '--transactional-id', '*');
+    const page = await openPage(node, 'denied', '#/transactions');
+    await press(page, `Abort ${ID}`);
+    await press(page, 'Abort transaction');
+    await page.getByRole('dialog').getByText('needs an ACL that allows Write').waitFor();
+    await page.close();
+  },
+
+  async 'an abort spares a later transaction, and releases the records'({ node, page, picture }) {
+    await page.goto('#/transactions');
+    await press(page, `Abort ${ID}`);
+    await page.getByRole('dialog').getByRole('row', { name: 'orders/0 5,000 42' }).waitFor();
+    await picture(page, 'abort-transaction');
+    await startClient(node, 'transaction', 'orders', ID);
+    await press(page, 'Abort transaction');
+    await page.getByText('the transaction is not open').waitFor();
+    await page.reload();
+    await press(page, `Abort ${ID}`);
+    await press(page, 'Abort transaction');
+    await page.getByText('No open transactions').waitFor();
+    await page.goto('#/topics/orders');
+    await page.getByRole('cell', { name: '5041', exact: true }).waitFor();
+    assert.equal(await page.getByText(/holds back|uncommitted/).count(), 0);
+  },
+};
+
+module.exports = async () => {
+  for (const size of [1, 3]) {
+    const [node] = await startCluster({ size });
+    const scene = { node, page: await openPage(node, 'permitted'), picture: size === 1 ? shot : () => {} };
+    try {
+      for (const [name, run] of Object.entries(steps)) await step(`${name}, nodes: ${size}`, () => run(scene));
+    } finally {
+      for (const client of clients.splice(0)) client.kill('SIGKILL');
+    }
+    await cleanUp();
+  }
+};

@@ -1,0 +1,44 @@
+// Durations and sizes in the settings of a topic.
+const assert = require('node:assert/strict');
+const { openPage, shot, startNode, step } = require('./harness.cjs');
+
+module.exports = async () => {
+  const node = await startNode();
+  const page = await openPage(node, 'permitted', '#/topics');
+  const press = (name) => page.getByRole('button', { name, exact: true }).click();
+  const stored = async (wanted) => (await node.call('GET', 'v1/topics/orders')).config.find(({ name }) => name === wanted).value;
+  const read = (name, text) => page.evaluate(async (words) => (await import('./console/units.js')).settingValue(...words), [name, text]);
+
+  await step('settings take units', async () => {
+    await press('Create topic');
+    await page.fill('[name=name]', 'orders');
+    await page.fill('[name=config]', 'retention.ms=30d\nretention.bytes = 1.5 GB');
+    await shot(page, 'create-units');
+    await press('Create');
+    await page.getByRole('link', { name: 'Settings' }).click();
+    assert.deepEqual([await stored('retention.ms'), await stored('retention.bytes')], ['2592000000', '1500000000']);
+    await press('Edit retention.ms');
+    await page.getByLabel('Value').fill('6 weeks');
+    await page.getByText('This value is 42 days').waitFor();
+    await shot(page, 'setting-units');
+    await press('Preview');
+    await press('Apply');
+    await page.getByText('Saved retention.ms').waitFor();
+    assert.equal(await stored('retention.ms'), '3628800000');
+  });
+
+  await step('units mean what they mean in the command', async () => {
+    for (const [name, texts] of Object.entries({
+      'retention.ms': ['500ms', ' 90 s ', '1H30M', '1d 30m', '1.5h', '.5d', '6m', '6mo', '6 Months', '1y', '86,400,000', '-1', 'Forever'],
+      'retention.bytes': ['4096', '10k', '10 kB', '64MiB', '2Gi', '1.5g', '8000P', '1_000 bytes', 'unlimited'],
+    })) {
+      for (const text of texts) {
+        node.varve('topic', 'alter', 'orders', '--config', `${name}=${text}`);
+        assert.equal(await read(name, text), await stored(name), text);
+      }
+    }
+    for (const text of ['', 'soon', '1,5h', '1.5', '-1d', '1h30', '5 GB', '1.d']) await assert.rejects(read('a.ms', text), /not a duration/);
+    for (const text of ['1GB 2MB', '1.5b', '3d']) await assert.rejects(read('a.bytes', text), /not a size/);
+    for (const text of ['6M', '1y6m', '6m2d']) await assert.rejects(read('a.ms', text), /ambiguous/);
+  });
+};
