@@ -91,7 +91,7 @@ target_include_directories(
 set_source_files_properties(
   support/paths.cpp
   PROPERTIES COMPILE_DEFINITIONS
-             "VARVE_TEST_DIR=\"${CMAKE_CURRENT_SOURCE_DIR}\";VARVE_TEST_CLI=\"$<$<TARGET_EXISTS:varve_cli>:$<TARGET_FILE:varve_cli>>\"")
+             "VARVE_TEST_POSIX=$<STREQUAL:${VARVE_PLATFORM},posix>;VARVE_TEST_DIR=\"${CMAKE_CURRENT_SOURCE_DIR}\";VARVE_TEST_CLI=\"$<$<TARGET_EXISTS:varve_cli>:$<TARGET_FILE:varve_cli>>\"")
 target_link_libraries(varve_test_support PUBLIC varve::core fmt::fmt)
 if(TARGET Catch2::Catch2WithMain)
   target_link_libraries(varve_test_support PUBLIC Catch2::Catch2WithMain)
@@ -135,6 +135,9 @@ set_source_files_properties(raft/out_of_memory_test.cpp recovery/out_of_memory_t
                             PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 if(CMAKE_CXX_FLAGS MATCHES "-fsanitize=thread") # not what one thread does again and again
   set(test_spec "~[crash]~[recovery]~[.]")
+endif()
+if(VARVE_PLATFORM STREQUAL "posix") # not the tests of what only linux.cpp offers
+  string(APPEND test_spec "~[linux]~[.]")
 endif()
 foreach(folder IN LISTS folders)
   cmake_path(GET folder FILENAME name)

@@ -7,6 +7,7 @@
 
 #include "support/log_tools.hpp"
 #include "support/lone_replica.hpp"
+#include "support/platform.hpp"
 #include "support/temp_dir.hpp"
 
 namespace varve::test::idle_files {
@@ -22,11 +23,11 @@ int descriptors_in(const fs::path& directory) {
   return count;
 }
 
-// An overlay file system needs the descriptors of the directory and of LOCK.
+// The POSIX variant and an overlay file system need the descriptors of the directory and of LOCK.
 int idle_descriptors(const fs::path& directory) {
   struct statfs status {};
   REQUIRE(::statfs(directory.c_str(), &status) == 0);
-  return status.f_type == 0x794C7630 ? 2 : 0;
+  return is_posix_variant || status.f_type == 0x794C7630 ? 2 : 0;
 }
 
 void rest(Log& log) {

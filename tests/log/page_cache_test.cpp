@@ -74,7 +74,8 @@ struct Filled {
   std::vector<std::uint64_t> cached{};  // of each segment's file, while the log was open
 };
 
-TEST_CASE("page cache: sealed segments older than what is to be kept are given back", "[log]") {
+TEST_CASE("page cache: sealed segments older than what is to be kept are given back",
+          "[log][linux]") {
   const Filled log(2 * segment_size);
   if (!has_medium(log.directory.path())) {
     WARN("not tested: " << log.directory.path() << " is in memory");
@@ -86,7 +87,7 @@ TEST_CASE("page cache: sealed segments older than what is to be kept are given b
   for (std::size_t i = last - 1; i <= last; ++i) CHECK(log.cached[i] >= log.segments[i].bytes / 2);
 }
 
-TEST_CASE("page cache: the medium is read without it", "[log][storage]") {
+TEST_CASE("page cache: the medium is read without it", "[log][storage][linux]") {
   const TempDir directory;
   const auto path = directory.path() / "file";
   const auto storage = open_file_storage(directory.path(), false);
@@ -107,7 +108,7 @@ TEST_CASE("page cache: the medium is read without it", "[log][storage]") {
   CHECK(cached_bytes(path) == 0);
 }
 
-TEST_CASE("page cache: what replicas read again is given back", "[log][replica]") {
+TEST_CASE("page cache: what replicas read again is given back", "[log][replica][linux]") {
   const TempDir directory;
   if (!has_medium(directory.path())) {
     WARN("not tested: " << directory.path() << " is in memory");

@@ -10,6 +10,7 @@
 
 #include "support/child.hpp"
 #include "support/log_tools.hpp"
+#include "support/platform.hpp"
 #include "support/temp_dir.hpp"
 #include "varve/faulty_storage.hpp"
 
@@ -119,6 +120,8 @@ TEST_CASE("roll: small flushes do not go on in the large pages of a log that was
   append_durably(log, 50);
   CHECK(log.segments().size() == 2);
   check_chain(log);
+
+  if (is_posix_variant) return;  // which cannot punch holes
 
   // What had been made ready after the end is given back.
   struct stat status {};

@@ -83,7 +83,7 @@ class Run {
       REQUIRE(offsets);
       REQUIRE(*offsets == OffsetRange{{model_.end()}, {model_.end() + records.size()}});
     }
-    clock_ms_ = std::max(clock_ms_, environment_->now().time_since_epoch().count());
+    clock_ms_ = std::max<std::int64_t>(clock_ms_, environment_->now().time_since_epoch().count());
     model_.append(std::move(records), ack, clock_ms_);
     REQUIRE(log_->end_offset().value == model_.end());
     REQUIRE(log_->durable_offset().value >= model_.durable());
@@ -144,7 +144,8 @@ class Run {
     REQUIRE(model_.difference_to(*log_) == "");
     if (!log_->recovery().clean) REQUIRE(log_->epoch() > epoch);
     // The log's clock may be back where the lost records began, or have moved on to now.
-    now_ms_ = std::max(clock_ms_, environment_->now().time_since_epoch().count()) + 1000;
+    now_ms_ =
+        std::max<std::int64_t>(clock_ms_, environment_->now().time_since_epoch().count()) + 1000;
     // What was recovered stays: nobody has appended, so another crash cannot take anything.
     if (random().one_in(2)) {
       REQUIRE(storage_->cut_power({.seed = random().bits(), .keep = random().fraction()}));

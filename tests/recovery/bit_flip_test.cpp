@@ -101,7 +101,6 @@ void check_closed(const LogPlan& plan, bool writing) {
   const auto storage = memory_with(files);
   const Options options = writing ? small_options(9) : read_only();
   std::uint64_t refused = 0;
-  std::uint64_t lossy = 0;
   for (const auto& [name, content] : files) {
     Flipper flipper(*storage, name, content);
     const bool derived = name.ends_with(".idx");
@@ -112,7 +111,6 @@ void check_closed(const LogPlan& plan, bool writing) {
       const char* wrong = nullptr;
       if (log) {
         wrong = judge_reading(*log, known, derived);
-        if (log->recovery().torn.size() + log->recovery().lost.size() > 0) ++lossy;
       } else {
         ++refused;
         const Error& error = log.error();

@@ -52,7 +52,8 @@ int fill_btrfs(Ack ack, bool by_another_program) {
   return Log::open("log", options).value().end_offset() == Offset{acknowledged + 1} ? 0 : 5;
 }
 
-TEST_CASE("copy on write: a full btrfs is no_space, and appends resume", "[recovery][btrfs]") {
+TEST_CASE("copy on write: a full btrfs is no_space, and appends resume",
+          "[recovery][btrfs][linux]") {
   const bool in_place = GENERATE(false, true);
   const int scenario = GENERATE(0, 1, 2);
   CAPTURE(in_place, scenario);

@@ -273,7 +273,7 @@ TEST_CASE("no space: indexes make room for the manifest that truncating and open
 }
 
 TEST_CASE("no space: what a killed log had reserved makes room for the manifest that opening takes",
-          "[recovery][no_space]") {
+          "[recovery][no_space][linux]") {
   const TempDir directory;
   const auto storage =
       std::make_shared<FaultyStorage>(open_file_storage(directory.path(), false).value());

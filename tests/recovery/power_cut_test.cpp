@@ -3,6 +3,7 @@
 // when it is mounted again.
 #include <fcntl.h>
 #include <sys/ioctl.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <cstdint>
@@ -85,7 +86,8 @@ class PowerCuts {
     }
     const int root = ::open(disk_.path().c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     std::uint32_t how = without_log_flush;
-    const bool cut = ::ioctl(root, shutdown_request, &how) == 0;
+    // The type of the request differs between the ioctl() of glibc and that of musl.
+    const bool cut = ::syscall(SYS_ioctl, root, shutdown_request, &how) == 0;
     ::close(root);
     writer.kill();
     return cut ? "" : "the file system cannot be shut down";

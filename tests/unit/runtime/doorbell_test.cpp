@@ -17,7 +17,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-TEST_CASE("doorbell: wakes who sleeps at the word in a mapping of its own", "[doorbell]") {
+TEST_CASE("doorbell: wakes who sleeps at the word in a mapping of its own", "[doorbell][linux]") {
   const test::TempDir directory;
   const auto storage = open_file_storage(directory.path(), false).value();
   const auto file = storage->open("words", OpenMode::create).value();
@@ -44,7 +44,7 @@ TEST_CASE("doorbell: wakes who sleeps at the word in a mapping of its own", "[do
 }
 
 TEST_CASE("doorbell: rings seldom without a reader, and always once it has found one",
-          "[doorbell]") {
+          "[doorbell][linux]") {
   alignas(8) const std::byte word[8] = {};
   Doorbell bell;
   std::int64_t now_ms = 0;
@@ -70,7 +70,7 @@ TEST_CASE("doorbell: rings seldom without a reader, and always once it has found
   CHECK((found || calls_in(10) == 10));
 }
 
-TEST_CASE("doorbell: nobody sleeps at a word that has changed", "[doorbell]") {
+TEST_CASE("doorbell: nobody sleeps at a word that has changed", "[doorbell][linux]") {
   alignas(8) std::byte word[8] = {};
   store_release(word, 1);
   Doorbell::wait(word, 0, 1h);

@@ -222,7 +222,7 @@ TEST_CASE("storage: a file that is leased to somebody is opened once it was give
   CHECK(server.wait() == 0);
 }
 
-TEST_CASE("storage: allocated room is really there", "[storage][file]") {
+TEST_CASE("storage: allocated room is really there", "[storage][file][linux]") {
   const TempDir directory;
   const auto storage = file_storage(directory);
   const auto file = open_file(*storage, "a", OpenMode::create);
@@ -295,7 +295,7 @@ TEST_CASE("storage: room is made without fallocate too", "[storage][file]") {
   CHECK(read_text(*file, 0, 6) == std::string("kept\0\0", 6));
 }
 
-TEST_CASE("storage: a failed populate leaves the mapping usable", "[storage][file]") {
+TEST_CASE("storage: a failed populate leaves the mapping usable", "[storage][file][linux]") {
   const TempDir directory;
   auto storage = GENERATE(true, false) ? file_storage(directory) : make_memory_storage();
   if (GENERATE(true, false)) storage = std::make_shared<FaultyStorage>(storage);
