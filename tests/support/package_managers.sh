@@ -1,6 +1,7 @@
 # shellcheck shell=bash disable=SC2154
 # Shared by the suites that build varve as a dependency. Source scripts/packages.sh first.
 source tests/support/libraft.sh
+source tests/support/parts.sh
 
 # begin_suite NAME: enters an empty directory with a copy of the sources in ./varve.
 # The directory is the same in every run, so that ccache serves the next one.
