@@ -364,7 +364,7 @@ void TopicReader::check_held_back() {
     position.checked_transactions = true;
     waiting[id] = *position.next;
   }
-  warn_of_open_transactions(client_->connection(), waiting);
+  warn_of_open_transactions(client_->connection(), waiting, "--uncommitted");
 }
 
 // Runs a few times a second.
@@ -516,7 +516,8 @@ Exit TopicReader::run(const Connection& connection) {
       done && !request_.follow && finished() && printer_.printed() != request_.max;
   const Result<void> committed = commit();
   close();
-  if (is_at_end && !request_.uncommitted) warn_of_open_transactions(connection, until_);
+  if (is_at_end && !request_.uncommitted)
+    warn_of_open_transactions(connection, until_, "--uncommitted");
   Exit exit = done ? Exit::ok : fail_request(done.error());
   if (met_damage_) exit = Exit::corrupt;
   if (!committed) exit = fail_request(committed.error());

@@ -8,6 +8,7 @@
 #include "cli/deletion.hpp"
 #include "client.hpp"
 #include "commands.hpp"
+#include "held_back.hpp"
 #include "positions.hpp"
 #include "report.hpp"
 #include "share_group.hpp"
@@ -253,22 +254,36 @@ Result<void> list_groups(const Client& client, const GroupRequest&, Report& repo
   return {};
 }
 
+void print_group_details(const Json& group, Report& report) {
+  if (group.contains("type")) report.line("type   " + group.at("type").get<std::string>());
+  report.line("state  " + group.at("state").get<std::string>());
+  report.line("lag    " + group.at("lag").dump());
+  report.line("");
+  report.list(group.at("partitions"),
+              {"topic", "partition", "committed_offset", "end_offset", "lag", "member"});
+  if (group.at("members").empty()) return;
+  report.line("");
+  report.list(group.at("members"), {"member", "client_id", "host", "partitions"});
+}
+
+PartitionOffsets lagging_ends(const Json& group) {
+  PartitionOffsets ends;
+  for (const Json& row : group.at("partitions"))
+    if (!row.at("lag").is_null() && row.at("lag").get<std::int64_t>() > 0)
+      ends[{row.at("topic").get<std::string>(), row.at("partition").get<std::int32_t>()}] =
+          row.at("end_offset").get<std::int64_t>();
+  return ends;
+}
+
 Result<void> describe_group(const Client& client, const GroupRequest& request, Report& report) {
   const Result<LagCalculator> lag = LagCalculator::create(client);
   if (!lag) return lag.error();
   const Result<Json> group = group_json(client, *lag, request.name);
   if (!group.has_value()) return group.error();
   report.item(*group, "group  " + request.name);
-  if (report.json()) return {};
-  if (group->contains("type")) report.line("type   " + group->at("type").get<std::string>());
-  report.line("state  " + group->at("state").get<std::string>());
-  report.line("lag    " + group->at("lag").dump());
-  report.line("");
-  report.list(group->at("partitions"),
-              {"topic", "partition", "committed_offset", "end_offset", "lag", "member"});
-  if (group->at("members").empty()) return {};
-  report.line("");
-  report.list(group->at("members"), {"member", "client_id", "host", "partitions"});
+  if (!report.json()) print_group_details(*group, report);
+  report.flush();
+  warn_of_open_transactions(client.connection(), lagging_ends(*group));
   return {};
 }
 

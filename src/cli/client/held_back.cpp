@@ -51,16 +51,18 @@ PartitionOffsets find_held_back(Connection connection, const PartitionOffsets& p
 
 }  // namespace
 
-void warn_of_open_transactions(const Connection& connection, const PartitionOffsets& positions) {
+void warn_of_open_transactions(const Connection& connection, const PartitionOffsets& positions,
+                               std::string_view flag) {
   if (positions.empty()) return;
   const PartitionOffsets held = find_held_back(for_probes(connection), positions);
   if (held.empty()) return;
   const auto& [id, count] = *held.begin();
   complain(fmt::format(
       "warning: an open transaction holds back {} in partition {} of topic '{}'{}; see 'varve "
-      "transaction list', or add --uncommitted",
+      "transaction list'{}{}",
       counted(static_cast<std::uint64_t>(count), "offset"), id.partition, id.topic,
-      held.size() > 1 ? ", and more in " + counted(held.size() - 1, "other partition") : ""));
+      held.size() > 1 ? ", and more in " + counted(held.size() - 1, "other partition") : "",
+      flag.empty() ? "" : ", or add ", flag));
 }
 
 }  // namespace varve::cli

@@ -12,6 +12,7 @@
 #include "cli/deletion.hpp"
 #include "client.hpp"
 #include "commands.hpp"
+#include "held_back.hpp"
 #include "offset_queries.hpp"
 #include "positions.hpp"
 #include "report.hpp"
@@ -212,7 +213,9 @@ Json partitions_json(const rd_kafka_metadata_topic_t& topic, const PartitionRang
   return partitions;
 }
 
-Result<void> describe_topic(const Client& client, const TopicRequest& request, Report& report) {
+// Adds the ends of its partitions to `ends`.
+Result<void> describe_topic(const Client& client, const TopicRequest& request, Report& report,
+                            PartitionOffsets& ends) {
   const Result<KafkaMetadata> metadata = client.topic(request.name);
   if (!metadata.has_value()) return metadata.error();
   const rd_kafka_metadata_topic_t& topic = *(*metadata)->topics;
@@ -252,17 +255,21 @@ Result<void> describe_topic(const Client& client, const TopicRequest& request, R
   }
   if (!ranges) return ranges.error();
   if (!configs) return configs.error();
+  ends.insert(ranges->end.begin(), ranges->end.end());
   return {};
 }
 
 Result<void> describe_topics(const Client& client, const TopicRequest& request, Report& report) {
   const auto names = request.selection.resolve(client);
   if (!names) return names.error();
+  PartitionOffsets ends;
   for (const std::string& name : *names) {
     if (name != names->front() && !report.json()) report.line("");
     VARVE_CLI_TRY(
-        describe_topic(client, {.name = name, .all_configs = request.all_configs}, report));
+        describe_topic(client, {.name = name, .all_configs = request.all_configs}, report, ends));
   }
+  report.flush();
+  warn_of_open_transactions(client.connection(), ends);
   return {};
 }
 
