@@ -83,7 +83,7 @@ TEST_CASE("serve config: all sources declare topics", "[serve]") {
                                                       "e:2"});
   CHECK(configure(settings.dump()).value() == settings);
   for (const std::string bad : {":1", "a/b", "a:0", "a:x", "a:1:1:compact", "a:1000000", "a:no=1",
-                                "a:retention.ms=6M", "__consumer_offsets"}) {
+                                "a:retention.ms=6M", "a:retention.ms=1h:3", "__consumer_offsets"}) {
     CAPTURE(bad);
     CHECK(config_refused(R"({"topics.declared": ")" + bad + "\"}", {"topics.declared"}));
   }

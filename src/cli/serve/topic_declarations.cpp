@@ -42,11 +42,14 @@ Result<void> add_declaration(stream::DeclaredTopics& topics, const std::string& 
   std::getline(parts, name, ':');
   stream::DeclaredTopic topic;
   std::string part;
+  bool has_setting = false;
   for (int place = 0; std::getline(parts, part, ':'); ++place) {
-    if (part.find('=') == std::string::npos) {
-      if (place > 1) return refuse("a setting has no '='");
+    if (part.find('=') != std::string::npos)
+      has_setting = true;
+    else if (has_setting || place > 1)
+      return refuse("a setting has no '=', or a count comes after a setting");
+    else
       part.insert(0, place == 0 ? "partitions=" : "replicas=");
-    }
     const std::size_t equals = part.find('=');
     const auto set = set_declared(topic, normalized(part.substr(0, equals)),
                                   without_blanks(part.substr(equals + 1)));
