@@ -1,4 +1,4 @@
-// varve group with share groups.
+// The command with share groups, and with what holds a group back.
 #ifdef VARVE_CLI_CLIENT
 
 #include <nlohmann/json.hpp>
@@ -49,6 +49,36 @@ TEST_CASE("cli: share groups are listed, described and reset", "[cli][client]") 
   CHECK(object({"reset", "workers", "--to", "1"})["old_offset"] == 0);
   auto worker = broker.share_consumer({"jobs"}, {.group = "workers"}).value();
   CHECK(take(worker).offset.value == 1);
+}
+
+TEST_CASE("cli: an open transaction and a missing dead-letter topic are named", "[cli][client]") {
+  const TempDir directory;
+  auto broker = stream::Broker::open(directory.path() / "data").value();
+  const auto server = kafka::Server::start(broker, {.listen = "127.0.0.1:0"}).value();
+  const auto ask = [&](Arguments arguments) {
+    arguments.insert(arguments.end(), {"--broker", server.address()});
+    return run_varve(arguments);
+  };
+  broker.create_topic("dead", {}).value();
+  broker.configure_group("workers", {{"errors.deadletterqueue.topic.name", "dead"}}).value();
+  CHECK(ask({"health"}).out == "healthy\n");
+  ask({"topic", "delete", "dead"});
+  CHECK_THAT(ask({"health"}).out, Catch::Contains("'workers' without 'dead'"));
+
+  broker.create_topic("t", {}).value();
+  ask({"group", "reset", "g", "--topic", "t", "--to", "start"});
+  auto producer =
+      broker.producer({.transactional_id = "id", .transaction_timeout = std::chrono::minutes(15)})
+          .value();
+  auto open = producer.begin().value();
+  producer.send("t", {.value = bytes("open")}).value();
+  producer.flush().value();
+  const Arguments commands[] = {{"topic", "describe", "t"}, {"group", "describe", "g", "--json"}};
+  for (const Arguments& command : commands)
+    CHECK_THAT(ask(command).err,
+               Catch::Contains("holds back 1 offset in partition 0 of topic 't'"));
+  open.commit().value();
+  for (const Arguments& command : commands) CHECK(ask(command).err.empty());
 }
 
 }  // namespace varve::test

@@ -29,6 +29,11 @@ TEST_CASE("kafka tools: group settings without an effect are checked and accepte
     CHECK(rig.broker.configure_group("g", {{name, "1"}}));
     CHECK_FALSE(rig.broker.configure_group("g", {{name, "soon"}}));
   }
+  const auto name_of = [&](std::size_t size) {
+    return rig.broker.configure_group("g", {{"streams.assignor.name", std::string(size, 'a')}});
+  };
+  CHECK(name_of(249));
+  CHECK_THAT(name_of(250).error().message(), Catch::Contains("249 bytes"));
 }
 
 TEST_CASE("kafka tools: a pattern may name its groups as in Java") {

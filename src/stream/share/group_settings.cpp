@@ -113,7 +113,7 @@ constexpr GroupSetting inert_group_flag(std::string_view name) {
 
 constexpr GroupSetting inert_group_text(std::string_view name) {
   const auto check = [](GroupSettings&, std::string_view) { return true; };
-  return {name,  "",  ConfigType::string, check, "Up to 100 bytes. It has no effect.", nullptr,
+  return {name,  "",  ConfigType::string, check, "Up to 249 bytes. It has no effect.", nullptr,
           false, true};
 }
 
@@ -255,6 +255,18 @@ std::vector<std::string> configured_groups(const Catalog& catalog) {
   for (const KeyValue& one : catalog.values(group_config_space))
     names.insert(one.key.substr(one.key.find('/') + 1));
   return {names.begin(), names.end()};
+}
+
+std::map<std::string, std::string> missing_dead_letter_topics(const Catalog& catalog) {
+  const std::string prefix = fmt::format("{}/", dead_letter_setting);
+  std::map<std::string, std::string> missing;
+  for (const KeyValue& one : catalog.values(group_config_space)) {
+    if (!one.key.starts_with(prefix) || !one.value) continue;
+    std::string topic = WireReader::versioned(*one.value).string();
+    if (!topic.empty() && !catalog.topic(topic))
+      missing.emplace(one.key.substr(prefix.size()), std::move(topic));
+  }
+  return missing;
 }
 
 std::vector<ConfigEntry> describe_group_config(const Catalog& catalog, const std::string& group) {

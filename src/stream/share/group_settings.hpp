@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -46,6 +47,9 @@ void await_group_settings(Catalog& catalog, Done<Status> done);
 VARVE_EXPORT std::vector<std::string> configured_groups(const Catalog& catalog);
 VARVE_EXPORT std::vector<ConfigEntry> describe_group_config(const Catalog& catalog,
                                                             const std::string& group);
+
+// By group, the dead-letter topics that were deleted after they were set.
+VARVE_EXPORT std::map<std::string, std::string> missing_dead_letter_topics(const Catalog& catalog);
 
 // `request.topic` names the group.
 VARVE_EXPORT void alter_group_config(Catalog& catalog, const AlterConfigRequest& request,
