@@ -131,7 +131,8 @@ inline void check_search_from_newest(ServiceCalls& rig) {
     REQUIRE(rig.produce(batch.finish().value(), {"n", partition}).status.ok());
   }
   SearchQuery query{.topic = "n", .newest_first = true};
-  const SearchReply newest = search_once(rig, {query, "", 1, 1, stored_bytes, patience});
+  const SearchReply newest =
+      search_once(rig, {.query = query, .matches_max = 1, .time_max = patience});
   CHECK(newest.matches.at(0).value == values.back());
   CHECK(newest.scanned_bytes < stored_bytes / 10);
   CHECK(search_once(rig, {{"n"}, newest.cursor.value_or("")}).status.code == Errc::invalid_request);
