@@ -66,8 +66,12 @@ TEST_CASE("share groups: a claim of dead letters expires, and does not outlast a
   claim.letters.at(1).is_copied = true;
   partition.settle(claim);
   CHECK(partition.progress().start == 1);
+  CHECK(partition.claim_dead_letters({}, 0, now).letters.size() == 100);
+  partition.acquire({{{}, 1, 2}, 10}, demand);  // retention has deleted the records below 10
+  CHECK(counters.share_records_discarded == 9);
   CHECK(partition.discard_dead_letters());
   CHECK(partition.progress().start == 150);
+  CHECK(counters.share_records_discarded == 149);
 }
 
 TEST_CASE("share groups: a dead letter that its topic refuses waits, and others pass it") {
@@ -84,11 +88,35 @@ TEST_CASE("share groups: a dead letter that its topic refuses waits, and others 
   CHECK(dead_letters_in(rig, "dead") == Strings{"small|t|0|2|t|1|rejected"});
   CHECK(a.progress().unfinished == 1);
   CHECK(rig.service().counters().share_dead_letter_errors == 1);
+  CHECK(rig.service().counters().share_records_discarded == 1);
 
   REQUIRE(rig.call<Status>(&Catalog::alter_config, AlterConfigRequest{"dead", {}, true}).ok());
   const ShareWorker b(rig, "t", "b");
   REQUIRE(comes_true([&] { return b.finds_nothing() && b.progress().start == 3; }));
   CHECK(dead_letters_in(rig, "dead").size() == 2);
+}
+
+TEST_CASE("share groups: refused dead letters in many partitions do not hold back a later one") {
+  constexpr std::int32_t last = 24;
+  Rig rig;
+  rig.create("t", last + 1);
+  rig.create("dead", 1, {{"max.message.bytes", "2000"}});
+  for (std::int32_t index = 0; index <= last; ++index)
+    REQUIRE(rig.produce(batch_of({std::string(index < last ? 3000 : 1, 'x')}), {"t", index})
+                .status.ok());
+  rig.broker
+      ->configure_group("g", {{"errors.deadletterqueue.topic.name", "dead"},
+                              {"share.record.lock.duration.ms", "600000"}})
+      .value();
+  auto consumer = rig.broker->share_consumer({"t"}, {"g"}).value();
+  std::vector<Location> jobs;
+  while (std::ssize(jobs) <= last)
+    jobs.push_back(consumer.next(patience).value().value().location());
+  for (const Location& job : jobs) CHECK(consumer.acknowledge(job, Disposition::reject));
+  REQUIRE(comes_true([&] {
+    return !consumer.next(0ms).value() && rig.service().counters().share_dead_letters == 1;
+  }));
+  CHECK(dead_letters_in(rig, "dead") == Strings{"x|t|24|0|g|1|rejected"});
 }
 
 TEST_CASE("share groups: a consumer that closes copies its dead letters, but not in a circle") {

@@ -21,17 +21,19 @@ constexpr Millis dead_letter_interval{1000};
 class DeadLetterCopier::Pass : public std::enable_shared_from_this<Pass> {
  public:
   Pass(std::shared_ptr<DeadLetterCopier> owner, std::vector<ShareId> partitions,
-       const std::optional<std::string>& allowed_topic)
+       const SharePosition& from, const std::optional<std::string>& allowed_topic)
       : owner_(std::move(owner)),
         service_(owner_->service_),
         settings_(group_settings(service_.catalog(), owner_->session_.group)),
         partitions_(std::move(partitions)),
-        is_allowed_(!allowed_topic || *allowed_topic == settings_.dead_letter_topic) {}
+        is_allowed_(!allowed_topic || *allowed_topic == settings_.dead_letter_topic),
+        claim_{.next = from} {}
 
   void claim() {
     // Steps that fail may complete at once, and so deepen the stack.
     constexpr int failures_max = 20;
-    if (!claim_.status.ok() && ++failures_ == failures_max) partitions_.clear();
+    if (!claim_.status.ok() && ++failures_ == failures_max)
+      owner_->leave_for_next_pass(std::exchange(partitions_, {}), claim_.next);
     service_.send(ClaimDeadLetters{owner_->session_, partitions_, claim_},
                   std::bind_front(&Pass::on_claimed, shared_from_this()));
   }
@@ -206,8 +208,17 @@ void DeadLetterCopier::start(std::unique_lock<std::mutex> lock) {
   std::vector<ShareId> partitions(wanted_.begin(), wanted_.end());
   wanted_.clear();
   const std::optional<std::string> allowed = allowed_topic_;
+  const SharePosition from = std::exchange(resume_at_, {});
   lock.unlock();
-  std::make_shared<Pass>(shared_from_this(), std::move(partitions), allowed)->claim();
+  std::make_shared<Pass>(shared_from_this(), std::move(partitions), from, allowed)->claim();
+}
+
+// Otherwise the same failures would end every pass before it reaches the later partitions.
+void DeadLetterCopier::leave_for_next_pass(const std::vector<ShareId>& partitions,
+                                           const SharePosition& from) {
+  const std::lock_guard lock(mutex_);
+  wanted_.insert(partitions.begin(), partitions.end());
+  resume_at_ = from;
 }
 
 void DeadLetterCopier::on_pass_end(bool has_failed) {
@@ -217,9 +228,9 @@ void DeadLetterCopier::on_pass_end(bool has_failed) {
     const auto now = Clock::now();
     retry_at_ = now + std::clamp<Clock::duration>(10 * (now - started_at_), dead_letter_interval,
                                                   ClaimDeadLetters::duration);
-    wanted_.clear();
+  } else if (!wanted_.empty()) {
+    return start(std::move(lock));
   }
-  if (!wanted_.empty()) return start(std::move(lock));
   is_running_ = false;
   std::vector<Task> waiters = std::exchange(waiters_, {});
   lock.unlock();

@@ -35,6 +35,7 @@ class DeadLetterCopier : public std::enable_shared_from_this<DeadLetterCopier> {
   class Pass;
 
   void start(std::unique_lock<std::mutex> lock);
+  void leave_for_next_pass(const std::vector<ShareId>& partitions, const SharePosition& from);
   void on_pass_end(bool has_failed);
 
   Service& service_;
@@ -42,7 +43,8 @@ class DeadLetterCopier : public std::enable_shared_from_this<DeadLetterCopier> {
 
   std::mutex mutex_;
   std::optional<std::string> allowed_topic_;
-  std::set<ShareId> wanted_;  // by the next pass
+  std::set<ShareId> wanted_;   // by the next pass
+  SharePosition resume_at_{};  // where that pass begins
   bool is_running_ = false;
   Clock::time_point started_at_{};
   Clock::time_point poll_at_{};

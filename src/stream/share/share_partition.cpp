@@ -123,7 +123,12 @@ SharePartition::Iterator SharePartition::judge(Iterator run, ShareVerdict verdic
 void SharePartition::skip(std::int64_t begin, std::int64_t end) {
   if (begin >= end) return;
   const auto last = split(end);
-  for (auto run = split(begin); run != last;) run = run->second.lock ? std::next(run) : finish(run);
+  for (auto run = split(begin); run != last;) {
+    if (run->second.is_dead())
+      run = discard(run);
+    else
+      run = run->second.lock ? std::next(run) : finish(run);
+  }
   if (end_ < begin || end_ >= end) return;
   end_ = end;
   changed_ = true;
@@ -269,20 +274,27 @@ void SharePartition::settle(const DeadLetterClaim& claim) {
     const auto run = runs_.find(letter.offset);
     if (run == runs_.end() || !run->second.is_dead()) continue;
     run->second.held_until = {};
-    if (letter.is_copied) ++counters_->share_dead_letters;
-    if (letter.is_copied || letter.is_gone) finish(run);
+    if (letter.is_copied) {
+      ++counters_->share_dead_letters;
+      finish(run);
+    } else if (letter.is_gone) {
+      discard(run);
+    }
   }
 }
 
 bool SharePartition::discard_dead_letters() {
   const std::int64_t before = unfinished_;
   for (auto run = runs_.begin(); run != runs_.end();)
-    run = run->second.is_dead() ? fail(run, run->second.phase, {}) : std::next(run);
+    run = run->second.is_dead() ? discard(run) : std::next(run);
   return unfinished_ != before;
 }
 
 void SharePartition::rewind(std::int64_t end) {
   ++history_;
+  // Claims from the old history cannot be settled, so nobody should wait for them to expire.
+  for (auto& [begin, run] : runs_)
+    if (run.is_dead()) run.held_until = {};
   if (end_ <= end) return;
   for (auto run = split(end); run != runs_.end();) run = finish(run);
   end_ = end;

@@ -72,7 +72,7 @@ class VARVE_EXPORT SharePartition {
 
   // Whether the records or their locks have changed since the last call.
   bool take_change() { return std::exchange(changed_, false); }
-  // The records that have reached their delivery limit since the last call.
+  // Since the last call: records skipped at their delivery limit, and dead letters without a copy.
   std::vector<ShareRange> take_discarded() { return std::exchange(discarded_, {}); }
 
   // Locks and claims are not stored. `with_retries` selects version 2.
