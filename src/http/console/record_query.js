@@ -13,7 +13,8 @@ export class RecordQuery {
   #until = h('input', { name: 'until', type: 'datetime-local', step: '1' });
   options = h('details', {}, h('summary', {}, 'Search options'), h('div', { class: 'row' },
     h('label', {}, 'Look in', this.#part), h('label', {}, 'Match', this.#form), h('label', {}, 'Order', this.#order),
-    h('label', {}, 'From (local time)', this.#from), h('label', {}, 'Before (local time)', this.#until)));
+    h('div', { class: 'row' },
+      h('label', {}, 'From (local time)', this.#from), h('label', {}, 'Before (local time)', this.#until))));
 
   /** @param {() => void} changed */
   constructor(changed) {
