@@ -408,7 +408,7 @@ TEST_CASE("logger: warns once when a pin makes the log large or full", "[log][lo
   world.options.log_bytes_max = bounded ? 4 * small_segment : 0;
   Log log = world.open();
   REQUIRE(log.pin("stuck", {0}));
-  for (int i = 0; i < 120; ++i) {
+  for (int i = 0; i < 100; ++i) {  // between the first warning and the next doubling
     (void)append_text(log, std::string(1000, 'x'));
     REQUIRE(log.tick());
   }
