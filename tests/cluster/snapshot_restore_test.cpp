@@ -275,7 +275,8 @@ TEST_CASE("snapshots: the deleted input of an undone transaction returns", "[clu
   site.revert_all();
   site.start();
   CHECK(site.committed("g").offset == -1);
-  CHECK(all_values(site.nodes[1], "t") == Strings{"input"});
+  CHECK(site.values(0) == Strings{"input"});
+  CHECK(site.values(1).empty());
 }
 
 TEST_CASE("snapshots: a commit waits for a partition without a leader", "[cluster][history]") {
@@ -299,7 +300,7 @@ TEST_CASE("snapshots: a commit waits for a partition without a leader", "[cluste
 }
 
 TEST_CASE("snapshots: retired copies cost no records", "[cluster][history][disk]") {
-  constexpr std::size_t batches = 32;  // they fit once, but not twice
+  constexpr std::size_t batches = 18;  // their segment of 8 MiB fits once, but not twice
   SnapshotSite site(3, {{1, 2, 3}});
   site.nodes.stop_all();
   for (const std::int32_t id : {1, 2, 3})
