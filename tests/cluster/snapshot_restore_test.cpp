@@ -304,8 +304,8 @@ TEST_CASE("snapshots: retired copies cost no records", "[cluster][history][disk]
   SnapshotSite site(3, {{1, 2, 3}});
   site.nodes.stop_all();
   for (const std::int32_t id : {1, 2, 3})
-    site.nodes.node(id).broker_options.disk = {48u << 20, stream::WhenFull::delete_oldest,
-                                               24u << 20};
+    site.nodes.node(id).broker_options.disk = {42u << 20, stream::WhenFull::delete_oldest,
+                                               21u << 20};
   site.start();
   for (std::size_t i = 0; i < batches; ++i) site.append(std::string(320'000, 'x'));
   site.snapshot({1, 2, 3});
