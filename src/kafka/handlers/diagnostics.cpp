@@ -1,28 +1,10 @@
 // VarveStatus, VarveHealth, VarveTransactions and VarveAbort.
-#include <fmt/format.h>
-
 #include "auth/transaction_access.hpp"
 #include "kafka/handlers/support.hpp"
 #include "stream/client/health_check.hpp"
 #include "stream/client/open_transactions.hpp"
-#include "stream/share/group_settings.hpp"
 
 namespace varve::inline v0::kafka {
-namespace {
-
-stream::HealthFindings dead_letter_findings(const stream::Catalog& catalog) {
-  const auto missing = stream::missing_dead_letter_topics(catalog);
-  if (missing.empty()) return {};
-  const auto& [group, topic] = *missing.begin();
-  return {
-      {false, "dead-letter-topic",
-       fmt::format("groups whose dead-letter topic is missing: {}, such as '{}' without '{}'",
-                   missing.size(), group, topic),
-       fmt::format("create the topic or remove the group's {}, before its failed records block it",
-                   stream::dead_letter_setting)}};
-}
-
-}  // namespace
 
 void handle(Call& call, wire::VarveStatusRequest& /*request*/,
             wire::VarveStatusResponse& response) {
@@ -39,7 +21,6 @@ void handle(Call& call, wire::VarveHealthRequest& request, wire::VarveHealthResp
       response.findings.push_back({one.is_error, one.check, one.problem, one.remedy});
   };
   if (!request.of_data) return reply(stream::check_node_health(call.service()));
-  reply(dead_letter_findings(call.catalog()));
   stream::check_data_health(*call.context().routed, call.then<stream::HealthFindings>(reply));
 }
 

@@ -10,6 +10,7 @@
 #include "stream/client/cluster_health.hpp"
 #include "stream/client/group_lag.hpp"
 #include "stream/client/open_transactions.hpp"
+#include "stream/share/group_settings.hpp"
 
 namespace varve::inline v0::stream {
 namespace {
@@ -126,6 +127,18 @@ HealthFindings lag_findings(const std::vector<std::string>& groups,
   return all;
 }
 
+HealthFindings dead_letter_findings(const Catalog& catalog) {
+  const auto missing = missing_dead_letter_topics(catalog);
+  if (missing.empty()) return {};
+  const auto& [group, topic] = *missing.begin();
+  return {
+      {false, "dead-letter-topic",
+       fmt::format("groups whose dead-letter topic is missing: {}, such as '{}' without '{}'",
+                   missing.size(), group, topic),
+       fmt::format("create the topic or remove the group's {}, before its failed records block it",
+                   dead_letter_setting)}};
+}
+
 void check_group_health(Service& service, Done<HealthFindings> done) {
   auto listed = [&service, done = std::move(done)](const Listing<GroupDescription>& all) {
     constexpr std::size_t groups_max = 1000;
@@ -187,11 +200,12 @@ HealthFindings check_node_health(const Service& service) {
 }
 
 void check_data_health(Service& service, Done<HealthFindings> done) {
-  const Gather<HealthFindings> parts(3, [done = std::move(done)](const auto& found) {
+  const Gather<HealthFindings> parts(4, [done = std::move(done)](const auto& found) {
     HealthFindings all;
     for (const HealthFindings& some : found) all.insert(all.end(), some.begin(), some.end());
     done(std::move(all));
   });
+  parts.slot(0)(dead_letter_findings(service.catalog()));
   DescribePartitions led;
   bool all_led = true;
   for (const TopicPtr& topic : service.catalog().topics()) {
@@ -203,11 +217,11 @@ void check_data_health(Service& service, Done<HealthFindings> done) {
     }
   }
   service.send(std::move(led),
-               [slot = parts.slot(0)](const auto& all) { slot(partition_findings(all)); });
+               [slot = parts.slot(1)](const auto& all) { slot(partition_findings(all)); });
   list_open_transactions(
-      service, [slot = parts.slot(1)](const auto& all) { slot(transaction_findings(all)); });
+      service, [slot = parts.slot(2)](const auto& all) { slot(transaction_findings(all)); });
   // Measuring lag would wait for the missing leaders.
-  all_led ? check_group_health(service, parts.slot(2)) : parts.slot(2)({});
+  all_led ? check_group_health(service, parts.slot(3)) : parts.slot(3)({});
 }
 
 }  // namespace varve::inline v0::stream
