@@ -11,7 +11,7 @@ namespace {
 bool truncate_field(std::optional<Bytes>& field, std::size_t bytes_max) {
   if (!field || field->size() <= bytes_max) return false;
   std::size_t size = bytes_max;
-  while (size > 0 && bytes_max - size < 3 && (*field)[size] >> 6 == std::byte{2}) --size;
+  while (size > 0 && bytes_max - size < 3 && ((*field)[size] >> 6) == std::byte{2}) --size;
   field = field->first(size);
   return true;
 }

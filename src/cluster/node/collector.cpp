@@ -37,7 +37,7 @@ Result<void> Collector::retire(const LocalReplica& replica, const Retirement& re
   const std::string folder = folder_of(replica);
   DisposalEvidence evidence;
   if (retirement.is_untiered || !may_be_tiered(replica) || !may_have_segments(broker, folder))
-    evidence.partition.emplace();
+    evidence.partition = DisposalEvidence::Partition{};  // clang 14 rejects emplace() here
   if (retirement.reason == RetireReason::restored && may_have_segments(broker, folder))
     evidence.partition.reset();
   const Disposal::Fate fate = judge_copy(retirement.reason, evidence).fate;

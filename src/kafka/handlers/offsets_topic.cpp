@@ -29,7 +29,7 @@ stream::TopicPtr find_readable_topic(const Call& call, const stream::Uuid& id) {
 }
 
 wire::Code offsets_topic_error(wire::Code code) {
-  using enum wire::Code;
+  using enum stream::Errc;
   const bool has_moved = code == not_coordinator || code == coordinator_load_in_progress ||
                          code == coordinator_not_available;
   return has_moved ? not_leader_or_follower : code;
