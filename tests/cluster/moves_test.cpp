@@ -2,6 +2,9 @@
 #include <set>
 
 #include "cluster/test_cluster.hpp"
+#include "stream/client/cluster_health.hpp"
+#include "stream/client/health_check.hpp"
+#include "stream/client/topic_replication.hpp"
 
 namespace varve::cluster {
 namespace {
@@ -18,6 +21,28 @@ void decommission(TestCluster& nodes, std::int32_t id) {
 }
 
 }  // namespace
+
+TEST_CASE("cluster: partitions are under-replicated until a removed node is replaced",
+          "[cluster][moves]") {
+  TestCluster nodes;
+  nodes.start();
+  nodes[1].create_topic("t", {.partitions = 2}).value();
+  nodes.settle();
+  nodes.stop(3);
+  REQUIRE(comes_true([&] { return nodes.admin().remove_node(3).has_value(); }));
+  const stream::Service& service = nodes.service(1);
+  REQUIRE(comes_true([&] {
+    const stream::ClusterHealth health = stream::summarize_cluster(service);
+    return !health.nodes.contains(3) && health.leaderless + health.moving == 0;
+  }));
+  CHECK(stream::summarize_cluster(service).under_replicated == 2);
+  CHECK(stream::describe_replication(service, *service.catalog().topic("t")).replicas == 3);
+  CHECK(std::ranges::count(stream::check_node_health(service), "under-replicated",
+                           &stream::HealthFinding::check) == 1);
+
+  nodes.join();
+  CHECK(comes_true([&] { return stream::summarize_cluster(service).under_replicated == 0; }));
+}
 
 TEST_CASE("cluster: replacing all nodes keeps records and offsets", "[cluster][moves]") {
   TestCluster nodes;

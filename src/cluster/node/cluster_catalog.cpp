@@ -38,7 +38,8 @@ void ClusterCatalog::create_topic(stream::CreateTopicRequest request,
       count = request.partitions == -1 ? options().default_partitions
                                        : static_cast<std::size_t>(request.partitions);
     }
-    const stream::PartitionMetadata unplaced{-1, 0, NodeIds(response.value.result, -1), {}};
+    const auto factor = static_cast<std::uint32_t>(response.value.result);
+    const stream::PartitionMetadata unplaced{-1, 0, NodeIds(factor, -1), {}, factor};
     done({{},
           std::make_shared<const stream::TopicMetadata>(stream::TopicMetadata{
               request.name, {}, std::vector(count, unplaced), request.config})});

@@ -60,9 +60,15 @@ stream::TopicPtr Views::make_topic(const TopicRecord& record) const {
 stream::PartitionMetadata Views::make_partition(const GroupId& group) const {
   const Assignment& assignment = *core_.metadata->assignment(group);
   const Gossip::Hint* const hint = gossip_.hint(group);
-  return {gossip_.leader(group) != nullptr ? hint->node : -1,
-          hint != nullptr ? static_cast<std::int32_t>(hint->report.epoch) : 0, assignment.hosts(),
-          in_sync_nodes(gossip_, group, assignment)};
+  stream::PartitionMetadata partition{
+      gossip_.leader(group) != nullptr ? hint->node : -1,
+      hint != nullptr ? static_cast<std::int32_t>(hint->report.epoch) : 0, assignment.hosts(),
+      in_sync_nodes(gossip_, group, assignment), assignment.factor};
+  const std::uint32_t wanted = assignment.moving
+                                   ? std::min(assignment.factor, assignment.previous_factor)
+                                   : assignment.factor;
+  partition.under_replicated = partition.in_sync.size() < wanted;
+  return partition;
 }
 
 void Views::flush() {

@@ -61,7 +61,7 @@ std::vector<AffectedTopic> affected_topics(const Exchange& exchange,
                                            const stream::ClusterHealth& health) {
   std::vector<AffectedTopic> all;
   for (const stream::UnsettledPartition& one : health.unsettled) {
-    if (!one.under_replicated && one.placement.leader >= 0) continue;
+    if (!one.placement.under_replicated && one.placement.leader >= 0) continue;
     if (all.empty() || all.back().topic->name != one.id.topic) {
       const stream::TopicPtr topic = exchange.catalog().topic(one.id.topic);
       if (!topic || !exchange.caller.allows(Operation::describe, ResourceType::topic, topic->name))
@@ -170,7 +170,7 @@ void list_unsettled_partitions(Exchange& exchange) {
                     {"leader", node_or_null(one.placement.leader)},
                     {"replicas", one.placement.replicas},
                     {"in_sync", one.placement.in_sync},
-                    {"under_replicated", one.under_replicated},
+                    {"under_replicated", one.placement.under_replicated},
                     {"adding", move.adding},
                     {"removing", move.removing}});
   }

@@ -45,8 +45,8 @@ Json topic_summary(const stream::Service& service, const stream::TopicMetadata& 
     sum.bytes_in += one.bytes_in;
     sum.bytes_out += one.bytes_out;
   }
-  const auto under_replicated = std::ranges::count_if(
-      topic.partitions, [&](const auto& one) { return one.in_sync.size() < replication.replicas; });
+  const auto under_replicated =
+      std::ranges::count_if(topic.partitions, &stream::PartitionMetadata::under_replicated);
   const auto settings =
       stream::resolve_settings(topic.config, service.options(), replication.replicas);
   Json summary = {{"name", topic.name},

@@ -25,6 +25,10 @@ struct PartitionMetadata {
   std::int32_t leader_epoch = 0;
   std::vector<std::int32_t> replicas{single_node_id};
   std::vector<std::int32_t> in_sync{single_node_id};
+  // How many replicas it should have. `replicas` has more during a move, and fewer if a removed
+  // node has no replacement.
+  std::uint32_t factor = 1;
+  bool under_replicated = false;  // too few are in sync; a move in itself does not cause that
 };
 
 // Immutable; a change of the topic makes a new one.

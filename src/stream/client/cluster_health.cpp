@@ -14,20 +14,15 @@ void add_to_health(ClusterHealth& health, UnsettledPartition one) {
     if (node == placement.leader) ++load.leaders;
     if (std::ranges::count(placement.in_sync, node) == 0) ++load.out_of_sync;
   }
-  std::size_t wanted = placement.replicas.size();
   if (one.move) {
     ++health.moving;
     for (const std::int32_t node : one.move->adding) ++health.nodes[node].adding;
     for (const std::int32_t node : one.move->removing) ++health.nodes[node].removing;
-    // The lesser of the old and the new number, so that a move in itself is no fault.
-    wanted =
-        one.move->replicas.size() - std::max(one.move->adding.size(), one.move->removing.size());
   }
-  one.under_replicated = placement.in_sync.size() < wanted;
   ++health.partitions;
-  if (one.under_replicated) ++health.under_replicated;
+  if (placement.under_replicated) ++health.under_replicated;
   if (placement.leader < 0) ++health.leaderless;
-  if (one.under_replicated || placement.leader < 0 || one.move)
+  if (placement.under_replicated || placement.leader < 0 || one.move)
     health.unsettled.push_back(std::move(one));
 }
 

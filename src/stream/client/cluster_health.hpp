@@ -22,7 +22,6 @@ struct NodeLoad {
 struct UnsettledPartition {
   TopicPartition id{};
   PartitionMetadata placement{};
-  bool under_replicated = false;  // fewer replicas are in sync than it is to keep
   std::optional<Reassignment> move{};
 };
 

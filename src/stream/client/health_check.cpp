@@ -175,6 +175,11 @@ std::string_view outage_of(const ClusterView& view) {
 
 HealthFindings check_node_health(const Service& service) {
   HealthFindings all;
+  if (service.options().tier.store && service.tier_metrics().failing != 0)
+    all.push_back({false, "tier-failing",
+                   "this broker's work on the object store is failing, so its disk can fill",
+                   "see tier_failed in its log; after a restore, see tier_unclaimed and run "
+                   "'varve archive claim'"});
   const ClusterViewPtr view = service.catalog().cluster();
   if (!view) {
     if (service.counters().disk_full != 0)
@@ -193,8 +198,10 @@ HealthFindings check_node_health(const Service& service) {
   add_finding(
       all,
       {true, "under-replicated", "under-replicated partitions",
-       "restart no node until they are in sync; see 'varve partition list --under-replicated'"},
-      unsettled, [](const auto& one) { return one.placement.leader >= 0 && one.under_replicated; },
+       "start or replace the missing nodes, and restart no other until they are in sync; see "
+       "'varve partition list --under-replicated'"},
+      unsettled,
+      [](const auto& one) { return one.placement.leader >= 0 && one.placement.under_replicated; },
       describe);
   return all;
 }

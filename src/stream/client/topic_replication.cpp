@@ -17,16 +17,6 @@ std::int32_t to_count(std::uint32_t value) {
   return static_cast<std::int32_t>(std::min(value, count_max));
 }
 
-// A partition that is moving has more replicas than its topic keeps.
-std::uint32_t replication_factor(const Service& service, const TopicMetadata& topic) {
-  std::size_t count = topic.partitions.empty() ? 1 : topic.partitions.front().replicas.size();
-  for (const Reassignment& move : service.catalog().reassignments()) {
-    if (move.partition.topic == topic.name && move.partition.partition == 0)
-      count = move.replicas.size() - move.removing.size();
-  }
-  return static_cast<std::uint32_t>(std::max<std::size_t>(count, 1));
-}
-
 }  // namespace
 
 Result<TopicConfig> config_for(const TopicOptions& options, std::uint32_t replicas) {
@@ -60,7 +50,7 @@ Result<CreateTopicRequest> make_create_request(const Service& service, std::stri
 
 TopicReplication describe_replication(const Service& service, const TopicMetadata& topic) {
   TopicReplication all;
-  all.replicas = replication_factor(service, topic);
+  all.replicas = topic.partitions.empty() ? 1 : topic.partitions.front().factor;
   const auto settings = resolve_settings(topic.config, service.options(), all.replicas);
   all.write_quorum = settings ? settings->write_quorum : all.replicas;
   all.read_quorum = all.replicas - all.write_quorum + 1;
