@@ -5,6 +5,7 @@
 
 #include "support/leader_load.hpp"
 #include "support/machine.hpp"
+#include "support/process.hpp"
 #include "support/topic.hpp"
 
 namespace bench {
@@ -109,6 +110,8 @@ void sustain(Sample& sample, const Load& load, const std::string& broker, std::i
                   load.bytes_per_s > 0 ? bytes / load.bytes_per_s : 0);
   settle();
   measure_fetch(sample, leaders, bytes);
+  sample.set("anonymous_bytes",
+             process_status("RssAnon", from_environment("VARVE_BENCH_BROKER_PID")) * 1024);
   topic.remove();
   settle();
 }

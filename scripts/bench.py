@@ -12,7 +12,7 @@ import time
 from dataclasses import replace
 from pathlib import Path
 
-from benchlib import brokers, page, report, targets
+from benchlib import brokers, manual, page, report, targets
 from benchlib.sampler import Sampler, measure
 
 ROOT = Path(__file__).resolve().parent.parent
@@ -20,6 +20,8 @@ PROGRAMS = ROOT / "build/bench/bench"
 VARVE = ROOT / "build/bench/src/cli/varve"
 TARGETS = ROOT / "bench/targets.toml"
 PAGE = ROOT / "bench/aims.md"
+MANUAL_BLOCKS = ROOT / "bench/manual.toml"
+MANUAL_PAGE = ROOT / "docs/reference/benchmarks.md"
 
 ROUNDS = 8
 ROUNDS_QUICK = 3
@@ -31,6 +33,8 @@ def arguments(works: list[str]) -> argparse.Namespace:
     parser.add_argument("--quick", action="store_true", help="three rounds of small samples")
     parser.add_argument("--json", metavar="FILE", help="write every figure, target and verdict")
     parser.add_argument("--write-docs", action="store_true", help=f"update {PAGE.name} and chart")
+    parser.add_argument("--manual", action="store_true",
+                        help=f"what the manual shows; --write-docs also updates {MANUAL_PAGE.name}")
     parser.add_argument("--only", nargs="+", metavar="WORK", choices=works, help=", ".join(works))
     parser.add_argument("--rows", nargs="+", metavar="TEXT", help="only rows with one of the texts")
     parser.add_argument("--megabytes", type=int, metavar="N", help="the size of a load_* sample")
@@ -42,11 +46,15 @@ def arguments(works: list[str]) -> argparse.Namespace:
     options = parser.parse_args()
     if options.megabytes is not None and options.megabytes < 1:
         parser.error("--megabytes must be at least 1")
+    if options.manual and (options.only or options.rows or options.no_kafka):
+        parser.error("--manual selects its own works; leave out --only, --rows and --no-kafka")
     return options
 
 
 def select(suite: targets.Suite, options: argparse.Namespace) -> targets.Suite:
     """Returns the part of the suite that the options ask for."""
+    if options.manual:
+        return manual.select(suite, manual.load(MANUAL_BLOCKS))
     names = [name for word in options.only or [] for name in suite.sets.get(word, [word])] or [
         name for name, work in suite.works.items() if not (options.quick and work.full_only)
     ]
@@ -90,6 +98,8 @@ def command(options: argparse.Namespace) -> str:
     words = ["./dev bench"]
     if options.quick:
         words.append("--quick")
+    if options.manual:
+        words.append("--manual")
     if options.only:
         words += ["--only", *options.only]
     if options.rows:
@@ -148,8 +158,13 @@ def main() -> int:
         report.write_json(Path(options.json), about, figures, lines, failures)
     if options.write_docs:
         page.update(PAGE, everything.targets, lines)
+        if options.manual:
+            manual.update(MANUAL_PAGE, manual.load(MANUAL_BLOCKS), figures, about)
     return 1 if failures else 0
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    try:
+        sys.exit(main())
+    except manual.Incomplete as problem:
+        sys.exit(f"bench.py: {problem}; {MANUAL_PAGE.name} is unchanged")

@@ -22,3 +22,6 @@ add_test(NAME "docs: the check of the API reference names what to add" #
 
 add_test(NAME "docs: each alert, event and page has one entry" #
          COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/entries.py")
+
+add_test(NAME "docs: the benchmark page is filled from one run" #
+         COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/benchmarks_test.py")

@@ -1,0 +1,55 @@
+"""The benchmark page takes all of its figures from one run of ./dev bench --manual."""
+
+import importlib
+import shutil
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+sys.path.insert(0, str(ROOT / "scripts"))
+manual = importlib.import_module("benchlib.manual")
+targets = importlib.import_module("benchlib.targets")
+Figure = importlib.import_module("benchlib.figures").Figure
+
+ABOUT = {"command": "./dev bench --manual",
+         "machine": {"cpu": "test CPU", "cores": 2, "memory_gib": 4, "file_system": "ext4"}}
+
+
+class BenchmarkPage(unittest.TestCase):
+    def setUp(self):
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+        self.page = Path(shutil.copy(ROOT / "docs/reference/benchmarks.md", folder))
+        self.before = self.page.read_text()
+        self.blocks = manual.load(ROOT / "bench/manual.toml")
+        self.figures = {name: Figure([1e6, 2e6, 3e6]) for name in manual.figure_names(self.blocks)}
+
+    def test_the_run_measures_each_contender_of_the_page_once(self):
+        suite = manual.select(targets.load(ROOT / "bench/targets.toml"), self.blocks)
+        measured = [one for work in suite.works.values() for one in work.contenders]
+        self.assertCountEqual(measured, {name.split(":")[0] for name in self.figures})
+
+    def test_a_run_replaces_the_figures_and_keeps_the_text(self):
+        manual.update(self.page, self.blocks, self.figures, ABOUT)
+        after = self.page.read_text()
+        self.assertIn("| Sequential reads, records/s | 2,000,000 | 2,000,000 |", after)
+        self.assertIn("bar [2000, 2000, 2000, 2000, 2000]", after)
+        self.assertIn("test CPU", after)
+        self.assertEqual(manual.BLOCK.sub("", after), manual.BLOCK.sub("", self.before))
+
+    def test_a_run_that_lacks_a_figure_changes_nothing(self):
+        del self.figures["cluster/lag:p99_ms"]
+        with self.assertRaisesRegex(manual.Incomplete, "cluster/lag:p99_ms"):
+            manual.update(self.page, self.blocks, self.figures, ABOUT)
+        self.assertEqual(self.page.read_text(), self.before)
+
+    def test_a_block_that_the_run_would_leave_old_is_refused(self):
+        del self.blocks["latency"]
+        with self.assertRaisesRegex(manual.Incomplete, "latency"):
+            manual.update(self.page, self.blocks, self.figures, ABOUT)
+        self.assertEqual(self.page.read_text(), self.before)
+
+
+if __name__ == "__main__":
+    unittest.main()
