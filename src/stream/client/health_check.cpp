@@ -128,15 +128,15 @@ HealthFindings lag_findings(const std::vector<std::string>& groups,
 }
 
 HealthFindings dead_letter_findings(const Catalog& catalog) {
-  const auto missing = missing_dead_letter_topics(catalog);
-  if (missing.empty()) return {};
-  const auto& [group, topic] = *missing.begin();
-  return {
-      {false, "dead-letter-topic",
-       fmt::format("groups whose dead-letter topic is missing: {}, such as '{}' without '{}'",
-                   missing.size(), group, topic),
+  HealthFindings all;
+  add_finding(
+      all,
+      {false, "dead-letter-topic", "groups whose dead-letter topic is missing",
        fmt::format("create the topic or remove the group's {}, before its failed records block it",
-                   dead_letter_setting)}};
+                   dead_letter_setting)},
+      missing_dead_letter_topics(catalog), [](const auto&) { return true; },
+      [](const auto& one) { return fmt::format("'{}' without '{}'", one.first, one.second); });
+  return all;
 }
 
 void check_group_health(Service& service, Done<HealthFindings> done) {
