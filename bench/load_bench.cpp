@@ -110,8 +110,7 @@ void sustain(Sample& sample, const Load& load, const std::string& broker, std::i
                   load.bytes_per_s > 0 ? bytes / load.bytes_per_s : 0);
   settle();
   measure_fetch(sample, leaders, bytes);
-  sample.set("anonymous_bytes",
-             process_status("RssAnon", from_environment("VARVE_BENCH_BROKER_PID")) * 1024);
+  sample.set("anonymous_bytes", anonymous_bytes(from_environment("VARVE_BENCH_BROKER_PID")));
   topic.remove();
   settle();
 }

@@ -93,6 +93,8 @@ inline double process_status(const std::string& field, const std::string& pid = 
     if (line.rfind(field + ":", 0) == 0) return std::stod(line.substr(field.size() + 1));
   fail("no " + field + " in /proc/self/status");
 }
-inline double anonymous_bytes() { return process_status("RssAnon") * 1024; }
+inline double anonymous_bytes(const std::string& pid = "self") {
+  return process_status("RssAnon", pid) * 1024;
+}
 
 }  // namespace bench
