@@ -82,3 +82,40 @@ FIELD(varve_append_options, ack, 20, 4);
 FIELD(varve_append_options, room_timeout_ms, 24, 8);
 HOLDS(VARVE_EXPECT_END == 1 && VARVE_EXPECT_EPOCH == 2);
 HOLDS(VARVE_ERROR_TIMED_OUT == 14 && VARVE_ERROR_CONFLICT == 15 && VARVE_ERROR_FULL == 16);
+
+int varve_shutdown(varve_log*);
+int varve_append_with(varve_log*, const varve_record*, size_t, const varve_append_options*,
+                      uint64_t*);
+uint32_t varve_epoch(const varve_log*);
+int varve_checkpoint_set(varve_log*, uint64_t, uint64_t, varve_bytes);
+int varve_checkpoint_save(varve_log*, uint64_t, uint64_t, int (*)(void*, varve_checkpoint_writer*),
+                          void*);
+int varve_checkpoint_write(varve_checkpoint_writer*, varve_bytes);
+int varve_checkpoint_remove(varve_log*);
+int varve_checkpoint_open(const varve_log*, varve_checkpoint**);
+void varve_checkpoint_close(varve_checkpoint*);
+uint64_t varve_checkpoint_offset(const varve_checkpoint*);
+uint64_t varve_checkpoint_bytes(const varve_checkpoint*);
+int varve_checkpoint_next(varve_checkpoint*, varve_bytes*);
+int varve_append_async(varve_log*, const varve_record*, size_t, const varve_append_options*,
+                       void (*)(void*, int, uint64_t), void*);
+int varve_reader_watch(const varve_reader*, void (*)(void*, int), void*, varve_watch**);
+int varve_watch_room(const varve_log*, void (*)(void*, int), void*, varve_watch**);
+void varve_watch_close(varve_watch*);
+int varve_subscribe(const varve_log*, uint64_t, uint32_t, int (*)(void*, varve_checkpoint*),
+                    int (*)(void*, const varve_record_view*), void*, varve_subscription**);
+int varve_subscription_status(const varve_subscription*);
+void varve_subscription_close(varve_subscription*);
+int varve_options_new(varve_options**);
+void varve_options_free(varve_options*);
+int varve_open_with(const char*, const char* const*, const varve_options*, varve_log**);
+int varve_options_set_keys(varve_options*, const varve_key*, size_t);
+int varve_key_usage(const varve_log*, uint32_t, uint64_t*);
+int varve_key_retire(varve_log*, uint32_t);
+int varve_options_set_logger(varve_options*, int,
+                             void (*)(void*, int, const char*, const varve_header*, size_t), void*);
+int varve_options_set_journal(varve_options*, const varve_journal*);
+int varve_journal_open(const char*, const char* const*, const varve_options*, varve_journal**);
+int varve_journal_close(varve_journal*);
+int varve_journal_write_back(varve_journal*);
+int varve_journal_release_missing(varve_journal*, const char*);

@@ -17,6 +17,13 @@ def example(*arguments):
                           capture_output=True, env={**os.environ, "VARVE_C_LIBRARY": LIBRARY})
 
 
+def run_program(source: str, folder: str, *arguments: str) -> str:
+    environment = {**os.environ, "VARVE_C_LIBRARY": os.path.abspath(LIBRARY),
+                   "PYTHONPATH": str(ROOT / "python")}
+    return subprocess.check_output([sys.executable, "-B", "-c", source, *arguments], cwd=folder,
+                                   env=environment, text=True)
+
+
 class Library(unittest.TestCase):
     def test_the_python_example_reads_what_earlier_runs_appended(self):
         with tempfile.TemporaryDirectory() as folder:
@@ -29,6 +36,25 @@ class Library(unittest.TestCase):
             failed = example(f"{folder}/missing/log")
             self.assertEqual(failed.returncode, 1)
             self.assertIn(f"{folder}/missing", failed.stderr)
+
+    def test_the_python_example_of_release_0_2_runs(self) -> None:
+        program = self.released("0c7f16d4:examples/c/hello.py")
+        with tempfile.TemporaryDirectory() as folder:
+            self.assertEqual(run_program(program, folder, "log", "one"), "0 one\n")
+
+    def test_the_python_guide_of_release_0_3_runs_with_the_package(self) -> None:
+        guide = self.released("9c73561a:docs/library/python.md")
+        program = re.findall(r"```python\n(.*?)```", guide, re.S)[0]
+        with tempfile.TemporaryDirectory() as folder:
+            run_program(program, folder)
+            self.assertEqual(run_program(program, folder),
+                             "3 b'paid'\n4 b'packed'\n5 b'shipped'\n")
+
+    def released(self, file: str) -> str:
+        try:
+            return subprocess.check_output(["git", "-C", ROOT, "show", file], text=True)
+        except (OSError, subprocess.CalledProcessError):
+            self.skipTest(f"this needs a git clone with {file}; run git fetch --unshallow")
 
     def test_it_exports_the_functions_of_the_header_and_nothing_else(self):
         header = (ROOT / "include/varve/c.h").read_text()

@@ -1,0 +1,78 @@
+"""An encrypted, tiered cluster of $RELEASED is upgraded while clients run."""
+
+import os
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+
+from java_workload import FEATURES, JavaWorkload
+from rolling import RELEASED, SETTINGS, RollingUpgrade
+from varve_cluster import Cluster, Node
+from varve_server import wait_until
+
+
+class EncryptedUpgrade(RollingUpgrade):
+    def setUp(self) -> None:
+        root = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        store, keys = root / "store", root / "keys"
+        self.store = store
+        store.mkdir()
+        keys.touch(0o600)
+        keys.write_text(f"1 {os.urandom(32).hex()}\n")
+        settings = {**SETTINGS, "tier.url": f"file://{store}", "broker.key_file": str(keys)}
+        self.cluster = self.enterContext(
+            Cluster(3, settings, lambda node: setattr(node, "command", RELEASED)))
+        self.workload = JavaWorkload(self.cluster)
+        self.addCleanup(self.workload.close)
+        wait_until(lambda: any(store.rglob("source-0*/*")), "an archived segment")
+
+    def recover_across_releases(self) -> None:
+        """A kill leaves records in the journal, which the other release has to replay."""
+        first = self.cluster.nodes[0]
+        for command in (None, RELEASED):
+            first.kill()
+            first.command = command
+            first.start()
+            self.continue_in_health()
+
+    def upgrade(self, node: Node) -> None:
+        self.replace(node, None)
+        self.let_each_node_lead()
+        self.assertEqual(self.workload.offered_features(), [set(FEATURES)] * 3)
+
+    def archived(self, pattern: str = "source-0*/**/*.segment") -> set[Path]:
+        return set(self.store.rglob(pattern))
+
+    def check(self) -> None:
+        print(self.workload.check(self))
+        for node in self.cluster.nodes:
+            self.assertNotRegex(node.history + node.log(), "replica_(damaged|diverged|kept)")
+
+
+class From_0_2(EncryptedUpgrade):
+    def test_nodes_are_replaced_one_at_a_time(self) -> None:
+        self.recover_across_releases()
+        for node in self.cluster.nodes:
+            self.assertFalse(self.archived("fork_*"))
+            self.upgrade(node)
+        wait_until(lambda: self.archived("source-0*/history_*/*.segment"), "uploads with heads")
+        self.check()
+
+
+class From_0_3(EncryptedUpgrade):
+    def test_nodes_are_replaced_one_at_a_time_and_can_go_back(self) -> None:
+        self.recover_across_releases()
+        for node in self.cluster.nodes:
+            self.upgrade(node)
+        before = self.archived()
+        wait_until(lambda: self.archived() - before, "uploads by the new release")
+        first = self.cluster.nodes[0]
+        subprocess.run([RELEASED, "node", "list", first.listen], check=True, capture_output=True)
+
+        self.replace(first, RELEASED)  # the protocol level is the same
+        self.check()
+
+
+if __name__ == "__main__":
+    unittest.main()
