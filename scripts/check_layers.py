@@ -30,6 +30,7 @@ MODULES = {
     "compress": [],
     "encrypt": [],
     "c": [],
+    "common": [],
     "json": [],
     "net": [],
     "options": [],
@@ -152,7 +153,7 @@ def may_include(path: str, target: str) -> bool:
         return own in CORE and other in CORE[:CORE.index(own)]
     if other == f"{DETAIL}/base":
         return own != "cli"
-    if other == "options":  # the checks that the modules define and the command calls
+    if other in ("common", "options"):  # headers that the modules and the command share
         return True
     if own in GATEWAYS and other in GATEWAYS:
         return False

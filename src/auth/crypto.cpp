@@ -65,19 +65,4 @@ bool equal_secrets(std::string_view a, std::string_view b) noexcept {
 
 void wipe(std::string& secret) noexcept { OPENSSL_cleanse(secret.data(), secret.size()); }
 
-std::string to_base64(std::string_view bytes) {
-  std::string out((bytes.size() + 2) / 3 * 4 + 1, '\0');  // OpenSSL adds a terminator
-  out.resize(static_cast<std::size_t>(EVP_EncodeBlock(output(out), input(bytes), length(bytes))));
-  return out;
-}
-
-std::optional<std::string> from_base64(std::string_view text) {
-  if (text.size() % 4 != 0) return std::nullopt;
-  std::string out(text.size() / 4 * 3, '\0');
-  if (EVP_DecodeBlock(output(out), input(text), length(text)) != length(out)) return std::nullopt;
-  if (text.ends_with("=")) out.resize(out.size() - (text.ends_with("==") ? 2 : 1));
-  if (to_base64(out) != text) return std::nullopt;
-  return out;
-}
-
 }  // namespace varve::inline v0::auth

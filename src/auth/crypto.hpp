@@ -30,10 +30,6 @@ VARVE_EXPORT bool equal_secrets(std::string_view a, std::string_view b) noexcept
 // Overwrites the string in a way that the compiler does not remove.
 void wipe(std::string& secret) noexcept;
 
-VARVE_EXPORT std::string to_base64(std::string_view bytes);
-// Accepts the canonical, padded form only.
-std::optional<std::string> from_base64(std::string_view text);
-
 // Hashes the password as the credential prescribes and compares the result.
 bool verify_password(const Credential& credential, std::string_view password);
 

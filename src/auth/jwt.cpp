@@ -5,8 +5,8 @@
 
 #include <nlohmann/json.hpp>
 
-#include "auth/crypto.hpp"
 #include "auth/user_set.hpp"
+#include "common/base64.hpp"
 
 namespace varve::inline v0::auth {
 namespace {
@@ -21,7 +21,7 @@ std::optional<std::string> from_base64_url(std::string_view encoded) {
   std::ranges::replace(standard, '-', '+');
   std::ranges::replace(standard, '_', '/');
   standard.append((4 - standard.size() % 4) % 4, '=');
-  return from_base64(standard);
+  return common::from_canonical_base64(standard);
 }
 
 // Empty unless the member is a string.

@@ -6,6 +6,7 @@
 #include "auth/bearer_message.hpp"
 #include "auth/crypto.hpp"
 #include "auth/scram.hpp"
+#include "common/base64.hpp"
 
 namespace varve::inline v0::auth {
 namespace {
@@ -88,7 +89,8 @@ SaslExchange::SaslExchange(std::shared_ptr<AccessControl> access, Mechanism mech
   };
   const bool unusable = access == nullptr || mechanism == Mechanism::oauth_bearer;
   impl_ = std::make_unique<Impl>(Impl{std::move(access), mechanism, std::move(host),
-                                      ScramServer(lookup, to_base64(random_bytes(24))), unusable});
+                                      ScramServer(lookup, common::to_base64(random_bytes(24))),
+                                      unusable});
 }
 
 SaslExchange::SaslExchange(std::shared_ptr<TokenVerifier> tokens, std::string host)

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "auth/crypto.hpp"
+#include "common/base64.hpp"
 
 namespace varve::inline v0::auth {
 namespace {
@@ -48,7 +49,8 @@ std::optional<std::string> ScramServer::first(std::string_view message) {
     return std::nullopt;
 
   const Credential credential = lookup_(user_);
-  std::string reply = "r=" + client_nonce_ + server_nonce_ + ",s=" + to_base64(credential.salt) +
+  std::string reply = "r=" + client_nonce_ + server_nonce_ +
+                      ",s=" + common::to_base64(credential.salt) +
                       ",i=" + std::to_string(credential.iterations);
   transcript_ = std::string(bare) + "," + reply + ",";
   return reply;
@@ -59,7 +61,7 @@ std::optional<std::string> ScramServer::last(std::string_view message) const {
   if (proof_at == std::string_view::npos) return std::nullopt;
   std::string_view rest = message.substr(0, proof_at);
   const std::string transcript = transcript_ + std::string(rest);
-  if (attribute(take_field(rest), 'c') != to_base64(header_)) return std::nullopt;
+  if (attribute(take_field(rest), 'c') != common::to_base64(header_)) return std::nullopt;
   // librdkafka before 2.6.1 repeats its own nonce. The server's part is required either way.
   const std::string_view nonce = attribute(take_field(rest), 'r');
   const std::string expected = client_nonce_ + server_nonce_;
@@ -69,14 +71,14 @@ std::optional<std::string> ScramServer::last(std::string_view message) const {
   const Credential credential = lookup_(user_);
   const Mechanism mechanism = credential.mechanism;
   std::string client_key = hmac(mechanism, credential.stored_key, transcript);
-  const auto proof = from_base64(message.substr(proof_at + 3));
+  const auto proof = common::from_canonical_base64(message.substr(proof_at + 3));
   if (!proof || client_key.empty() || proof->size() != client_key.size()) return std::nullopt;
   for (std::size_t i = 0; i < client_key.size(); ++i)
     client_key[i] = static_cast<char>(client_key[i] ^ (*proof)[i]);
   const bool correct = equal_secrets(digest(mechanism, client_key), credential.stored_key);
   wipe(client_key);
   if (!correct) return std::nullopt;
-  return "v=" + to_base64(hmac(mechanism, credential.server_key, transcript));
+  return "v=" + common::to_base64(hmac(mechanism, credential.server_key, transcript));
 }
 
 }  // namespace varve::inline v0::auth

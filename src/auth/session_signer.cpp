@@ -26,7 +26,7 @@ std::string SessionSigner::public_key() const {
 std::string SessionSigner::sign(std::string_view message) const {
   std::array<unsigned char, 64> signature{};
   std::size_t size = signature.size();
-  const CHandle<EVP_MD_CTX, EVP_MD_CTX_free> context(EVP_MD_CTX_new());
+  const common::CHandle<EVP_MD_CTX, EVP_MD_CTX_free> context(EVP_MD_CTX_new());
   if (!key_ || !context ||
       EVP_DigestSignInit(context.get(), nullptr, nullptr, nullptr, key_.get()) != 1 ||
       EVP_DigestSign(context.get(), signature.data(), &size,

@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "auth/c_handle.hpp"
+#include "common/c_handle.hpp"
 
 namespace varve::inline v0::auth {
 
@@ -19,7 +19,7 @@ class SessionSigner {
   std::string sign(std::string_view message) const;
 
  private:
-  CHandle<EVP_PKEY, EVP_PKEY_free> key_;
+  common::CHandle<EVP_PKEY, EVP_PKEY_free> key_;
 };
 
 }  // namespace varve::inline v0::auth

@@ -10,6 +10,7 @@
 #include "auth/session_signer.hpp"
 #include "auth/signing_key.hpp"
 #include "auth/stored_format.hpp"
+#include "common/base64.hpp"
 #include "stream/base/features.hpp"
 
 namespace varve::inline v0::auth {
@@ -61,9 +62,9 @@ class SessionKeys {
     const std::string message = message_of(claims);
     if (!is_right || message.empty()) return std::nullopt;
     const std::string signature = signer.sign(message);
-    const std::string local_token = claims + "." + to_base64(local_session_proof(message));
+    const std::string local_token = claims + "." + common::to_base64(local_session_proof(message));
     return NewSession{{user, session_key_header(credential_) + signer.public_key()},
-                      signature.empty() ? local_token : claims + "." + to_base64(signature),
+                      signature.empty() ? local_token : claims + "." + common::to_base64(signature),
                       local_token};
   }
 
@@ -118,7 +119,7 @@ std::optional<NewSession> make_session(const stream::Catalog& catalog, const std
                                        std::string_view password, std::chrono::sys_seconds expiry) {
   const std::string claims = std::string(session_version) +
                              std::to_string(expiry.time_since_epoch().count()) + "." +
-                             to_base64(user);
+                             common::to_base64(user);
   return SessionKeys(catalog, user).sign(user, password, claims);
 }
 
@@ -140,8 +141,8 @@ std::optional<SessionToken> parse_session_token(std::string_view token) {
     return std::nullopt;
   std::int64_t expiry = 0;  // stays 0 unless there is a number
   std::from_chars(claims.data() + session_version.size(), claims.data() + claims.size(), expiry);
-  auto user = from_base64(claims.substr(claims.rfind('.') + 1));
-  auto proof = from_base64(token.substr(claims.size() + 1));
+  auto user = common::from_canonical_base64(claims.substr(claims.rfind('.') + 1));
+  auto proof = common::from_canonical_base64(token.substr(claims.size() + 1));
   if (!user || !proof || !validate_user_name(*user)) return std::nullopt;
   return SessionToken{claims, expiry, *std::move(user), *std::move(proof)};
 }

@@ -9,7 +9,7 @@
 
 #include <algorithm>
 
-#include "auth/c_handle.hpp"
+#include "common/c_handle.hpp"
 
 namespace varve::inline v0::auth {
 namespace {
@@ -34,8 +34,8 @@ const SignatureAlgorithm* find_algorithm(std::string_view SignatureAlgorithm::*f
   return found == std::end(signature_algorithms) ? nullptr : found;
 }
 
-using BigNumber = CHandle<BIGNUM, BN_free>;
-using KeyParameters = CHandle<OSSL_PARAM_BLD, OSSL_PARAM_BLD_free>;
+using BigNumber = common::CHandle<BIGNUM, BN_free>;
+using KeyParameters = common::CHandle<OSSL_PARAM_BLD, OSSL_PARAM_BLD_free>;
 
 const unsigned char* octets(std::string_view raw) {
   return reinterpret_cast<const unsigned char*>(raw.data());
@@ -46,8 +46,9 @@ BigNumber to_big_number(std::string_view raw) {
 }
 
 EVP_PKEY* build_public_key(const char* type, const KeyParameters& builder) {
-  const CHandle<OSSL_PARAM, OSSL_PARAM_free> parameters(OSSL_PARAM_BLD_to_param(builder.get()));
-  const CHandle<EVP_PKEY_CTX, EVP_PKEY_CTX_free> context(
+  const common::CHandle<OSSL_PARAM, OSSL_PARAM_free> parameters(
+      OSSL_PARAM_BLD_to_param(builder.get()));
+  const common::CHandle<EVP_PKEY_CTX, EVP_PKEY_CTX_free> context(
       EVP_PKEY_CTX_new_from_name(nullptr, type, nullptr));
   EVP_PKEY* key = nullptr;
   if (parameters && context && EVP_PKEY_fromdata_init(context.get()) == 1)
@@ -58,7 +59,7 @@ EVP_PKEY* build_public_key(const char* type, const KeyParameters& builder) {
 // A token has the two numbers side by side, and OpenSSL takes DER. Empty after a failure.
 std::string ecdsa_to_der(std::string_view signature, std::size_t half) {
   if (signature.size() != 2 * half) return {};
-  const CHandle<ECDSA_SIG, ECDSA_SIG_free> pair(ECDSA_SIG_new());
+  const common::CHandle<ECDSA_SIG, ECDSA_SIG_free> pair(ECDSA_SIG_new());
   BigNumber r = to_big_number(signature.substr(0, half));
   BigNumber s = to_big_number(signature.substr(half));
   if (!pair || !r || !s) return {};
@@ -126,7 +127,7 @@ bool SigningKey::verifies(std::string_view algorithm, std::string_view message,
   const std::string encoded = known->coordinate_bytes == 0
                                   ? std::string(signature)
                                   : ecdsa_to_der(signature, known->coordinate_bytes);
-  const CHandle<EVP_MD_CTX, EVP_MD_CTX_free> context(EVP_MD_CTX_new());
+  const common::CHandle<EVP_MD_CTX, EVP_MD_CTX_free> context(EVP_MD_CTX_new());
   EVP_PKEY_CTX* settings = nullptr;
   bool valid = context && EVP_DigestVerifyInit_ex(context.get(), &settings, known->hash, nullptr,
                                                   nullptr, key_.get(), nullptr) == 1;

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "common/base64.hpp"
 #include "http/routes.hpp"
 #include "http/session_cookie.hpp"
 
@@ -100,9 +101,10 @@ void answer_preflight(Exchange& exchange) {
 void log_in_with_basic(Exchange& exchange) {
   constexpr std::string_view scheme = "basic ";
   const std::string given = exchange.request.header("authorization").value_or("");
-  const std::string pair = lower_case(given).starts_with(scheme)
-                               ? json_form::decode_base64(given.substr(scheme.size())).value_or("")
-                               : "";
+  const std::string pair =
+      lower_case(given).starts_with(scheme)
+          ? common::from_lenient_base64(given.substr(scheme.size())).value_or("")
+          : "";
   const std::size_t colon = pair.find(':');
   if (colon == std::string::npos)
     throw Failure(401, "unauthenticated", "log in with HTTP Basic, as in curl -u USER:PASSWORD");

@@ -24,7 +24,7 @@ void Call::step(const std::function<void()>& work) noexcept {
   }
 }
 
-void Call::offload(net::Worker& worker, std::function<void()> work, std::function<void()> next) {
+void Call::offload(common::Worker& worker, std::function<void()> work, std::function<void()> next) {
   auto done = then<std::exception_ptr>([next = std::move(next)](const std::exception_ptr& thrown) {
     if (thrown) std::rethrow_exception(thrown);
     next();

@@ -60,7 +60,7 @@ class Call : public std::enable_shared_from_this<Call> {
   }
 
   // Runs `work` on `worker`, and then `next` as a step, unless `work` has thrown.
-  void offload(net::Worker& worker, std::function<void()> work, std::function<void()> next);
+  void offload(common::Worker& worker, std::function<void()> work, std::function<void()> next);
 
   // Throws if the client's address has exceeded the request rate.
   void spend_rate() const;

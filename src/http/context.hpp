@@ -7,13 +7,13 @@
 #include <memory>
 #include <string_view>
 
+#include "common/worker.hpp"
 #include "gateway/caller.hpp"
 #include "http/page_reader.hpp"
 #include "net/log_event.hpp"
 #include "net/mailbox.hpp"
 #include "net/memory_pool.hpp"
 #include "net/rate_limit.hpp"
-#include "net/worker.hpp"
 #include "stream/api/service.hpp"
 #include "stream/search/searcher.hpp"
 #include "varve/auth/listener_security.hpp"
@@ -41,11 +41,11 @@ struct Context {
   std::shared_ptr<net::Mailbox> mailbox{};
   std::shared_ptr<net::MemoryPool> request_memory{};
   std::shared_ptr<net::MemoryPool> response_memory{};
-  std::unique_ptr<net::Worker> worker{};  // parses and encodes; it never waits for the disk
+  std::unique_ptr<common::Worker> worker{};  // parses and encodes; it never waits for the disk
   std::unique_ptr<PageReader> pages{};
   std::unique_ptr<stream::Searcher> searcher{};
   std::unique_ptr<gateway::HostRates> request_rates{};
-  std::unique_ptr<net::Worker> access_worker{};  // changes users and ACLs; starts on first use
+  std::unique_ptr<common::Worker> access_worker{};  // changes users and ACLs; starts on first use
 
   bool stopping = false;
   std::uint32_t next_turn = 0;  // spreads records without keys

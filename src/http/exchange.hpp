@@ -20,7 +20,7 @@ struct Site {
   std::vector<std::string> origins{};  // likewise
   bool accepts_short_hosts = false;    // names without a dot
   std::function<std::string()> metrics{};
-  std::unique_ptr<net::Worker> metrics_worker{};
+  std::unique_ptr<common::Worker> metrics_worker{};
 };
 
 class Exchange final : public Call {

@@ -55,7 +55,7 @@ Gateway::Gateway(Context settings, Connect connect)
   context_.request_memory = std::make_shared<net::MemoryPool>(context_.limits.request_memory_bytes);
   context_.response_memory =
       std::make_shared<net::MemoryPool>(context_.limits.response_memory_bytes);
-  context_.worker = std::make_unique<net::Worker>("varve-http-json");
+  context_.worker = std::make_unique<common::Worker>("varve-http-json");
   context_.pages =
       std::make_unique<PageReader>(*context_.service, context_.mailbox, context_.response_memory);
   context_.searcher = std::make_unique<stream::Searcher>(*context_.service, limits.searches_max,

@@ -13,9 +13,9 @@
 #include <tuple>
 #include <vector>
 
+#include "common/worker.hpp"
 #include "net/mailbox.hpp"
 #include "net/memory_pool.hpp"
-#include "net/worker.hpp"
 #include "stream/api/service.hpp"
 
 namespace varve::inline v0::http {
@@ -91,7 +91,7 @@ class PageReader {
   std::deque<std::shared_ptr<Read>> queue_;
   std::size_t running_ = 0;  // not counting reads that wait for records
   std::map<Position, std::vector<Done>> shared_;
-  net::Worker worker_{"varve-http-read"};
+  common::Worker worker_{"varve-http-read"};
 };
 
 }  // namespace varve::inline v0::http

@@ -27,7 +27,7 @@ Site make_site(const ServerOptions& options) {
   const auto endpoint = net::resolve_listen_address("listen", options.listen);
   site.accepts_short_hosts = endpoint && !endpoint->address().is_loopback();
   site.metrics = options.metrics;
-  if (site.metrics) site.metrics_worker = std::make_unique<net::Worker>("varve-metrics");
+  if (site.metrics) site.metrics_worker = std::make_unique<common::Worker>("varve-metrics");
   return site;
 }
 

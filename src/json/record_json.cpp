@@ -19,6 +19,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "common/base64.hpp"
 #include "json/json_text.hpp"
 
 namespace varve::inline v0::json_form {
@@ -26,23 +27,7 @@ namespace {
 
 namespace chrono = std::chrono;
 
-constexpr std::string_view base64_digits =
-    "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-
 Error malformed(std::string why) { return {Errc::invalid_argument, std::move(why)}; }
-
-std::string to_base64(Bytes bytes) {
-  std::string out;
-  out.reserve((bytes.size() + 2) / 3 * 4);
-  for (; !bytes.empty(); bytes = bytes.subspan(std::min<std::size_t>(3, bytes.size()))) {
-    std::uint32_t group = 0;
-    for (std::size_t i = 0; i < 3; ++i)
-      group = group << 8 | (i < bytes.size() ? static_cast<std::uint32_t>(bytes[i]) : 0);
-    for (std::size_t i = 0; i < 4; ++i)
-      out += i <= bytes.size() ? base64_digits[group >> (18 - 6 * i) & 0x3F] : '=';
-  }
-  return out;
-}
 
 using DateFields = date::fields<chrono::seconds>;
 
@@ -224,7 +209,7 @@ Result<void> read_json_data(std::optional<std::string>& data, std::string_view j
   if (!json.starts_with('"'))
     return malformed(fmt::format("{} must be a string or null with this content type", field));
   data = unquoted(json);
-  if (format == DataFormat::binary) data = decode_base64(*data);
+  if (format == DataFormat::binary) data = common::from_lenient_base64(*data);
   if (!data) return malformed(fmt::format("{} has invalid base64", field));
   return {};
 }
@@ -346,25 +331,6 @@ std::size_t decoded_bytes(const JsonRecord& record) {
 
 }  // namespace
 
-std::optional<std::string> decode_base64(std::string_view text) {
-  text = text.substr(0, text.find_last_not_of("=\r\n") + 1);
-  std::string out;
-  std::uint32_t group = 0;
-  unsigned bits = 0;
-  for (const char c : text) {
-    if (c == '\r' || c == '\n') continue;
-    const std::size_t digit = base64_digits.find(c == '-' ? '+' : c == '_' ? '/' : c);
-    if (digit == std::string_view::npos) return std::nullopt;
-    group = group << 6 | static_cast<std::uint32_t>(digit);
-    bits += 6;
-    if (bits < 8) continue;
-    bits -= 8;
-    out += static_cast<char>(group >> bits & 0xFF);
-  }
-  if (bits == 6) return std::nullopt;
-  return out;
-}
-
 Result<Timestamp> parse_rfc3339(std::string_view text) {
   const auto bad = [&](std::string_view why) {
     return malformed(fmt::format("'{}' {}", text, why));
@@ -403,7 +369,7 @@ std::optional<std::string> format_rfc3339(Timestamp time) {
 Json json_of(Bytes bytes) {
   const std::string_view characters = text(bytes);
   if (utf8::is_valid(characters.begin(), characters.end())) return std::string(characters);
-  return {{"base64", to_base64(bytes)}};
+  return {{"base64", common::to_base64(text(bytes))}};
 }
 
 Json json_of(std::string_view text) { return json_of(bytes(text)); }

@@ -30,9 +30,6 @@ Result<Timestamp> parse_rfc3339(std::string_view text);
 // "2024-02-29T11:30:00.250Z"; nullopt outside the years 0 to 9999.
 std::optional<std::string> format_rfc3339(Timestamp time);
 
-// Also accepts the URL-safe alphabet, missing padding, and the line breaks of base64(1).
-std::optional<std::string> decode_base64(std::string_view text);
-
 // A string, or {"base64": "..."} for bytes that are not valid UTF-8; null for nullopt.
 Json json_of(Bytes bytes);
 Json json_of(std::string_view text);

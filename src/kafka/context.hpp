@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 
+#include "common/worker.hpp"
 #include "kafka/fetch_state.hpp"
 #include "kafka/presence.hpp"
 #include "kafka/refused_batches.hpp"
@@ -13,7 +14,6 @@
 #include "kafka/share_sessions.hpp"
 #include "net/mailbox.hpp"
 #include "net/memory_pool.hpp"
-#include "net/worker.hpp"
 #include "stream/api/service.hpp"
 #include "stream/search/searcher.hpp"
 #include "varve/auth/sasl.hpp"
@@ -37,9 +37,9 @@ struct Context {
   std::shared_ptr<Mailbox> mailbox{};
   std::shared_ptr<MemoryPool> request_memory{};
   std::shared_ptr<MemoryPool> response_memory{};
-  std::unique_ptr<net::Worker> worker{};  // for changes of users and ACLs, which block
+  std::unique_ptr<common::Worker> worker{};  // for changes of users and ACLs, which block
   // For the topic patterns of consumers, whose heartbeats must not wait for those changes.
-  std::unique_ptr<net::Worker> matcher{};
+  std::unique_ptr<common::Worker> matcher{};
 
   stream::Service* routed = nullptr;  // unlike `service`, it forwards requests to other nodes
   std::unique_ptr<ShareSessions> share_sessions{};

@@ -84,8 +84,8 @@ class Server::Impl {
     // An empty host stands for that of the node's cluster address.
     context_.service->catalog().advertise(options.listener_name,
                                           net::join_address(advertised_.host, port));
-    if (security.access) context_.worker = std::make_unique<net::Worker>("varve-kafka-acl");
-    context_.matcher = std::make_unique<net::Worker>("varve-kafka-re");
+    if (security.access) context_.worker = std::make_unique<common::Worker>("varve-kafka-acl");
+    context_.matcher = std::make_unique<common::Worker>("varve-kafka-re");
     context_.searcher = std::make_unique<stream::Searcher>(
         *context_.routed, options.limits.searches_max, "kafka.searches_max");
     VARVE_TRY_ASSIGN(thread_, detail::ServiceThread::start("varve-kafka", [this] { run(); }));

@@ -127,7 +127,6 @@ set(sources
     search/json_escapes.cpp
     search/scan_steps.cpp
     search/search_cursor.cpp
-    search/search_thread.cpp
     search/searcher.cpp
     search/text_finder.cpp
     search/topic_scan.cpp

@@ -1,7 +1,5 @@
 #include "telemetry/collector.hpp"
 
-#include <curl/curl.h>
-
 #include <algorithm>
 #include <array>
 #include <fstream>
@@ -9,47 +7,25 @@
 #include <system_error>
 #include <utility>
 
+#include "common/curl.hpp"
 #include "options/text_encoding.hpp"
 #include "varve/detail/base/guard.hpp"
-#include "varve/detail/base/keep_openssl.hpp"
-#include "varve/version.hpp"
 
 namespace varve::inline v0::telemetry {
 namespace {
 
 constexpr std::size_t reply_bytes_max = 16 << 10;
-constexpr int cancel_poll_ms = 20;
-
-template <auto Free>
-struct CurlDeleter {
-  void operator()(auto* pointer) const noexcept { Free(pointer); }
-};
-template <class T, auto Free>
-using CurlPtr = std::unique_ptr<T, CurlDeleter<Free>>;
 
 Error bad_option(std::string message) { return {Errc::invalid_argument, std::move(message)}; }
 
-// Empty if the URL has no such part.
-std::string url_part(CURLU* url, CURLUPart part) {
-  char* found = nullptr;
-  curl_url_get(url, part, &found, 0);
-  const CurlPtr<char, curl_free> owner(found);
-  return found == nullptr ? "" : found;
-}
-
 Result<std::string> traces_url(const std::string& endpoint) {
-  const CurlPtr<CURLU, curl_url_cleanup> url(curl_url());
-  const bool parsed =
-      url && curl_url_set(url.get(), CURLUPART_URL, endpoint.c_str(), 0) == CURLUE_OK;
-  const std::string scheme = parsed ? url_part(url.get(), CURLUPART_SCHEME) : "";
-  if (scheme != "http" && scheme != "https")
+  common::Url url(endpoint);
+  if (!url.is_http_or_https())
     return bad_option("endpoint must be a URL such as http://127.0.0.1:4318");
-  if (!url_part(url.get(), CURLUPART_USER).empty() ||
-      !url_part(url.get(), CURLUPART_PASSWORD).empty())
+  if (url.has_credentials())
     return bad_option("endpoint must not contain credentials; set an Authorization header instead");
-  if (url_part(url.get(), CURLUPART_PATH) == "/")
-    curl_url_set(url.get(), CURLUPART_PATH, "/v1/traces", 0);
-  return url_part(url.get(), CURLUPART_URL);
+  if (url.part(CURLUPART_PATH) == "/") url.set_path("/v1/traces");
+  return url.part(CURLUPART_URL);
 }
 
 bool is_valid_header(std::string_view name, std::string_view value) {
@@ -68,7 +44,6 @@ std::size_t keep_reply(char* data, std::size_t /*one*/, std::size_t size, void* 
   return size;
 }
 
-// The multi interface is used because a transfer of the easy one cannot be cancelled promptly.
 class CurlCollector final : public Collector {
  public:
   bool configure(const TracingOptions& options, const std::string& url) {
@@ -76,25 +51,23 @@ class CurlCollector final : public Collector {
     bool ok = add_header("Content-Type: application/json") && add_header("Expect:");
     for (const auto& [name, value] : options.headers)
       ok = ok && add_header(std::string(name).append(": ").append(value));
-    if (!options.ca_file.empty()) {
-      ok = ok && set(CURLOPT_CAINFO, options.ca_file.c_str());
-      // libcurl also trusts a built-in directory. This fails only if its TLS library has none.
-      set(CURLOPT_CAPATH, static_cast<const char*>(nullptr));
-    }
-    return ok && set(CURLOPT_URL, url.c_str()) && set(CURLOPT_HTTPHEADER, headers_.get()) &&
-           set(CURLOPT_USERAGENT, "varve/" VARVE_VERSION_STRING) && set(CURLOPT_NOSIGNAL, 1L) &&
-           set(CURLOPT_QUICK_EXIT, 1L) &&  // do not wait for a DNS lookup that was given up
-           set(CURLOPT_TIMEOUT_MS, static_cast<long>(options.timeout.count())) &&
-           set(CURLOPT_WRITEFUNCTION, &keep_reply) && set(CURLOPT_ERRORBUFFER, message_.data());
+    common::CurlSetup setup(easy_.get(), url, options.ca_file);
+    setup.set(CURLOPT_HTTPHEADER, headers_.get());
+    setup.set(CURLOPT_TIMEOUT_MS, static_cast<long>(options.timeout.count()));
+    setup.set(CURLOPT_WRITEFUNCTION, &keep_reply);
+    setup.set(CURLOPT_ERRORBUFFER, message_.data());
+    return ok && setup.status() == CURLE_OK;
   }
 
   Reply post(const std::string& json, const std::function<bool()>& cancelled) override {
     Reply reply;
-    set(CURLOPT_POSTFIELDS, json.data());
-    set(CURLOPT_POSTFIELDSIZE_LARGE, static_cast<curl_off_t>(json.size()));
-    set(CURLOPT_WRITEDATA, &reply.body);
+    curl_easy_setopt(easy_.get(), CURLOPT_POSTFIELDS, json.data());
+    curl_easy_setopt(easy_.get(), CURLOPT_POSTFIELDSIZE_LARGE,
+                     static_cast<curl_off_t>(json.size()));
+    curl_easy_setopt(easy_.get(), CURLOPT_WRITEDATA, &reply.body);
     message_[0] = '\0';
-    if (const CURLcode code = transfer(cancelled); code != CURLE_OK) {
+    const CURLcode code = common::perform_cancellable(multi_.get(), easy_.get(), cancelled);
+    if (code != CURLE_OK) {
       reply.failure = message_[0] != '\0' ? message_.data() : curl_easy_strerror(code);
       reply.retryable = true;
       return reply;
@@ -111,33 +84,12 @@ class CurlCollector final : public Collector {
   }
 
  private:
-  template <class Value>
-  bool set(CURLoption option, Value value) noexcept {
-    return curl_easy_setopt(easy_.get(), option, value) == CURLE_OK;
-  }
-
-  bool add_header(const std::string& line) noexcept {
-    curl_slist* const list = curl_slist_append(headers_.get(), line.c_str());
-    if (!headers_) headers_.reset(list);
-    return list != nullptr;
-  }
-
-  CURLcode transfer(const std::function<bool()>& cancelled) {
-    if (curl_multi_add_handle(multi_.get(), easy_.get()) != CURLM_OK) return CURLE_OUT_OF_MEMORY;
-    int running = 1;
-    while (curl_multi_perform(multi_.get(), &running) == CURLM_OK && running > 0 && !cancelled())
-      curl_multi_poll(multi_.get(), nullptr, 0, cancel_poll_ms, nullptr);
-    int queued = 0;
-    const CURLMsg* const done = curl_multi_info_read(multi_.get(), &queued);
-    const CURLcode code = done != nullptr ? done->data.result : CURLE_ABORTED_BY_CALLBACK;
-    curl_multi_remove_handle(multi_.get(), easy_.get());
-    return code;
-  }
+  bool add_header(const std::string& line) { return common::add_curl_header(headers_, line); }
 
   std::array<char, CURL_ERROR_SIZE> message_{};
-  CurlPtr<curl_slist, curl_slist_free_all> headers_;
-  CurlPtr<CURLM, curl_multi_cleanup> multi_{curl_multi_init()};
-  CurlPtr<CURL, curl_easy_cleanup> easy_{curl_easy_init()};
+  common::CurlHeaders headers_;
+  common::CurlMulti multi_{curl_multi_init()};
+  common::CurlEasy easy_{curl_easy_init()};
 };
 
 }  // namespace
@@ -168,7 +120,7 @@ Result<void> TracingOptions::check() const {
 }
 
 Result<std::unique_ptr<Collector>> Collector::open(const TracingOptions& options) {
-  [[maybe_unused]] static const CURLcode initialized = curl_global_init(CURL_GLOBAL_DEFAULT);
+  common::initialize_curl();
   const auto url = traces_url(options.endpoint);
   if (!url) return url.error();
   auto collector = std::make_unique<CurlCollector>();

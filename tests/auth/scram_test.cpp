@@ -5,6 +5,7 @@
 
 #include "auth/crypto.hpp"
 #include "auth/user_set.hpp"
+#include "common/base64.hpp"
 #include "support/catch.hpp"
 
 namespace varve::test {
@@ -16,7 +17,7 @@ constexpr auto sha_256 = auth::Mechanism::scram_sha_256;
 struct ScramExample {
   std::string client_nonce = "rOprNGfwEbeRWgbNEkqO";
   std::string server_nonce = "%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0";
-  std::string salt = auth::from_base64("W22ZaJ0SNY7soEsUEjb6gQ==").value();
+  std::string salt = common::from_canonical_base64("W22ZaJ0SNY7soEsUEjb6gQ==").value();
   std::string salted = auth::salt_password(sha_256, "pencil", salt, 4096);
   auth::Credential credential =
       auth::credential_from_salted_password(sha_256, salted, salt, 4096).value();
@@ -35,7 +36,7 @@ struct ScramExample {
                                              first.substr(3) + "," + challenge + "," + message);
     for (std::size_t i = 0; i < proof.size(); ++i)
       proof[i] = static_cast<char>(proof[i] ^ signature[i]);
-    return message + ",p=" + auth::to_base64(proof);
+    return message + ",p=" + common::to_base64(proof);
   }
 };
 

@@ -5,6 +5,7 @@
 
 #include "auth/crypto.hpp"
 #include "auth/stored_format.hpp"
+#include "common/base64.hpp"
 #include "stream/api/service.hpp"
 #include "support/catch.hpp"
 #include "varve/stream/broker.hpp"
@@ -63,7 +64,7 @@ TEST_CASE("session token: version 2 and its stored key keep their form", "[auth]
   const std::string golden =
       "2.2000000000.YWxpY2U=."
       "hzr4JIJbqIUyvBBdmf4cajjODIsdOdzzgSsuj3wJp317Q93CT+2meCeSyRMgj9xSUfyeL5Pbjm/yY7vcc5POBA==";
-  CHECK(auth::to_base64(one.catalog().value(auth::session_key_space, "alice").value()) ==
+  CHECK(common::to_base64(one.catalog().value(auth::session_key_space, "alice").value()) ==
         "AfzWWpNtzjzGJV33HLr3TDS+i9+WaMMLNJOMIk1ihwRyS9u9aV6c97zjCiDIlLLGRwmVBei0orkjdVh6nnUBQ30=");
   const auto revision = one.catalog().values_revision();
   CHECK(one.token() == golden);

@@ -4,6 +4,7 @@
 #include <string>
 
 #include "auth/crypto.hpp"
+#include "common/base64.hpp"
 #include "support/catch.hpp"
 #include "support/log_tools.hpp"
 
@@ -15,8 +16,9 @@ using namespace std::string_literals;
 // The salt "NaCl" and the password "secret", with SCRAM-SHA-256 and 4,096 iterations.
 const std::string golden_user =
     "\x01\x01\x80\x20\x04NaCl\x20"s +
-    auth::from_base64("nk+bmDdAtjZdS4JNykhq7Le121rPQ+iiRt6heeumb+w=").value() + char{32} +
-    auth::from_base64("E7+SrNakMfpFRWaSnVBDPj2KYb9A1mUlgU62a8LnhF8=").value();
+    common::from_canonical_base64("nk+bmDdAtjZdS4JNykhq7Le121rPQ+iiRt6heeumb+w=").value() +
+    char{32} +
+    common::from_canonical_base64("E7+SrNakMfpFRWaSnVBDPj2KYb9A1mUlgU62a8LnhF8=").value();
 const std::string golden_acl = "acl/\x02\x02t.\x04\x08User:bob\x03::1\x04\x02"s;
 
 TEST_CASE("auth format: version 1 is read and written", "[auth][golden]") {

@@ -5,6 +5,7 @@
 
 #include "auth/crypto.hpp"
 #include "auth/scram.hpp"
+#include "common/base64.hpp"
 #include "fuzz/fuzz.hpp"
 
 namespace varve {
@@ -33,7 +34,7 @@ class KnownUser {
     return key;
   }
   std::string verifier(const std::string& transcript) const {
-    return "v=" + auth::to_base64(auth::hmac(mechanism_, credential_.server_key, transcript));
+    return "v=" + common::to_base64(auth::hmac(mechanism_, credential_.server_key, transcript));
   }
 
  private:
@@ -60,15 +61,15 @@ void check_login(std::uint8_t mode, const std::string& first, std::string last) 
   const std::size_t header_size = first.find(',', first.find(',') + 1) + 1;
   const std::string before = first.substr(header_size) + "," + *challenge + ",";
   if ((mode & adds_nonce) != 0)
-    last = "c=" + auth::to_base64(first.substr(0, header_size)) + "," + nonce + "," + last;
-  if ((mode & adds_proof) != 0) last += ",p=" + auth::to_base64(user.proof(before + last));
+    last = "c=" + common::to_base64(first.substr(0, header_size)) + "," + nonce + "," + last;
+  if ((mode & adds_proof) != 0) last += ",p=" + common::to_base64(user.proof(before + last));
   const auto reply = server.last(last);
   if ((mode & adds_nonce) != 0 && (mode & adds_proof) != 0)
     fuzz::must(reply.has_value(), "the right password logs in");
   if (!reply) return;
   const std::size_t proof_at = last.rfind(",p=");
   const std::string transcript = before + last.substr(0, proof_at);
-  fuzz::must(auth::from_base64(last.substr(proof_at + 3)) == user.proof(transcript),
+  fuzz::must(common::from_canonical_base64(last.substr(proof_at + 3)) == user.proof(transcript),
              "a login has the proof of its exchange");
   fuzz::must(last.substr(0, proof_at).find(server_nonce) != std::string::npos,
              "a login repeats the server's nonce");

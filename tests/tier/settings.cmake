@@ -1,6 +1,7 @@
 # The mock service checks Content-MD5.
 find_package(OpenSSL 3 REQUIRED)
-target_link_libraries(${target} PRIVATE OpenSSL::Crypto)
+find_package(CURL REQUIRED) # for curl_test.cpp
+target_link_libraries(${target} PRIVATE CURL::libcurl OpenSSL::Crypto)
 if(TARGET varve_stream)
   target_link_libraries(${target} PRIVATE varve::stream)
 else()

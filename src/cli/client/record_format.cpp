@@ -1,7 +1,5 @@
 #include "record_format.hpp"
 
-#include <openssl/evp.h>
-
 #include <charconv>
 #include <iterator>
 
@@ -9,6 +7,7 @@
 #include <nlohmann/json.hpp>
 
 #include "cli/parse.hpp"
+#include "common/base64.hpp"
 #include "report.hpp"
 
 namespace varve::cli {
@@ -41,12 +40,7 @@ void append_encoded(std::string& out, const std::optional<Bytes>& field,
     for (const std::byte byte : data)
       fmt::format_to(std::back_inserter(out), "{:02x}", std::to_integer<unsigned>(byte));
   } else {
-    const std::size_t start = out.size();
-    out.resize(start + (data.size() + 2) / 3 * 4 + 1);
-    EVP_EncodeBlock(reinterpret_cast<unsigned char*>(&out[start]),
-                    reinterpret_cast<const unsigned char*>(data.data()),
-                    static_cast<int>(data.size()));
-    out.pop_back();  // OpenSSL's terminator
+    out += common::to_base64(text(data));
   }
 }
 

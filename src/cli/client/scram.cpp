@@ -1,12 +1,11 @@
 #include "scram.hpp"
 
-#include <openssl/evp.h>
-
 #include <charconv>
 #include <stdexcept>
 #include <utility>
 
 #include "auth/crypto.hpp"
+#include "common/base64.hpp"
 #include "report.hpp"
 
 namespace varve::cli {
@@ -18,23 +17,16 @@ std::string computed(std::string result) {
   return result;
 }
 
-// Empty if the text is not base64. Unlike auth::from_base64(), it accepts non-canonical forms.
-std::string decode_base64(std::string_view text) {
-  std::string out(text.size(), '\0');
-  const int padding = text.ends_with("==") ? 2 : text.ends_with('=') ? 1 : 0;
-  const int length = EVP_DecodeBlock(reinterpret_cast<unsigned char*>(out.data()),
-                                     reinterpret_cast<const unsigned char*>(text.data()),
-                                     static_cast<int>(text.size())) -
-                     padding;
-  out.resize(length > 0 ? static_cast<std::size_t>(length) : 0);
-  return out;
-}
-
 std::string scram_attribute(std::string_view message, char name) {
   const std::string padded = ',' + std::string(message) + ',';
   const std::size_t at = padded.find({',', name, '='});
   if (at == std::string::npos) return {};
   return padded.substr(at + 3, padded.find(',', at + 3) - at - 3);
+}
+
+// Empty if the attribute is missing or not base64.
+std::string binary_attribute(std::string_view message, char name) {
+  return common::from_padded_base64(scram_attribute(message, name)).value_or("");
 }
 
 }  // namespace
@@ -50,7 +42,7 @@ std::string salted_password(auth::Mechanism hash, std::string_view password, std
 ScramLogin::ScramLogin(auth::Mechanism hash, std::string_view user, std::string password)
     : hash_(hash),
       password_(std::move(password)),
-      nonce_(auth::to_base64(random_salt())),
+      nonce_(common::to_base64(random_salt())),
       first_("n=") {
   for (const char c : user) first_ += c == '=' ? "=3D" : c == ',' ? "=2C" : std::string(1, c);
   first_ += ",r=" + nonce_;
@@ -58,7 +50,7 @@ ScramLogin::ScramLogin(auth::Mechanism hash, std::string_view user, std::string 
 
 Result<std::string> ScramLogin::final_message(const std::string& challenge) {
   const std::string nonce = scram_attribute(challenge, 'r');
-  const std::string salt = decode_base64(scram_attribute(challenge, 's'));
+  const std::string salt = binary_attribute(challenge, 's');
   const std::string count = scram_attribute(challenge, 'i');
   int iterations = 0;
   std::from_chars(count.data(), count.data() + count.size(), iterations);
@@ -77,11 +69,11 @@ Result<std::string> ScramLogin::final_message(const std::string& challenge) {
   for (std::size_t i = 0; i < proof.size(); ++i)
     proof[i] = static_cast<char>(proof[i] ^ signature[i]);
   expected_ = hmac(hmac(salted, "Server Key"), transcript);
-  return without_proof + ",p=" + auth::to_base64(proof);
+  return without_proof + ",p=" + common::to_base64(proof);
 }
 
 bool ScramLogin::verify(std::string_view last) const {
-  return auth::equal_secrets(expected_, decode_base64(scram_attribute(last, 'v')));
+  return auth::equal_secrets(expected_, binary_attribute(last, 'v'));
 }
 
 }  // namespace varve::cli

@@ -1,7 +1,10 @@
 #include "cluster/metadata/backup_metadata.hpp"
 
+#include <algorithm>
+#include <cstring>
 #include <utility>
 
+#include "common/base64.hpp"
 #include "stream/backup/backup_messages.hpp"
 #include "stream/partition/partition.hpp"
 #include "stream/topic/metadata_format.hpp"
@@ -11,13 +14,9 @@ namespace {
 
 // The inverse of stream::to_text().
 Uuid cluster_id_from(std::string_view text) {
-  constexpr std::string_view digits =
-      "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+  const std::string decoded = common::from_lenient_base64(text).value_or("");
   Uuid id{};
-  for (std::size_t bit = 0; bit < 8 * id.size() && bit / 6 < text.size(); ++bit) {
-    const std::size_t value = digits.find(text[bit / 6]) >> (5 - bit % 6) & 1;
-    id[bit / 8] |= static_cast<std::uint8_t>(value << (7 - bit % 8));
-  }
+  std::memcpy(id.data(), decoded.data(), std::min(decoded.size(), id.size()));
   return id;
 }
 

@@ -30,7 +30,8 @@ stream::Status access_status(const Result<T>& result) {
 }
 
 // Runs `work` on `worker`, where it must not use the exchange, and responds with its result.
-inline void respond_from(net::Worker& worker, Exchange& exchange, std::function<Response()> work) {
+inline void respond_from(common::Worker& worker, Exchange& exchange,
+                         std::function<Response()> work) {
   const auto response = std::make_shared<Response>();
   exchange.offload(
       worker, [response, work = std::move(work)] { *response = work(); },
@@ -40,7 +41,7 @@ inline void respond_from(net::Worker& worker, Exchange& exchange, std::function<
 // A change blocks until it is stored, so changes have their own thread.
 inline void change_access(Exchange& exchange, std::function<Response(const auth::Audit&)> change) {
   auto& worker = exchange.context().access_worker;
-  if (!worker) worker = std::make_unique<net::Worker>("varve-http-auth");
+  if (!worker) worker = std::make_unique<common::Worker>("varve-http-auth");
   respond_from(*worker, exchange,
                [audit = exchange.audit(), change = std::move(change)] { return change(audit); });
 }

@@ -229,7 +229,7 @@ void produce_records(Exchange& exchange) {
   append->options.partition = exchange.number("partition", 0, INT32_MAX);
   append->options.ack = to_ack(exchange.parameter("ack"));
   append->options.turn = exchange.context().next_turn++;
-  net::Worker& worker = *exchange.context().worker;
+  common::Worker& worker = *exchange.context().worker;
   const auto opened = [&exchange, &worker, append](const stream::TopicPtr& topic) {
     exchange.offload(
         worker, [&exchange, append, topic] { append->prepare(exchange.service(), topic); },

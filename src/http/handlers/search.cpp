@@ -3,6 +3,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "common/base64.hpp"
 #include "http/fields.hpp"
 #include "http/handlers/handlers.hpp"
 #include "http/truncation.hpp"
@@ -16,7 +17,7 @@ std::string search_text(const Fields& fields) {
   if (given == nullptr || !given->is_object()) return fields.text("text").value_or("");
   const Fields encoded(*given, "text");
   encoded.allow_only({"base64"});
-  if (auto decoded = json_form::decode_base64(encoded.required_text("base64")))
+  if (auto decoded = common::from_lenient_base64(encoded.required_text("base64")))
     return *std::move(decoded);
   throw invalid_field("text.base64", "is not valid base64");
 }

@@ -1,13 +1,13 @@
 // SearchThread: runs the steps of searches in turn, at a low priority.
 #pragma once
 
-#include <condition_variable>
-#include <deque>
-#include <functional>
-#include <memory>
-#include <mutex>
+#include <unistd.h>
 
-#include "varve/detail/base/service_thread.hpp"
+#include <functional>
+#include <utility>
+
+#include "common/worker.hpp"
+#include "varve/detail/base/guard.hpp"
 #include "varve/result.hpp"
 
 namespace varve::inline v0::stream {
@@ -15,26 +15,23 @@ namespace varve::inline v0::stream {
 // Callbacks share it, because the broker may call them after the server has stopped.
 class SearchThread {
  public:
-  SearchThread() = default;
-  SearchThread(const SearchThread&) = delete;
-  SearchThread& operator=(const SearchThread&) = delete;
-  ~SearchThread() { stop(); }
-
   // These two are for the owner, and may be repeated. stop() waits for the running step.
-  Result<void> start();
-  void stop();
+  Result<void> start() { return worker_.start("varve-search", &lower_priority); }
+  void stop() { worker_.stop_and_discard(); }
 
-  // From any thread. Drops the step after stop().
-  void post(std::function<void()> step);
+  // From any thread. Drops the step after stop(). A step may throw.
+  void post(std::function<void()> step) {
+    worker_.run([step = std::move(step)] { (void)detail::guarded(step); });
+  }
 
  private:
-  void run();
+  static void lower_priority() {
+#ifdef __linux__  // elsewhere it would apply to the whole process
+    [[maybe_unused]] const int priority = ::nice(10);
+#endif
+  }
 
-  std::mutex mutex_;
-  std::condition_variable changed_;
-  std::deque<std::function<void()>> steps_;
-  bool stopped_ = false;
-  std::unique_ptr<detail::ServiceThread> thread_;
+  common::Worker worker_;
 };
 
 }  // namespace varve::inline v0::stream

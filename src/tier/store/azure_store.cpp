@@ -9,6 +9,7 @@
 #include <fmt/chrono.h>
 #include <fmt/format.h>
 
+#include "common/base64.hpp"
 #include "tier/store/http_store.hpp"
 #include "tier/store/text.hpp"
 #include "varve/detail/base/try.hpp"
@@ -82,8 +83,8 @@ class AzureStore final : public HttpStore {
 
   Result<std::string> sign(HttpRequest& request, const std::string& path, const Query& query,
                            const std::string& encoded_key) const {
-    const auto key = from_base64(encoded_key);
-    if (!key || account_.empty()) {
+    const auto key = common::from_padded_base64(trimmed(encoded_key));
+    if (!key || key->empty() || account_.empty()) {
       return failure(std::errc::permission_denied,
                      "Shared Key needs the account's name, and its key in base64");
     }
@@ -102,7 +103,7 @@ class AzureStore final : public HttpStore {
              reinterpret_cast<const unsigned char*>(message.data()), message.size(), digest.data(),
              nullptr) == nullptr)
       return failure(std::errc::not_supported, "OpenSSL cannot compute HMAC-SHA256");
-    return to_base64(std::as_bytes(std::span(digest)));
+    return common::to_base64(text(std::as_bytes(std::span(digest))));
   }
 
   Query list_query(const std::string& prefix, const std::string& next) const override {

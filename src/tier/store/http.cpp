@@ -1,17 +1,13 @@
 #include "tier/store/http.hpp"
 
-#include <arpa/inet.h>
-#include <curl/curl.h>
-
 #include <memory>
 #include <tuple>
 
 #include <fmt/format.h>
 
+#include "common/curl.hpp"
 #include "tier/store/text.hpp"
 #include "varve/detail/base/guard.hpp"
-#include "varve/detail/base/keep_openssl.hpp"
-#include "varve/version.hpp"
 
 namespace varve::inline v0::tier {
 namespace {
@@ -107,31 +103,28 @@ int on_progress(void* state, curl_off_t /*size*/, curl_off_t down, curl_off_t /*
   return transfer.attempt([&] { return transfer.note_progress(down + up); }) ? 0 : 1;
 }
 
-void describe_transfer(CURL* curl, Transfer& transfer) {
+void describe_transfer(common::CurlSetup& setup, Transfer& transfer) {
   const HttpRequest& request = transfer.request;
-  curl_easy_setopt(curl, CURLOPT_URL, request.url.c_str());
-  curl_easy_setopt(curl, CURLOPT_CUSTOMREQUEST, request.method.c_str());
-  curl_easy_setopt(curl, CURLOPT_USERAGENT, "varve/" VARVE_VERSION_STRING);
-  curl_easy_setopt(curl, CURLOPT_HTTP_VERSION, long{CURL_HTTP_VERSION_1_1});
-  curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
-  curl_easy_setopt(curl, CURLOPT_TCP_KEEPALIVE, 1L);
-  curl_easy_setopt(curl, CURLOPT_BUFFERSIZE, 512L << 10);
-  curl_easy_setopt(curl, CURLOPT_UPLOAD_BUFFERSIZE, 512L << 10);
-  curl_easy_setopt(curl, CURLOPT_HEADERFUNCTION, on_header);
-  curl_easy_setopt(curl, CURLOPT_HEADERDATA, &transfer);
-  curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, on_body);
-  curl_easy_setopt(curl, CURLOPT_WRITEDATA, &transfer);
-  curl_easy_setopt(curl, CURLOPT_NOPROGRESS, 0L);
-  curl_easy_setopt(curl, CURLOPT_XFERINFOFUNCTION, on_progress);
-  curl_easy_setopt(curl, CURLOPT_XFERINFODATA, &transfer);
-  if (request.direct) curl_easy_setopt(curl, CURLOPT_PROXY, "");
+  setup.set(CURLOPT_CUSTOMREQUEST, request.method.c_str());
+  setup.set(CURLOPT_HTTP_VERSION, long{CURL_HTTP_VERSION_1_1});
+  setup.set(CURLOPT_TCP_KEEPALIVE, 1L);
+  setup.set(CURLOPT_BUFFERSIZE, 512L << 10);
+  setup.set(CURLOPT_UPLOAD_BUFFERSIZE, 512L << 10);
+  setup.set(CURLOPT_HEADERFUNCTION, on_header);
+  setup.set(CURLOPT_HEADERDATA, &transfer);
+  setup.set(CURLOPT_WRITEFUNCTION, on_body);
+  setup.set(CURLOPT_WRITEDATA, &transfer);
+  setup.set(CURLOPT_NOPROGRESS, 0L);
+  setup.set(CURLOPT_XFERINFOFUNCTION, on_progress);
+  setup.set(CURLOPT_XFERINFODATA, &transfer);
+  if (request.direct) setup.bypass_proxy();
   if (request.body != nullptr) {
-    curl_easy_setopt(curl, CURLOPT_UPLOAD, 1L);
-    curl_easy_setopt(curl, CURLOPT_INFILESIZE_LARGE, static_cast<curl_off_t>(request.body->size()));
-    curl_easy_setopt(curl, CURLOPT_READFUNCTION, on_upload);
-    curl_easy_setopt(curl, CURLOPT_READDATA, &transfer);
-    curl_easy_setopt(curl, CURLOPT_SEEKFUNCTION, on_seek);
-    curl_easy_setopt(curl, CURLOPT_SEEKDATA, &transfer);
+    setup.set(CURLOPT_UPLOAD, 1L);
+    setup.set(CURLOPT_INFILESIZE_LARGE, static_cast<curl_off_t>(request.body->size()));
+    setup.set(CURLOPT_READFUNCTION, on_upload);
+    setup.set(CURLOPT_READDATA, &transfer);
+    setup.set(CURLOPT_SEEKFUNCTION, on_seek);
+    setup.set(CURLOPT_SEEKDATA, &transfer);
   }
 }
 
@@ -150,16 +143,13 @@ Error transfer_error(CURLcode code) {
   }
 }
 
-using HeaderList = std::unique_ptr<curl_slist, decltype(&curl_slist_free_all)>;
-
-Result<HeaderList> header_list(const HttpRequest& request) {
-  HeaderList list(nullptr, curl_slist_free_all);
+Result<common::CurlHeaders> header_list(const HttpRequest& request) {
+  common::CurlHeaders list;
   for (const auto& [name, value] : request.headers) {
     if (value.find_first_of("\r\n") != std::string::npos)
       return Error(Errc::invalid_argument, fmt::format("the value for {} has a line break", name));
-    curl_slist* head = curl_slist_append(list.get(), fmt::format("{}: {}", name, value).c_str());
-    if (head == nullptr) return failure(std::errc::not_enough_memory, "libcurl");
-    if (!list) list.reset(head);
+    if (!common::add_curl_header(list, fmt::format("{}: {}", name, value)))
+      return failure(std::errc::not_enough_memory, "libcurl");
   }
   return list;
 }
@@ -167,42 +157,28 @@ Result<HeaderList> header_list(const HttpRequest& request) {
 }  // namespace
 
 Result<Endpoint> Endpoint::parse(std::string_view url, std::string_view what) {
-  const std::unique_ptr<CURLU, decltype(&curl_url_cleanup)> parsed(curl_url(), curl_url_cleanup);
-  const auto part = [&](CURLUPart which) {
-    char* value = nullptr;
-    curl_url_get(parsed.get(), which, &value, 0);
-    const std::unique_ptr<char, decltype(&curl_free)> owned(value, curl_free);
-    return std::string(value == nullptr ? "" : value);
-  };
-  const bool valid =
-      curl_url_set(parsed.get(), CURLUPART_URL, std::string(trimmed(url)).c_str(), 0) == CURLUE_OK;
-  const std::string scheme = part(CURLUPART_SCHEME);
-  if (!valid || (scheme != "http" && scheme != "https") ||
-      !(part(CURLUPART_USER) + part(CURLUPART_PASSWORD) + part(CURLUPART_QUERY)).empty()) {
+  const common::Url parsed{std::string(trimmed(url))};
+  if (!parsed.is_http_or_https() || parsed.has_credentials() ||
+      !parsed.part(CURLUPART_QUERY).empty()) {
     return Error(
         Errc::invalid_argument,
         fmt::format("{} must be http[s]://HOST[:PORT][/PATH], without a user or query", what));
   }
-  Endpoint endpoint{"", part(CURLUPART_HOST), part(CURLUPART_PATH)};
-  const std::string port = part(CURLUPART_PORT);
-  endpoint.origin =
-      fmt::format("{}://{}{}{}", scheme, endpoint.host, port.empty() ? "" : ":", port);
+  Endpoint endpoint{"", parsed.part(CURLUPART_HOST), parsed.part(CURLUPART_PATH)};
+  const std::string port = parsed.part(CURLUPART_PORT);
+  endpoint.origin = fmt::format("{}://{}{}{}", parsed.part(CURLUPART_SCHEME), endpoint.host,
+                                port.empty() ? "" : ":", port);
   while (endpoint.path.ends_with('/')) endpoint.path.pop_back();
   return endpoint;
 }
 
-bool Endpoint::is_loopback() const {
-  in_addr address{};
-  return host == "localhost" || host == "[::1]" ||
-         (::inet_pton(AF_INET, host.c_str(), &address) == 1 && ntohl(address.s_addr) >> 24 == 127);
-}
+bool Endpoint::is_loopback() const { return common::is_loopback_host(host); }
 
 HttpClient::HttpClient(const StoreOptions& options)
     : ca_file_(options.ca_file.string()),
       connect_timeout_(options.connect_timeout),
       stall_timeout_(options.stall_timeout) {
-  // Never undone: the application may use libcurl too.
-  [[maybe_unused]] static const CURLcode initialized = curl_global_init(CURL_GLOBAL_DEFAULT);
+  common::initialize_curl();
 }
 
 HttpClient::~HttpClient() {
@@ -213,7 +189,7 @@ Result<HttpResponse> HttpClient::send(const HttpRequest& request, const std::sto
   if (stop.stop_requested()) return cancelled();
   const auto headers = header_list(request);
   if (!headers) return headers.error();
-  std::unique_ptr<CURL, decltype(&curl_easy_cleanup)> handle(nullptr, curl_easy_cleanup);
+  common::CurlEasy handle;
   if (const std::lock_guard lock(mutex_); !idle_.empty()) {
     handle.reset(idle_.back());
     idle_.pop_back();
@@ -222,13 +198,10 @@ Result<HttpResponse> HttpClient::send(const HttpRequest& request, const std::sto
   if (!handle) return failure(std::errc::not_enough_memory, "libcurl");
   CURL* const curl = handle.get();
   Transfer transfer{request, stop, stall_timeout_};
-  describe_transfer(curl, transfer);
-  curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers->get());
-  curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT_MS, static_cast<long>(connect_timeout_.count()));
-  if (!ca_file_.empty()) {
-    curl_easy_setopt(curl, CURLOPT_CAINFO, ca_file_.c_str());
-    curl_easy_setopt(curl, CURLOPT_CAPATH, nullptr);
-  }
+  common::CurlSetup setup(curl, request.url, ca_file_);
+  describe_transfer(setup, transfer);
+  setup.set(CURLOPT_HTTPHEADER, headers->get());
+  setup.set(CURLOPT_CONNECTTIMEOUT_MS, static_cast<long>(connect_timeout_.count()));
   const CURLcode code = curl_easy_perform(curl);
   curl_easy_reset(curl);
   if (const std::lock_guard lock(mutex_); idle_.size() < idle_handles_max) {

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "common/base64.hpp"
 #include "tier/store/text.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
@@ -190,7 +191,7 @@ HttpStore::Outcome HttpStore::attempt(const Operation& operation, const Credenti
   if (operation.body != nullptr) {
     const auto md5 = operation.body->md5();
     if (!md5) return {md5.error()};
-    request.headers["content-md5"] = to_base64(*md5);
+    request.headers["content-md5"] = common::to_base64(text(*md5));
   }
   if (auto ready = authorize(request, path, operation.query, credentials); !ready)
     return {ready.error()};

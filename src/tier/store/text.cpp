@@ -1,7 +1,5 @@
 #include "tier/store/text.hpp"
 
-#include <openssl/evp.h>
-
 #include <algorithm>
 #include <ctime>
 #include <random>
@@ -66,27 +64,6 @@ std::string percent_decoded(std::string_view value) {
     decoded += code ? static_cast<char>(*code) : value[i];
     if (code) i += 2;
   }
-  return decoded;
-}
-
-std::string to_base64(Bytes data) {
-  std::string encoded((data.size() + 2) / 3 * 4 + 1, '\0');
-  const int size = EVP_EncodeBlock(reinterpret_cast<unsigned char*>(encoded.data()),
-                                   reinterpret_cast<const unsigned char*>(data.data()),
-                                   static_cast<int>(data.size()));
-  encoded.resize(static_cast<std::size_t>(size));
-  return encoded;
-}
-
-std::optional<std::string> from_base64(std::string_view encoded) {
-  const std::size_t padding = encoded.size() - (encoded.find_last_not_of('=') + 1);
-  if (encoded.empty() || encoded.size() % 4 != 0 || padding > 2) return std::nullopt;
-  std::string decoded(encoded.size(), '\0');
-  const int size = EVP_DecodeBlock(reinterpret_cast<unsigned char*>(decoded.data()),
-                                   reinterpret_cast<const unsigned char*>(encoded.data()),
-                                   static_cast<int>(encoded.size()));
-  if (size < 3) return std::nullopt;
-  decoded.resize(static_cast<std::size_t>(size) - padding);
   return decoded;
 }
 

@@ -45,9 +45,6 @@ std::string printable(std::string_view value);
 std::string percent_encoded(std::string_view value, std::string_view kept = "");
 std::string percent_decoded(std::string_view value);
 
-std::string to_base64(Bytes data);
-std::optional<std::string> from_base64(std::string_view encoded);
-
 // "2024-02-29T12:30:00Z". Fractions of a second are ignored.
 std::optional<std::chrono::system_clock::time_point> parse_utc(std::string_view value);
 

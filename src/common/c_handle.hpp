@@ -3,7 +3,7 @@
 
 #include <memory>
 
-namespace varve::inline v0::auth {
+namespace varve::inline v0::common {
 
 template <auto Free>
 struct CallFree {
@@ -13,4 +13,4 @@ struct CallFree {
 template <class T, auto Free>
 using CHandle = std::unique_ptr<T, CallFree<Free>>;
 
-}  // namespace varve::inline v0::auth
+}  // namespace varve::inline v0::common
