@@ -100,6 +100,51 @@ TEST_CASE("submit does not flush; its handlers run in order after one flush", "[
   CHECK(durable == std::vector<Offset>(3, {7}));
 }
 
+TEST_CASE("submit and append_async share one sync and complete in order", "[submit]") {
+  const auto storage = std::make_shared<FaultyStorage>(make_memory_storage());
+  Log log = open_log(storage, with_app_codec());
+  REQUIRE(append_text(log, "0", {.ack = Ack::disk}));
+  const Encoded batch(Encoded::Pairs{{"a", "1"}});
+  const std::uint64_t syncs = storage->calls(StorageOp::sync);
+  std::vector<Offset> completed;
+  const auto done = [&](const Result<OffsetRange>& offsets) {
+    if (offsets && log.durable_offset() >= offsets->end) completed.push_back(offsets->begin);
+  };
+  for (int i = 0; i < 2; ++i) {
+    REQUIRE(batch.submit(log, Ack::disk, done));
+    REQUIRE(log.append_async(Record(), {}, done));
+  }
+  REQUIRE(log.tick());
+  CHECK(completed == std::vector<Offset>{{1}, {2}, {3}, {4}});
+  CHECK(storage->calls(StorageOp::sync) == syncs + 1);
+}
+
+TEST_CASE("submit does not count towards async_bytes_max", "[submit]") {
+  Options options = with_app_codec();
+  options.async_bytes_max = 1;
+  Log log = open_log(make_memory_storage(), options);
+  const Encoded batch(Encoded::Pairs{{"a", "1"}});
+  CHECK(batch.submit(log, Ack::disk));
+  CHECK(log.append_async(Record(), {}, {}));
+  CHECK(fails_with(log.append_async(Record(), {}, {}), std::errc::resource_unavailable_try_again));
+  CHECK(batch.submit(log, Ack::disk));
+}
+
+TEST_CASE("close completes a batch that one of its handlers submits", "[submit]") {
+  Log log = open_log(make_memory_storage(), with_app_codec());
+  const Encoded batch(Encoded::Pairs{{"a", "1"}});
+  std::vector<OffsetRange> completed;
+  Result<void> last;
+  const SubmitHandler again = [&](const Result<OffsetRange>& offsets) {
+    completed.push_back(offsets.value());
+    last = batch.submit(log, Ack::disk, again);
+  };
+  REQUIRE(log.append_async(Record(), {}, again));
+  REQUIRE(log.close());
+  CHECK(completed == std::vector<OffsetRange>{{{0}, {1}}, {{1}, {2}}});
+  CHECK(fails_with(last, Errc::closed));
+}
+
 TEST_CASE("a failed flush is reported to the handler", "[submit]") {
   const auto storage = std::make_shared<FaultyStorage>(make_memory_storage());
   Log log = open_log(storage, with_app_codec());

@@ -1,6 +1,7 @@
 # Log, which composes the other folders.
 target_sources(
   varve PRIVATE
+  callback_appends.cpp
   image_checkpoint.cpp
   image_format.cpp
   image_receiver.cpp
@@ -13,7 +14,6 @@ target_sources(
   log_lookup.cpp
   log_open.cpp
   log_pins.cpp
-  log_submit.cpp
   plain_image.cpp
   replica_image.cpp
   replica_reader.cpp

@@ -161,8 +161,7 @@ Result<void> Log::tick() {
   if (!log.appender || !log.here() || log.core->closed.load()) return {};
   const auto alive = log.in_use.lock();  // a handler may destroy this Log
   if (log.core->options.background == Background::manual) {
-    log.run_async_appends();
-    log.complete_submissions();
+    log.callbacks->run();
   } else {
     // A handler that closed the log here would wait for the task, and the task for this call.
     log.write_queued();
@@ -273,8 +272,7 @@ Result<Offset> Log::read_barrier(std::chrono::milliseconds timeout) const {
         Errc::read_only,
         "a read-only replica has no read barrier; call Log::read_barrier in the leader's process");
   const Deadline deadline = deadline_after(timeout);
-  impl_->write_queued();
-  VARVE_TRY(impl_->await_replicator(Impl::all_records, Visible::committed, deadline));
+  VARVE_TRY(impl_->await_queued(Impl::all_records, Visible::committed, deadline));
   if (deadline)
     timeout =
         std::chrono::ceil<std::chrono::milliseconds>(*deadline - std::chrono::steady_clock::now());

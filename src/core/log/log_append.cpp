@@ -82,10 +82,31 @@ Result<OffsetRange> Log::Impl::replicate(const MeasuredBatch& batch, const Appen
   return range;
 }
 
+// Like replicate(), but waits neither for room nor for the result.
+Result<void> Log::Impl::propose(std::span<const Record> records, const AppendOptions& options,
+                                SubmitHandler done) {
+  if (core->room.is_log_full()) {
+    note_full();
+    return core->room.refusal();
+  }
+  VARVE_TRY(encoder->with_measured(
+      records, /*needs_keys=*/false, [&](const MeasuredBatch& batch) -> Result<OffsetRange> {
+        ThreadBuffer<BatchPacker> packer;
+        VARVE_TRY_ASSIGN(const ReplicaEntry entry, encode_entry(*packer, batch, options));
+        Replicator& replicator = *core->options.replicator;
+        if (is_conditional(options))
+          replicator.append_if(entry, options, done);
+        else
+          replicator.append_async(entry, options.ack.value_or(Ack::quorum), std::move(done));
+        return OffsetRange{};
+      }));
+  return {};
+}
+
 Result<Offset> Log::append(const Record& record, AppendOptions options) {
   Impl& log = *impl_;
   if (options.ack == Ack::os && options.compression == nullptr && log.appender && !log.replica &&
-      !log.async_queue.has_unfinished() && log.here() && !is_conditional(options) &&
+      !log.callbacks->queue().has_unfinished() && log.here() && !is_conditional(options) &&
       (record.key || !log.core->policies.compacts())) {
     Offset offset;
     const auto joined = log.appender->try_join(record, offset);

@@ -2,7 +2,6 @@
 #pragma once
 
 #include <atomic>
-#include <chrono>
 #include <cstdint>
 #include <memory>
 #include <mutex>
@@ -12,13 +11,11 @@
 #include <utility>
 
 #include "append/appender.hpp"
+#include "log/callback_appends.hpp"
 #include "log/replica_writer.hpp"
 #include "maintenance/chores.hpp"
 #include "read/follower.hpp"
 #include "runtime/background_thread.hpp"
-#include "varve/detail/append/async_queue.hpp"
-#include "varve/detail/append/pending_submits.hpp"
-#include "varve/detail/append/submit_queue.hpp"
 #include "varve/detail/base/dispose.hpp"
 #include "varve/detail/base/process.hpp"
 #include "varve/detail/base/runner.hpp"
@@ -50,16 +47,10 @@ struct Log::Impl {
   Helper ahead{};     // prepares what appends will need
   Helper recorder{};  // records and flushes, which waits for the medium; see watch_removals(), too
   Helper compactor{};
-  Helper completer{};  // flushes for submit() and calls its handlers; started by the first call
-  detail::SubmitQueue submissions{};
-  detail::PendingSubmits pending_submits{};  // of a replica
-  std::atomic<bool> replicator_stopped{false};
+  std::optional<detail::CallbackAppends> callbacks{};
   // Held by submit() and by changes of the policies, which use and start helpers. Closing takes it
   // once after it has set `closed`. Taken before the appender's lock.
   std::mutex control{};
-  detail::AsyncQueue async_queue{};
-  Helper async_writer{};       // works off async_queue; started by the first append_async()
-  std::mutex async_control{};  // protects async_writer; never held during I/O
 
   // Open for reading only.
   std::shared_ptr<detail::Follower> follower{};
@@ -83,7 +74,7 @@ struct Log::Impl {
     recorder.place.reset();
     if (chores) chores->on_sealed(nullptr);
     compactor.place.reset();
-    completer.place.reset();
+    if (callbacks) callbacks->stop_task();
   }
 
   std::mutex closing;                         // several threads may close it
@@ -107,12 +98,6 @@ struct Log::Impl {
     });
   }
 
-  // For a task that continues after those of all other logs that are ready. The pool has few
-  // threads, so tasks that waited for a shared sync at once would keep the other logs out of it.
-  static detail::Deadline next_turn_if(bool more) noexcept {
-    return more ? detail::Deadline(std::chrono::steady_clock::now()) : std::nullopt;
-  }
-
   // Whether close() is under way and this is a callback that it waits for, which called exit().
   detail::Runner closer{};
   bool closes_here() const noexcept {
@@ -123,7 +108,7 @@ struct Log::Impl {
   bool works_here() const noexcept {
     for (const Helper* helper : {&ahead, &recorder, &compactor})
       if (helper->place && helper->place->runs_here()) return true;
-    return chores->compacts_here() || submissions.runs_here() || async_queue.runs_here();
+    return chores->compacts_here() || callbacks->queue().runs_here();
   }
 
   // Whether this is the process that opened the log.
@@ -146,17 +131,19 @@ struct Log::Impl {
   // These three make a call act after the appends that the log has accepted. This one writes the
   // queued appends, or passes them to the replicator.
   void write_queued() noexcept {
-    if (async_queue.has_unfinished()) [[unlikely]]
-      write_async_appends();
+    if (callbacks && callbacks->queue().has_unfinished() && here()) [[unlikely]]
+      callbacks->write();
   }
   // For calls that only look. A replica shows how far replication has got, and does not wait.
   void show_queued() noexcept {
     if (!replica) write_queued();
   }
   // Also waits for the replicator, unless the records below `needed` are visible already.
-  Result<void> await_queued(Offset needed = all_records, Visible visible = Visible::appended) {
+  Result<void> await_queued(Offset needed = all_records, Visible visible = Visible::appended,
+                            const detail::Deadline& deadline = {}) {
     write_queued();
-    return replica ? await_replicator(needed, visible) : Result<void>();
+    return replica && here() ? callbacks->await_replicator(needed, visible, deadline)
+                             : Result<void>();
   }
   // The start of each call that changes the log.
   Result<void> begin_change(Offset needed = all_records, Visible visible = Visible::appended) {
@@ -184,6 +171,8 @@ struct Log::Impl {
   Result<OffsetRange> append(std::span<const Record> records, const AppendOptions& options);
   Result<OffsetRange> try_append(std::span<const Record> records, const AppendOptions& options);
   Result<OffsetRange> replicate(const detail::MeasuredBatch& batch, const AppendOptions& options);
+  Result<void> propose(std::span<const Record> records, const AppendOptions& options,
+                       SubmitHandler done);
   Result<ReplicaEntry> encode_entry(detail::BatchPacker& packer, const detail::MeasuredBatch& batch,
                                     const AppendOptions& options);
   Result<OffsetRange> settle_failed(Result<OffsetRange> failed, std::span<const Record> records,
@@ -200,25 +189,8 @@ struct Log::Impl {
 
   void note_refused(const Error& error);
   void note_full();
-  Result<void> submit(std::span<const detail::FrameBody> frames,
-                      detail::SubmitQueue::Submissions& submission);
-  Result<void> submit_replicated(std::span<const EncodedBatch> batches, Offset expected_end,
-                                 SubmitHandler done);
-  Result<void> start_completer();
-  void complete_submissions() noexcept;
-  Result<void> make_durable(const detail::SubmitQueue::Submission& one) const;
-
-  // See log_async.cpp.
-  Result<void> enqueue(const detail::MeasuredBatch& batch, detail::AsyncQueue::Requests& request);
-  void run_async_appends() noexcept;
-  void write_async_appends() noexcept;
-  bool sync_round(detail::AsyncQueue::Requests& round) noexcept;
-  Result<void> await_replicator(Offset needed, Visible visible,
-                                const detail::Deadline& deadline = {});
-  void stop_replicator();
-  Result<void> propose(detail::AsyncQueue::Request& request, std::span<const Record> records);
-  void finish_proposal(detail::AsyncQueue::Request& request, Result<OffsetRange> range) noexcept;
-  void end_async_appends() noexcept;
+  Result<void> submit(std::span<const detail::FrameBody> frames, Offset expected_end, Ack ack,
+                      SubmitHandler& done);
 
   static Result<std::unique_ptr<Impl>> open(std::shared_ptr<StorageBackend> storage,
                                             Options options);
@@ -228,6 +200,7 @@ struct Log::Impl {
                            const detail::JournalStore* journal);
   Result<void> start_background();
   Result<void> start_compactor();
+  void open_callbacks();
   bool watch_removals();
   Result<void> guard_cipher(const std::shared_ptr<StorageBackend>& storage, Options& options);
   Result<void> try_keys(bool unrelated) const;

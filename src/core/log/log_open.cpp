@@ -184,7 +184,6 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
   VARVE_TRY(guard_cipher(storage, options));
   core = std::make_shared<LogCore>(std::move(storage), recovered.manifest.log, std::move(options));
   if (core->options.log_bytes_max != 0) core->segments.report_to(core->room);
-  async_queue.report_to(core->room);
 
   std::shared_ptr<SegmentWriter> active;
   auto list = std::make_shared<SegmentList>();
@@ -233,6 +232,7 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
   }
   appender->file_watch().start(*lock);
   VARVE_TRY(start_background());
+  open_callbacks();
   return replica ? core->options.replicator->start(*replica) : Result<void>();
 }
 
@@ -271,6 +271,18 @@ Result<void> Log::Impl::start_background() {
       chores->has_removals() || chores->has_deferred_trim())
     recorder.place->notify();
   return {};
+}
+
+void Log::Impl::open_callbacks() {
+  CallbackAppends::Writer writer;
+  writer.append = [this](std::span<const Record> records, const AppendOptions& options) {
+    return append(records, options);
+  };
+  writer.propose = [this](std::span<const Record> records, const AppendOptions& options,
+                          SubmitHandler done) {
+    return propose(records, options, std::move(done));
+  };
+  callbacks.emplace(*core, appender->flusher(), std::move(writer), recorder.thread, in_use);
 }
 
 Result<void> Log::Impl::start_compactor() {
@@ -379,14 +391,12 @@ void Log::Impl::end() noexcept {
 }
 
 Result<void> Log::Impl::close_writer() {
-  async_queue.close();
-  if (replica) stop_replicator();
-  end_async_appends();
+  callbacks->close();
   auto closed = appender->close();
   { const std::lock_guard in_progress(control); }  // later calls see that the log is closed
   closed_within = works_here();
   stop_background();
-  complete_submissions();
+  callbacks->run();           // submit() was accepted until the appender closed
   chores->wait_for_others();  // the files are about to be another's
   if (closed) closed = chores->record_rolled();
   auto retired = chores->retire(closed.has_value());
@@ -394,7 +404,7 @@ Result<void> Log::Impl::close_writer() {
   appender->discard_spare();
   if (JournalMember* const member = appender->flusher().member()) member->close();
   // Only a handler is known to have interrupted no work on the files.
-  if (!closed_within || async_queue.handles_here() || submissions.handles_here()) lock.reset();
+  if (!closed_within || callbacks->queue().handles_here()) lock.reset();
   return report_failure(std::move(closed));
 }
 
