@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""Fails on an include that points up the layers, an include cycle, or a file outside any layer.
+"""Fails on an include that points up the layers, an include cycle, a file outside any layer, or
+code that reads an error's text.
 
 A file may include public headers of the core, its own folder, and the folders that CORE, MODULES
 or FOLDERS allow it. docs/internals/architecture.md describes the layers.
@@ -83,8 +84,37 @@ CATCH_USERS = {"tests/support/catch.hpp", "tests/support/main.cpp"}
 MAY_REMOVE_FOLDERS = {"src/cluster/node/collector.cpp", "src/cluster/node/startup.cpp",
                       "src/cluster/admin/import.cpp"}
 REMOVES_FOLDER = re.compile(r"\b(volume_?(\.|->)remove|remove_(log|all)|erase_partition)\(")
-READS_ERROR_TEXT = re.compile(r"\b(message|context\(\)|message\(\))\.(r?find|\w+s_with)\(")
 
+# Expressions that hold an error's text, and what code does to find something in one.
+ERROR_TEXT = (r"\b(?:(?:context|message|what|error_message|varve_last_error)\(\)"
+              r"|str\((?:e|err|error)\)"
+              r"|(?:message|context|what|why|reason|cause|obstacle|problem)\b_?(?!\())")
+SEARCH = (r"(?:\.|->)(?:r?find\w*|r?index(?!\(\))|indexOf|(?:starts|ends)_?[wW]ith|contains"
+          r"|includes|compare|match|search|split|r?partition|replace(?=\(/))\((?!'\\n')")
+READS_ERROR_TEXT = (r"{text}{search}|{text}\s*[!=]==?\s*[\"'][^\"']*\w \w"
+                    r"|[\"']\s+(?:not\s+)?in\s+[\w.]*{text}"
+                    r"|\b(?:strstr|strn?cmp|sscanf|regex_\w+|re\.\w+|test)\([^;\n]*{text}")
+NAMES_ERROR_TEXT = re.compile(r"\b(\w+)(?: =\s*|[({])[\w.>()*-]*"
+                              r"\b(?:(?:context|message|what)\(\)|(?<=[.>])message)[)}]?(?:;|$)",
+                              re.MULTILINE)
+
+# The only files that may search an error's text, and why.
+MAY_READ_ERROR_TEXT = {
+    # Released nodes send only the text.
+    "src/common/legacy_error_texts.hpp",
+    # Another library has no code for the cause: librdkafka, gRPC, nlohmann/json.
+    "src/cli/client/client.cpp", "src/cli/client/report.cpp", "src/grpc/client.cpp",
+    "src/cli/serve/config_file.cpp", "src/json/record_json.cpp",
+    # They rewrite names in a message, and nothing else depends on the result.
+    f"{DETAIL}/base/error_names.hpp", "src/cluster/node/transport.cpp",
+    "src/cli/serve/settings.cpp", "src/cli/serve/oauth_settings.cpp",
+    # It tests the messages of a StorageBackend.
+    f"{PUBLIC}/testing/storage_contract.hpp",
+    # Their `message` is a SASL message.
+    "src/auth/bearer_message.cpp", "src/auth/sasl.cpp", "src/auth/scram.cpp",
+}
+
+SOURCE_SUFFIXES = {".hpp", ".cpp", ".h", ".c", ".py", ".js"}
 INCLUDE = re.compile(r'^\s*#\s*include\s*([<"])([^">]+)[">]', re.MULTILINE)
 STANDARD = re.compile(r"[a-z_0-9]+")
 GENERATED = re.compile(r".*\.(pb\.h|inc)")
@@ -152,7 +182,7 @@ def may_include(path: str, target: str) -> bool:
     if own not in MODULES:
         return own in CORE and other in CORE[:CORE.index(own)]
     if other == f"{DETAIL}/base":
-        return own != "cli"
+        return own != "cli" or target == f"{DETAIL}/base/error_facts.hpp"
     if other in ("common", "options"):  # headers that the modules and the command share
         return True
     if own in GATEWAYS and other in GATEWAYS:
@@ -172,11 +202,9 @@ def check_file(path: str, errors: list[str]) -> list[str]:
         errors.append(f"{path}: has no #pragma once")
     if installed and re.search(r"^namespace \{", text, re.MULTILINE):
         errors.append(f"{path}: an installed header has an anonymous namespace")
-    if path.startswith("src/cluster/"):
-        if REMOVES_FOLDER.search(text) and path not in MAY_REMOVE_FOLDERS:
-            errors.append(f"{path}: deletes a folder; pass the replica to Collector::retire")
-        if READS_ERROR_TEXT.search(text):
-            errors.append(f"{path}: decides by an error's text; give the cause a code or a type")
+    if (path.startswith("src/cluster/") and REMOVES_FOLDER.search(text)
+            and path not in MAY_REMOVE_FOLDERS):
+        errors.append(f"{path}: deletes a folder; pass the replica to Collector::retire")
     targets = []
     for quote, name in INCLUDE.findall(text):
         target = resolve(path, name)
@@ -208,9 +236,34 @@ def check_tests(errors: list[str]) -> None:
                               "include support/catch.hpp")
 
 
+def error_text_reads(source: str) -> list[int]:
+    """Returns the numbers of the lines that search an error's text, or a local copy of it."""
+    def reads(text: str, begin: int, end: int) -> list[int]:
+        pattern = re.compile(READS_ERROR_TEXT.format(text=text, search=SEARCH))
+        return [found.start() for found in pattern.finditer(source, begin, end)]
+
+    positions = reads(ERROR_TEXT, 0, len(source))
+    for copy in NAMES_ERROR_TEXT.finditer(source):
+        function_end = source.find("\n}", copy.end()) % len(source)
+        positions += reads(rf"\b{copy[1]}\b", copy.end(), function_end)
+    return sorted({source.count("\n", 0, position) + 1 for position in positions})
+
+
+def check_error_texts(root: Path, errors: list[str]) -> None:
+    """Appends a fault for each line outside the tests that reads an error's text."""
+    for folder in ("include", "src", "python", "examples", "bench"):
+        for file in sorted((root / folder).rglob("*")):
+            path = str(file.relative_to(root))
+            if file.suffix in SOURCE_SUFFIXES and path not in MAY_READ_ERROR_TEXT:
+                errors.extend(f"{path}:{line}: decides by an error's text; give the cause a code, "
+                              "or a fact in detail/base/error_facts.hpp"
+                              for line in error_text_reads(file.read_text(encoding="utf-8")))
+
+
 def main() -> int:
     errors: list[str] = []
     check_tests(errors)
+    check_error_texts(ROOT, errors)
     paths = sorted(str(path.relative_to(ROOT))
                    for folder in ("include", "src", "examples")
                    for path in (ROOT / folder).rglob("*.[ch]pp"))

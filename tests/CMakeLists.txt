@@ -12,6 +12,8 @@ option(VARVE_TEST_PCH "Precompile the headers that every test includes" ON)
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 add_test(NAME "scripts: includes go downwards only"
          COMMAND Python3::Interpreter "${PROJECT_SOURCE_DIR}/scripts/check_layers.py")
+add_test(NAME "scripts: a decision by an error's text is found"
+         COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/scripts/test_check_layers.py")
 add_test(NAME "scripts: every mutant applies"
          COMMAND Python3::Interpreter "${PROJECT_SOURCE_DIR}/scripts/check_mutants.py")
 add_test(NAME "scripts: every file names the same version"

@@ -52,6 +52,16 @@ enum {
  * stays valid until the thread's next error or its end. It is cut to 1,023 bytes. */
 const char* varve_last_error(void);
 
+/* Facts about the calling thread's last error. Each function returns VARVE_OK, or VARVE_NOT_FOUND and
+ * sets nothing if that error has no such fact. Any pointer may be NULL. Ranges exclude their end. */
+
+/* After CORRUPT: the offsets that cannot be read. */
+int varve_last_error_damaged_offsets(uint64_t* begin, uint64_t* end);
+/* After OFFSET_OUT_OF_RANGE: the offsets that the log had for the call. */
+int varve_last_error_available_offsets(uint64_t* begin, uint64_t* end);
+/* After CONFLICT: the offset that the append would have got. */
+int varve_last_error_actual_end(uint64_t* end);
+
 /* The version of the library that is running, such as "0.2.0". The text is static. */
 const char* varve_version(void);
 

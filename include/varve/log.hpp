@@ -77,7 +77,7 @@ class VARVE_EXPORT Log {
   // Appends a record and returns its offset once it is as safe as `options.ack` asks for.
   //
   // A replica must lead or have raft::Origin::forwards, and has two more errors. Errc::not_leader:
-  // nothing was appended; the context names the leader if it is known. Errc::indeterminate:
+  // nothing was appended; Error::leader() is the leader if it is known. Errc::indeterminate:
   // leadership was lost during the append, and the record may or may not end up in the log.
   //
   // Errors: Errc::batch_too_large, Errc::no_space, EMFILE and the like, also EIO from preparing the

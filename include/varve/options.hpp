@@ -304,7 +304,7 @@ struct AppendOptions {
 
   // Conditions, which are checked atomically with the append: that its first record gets this
   // offset, and that its records get this epoch (see Log::epoch). If one does not hold, nothing is
-  // appended and the result is Errc::conflict.
+  // appended and the result is Errc::conflict, with Error::actual_end().
   std::optional<Offset> expected_end{};
   std::optional<Epoch> expected_epoch{};
 

@@ -24,7 +24,18 @@ class Code(enum.IntEnum):
 
 
 class Error(Exception):
-    """Compare `code` with a Code. Errors of the operating system are raised as OSError instead."""
+    """Compare `code` with a Code. Errors of the operating system are raised as OSError instead.
+
+    These attributes are None unless they apply to the error and are known:
+
+    damaged_offsets: with CORRUPT, the offsets that cannot be read.
+    available_offsets: with OFFSET_OUT_OF_RANGE, the offsets that the log had for the call.
+    actual_end: with CONFLICT, the offset that the append would have got.
+    """
+
+    damaged_offsets: "range | None" = None
+    available_offsets: "range | None" = None
+    actual_end: "int | None" = None
 
     def __init__(self, code: int, message: str) -> None:
         super().__init__(code, message)

@@ -75,6 +75,9 @@ PinVisitor = ctypes.CFUNCTYPE(None, c_void_p, POINTER(Pin))
 # The result and the arguments of each function. A result of c_int is a status.
 _FUNCTIONS: dict[str, list[Any]] = {
     "last_error": [c_char_p],
+    "last_error_damaged_offsets": [c_int, POINTER(c_uint64), POINTER(c_uint64)],
+    "last_error_available_offsets": [c_int, POINTER(c_uint64), POINTER(c_uint64)],
+    "last_error_actual_end": [c_int, POINTER(c_uint64)],
     "version": [c_char_p],
     "options_new": [c_int, POINTER(c_void_p)],
     "options_free": [None, c_void_p],
@@ -121,7 +124,21 @@ def _checked(status: int, *_: object) -> int:
     if status in (OK, END, NOT_FOUND):
         return status
     message = lib.varve_last_error().decode(errors="replace")
-    raise OSError(-status, message) if status < 0 else Error(status, message)
+    if status < 0:
+        raise OSError(-status, message)
+    raise _last_error(status, message)
+
+
+def _last_error(status: int, message: str) -> Error:
+    error = Error(status, message)
+    begin, end = c_uint64(), c_uint64()
+    if lib.varve_last_error_damaged_offsets(begin, end) == OK:
+        error.damaged_offsets = range(begin.value, end.value)
+    if lib.varve_last_error_available_offsets(begin, end) == OK:
+        error.available_offsets = range(begin.value, end.value)
+    if lib.varve_last_error_actual_end(end) == OK:
+        error.actual_end = end.value
+    return error
 
 
 def _load() -> ctypes.CDLL:

@@ -6,6 +6,7 @@
 #include <cstdio>
 #include <exception>
 #include <new>
+#include <optional>
 #include <string>
 #include <system_error>
 
@@ -33,6 +34,20 @@ static_assert(VARVE_ERROR_FULL == static_cast<int>(Errc::full));
 // An array needs no allocation, and still exists while atexit handlers run.
 thread_local char last_error[1024];
 
+struct LastFacts {
+  std::optional<OffsetRange> damaged{};
+  std::optional<OffsetRange> available{};
+  std::optional<Offset> actual_end{};
+};
+thread_local LastFacts last_facts;
+
+int copy_range(const std::optional<OffsetRange>& range, uint64_t* begin, uint64_t* end) noexcept {
+  if (!range) return VARVE_NOT_FOUND;
+  if (begin != nullptr) *begin = range->begin.value;
+  if (end != nullptr) *end = range->end.value;
+  return VARVE_OK;
+}
+
 int status_of_code(const std::error_code& code) noexcept {
   if (code.category() == error_category()) return code.value();
   const bool is_errno =
@@ -47,6 +62,7 @@ int fail(int status, std::string_view message) noexcept {
   // Not inside a UTF-8 sequence.
   while (size > 0 && size < message.size() && (message[size] & 0xC0) == 0x80) --size;
   last_error[message.copy(last_error, size)] = '\0';
+  last_facts = {};
   return status;
 }
 
@@ -55,6 +71,7 @@ int fail(const Error& error) noexcept {
   // Without memory for the whole message, the status and the context are still reported.
   if (shielded([&] { return fail(VARVE_OK, error.message()); }) != VARVE_OK)
     fail(status, error.context());
+  last_facts = {error.damaged_offsets(), error.available_offsets(), error.actual_end()};
   return status;
 }
 
@@ -69,6 +86,7 @@ Result<void> result_of(int status, std::string_view handler) {
 int fail_null(const char* function, const char* arguments) noexcept {
   std::snprintf(last_error, sizeof last_error, "invalid argument: %s: %s must not be NULL",
                 function, arguments);
+  last_facts = {};
   return VARVE_ERROR_INVALID_ARGUMENT;
 }
 
@@ -91,5 +109,19 @@ int fail_with_current_exception() noexcept {
 }  // namespace varve::inline v0::c
 
 VARVE_C_EXPORT const char* varve_last_error() { return varve::c::last_error; }
+
+VARVE_C_EXPORT int varve_last_error_damaged_offsets(uint64_t* begin, uint64_t* end) {
+  return varve::c::copy_range(varve::c::last_facts.damaged, begin, end);
+}
+
+VARVE_C_EXPORT int varve_last_error_available_offsets(uint64_t* begin, uint64_t* end) {
+  return varve::c::copy_range(varve::c::last_facts.available, begin, end);
+}
+
+VARVE_C_EXPORT int varve_last_error_actual_end(uint64_t* end) {
+  const std::optional<varve::Offset>& actual = varve::c::last_facts.actual_end;
+  if (actual && end != nullptr) *end = actual->value;
+  return actual ? VARVE_OK : VARVE_NOT_FOUND;
+}
 
 VARVE_C_EXPORT const char* varve_version() { return VARVE_VERSION_STRING; }

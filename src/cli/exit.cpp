@@ -8,6 +8,7 @@
 
 #include "json.hpp"
 #include "terminal.hpp"
+#include "varve/detail/base/error_facts.hpp"
 
 namespace varve::cli {
 namespace {
@@ -21,9 +22,9 @@ std::string_view next_step(const Error& error) {
   if (error == Errc::not_a_log || error.code() == std::errc::no_such_file_or_directory)
     return "; check the path";
   if (error.code() == std::errc::directory_not_empty) return "; choose a new or empty directory";
-  // A service's refusal has the same code as a file's, but comes with a remedy of its own.
+  // A service's refusal has the same code as a file's.
   if (error.code() == std::errc::permission_denied &&
-      error.context().find("; ") == std::string::npos)
+      detail::cause_of(error) == detail::Cause::unspecified)
     return "; check the owner and mode of the files, or run as their owner";
   return {};
 }
@@ -50,7 +51,7 @@ Exit exit_for(const Error& error) {
 std::string explain(const Error& error) {
   std::string message = error.message();
   // The library may have named the remedy already.
-  if (error.context().find("varve ") == std::string::npos) message += next_step(error);
+  if (!detail::has_advice(error)) message += next_step(error);
   return message;
 }
 

@@ -10,6 +10,7 @@
 
 #include "parse.hpp"
 #include "record_json.hpp"
+#include "varve/detail/base/error_facts.hpp"
 
 namespace varve::cli {
 namespace {
@@ -123,13 +124,18 @@ std::optional<std::string> zone_of(std::string_view rest) {
   return fmt::format("{}{:0>2}:{}", sign, hours, minutes.empty() ? "00" : minutes);
 }
 
+Error not_a_time(std::string_view text) {
+  return detail::with_cause(bad_value(text, fmt::format("is not {}", time_examples)),
+                            detail::Cause::unrecognized);
+}
+
 Result<ParsedTime> parse_calendar_time(std::string_view text, const std::string& lower) {
   const std::string prepared = with_date_first(lower);
   std::string_view rest = prepared;
   const std::optional<std::string> day = take_calendar_date(rest);
   if (!day && lower.find('/') <= 2)
     return bad_value(text, "may have the day or the month first; write the date as YYYY-MM-DD");
-  if (!day) return bad_value(text, fmt::format("is not {}", time_examples));
+  if (!day) return not_a_time(text);
   const std::size_t after_date = rest.size();
   skip_any_of(rest, " ,T_:");
   const bool has_time = only_digits(rest.substr(0, 1));
@@ -166,7 +172,7 @@ Result<ParsedTime> parse_time(std::string_view text, Timestamp now) {
   const bool minus = lower.starts_with('-');
   if (!minus && !lower.ends_with("ago")) return parse_calendar_time(text, lower);
   const auto ago = parse_duration(minus ? lower.substr(1) : lower.substr(0, lower.size() - 3), {});
-  if (!ago) return bad_value(text, fmt::format("is not {}", time_examples));
+  if (!ago) return not_a_time(text);
   return ParsedTime{now - *ago};
 }
 
@@ -187,7 +193,7 @@ Result<ParsedPlace> parse_place(std::string_view text, Timestamp now) {
       return ParsedPlace{Last{*count}};
   const Result<ParsedTime> time = parse_time(text, now);
   if (time) return ParsedPlace{time->time, time->assumed_utc};
-  if (!time.error().context().ends_with(time_examples)) return time.error();
+  if (detail::cause_of(time.error()) != detail::Cause::unrecognized) return time.error();
   return bad_value(text, fmt::format("is not an offset, start, end, -N, or {}", time_examples));
 }
 

@@ -3,6 +3,7 @@
 #include <map>
 #include <set>
 
+#include "common/legacy_error_texts.hpp"
 #include "stream/topic/batch_check.hpp"
 #include "varve/stream/partitioner.hpp"
 
@@ -90,9 +91,8 @@ Refusal RecordAppend::refusal_of(const Batch& batch, const stream::ProduceResult
   if (result.record_errors.empty()) return {result.status, batch.records.front()};
   // The broker's message, "record N ...", counts within the batch.
   const stream::RecordError& error = result.record_errors.front();
-  const std::size_t prefix = ("record " + std::to_string(error.index)).size();
   return {result.status, batch.records.at(static_cast<std::size_t>(error.index)),
-          error.message.substr(prefix)};
+          legacy::without_record_index(error.message, error.index)};
 }
 
 }  // namespace varve::inline v0::gateway

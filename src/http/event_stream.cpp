@@ -16,6 +16,7 @@ namespace {
 constexpr std::size_t piece_bytes = 16 << 10;
 // With more partitions, an id is much longer than a record, and only a page's last event has one.
 constexpr std::size_t exact_id_partitions_max = 128;
+constexpr std::string_view restart_advice = "start a new stream without Last-Event-ID";
 
 Failure page_failure(const Page& page, const EventStream::Cursor& cursor) {
   Failure failure(page.status);
@@ -25,8 +26,8 @@ Failure page_failure(const Page& page, const EventStream::Cursor& cursor) {
         fmt::format("retention or a trim deleted offsets [{}, {}) before they were sent",
                     cursor.next, page.start_offset);
   }
-  failure.message = fmt::format("partition {}: {}; start a new stream without Last-Event-ID",
-                                cursor.partition, failure.message);
+  failure.message = fmt::format("partition {}: {}", cursor.partition, failure.message);
+  failure.advise(restart_advice);
   return failure;
 }
 
@@ -54,9 +55,8 @@ std::string failure_event(const Failure& failure) {
 EventStream::EventStream(Context& context, Setup setup)
     : context_(context), setup_(std::move(setup)) {
   if (setup_.topic_tag && *setup_.topic_tag != tag_of(*setup_.topic))
-    failure_.emplace(
-        404, "unknown_topic",
-        "the topic was deleted and created again; start a new stream without Last-Event-ID");
+    failure_.emplace(404, "unknown_topic", "the topic was deleted and created again")
+        .advise(restart_advice);
 }
 
 std::string EventStream::start(std::function<void()> wake) {

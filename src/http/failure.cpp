@@ -45,9 +45,15 @@ Failure::Failure(const stream::Status& failed, std::string at)
   if (message.empty()) message = stream::make_error_code(failed.code).message();
 }
 
+void Failure::advise(std::string_view advice) {
+  remedy = advice;
+  message += "; " + remedy;
+}
+
 Json Failure::to_json() const {
   Json error = {{"code", code}, {"message", message}};
   if (!field.empty()) error["field"] = field;
+  if (!remedy.empty()) error["remedy"] = remedy;
   return {{"error", std::move(error)}};
 }
 

@@ -23,13 +23,17 @@ struct Failure : std::exception {
 
   const char* what() const noexcept override { return message.c_str(); }
 
-  // {"error": {"code", "message", "field"}}
+  // Appends "; " and `advice` to the message.
+  void advise(std::string_view advice);
+
+  // {"error": {"code", "message", "field", "remedy"}}
   Json to_json() const;
 
   unsigned status = 500;
   std::string code{};
   std::string message{};
-  std::string field{};  // the parameter, header or JSON field at fault, if there is one
+  std::string field{};   // the parameter, header or JSON field at fault, if there is one
+  std::string remedy{};  // the end of the message, if advise() has added it
 };
 
 // Status 400, with the message "FIELD WHY".

@@ -8,6 +8,7 @@
 #include "http/fields.hpp"
 #include "http/message.hpp"
 #include "json/json_text.hpp"
+#include "varve/detail/base/error_facts.hpp"
 
 namespace varve::inline v0::http {
 namespace {
@@ -34,9 +35,9 @@ DataFormat data_format_of(std::string_view content_type) {
                 "Content-Type");
 }
 
-Failure bad_record(std::size_t index, const std::string& why) {
+Failure bad_record(std::size_t index, const std::string& why, const std::string& member = {}) {
   std::string field = fmt::format("records[{}]", index);
-  if (why.starts_with('"')) field += "." + why.substr(1, why.find('"', 1) - 1);
+  if (!member.empty()) field += "." + member;
   return {400, "invalid_record", fmt::format("record {}: {}", index, why), std::move(field)};
 }
 
@@ -51,7 +52,9 @@ void take_record(std::string_view& rest, DataFormat format,
   const std::string_view object = take_value(rest);
   // The topic limits the size.
   auto record = json_form::parse_record_json(object, {.record_bytes = object.size()}, format);
-  if (!record) throw bad_record(records.size(), record.error().context());
+  if (!record)
+    throw bad_record(records.size(), record.error().context(),
+                     detail::facts_of(record.error()).field);
   records.push_back(*std::move(record));
 }
 

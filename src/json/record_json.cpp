@@ -21,13 +21,17 @@
 
 #include "common/base64.hpp"
 #include "json/json_text.hpp"
+#include "varve/detail/base/error_facts.hpp"
 
 namespace varve::inline v0::json_form {
 namespace {
 
 namespace chrono = std::chrono;
 
-Error malformed(std::string why) { return {Errc::invalid_argument, std::move(why)}; }
+// `field` is the record's field at fault, if `why` is about one.
+Error malformed(std::string why, std::string field = {}) {
+  return detail::make_error(Errc::invalid_argument, std::move(why), {.field = std::move(field)});
+}
 
 using DateFields = date::fields<chrono::seconds>;
 
@@ -194,7 +198,7 @@ std::optional<std::string_view> wrapped_base64(std::string_view json) {
 }
 
 Result<void> read_json_data(std::optional<std::string>& data, std::string_view json,
-                            DataFormat format, std::string_view field) {
+                            DataFormat format, std::string_view subject, const char* field = "") {
   if (json == "null") return {};
   if (format == DataFormat::native) {
     const auto wrapped = wrapped_base64(json);
@@ -207,15 +211,16 @@ Result<void> read_json_data(std::optional<std::string>& data, std::string_view j
     return {};
   }
   if (!json.starts_with('"'))
-    return malformed(fmt::format("{} must be a string or null with this content type", field));
+    return malformed(fmt::format("{} must be a string or null with this content type", subject),
+                     field);
   data = unquoted(json);
   if (format == DataFormat::binary) data = common::from_lenient_base64(*data);
-  if (!data) return malformed(fmt::format("{} has invalid base64", field));
+  if (!data) return malformed(fmt::format("{} has invalid base64", subject), field);
   return {};
 }
 
 Error wrong_headers() {
-  return malformed(R"("headers" must be an array of {"name": ..., "value": ...})");
+  return malformed(R"("headers" must be an array of {"name": ..., "value": ...})", "headers");
 }
 
 // One element of the array. A REST proxy's header has "key" for "name", and a value in base64.
@@ -264,7 +269,8 @@ Result<void> read_json_partition(JsonRecord& record, std::string_view json) {
   std::int32_t number = -1;
   const char* const end = json.data() + json.size();
   if (std::from_chars(json.data(), end, number).ptr != end || number < 0)
-    return malformed(R"("partition" must be null or a whole number from 0 to 2147483647)");
+    return malformed(R"("partition" must be null or a whole number from 0 to 2147483647)",
+                     "partition");
   record.partition = number;
   return {};
 }
@@ -285,7 +291,8 @@ Result<void> read_json_timestamp(JsonRecord& record, const ParsedJson& json) {
   }
   if (record.timestamp) return {};
   return malformed(R"("timestamp" must be RFC 3339, such as "2024-02-29T12:30:00Z", )"
-                   "or a whole number of milliseconds since 1970");
+                   "or a whole number of milliseconds since 1970",
+                   "timestamp");
 }
 
 Result<void> read_json_fields(JsonRecord& record, std::string_view object, DataFormat format) {
@@ -297,9 +304,9 @@ Result<void> read_json_fields(JsonRecord& record, std::string_view object, DataF
     Result<void> read;
     if (name == "value") {
       has_value = true;
-      read = read_json_data(record.value, json, format, R"("value")");
+      read = read_json_data(record.value, json, format, R"("value")", "value");
     } else if (name == "key") {
-      read = read_json_data(record.key, json, format, R"("key")");
+      read = read_json_data(record.key, json, format, R"("key")", "key");
     } else if (name == "headers") {
       read = read_json_headers(record, json, format);
     } else if (name == "timestamp") {

@@ -51,6 +51,14 @@ std::string describe(X509_STORE_CTX& checked, const std::string& host) {
                                                  : X509_verify_cert_error_string(reason));
 }
 
+bool is_tls_alert(const asio::error_code& error) {
+  const auto packed = static_cast<unsigned long>(static_cast<unsigned>(error.value()));
+  // Reasons from this offset on are the peer's alerts, whose numbers take one byte.
+  return error.category() == asio::error::get_ssl_category() &&
+         ERR_GET_LIB(packed) == ERR_LIB_SSL && ERR_GET_REASON(packed) >= SSL_AD_REASON_OFFSET &&
+         ERR_GET_REASON(packed) < SSL_AD_REASON_OFFSET + 256;
+}
+
 enum class NameKind { dns, ip };
 
 // The handshake has verified the chain, so the certificate is its own trust anchor here and only the
@@ -181,6 +189,7 @@ void Stream::handshake(Side side, const std::string& host,
       [self = shared_from_this(), done = std::move(done)](const asio::error_code& error) {
         if (!error) return done("");
         if (error == asio::error::operation_aborted) return done("TLS: no answer");
+        self->has_tls_rejection_ = !self->tls_->rejection.empty() || is_tls_alert(error);
         done("TLS: " + (self->tls_->rejection.empty() ? error.message() : self->tls_->rejection));
       });
 }
@@ -262,7 +271,7 @@ void Stream::read(std::span<std::byte> into, std::function<void(std::size_t size
       // Few peers end TLS with an alert; every protocol here delimits its own messages.
       const bool ended = error == asio::error::eof || error == asio::ssl::error::stream_truncated;
       if (ended && at_end == AtEnd::close) return self->close(std::string(peer_closed));
-      if (error && !ended) return self->close(error.message());
+      if (error && !ended) return self->close_after_error(error);
       self->input_ended_ = ended;
       if (self->open_) done(size);
     });
@@ -364,8 +373,13 @@ void Stream::start_write() {
   asio::async_write(tls_->stream, asio::buffer(tls_->joined), std::move(completed));
 }
 
+void Stream::close_after_error(const asio::error_code& error) {
+  if (is_tls_alert(error)) has_tls_rejection_ = true;
+  close(error.message());
+}
+
 void Stream::finish_write(const asio::error_code& error, std::size_t size) {
-  if (error) return close(error.message());
+  if (error) return close_after_error(error);
   if (!open_) return;
   dequeue(size);
   if (tls_ && queue_.empty() && tls_->joined.capacity() > tls_buffer_kept_bytes)

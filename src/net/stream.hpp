@@ -115,6 +115,8 @@ class Stream : public std::enable_shared_from_this<Stream> {
   bool has_peer_closed() noexcept;
 
   bool is_encrypted() const noexcept { return tls_ != nullptr; }
+  // Whether the stream failed because it rejected the peer's certificate or received a TLS alert.
+  bool has_tls_rejection() const noexcept { return has_tls_rejection_; }
   // The peer's verified certificate, if it presented one.
   std::optional<CertificateIdentity> peer_certificate() const;
   // Whether that certificate is valid for this DNS name or IP address. True for plain text.
@@ -146,6 +148,7 @@ class Stream : public std::enable_shared_from_this<Stream> {
   void start_write();
   void write_borrowed(const std::vector<asio::const_buffer>& buffers, const auto& completed);
   void end_loans();
+  void close_after_error(const asio::error_code& error);
   void finish_write(const asio::error_code& error, std::size_t size);
   void dequeue(std::size_t size);
   void close_if_throws(const auto& action);
@@ -162,6 +165,7 @@ class Stream : public std::enable_shared_from_this<Stream> {
   Trust trust_ = Trust::none;
   bool open_ = true;
   bool input_ended_ = false;
+  bool has_tls_rejection_ = false;
   std::optional<std::string> closing_;  // the reason, once closing has been requested
   Closed closed_;
   std::function<void()> written_;

@@ -173,6 +173,15 @@ static void a_reader_reports_damage_and_continues(void) {
   varve_reader* reader = open_reader(log, 0, 0);
   while (next_status(reader, -1) == VARVE_OK) CHECK(varve_reader_offset(reader) < 3000);
   CHECK(strstr(varve_last_error(), "are lost"));
+  uint64_t begin = 0, end = 0;
+  OK(varve_last_error_damaged_offsets(&begin, &end));
+  CHECK(begin < end && end == varve_reader_offset(reader));
+  CHECK(varve_truncate_prefix(log, 3001) == VARVE_ERROR_OFFSET_OUT_OF_RANGE);
+  OK(varve_last_error_available_offsets(NULL, &end));
+  CHECK(end == 3000 && varve_last_error_damaged_offsets(&begin, &end) == VARVE_NOT_FOUND);
+  CHECK(varve_sync(NULL) == VARVE_ERROR_INVALID_ARGUMENT);
+  CHECK(varve_last_error_available_offsets(&begin, &end) == VARVE_NOT_FOUND);
+  CHECK(varve_last_error_actual_end(&end) == VARVE_NOT_FOUND);
   while (next_status(reader, 0) == VARVE_OK) continue;
   CHECK(varve_reader_offset(reader) == 3000);
   finish(log, reader);

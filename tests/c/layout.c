@@ -119,3 +119,7 @@ int varve_journal_open(const char*, const char* const*, const varve_options*, va
 int varve_journal_close(varve_journal*);
 int varve_journal_write_back(varve_journal*);
 int varve_journal_release_missing(varve_journal*, const char*);
+
+int varve_last_error_damaged_offsets(uint64_t*, uint64_t*);
+int varve_last_error_available_offsets(uint64_t*, uint64_t*);
+int varve_last_error_actual_end(uint64_t*);

@@ -218,6 +218,17 @@ class Package(unittest.TestCase):
                 self.assertEqual(values(log), [value])
             self.assertNotIn(value, min(self.folder.glob(f"{module}/0*.log")).read_bytes())
 
+    def test_an_error_has_its_offsets(self):
+        log = self.open()
+        log.append("a")
+        with self.assertRaises(varve.Error) as conflict:
+            log.append("b", expected_end=0)
+        with self.assertRaises(varve.Error) as beyond:
+            log.truncate_prefix(2)
+        facts = [(error.actual_end, error.available_offsets, error.damaged_offsets)
+                 for error in (conflict.exception, beyond.exception)]
+        self.assertEqual(facts, [(1, None, None), (None, range(1), None)])
+
     def test_an_append_checks_its_conditions(self):
         log = self.open()
         log.append("a", expected_end=0, expected_epoch=log.epoch)

@@ -19,6 +19,7 @@
 #include "dialer.hpp"
 #include "raft/node/peer_connection.hpp"
 #include "raft/node/peer_tls.hpp"
+#include "raft/protocol/envelope.hpp"
 #include "support/catch.hpp"
 #include "support/certificates.hpp"
 #include "support/comes_true.hpp"
@@ -206,6 +207,23 @@ TEST_CASE("raft: a connection that nobody wants any more is closed", "[raft][nod
   dialer.mesh.tick(std::chrono::steady_clock::now() + std::chrono::minutes(2));
   CHECK(hears(asio::error::eof));
   CHECK(lost->told().empty());
+}
+
+TEST_CASE("connection: a refusal has a cause, also if an older node sends it", "[raft][net]") {
+  using raft::RefusalKind;
+  const auto cause_of = [](raft::Refusal refusal) {
+    const bool is_old = refusal.kind == RefusalKind::unstated;
+    std::vector<std::byte> sent = raft::encode(std::move(refusal));
+    if (is_old) sent.pop_back();
+    const Ends ends;
+    ends.to->close_as_refused("peer", sent);
+    return ends.to->close_cause();
+  };
+  const std::string words = "a and b were not given the same new addresses";
+  CHECK(cause_of({"reworded", RefusalKind::other_site}) == detail::Cause::other_site);
+  CHECK(cause_of({words, RefusalKind::general}) == detail::Cause::rejected);
+  CHECK(cause_of({words}) == detail::Cause::other_site);
+  CHECK(cause_of({"another cluster"}) == detail::Cause::rejected);
 }
 
 }  // namespace

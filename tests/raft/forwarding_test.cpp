@@ -161,6 +161,7 @@ TEST_CASE("replica: a failed condition refuses only its own batch", "[raft][repl
   script.finish_storing();
   CHECK(answers[0]->value().value().begin == Offset{0});
   CHECK(fails_with(answers[1]->value(), Errc::conflict));
+  CHECK(answers[1]->value().error().actual_end() == Offset{1});
   CHECK(fails_with(answers[2]->value(), Errc::conflict, {"epoch"}));
   CHECK(answers[3]->value().value().begin == Offset{1});
 }
@@ -177,7 +178,9 @@ TEST_CASE("forwarding: a learner appends and reads like its leader", "[raft][for
   for (Log* const log : {&*leader.log, &*learner.log}) {
     const Epoch epoch = log->replication().epoch;
     CHECK(append_text(*log, "a", {}).value() == end);
-    CHECK(fails_with(append_text(*log, "x", {.expected_end = end}), Errc::conflict));
+    const auto stale = append_text(*log, "x", {.expected_end = end});
+    REQUIRE(fails_with(stale, Errc::conflict));
+    CHECK(stale.error().actual_end() == end + 1);
     const Outcome<OffsetRange> refused, appended;
     log->append_async({.value = bytes("x")}, {.expected_epoch = Epoch{epoch.value + 1}},
                       refused.done())

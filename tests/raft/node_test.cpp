@@ -46,7 +46,9 @@ TEST_CASE("raft: followers name the leader and append nothing", "[raft][node]") 
   for (Machine& member : trio.members) {
     if (&member == &leader) continue;
     REQUIRE(comes_true([&] { return member.log->replication().leader == leader.address; }));
-    CHECK(fails_with(append_text(*member.log, "no", {}), Errc::not_leader, {leader.address}));
+    const auto refused = append_text(*member.log, "no", {});
+    REQUIRE(fails_with(refused, Errc::not_leader, {leader.address}));
+    CHECK(refused.error().leader() == leader.address);
     CHECK(fails_with(member.log->read_barrier(milliseconds(1000)), Errc::not_leader));
   }
 }

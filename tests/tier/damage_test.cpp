@@ -37,6 +37,7 @@ TEST_CASE("damage: a batch is reported once with its offsets, until it is repair
     CHECK(status.code == stream::Errc::storage_error);
     CHECK_THAT(status.message, Catch::Contains("partition 0 of 't': offsets [17, 18) are damaged"));
     CHECK_THAT(status.message, !Catch::Contains("backup"));
+    CHECK(status.damaged == OffsetRange{{17}, {18}});
   }
   CHECK(site.events("records_damaged") == 1);
   CHECK(damage_of(site) == "offsets [17, 18) are damaged on disk");

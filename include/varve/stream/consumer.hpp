@@ -45,7 +45,7 @@ class VARVE_EXPORT Consumer {
   // group's committed offsets.
   //
   // Errors: Errc::storage_error names a damaged partition. The other partitions continue with the
-  // next call; seek() past the damage to continue that one.
+  // next call; seek() to the end of Error::damaged_offsets() to continue that one.
   //
   // In a cluster, a partition without a leader returns no records. A fail-over can delay this call
   // beyond `timeout`, by up to 30 seconds while it looks up where a partition begins.

@@ -50,7 +50,7 @@ Result<bool> await_broker_start(const Connection& connection) {
       return broker_error(fmt::format("cannot use {}: it is still starting after --timeout",
                                       connection.broker_list()));
     if (!status && (waited >= for_probes(connection).timeout ||
-                    status.error().context().find("Connection refused") == std::string::npos))
+                    detail::cause_of(status.error()) != detail::Cause::connection_refused))
       return false;
   }
 }

@@ -11,6 +11,7 @@
 #include <fmt/format.h>
 
 #include "broker_status.hpp"
+#include "cli/parse.hpp"
 #include "diagnosis.hpp"
 #include "kafka/wire/software_name.hpp"
 #include "leader_retry.hpp"
@@ -62,6 +63,20 @@ std::string cause_in(std::string_view reason) {
   for (const char* rest : {" (after ", ": broker certificate could not", ": client SSL auth"})
     reason = reason.substr(0, reason.find(rest));
   return std::string(reason);
+}
+
+// librdkafka has one code for all failures of a connection, so only its text tells them apart.
+detail::Cause classify_failure(std::string_view reason) {
+  using detail::Cause;
+  const std::string text = normalized(reason);
+  for (const auto& [words, cause] : {std::pair{"refused", Cause::connection_refused},
+                                     {"resolve", Cause::unknown_host},
+                                     {"closed", Cause::connection_closed},
+                                     {"reset", Cause::connection_closed},
+                                     {"broken pipe", Cause::connection_closed},
+                                     {"unexpected eof", Cause::connection_closed}})
+    if (text.find(words) != std::string::npos) return cause;
+  return Cause::unspecified;
 }
 
 // Trusts an intermediate CA by itself, for which librdkafka has no setting. OpenSSL reports this
@@ -180,8 +195,9 @@ Result<void> Client::wait_for_broker() {
   constexpr std::chrono::milliseconds other_addresses{700};
   Steady::time_point deadline = Steady::now() + connection_.timeout;
   const auto never_connected = [&] {
-    return connection_.unreachable(last_error_.empty() ? "no response within --timeout"
-                                                       : last_error_);
+    if (last_error_.empty())
+      return connection_.unreachable("no response within --timeout", detail::Cause::no_response);
+    return connection_.unreachable(last_error_, classify_failure(last_error_));
   };
   for (;;) {
     if (char* const cluster = rd_kafka_clusterid(handle(), 0)) {

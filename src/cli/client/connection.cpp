@@ -126,32 +126,28 @@ Result<void> Connection::check_may_send_secret() const {
                "this would send a password unencrypted; add --tls, or --insecure to allow it");
 }
 
-Error Connection::unreachable(std::string_view cause) const {
-  const auto mentions = [&](std::string_view word) {
-    return normalized(cause).find(word) != std::string::npos;
-  };
+Error Connection::unreachable(std::string_view why, detail::Cause cause) const {
+  using detail::Cause;
   if (const auto shortage = own_descriptor_shortage())
     return broker_error(fmt::format("cannot connect to {}: {}", broker_list(), *shortage));
   std::string remedy = "check --broker, and whether the broker needs --tls or --user";
-  if (mentions("refused"))
+  if (cause == Cause::connection_refused)
     remedy = "check --broker, and that 'varve serve' is running";
-  else if (mentions("resolve"))
+  else if (cause == Cause::unknown_host)
     remedy = "check the host name in --broker";
   else if (tls)
     remedy = "check --tls-ca, that the broker uses TLS, and whether it needs --tls-cert or --user";
-  if (mentions("closed") || mentions("reset") || mentions("broken pipe") ||
-      mentions("unexpected eof"))
+  if (cause == Cause::connection_closed)
     remedy += fmt::format(". If these are right, {}", connection_limit_remedy);
-  if (mentions("no response"))
+  if (cause == Cause::no_response)
     remedy += ". A broker without free file descriptors does not respond either";
-  return broker_error(fmt::format("cannot connect to {}: {}; {}", broker_list(), cause, remedy));
+  const Error error = broker_error(fmt::format("cannot connect to {}: {}", broker_list(), why));
+  return detail::advised(detail::with_cause(error, cause), "; " + remedy);
 }
 
 Error Connection::login_failed(std::string_view cause) const {
-  return broker_error(
-      fmt::format("cannot log in as {}: {}; check --user, the password and "
-                  "--mechanism",
-                  user, cause));
+  return detail::advised(broker_error(fmt::format("cannot log in as {}: {}", user, cause)),
+                         "; check --user, the password and --mechanism");
 }
 
 Result<std::string> parse_sasl_mechanism(std::string_view text) {

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "cli/command_line.hpp"
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/result.hpp"
 
 namespace varve::cli {
@@ -45,7 +46,7 @@ struct Connection {
   Result<void> check_may_send_secret() const;
 
   // What to report if no connection can be made, or if the broker refuses the login.
-  Error unreachable(std::string_view cause) const;
+  Error unreachable(std::string_view why, detail::Cause cause = detail::Cause::unspecified) const;
   Error login_failed(std::string_view cause) const;
 };
 

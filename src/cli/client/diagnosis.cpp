@@ -17,11 +17,9 @@ namespace {
 
 // Replaces the remedy of Connection::unreachable(), which doubts flags that are known to work.
 std::string explain_probe(const Error& error, std::string_view remedy) {
-  const std::string cause = error.context().substr(0, error.context().find("; "));
-  const bool was_accepted = cause.ends_with("closed the connection") ||
-                            cause.ends_with("Broken pipe") ||
-                            cause.find("unexpected eof") != std::string::npos;
-  return fmt::format("{}; {}", cause, was_accepted ? connection_limit_remedy : remedy);
+  const bool was_accepted = detail::cause_of(error) == detail::Cause::connection_closed;
+  return fmt::format("{}; {}", detail::without_advice(error).context(),
+                     was_accepted ? connection_limit_remedy : remedy);
 }
 
 }  // namespace
@@ -48,7 +46,7 @@ std::string diagnose(const Connection& connection, const PartitionOffsets& posit
   if (const auto shortage = own_descriptor_shortage()) return *shortage;
   Connection probe = for_probes(connection);
   const auto metadata = metadata_of(probe, positions);
-  if (!metadata && metadata.error().context().find("no response") != std::string::npos)
+  if (!metadata && detail::cause_of(metadata.error()) == detail::Cause::no_response)
     return "the broker no longer answers new connections, so it is out of file descriptors, "
            "stalled or cut off; check its log and its 'ulimit -n'";
   if (!metadata)

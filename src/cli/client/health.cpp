@@ -3,6 +3,7 @@
 
 #include "cli/common_flags.hpp"
 #include "commands.hpp"
+#include "common/legacy_error_texts.hpp"
 #include "connection_flags.hpp"
 #include "diagnosis.hpp"
 #include "kafka/wire/cluster.hpp"
@@ -66,9 +67,8 @@ class HealthReport {
 
   // `message` is "CAUSE; REMEDY".
   void add_error(const char* check, const std::string& message) {
-    const std::size_t end = message.find("; ");
-    add({true, check, message.substr(0, end),
-         end == std::string::npos ? "see the broker's log" : message.substr(end + 2)});
+    const auto [problem, remedy] = legacy::split_remedy(message);
+    add({true, check, problem, remedy.empty() ? "see the broker's log" : remedy});
   }
 
   void add(const wire::VarveHealthResponse::Finding& finding) {

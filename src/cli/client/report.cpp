@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "cli/common_flags.hpp"
+#include "varve/detail/base/error_facts.hpp"
 
 namespace varve::cli {
 namespace {
@@ -74,7 +75,7 @@ Error kafka_error(std::string_view what, int code, const char* detail) {
   for (const std::string_view prefix : {"Broker: ", "Local: "})
     if (cause.starts_with(prefix)) cause.remove_prefix(prefix.size());
   if (cause.ends_with('.')) cause.remove_suffix(1);
-  return broker_error(fmt::format("{}: {}{}", what, cause, remedy_for(error)));
+  return detail::advised(broker_error(fmt::format("{}: {}", what, cause)), remedy_for(error));
 }
 
 Exit fail_request(const Error& error) {

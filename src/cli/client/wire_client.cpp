@@ -23,22 +23,42 @@ constexpr std::uint32_t response_bytes_max = 288u << 20;
 // A listing may have more elements than the server accepts in a request.
 constexpr std::size_t response_elements_max = 8u << 20;
 
+struct StreamFailure {
+  std::string text;
+  detail::Cause cause = detail::Cause::unspecified;
+};
+
 // Why the last socket or OpenSSL call failed. errno must have been 0 before it.
-std::string stream_failure() {
+StreamFailure stream_failure() {
+  using detail::Cause;
   const int error = errno;
-  if (const char* reason = ERR_reason_error_string(ERR_get_error())) return reason;
-  if (error == EAGAIN || error == EINPROGRESS) return "no response within --timeout";
-  if (error == 0 || error == ECONNRESET) return "the broker closed the connection";
-  return std::generic_category().message(error);
+  const unsigned long tls_error = ERR_get_error();
+  if (const char* reason = ERR_reason_error_string(tls_error)) {
+    const bool is_eof = ERR_GET_LIB(tls_error) == ERR_LIB_SSL &&
+                        ERR_GET_REASON(tls_error) == SSL_R_UNEXPECTED_EOF_WHILE_READING;
+    return {reason, is_eof ? Cause::connection_closed : Cause::unspecified};
+  }
+  if (error == EAGAIN || error == EINPROGRESS)
+    return {"no response within --timeout", Cause::no_response};
+  if (error == 0 || error == ECONNRESET)
+    return {"the broker closed the connection", Cause::connection_closed};
+  StreamFailure failure{std::generic_category().message(error)};
+  if (error == EPIPE) failure.cause = Cause::connection_closed;
+  if (error == ECONNREFUSED) failure.cause = Cause::connection_refused;
+  return failure;
 }
 
 }  // namespace
 
 Error invalid_response() {
-  return broker_error("the response is not valid; check that --broker is a Kafka listener");
+  return detail::advised(broker_error("the response is not valid"),
+                         "; check that --broker is a Kafka listener");
 }
 
-Error WireClient::io_error() const { return connection_.unreachable(stream_failure()); }
+Error WireClient::io_error() const {
+  const StreamFailure failure = stream_failure();
+  return connection_.unreachable(failure.text, failure.cause);
+}
 
 Result<std::unique_ptr<WireClient>> WireClient::connect(const Connection& connection) {
   std::unique_ptr<WireClient> client(new WireClient(connection));
@@ -57,7 +77,8 @@ Result<void> WireClient::open(const BrokerAddress& broker) {
   hints.ai_socktype = SOCK_STREAM;
   addrinfo* found = nullptr;
   if (const int code = ::getaddrinfo(broker.host.c_str(), broker.port.c_str(), &hints, &found))
-    return connection_.unreachable(fmt::format("failed to resolve: {}", ::gai_strerror(code)));
+    return connection_.unreachable(fmt::format("failed to resolve: {}", ::gai_strerror(code)),
+                                   detail::Cause::unknown_host);
   const Owned<addrinfo, ::freeaddrinfo> addresses(found);
   const timeval timeout{connection_.timeout.count() / 1000,
                         connection_.timeout.count() % 1000 * 1000};
@@ -87,7 +108,7 @@ Result<void> WireClient::start_tls(const std::string& host) {
        SSL_CTX_use_PrivateKey_file(context.get(), connection_.tls_key.c_str(), SSL_FILETYPE_PEM) !=
            1))
     return Error(Errc::invalid_argument,
-                 "--tls-cert and --tls-key must be a matching PEM pair: " + stream_failure());
+                 "--tls-cert and --tls-key must be a matching PEM pair: " + stream_failure().text);
   BIO* const tls = BIO_new_ssl(context.get(), 1);
   if (tls == nullptr) return io_error();
   stream_.reset(BIO_push(tls, stream_.release()));

@@ -8,6 +8,7 @@
 
 #include "component.hpp"
 #include "server_log.hpp"
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/tier/stores.hpp"
 
 namespace varve::cli::serve {
@@ -47,7 +48,8 @@ class TierComponent final : public Component {
     if (url_.empty()) return {};
     store_.create = !options_.restore;
     auto store = tier::open_store(url_, store_);
-    if (!store) return Error(store.error().code(), "tier.url: " + store.error().message());
+    if (!store)
+      return detail::prefixed("tier.url: " + store.error().code().message() + ": ", store.error());
     options.tier = options_;
     options.tier.store = *std::move(store);
     return {};

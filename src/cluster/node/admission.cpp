@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/key_sample.hpp"
 
 namespace varve::inline v0::cluster {
@@ -164,7 +165,8 @@ std::optional<Error> Admission::find_refusal(const Contacts& contacts) const {
     const Greeting& greeting = one.reply.value;
     if (one.reply.transport == std::errc::permission_denied ||
         one.reply.transport == raft::other_site_code()) {
-      refusal.emplace(std::make_error_code(std::errc::permission_denied), one.reply.status.message);
+      refusal = detail::make_error(std::make_error_code(std::errc::permission_denied),
+                                   one.reply.status.message, {.cause = detail::Cause::rejected});
     } else if (identity.is_member() && one.is_member() && greeting.cluster != identity.cluster) {
       refusal.emplace(
           stream::Errc::inconsistent_cluster_id,

@@ -32,6 +32,7 @@ void Commands::attempt(std::uint64_t id) {
   if (controller.empty())
     return retry(id, "there is no controller, which needs a majority of the metadata voters");
   found->second.obstacle = "the controller has not replied; the request may still take effect";
+  found->second.was_sent = true;
   core_.send(controller, message::Execute{id, found->second.command}, 2 * core_.node_timeout(),
              [this, id](const Response<Outcome>& response) { on_response(id, response); });
 }
@@ -39,7 +40,7 @@ void Commands::attempt(std::uint64_t id) {
 void Commands::retry(std::uint64_t id, std::string obstacle) {
   Pending& pending = pending_.at(id);
   // An earlier attempt may have got through.
-  if (!pending.obstacle.ends_with("may still take effect")) pending.obstacle = std::move(obstacle);
+  if (!pending.was_sent) pending.obstacle = std::move(obstacle);
   core_.post_after(core_.tick() / 2, [this, id] { attempt(id); });
 }
 

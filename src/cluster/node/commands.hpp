@@ -32,6 +32,7 @@ class Commands {
     Done<Response<Outcome>> done{};
     stream::Executor::Timer deadline{};
     std::string obstacle{};
+    bool was_sent = false;
   };
 
   void attempt(std::uint64_t id);

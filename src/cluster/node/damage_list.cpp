@@ -2,20 +2,9 @@
 
 #include <cerrno>
 
-#include "varve/detail/base/log_error.hpp"
+#include "varve/detail/base/error_facts.hpp"
 
 namespace varve::inline v0::cluster {
-namespace {
-
-// The advice is for a program that manages its replicas itself.
-std::string reason_of(const Error& error) {
-  std::string reason = detail::without_advice(error.context());
-  for (const char* advice : {"; once the other", "; this replica may", "; delete "})
-    reason.resize(std::min(reason.find(advice), reason.size()));
-  return reason;
-}
-
-}  // namespace
 
 void DamageList::observe(const GroupId& group, const Replication& state) {
   if (state.failure) {
@@ -34,8 +23,9 @@ bool DamageList::note(const GroupId& group, const Error& error) {
   if (!must_be_kept && error != varve::Errc::corrupt &&
       (error.code() != std::errc::io_error || ++io_errors_[group] < io_errors_max))
     return false;
-  const auto [entry, is_new] =
-      damaged_.try_emplace(group, ReplicaDamage{reason_of(error), diverged, must_be_kept});
+  // The advice is for a program that manages its replicas itself.
+  const auto [entry, is_new] = damaged_.try_emplace(
+      group, ReplicaDamage{detail::without_advice(error).context(), diverged, must_be_kept});
   if (!is_new) return true;
   const TopicPartition name = core_.metadata->name_of(group);
   core_.broker.log(

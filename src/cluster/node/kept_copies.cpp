@@ -7,6 +7,7 @@
 
 #include "cluster/node/collector.hpp"
 #include "raft/node/recover.hpp"
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/log_error.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
@@ -75,7 +76,7 @@ Result<void> KeptCopies::salvage_if_damaged(const std::string& folder) {
     VARVE_TRY(salvage(*storage));
     VARVE_TRY(remove_draft(volume, folder, ".new"));
     VARVE_TRY(raft::import_log(path, path.parent_path() / next));
-    VARVE_TRY(keep(folder, "it was salvaged: " + detail::without_advice(last.error().context())));
+    VARVE_TRY(keep(folder, "it was salvaged: " + detail::without_advice(last.error()).context()));
   }
   return is_missing(next) ? Result<void>() : volume.rename(next, folder);
 }

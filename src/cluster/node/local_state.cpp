@@ -5,7 +5,7 @@
 #include "cluster/metadata/metadata.hpp"
 #include "cluster/metadata/record_format.hpp"
 #include "stream/coordinator/replicated_coordinator.hpp"
-#include "varve/detail/base/log_error.hpp"
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::cluster {
@@ -23,17 +23,18 @@ constexpr std::string_view kept_prefix = "kept/";
 }  // namespace
 
 Error lost_local_state(const std::string& damage) {
-  return {varve::Errc::corrupt,
-          fmt::format("{}; if `varve node list` shows a controller on another node, delete the "
-                      "folders {} and {}, and this node joins again with its replicas. Otherwise "
-                      "see \"Damaged files\" in docs/operations/nodes.md",
-                      damage, stream::node_folder, metadata_folder)};
+  return detail::advised(
+      {varve::Errc::corrupt, damage},
+      fmt::format("; if `varve node list` shows a controller on another node, delete the "
+                  "folders {} and {}, and this node joins again with its replicas. Otherwise "
+                  "see \"Damaged files\" in docs/operations/nodes.md",
+                  stream::node_folder, metadata_folder));
 }
 
 Result<void> LocalState::open() {
   auto opened = table_.open(true);
   if (opened || opened.error() != varve::Errc::corrupt) return opened;
-  return lost_local_state(detail::without_advice(opened.error().context()));
+  return lost_local_state(detail::without_advice(opened.error()).context());
 }
 
 Result<Identity> LocalState::identity() const {

@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "varve/detail/base/log_error.hpp"
+#include "varve/detail/base/error_facts.hpp"
 
 namespace varve::inline v0::cluster {
 namespace {
@@ -17,7 +17,7 @@ Disposal judge_tiered_copy(RetireReason reason, const DisposalEvidence& evidence
   const Result<OffsetRange>& offsets = *evidence.offsets;
   if (!offsets) {
     return {Fate::keep, "it could not be compared with the archive: " +
-                            detail::without_advice(offsets.error().message())};
+                            detail::without_advice(offsets.error()).message()};
   }
   if (std::max(offsets->begin, start) >= offsets->end) return {Fate::remove};
   if (!evidence.leader) return {};

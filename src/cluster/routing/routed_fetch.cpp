@@ -4,6 +4,8 @@
 #include <map>
 #include <utility>
 
+#include "common/legacy_error_texts.hpp"
+
 namespace varve::inline v0::cluster::routing {
 namespace {
 
@@ -122,6 +124,8 @@ class RoutedFetch : public std::enable_shared_from_this<RoutedFetch> {
       const std::size_t i = leg.mapped().indexes[n];
       stream::FetchedPartition& result = results_[i] = std::move(fetched[n]);
       in_leg_[i] = false;
+      if (result.status.code == Errc::storage_error && !result.status.damaged)
+        result.status.damaged = legacy::damaged_offsets(result.status.message);
       if (needs_other_leader(result.status))
         result.status.code = Errc::leader_not_available;
       else if (!result.status.ok() || !result.batches.empty())

@@ -12,6 +12,7 @@
 
 #include "maintenance/reader_pins.hpp"
 #include "varve/detail/base/clock.hpp"
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/file_copy.hpp"
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/log_error.hpp"
@@ -103,8 +104,7 @@ class Snapshotter {
     // First, so that it tells of all that is taken back from here on.
     VARVE_TRY_ASSIGN(const ReplicaState::Shown shown, read_shown());
     VARVE_TRY_ASSIGN(Recovered found, recover_for_reading(from_, Options{}));
-    if (!found.report.lost.empty())
-      return Error(Errc::corrupt, describe(found.report.lost.front()));
+    if (!found.report.lost.empty()) return to_error(found.report.lost.front());
     manifest_ = std::move(found.manifest);
     generation_ = manifest_.generation;
     manifest_.dropped.clear();
@@ -150,11 +150,11 @@ class Snapshotter {
     const std::uint64_t begin = wanted.begin.value;
     const std::uint64_t end = wanted.end.value;
     if (begin >= end || begin < manifest_.start_offset || end > found.end.next_offset)
-      return Error(Errc::offset_out_of_range,
-                   "SnapshotOptions::offsets is [" + std::to_string(begin) + ", " +
-                       std::to_string(end) + "); pass a non-empty range within [" +
-                       std::to_string(manifest_.start_offset) + ", " +
-                       std::to_string(found.end.next_offset) + ")");
+      return range_error("SnapshotOptions::offsets is [" + std::to_string(begin) + ", " +
+                             std::to_string(end) + "); pass a non-empty range within [" +
+                             std::to_string(manifest_.start_offset) + ", " +
+                             std::to_string(found.end.next_offset) + ")",
+                         {{manifest_.start_offset}, {found.end.next_offset}});
     const auto outside = [&](const SegmentMeta& meta) {
       return meta.end_offset <= begin || meta.base_offset >= end;
     };
@@ -456,7 +456,7 @@ class Snapshotter {
 Result<void> check_intact(StorageBackend& storage, const Progress& progress) {
   VARVE_TRY_ASSIGN(const VerifyReport report, verify(storage, progress));
   if (report.intact()) return {};
-  return Error(Errc::corrupt, storage.describe() + ": " + describe(report.damage.front()));
+  return detail::prefixed(storage.describe() + ": ", detail::to_error(report.damage.front()));
 }
 
 Result<SnapshotReport> restore_quietly(StorageBackend& backup, StorageBackend& to,

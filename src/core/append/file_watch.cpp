@@ -5,6 +5,7 @@
 #include <string_view>
 #include <vector>
 
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
@@ -16,9 +17,10 @@ namespace {
 constexpr std::chrono::milliseconds file_check_interval{500};
 
 Error deleted_while_open(const StorageBackend& storage, std::string_view name) {
-  return {Errc::corrupt, storage.describe() + "/" + std::string(name) +
-                             " was deleted or replaced while the log was open; restore a backup "
-                             "or run `varve salvage`, unless the log has other replicas"};
+  return advised({Errc::corrupt, storage.describe() + "/" + std::string(name) +
+                                     " was deleted or replaced while the log was open"},
+                 "; restore a backup or run `varve salvage`, unless the log has other replicas",
+                 Advice::restore);
 }
 
 bool is_absent(const StorageBackend& storage, std::string_view name) {

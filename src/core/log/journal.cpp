@@ -10,6 +10,7 @@
 #include "runtime/background_thread.hpp"
 #include "varve/detail/append/shared_flush.hpp"
 #include "varve/detail/base/dispose.hpp"
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/log_error.hpp"
 #include "varve/detail/base/process.hpp"
 #include "varve/detail/journal/lease_release.hpp"
@@ -177,9 +178,9 @@ Result<std::shared_ptr<Journal>> Journal::open(const std::shared_ptr<StorageBack
   LeaseTable leases;
   auto log = open_journal_log(storage, options, leases);
   if (!log && log.error() == Errc::corrupt)
-    return Error(Errc::corrupt, without_advice(log.error().context()) +
-                                    "; run `varve salvage` on each log that does not open without "
-                                    "this journal, and then delete the journal");
+    return advised(without_advice(log.error()),
+                   "; run `varve salvage` on each log that does not open without "
+                   "this journal, and then delete the journal");
   if (!log) return log.error();
   auto impl =
       std::make_unique<Impl>(storage, *std::move(log), std::move(leases), std::move(options));

@@ -17,6 +17,7 @@
 #include "read/follower.hpp"
 #include "runtime/background_thread.hpp"
 #include "varve/detail/base/dispose.hpp"
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/process.hpp"
 #include "varve/detail/base/runner.hpp"
 #include "varve/detail/base/try.hpp"
@@ -156,9 +157,9 @@ struct Log::Impl {
     const std::uint64_t start = core->marks.start.load(std::memory_order_acquire);
     const std::uint64_t end = core->marks.end.load(std::memory_order_acquire);
     if (from.value >= start && from.value <= end) return {};
-    return Error(Errc::offset_out_of_range, "offset " + std::to_string(from.value) +
-                                                " is not in [" + std::to_string(start) + ", " +
-                                                std::to_string(end) + "]");
+    return detail::range_error("offset " + std::to_string(from.value) + " is not in [" +
+                                   std::to_string(start) + ", " + std::to_string(end) + "]",
+                               {{start}, {end}});
   }
 
   // Passes an answer on, once the observer has heard of the failure behind it.

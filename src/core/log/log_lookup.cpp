@@ -6,6 +6,7 @@
 
 #include "log/log_impl.hpp"
 #include "varve/detail/base/clock.hpp"
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/log_error.hpp"
 #include "varve/detail/policy/clock_skew.hpp"
 
@@ -123,7 +124,7 @@ Result<OwnedRecord> Log::read(Offset offset) const {
   VARVE_TRY(impl_->await_queued(offset + 1, Visible::committed));
   const OffsetRange held{start_offset(), high_watermark()};
   const auto absent = [&](const std::string& why) {
-    return Error(Errc::offset_out_of_range, "offset " + std::to_string(offset.value) + why);
+    return detail::range_error("offset " + std::to_string(offset.value) + why, held);
   };
   if (offset < held.begin || offset >= held.end)
     return absent(" is not in [" + std::to_string(held.begin.value) + ", " +

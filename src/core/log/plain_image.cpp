@@ -9,6 +9,7 @@
 
 #include "log/image_checkpoint.hpp"
 #include "log/image_format.hpp"
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/log_error.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/journal/replay.hpp"
@@ -95,8 +96,9 @@ class PlainImage final : public ReplicaImage {
     const Bytes body = header.is_compressed() ? frame.body : with_base_time(frame);
     const auto prefix = parse_compressed_prefix(body, frame.count);
     if (!prefix)
-      return Error(Errc::corrupt, "the frame at offset " + std::to_string(header.base_offset) +
-                                      " changed while it was read; run `varve verify`");
+      return advised({Errc::corrupt, "the frame at offset " + std::to_string(header.base_offset) +
+                                         " changed while it was read"},
+                     "; run `varve verify`");
     // Replicas never store an entry before its base time; see EntryFrame.
     time_ms_ = std::max({time_ms_, header.append_time_ms, prefix->base_time_ms});
     const auto flags = static_cast<std::uint8_t>(header.flags | flag_compressed);
@@ -149,7 +151,8 @@ Result<std::unique_ptr<ReplicaImage>> open_plain_image(std::shared_ptr<StorageBa
   VARVE_TRY_ASSIGN(const Recovered log, recover_for_reading(*storage, options));
   if (log.manifest.replicated) return Error(Errc::invalid_argument, "the log is already a replica");
   if (!log.report.lost.empty())
-    return Error(Errc::corrupt, describe(log.report.lost.front()) + "; run `varve salvage` first");
+    return advised(to_error(log.report.lost.front()), "; run `varve salvage` first",
+                   Advice::restore);
   const auto core = std::make_shared<LogCore>(storage, log.manifest.log, options);
   core->checkpoint.set(log.manifest.checkpoint);
   VARVE_TRY_ASSIGN(auto checkpoint, CheckpointCursor::open(core));

@@ -3,6 +3,7 @@
 #include <string>
 
 #include "maintenance/chores.hpp"
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/state/checkpoint_rules.hpp"
 
@@ -85,9 +86,10 @@ Result<void> Chores::truncate_prefix(Offset new_start, Offset allowed) {
   Watermarks& marks = core_.marks;
   const std::uint64_t end = marks.end.load(std::memory_order_acquire);
   if (new_start.value > end) {
-    return Error(Errc::offset_out_of_range, "cannot truncate the prefix up to offset " +
-                                                std::to_string(new_start.value) +
-                                                ": the log ends at " + std::to_string(end));
+    return range_error("cannot truncate the prefix up to offset " +
+                           std::to_string(new_start.value) + ": the log ends at " +
+                           std::to_string(end),
+                       {{marks.start.load(std::memory_order_acquire)}, {end}});
   }
   VARVE_TRY(check_start_keeps_checkpoint(core_, new_start));
   const Offset start{marks.start.load(std::memory_order_acquire)};

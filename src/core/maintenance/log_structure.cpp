@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/compaction/compactor.hpp"
@@ -61,9 +62,9 @@ Result<void> LogStructure::put_in_place(const Rewritten& made) {
   VARVE_TRY_ASSIGN(const bool named,
                    take_name(*core->storage, compact_name({meta.base_offset}), core->log, meta));
   if (!named)
-    return damage_error(
-        compact_name({meta.base_offset}),
-        "the compacted segment was deleted before it could be renamed; run `varve verify`");
+    return advised(damage_error(compact_name({meta.base_offset}),
+                                "the compacted segment was deleted before it could be renamed"),
+                   "; run `varve verify`");
   (void)store_index(*core->storage, *made.index, {meta.base_offset},
                     {core->log, meta.id, meta.end_position});  // only a convenience
   VARVE_TRY(sync_names());

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "varve/detail/base/clock.hpp"
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/policy/retention.hpp"
@@ -61,10 +62,10 @@ Result<void> check_pin_count(std::size_t count) {
 }
 
 Error pin_out_of_range(Offset offset, OffsetRange log, bool replicated) {
-  return {Errc::offset_out_of_range, "cannot pin offset " + std::to_string(offset.value) +
-                                         "; choose one from " + std::to_string(log.begin.value) +
-                                         " to " + std::to_string(log.end.value) +
-                                         (replicated ? ", the high watermark" : "")};
+  return range_error("cannot pin offset " + std::to_string(offset.value) + "; choose one from " +
+                         std::to_string(log.begin.value) + " to " + std::to_string(log.end.value) +
+                         (replicated ? ", the high watermark" : ""),
+                     log);
 }
 
 std::optional<NamedPin> find_named_pin(const PinList& pins, std::string_view name) {

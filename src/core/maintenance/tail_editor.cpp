@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "maintenance/segment_prefix.hpp"
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/index/index.hpp"
 #include "varve/detail/manifest/dropped.hpp"
@@ -89,8 +90,9 @@ Result<void> TailEditor::check_new_end(std::uint64_t new_end, const Tail& tail) 
   const std::uint64_t start = core_.marks.start.load(std::memory_order_acquire);
   const std::string cannot = "cannot truncate at offset " + std::to_string(new_end);
   if (new_end < start || new_end > tail.end.next_offset)
-    return Error(Errc::offset_out_of_range, cannot + "; choose one from " + std::to_string(start) +
-                                                " to " + std::to_string(tail.end.next_offset));
+    return range_error(cannot + "; choose one from " + std::to_string(start) + " to " +
+                           std::to_string(tail.end.next_offset),
+                       {{start}, {tail.end.next_offset}});
   VARVE_TRY(check_end_keeps_checkpoint(core_, {new_end}));
   const std::uint64_t cleaned = core_.cleaned.load();
   if (new_end < cleaned && new_end > start)

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "read/reader_impl.hpp"
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/log_error.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/manifest/dropped.hpp"
@@ -110,11 +111,12 @@ Result<void> Reader::Impl::check_truncations() {
 }
 
 Error Reader::Impl::out_of_range() const {
-  return {Errc::offset_out_of_range,
-          "offset " + std::to_string(next) + " is not in [" +
-              std::to_string(core_->marks.start.load(std::memory_order_acquire)) + ", " +
-              std::to_string(core_->marks.end.load(std::memory_order_acquire)) +
-              "); seek to an offset that the log holds"};
+  const std::uint64_t start = core_->marks.start.load(std::memory_order_acquire);
+  const std::uint64_t end = core_->marks.end.load(std::memory_order_acquire);
+  return detail::range_error("offset " + std::to_string(next) + " is not in [" +
+                                 std::to_string(start) + ", " + std::to_string(end) +
+                                 "); seek to an offset that the log holds",
+                             {{start}, {end}});
 }
 
 void Reader::Impl::leave_segment() noexcept { in_frame_ = in_segment_ = false; }
@@ -441,12 +443,19 @@ Result<bool> Reader::Impl::take_record() {
 
 // Tells of lost offsets and moves after them.
 Error Reader::Impl::lose(std::string text, std::uint64_t first, std::uint64_t resume_offset) {
-  text += "; offsets [" + std::to_string(first) + ", " + std::to_string(resume_offset) +
-          (core_->replicated ? ") are unreadable on this replica until another one supplies them"
-                             : ") are lost; restore a backup or run `varve salvage`");
+  const std::string consequence =
+      "; offsets [" + std::to_string(first) + ", " + std::to_string(resume_offset) +
+      (core_->replicated ? ") are unreadable on this replica until another one supplies them"
+                         : ") are lost");
+  const Error lost = detail::make_error(Errc::corrupt, std::move(text) + consequence,
+                                        {.consequence_bytes = consequence.size()});
+  Error error =
+      detail::advised(detail::with_damage(lost, {{first}, {resume_offset}}),
+                      core_->replicated ? "" : "; restore a backup or run `varve salvage`",
+                      detail::Advice::restore);
   core_->damaged_end.store(first + 1, std::memory_order_relaxed);
   next = std::max(next, resume_offset);
-  return {Errc::corrupt, std::move(text)};
+  return error;
 }
 
 Error Reader::Impl::lose(Position begin, Position end, std::uint64_t resume_offset,

@@ -1,9 +1,22 @@
 #include "varve/error.hpp"
 
+#include "varve/detail/base/error_facts.hpp"
+#include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/never_destroyed.hpp"
 
 namespace varve::inline v0 {
+
+struct detail::ErrorBody {
+  std::string context{};
+  ErrorFacts facts{};
+};
+
 namespace {
+
+const detail::ErrorBody& body_or_empty(const detail::ErrorBody* body) noexcept {
+  static detail::NeverDestroyed<detail::ErrorBody> empty;
+  return body != nullptr ? *body : *empty;
+}
 
 class Category final : public std::error_category {
  public:
@@ -72,6 +85,51 @@ const std::error_category& error_category() noexcept {
 
 std::error_code make_error_code(Errc code) noexcept {
   return {static_cast<int>(code), error_category()};
+}
+
+Error::Error(std::error_code code, std::string context) : code_(code) {
+  if (context.empty()) return;
+  const auto store = [&] {
+    body_ = std::make_shared<detail::ErrorBody>(detail::ErrorBody{std::move(context)});
+  };
+  // Code that handles a failed allocation passes a text that needs none, and must get an Error.
+  if (context.size() > std::string().capacity())
+    store();
+  else
+    (void)detail::guarded(store);
+}
+
+const std::string& Error::context() const& noexcept { return body_or_empty(body_.get()).context; }
+
+std::string Error::message() const {
+  return context().empty() ? code_.message() : code_.message() + ": " + context();
+}
+
+std::optional<OffsetRange> Error::damaged_offsets() const noexcept {
+  return detail::facts_of(*this).damaged;
+}
+
+std::optional<OffsetRange> Error::available_offsets() const noexcept {
+  return detail::facts_of(*this).available;
+}
+
+std::optional<Offset> Error::actual_end() const noexcept {
+  return detail::facts_of(*this).actual_end;
+}
+
+std::optional<std::string> Error::leader() const {
+  const std::string& address = detail::facts_of(*this).leader;
+  return address.empty() ? std::nullopt : std::optional(address);
+}
+
+Error detail::ErrorAccess::make(std::error_code code, std::string context, ErrorFacts facts) {
+  Error error(code);
+  error.body_ = std::make_shared<ErrorBody>(ErrorBody{std::move(context), std::move(facts)});
+  return error;
+}
+
+const detail::ErrorFacts& detail::ErrorAccess::facts(const Error& error) noexcept {
+  return body_or_empty(error.body_.get()).facts;
 }
 
 }  // namespace varve::inline v0

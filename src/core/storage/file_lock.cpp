@@ -10,6 +10,7 @@
 #include "platform/platform.hpp"
 #include "storage/file_access.hpp"
 #include "storage/held_locks.hpp"
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/store/filename.hpp"
 
@@ -36,9 +37,9 @@ struct flock directory_mark(short type) noexcept {
 Error locked(const Directory& directory) { return {Errc::locked, directory.path_of(lock_name)}; }
 
 Error replaced_lock(const Directory& directory) {
-  return {Errc::locked, directory.path_of(lock_name) +
-                            " was replaced while the log was open; stop any other writer, run "
-                            "`varve verify`, and reopen the log"};
+  return advised(
+      {Errc::locked, directory.path_of(lock_name) + " was replaced while the log was open"},
+      "; stop any other writer, run `varve verify`, and reopen the log");
 }
 
 Result<void> lock_file(const Directory& directory, const Descriptor& file, bool recovered) {

@@ -11,6 +11,7 @@
 #include <string>
 
 #include "storage/posix.hpp"
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/result.hpp"
 
 namespace varve::inline v0::detail {
@@ -31,10 +32,10 @@ inline Result<void> require_free(const Directory& directory, std::uint64_t bytes
   if (::fstatvfs(directory.fd.get(), &status) != 0) return {};
   const std::uint64_t available = status.f_bavail * static_cast<std::uint64_t>(status.f_frsize);
   if (available >= bytes) return {};
-  return Error(Errc::no_space, path + ": the copy-on-write file system has " +
-                                   std::to_string(available) + " bytes free and " +
-                                   std::to_string(bytes) +
-                                   " are needed; free disk space or run `varve trim`");
+  return advised(
+      {Errc::no_space, path + ": the copy-on-write file system has " + std::to_string(available) +
+                           " bytes free and " + std::to_string(bytes) + " are needed"},
+      "; free disk space or run `varve trim`");
 }
 
 }  // namespace varve::inline v0::detail

@@ -74,9 +74,9 @@ export class RecordTail {
 
   #problems() {
     if (!this.#ending) return [];
-    const { final } = this.#ending;
+    const { final, remedy } = this.#ending;
     // That remedy is for programs. Here it is a button.
-    const message = this.#ending.message.replace(/;[^;]*Last-Event-ID$/, '');
+    const message = this.#ending.message.slice(0, remedy ? -`; ${remedy}`.length : undefined);
     return [final ? `The live tail stopped: ${message}.` : `The live tail is interrupted: ${message}. Reconnecting…`];
   }
 

@@ -64,9 +64,8 @@ inline Code coordinator_error(Code code) {
 // Copies a status into a part of a response that has `error` and `message`.
 template <class Entry>
 void set_status(Entry& entry, stream::Status status) {
-  auto [code, message] = std::move(status);
-  entry.error = code;
-  if (!message.empty()) entry.message = std::move(message);
+  entry.error = status.code;
+  if (!status.message.empty()) entry.message = std::move(status.message);
 }
 
 // A callback that does that later.

@@ -68,6 +68,7 @@ void ForwardServer::reply(const Member& to, Forwarded message,
   } else {
     message.outcome = outcome_of(result.error());
     message.context = result.error().context();
+    if (const auto end = result.error().actual_end()) message.set_actual_end(*end);
   }
   context_.outbox.send(to, std::move(message));
 }

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/key_sample.hpp"
 
 namespace varve::inline v0::raft {
@@ -128,8 +129,9 @@ void Forwarder::receive(const Member& from, const Forwarded& message) {
   Request& request = found->second;
   sent_bytes_ -= request.bytes;
   if (message.outcome != ForwardOutcome::done)
-    finish(request, Error(code_of(message.outcome, request.is_barrier()),
-                          "forwarded to " + leader_.address + ": " + message.context));
+    finish(request, detail::make_error(code_of(message.outcome, request.is_barrier()),
+                                       "forwarded to " + leader_.address + ": " + message.context,
+                                       {.actual_end = message.actual_end()}));
   else if (request.is_barrier())
     confirmed_.emplace(Offset{message.end}, std::move(request));
   else
@@ -149,7 +151,9 @@ void Forwarder::abandon(const char* why) {
 }
 
 void Forwarder::refuse_queued(const std::string& why) {
-  const Error error(Errc::not_leader, "the leader is " + leader_.address + ", and it " + why);
+  const Error error =
+      detail::make_error(Errc::not_leader, "the leader is " + leader_.address + ", and it " + why,
+                         {.leader = leader_.address});
   for (Request& request : queued_) finish(request, error);
   queued_.clear();
 }

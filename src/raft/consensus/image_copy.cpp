@@ -7,6 +7,8 @@
 #include <variant>
 #include <vector>
 
+#include "varve/detail/base/error_facts.hpp"
+
 namespace varve::inline v0::raft {
 
 void move_commit_position(PersistentState& state, const Forgotten& position) {
@@ -38,9 +40,8 @@ Result<bool> adopt_installed_image(const ReplicaLog& log, PersistentState& state
     }
   }
   if (!entries_are_gone) return false;
-  return Error(Errc::corrupt,
-               "the log starts after the position in REPLICA; delete the directory and join the "
-               "group again");
+  return detail::advised({Errc::corrupt, "the log starts after the position in REPLICA"},
+                         "; delete the directory and join the group again");
 }
 
 void ImageCopy::start(const Member& source, std::uint64_t least_index) {

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "varve/detail/base/error_facts.hpp"
+
 namespace varve::inline v0::raft {
 namespace {
 
@@ -72,7 +74,8 @@ std::string LeaderTracker::removal_text() const {
 
 Error LeaderTracker::not_leader() const {
   const std::string known = engine_.leads() ? std::string() : leader().address;
-  if (!known.empty()) return {Errc::not_leader, "the leader is " + known};
+  if (!known.empty())
+    return detail::make_error(Errc::not_leader, "the leader is " + known, {.leader = known});
   return {Errc::not_leader, removed_by_.empty() ? "no leader is known" : removal_text()};
 }
 

@@ -3,16 +3,15 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/legacy_error_texts.hpp"
+#include "varve/detail/base/error_facts.hpp"
+
 namespace varve::inline v0::raft {
 namespace {
 
 // Together they fit in ReplicaLog::notes_bytes_max.
 constexpr std::size_t holdings_max = 100;
 constexpr std::size_t reason_bytes_max = 512;
-
-// A part of the stored reason, which is all that tells this loss from others in LossNotes.
-constexpr const char* old_copy_cause =
-    "its directory is an old copy, or its disk has lost synced data";
 
 std::string to_text(OffsetRange offsets) {
   return "[" + std::to_string(offsets.begin.value) + ", " + std::to_string(offsets.end.value) + ")";
@@ -28,8 +27,8 @@ Result<void> LossWatch::open(std::uint64_t lost_term) {
   if (!decoder.done() || notes_.version != LossNotes::current_version ||
       notes_.id != context_.state->id || notes_.group != context_.state->group)
     notes_ = {};
-  if (notes_.verdict == LossNotes::Verdict::lost &&
-      notes_.reason.find(old_copy_cause) != std::string::npos)
+  if (notes_.verdict == LossNotes::Verdict::old_copy ||
+      (notes_.verdict == LossNotes::Verdict::lost && legacy::is_old_copy(notes_.reason)))
     context_.host.on_old_copy();
   if (notes_.verdict != LossNotes::Verdict::none) return verdict_error();
 
@@ -164,12 +163,13 @@ void LossWatch::check_own(const std::string& witness, const Holding& claim) {
   const auto term = claim.index > context_.state->index ? tail.term_of(claim.index) : std::nullopt;
   if (is_reached && term.value_or(claim.term) == claim.term) return;
   const std::string reason = witness + " knows that this replica had stored entry " +
-                             std::to_string(claim.index) + ", which it lacks now; " +
-                             old_copy_cause;
+                             std::to_string(claim.index) +
+                             ", which it lacks now; its directory is an old copy, or its disk has "
+                             "lost synced data";
   // Later terms without that entry belong to another history, which the others will not have.
   if (tail.last().term <= claim.term) {
     if (!context_.control.failed()) context_.host.on_old_copy();
-    return condemn(LossNotes::Verdict::lost, reason);
+    return condemn(LossNotes::Verdict::old_copy, reason);
   }
   condemn(LossNotes::Verdict::diverged, reason +
                                             "; it has begun another history, with the offsets " +
@@ -233,14 +233,14 @@ void LossWatch::condemn(LossNotes::Verdict verdict, std::string reason) {
 
 Error LossWatch::verdict_error() const {
   if (notes_.verdict == LossNotes::Verdict::diverged) {
-    return {std::make_error_code(std::errc::protocol_error),
-            notes_.reason +
-                "; this replica may have their only copy, so move its directory aside and join "
-                "the group again with an empty one"};
+    return detail::advised(
+        {std::make_error_code(std::errc::protocol_error), notes_.reason},
+        "; this replica may have their only copy, so move its directory aside and join "
+        "the group again with an empty one");
   }
-  return {Errc::corrupt, notes_.reason +
-                             "; once the other replicas have a leader, delete this one's directory "
-                             "and join the group again"};
+  return detail::advised({Errc::corrupt, notes_.reason},
+                         "; once the other replicas have a leader, delete this one's directory "
+                         "and join the group again");
 }
 
 }  // namespace varve::inline v0::raft

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "raft/consensus/write_queue.hpp"
+#include "varve/detail/base/error_facts.hpp"
 
 namespace varve::inline v0::raft {
 namespace {
@@ -27,9 +28,10 @@ std::optional<Error> ProposalQueue::check(const std::vector<Proposal>& proposals
       return Error(Errc::not_leader, "this replica leads in epoch " + std::to_string(term) +
                                          ", not in " + std::to_string(one.expected_epoch->value));
     if (one.expected_end && one.expected_end->value != end)
-      return Error(std::make_error_code(std::errc::resource_unavailable_try_again),
-                   "the log ends at offset " + std::to_string(end) + ", not at " +
-                       std::to_string(one.expected_end->value));
+      return detail::make_error(std::make_error_code(std::errc::resource_unavailable_try_again),
+                                "the log ends at offset " + std::to_string(end) + ", not at " +
+                                    std::to_string(one.expected_end->value),
+                                {.actual_end = Offset{end}});
     end += records_in(one);
   }
   return std::nullopt;
@@ -46,7 +48,8 @@ void ProposalQueue::push_if(Proposal proposal, std::uint64_t term) {
     why = "expected_end is " + std::to_string(wanted.end->value) +
           " but the leader's log ends at " + std::to_string(end);
   if (why.empty()) return push(std::move(proposal));
-  const Error error(Errc::conflict, why + "; read the new records before you retry");
+  const Error error = detail::make_error(
+      Errc::conflict, why + "; read the new records before you retry", {.actual_end = Offset{end}});
   completions_.post([done = std::move(proposal.done), error] { done(error); });
 }
 

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "raft/consensus/members.hpp"
+#include "varve/detail/base/error_facts.hpp"
 
 namespace varve::inline v0::raft {
 namespace {
@@ -84,8 +85,8 @@ Result<void> Replica::open(std::uint64_t given_id) {
   Decoder decoder(saved);
   decoder(*state_);
   if (!decoder.done())
-    return Error(Errc::corrupt,
-                 "REPLICA: the state is invalid; delete the directory and join the group again");
+    return detail::advised({Errc::corrupt, "REPLICA: the state is invalid"},
+                           "; delete the directory and join the group again");
   if (state_->begins) {
     const auto first = log_.staged();
     if (!first) return first.error();

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "raft/consensus/entry_repair.hpp"
+#include "varve/detail/base/error_facts.hpp"
 
 namespace varve::inline v0::raft {
 namespace {
@@ -283,10 +284,9 @@ void Scrubber::note_repair(const Result<void>& result, const ReplicaPoint& after
   if (std::exchange(asked_before_start_, std::nullopt)) {
     // A segment without its header block does not even give the entry's position.
     if (!result && result.error() == Errc::corrupt && ++unrepaired_ == attempts_before_start)
-      return context_.control.fail(
-          {Errc::corrupt, result.error().context() +
-                              "; delete this replica's directory and join the group again to "
-                              "resynchronize"});
+      return context_.control.fail(detail::advised(
+          result.error(),
+          "; delete this replica's directory and join the group again to resynchronize"));
     return lifecycle_.restart_engine([this](const Member&) {
       if (blocks_start()) ask_again();  // a long range must not take a tick for each entry
     });

@@ -7,6 +7,7 @@
 
 #include "net/address.hpp"
 #include "raft/node/relocation.hpp"
+#include "varve/detail/base/error_names.hpp"
 
 namespace varve::inline v0::raft {
 
@@ -62,11 +63,15 @@ void Caller::probe(const std::string& address, const std::shared_ptr<PeerConnect
                                     "the node does not respond, or runs a release without calls");
   connection->write(encode(Envelope{Kind::hello, {}, 0, 0}), encode(hello_));
   connection->write(encode(call_envelope(0, CallTarget::probe)), {});
-  connection->read([this, address](Bytes head, Bytes payload) { receive(address, head, payload); },
-                   [this, address](const std::string& why) {
-                     if (why.empty()) return;  // closed here
-                     fail(address, Error(std::make_error_code(std::errc::connection_reset), why));
-                   });
+  connection->read(
+      [this, address](Bytes head, Bytes payload) { receive(address, head, payload); },
+      [this, address, weak = std::weak_ptr(connection)](const std::string& why) {
+        if (why.empty()) return;  // closed here
+        const auto ended = weak.lock();
+        fail(address, detail::make_error(
+                          std::make_error_code(std::errc::connection_reset), why,
+                          {.cause = ended ? ended->close_cause() : detail::Cause::unspecified}));
+      });
 }
 
 void Caller::receive(const std::string& address, Bytes head, Bytes payload) {
@@ -75,12 +80,7 @@ void Caller::receive(const std::string& address, Bytes head, Bytes payload) {
   Envelope envelope;
   Decoder decoder(head);
   decoder(envelope);
-  if (envelope.kind == Kind::refusal) {
-    Refusal refusal;
-    Decoder reason(payload);
-    reason(refusal);
-    return connection->close(address + PeerTroubles::refused_text + refusal.why);
-  }
+  if (envelope.kind == Kind::refusal) return connection->close_as_refused(address, payload);
   if (!decoder.done() || envelope.kind != Kind::reply)
     return connection->close("received an invalid message");
   if (envelope.from != 0) {
@@ -138,14 +138,15 @@ void Caller::fail(const std::string& address, const Error& why) {
   peer.ready = false;
   peer.dialing.reset();
   const auto calls = std::exchange(peer.calls, {});
-  const std::string& reason = why.context();
-  const std::string context = reason.starts_with(address) ? reason : address + ": " + reason;
+  const std::string context = detail::located_at(why, address).context();
+  const detail::Cause cause = detail::cause_of(why);
   std::error_code unsent = why.code();
-  if (PeerTroubles::is_refusal(reason)) unsent = std::make_error_code(std::errc::permission_denied);
-  if (reason.find(other_site_text) != std::string::npos) unsent = other_site_code();
-  troubles_.note_outgoing(address, reason);
+  if (cause == detail::Cause::rejected) unsent = std::make_error_code(std::errc::permission_denied);
+  if (cause == detail::Cause::other_site) unsent = other_site_code();
+  troubles_.note_outgoing(address, why.context(), cause);
   for (const auto& [id, pending] : calls)
-    pending.call.done(pending.sent ? Error(Errc::indeterminate, context) : Error(unsent, context));
+    pending.call.done(pending.sent ? Error(Errc::indeterminate, context)
+                                   : detail::make_error(unsent, context, {.cause = cause}));
 }
 
 void Caller::tick() {

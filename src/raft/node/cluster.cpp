@@ -11,6 +11,7 @@
 #include "raft/node/peer_connection.hpp"
 #include "raft/node/peer_tls.hpp"
 #include "raft/protocol/envelope.hpp"
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/raft/node.hpp"
 
 namespace varve::inline v0::raft {
@@ -79,8 +80,9 @@ class Question {
           if (envelope.kind == Kind::refusal) {
             Refusal refusal;
             decoder(refusal);
-            return end(Error(std::make_error_code(std::errc::permission_denied),
-                             address + " refused the connection: " + refusal.why));
+            return end(detail::make_error(std::make_error_code(std::errc::permission_denied),
+                                          address + " refused the connection: " + refusal.why,
+                                          {.cause = detail::Cause::rejected}));
           }
           Answer answer;
           decoder(answer);

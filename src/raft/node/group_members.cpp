@@ -7,6 +7,7 @@
 
 #include "net/address.hpp"
 #include "net/log_event.hpp"
+#include "varve/detail/base/error_facts.hpp"
 
 namespace varve::inline v0::raft {
 namespace {
@@ -107,8 +108,9 @@ Result<void> GroupMembers::check_leads() const {
   if (origin_.founding()) return origin_.not_begun();
   if (core_.replica->leads()) return {};
   const std::string leader = core_.replica->leader();
-  return Error(Errc::not_leader,
-               leader.empty() ? "no leader is known" : "the leader is " + core_.current(leader));
+  if (leader.empty()) return Error(Errc::not_leader, "no leader is known");
+  const std::string& address = core_.current(leader);
+  return detail::make_error(Errc::not_leader, "the leader is " + address, {.leader = address});
 }
 
 Result<Member> GroupMembers::find_member(const std::string& address) const {

@@ -143,17 +143,19 @@ void Mesh::greet(const std::shared_ptr<net::Stream>& stream) {
         Hello hello;
         Decoder first(payload);
         first(hello);
-        std::string why = envelope.kind == Kind::hello && first.done()
-                              ? refuse(hello, *from)
-                              : std::string("the peer uses another protocol");
-        if (why.empty()) {
+        const Refusal refusal =
+            envelope.kind == Kind::hello && first.done()
+                ? refuse(hello, *from)
+                : Refusal{"the peer uses another protocol", RefusalKind::general};
+        if (refusal.why.empty()) {
           *peer = hello;
           note_greeting(hello.address, remote);
           return from->stream().trust(hello.address.empty() ? net::Trust::limited
                                                             : net::Trust::full);
         }
-        tell_refused(hello.address.empty() ? remote : hello.address, why, !hello.address.empty());
-        from->write(encode(Envelope{Kind::refusal, {}, 0, 0}), encode(Refusal{why}));
+        tell_refused(hello.address.empty() ? remote : hello.address, refusal.why,
+                     !hello.address.empty());
+        from->write(encode(Envelope{Kind::refusal, {}, 0, 0}), encode(refusal));
         *refused = true;  // it is closed by who was, once that has read why, or in a moment
       },
       [this, peer, refused, remote](const std::string& why) {
@@ -204,20 +206,25 @@ void Mesh::tell_refused(const std::string& peer, const std::string& why, bool id
 }
 
 // Why this is nobody to talk to; empty: it is.
-std::string Mesh::refuse(const Hello& hello, const PeerConnection& connection) const {
+Refusal Mesh::refuse(const Hello& hello, const PeerConnection& connection) const {
   if (hello.protocol != protocol_version)
-    return "the peer uses version " + std::to_string(hello.protocol) + " of the protocol, " +
-           address_ + " uses " + std::to_string(protocol_version);
+    return {"the peer uses version " + std::to_string(hello.protocol) + " of the protocol, " +
+                address_ + " uses " + std::to_string(protocol_version),
+            RefusalKind::general};
   if (hello.cluster != options_.cluster)
-    return "the peer belongs to the cluster '" + hello.cluster + "', " + address_ + " to '" +
-           options_.cluster + "'";
+    return {"the peer belongs to the cluster '" + hello.cluster + "', " + address_ + " to '" +
+                options_.cluster + "'",
+            RefusalKind::general};
   if (!hello.address.empty() &&
       !connection.stream().certificate_names(net::split_address(hello.address).host))
-    return "the peer's certificate does not name " + net::split_address(hello.address).host;
+    return {"the peer's certificate does not name " + net::split_address(hello.address).host,
+            RefusalKind::general};
+  // Peers before 0.4 recognize this refusal by the words up to the semicolon.
   if (is_elsewhere(hello))
-    return hello.address + " and " + address_ + " " + std::string(other_site_text) +
-           "; run `varve node readdress` with the same lists on every node, and keep a moved copy "
-           "apart from its original";
+    return {hello.address + " and " + address_ +
+                " were not given the same new addresses; run `varve node readdress` with "
+                "the same lists on every node, and keep a moved copy apart from its original",
+            RefusalKind::other_site};
   return {};
 }
 
@@ -254,7 +261,8 @@ void Mesh::connect_to(const std::string& address, const std::string& host) {
   try {
     // If the name is still being looked up, tick() continues.
     peer.dialing = dialer_.dial(address, host, [this, address](const auto& connection) {
-      connection ? greet_peer(address, *connection) : lost(address, connection.error().context());
+      if (connection) return greet_peer(address, *connection);
+      lost(address, connection.error().context(), detail::cause_of(connection.error()));
     });
   } catch (const std::bad_alloc& error) {
     lost(address, error.what());
@@ -287,14 +295,12 @@ void Mesh::greet_peer(const std::string& address,
           return current->note_receipt(receipt->bytes, steady_ms(), is_saturated(address));
         }
         // Nothing else comes this way.
-        Refusal refusal;
-        Decoder decoder(payload);
-        decoder(refusal);
-        if (const auto open = weak.lock())
-          open->close(address + PeerTroubles::refused_text + refusal.why);
+        if (const auto open = weak.lock()) open->close_as_refused(address, payload);
       },
-      [this, address](const std::string& ended) {
-        if (!ended.empty()) lost(address, ended);  // else it was closed here
+      [this, address, weak = std::weak_ptr(connection)](const std::string& why) {
+        if (why.empty()) return;  // closed here
+        const auto ended = weak.lock();
+        lost(address, why, ended ? ended->close_cause() : detail::Cause::unspecified);
       });
 }
 
@@ -310,7 +316,7 @@ void Mesh::note_speaking(const std::string& address) {
   if (const auto peer = peers_.find(address); peer != peers_.end()) peer->second.speaks = true;
 }
 
-void Mesh::lost(const std::string& address, const std::string& why) {
+void Mesh::lost(const std::string& address, const std::string& why, detail::Cause cause) {
   Peer& peer = peers_[address];
   // Who refuses a certificate lets its owner connect first, and for a process that hangs its system
   // does: neither has been there meanwhile.
@@ -325,7 +331,7 @@ void Mesh::lost(const std::string& address, const std::string& why) {
   peer.dialing.reset();
   peer.next_try = std::chrono::steady_clock::now() + dial_again;
   if (worked && gone_) gone_(address);
-  troubles_.note_outgoing(address, why);
+  troubles_.note_outgoing(address, why, cause);
   if (std::exchange(peer.trouble, why) == why) return;
   net::log_event(options_.logger.get(), LogLevel::warn, "replication_peer_lost",
                  {{"node", std::string_view(address_)},

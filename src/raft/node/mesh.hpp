@@ -90,7 +90,7 @@ class Mesh {
   void disconnect();
   bool is_elsewhere(const Hello& hello) const noexcept;
   void greet(const std::shared_ptr<net::Stream>& stream);
-  std::string refuse(const Hello& hello, const PeerConnection& connection) const;
+  Refusal refuse(const Hello& hello, const PeerConnection& connection) const;
   void tell_refused(const std::string& peer, const std::string& why, bool identified = false);
   void check(const std::string& address, Peer& peer);
   void greet_peer(const std::string& address, const std::shared_ptr<PeerConnection>& connection);
@@ -98,7 +98,8 @@ class Mesh {
   void note_saturation(const std::string& address, const ReadReceipt& receipt);
   void note_greeting(const std::string& address, const std::string& remote);
   void note_speaking(const std::string& address);
-  void lost(const std::string& address, const std::string& why);
+  void lost(const std::string& address, const std::string& why,
+            detail::Cause cause = detail::Cause::unspecified);
 
   asio::io_context& io_;
   const NodeOptions options_;

@@ -11,6 +11,9 @@
 
 #include <xxhash.h>
 
+#include "common/legacy_error_texts.hpp"
+#include "raft/protocol/envelope.hpp"
+
 namespace varve::inline v0::raft {
 namespace {
 
@@ -61,6 +64,17 @@ PeerConnection::PeerConnection(asio::ip::tcp::socket socket, ssl_ctx_st* tls)
 std::size_t PeerConnection::bytes_max() const noexcept {
   if (stream_->trust_level() == net::Trust::none) return greeting_bytes_max;
   return stream_->trust_level() == net::Trust::limited ? question_bytes_max : message_bytes_max;
+}
+
+void PeerConnection::close_as_refused(const std::string& address, Bytes refusal) {
+  Refusal decoded;
+  Decoder decoder(refusal);
+  decoder(decoded);
+  const bool is_elsewhere = decoded.kind == RefusalKind::unstated
+                                ? legacy::is_other_site(decoded.why)
+                                : decoded.kind == RefusalKind::other_site;
+  close_cause_ = is_elsewhere ? detail::Cause::other_site : detail::Cause::rejected;
+  close(address + " refused the connection: " + decoded.why);
 }
 
 void PeerConnection::read(Received received, net::Stream::Closed closed) {

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "net/stream.hpp"
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/types.hpp"
 
 namespace varve::inline v0::raft {
@@ -54,6 +55,12 @@ class PeerConnection : public std::enable_shared_from_this<PeerConnection> {
   std::uint64_t bytes_written() const noexcept { return bytes_written_ + batch_.size(); }
 
   void close(const std::string& why) { stream_->close(why); }
+  // Closes the connection because the node at `address` has sent this encoded Refusal.
+  void close_as_refused(const std::string& address, Bytes refusal);
+  // Why the connection has ended: Cause::rejected, Cause::other_site or Cause::unspecified.
+  detail::Cause close_cause() const noexcept {
+    return stream_->has_tls_rejection() ? detail::Cause::rejected : close_cause_;
+  }
 
  private:
   std::size_t bytes_max() const noexcept;
@@ -72,6 +79,7 @@ class PeerConnection : public std::enable_shared_from_this<PeerConnection> {
   std::size_t awaited_ = 0;  // size of the incomplete message at the start of `in_`, if known
   asio::io_context* io_ = nullptr;
   std::vector<std::byte> batch_;
+  detail::Cause close_cause_ = detail::Cause::unspecified;
 };
 
 }  // namespace varve::inline v0::raft

@@ -9,6 +9,7 @@
 #include "net/address.hpp"
 #include "net/socket.hpp"
 #include "raft/node/peer_tls.hpp"
+#include "varve/detail/base/error_facts.hpp"
 
 namespace varve::inline v0::raft {
 
@@ -47,7 +48,7 @@ void PeerDialer::connect(const std::shared_ptr<const Dial>& dial, const net::End
   constexpr std::chrono::milliseconds connect_max{1000};  // TCP itself would back off ever longer
   if (!tls_.context() && !insecure_)
     if (const auto allowed = allow_plain_text(endpoints); !allowed)
-      return dial->done(allowed.error());
+      return dial->done(detail::with_cause(allowed.error(), detail::Cause::rejected));
   net::connect(io_, endpoints, connect_max,
                [this, dial](const asio::error_code& error, asio::ip::tcp::socket socket) {
                  if (closed_) return;
@@ -69,7 +70,8 @@ void PeerDialer::secure(const std::shared_ptr<const Dial>& dial, asio::ip::tcp::
             return dial->done(connection);
           }
           connection->close(why);
-          dial->done(Error(std::make_error_code(std::errc::connection_aborted), why));
+          dial->done(detail::make_error(std::make_error_code(std::errc::connection_aborted), why,
+                                        {.cause = connection->close_cause()}));
         });
       });
 }

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "raft/node/node_control.hpp"
+#include "varve/detail/base/error_facts.hpp"
 
 namespace varve::inline v0::raft {
 
@@ -17,15 +18,9 @@ class PeerTroubles {
  public:
   using Clock = std::chrono::steady_clock;
 
-  // Follows the peer's address in the reason for a connection that the peer's node refused.
-  static constexpr const char* refused_text = " refused the connection: ";
-
-  // Whether an outgoing connection ended because of a refusal or a certificate. OpenSSL reports the
-  // peer's rejection as an "alert".
-  static bool is_refusal(const std::string& why) noexcept {
-    for (const char* const sign : {refused_text, "certificate", " alert "})
-      if (why.find(sign) != std::string::npos) return true;
-    return false;
+  // Whether an outgoing connection ended because of a refusal or a certificate.
+  static bool is_refusal(detail::Cause cause) noexcept {
+    return cause == detail::Cause::rejected || cause == detail::Cause::other_site;
   }
 
   void note(const std::string& peer, PeerTrouble::Kind kind, const std::string& why) {
@@ -33,8 +28,8 @@ class PeerTroubles {
     if (entries_.size() < entries_max || entries_.contains({peer, kind}))
       entries_[{peer, kind}] = {why, Clock::now()};
   }
-  void note_outgoing(const std::string& peer, const std::string& why) {
-    note(peer, is_refusal(why) ? PeerTrouble::Kind::refused_us : PeerTrouble::Kind::unreachable,
+  void note_outgoing(const std::string& peer, const std::string& why, detail::Cause cause) {
+    note(peer, is_refusal(cause) ? PeerTrouble::Kind::refused_us : PeerTrouble::Kind::unreachable,
          why);
   }
 

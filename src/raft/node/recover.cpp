@@ -8,6 +8,7 @@
 #include "raft/consensus/members.hpp"
 #include "raft/consensus/replica.hpp"
 #include "raft/node/idle.hpp"
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/log.hpp"
 #include "varve/raft/node.hpp"
@@ -66,13 +67,12 @@ Result<Stopped> open_stopped(const std::filesystem::path& directory,
     return refuse(
         "this replica was resynchronizing and has an incomplete log; recover another replica");
   const auto adopted = adopt_installed_image(stopped.idle->log(), stopped.state);
-  if (!adopted.has_value())
-    return Error(adopted.error().code(), directory.string() + ": " + adopted.error().context());
+  if (!adopted.has_value()) return detail::prefixed(directory.string() + ": ", adopted.error());
   return stopped;
 }
 
 Error in_directory(const std::filesystem::path& directory, const Error& error) {
-  return {error.code(), directory.string() + ": " + error.context()};
+  return detail::prefixed(directory.string() + ": ", error);
 }
 
 // Moves the state's commit position to just before the record at `end`, which the log has.

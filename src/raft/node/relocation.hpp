@@ -12,9 +12,7 @@
 
 namespace varve::inline v0::raft {
 
-// Part of the reason with which a node refuses a peer that has another Relocation.
-inline constexpr std::string_view other_site_text = "were not given the same new addresses";
-// What a call fails with after that refusal, which has only its text on the wire.
+// What a call fails with if the peer refuses it for having another Relocation.
 inline std::error_code other_site_code() { return {EREMCHG, std::generic_category()}; }
 
 // Replicas compare their entries, so member lists cannot be rewritten when a cluster moves. This is

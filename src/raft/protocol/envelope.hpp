@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "raft/protocol/messages.hpp"
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/replicator.hpp"
 
 namespace varve::inline v0::raft {
@@ -82,10 +83,14 @@ void io(auto& archive, ReadReceipt& receipt) {
 }
 
 // Why a connection is closed at once.
+enum class RefusalKind : std::uint8_t { unstated, general, other_site };
+
+// Releases before 0.4 neither send nor read `kind`, so a receiver must accept a missing end.
 struct Refusal {
   std::string why{};
+  RefusalKind kind = RefusalKind::unstated;
 };
-void io(auto& archive, Refusal& refusal) { archive(refusal.why); }
+void io(auto& archive, Refusal& refusal) { archive(refusal.why, refusal.kind); }
 
 // Founders tell each other who they are until one knows all.
 struct Meet {
@@ -161,6 +166,8 @@ inline Error error_of(std::int32_t number, const std::string& text) {
 inline Result<void> result_of(const Result<Answer>& answer) {
   if (!answer) return answer.error();
   if (answer->code == 0) return {};
+  if (answer->code == static_cast<std::int32_t>(Errc::not_leader))
+    return detail::make_error(Errc::not_leader, answer->text, {.leader = answer->status.leader});
   return error_of(answer->code, answer->text);
 }
 

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "varve/types.hpp"
@@ -48,6 +49,16 @@ struct Forwarded {
   ForwardOutcome outcome{};
   std::uint64_t begin = 0, end = 0;  // the offsets of the batch; `end` is a barrier's result
   std::string context{};             // of the error
+
+  // A conflict reports the leader's end as the range [end, end + 1). Releases before 0.4 send an
+  // empty range and ignore it.
+  void set_actual_end(Offset offset) noexcept {
+    begin = offset.value;
+    end = offset.value + 1;
+  }
+  std::optional<Offset> actual_end() const noexcept {
+    return begin < end ? std::optional(Offset{begin}) : std::nullopt;
+  }
 };
 void io(auto& archive, Forwarded& message) {
   archive(message.term, message.session, message.sequence, message.outcome, message.begin,

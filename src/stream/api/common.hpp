@@ -34,6 +34,8 @@ using SentAfter = std::optional<std::chrono::steady_clock::time_point>;
 struct Status {
   Errc code = Errc::none;
   std::string message{};  // for people; may quote text from the request
+  // The offsets that a read could not return. Between nodes, only FetchedPartition carries them.
+  std::optional<OffsetRange> damaged{};
 
   bool ok() const noexcept { return code == Errc::none; }
   Error error() const { return {make_error_code(code), message}; }

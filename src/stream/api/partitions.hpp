@@ -163,7 +163,27 @@ struct FetchedPartition {
   }
 
   void fields(auto& io) {
-    io(status, high_watermark, last_stable_offset, log_start_offset, aborted, batches);
+    io(status, high_watermark, last_stable_offset, log_start_offset);
+    status.code == Errc::storage_error ? damage_fields(io) : io(aborted);
+    io(batches);
+  }
+
+  // Older nodes refuse a new field, but ignore the aborted transactions of a failed fetch. So a last
+  // entry without a producer holds Status::damaged.
+  void damage_fields(auto& io) {
+    if constexpr (requires { io.done(); }) {
+      io(aborted);
+      if (aborted.empty() || aborted.back().producer_id != -1) return;
+      status.damaged = OffsetRange{{static_cast<std::uint64_t>(aborted.back().first_offset)},
+                                   {static_cast<std::uint64_t>(aborted.back().marker_offset)}};
+      aborted.pop_back();
+    } else {
+      std::vector<AbortedTransaction> entries = aborted;
+      if (status.damaged)
+        entries.push_back({-1, static_cast<std::int64_t>(status.damaged->begin.value),
+                           static_cast<std::int64_t>(status.damaged->end.value)});
+      io(entries);
+    }
   }
 };
 using FetchResult = std::vector<FetchedPartition>;  // in the order of the request

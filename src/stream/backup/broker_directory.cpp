@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/file_storage.hpp"
 #include "varve/record.hpp"
@@ -37,9 +38,8 @@ Result<std::set<std::string>> log_folders(const std::filesystem::path& directory
     return Error(varve::Errc::invalid_argument,
                  directory.string() + " does not belong to a broker");
   if (kind == DirectoryKind::incomplete) {
-    return Error(varve::Errc::corrupt,
-                 directory.string() +
-                     " is incomplete; repeat the 'varve backup' or 'varve restore' that wrote it");
+    return detail::advised({varve::Errc::corrupt, directory.string() + " is incomplete"},
+                           "; repeat the 'varve backup' or 'varve restore' that wrote it");
   }
   const bool is_node = kind == DirectoryKind::node;
   VARVE_TRY_ASSIGN(auto folders, names_in(directory));

@@ -5,6 +5,7 @@
 
 #include "stream/backup/file_download.hpp"
 #include "stream/backup/partition_hold.hpp"
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/join.hpp"
 
@@ -67,10 +68,9 @@ Result<LogDownload::Part> LogDownload::verified(const std::string& scratch) {
   VARVE_TRY_ASSIGN(const VerifyReport report, verify(target_.path_of(scratch), renew));
   if (report.intact()) return Part{scratch, report.offsets, report.bytes};
   const Damage& first = report.damage.front();
-  return Error(varve::Errc::corrupt,
-               folder_ + "/" + first.file + ": " + first.what +
-                   "; run 'varve verify' on the broker's directory" +
-                   (options_.include_archived ? ", and check its store" : ""));
+  return detail::advised({varve::Errc::corrupt, folder_ + "/" + first.file + ": " + first.what},
+                         std::string("; run 'varve verify' on the broker's directory") +
+                             (options_.include_archived ? ", and check its store" : ""));
 }
 
 Result<LogDownload::Part> LogDownload::with_archive(const Part& local, BackupPartition wanted,

@@ -5,7 +5,7 @@
 #include "stream/base/context.hpp"
 #include "stream/base/disk_budget.hpp"
 #include "stream/base/metered_storage.hpp"
-#include "varve/detail/base/log_error.hpp"
+#include "varve/detail/base/error_facts.hpp"
 
 namespace varve::inline v0::stream {
 namespace {
@@ -49,7 +49,7 @@ Result<std::shared_ptr<Journal>> BrokerJournal::get(const Context& context) {
   } else if (opened.error() == varve::Errc::corrupt) {
     damaged_ = true;
     context.log(LogLevel::error, "journal_damaged",
-                {{"error", detail::without_advice(opened.error().context()) +
+                {{"error", detail::without_advice(opened.error()).context() +
                                "; once all partitions are online, stop the broker and delete "
                                "the folder _journal"}});
   } else if (opened.error() != varve::Errc::no_space) {

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "stream/api/common.hpp"
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/never_destroyed.hpp"
 
 namespace varve::inline v0::stream {
@@ -146,7 +147,8 @@ bool is_retriable(const Error& error) noexcept {
 Status to_status(const Error& error) {
   if (error.code().category() == error_category())
     return {static_cast<Errc>(error.code().value()), error.context()};
-  return {Errc::storage_error, error.message()};
+  const bool can_skip = detail::cause_of(error) == detail::Cause::unreadable_range;
+  return {Errc::storage_error, error.message(), can_skip ? error.damaged_offsets() : std::nullopt};
 }
 
 std::string to_text(const Uuid& id) {

@@ -4,6 +4,7 @@
 #include <string>
 #include <string_view>
 
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/stream/volume.hpp"
 
@@ -13,9 +14,10 @@ namespace varve::inline v0::stream {
 inline Result<void> require_folder(Volume& volume, std::string_view folder) {
   const auto storage = volume.open(folder, false);
   if (storage || !detail::is_missing(storage.error())) return {};
-  return Error(varve::Errc::corrupt,
-               "the folder " + volume.describe() + "/" + std::string(folder) +
-                   " is missing; restore it, or create it empty to continue without its data");
+  return detail::advised({varve::Errc::corrupt, "the folder " + volume.describe() + "/" +
+                                                    std::string(folder) + " is missing"},
+                         "; restore it, or create it empty to continue without its data",
+                         detail::Advice::restore);
 }
 
 }  // namespace varve::inline v0::stream

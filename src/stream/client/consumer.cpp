@@ -5,6 +5,7 @@
 #include "stream/base/context.hpp"
 #include "stream/client/consumer_impl.hpp"
 #include "varve/detail/base/dispose.hpp"
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::stream {
@@ -14,9 +15,20 @@ constexpr Millis pause_after_error{1000};
 // How long a fetch may be overdue before next() returns without it.
 constexpr Millis remote_fetch_wait{2000};
 
-Error partition_error(const TopicPartition& partition, const Status& status) {
-  return {status.code,
-          partition.topic + "-" + std::to_string(partition.partition) + ": " + status.message};
+Error partition_error(const TopicPartition& partition, const Status& status,
+                      std::optional<OffsetRange> available = std::nullopt) {
+  return detail::make_error(
+      status.code,
+      partition.topic + "-" + std::to_string(partition.partition) + ": " + status.message,
+      {.damaged = status.damaged, .available = available});
+}
+
+std::optional<OffsetRange> available_offsets(const FetchedPartition& result) {
+  if (result.status.code != Errc::offset_out_of_range || result.log_start_offset < 0 ||
+      result.high_watermark < result.log_start_offset)
+    return std::nullopt;
+  return OffsetRange{{static_cast<std::uint64_t>(result.log_start_offset)},
+                     {static_cast<std::uint64_t>(result.high_watermark)}};
 }
 
 }  // namespace
@@ -192,7 +204,7 @@ void Consumer::Impl::accept(const FetchPartition& wanted, FetchedPartition resul
   } else if (code != Errc::none && code != Errc::leader_not_available) {
     cursor.paused_until = Clock::now() + pause_after_error;
     if (code != Errc::unknown_topic_or_partition)
-      error = partition_error(wanted.from, result.status);
+      error = partition_error(wanted.from, result.status, available_offsets(result));
   }
   if (error || !result.batches.empty())
     fetched_.push_back({wanted.from, {std::move(result), wanted.offset}, std::move(error)});

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "stream/partition/partition.hpp"
+#include "varve/detail/base/error_facts.hpp"
 
 namespace varve::inline v0::stream {
 namespace {
@@ -13,6 +14,7 @@ constexpr std::size_t damaged_ranges_max = 32;
 
 }  // namespace
 
+// Nodes before 0.4 read the offsets from this text when they search.
 std::string describe_damage(const std::vector<DamagedRange>& ranges) {
   std::string lines;
   for (const DamagedRange& range : ranges) {
@@ -24,8 +26,13 @@ std::string describe_damage(const std::vector<DamagedRange>& ranges) {
 }
 
 Error DamageWatch::report(DamagedRange range) {
-  Error error(varve::Errc::corrupt, fmt::format("partition {} of '{}': {}: {}", id_.partition,
-                                                id_.topic, describe_damage({range}), range.cause));
+  Error error =
+      detail::make_error(varve::Errc::corrupt,
+                         fmt::format("partition {} of '{}': {}: {}", id_.partition, id_.topic,
+                                     describe_damage({range}), range.cause),
+                         {.cause = detail::Cause::unreadable_range,
+                          .damaged = OffsetRange{{static_cast<std::uint64_t>(range.begin)},
+                                                 {static_cast<std::uint64_t>(range.end)}}});
   {
     const std::lock_guard lock(mutex_);
     const auto next = std::ranges::find_if(

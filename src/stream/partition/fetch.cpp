@@ -199,7 +199,7 @@ class Fetch final : public std::enable_shared_from_this<Fetch> {
   // Only the leader can tell that an offset is out of range or unreadable.
   void refuse(Cursor& cursor, Status status) const {
     if (cursor.follows && status.code != Errc::fenced_leader_epoch)
-      status.code = Errc::not_leader_or_follower;
+      status = {Errc::not_leader_or_follower, std::move(status.message)};
     if (request_.selector &&
         (status.code == Errc::not_leader_or_follower || status.code == Errc::storage_error))
       cursor.result.preferred_replica = request_.selector->leader_for(cursor.wanted.from);

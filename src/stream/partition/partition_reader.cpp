@@ -7,6 +7,7 @@
 
 #include "stream/format/records.hpp"
 #include "stream/format/stored_batch.hpp"
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/guard.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/stream/codec.hpp"
@@ -50,8 +51,7 @@ Error read_failure(const PartitionView& view, const ArchivedPart* part, std::int
                    std::int64_t resume, const Error& error) {
   if (error != varve::Errc::corrupt) return error;
   // The log's own advice is wrong for an object, and unsafe for a replica.
-  const std::string& context = error.context();
-  std::string cause = context.substr(0, context.find("; offsets ["));
+  std::string cause = detail::description_of(error);
   if (part != nullptr) cause.insert(0, part->name + ": ");
   return report_damage(view, {begin, resume, part != nullptr, std::move(cause)});
 }

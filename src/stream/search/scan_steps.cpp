@@ -1,7 +1,6 @@
 #include "stream/search/scan_steps.hpp"
 
 #include <algorithm>
-#include <charconv>
 #include <numeric>
 
 #include <fmt/format.h>
@@ -26,16 +25,8 @@ Status check_search(const SearchRequest& request) {
 
 }  // namespace
 
-// Between nodes, only the text of describe_damage() has the offsets.
 std::int64_t end_of_damage(const Status& status) {
-  std::string_view range = status.message;
-  const std::size_t close = range.find(") are damaged");
-  if (status.code != Errc::storage_error || close == std::string_view::npos) return 0;
-  range = range.substr(0, close);
-  range.remove_prefix(range.rfind(' ') + 1);
-  std::int64_t end = 0;
-  std::from_chars(range.data(), range.data() + range.size(), end);
-  return end;
+  return status.damaged ? static_cast<std::int64_t>(status.damaged->end.value) : 0;
 }
 
 ScanSteps::ScanSteps(Service& service, std::shared_ptr<SearchThread> thread, SearchRequest request,

@@ -6,6 +6,7 @@
 #include "stream/base/invariant.hpp"
 #include "stream/base/missing_folder.hpp"
 #include "stream/format/wire.hpp"
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
 
@@ -26,8 +27,9 @@ Result<void> Table::open(bool create) {
     opened = open_log(create);
   if (opened && log_) opened = replay();
   if (opened || opened.error() != varve::Errc::corrupt) return opened;
-  return Error(varve::Errc::corrupt, opened.error().context() + "; restore " + folder_ +
-                                         " from a backup, or run `varve salvage` on it");
+  return detail::advised(opened.error(),
+                         "; restore " + folder_ + " from a backup, or run `varve salvage` on it",
+                         detail::Advice::restore);
 }
 
 Result<void> Table::open_log(bool create) {

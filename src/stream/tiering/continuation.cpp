@@ -7,6 +7,7 @@
 
 #include "stream/tiering/legacy/history_match.hpp"
 #include "varve/compress/codecs.hpp"
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/stream/codec.hpp"
 
@@ -39,9 +40,11 @@ Result<void> check_archive_keys(const TierContext& context,
     VARVE_TRY(archive.check_keys());
     // Retention may have left no record to decrypt.
     if (!entry.first.empty() && !context.broker.options.cipher)
-      return Error(varve::Errc::unsupported_format,
-                   "the archive of " + entry.second.second +
-                       " is encrypted, but no key was given; pass the broker's key file");
+      return detail::make_error(
+          varve::Errc::unsupported_format,
+          "the archive of " + entry.second.second +
+              " is encrypted, but no key was given; pass the broker's key file",
+          {.cause = detail::Cause::key});
   }
   return {};
 }

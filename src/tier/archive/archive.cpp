@@ -8,6 +8,7 @@
 
 #include "tier/archive/archive_state.hpp"
 #include "tier/store/text.hpp"
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::tier {
@@ -18,9 +19,9 @@ Result<std::vector<Download>> plan_downloads(ArchiveState& state, Offset offset)
   const std::lock_guard lock(state.mutex);
   const OffsetRange held = state.catalog.offsets();
   if (offset < held.begin || offset >= held.end) {
-    return Error(Errc::offset_out_of_range,
-                 fmt::format("{} holds offsets {}, not {}", state.describe(), range_text(held),
-                             offset.value));
+    return detail::range_error(fmt::format("{} holds offsets {}, not {}", state.describe(),
+                                           range_text(held), offset.value),
+                               held);
   }
   const auto rest = state.catalog.from(offset);
   if (offset < rest.front().offsets.begin)
@@ -41,10 +42,11 @@ void start_read_ahead(ArchiveState& state, const std::vector<Download>& plan) {
 
 Error object_error(const Download& download, const Error& error) {
   if (error != Errc::corrupt && error != Errc::unsupported_format) return error;
-  return {
-      error.code(),
-      fmt::format("offsets {} cannot be read from {}/{}: {}", range_text(download.segment.offsets),
-                  download.store->describe(), download.segment.key, error.context())};
+  const Error named = detail::prefixed(
+      fmt::format("offsets {} cannot be read from {}/{}: ", range_text(download.segment.offsets),
+                  download.store->describe(), download.segment.key),
+      error);
+  return error == Errc::corrupt ? detail::with_damage(named, download.segment.offsets) : named;
 }
 
 }  // namespace
@@ -56,8 +58,9 @@ std::string ArchiveState::describe() const {
 }
 
 Error ArchiveState::gap_error(OffsetRange offsets) const {
-  return {Errc::corrupt,
-          fmt::format("offsets {} are missing from {}", range_text(offsets), describe())};
+  return detail::with_damage({Errc::corrupt, fmt::format("offsets {} are missing from {}",
+                                                         range_text(offsets), describe())},
+                             offsets);
 }
 
 Result<void> ArchiveState::mark_start(Offset start) {

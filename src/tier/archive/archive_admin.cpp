@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include "tier/archive/archive_state.hpp"
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/file_storage.hpp"
 #include "varve/join.hpp"
@@ -68,9 +69,10 @@ Result<SnapshotReport> Archive::restore(const std::filesystem::path& directory,
   const OffsetRange held = offsets();
   const Offset from = options.from.value_or(held.begin);
   if (from < held.begin || from >= held.end) {
-    return Error(Errc::offset_out_of_range,
-                 fmt::format("{} holds offsets {}; there is nothing to restore from offset {}",
-                             state_->describe(), range_text(held), from.value));
+    return detail::range_error(
+        fmt::format("{} holds offsets {}; there is nothing to restore from offset {}",
+                    state_->describe(), range_text(held), from.value),
+        held);
   }
   std::uint64_t total = 0;
   Offset next = from;
@@ -91,10 +93,11 @@ Result<SnapshotReport> Archive::restore(const std::filesystem::path& directory,
     VARVE_TRY_ASSIGN(const VerifyReport report, varve::verify(*current->files));
     if (!report.intact()) {
       evict(current->info);
-      return Error(
-          Errc::corrupt,
-          fmt::format("offsets {} are damaged in {}: {}", range_text(report.damage.front().offsets),
-                      current->files->describe(), report.damage.front().what));
+      const Damage& first = report.damage.front();
+      return detail::with_damage(
+          {Errc::corrupt, fmt::format("offsets {} are damaged in {}: {}", range_text(first.offsets),
+                                      current->files->describe(), first.what)},
+          first.offsets);
     }
     next = current->info.offsets.end;
     done += current->info.bytes;

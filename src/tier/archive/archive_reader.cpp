@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include "tier/archive/archive_state.hpp"
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::inline v0::tier {
@@ -89,8 +90,8 @@ Result<std::optional<RecordView>> ArchiveReader::next() & {
       self.move_to(self.segment_end);
     } else if (self.segment) {
       self.archive.evict(self.segment->info);
-      return Error(status.error().code(), fmt::format("in {}: {}", self.segment->files->describe(),
-                                                      status.error().context()));
+      return detail::prefixed(fmt::format("in {}: ", self.segment->files->describe()),
+                              status.error());
     } else if (status) {
       return std::optional<RecordView>();
     } else if (status.error() == Errc::offset_out_of_range && !self.is_local(self.next_offset())) {

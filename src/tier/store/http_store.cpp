@@ -8,6 +8,7 @@
 
 #include "common/base64.hpp"
 #include "tier/store/text.hpp"
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
 
@@ -83,7 +84,7 @@ Result<std::uint64_t> HttpStore::get(std::string_view key, const Sink& sink,
   auto size = perform({.method = "GET", .key = key, .sink = &noting}, stop);
   if (refused) return *refused;
   // S3 hides a missing object behind 403 from those who may list only a prefix of the bucket.
-  if (!size && size.error().context().find(" AccessDenied;") != std::string::npos) {
+  if (!size && detail::cause_of(size.error()) == detail::Cause::access_denied) {
     const auto listed = list(key, stop);
     if (listed && (listed->empty() || listed->front().key != key))
       return failure(std::errc::no_such_file_or_directory, fmt::format("{}/{}", describe(), key));
@@ -165,10 +166,12 @@ Result<std::uint64_t> HttpStore::perform(const Operation& operation, const std::
     }
     if (!outcome.temporary || attempts >= retry_.attempts) {
       const std::string count = outcome.temporary ? fmt::format(" ({} attempts)", attempts) : "";
-      return Error(
-          error.code(),
-          fmt::format("{} {}/{} at {}{}: {}", operation.page != nullptr ? "LIST" : operation.method,
-                      describe(), operation.key, bucket_.origin, count, error.context()));
+      const bool is_rejected = error.code() == std::errc::permission_denied &&
+                               detail::cause_of(error) == detail::Cause::unspecified;
+      return detail::prefixed(
+          fmt::format("{} {}/{} at {}{}: ", operation.page != nullptr ? "LIST" : operation.method,
+                      describe(), operation.key, bucket_.origin, count),
+          is_rejected ? detail::with_cause(error, detail::Cause::rejected) : error);
     }
     const auto half = static_cast<std::uint64_t>(pause.count() / 2);
     const std::chrono::milliseconds less(static_cast<std::int64_t>(random_number() % (half + 1)));
@@ -250,17 +253,22 @@ HttpStore::Outcome HttpStore::refusal(const Operation& operation,
     return {failure(std::errc::resource_unavailable_try_again,
                     what + "; this machine's clock differs from the service's; correct it")};
   }
+  const auto denied = [&](const char* remedy) {
+    return Outcome{
+        detail::make_error(std::make_error_code(std::errc::permission_denied), what + remedy,
+                           {.cause = code == "AccessDenied" ? detail::Cause::access_denied
+                                                            : detail::Cause::rejected})};
+  };
   if (code == "AccessDenied" && operation.body != nullptr && url_.scheme == "s3") {
-    return {failure(std::errc::permission_denied,
-                    what + "; check the credentials' permissions, and whether the bucket's policy "
-                           "requires the settings server_side_encryption or kms_key_id")};
+    return denied(
+        "; check the credentials' permissions, and whether the bucket's policy requires the "
+        "settings server_side_encryption or kms_key_id");
   }
   if (code == "InvalidObjectState" || code == "BlobArchived")
     return {failure(std::errc::io_error, what + "; restore the object from its offline tier")};
   if (response.status == 401 || response.status == 403 ||
       is_among(code, {"ExpiredToken", "InvalidToken", "TokenRefreshRequired"})) {
-    return {failure(std::errc::permission_denied,
-                    what + "; check the credentials, their permissions and this machine's clock")};
+    return denied("; check the credentials, their permissions and this machine's clock");
   }
   return {failure(std::errc::io_error, what)};
 }

@@ -34,7 +34,9 @@ TEST_CASE("clients: a seek beyond the end is reported, and the position stays",
   consumer.seek({"t", 0, offset_max}).value();
   CHECK(code_of(consumer.next(patience)) == Errc::offset_out_of_range);
   consumer.seek({"t", 0, {3}}).value();
-  CHECK(code_of(consumer.next(patience)) == Errc::offset_out_of_range);
+  const auto beyond = consumer.next(patience);
+  REQUIRE(code_of(beyond) == Errc::offset_out_of_range);
+  CHECK(beyond.error().available_offsets() == OffsetRange{{0}, {2}});
   producer.append_batch("t", Batch().add("2").add("3")).value();
   CHECK(next_offset() == Offset{3});
 

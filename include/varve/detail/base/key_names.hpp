@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "varve/cipher.hpp"
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/storage.hpp"
 
@@ -75,7 +76,7 @@ inline Result<void> copy_key_markers(StorageBackend& from, StorageBackend& to) {
 }
 
 // Fails if both lists have an id, but no secret in common for it. A key that is only absent from
-// `given` may have been retired. is_key_error() knows the wording.
+// `given` may have been retired.
 inline Result<void> check_same_secrets(const KeyNames& used, const KeyNames& given,
                                        const std::string& subject) {
   for (const CipherKeyName key : given) {
@@ -83,11 +84,12 @@ inline Result<void> check_same_secrets(const KeyNames& used, const KeyNames& giv
     const auto agrees = [&](CipherKeyName one) { return has_id(one) && has_key_name(given, one); };
     const auto original = std::find_if(used.begin(), used.end(), has_id);
     if (original == used.end() || std::any_of(used.begin(), used.end(), agrees)) continue;
-    return Error(Errc::unsupported_format,
-                 subject + " cannot be decrypted: key " + std::to_string(key.id) +
-                     " is not the secret that encrypted the data (its check value is " +
-                     key_check_text(key) + ", not " + key_check_text(*original) +
-                     "); use the original key, and give a new key a new id");
+    return make_error(Errc::unsupported_format,
+                      subject + " cannot be decrypted: key " + std::to_string(key.id) +
+                          " is not the secret that encrypted the data (its check value is " +
+                          key_check_text(key) + ", not " + key_check_text(*original) +
+                          "); use the original key, and give a new key a new id",
+                      {.cause = Cause::key});
   }
   return {};
 }

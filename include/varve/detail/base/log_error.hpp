@@ -1,10 +1,11 @@
 // Errors as somebody with many logs needs them: with the log's name.
 #pragma once
 
-#include <algorithm>
 #include <string>
 #include <system_error>
 
+#include "varve/detail/base/error_facts.hpp"
+#include "varve/detail/base/error_names.hpp"
 #include "varve/error.hpp"
 #include "varve/storage.hpp"
 
@@ -15,35 +16,20 @@ namespace varve::inline v0::detail {
 inline Error in_log(const StorageBackend& storage, const Error& error) {
   const bool of_file = error == Errc::corrupt || error == Errc::unsupported_format ||
                        error.code() == std::errc::io_error;
-  const std::string log = storage.describe();
-  if (!of_file || error.context().starts_with(log)) return error;
-  return {error.code(), log + ": " + error.context()};
-}
-
-// Returns a description of damage without its closing advice. Restoring or salvaging one replica
-// of several is not safe.
-inline std::string without_advice(std::string context) {
-  for (const char* advice : {"; restore ", "; run `varve salvage`", ". Nothing was changed"})
-    context.resize(std::min(context.find(advice), context.size()));
-  return context;
+  return of_file ? located_at(error, storage.describe()) : error;
 }
 
 // An error of a log that has other replicas.
 inline Error for_replica(const Error& error) {
-  std::string context = without_advice(error.context());
-  if (error != Errc::corrupt || context == error.context()) return error;
-  return {error.code(), context +
-                            "; once the other replicas have a leader, delete this one's "
-                            "directory and join the group again"};
+  if (error != Errc::corrupt || facts_of(error).advice != Advice::restore) return error;
+  return advised(without_advice(error),
+                 "; once the other replicas have a leader, delete this one's directory and join "
+                 "the group again");
 }
 
 // Whether data could not be read because its key is missing or wrong.
 inline bool is_key_error(const Error& error) {
-  const auto says = [&](const char* words) {
-    return error.context().find(words) != std::string::npos;
-  };
-  return error == Errc::unsupported_format &&
-         (says("no key was given") || says("cannot be decrypted"));
+  return error == Errc::unsupported_format && cause_of(error) == Cause::key;
 }
 
 // The error of a read if it is about a key. Damage is left to the readers of that data.

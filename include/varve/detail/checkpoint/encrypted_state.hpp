@@ -13,6 +13,7 @@
 
 #include "varve/checkpoint.hpp"
 #include "varve/cipher.hpp"
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/checkpoint/checkpoint_format.hpp"
 #include "varve/detail/store/encrypted_body.hpp"
@@ -108,8 +109,8 @@ class DecryptingSource final : public CheckpointReader::Source {
     const Bytes message = Bytes(chunk_).first(text_.size() + cipher_->overhead_bytes());
     const auto decrypted = cipher_->decrypt(message, identity, text_);
     if (decrypted) return {};
-    return Error(decrypted.error().code(),
-                 meta_.name() + " cannot be decrypted: " + decrypted.error().context());
+    return with_cause(prefixed(meta_.name() + " cannot be decrypted: ", decrypted.error()),
+                      Cause::key);
   }
 
   const std::shared_ptr<const Cipher> cipher_;

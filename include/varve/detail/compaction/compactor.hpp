@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "varve/detail/base/clock.hpp"
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/compaction/frame_judge.hpp"
@@ -491,8 +492,9 @@ inline Result<Rewritten> Compactor::rewrite(const Group& group) {
           return true;
         }));
     if (!whole || !known)
-      return damage_error(sealed_[i].name(),
-                          "the segment became unreadable during compaction; run `varve verify`");
+      return advised(
+          damage_error(sealed_[i].name(), "the segment became unreadable during compaction"),
+          "; run `varve verify`");
   }
   VARVE_TRY(merger.flush());
   VARVE_TRY(output.finish());

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/manifest/dropped.hpp"
 #include "varve/detail/manifest/manifest.hpp"
 #include "varve/detail/segment/segment.hpp"
@@ -20,8 +21,10 @@ inline Result<Frame> take_intact_frame(SegmentWalk& walk, const SegmentFile& fil
   if (file.mapping->faulted())
     return Error(std::make_error_code(std::errc::io_error), file.name + ": cannot be read");
   if (!frame.good() || (frame.state == FrameState::open && frame.count == 0))
-    return damage_error(file.name, "the frame at position " + std::to_string(frame.position.value) +
-                                       " is damaged; run `varve verify`");
+    return advised(
+        damage_error(file.name, "the frame at position " + std::to_string(frame.position.value) +
+                                    " is damaged"),
+        "; run `varve verify`");
   walk.accept(frame);
   return frame;
 }

@@ -74,7 +74,7 @@ class JournaledFrames {
       for (const Run& run : runs) ranges.emplace(run.position, run.end());
       for (const auto& [begin, end] : ranges) {
         if (begin > size)
-          return damage_error(file->name, too_short(size, begin) + "; run `varve salvage`");
+          return damage_error(file->name, too_short(size, begin), "; run `varve salvage`");
         size = std::max(size, end);
       }
     }
@@ -152,10 +152,10 @@ class JournaledFrames {
         "the log was not closed, and needs its journal " + manifest_.journal.path + ": ";
     const bool missing = is_missing(error) || error == Errc::not_a_log;
     if (!missing && error != Errc::corrupt && error.code() != std::errc::not_supported)
-      return Error(error.code(), what + error.context() +
-                                     "; start the log's writer, or make the journal readable");
+      return advised(prefixed(what, error),
+                     "; start the log's writer, or make the journal readable");
     damage_ = file_damage(manifest_name,
-                          what + (missing ? "it is missing" : without_advice(error.context())));
+                          what + (missing ? "it is missing" : without_advice(error).context()));
     const Offset known{manifest_.segments.empty() ? manifest_.next_offset
                                                   : manifest_.segments.back().end_offset};
     damage_->offsets = {known, known};
@@ -199,11 +199,10 @@ class JournaledFrames {
 };
 
 inline Error journal_refusal(const Damage& damage) {
-  return damage_error(damage.file,
-                      damage.what +
-                          "; if it is only out of reach, mount it or start the log's writer. "
-                          "Otherwise restore that journal, but not from an older backup, or "
-                          "run `varve salvage` to continue without it");
+  return advised(damage_error(damage.file, damage.what),
+                 "; if it is only out of reach, mount it or start the log's writer. "
+                 "Otherwise restore that journal, but not from an older backup, or "
+                 "run `varve salvage` to continue without it");
 }
 
 // For the holder of the log's lock. Returns the log's lease, or 0.

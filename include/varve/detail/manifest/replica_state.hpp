@@ -34,6 +34,7 @@
 
 #include "varve/detail/base/checksum.hpp"
 #include "varve/detail/base/endian.hpp"
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/system_error.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/store/byte_source.hpp"
@@ -180,9 +181,8 @@ inline Result<std::optional<Copy>> parse(Bytes bytes, const ReplicaLayout& layou
 inline Result<std::unique_ptr<StorageFile>> open_file(StorageBackend& storage, OpenMode mode) {
   auto file = storage.open(replica_name, mode);
   if (!file && is_missing(file.error()))
-    return damaged(
-        "missing, so this replica's votes are unknown; delete its directory and join the group "
-        "again");
+    return advised(damaged("missing, so this replica's votes are unknown"),
+                   "; delete its directory and join the group again");
   return file;
 }
 

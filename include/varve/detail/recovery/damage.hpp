@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/manifest/log_end.hpp"
 #include "varve/detail/segment/segment_meta.hpp"
 #include "varve/detail/segment/segment_scan.hpp"
@@ -35,6 +36,10 @@ inline std::string describe(const Damage& damage) {
     text += "; records from offset " + std::to_string(damage.offsets.begin.value) + " on";
   }
   return text;
+}
+
+inline Error to_error(const Damage& damage) {
+  return with_damage({Errc::corrupt, describe(damage)}, damage.offsets);
 }
 
 // Damage to a file as a whole: no bytes or offsets are known for it.

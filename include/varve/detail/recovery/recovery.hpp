@@ -76,20 +76,18 @@ inline Result<void> check_manifest(const StorageBackend& storage, const Manifest
     return damage_error(first.file, first.what);
   }
   if (manifest != nullptr && manifest->salvaging)
-    return damage_error(std::string(manifest_name),
-                        "a salvage was interrupted; run `varve salvage` again");
+    return damage_error(std::string(manifest_name), "a salvage was interrupted",
+                        "; run `varve salvage` again");
   if (manifest != nullptr) return {};
   if (!inventory.segments.empty())
-    return damage_error(std::string(manifest_name),
-                        "missing, although there are segments; run `varve salvage` to rebuild it");
+    return damage_error(std::string(manifest_name), "missing, although there are segments",
+                        "; run `varve salvage` to rebuild it");
   if (!inventory.checkpoints.empty() && !inventory.has_replica_state)
-    return damage_error(
-        std::string(manifest_name),
-        "missing, although there is a checkpoint; run `varve salvage` to rebuild it");
+    return damage_error(std::string(manifest_name), "missing, although there is a checkpoint",
+                        "; run `varve salvage` to rebuild it");
   if (inventory.has_replica_state)
-    return damage_error(std::string(manifest_name),
-                        "missing from a replica; delete the directory and join the group "
-                        "again to resynchronize");
+    return advised(damage_error(std::string(manifest_name), "missing from a replica"),
+                   "; delete the directory and join the group again to resynchronize");
   if (inventory.first_foreign() != nullptr)
     return no_log(storage, inventory,
                   "not a log, and not empty; create the log in an empty directory");
@@ -193,8 +191,10 @@ inline Error refusal(const Survey& found) {
   std::string text = describe(found.lost.front());
   if (found.lost.size() > 1)
     text += "; and " + std::to_string(found.lost.size() - 1) + " more damaged ranges";
-  text += ". Nothing was changed. Read the log with Access::read_only, or run `varve salvage`";
-  return {Errc::corrupt, std::move(text)};
+  return advised(
+      with_damage({Errc::corrupt, std::move(text)}, found.lost.front().offsets),
+      ". Nothing was changed. Read the log with Access::read_only, or run `varve salvage`",
+      Advice::restore);
 }
 
 // The manifest that makes the surveyed tail what the log is: every segment of it sealed where its

@@ -115,9 +115,9 @@ class Surveyor {
     const bool repairable =
         found_.manifest.replicated && options_.recovery != Recovery::fail_on_any_damage;
     if (!damage || !writing_ || repairable) return {};
-    return damage_error(damage->file, damage->what +
-                                          "; restore a backup, or run `varve salvage` to continue "
-                                          "without the checkpoint");
+    return damage_error(damage->file, damage->what,
+                        "; restore a backup, or run `varve salvage` to continue "
+                        "without the checkpoint");
   }
 
   // Of a listed segment's file. Nullopt: there is none.
@@ -170,13 +170,13 @@ class Surveyor {
     VARVE_TRY_ASSIGN(const CleanEnd found, look_at_clean_end(medium, segment.file->header.salt,
                                                              {segment.meta.end_position}));
     if (found == CleanEnd::good) return {};
-    return damage_error(
-        segment.file->name,
-        std::string(found == CleanEnd::blank ? "the segment ends before"
-                                             : "the segment continues after") +
-            " position " + std::to_string(segment.meta.end_position) + ", which " +
-            std::string(manifest_name) +
-            " lists as its end, so one of the two is an older copy; run `varve salvage`");
+    return damage_error(segment.file->name,
+                        std::string(found == CleanEnd::blank ? "the segment ends before"
+                                                             : "the segment continues after") +
+                            " position " + std::to_string(segment.meta.end_position) + ", which " +
+                            std::string(manifest_name) +
+                            " lists as its end, so one of the two is an older copy",
+                        "; run `varve salvage`");
   }
 
   Result<void> open(TailSegment& segment, std::optional<std::uint64_t> id) {

@@ -8,6 +8,8 @@
 #include <string>
 #include <utility>
 
+#include "varve/detail/base/error_facts.hpp"
+#include "varve/detail/base/error_names.hpp"
 #include "varve/detail/base/thread_sanitizer.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/segment/segment_meta.hpp"
@@ -25,9 +27,10 @@ inline Error damage_error(const std::string& name, const std::string& what) {
   return {Errc::corrupt, name + ": " + what};
 }
 
-// The `what` of such a context; all of it if a storage of somebody else's said something else.
-inline std::string without_name(const std::string& context, const std::string& name) {
-  return context.starts_with(name + ": ") ? context.substr(name.size() + 2) : context;
+// The same with advice to restore or salvage, which begins with its separator.
+inline Error damage_error(const std::string& name, const std::string& what,
+                          std::string_view advice) {
+  return advised(damage_error(name, what), advice, Advice::restore);
 }
 
 // What is wrong with a file that is shorter than what must be in it.
@@ -105,11 +108,7 @@ struct SegmentFile {
   }
 
   // That error of the file, which may have been opened under another name.
-  Error named(const Error& error) const {
-    const std::string& context = error.context();
-    if (context.find(name) != std::string::npos) return error;
-    return Error(error.code(), name + " (" + context + ")");
-  }
+  Error named(const Error& error) const { return with_name(error, name); }
 
   // What map() has mapped, up to `end`.
   MappedSource source(Position end) const { return {*mapping, end, populated.get(), name}; }

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "varve/checkpoint.hpp"
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/log_error.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/checkpoint/checkpoint_file.hpp"
@@ -69,10 +70,9 @@ class CheckpointCursor final : public CheckpointReader::Source {
     if (core.checkpoint.note_damage(meta.id, block))
       core.events.write_error(events::checkpoint_damaged, error, meta.name());
     if (error != Errc::corrupt) return error;
-    return {
-        Errc::corrupt,
-        error.context() + (core.replicated ? "; it is unreadable until another replica supplies one"
-                                           : "; restore a backup, or store a new checkpoint")};
+    if (core.replicated)
+      return advised(error, "; it is unreadable until another replica supplies one");
+    return advised(error, "; restore a backup, or store a new checkpoint", Advice::restore);
   }
 
   const std::shared_ptr<LogCore> core_;

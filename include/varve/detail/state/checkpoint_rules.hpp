@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/manifest/manifest.hpp"
 #include "varve/detail/state/log_core.hpp"
 
@@ -22,9 +23,10 @@ inline Result<void> check_checkpoint_offset(const LogCore& core, const ManifestK
   const std::uint64_t end =
       core.replicated ? std::max(start, core.visible_end(Visible::committed)) : offset_max.value;
   if (offset.value < start || offset.value > end)
-    return Error(Errc::offset_out_of_range, cannot + "; choose one from " + std::to_string(start) +
-                                                " to " + std::to_string(end) +
-                                                (core.replicated ? ", the high watermark" : ""));
+    return range_error(
+        cannot + "; choose one from " + std::to_string(start) + " to " + std::to_string(end) +
+            (core.replicated ? ", the high watermark" : ""),
+        {{start}, {core.replicated ? end : core.marks.end.load(std::memory_order_acquire)}});
   if (const std::uint64_t cut = core.truncations.lowest_since(truncations); cut < offset.value)
     return Error(Errc::offset_out_of_range, cannot + ": the log was truncated at offset " +
                                                 std::to_string(cut) + " while it was written");

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "varve/cipher.hpp"
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/store/native_body.hpp"
 
 namespace varve::inline v0::detail {
@@ -26,10 +27,11 @@ inline const Cipher* encrypting(const std::shared_ptr<const Cipher>& cipher) noe
   return cipher && cipher->encrypts_new_data() ? cipher.get() : nullptr;
 }
 
-// is_key_error() knows this wording.
 inline Error missing_cipher(const std::string& what) {
-  return {Errc::unsupported_format,
-          what + " encrypted, and no key was given; pass the key file, or set Options::cipher"};
+  return make_error(
+      Errc::unsupported_format,
+      what + " encrypted, and no key was given; pass the key file, or set Options::cipher",
+      {.cause = Cause::key});
 }
 
 inline std::size_t encrypted_body_bytes(const Cipher& cipher, std::size_t data_bytes) noexcept {
@@ -88,9 +90,10 @@ inline Result<Frame> decrypt_frame(Frame frame, const std::string& file, Codecs 
   const Bytes body = frame.body;
   const std::size_t overhead = encrypted_body_bytes(*cipher, 0);
   if (body.size() < overhead || body[compressed_prefix_bytes] != encrypted_body_version)
-    return Error(
+    return make_error(
         Errc::unsupported_format,
-        subject() + " cannot be decrypted: another cipher or a newer release of varve wrote them");
+        subject() + " cannot be decrypted: another cipher or a newer release of varve wrote them",
+        {.cause = Cause::key});
   const std::size_t size = compressed_prefix_bytes + body.size() - overhead;
   scratch.resize(std::max(scratch.size(), size));
   const std::span<std::byte> plain = std::span(scratch).first(size);
@@ -100,8 +103,8 @@ inline Result<Frame> decrypt_frame(Frame frame, const std::string& file, Codecs 
       cipher->decrypt(body.subspan(encrypted_head_bytes), body.first(encrypted_head_bytes),
                       plain.subspan(compressed_prefix_bytes));
   if (!decrypted)
-    return Error(decrypted.error().code(),
-                 subject() + " cannot be decrypted: " + decrypted.error().context());
+    return with_cause(prefixed(subject() + " cannot be decrypted: ", decrypted.error()),
+                      Cause::key);
   frame.body = plain;
   return frame;
 }
