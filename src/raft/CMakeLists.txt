@@ -22,7 +22,8 @@ set(sources
   node/peer_dialer.cpp
   node/recover.cpp
   node/replica_events.cpp
-  node/shared.cpp)
+  node/shared.cpp
+  protocol/messages.cpp)
 include(consensus/sources.cmake)
 file(GLOB headers CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/include/varve/raft/*.hpp")
 

@@ -21,7 +21,7 @@ namespace {
 namespace routing = cluster::routing;
 
 void check_ticket(const routing::Call& call) {
-  const auto* ask = std::get_if<routing::TicketCall>(&call);
+  const auto* ask = call.get_if<routing::TicketCall>();
   const auto subject = ask != nullptr ? std::optional(ask->subject) : routing::subject_of(call);
   if (!subject) return;
   routing::TicketBook book(0);
@@ -56,19 +56,16 @@ void check_control(Bytes request, Bytes reply) {
   const stream::Buffer encoded = cluster::encode_request(*envelope);
   const auto again = cluster::decode_request(encoded);
   fuzz::must(again && cluster::encode_request(*again) == encoded, "a message keeps its meaning");
-  std::visit(
-      [&]<class Message>(const Message&) {
-        using Value = typename Message::Response;
-        const auto decode = [](Bytes from) {
-          return cluster::decode_response<Value>(stream::Buffer(from.begin(), from.end()));
-        };
-        const auto response = decode(reply);
-        if (!response.status.ok()) return;
-        const stream::Buffer answer = cluster::encode_response(response);
-        fuzz::must(cluster::encode_response(decode(answer)) == answer,
-                   "a response keeps its meaning");
-      },
-      envelope->message);
+  envelope->message.visit([&]<class Message>(const Message&) {
+    using Value = typename Message::Response;
+    const auto decode = [](Bytes from) {
+      return cluster::decode_response<Value>(stream::Buffer(from.begin(), from.end()));
+    };
+    const auto response = decode(reply);
+    if (!response.status.ok()) return;
+    const stream::Buffer answer = cluster::encode_response(response);
+    fuzz::must(cluster::encode_response(decode(answer)) == answer, "a response keeps its meaning");
+  });
 }
 
 template <class Message>
@@ -104,7 +101,7 @@ fuzz::Buffer exchange_input(Bytes request, Bytes reply) {
 
 // Calls `use` with a default value of each alternative.
 template <class... Kinds>
-void for_each_kind(std::type_identity<std::variant<Kinds...>> /*of*/, const auto& use) {
+void for_each_kind(const common::OneOf<Kinds...>& /*of*/, const auto& use) {
   (use(Kinds{}), ...);
 }
 
@@ -112,7 +109,7 @@ void for_each_kind(std::type_identity<std::variant<Kinds...>> /*of*/, const auto
 
 std::map<std::string, fuzz::Buffer> fuzz::seeds() {
   std::map<std::string, Buffer> seeds;
-  for_each_kind(std::type_identity<routing::Call>(), [&](const routing::Call& call) {
+  for_each_kind(routing::Call(), [&](const routing::Call& call) {
     const routing::Stamp stamp{routing::subject_of(call) ? 1u : 0u, 1};
     seeds["seed-call-" + std::to_string(call.index())] = exchange_input(
         routing::encode_call(call, stamp), routing::encode_reply(routing::failed_reply(call, {})));
@@ -122,10 +119,10 @@ std::map<std::string, fuzz::Buffer> fuzz::seeds() {
         exchange_input(cluster::encode_request({{}, message}),
                        cluster::encode_response(cluster::Response<typename Message::Response>()));
   };
-  for_each_kind(std::type_identity<cluster::Message>(), [&](const auto& message) {
+  for_each_kind(cluster::Message(), [&](const auto& message) {
     add_message("seed-message-" + std::to_string(cluster::Message(message).index()), message);
   });
-  for_each_kind(std::type_identity<cluster::Command>(), [&](const cluster::Command& command) {
+  for_each_kind(cluster::Command(), [&](const cluster::Command& command) {
     add_message("seed-command-" + std::to_string(command.index()),
                 cluster::message::Execute{1, command});
   });

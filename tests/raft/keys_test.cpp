@@ -61,9 +61,7 @@ TEST_CASE("raft: a candidate gets no vote from a member that lacks its key", "[r
 TEST_CASE("raft: a candidate asks for no vote without its key sample", "[raft][keys]") {
   Script script;
   restart_with_keys(script, {21});
-  script.refuses = [](Bytes message) {
-    return std::holds_alternative<KeySample>(decode_message(message).value());
-  };
+  script.refuses = [](Bytes message) { return decode_message(message).value().holds<KeySample>(); };
   script.pass(500);
   CHECK_FALSE(script.last<RequestVote>(2));
   script.refuses = nullptr;

@@ -70,7 +70,7 @@ TEST_CASE("replica: one question stands for all reads that wait", "[raft][replic
   script.replica->tick();
   std::size_t asked = 0;
   for (const auto& [to, message] : script.sent)
-    if (std::holds_alternative<Confirm>(*decode_message(message))) ++asked;
+    if (decode_message(message)->holds<Confirm>()) ++asked;
   CHECK(asked == 2);  // each of the others once
   SECTION("they are answered together") {
     script.finish_storing();

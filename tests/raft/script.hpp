@@ -145,8 +145,7 @@ class Script final : public ReplicaHost {
     for (auto one = sent.rbegin(); one != sent.rend(); ++one) {
       const auto message = decode_message(one->second);
       REQUIRE(message);
-      if (one->first == to && std::holds_alternative<Kind>(*message))
-        return std::get<Kind>(*message);
+      if (one->first == to && message->holds<Kind>()) return message->get<Kind>();
     }
     return std::nullopt;
   }

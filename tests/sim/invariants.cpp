@@ -19,11 +19,11 @@ void World::check_said(const Node& from, const Node& to, const raft::Message& sa
   if (plan_.forgive_lies || !lie_.empty()) return;
   const auto lies = [&](const char* what) { lie_ = from.address() + what; };
   const raft::Tail& has = from.replica->tail();
-  if (const auto* vote = std::get_if<raft::RequestVote>(&said)) {
+  if (const auto* vote = said.get_if<raft::RequestVote>()) {
     if (vote->last_index > from.replica->stored())
       lies(" stands for election with entries that are not stored");
   }
-  if (const auto* stored = std::get_if<raft::AppendResult>(&said)) {
+  if (const auto* stored = said.get_if<raft::AppendResult>()) {
     if (stored->rejected != 0 || !to.runs() || !to.replica->leads() ||
         stored->term != to.replica->term())
       return;

@@ -13,22 +13,21 @@ void World::deliver(Node& from, const Member& to, std::vector<std::byte> message
   const auto said = raft::decode_message(message);
   if (!said) violate(from.address() + " says what makes no sense");
   check_said(from, **node, *said);
-  if (std::holds_alternative<raft::ImagePart>(*said)) image_part_at_ = now;
-  if (const auto* part = std::get_if<raft::ImagePart>(&*said); part != nullptr && part->last) {
+  if (said->holds<raft::ImagePart>()) image_part_at_ = now;
+  if (const auto* part = said->get_if<raft::ImagePart>(); part != nullptr && part->last) {
     ++outcome.images;
     if (from.handle->log().checkpoint_offset()) ++outcome.checkpoints_sent;
   }
   if (weather_.confiding && !calm_ && node->get() != nodes_.front().get()) {
-    const auto* const entries = std::get_if<raft::AppendEntries>(&*said);
+    const auto* const entries = said->get_if<raft::AppendEntries>();
     if (entries != nullptr && entries->prev_index > 0 && !entries->entries.empty()) return;
   }
   // A replica that learns of its own false acknowledgment stops, before any record is lost.
-  if (plan_.forgive_lies && std::holds_alternative<raft::Holdings>(*said) && !(**node).tampered)
-    return;
+  if (plan_.forgive_lies && said->holds<raft::Holdings>() && !(**node).tampered) return;
   auto& reminder = reminders_[{from.number, (**node).number}];
-  if (std::holds_alternative<raft::Holdings>(*said) && (**node).tampered)
+  if (said->holds<raft::Holdings>() && (**node).tampered)
     reminder = std::make_shared<std::vector<std::byte>>(message);
-  if (std::holds_alternative<raft::AppendEntries>(*said)) ++heartbeats_;
+  if (said->holds<raft::AppendEntries>()) ++heartbeats_;
   const auto arrive = [this, target = node->get(), id = from.replica->id(), to_id = to.id,
                        address = from.address(), group = from.replica->group(), message, reminder] {
     // Who has another identity by now is not the one that was meant.
@@ -39,8 +38,7 @@ void World::deliver(Node& from, const Member& to, std::vector<std::byte> message
     check(*target);
   };
   transmit(from, **node, arrive);
-  if (std::holds_alternative<raft::Sleep>(*said) || std::holds_alternative<raft::Asleep>(*said))
-    repeat_late(arrive);
+  if (said->holds<raft::Sleep>() || said->holds<raft::Asleep>()) repeat_late(arrive);
   if (raft::has_kind<raft::OpenForwarding, raft::ForwardingOpened, raft::Forward, raft::Forwarded>(
           message))
     repeat_late(arrive);

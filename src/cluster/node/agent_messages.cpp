@@ -11,14 +11,6 @@
 #include "varve/detail/base/key_sample.hpp"
 
 namespace varve::inline v0::cluster {
-namespace {
-
-template <class... Kinds, class Variant>
-bool is_any_of(const Variant& variant) {
-  return (std::holds_alternative<Kinds>(variant) || ...);
-}
-
-}  // namespace
 
 void Agent::receive(const std::string& from, stream::Buffer request, raft::Reply reply) {
   core_.post([this, from, request = std::move(request), reply = std::move(reply)] {
@@ -31,42 +23,39 @@ void Agent::dispatch(const std::string& from, const stream::Buffer& request,
   const auto envelope = decode_request(request);
   const Status status = envelope ? admit(from, *envelope) : stream::to_status(envelope.error());
   if (!status.ok()) return reply(encode_refusal(status));
-  std::visit(
-      [&]<class M>(const M& message) {
-        using T = typename M::Response;
-        handle(from, message, Respond<T>([reply](const Response<T>& response) {
-                 reply(encode_response(response));
-               }));
-      },
-      envelope->message);
+  envelope->message.visit([&]<class M>(const M& message) {
+    using T = typename M::Response;
+    handle(from, message,
+           Respond<T>([reply](const Response<T>& response) { reply(encode_response(response)); }));
+  });
 }
 
 Status Agent::admit(const std::string& from, const Envelope& envelope) {
   using namespace message;
   const Message& kind = envelope.message;
-  if (is_any_of<Hello, AskRelease, AskRelocation>(kind)) return {};
+  if (kind.holds<Hello, AskRelease, AskRelocation>()) return {};
   const bool for_operators =
-      is_any_of<Submit, Describe, ListPartitions, Recover, ListCopies, ListHealth>(kind);
+      kind.holds<Submit, Describe, ListPartitions, Recover, ListCopies, ListHealth>();
   if (!for_operators && from.empty())
     return {stream::Errc::invalid_request, "only a node may send this request"};
-  if (is_any_of<CompareKeys>(kind)) return {};
+  if (kind.holds<CompareKeys>()) return {};
   if (!from.empty() && envelope.cluster == core_.identity.cluster) gate_.note_node(from);
-  if (is_any_of<AskStart, FindCuts>(kind) &&
+  if (kind.holds<AskStart, FindCuts>() &&
       (!core_.identity.is_member() || envelope.cluster == core_.identity.cluster))
     return {};
-  const bool is_report = is_any_of<Report, ReportWithCopies>(kind);
+  const bool is_report = kind.holds<Report, ReportWithCopies>();
   if (is_report && (!core_.identity.is_member() || damage_.find(metadata_group) != nullptr))
     admission_.note_claim(from);
   if (failed_ || !core_.identity.is_member() ||
       (!core_.ready && !is_report &&
-       !is_any_of<Execute, Discard, AskRoster, IsGuarding, ListHealth>(kind))) {
+       !kind.holds<Execute, Discard, AskRoster, IsGuarding, ListHealth>())) {
     const NodeStatus status = views_.status();
     return {stream::Errc::broker_not_available,
             fmt::format("{} is not ready: {}", core_.address(),
                         status.failure ? status.failure->message() : status.waiting_for)};
   }
-  const auto* const execute = std::get_if<Execute>(&kind);
-  const bool joins = execute != nullptr && is_any_of<command::Register>(execute->command) &&
+  const auto* const execute = kind.get_if<Execute>();
+  const bool joins = execute != nullptr && execute->command.holds<command::Register>() &&
                      envelope.cluster == Uuid();
   if (for_operators || joins || envelope.cluster == core_.identity.cluster) return {};
   return {stream::Errc::inconsistent_cluster_id,
@@ -88,7 +77,7 @@ void Agent::handle(const std::string& /*from*/, const message::CompareKeys& ask,
 
 void Agent::handle(const std::string& from, const message::Execute& execute,
                    const Respond<Outcome>& done) {
-  const auto* const joining = std::get_if<command::Register>(&execute.command);
+  const auto* const joining = execute.command.get_if<command::Register>();
   if (joining != nullptr && joining->node.address != from)
     return done({{stream::Errc::invalid_request, "a node can only register its own address"}});
   controller_.execute(from, execute, done);
@@ -96,7 +85,7 @@ void Agent::handle(const std::string& from, const message::Execute& execute,
 
 void Agent::handle(const std::string& /*from*/, const message::Submit& request,
                    const Respond<Outcome>& done) {
-  if (is_any_of<command::Register, command::RecoverGroup>(request.command))
+  if (request.command.holds<command::Register, command::RecoverGroup>())
     return done({{stream::Errc::invalid_request, "only a node may send this command"}});
   commands_.submit(request.command, [this, request, done](const Response<Outcome>& response) {
     audit_command(core_.broker.options.logger.get(), request.command, response.status);

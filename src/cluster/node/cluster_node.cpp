@@ -211,9 +211,9 @@ Result<void> ClusterNode::close() {
 }
 
 void ClusterNode::coordinate(stream::CoordinatorRequest sent) {
-  if (const auto* commit = std::get_if<stream::Sent<stream::CommitOffsets>>(&sent)) {
+  if (const auto* commit = sent.get_if<stream::Sent<stream::CommitOffsets>>()) {
     peers_.supersede(commit->request.subject());
-  } else if (auto* init = std::get_if<stream::Sent<stream::InitProducer>>(&sent)) {
+  } else if (auto* init = sent.get_if<stream::Sent<stream::InitProducer>>()) {
     if (!init->request.transactional_id) return peers_.new_producer_id(std::move(init->done));
     peers_.supersede(init->request.subject());
   }

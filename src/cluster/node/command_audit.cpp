@@ -47,8 +47,8 @@ void log_operator_action(Logger* logger, const OperatorAction& action, const Sta
 }  // namespace
 
 void audit_command(Logger* logger, const Command& submitted, const Status& status) {
-  if (std::holds_alternative<command::Sync>(submitted)) return;
-  log_operator_action(logger, std::visit(ActionOfCommand{submitted.index()}, submitted), status);
+  if (submitted.holds<command::Sync>()) return;
+  log_operator_action(logger, submitted.visit(ActionOfCommand{submitted.index()}), status);
 }
 
 void audit_recovery(Logger* logger, const Response<std::vector<PartitionRecovery>>& response) {

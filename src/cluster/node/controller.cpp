@@ -39,8 +39,7 @@ Status outdated_for_restore(const std::string& address) {
 
 // Executing any of the others at the wrong time could undo a later command.
 bool is_repeatable(const Command& command) {
-  return std::holds_alternative<command::Sync>(command) ||
-         std::holds_alternative<command::Register>(command);
+  return command.holds<command::Sync>() || command.holds<command::Register>();
 }
 
 Done<Response<Outcome>> with_refusal(Status refusal, Done<Response<Outcome>> done) {
@@ -62,14 +61,13 @@ void Controller::execute(const std::string& from, message::Execute request,
                          Done<Response<Outcome>> done) {
   if (!leadership_) return done({not_controller()});
   const auto job = std::make_shared<Job>(Job{from, std::move(request), std::move(done)});
-  std::holds_alternative<command::Register>(job->request.command) ? verify_release(job)
-                                                                  : enqueue(job);
+  job->request.command.holds<command::Register>() ? verify_release(job) : enqueue(job);
 }
 
 void Controller::verify_release(const JobPtr& job) {
   const auto use = [this, job](const Response<Release>& release) {
     job->level = level_of(release).value_or(0);
-    const NodeRecord& node = std::get<command::Register>(job->request.command).node;
+    const NodeRecord& node = job->request.command.get<command::Register>().node;
     const NodeRecord* const known = core_.metadata->node_at(node.address);
     if (known != nullptr && known->directory == node.directory) return enqueue(job);
     if (job->level != 0) return verify_directory(job);
@@ -82,7 +80,7 @@ void Controller::verify_release(const JobPtr& job) {
 void Controller::verify_directory(const JobPtr& job) {
   const auto check = [this, job](const Response<Greeting>& greeting) {
     if (!greeting.status.ok()) return job->done({unreachable(job->from, greeting.status)});
-    if (greeting.value.boot == std::get<command::Register>(job->request.command).boot)
+    if (greeting.value.boot == job->request.command.get<command::Register>().boot)
       return enqueue(job);
     job->done({{stream::Errc::duplicate_broker_registration,
                 fmt::format("another node is running at {}; give this one an address of its own",

@@ -45,7 +45,7 @@ Planner::Planner(const Metadata& metadata, const stream::BrokerOptions& broker, 
     : metadata_(metadata), broker_(broker), seen_(std::move(seen)), nodes_(metadata.nodes()) {}
 
 Result<Plan> Planner::plan(const Command& command) {
-  const Status status = std::visit([this](const auto& one) { return add(one); }, command);
+  const Status status = command.visit([this](const auto& one) { return add(one); });
   if (!status.ok()) return status.error();
   if (!limits_.refusal().ok()) {
     if (seen_.on_full) seen_.on_full(limits_.refusal());

@@ -8,17 +8,16 @@
 namespace varve::inline v0::cluster::encoding {
 
 template <class... T>
-void fields(Encoder& out, std::variant<T...>& v) {
+void fields(Encoder& out, common::OneOf<T...>& v) {
   out(static_cast<std::uint8_t>(v.index()));
-  std::visit([&](const auto& one) { out(one); }, v);
+  v.visit([&](const auto& one) { out(one); });
 }
 template <class... T>
-void fields(Decoder& in, std::variant<T...>& v) {
+void fields(Decoder& in, common::OneOf<T...>& v) {
   std::uint8_t kind = 0;
   in(kind);
-  if (kind >= sizeof...(T)) return in.fail();
-  std::uint8_t index = 0;
-  ((index++ == kind ? in(v.template emplace<T>()) : void()), ...);
+  if (!v.reset_to(kind)) return in.fail();
+  v.visit([&](auto& one) { in(one); });
 }
 
 // A change to any of these lists needs a new version of the control protocol.

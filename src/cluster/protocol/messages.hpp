@@ -7,11 +7,11 @@
 #include <optional>
 #include <string>
 #include <system_error>
-#include <variant>
 #include <vector>
 
 #include "cluster/metadata/records.hpp"
 #include "cluster/protocol/restore_messages.hpp"
+#include "common/one_of.hpp"
 #include "raft/node/node_control.hpp"
 #include "varve/cluster/admin.hpp"
 
@@ -69,11 +69,14 @@ using PlacePartitions = stream::PlacePartitionsRequest;  // release 0.1 refuses 
 }  // namespace command
 
 // Add alternatives at the end: the index is on the wire.
-using Command = std::variant<command::Sync, command::Register, command::CreateTopic,
-                             command::DeleteTopic, command::AddPartitions, command::AlterConfig,
-                             command::WriteValues, command::SetStartOffset, command::Reassign,
-                             command::SetReplicas, command::Rebalance, command::Drain,
-                             command::RemoveNode, command::RecoverGroup, command::PlacePartitions>;
+struct Command
+    : common::OneOf<command::Sync, command::Register, command::CreateTopic, command::DeleteTopic,
+                    command::AddPartitions, command::AlterConfig, command::WriteValues,
+                    command::SetStartOffset, command::Reassign, command::SetReplicas,
+                    command::Rebalance, command::Drain, command::RemoveNode, command::RecoverGroup,
+                    command::PlacePartitions> {
+  using OneOf::OneOf;
+};
 
 struct Outcome {
   std::uint64_t position = 0;  // of the metadata that shows the command's effect or refusal
@@ -262,14 +265,16 @@ struct ListHealth {
 }  // namespace message
 
 // Add alternatives at the end: the index is on the wire.
-using Message =
-    std::variant<message::Hello, message::Execute, message::Submit, message::Report,
-                 message::Discard, message::Elect, message::FetchProducers, message::Probe,
-                 message::Describe, message::ListPartitions, message::Recover, message::AskRelease,
-                 message::IsAwaited, message::AskRoster, message::ReportWithCopies,
-                 message::ListCopies, message::IsConfirmed, message::DescribeQuorum,
-                 message::AskRelocation, message::IsGuarding, message::CompareKeys,
-                 message::ListHealth, message::AskStart, message::FindCuts>;
+struct Message
+    : common::OneOf<
+          message::Hello, message::Execute, message::Submit, message::Report, message::Discard,
+          message::Elect, message::FetchProducers, message::Probe, message::Describe,
+          message::ListPartitions, message::Recover, message::AskRelease, message::IsAwaited,
+          message::AskRoster, message::ReportWithCopies, message::ListCopies, message::IsConfirmed,
+          message::DescribeQuorum, message::AskRelocation, message::IsGuarding,
+          message::CompareKeys, message::ListHealth, message::AskStart, message::FindCuts> {
+  using OneOf::OneOf;
+};
 
 struct Envelope {
   Uuid cluster{};  // the sender's; none if it is no member

@@ -132,7 +132,7 @@ void AppendLanes::pump(const LanePtr& lane) {
       route.node, lane->partition, std::make_shared<const Call>(make_call(*lane)),
       Router::usual_timeout,
       [self = shared_from_this(), lane](Reply reply) {
-        self->on_results(lane, std::get<ProduceCall::Reply>(std::move(reply)));
+        self->on_results(lane, std::move(reply.get<ProduceCall::Reply>()));
       },
       &lane->ticket);
 }

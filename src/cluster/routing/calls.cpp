@@ -21,7 +21,7 @@ Call decode_call_as(Decoder& in) {
 
 // By kind. It does not compile if two calls have the same kind.
 template <class... C>
-constexpr auto call_decoders(std::type_identity<std::variant<C...>> /*calls*/) {
+constexpr auto call_decoders(std::type_identity<common::OneOf<C...>> /*calls*/) {
   static_assert([] {
     std::array<bool, 256> taken{};
     return (!std::exchange(taken.at(C::traits.kind), true) && ...);
@@ -47,30 +47,28 @@ bool has_all_items(const C& call, const typename C::Reply& reply) {
 }  // namespace
 
 std::optional<Subject> subject_of(const Call& call, std::uint64_t sender) {
-  return std::visit(
-      [&]<class C>(const C& one) -> std::optional<Subject> {
-        if constexpr (C::traits.may_repeat) {
-          return {};
-        } else if constexpr (std::same_as<C, ProduceCall>) {
-          if (one.batches.empty()) return {};
-          return stream::partition_subject("append", sender, one.batches.front().to);
-        } else {
-          return one.subject();
-        }
-      },
-      call);
+  return call.visit([&]<class C>(const C& one) -> std::optional<Subject> {
+    if constexpr (C::traits.may_repeat) {
+      return {};
+    } else if constexpr (std::same_as<C, ProduceCall>) {
+      if (one.batches.empty()) return {};
+      return stream::partition_subject("append", sender, one.batches.front().to);
+    } else {
+      return one.subject();
+    }
+  });
 }
 
 Buffer encode_call(const Call& call, Stamp stamp) {
   Encoder out;
   if (stamp.ticket != 0) out(Peers::tag, stamped_version, stamp.ticket, stamp.use);
-  std::visit([&]<class C>(const C& one) { out(Peers::tag, protocol_version, C::traits.kind, one); },
-             call);
+  call.visit(
+      [&]<class C>(const C& one) { out(Peers::tag, protocol_version, C::traits.kind, one); });
   return out.take();
 }
 
 Result<Call> decode_call(Bytes request, Stamp* stamp) {
-  static constexpr auto decoders = call_decoders(std::type_identity<Call>());
+  static constexpr auto decoders = call_decoders(std::type_identity<AnyCall>());
   Decoder in(request);
   std::uint8_t tag = 0;
   std::uint8_t version = 0;
@@ -95,7 +93,7 @@ Result<Call> decode_call(Bytes request, Stamp* stamp) {
 Buffer encode_reply(const Reply& reply) {
   Encoder out;
   out(protocol_version, Status());
-  std::visit([&](const auto& one) { out(one); }, reply);
+  reply.visit([&](const auto& one) { out(one); });
   return out.take();
 }
 
@@ -115,36 +113,31 @@ Result<Reply> decode_reply(const Call& call, Bytes reply) {
   in(version, status);
   if (!in.ok()) return malformed();
   if (!status.ok()) return status.error();
-  return std::visit(
-      [&]<class C>(const C& one) -> Result<Reply> {
-        typename C::Reply value{};
-        in(value);
-        if (version != protocol_version || !in.done() || !has_all_items(one, value))
-          return malformed();
-        return Reply(std::move(value));
-      },
-      call);
+  return call.visit([&]<class C>(const C& one) -> Result<Reply> {
+    typename C::Reply value{};
+    in(value);
+    if (version != protocol_version || !in.done() || !has_all_items(one, value)) return malformed();
+    return Reply(std::move(value));
+  });
 }
 
 Reply failed_reply(const Call& call, const Status& why) {
-  return std::visit([&](const auto& one) { return Reply(one.failed(why)); }, call);
+  return call.visit([&](const auto& one) { return Reply(one.failed(why)); });
 }
 
 Errc error_of(const Reply& reply) {
-  return std::visit(
-      []<class T>(const T& value) {
-        if constexpr (std::same_as<T, Errc>)
-          return value;
-        else if constexpr (std::same_as<T, Status>)
-          return value.code;
-        else if constexpr (requires { value.status; })
-          return value.status.code;
-        else if constexpr (requires { value.error; })
-          return value.error;
-        else
-          return Errc::none;
-      },
-      reply);
+  return reply.visit([]<class T>(const T& value) {
+    if constexpr (std::same_as<T, Errc>)
+      return value;
+    else if constexpr (std::same_as<T, Status>)
+      return value.code;
+    else if constexpr (requires { value.status; })
+      return value.status.code;
+    else if constexpr (requires { value.error; })
+      return value.error;
+    else
+      return Errc::none;
+  });
 }
 
 }  // namespace varve::inline v0::cluster::routing

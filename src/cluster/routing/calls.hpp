@@ -7,8 +7,7 @@
 
 #include <cstdint>
 #include <optional>
-#include <type_traits>
-#include <variant>
+#include <utility>
 #include <vector>
 
 #include "stream/api/requests.hpp"
@@ -96,26 +95,24 @@ struct TicketCall {
   void fields(auto& io) { io(subject.target, subject.name, subject.partitions, producer_id); }
 };
 
-// Only declared, for the type of Call.
+// Only declared, for the base classes of Call and Reply.
 template <class... Leader, class... Coordinator>
-std::variant<ProduceCall, FetchCall, CancelFetchCall, stream::MarkerRequest, TicketCall, Leader...,
-             Coordinator...>
+common::OneOf<ProduceCall, FetchCall, CancelFetchCall, stream::MarkerRequest, TicketCall, Leader...,
+              Coordinator...>
 any_call(const stream::AnySent<Leader...>&, const stream::AnySent<Coordinator...>&);
+template <class... C>
+common::OneOf<typename C::Reply...> any_reply(const common::OneOf<C...>&);
 
-// A variant of the replies to `Calls`, each type once.
-template <class Calls, class... Found>
-struct RepliesTo {
-  using Type = std::variant<Found...>;
+using AnyCall = decltype(any_call(std::declval<stream::LeaderRequest>(),
+                                  std::declval<stream::CoordinatorRequest>()));
+struct Call : AnyCall {
+  using AnyCall::AnyCall;
 };
-template <class C, class... Rest, class... Found>
-struct RepliesTo<std::variant<C, Rest...>, Found...>
-    : std::conditional_t<(std::is_same_v<typename C::Reply, Found> || ...),
-                         RepliesTo<std::variant<Rest...>, Found...>,
-                         RepliesTo<std::variant<Rest...>, Found..., typename C::Reply>> {};
 
-using Call = decltype(any_call(std::declval<stream::LeaderRequest>(),
-                               std::declval<stream::CoordinatorRequest>()));
-using Reply = RepliesTo<Call>::Type;
+using AnyReply = decltype(any_reply(std::declval<Call>()));
+struct Reply : AnyReply {
+  using AnyReply::AnyReply;
+};
 
 // Nullopt for a call that does no harm if it arrives late or twice. `sender` is unique to the
 // sending process.

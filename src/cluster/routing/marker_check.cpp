@@ -40,7 +40,7 @@ void MarkerCheck::describe(std::int32_t node, std::int64_t producer_id,
   if (id.empty()) {
     return ask(node, stream::ListTransactions{},
                [this, producer_id, done = std::move(done)](const Reply& reply) {
-                 for (const auto& one : std::get<stream::ListTransactions::Reply>(reply).items) {
+                 for (const auto& one : reply.get<stream::ListTransactions::Reply>().items) {
                    if (one.producer.id != producer_id) continue;
                    remember(one);
                    return done(one);
@@ -50,7 +50,7 @@ void MarkerCheck::describe(std::int32_t node, std::int64_t producer_id,
   }
   ask(node, stream::DescribeTransaction{id},
       [this, producer_id, done = std::move(done)](const Reply& reply) {
-        const auto& found = std::get<stream::TransactionDescription>(reply);
+        const auto& found = reply.get<stream::TransactionDescription>();
         if (found.producer.id == producer_id) return done(found);
         {
           const std::lock_guard forgetting(mutex_);

@@ -34,7 +34,7 @@ void RequestServer::receive(Buffer request, std::function<void(Buffer)> reply) {
     Stamp stamp;
     auto call = decode_call(*owner, &stamp);
     if (!call) return reply(encode_refusal(stream::to_status(call.error())));
-    if (auto* batches = std::get_if<ProduceCall>(&*call))
+    if (auto* batches = call->get_if<ProduceCall>())
       for (stream::ProduceRequest& one : batches->batches) one.owner = owner;
     run_stamped(*std::move(call), stamp, [reply](const Reply& result) {
       Buffer encoded = encode_reply(result);
@@ -60,8 +60,7 @@ void RequestServer::run_stamped(Call call, Stamp stamp, Done<Reply> done) {
     if (!subject) return dispatch(std::move(call), -1, std::move(done));
     return done(failed_reply(call, {unreachable_code(subject->target), "the call needs a ticket"}));
   }
-  const auto grant =
-      tickets_.redeem(stamp, std::holds_alternative<ProduceCall>(call), Clock::now());
+  const auto grant = tickets_.redeem(stamp, call.holds<ProduceCall>(), Clock::now());
   // The outcome is unknown to the sender, because a copy of the call may have used the ticket.
   if (!grant)
     return done(failed_reply(call, {Errc::request_timed_out, "the call's ticket is void"}));
@@ -116,7 +115,7 @@ void RequestServer::dispatch(Call call, std::int32_t leader_epoch, Done<Reply> d
                                 else
                                   coordinator_.send(std::move(request), std::move(done));
                               }};
-  std::visit(handlers, call);
+  call.visit(handlers);
 }
 
 void RequestServer::produce(ProduceCall call, std::int32_t leader_epoch, Done<Reply> done) {

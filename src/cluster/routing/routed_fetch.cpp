@@ -102,7 +102,7 @@ class RoutedFetch : public std::enable_shared_from_this<RoutedFetch> {
                sent = std::make_shared<const Call>(std::move(call))] {
       self->router_.attempt(node, target, sent, wait + Router::usual_timeout,
                             [self, id](Reply reply) {
-                              self->on_reply(id, std::get<stream::FetchResult>(std::move(reply)));
+                              self->on_reply(id, std::move(reply.get<stream::FetchResult>()));
                             });
       if (wait > Millis(0)) self->on_sent(id);
     });
@@ -242,9 +242,9 @@ class RoutedDescription : public std::enable_shared_from_this<RoutedDescription>
              std::vector<Reply> replies) {
     auto reply = replies.begin();
     for (const auto& [node, indexes] : by_node) {
-      if (auto* const old = std::get_if<Descriptions>(&*reply))
+      if (auto* const old = reply->get_if<Descriptions>())
         *reply = stream::DescribePartitionsV2::reply_of(std::move(*old));
-      auto described = std::get<stream::DescribePartitionsV2::Reply>(*reply++).begin();
+      auto described = (*reply++).get<stream::DescribePartitionsV2::Reply>().begin();
       for (const std::size_t i : indexes) {
         described->description.id = std::move(results_[i].id);
         results_[i] = std::move((described++)->description);

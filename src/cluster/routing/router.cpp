@@ -96,11 +96,11 @@ void Router::attempt(std::int32_t node, const Target& target, std::shared_ptr<co
   auto subject = subject_of(*call, sender_);
   if (!subject) return transmit(node, target, std::move(call), {}, timeout, std::move(done));
 
-  const auto* marker = std::get_if<stream::MarkerRequest>(call.get());
+  const auto* marker = call->get_if<stream::MarkerRequest>();
   auto ask = std::make_shared<const Call>(
       TicketCall{*std::move(subject), marker != nullptr ? marker->producer.id : -1});
   auto use = [=, this, done = std::move(done), review = std::move(review)](Reply reply) {
-    auto& ticket = std::get<Ticket>(reply);
+    auto& ticket = reply.get<Ticket>();
     if (lacks_tickets(ticket.status))
       return transmit_without_ticket(node, target, call, timeout, done);
     if (ticket.status.code == Errc::request_timed_out)  // the call itself was not sent
@@ -139,7 +139,7 @@ void Router::transmit_without_ticket(std::int32_t node, const Target& target,
   transmit(node, target, call, {}, timeout,
            [this, node, call, done = std::move(done)](Reply reply) {
              if (error_of(reply) != Errc::request_timed_out) return done(std::move(reply));
-             if (std::holds_alternative<stream::MarkerRequest>(*call))
+             if (call->holds<stream::MarkerRequest>())
                return done(Status{stream::ReplicatedCoordinator::marker_unanswered});
              const std::string subject = subject_of(*call).value_or(Subject()).name;
              context_.log(LogLevel::warn, "call_unanswered",

@@ -75,10 +75,9 @@ class Router : public std::enable_shared_from_this<Router> {
   template <class C>
   void request(Target target, C call, Done<typename C::Reply> done,
                Policy policy = usual_policy()) {
-    start(std::move(target), std::move(call), std::move(policy),
-          [done = std::move(done)](Reply reply) {
-            done(std::get<typename C::Reply>(std::move(reply)));
-          });
+    start(
+        std::move(target), std::move(call), std::move(policy),
+        [done = std::move(done)](Reply reply) { done(std::move(reply.get<typename C::Reply>())); });
   }
   // NOLINTEND(performance-unnecessary-value-param)
 

@@ -60,10 +60,10 @@ class RoutingService final : public stream::Service {
     return start_routed_fetch(router_, std::move(request), std::move(done));
   }
   void dispatch(stream::LeaderRequest sent) override {
-    std::visit([this](auto& one) { route(one); }, sent);
+    sent.visit([this](auto& one) { route(one); });
   }
   void dispatch(stream::CoordinatorRequest sent) override {
-    std::visit([this](auto& one) { route(one); }, sent);
+    sent.visit([this](auto& one) { route(one); });
   }
 
  private:
@@ -113,7 +113,7 @@ class RoutingService final : public stream::Service {
   // Retries while the coordinator lacks a new partition that this node knows.
   Router::Policy until_known(std::vector<TopicPartition> partitions) const {
     return {.also_retry = [&router = router_, asked = std::move(partitions)](const Reply& reply) {
-      const std::vector<Errc>& items = std::get<stream::ItemErrors>(reply).items;
+      const std::vector<Errc>& items = reply.get<stream::ItemErrors>().items;
       bool lags = false;
       for (std::size_t i = 0; i < items.size(); ++i) {
         if (items[i] != Errc::unknown_topic_or_partition) continue;

@@ -28,7 +28,7 @@ Result<void> reset_log(ReplicaHost& host, ReplicaLog& log, const PersistentState
     return host.before_reset(log.committed(), end).and_then([&] { return log.restart(start); });
   };
   const auto message = decode_message(first);
-  const Fetched* const fetched = message ? std::get_if<Fetched>(&*message) : nullptr;
+  const Fetched* const fetched = message ? message->get_if<Fetched>() : nullptr;
   if (fetched == nullptr || fetched->entries.empty()) return restart(state.point());
   std::vector<ReplicaEntry> entries;
   std::uint64_t records = 0;
@@ -201,7 +201,7 @@ void CatchUp::receive(const Member& from, const Fetched& message) {
   arrived.messages.push_back(encode_message(message));
   arrived.bytes += arrived.messages.back().size();
   const auto kept = decode_message(arrived.messages.back());
-  for (const FetchedEntry& entry : std::get<Fetched>(*kept).entries) {
+  for (const FetchedEntry& entry : kept->get<Fetched>().entries) {
     arrived.entries.push_back(entry);
     ++session_->next.index;
     session_->next.offset = session_->next.offset + entry.records;

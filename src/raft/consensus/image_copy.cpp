@@ -4,7 +4,6 @@
 #include <memory>
 #include <system_error>
 #include <utility>
-#include <variant>
 #include <vector>
 
 #include "varve/detail/base/error_facts.hpp"
@@ -28,7 +27,7 @@ Result<bool> adopt_installed_image(const ReplicaLog& log, PersistentState& state
   const auto staged = log.staged();
   if (!staged) return staged.error();
   const auto message = decode_message(*staged);
-  const Compacted* const image = message ? std::get_if<Compacted>(&*message) : nullptr;
+  const Compacted* const image = message ? message->get_if<Compacted>() : nullptr;
   const bool entries_are_gone = start->index > state.index;
   if (image != nullptr && image->start.index > state.index &&
       log.end() == ReplicaPoint{image->start.index, {image->start.offset}}) {

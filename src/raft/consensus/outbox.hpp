@@ -45,14 +45,13 @@ class Outbox {
   }
   bool send(const Member& to, Message message) {
     const bool campaigns =
-        std::holds_alternative<RequestVote>(message) && standing_().role == EngineRole::candidate;
-    if (remind_ && (campaigns || std::holds_alternative<VoteResult>(message) ||
-                    std::holds_alternative<InstallSnapshot>(message))) {
+        message.holds<RequestVote>() && standing_().role == EngineRole::candidate;
+    if (remind_ && (campaigns || message.holds<VoteResult>() || message.holds<InstallSnapshot>())) {
       was_refused_ = false;
       remind_(to);
       if (was_refused_) return false;
     }
-    if (const auto* vote = std::get_if<VoteResult>(&message);
+    if (const auto* vote = message.get_if<VoteResult>();
         marks_votes_ && vote != nullptr && vote->granted)
       message = SuspectVote{vote->term, vote->pre_vote};
     const bool sent = send_encoded(to, encode_message(std::move(message)));

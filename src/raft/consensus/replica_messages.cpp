@@ -1,6 +1,5 @@
 // Checks incoming messages and passes each to the part that handles it.
 #include <algorithm>
-#include <variant>
 
 #include "raft/consensus/replica.hpp"
 
@@ -28,12 +27,10 @@ bool Replica::is_possible(const Message& message) const noexcept {
   const std::uint64_t known = term();
   const std::uint64_t latest =
       is_new() ? term_max : std::min(term_max, std::max(known, clock_term_max) + missed_terms_max);
-  return std::visit(
-      [&](const auto& one) {
-        if constexpr (requires { one.term; }) return one.term <= latest;
-        return true;
-      },
-      message);
+  return message.visit([&](const auto& one) {
+    if constexpr (requires { one.term; }) return one.term <= latest;
+    return true;
+  });
 }
 
 void Replica::receive(std::uint64_t from, const std::string& address, std::uint64_t group,
@@ -48,7 +45,7 @@ void Replica::receive(std::uint64_t from, const std::string& address, std::uint6
     owed_[from] = applied();
   if (known) contacts_.note(from);
   const Member sender{from, address, MemberRole::voter};
-  std::visit([&](auto& one) { handle(sender, one); }, *message);
+  message->visit([&](auto& one) { handle(sender, one); });
   catch_up_.on_message(sender);
   scrubber_.note_sender(sender);
   settle();

@@ -4,12 +4,13 @@
 #include <cstdint>
 #include <optional>
 #include <string>
-#include <variant>
 #include <vector>
 
+#include "common/one_of.hpp"
 #include "raft/protocol/archive.hpp"
 #include "raft/protocol/forwarding.hpp"
 #include "raft/protocol/pulse.hpp"
+#include "varve/export.hpp"
 #include "varve/types.hpp"
 
 namespace varve::inline v0::raft {
@@ -261,43 +262,25 @@ struct CaughtUp {
 void io(auto& archive, CaughtUp& message) { archive(message.term); }
 
 // The order is that of the bytes that stand for them: only ever add at the end.
-using Message = std::variant<AppendEntries, AppendResult, RequestVote, VoteResult, InstallSnapshot,
-                             TimeoutNow, Fetch, Fetched, Confirm, Confirmed, Compare, Differs,
-                             Removed, Forgotten, Ended, Compacted, FetchImage, ImagePart, Holdings,
-                             Sleep, Asleep, Throttled, KeySample, SuspectVote, AskCaughtUp,
-                             CaughtUp, OpenForwarding, ForwardingOpened, Forward, Forwarded>;
+struct Message
+    : common::OneOf<AppendEntries, AppendResult, RequestVote, VoteResult, InstallSnapshot,
+                    TimeoutNow, Fetch, Fetched, Confirm, Confirmed, Compare, Differs, Removed,
+                    Forgotten, Ended, Compacted, FetchImage, ImagePart, Holdings, Sleep, Asleep,
+                    Throttled, KeySample, SuspectVote, AskCaughtUp, CaughtUp, OpenForwarding,
+                    ForwardingOpened, Forward, Forwarded> {
+  using OneOf::OneOf;
+};
 
 // Whether an encoded message claims to be one of these.
 template <class... Kinds>
 bool has_kind(Bytes bytes) noexcept {
   return !bytes.empty() &&
-         ((static_cast<std::size_t>(bytes[0]) == Message(Kinds()).index()) || ...);
+         ((static_cast<std::size_t>(bytes[0]) == Message::index_of<Kinds>) || ...);
 }
 
-inline std::vector<std::byte> encode_message(Message message) {
-  std::vector<std::byte> out;
-  Encoder encoder(out);
-  auto kind = static_cast<std::uint8_t>(message.index());
-  encoder(kind);
-  std::visit([&](auto& one) { encoder(one); }, message);
-  return out;
-}
+VARVE_EXPORT std::vector<std::byte> encode_message(Message message);
 
 // Nullopt if the bytes are no message. What it holds borrows from them.
-template <std::size_t Kind = 0>
-std::optional<Message> decode_message(Bytes bytes) {
-  if constexpr (Kind < std::variant_size_v<Message>) {
-    if (!bytes.empty() && static_cast<std::size_t>(bytes[0]) != Kind)
-      return decode_message<Kind + 1>(bytes);
-    if (bytes.empty()) return std::nullopt;
-    Message message(std::in_place_index<Kind>);
-    Decoder decoder(bytes.subspan(1));
-    decoder(std::get<Kind>(message));
-    if (!decoder.done()) return std::nullopt;
-    return message;
-  } else {
-    return std::nullopt;
-  }
-}
+VARVE_EXPORT std::optional<Message> decode_message(Bytes bytes);
 
 }  // namespace varve::inline v0::raft

@@ -2,8 +2,8 @@
 #pragma once
 
 #include <utility>
-#include <variant>
 
+#include "common/one_of.hpp"
 #include "stream/api/backups.hpp"
 #include "stream/api/consumer_groups.hpp"
 #include "stream/api/groups.hpp"
@@ -23,21 +23,26 @@ struct Sent {
 };
 
 template <class... R>
-using AnySent = std::variant<Sent<R>...>;
+using AnySent = common::OneOf<Sent<R>...>;
 
-using LeaderRequest =
-    AnySent<ListOffset, EndOfEpoch, DeleteRecords, DescribePartitions, FindTimeRange,
-            DescribePartitionsV2, AbortTransaction, PartitionBackup>;
+struct LeaderRequest
+    : AnySent<ListOffset, EndOfEpoch, DeleteRecords, DescribePartitions, FindTimeRange,
+              DescribePartitionsV2, AbortTransaction, PartitionBackup> {
+  using OneOf::OneOf;
+};
 
-using CoordinatorRequest =
-    AnySent<JoinGroup, SyncGroup, Heartbeat, LeaveGroup, ListGroups, DescribeGroup, DeleteGroup,
-            CommitOffsets, FetchOffsets, DeleteOffsets, RewindOffsets, InitProducer,
-            AddPartitionsToTransaction, AddOffsetsToTransaction, EndTransaction, ListTransactions,
-            DescribeTransaction, CheckTransaction, OwesMarker, ConsumerHeartbeat,
-            DescribeConsumerGroup, ShareHeartbeat, DescribeShareGroup, LocateShares, AcquireShares,
-            AcknowledgeShares, AcknowledgeSharesV2, ClaimDeadLetters, AlterShareOffsets,
-            DeleteShareOffsets, JoinTransaction, EndTransactionEpoch, FenceTransaction,
-            CoordinatorBackup, ListGroupPage, FetchOffsetsTopic, SeekOffsetsTopic>;
+struct CoordinatorRequest
+    : AnySent<JoinGroup, SyncGroup, Heartbeat, LeaveGroup, ListGroups, DescribeGroup, DeleteGroup,
+              CommitOffsets, FetchOffsets, DeleteOffsets, RewindOffsets, InitProducer,
+              AddPartitionsToTransaction, AddOffsetsToTransaction, EndTransaction, ListTransactions,
+              DescribeTransaction, CheckTransaction, OwesMarker, ConsumerHeartbeat,
+              DescribeConsumerGroup, ShareHeartbeat, DescribeShareGroup, LocateShares,
+              AcquireShares, AcknowledgeShares, AcknowledgeSharesV2, ClaimDeadLetters,
+              AlterShareOffsets, DeleteShareOffsets, JoinTransaction, EndTransactionEpoch,
+              FenceTransaction, CoordinatorBackup, ListGroupPage, FetchOffsetsTopic,
+              SeekOffsetsTopic> {
+  using OneOf::OneOf;
+};
 
 // For the classes that have a member dispatch() for LeaderRequest, CoordinatorRequest or both.
 template <class R>

@@ -150,7 +150,7 @@ void CoordinatorShard::serve(Sent<CoordinatorBackup>& sent) {
 }
 
 void CoordinatorShard::dispatch(CoordinatorRequest sent) {
-  std::visit([this](auto& one) { this->serve(one); }, sent);
+  sent.visit([this](auto& one) { this->serve(one); });
 }
 
 void CoordinatorShard::close() {

@@ -23,11 +23,9 @@ constexpr const char* recoveries_key = "recoveries";
 constexpr Millis metadata_poll{20};
 
 void refuse(const CoordinatorRequest& sent, Errc why) {
-  std::visit(
-      [why](const auto& one) {
-        one.done(one.request.failed({why, "this node is not the coordinator"}));
-      },
-      sent);
+  sent.visit([why](const auto& one) {
+    one.done(one.request.failed({why, "this node is not the coordinator"}));
+  });
 }
 
 // A leader of release 0.1 refuses a late marker only after it has stored one of a greater
@@ -147,7 +145,7 @@ class ReplicatedCoordinator::Session : public std::enable_shared_from_this<Sessi
   }
 
   void dispatch(CoordinatorRequest sent) {
-    if (auto* rewind = std::get_if<Sent<RewindOffsets>>(&sent);
+    if (auto* rewind = sent.get_if<Sent<RewindOffsets>>();
         rewind != nullptr && !count_loss(*rewind))
       return rewind->done(Errc::none);
     shard_.dispatch(std::move(sent));
@@ -388,7 +386,7 @@ void ReplicatedCoordinator::count(BrokerCounters& counters) const {
 }
 
 void ReplicatedCoordinator::dispatch(CoordinatorRequest sent) {
-  const RequestTraits traits = std::visit([]<class R>(const Sent<R>&) { return R::traits; }, sent);
+  const RequestTraits traits = sent.visit([]<class R>(const Sent<R>&) { return R::traits; });
   const SessionPtr session = current();
   if (!session) return refuse(sent, traits.hides_loading ? Errc::not_coordinator : absence());
   if (!traits.needs_barrier) return session->dispatch(std::move(sent));

@@ -112,7 +112,7 @@ class LocalNode final : public BrokerNode {
   void coordinate(CoordinatorRequest sent) override {
     // Opening a partition may rewind its offsets.
     LocalCatalog::Partitions unopened;
-    if (const auto* fetch = std::get_if<Sent<FetchOffsets>>(&sent);
+    if (const auto* fetch = sent.get_if<Sent<FetchOffsets>>();
         fetch != nullptr && fetch->request.partitions) {
       for (const TopicPartition& id : *fetch->request.partitions) {
         if (auto one = catalog_.partition(id); one && one->is_unsettled(0, false))

@@ -107,7 +107,7 @@ std::shared_ptr<ReplicaSelector> NodeService::open_replica_selector(const std::s
 }
 
 void NodeService::dispatch(LeaderRequest sent) {
-  std::visit([this](auto& one) { serve_at(node_, one); }, sent);
+  sent.visit([this](auto& one) { serve_at(node_, one); });
 }
 
 }  // namespace varve::inline v0::stream

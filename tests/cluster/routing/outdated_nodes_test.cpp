@@ -13,7 +13,7 @@ namespace {
 template <class Kind>
 Network::Filter lose_first_reply() {
   return [lost = false](std::int32_t, const cluster::routing::Call& call) mutable {
-    const bool loses = std::holds_alternative<Kind>(call) && !std::exchange(lost, true);
+    const bool loses = call.holds<Kind>() && !std::exchange(lost, true);
     return loses ? Network::Fate::reply_lost : Network::Fate::delivered;
   };
 }

@@ -16,7 +16,7 @@ std::future<ProduceResult> send_routed(Network& network, const std::string& valu
 template <class Kind>
 Network::Filter for_calls(Fate fate) {
   return [fate](std::int32_t, const routing::Call& call) {
-    return std::holds_alternative<Kind>(call) ? fate : Fate::delivered;
+    return call.holds<Kind>() ? fate : Fate::delivered;
   };
 }
 

@@ -1,0 +1,24 @@
+#include "raft/protocol/messages.hpp"
+
+namespace varve::inline v0::raft {
+
+std::vector<std::byte> encode_message(Message message) {
+  std::vector<std::byte> out;
+  Encoder encoder(out);
+  auto kind = static_cast<std::uint8_t>(message.index());
+  encoder(kind);
+  message.visit([&](auto& one) { encoder(one); });
+  return out;
+}
+
+std::optional<Message> decode_message(Bytes bytes) {
+  if (bytes.empty()) return std::nullopt;
+  std::optional<Message> message(std::in_place);
+  if (!message->reset_to(static_cast<std::size_t>(bytes[0]))) return std::nullopt;
+  Decoder decoder(bytes.subspan(1));
+  message->visit([&](auto& one) { decoder(one); });
+  if (!decoder.done()) message.reset();
+  return message;
+}
+
+}  // namespace varve::inline v0::raft
