@@ -338,8 +338,8 @@ void SharePartition::decode(WireReader& in, bool with_retries, const ShareRetry&
       run.delay = Millis(in.i32());
       if (run.delay <= Millis(0)) return in.fail();
       // However wrong a clock is or was, the delay at most begins again.
-      const std::int64_t began =
-          std::clamp(run.delayed_at_ms, retry.now_ms - run.delay.count(), retry.now_ms);
+      const std::int64_t began = std::clamp<std::int64_t>(
+          run.delayed_at_ms, retry.now_ms - run.delay.count(), retry.now_ms);
       run.held_until = retry.now + run.delay - Millis(retry.now_ms - began);
     }
     unfinished_ += one.end - one.begin;
