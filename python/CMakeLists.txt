@@ -3,8 +3,6 @@ cmake_minimum_required(VERSION 3.24...3.30)
 project(varve_python LANGUAGES CXX)
 
 set(BUILD_SHARED_LIBS OFF)
-set(CMAKE_UNITY_BUILD ON)
-set(CMAKE_UNITY_BUILD_BATCH_SIZE 32)
 set(VARVE_WITH_C ON)
 add_subdirectory(.. varve)
 

@@ -23,9 +23,9 @@ from mutant_tests import first_failure, passes, program_of
 ROOT = Path(__file__).resolve().parent.parent
 LISTS = sorted((ROOT / "tests/mutants").glob("*.toml"))
 COPY = ROOT / "build/mutants"
-BUILD = COPY / "build/dev"
+BUILD = COPY / "build/gcc"
 
-CONFIGURE = """cmake --preset dev -DVARVE_WERROR=OFF -DVARVE_BUILD_EXAMPLES=OFF -DVARVE_TEST_PACKAGING=OFF
+CONFIGURE = """cmake --preset gcc -DVARVE_WERROR=OFF -DVARVE_BUILD_EXAMPLES=OFF -DVARVE_TEST_PACKAGING=OFF
     -DCMAKE_VERIFY_INTERFACE_HEADER_SETS=OFF""".split()
 NO_INLINING = "-DCMAKE_CXX_FLAGS_RELWITHDEBINFO=-Og -fno-inline"
 COMMAND = BUILD / "src/cli/varve"
@@ -188,10 +188,10 @@ class Trials:
 
 
 def run_tests(mutants, seconds):
-    """Tries the cheapest first: the preset dev does not inline above Raft, so those need no copy."""
+    """Tries the cheapest first: the preset gcc does not inline above Raft, so those need no copy."""
     begin, trials = time.monotonic(), Trials(seconds)
     cheap = [one for one in mutants if one["file"].startswith(UNOPTIMIZED)]
-    left = trials.run_overlays(cheap, lambda some: Overlays.of_preset(ROOT, "dev", programs_of(some)))
+    left = trials.run_overlays(cheap, lambda some: Overlays.of_preset(ROOT, "gcc", programs_of(some)))
     left += trials.run_overlays([one for one in mutants if one not in cheap], prepare_copy)
     if trials.seconds_left <= 0:
         left = [one for one in left if not one.get("rebuild")]

@@ -2,9 +2,9 @@
 # The stages of ./dev ci, ./dev soak and ./dev integration. Sourced by ./dev.
 # docs/internals/testing.md says which check belongs to which tier.
 
-ci_stages=(test asan-core format lint)
+ci_stages=(test raft shipped asan-core format lint)
 ci_named_stages=(asan tsan) # with them, a run from cold would take two cores well over an hour
-soak_stages=(long asan tsan clang noexcept shared analyze sim cluster-sim crash fuzz mutants unattended)
+soak_stages=(long asan tsan noexcept shared analyze sim cluster-sim crash fuzz mutants unattended)
 
 passed=0
 failed=0
@@ -36,9 +36,17 @@ step() {
   say "$* took $((SECONDS - began)) s"
 }
 
+# The Raft tests and both simulators at their full length, on the system's libraft. The stage
+# `shipped` runs them on the pinned one.
+raft_in_full() {
+  ./dev build dev && ctest --preset full --parallel "$(nproc)" -L '^(raft|sim|cluster_sim)$'
+}
+
 ci_stage() {
   case $1 in
     test) step ./dev test ;;
+    raft) step raft_in_full ;;
+    shipped) step ./dev check shipped ;;
     format) step ./dev format --check ;;
     lint) await_ahead && step ./dev lint ;;
     asan-core) step ./dev check asan-core ;;
@@ -49,7 +57,7 @@ ci_stage() {
 soak_stage() {
   case $1 in
     long) step ./dev check-long ;;
-    asan | tsan | clang | noexcept | shared) step ./dev check "$1" ;;
+    asan | tsan | noexcept | shared) step ./dev check "$1" ;;
     analyze) step ./dev lint --analyze ;;
     sim) step ./dev sim --seed "$(date +%y%m%d)0000" --seeds 10000 ;;
     cluster-sim) step ./dev sim cluster --seed "$(date +%y%m%d)0000" --seconds 1800 ;;

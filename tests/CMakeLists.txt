@@ -108,11 +108,11 @@ if(VARVE_FAST_COMPILE AND NOT CMAKE_CXX_FLAGS MATCHES "-fsanitize" AND NOT CMAKE
 endif()
 set(compiled_fast -O0 ${no_line_tables}) # to optimize what Catch2 makes of tests takes longest
 if(VARVE_TEST_PCH)
-  file(TOUCH "${CMAKE_CURRENT_BINARY_DIR}/pch.cpp")
+  file(CONFIGURE OUTPUT pch.cpp CONTENT "")
   add_library(varve_test_pch OBJECT "${CMAKE_CURRENT_BINARY_DIR}/pch.cpp")
   target_link_libraries(varve_test_pch PRIVATE varve_test_support)
   target_compile_options(varve_test_pch PRIVATE ${compiled_fast})
-  target_precompile_headers(varve_test_pch PRIVATE support/catch.hpp <varve/varve.hpp>)
+  target_precompile_headers(varve_test_pch PRIVATE support/catch.hpp ${varve_common_headers} <varve/varve.hpp>)
   set_target_properties(varve_test_pch PROPERTIES CXX_EXTENSIONS OFF)
   varve_set_warnings(varve_test_pch)
 endif()

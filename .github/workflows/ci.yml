@@ -9,12 +9,12 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stage: [test, format, lint, asan, tsan]
+        stage: [test, raft, shipped, format, lint, asan, tsan]
     uses: ./.github/workflows/stage.yml
     with:
       tier: ci
       stage: ${{ matrix.stage }}
-      minutes: 45
+      minutes: 60
 
   # The test programs need Linux, so this runs a C++ and a C program against an installed varve.
   macos:

@@ -102,7 +102,7 @@ varve_consumer_test("every module brings its dependencies" INSTALLED RUN hello
                     SOURCE "${CMAKE_CURRENT_SOURCE_DIR}/modules" SETTINGS "-DMODULES=${modules}")
 varve_consumer_test("the examples alone" INSTALLED SOURCE "${PROJECT_SOURCE_DIR}/examples" RUN hello)
 varve_consumer_test("a host's own dependencies are taken" SOURCE "${CMAKE_CURRENT_SOURCE_DIR}/own_targets")
-# Each file by itself, as hosts build it, which nothing else does here; once is enough.
+# Each file by itself, which nothing else does here; once is enough.
 varve_consumer_test("add_subdirectory" SOURCE "${CMAKE_CURRENT_SOURCE_DIR}/add_subdirectory" RUN hello
                     SETTINGS "-DCMAKE_UNITY_BUILD=${BUILD_SHARED_LIBS}")
 
