@@ -1,5 +1,6 @@
 # One program for each folder of *_test.cpp files; ctest lists every TEST_CASE of them.
-# Tests have their folder as a label. Those with the label `long` run in ./dev soak only.
+# Tests have their folder as a label. Those with the label `long` run in ./dev soak only. A sweep
+# has two forms: `brief` for ./dev test, and `full` for ./dev ci.
 
 option(VARVE_TEST_PACKAGING "Also test what an installed varve is to its users" ON)
 set(VARVE_TEST_FOLDERS "" CACHE STRING "Which folders' tests to build; empty means all of them")
@@ -8,6 +9,15 @@ set(VARVE_TEST_CRASH_STATES 8000 CACHE STRING "How many crashed states to recove
 set(VARVE_TEST_SIM_SEEDS 100 CACHE STRING "How many stories of replicated logs to simulate")
 option(VARVE_BUILD_FUZZ "Build the fuzz targets to fuzz, with libFuzzer (needs clang)" OFF)
 option(VARVE_TEST_PCH "Precompile the headers that every test includes" ON)
+
+# varve_add_sweep(<name> <label> <program> BRIEF <argument>... FULL <argument>...)
+function(varve_add_sweep name label program)
+  cmake_parse_arguments(PARSE_ARGV 3 arg "" "" "BRIEF;FULL")
+  add_test(NAME "${name}, briefly" COMMAND ${program} ${arg_BRIEF})
+  add_test(NAME "${name}" COMMAND ${program} ${arg_FULL})
+  set_tests_properties("${name}, briefly" PROPERTIES LABELS "${label};brief")
+  set_tests_properties("${name}" PROPERTIES LABELS "${label};full" TIMEOUT 900)
+endfunction()
 
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 add_test(NAME "scripts: includes go downwards only"

@@ -7,15 +7,21 @@ target_link_libraries(varve_cluster_sim PRIVATE varve_simos varve::cluster varve
 target_include_directories(varve_cluster_sim PRIVATE "${PROJECT_SOURCE_DIR}/src")
 set_target_properties(varve_cluster_sim PROPERTIES CXX_EXTENSIONS OFF)
 varve_set_warnings(varve_cluster_sim)
+if(VARVE_FAST_COMPILE) # like the brokers that it runs
+  target_compile_options(varve_cluster_sim PRIVATE -O0)
+endif()
 
 function(varve_cluster_sim_test name)
   add_test(NAME "cluster sim: ${name}" COMMAND varve_cluster_sim ${ARGN})
   set_tests_properties("cluster sim: ${name}" PROPERTIES LABELS cluster_sim TIMEOUT 900)
 endfunction()
 
-varve_cluster_sim_test("brokers keep their promises through faults" --seed 2 --seeds 4)
-varve_cluster_sim_test("write caching loses only what it may" --with write-caching --seed 1 --seeds 3)
-varve_cluster_sim_test("queues keep delays and dead letters" --with queues --seed 2 --seeds 2)
+varve_add_sweep("cluster sim: brokers keep their promises through faults" cluster_sim varve_cluster_sim
+                BRIEF --seed 3 FULL --seed 2 --seeds 4)
+varve_add_sweep("cluster sim: write caching loses only what it may" cluster_sim varve_cluster_sim
+                BRIEF --with write-caching --seed 1 FULL --with write-caching --seed 1 --seeds 3)
+varve_add_sweep("cluster sim: queues keep delays and dead letters" cluster_sim varve_cluster_sim
+                BRIEF --with queues --seed 3 FULL --with queues --seed 2 --seeds 2)
 varve_cluster_sim_test("an outdated sole voter can be recovered" --seed 5012 --with write-caching --steps 1,2,3,4,5,6)
 varve_cluster_sim_test("a seed repeats exactly" --seed 1 --steps 1,2,3,4,5,6 --twice)
 varve_cluster_sim_test("a restored cluster keeps to its segment size" --scenario restore)

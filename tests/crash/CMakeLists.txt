@@ -5,14 +5,12 @@ target_include_directories(varve_crash PRIVATE "${PROJECT_SOURCE_DIR}/tests")
 set_target_properties(varve_crash PROPERTIES CXX_EXTENSIONS OFF)
 varve_set_warnings(varve_crash)
 
-function(varve_crash_test states labels)
-  set(test "crash: every state of ${states} recovers to what was acknowledged")
-  add_test(NAME "${test}" COMMAND varve_crash --states ${states})
-  set_tests_properties("${test}" PROPERTIES LABELS "${labels}")
-endfunction()
+varve_add_sweep("crash: every state recovers to what was acknowledged" crash varve_crash
+                BRIEF --states 700 FULL --states ${VARVE_TEST_CRASH_STATES})
 
-varve_crash_test(${VARVE_TEST_CRASH_STATES} crash)
-varve_crash_test(100000 "crash;long")
+set(test "crash: every state of 100000 recovers to what was acknowledged")
+add_test(NAME "${test}" COMMAND varve_crash --states 100000)
+set_tests_properties("${test}" PROPERTIES LABELS "crash;long")
 
 # The few lives of the quick test may all be without a journal.
 set(test "crash: a log and its journal recover to what was acknowledged")

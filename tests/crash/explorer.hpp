@@ -23,6 +23,7 @@
 #include "support/run_codec.hpp"
 #include "support/small_log.hpp"
 #include "support/storage_files.hpp"
+#include "support/sweep.hpp"
 #include "varve/detail/store/filename.hpp"
 #include "varve/faulty_storage.hpp"
 #include "varve/memory_storage.hpp"
@@ -421,6 +422,7 @@ class Explorer {
   }
 
   void explore(const std::string& where) {
+    if (crash_points_++ % sweep_step() != 0) return;
     const bool death = choices_.one_in(4);
     const PowerCut cut = death ? PowerCut{.seed = 0, .keep = 1.0} : next_cut();
     const auto crashed = [&](const FaultyStorage& disk, PowerCut how) {
@@ -509,6 +511,7 @@ class Explorer {
   bool power_cut_ = false;  // there is nothing to look at
   std::uint64_t call_ = 0;
   std::uint64_t states_ = 0;
+  std::uint64_t crash_points_ = 0;
   std::uint64_t trace_ = 0;
   std::string wrong_;
 };

@@ -88,8 +88,8 @@ class Exploration {
       if (wrong.empty()) continue;
       ++violations_;
       const std::lock_guard lock(mutex_);
-      std::printf("seed %llu: %s\n  replay: ./dev crash --seed %llu --lives 1\n", ull(seed),
-                  wrong.c_str(), ull(seed));
+      std::printf("seed %llu: %s\n  replay: %s./dev crash --seed %llu --lives 1\n", ull(seed),
+                  wrong.c_str(), sweep_step() > 1 ? "VARVE_TEST_BRIEF=1 " : "", ull(seed));
       std::fflush(stdout);
     }
   }

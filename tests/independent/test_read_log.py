@@ -181,7 +181,7 @@ class IndependentReader(unittest.TestCase):
     def check_damaged(self, files: dict[str, bytes], name: str, positions: range,
                       check: Callable[[list[bytes]], None]) -> None:
         """Flips a bit of each byte. Where no damage is reported, what is read has to pass the check."""
-        for position in positions:
+        for position in positions[:: 11 if "VARVE_TEST_BRIEF" in os.environ else 1]:
             bit = self.choose.randrange(8)
             with self.subTest(file=name, position=position, bit=bit):
                 try:

@@ -10,6 +10,7 @@
 #include "support/compacting.hpp"
 #include "support/log_files.hpp"
 #include "support/log_tools.hpp"
+#include "support/sweep.hpp"
 #include "varve/detail/store/filename.hpp"
 #include "varve/faulty_storage.hpp"
 #include "varve/inspect.hpp"
@@ -23,7 +24,7 @@ TEST_CASE("compaction: any storage call may fail once, and the log is what it wa
           "[compaction][recovery]") {
   const auto error =
       GENERATE(std::errc::io_error, std::errc::no_space_on_device, std::errc::too_many_files_open);
-  for (std::uint64_t n = 0;; ++n) {
+  for (std::uint64_t n = 0;; n += sweep_step()) {
     CAPTURE(static_cast<int>(error), n);
     Compacting bench;
     bench.fill(6);

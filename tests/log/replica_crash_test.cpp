@@ -12,6 +12,7 @@
 #include "support/log_files.hpp"
 #include "support/log_tools.hpp"
 #include "support/lone_replica.hpp"
+#include "support/sweep.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/store/filename.hpp"
 #include "varve/faulty_storage.hpp"
@@ -73,7 +74,7 @@ void check_recovered(ReplicaLog& replica, Known& known) {
 
 TEST_CASE("replica: the power may go at any moment, also while entries are taken back",
           "[log][replica][crash]") {
-  for (const std::uint64_t seed : fresh_seeds(400)) {
+  for (const std::uint64_t seed : fresh_seeds(swept(400))) {
     CAPTURE(seed);
     Random random(seed);
     const auto storage = std::make_shared<FaultyStorage>(make_memory_storage());

@@ -18,6 +18,7 @@
 
 #include "support/comes_true.hpp"
 #include "support/log_tools.hpp"
+#include "support/sweep.hpp"
 #include "support/temp_dir.hpp"
 #include "varve/faulty_storage.hpp"
 #include "varve/inspect.hpp"
@@ -461,7 +462,7 @@ TEST_CASE("snapshot: a loss of power leaves all of it or no log", "[log][snapsho
   append_numbered(log, 200);
   const auto values = read_values(log, {0});
   bool complete = false;
-  for (std::uint64_t calls = 0; !complete; ++calls) {
+  for (std::uint64_t calls = 0; !complete; calls += sweep_step()) {
     for (std::uint64_t cut = 0; cut < 12; ++cut) {
       const double keep = static_cast<double>(cut) / 11;
       CAPTURE(calls, cut);

@@ -10,6 +10,7 @@
 
 #include "support/keyed.hpp"
 #include "support/log_tools.hpp"
+#include "support/sweep.hpp"
 #include "varve/faulty_storage.hpp"
 #include "varve/inspect.hpp"
 
@@ -159,7 +160,7 @@ class CompactionRun {
 };
 
 TEST_CASE("model: a compacted log replays to the same map", "[model][compaction]") {
-  for (const std::uint64_t seed : fresh_seeds(30)) {
+  for (const std::uint64_t seed : fresh_seeds(swept(30))) {
     CAPTURE(seed);
     CompactionRun run(seed);
     for (int i = 0; i < 400; ++i) run.step();

@@ -12,6 +12,7 @@
 
 #include "model/expected_log.hpp"
 #include "support/run_codec.hpp"
+#include "support/sweep.hpp"
 #include "varve/encrypt/keys.hpp"
 #include "varve/varve.hpp"
 
@@ -348,7 +349,7 @@ TEST_CASE("model: every combination of features keeps what the log acknowledged"
   const auto until = std::chrono::steady_clock::now() +
                      std::chrono::seconds(seconds != nullptr ? std::stoi(seconds) : 0);
   do {
-    for (const std::uint64_t seed : fresh_seeds(60)) {
+    for (const std::uint64_t seed : fresh_seeds(swept(60))) {
       CAPTURE(seed);
       Run(seed).run(300);
     }

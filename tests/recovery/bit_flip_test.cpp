@@ -10,6 +10,7 @@
 
 #include "support/catch.hpp"
 #include "support/log_files.hpp"
+#include "support/sweep.hpp"
 #include "varve/log.hpp"
 
 namespace varve {
@@ -62,7 +63,9 @@ std::vector<std::uint64_t> bits_of(const std::vector<std::byte>& content) {
         for (std::uint64_t i = 0; i < 8; ++i) bits.push_back(at * 8 + i);
     }
   }
-  return bits;
+  std::vector<std::uint64_t> visited;
+  for (std::size_t i = 0; i < bits.size(); i += sweep_step()) visited.push_back(bits[i]);
+  return visited;
 }
 
 std::vector<test::OwnedRecord> known_records(std::uint64_t end) {
@@ -125,7 +128,7 @@ void check_closed(const LogPlan& plan, bool writing) {
       }
     }
   }
-  CHECK(refused > 100);  // all of the manifest
+  CHECK(refused > swept(100));  // all of the manifest
   Log log = open_log(storage, options);
   CHECK(read_back(log, &known).exact());
   CHECK(copy_files(*storage) == files);  // opening and reading changed nothing at all
@@ -214,8 +217,8 @@ void check_crashed(const LogPlan& plan) {
       if (wrong != nullptr) FAIL(wrong);
     }
   }
-  CHECK(refused > 1000);
-  CHECK(torn > 100);
+  CHECK(refused > swept(1000));
+  CHECK(torn > swept(100));
 }
 
 TEST_CASE("bit flip: in a crashed log durable records are refused and never dropped",

@@ -9,6 +9,7 @@
 
 #include "support/journal.hpp"
 #include "support/log_tools.hpp"
+#include "support/sweep.hpp"
 #include "varve/faulty_storage.hpp"
 
 namespace varve::test {
@@ -107,7 +108,7 @@ TEST_CASE("crash points: any storage call may fail once without losing what was 
       GENERATE(std::errc::io_error, std::errc::no_space_on_device, std::errc::too_many_files_open);
   const bool half_done = error == std::errc::no_space_on_device;
   const std::uint64_t calls = calls_of_a_life(seed);
-  for (std::uint64_t n = 0; n < calls; ++n) {
+  for (std::uint64_t n = 0; n < calls; n += sweep_step()) {
     CAPTURE(seed, static_cast<int>(error), half_done, n);
     const auto storage = std::make_shared<FaultyStorage>(make_memory_storage());
     Story story{Journal(seed, rolling)};
@@ -129,7 +130,7 @@ TEST_CASE("crash points: a failing storage call may be followed by a loss of pow
   const std::uint64_t seed = fresh_seed();
   const std::uint64_t calls = calls_of_a_life(seed);
   Random random(seed);
-  for (std::uint64_t n = 0; n < calls; ++n) {
+  for (std::uint64_t n = 0; n < calls; n += sweep_step()) {
     const PowerCut cut{.seed = random.bits(), .keep = random.fraction()};
     CAPTURE(seed, n, cut.seed, cut.keep);
     const auto storage = std::make_shared<FaultyStorage>(make_memory_storage());
@@ -147,7 +148,7 @@ TEST_CASE("crash points: the power may go at any storage call", "[recovery][cras
   const std::uint64_t calls = calls_of_a_life(seed);
   Random random(seed);
   const int kept = GENERATE(0, 1, 2);
-  for (std::uint64_t n = 0; n < calls; ++n) {
+  for (std::uint64_t n = 0; n < calls; n += sweep_step()) {
     const PowerCut cut{.seed = random.bits(),
                        .keep = kept == 0   ? 0.0
                                : kept == 1 ? 1.0

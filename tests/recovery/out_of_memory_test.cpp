@@ -18,6 +18,7 @@
 #include "support/log_tools.hpp"
 #include "support/lone_replica.hpp"
 #include "support/shortage.hpp"
+#include "support/sweep.hpp"
 #include "support/temp_dir.hpp"
 #include "varve/faulty_storage.hpp"
 #include "varve/inspect.hpp"
@@ -114,7 +115,7 @@ TEST_CASE("out of memory: whichever allocation fails, nothing acknowledged is lo
           "[recovery][memory]") {
   const std::uint64_t failures = GENERATE(1u, 3u, 1000u);
   const bool files = GENERATE(false, true);
-  const std::uint64_t step = files ? 3 : 1;
+  const std::uint64_t step = (files ? 3 : 1) * sweep_step();
   CAPTURE(failures, files);
   std::uint64_t runs = 0;
   for (std::uint64_t after = 0;; after += step, ++runs) {
@@ -131,7 +132,7 @@ TEST_CASE("out of memory: whichever allocation fails, nothing acknowledged is lo
     REQUIRE(host.check() == "");
     if (!struck) break;
   }
-  CHECK(runs > 30);
+  CHECK(runs > swept(30));
 }
 
 // What is wrong with the segments that an open log lists; empty if nothing is.

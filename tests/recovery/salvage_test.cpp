@@ -14,6 +14,7 @@
 #include "support/catch.hpp"
 #include "support/log_files.hpp"
 #include "support/log_tools.hpp"
+#include "support/sweep.hpp"
 #include "varve/faulty_storage.hpp"
 #include "varve/inspect.hpp"
 #include "varve/log.hpp"
@@ -464,7 +465,7 @@ TEST_CASE("salvage: interrupted at any storage call it can be done again",
       REQUIRE(salvage(storage));
       calls = storage.calls();
     }
-    for (std::uint64_t call = 0; call < calls; ++call) {
+    for (std::uint64_t call = 0; call < calls; call += sweep_step()) {
       CAPTURE(patient.name, call, calls, cut);
       const auto storage = std::make_shared<FaultyStorage>(memory_with(patient.files));
       storage->inject({.after = call, .times = 1'000'000, .half_done = true});

@@ -12,7 +12,8 @@ function(varve_sim_test name labels)
   set_tests_properties("sim: ${name}" PROPERTIES LABELS "${labels}")
 endfunction()
 
-varve_sim_test("replicas lose nothing that they acknowledged" sim --seed 1 --seeds ${VARVE_TEST_SIM_SEEDS})
+varve_add_sweep("sim: replicas lose nothing that they acknowledged" sim varve_sim
+                BRIEF --seed 1 --seeds 10 FULL --seed 1 --seeds ${VARVE_TEST_SIM_SEEDS})
 varve_sim_test("a reader that is stuck at damage does not delay its repair" sim --seed 5005113)
 varve_sim_test("a replica whose last frame is cut fetches it again" sim --seed 6001314)
 varve_sim_test("a cut in a last frame before the restart point is repaired" sim --seed 8003506)

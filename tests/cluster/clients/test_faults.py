@@ -102,7 +102,7 @@ class SeededFaults(unittest.TestCase):
         if not self.owns_mounts and "full_disk" in kinds:
             print("full_disk is left out: this system allows no mount namespace")
             kinds.remove("full_disk")
-        count = int(os.environ.get("FAULTS", len(kinds)))
+        count = int(os.environ.get("FAULTS", 2 if "VARVE_TEST_BRIEF" in os.environ else len(kinds)))
         return [kind for _ in range(count) for kind in chance.sample(kinds, len(kinds))][:count]
 
     def test_clients_keep_their_guarantees(self):
