@@ -52,6 +52,7 @@ TEST_CASE("submit appends nothing if the end or any batch is wrong", "[submit]")
   };
   CHECK(fails_with(submit(good.batch(), {1}), std::errc::resource_unavailable_try_again,
                    {"ends at 0"}));
+  CHECK(submit(good.batch(), {1}).error().actual_end() == Offset{0});
   EncodedBatch bad = good.batch();
   bad.codec = CodecId::lz4;
   CHECK(fails_with(submit(bad), Errc::invalid_argument, {"batch 2", "Options::codecs"}));
@@ -117,6 +118,16 @@ TEST_CASE("submit and append_async share one sync and complete in order", "[subm
   REQUIRE(log.tick());
   CHECK(completed == std::vector<Offset>{{1}, {2}, {3}, {4}});
   CHECK(storage->calls(StorageOp::sync) == syncs + 1);
+}
+
+TEST_CASE("a submit with Ack::os does not wait for the sync of a later one", "[submit]") {
+  Log log = open_log(make_memory_storage(), with_app_codec());
+  const Encoded batch(Encoded::Pairs{{"a", "1"}});
+  std::vector<Offset> durable;
+  const auto done = [&](const auto&) { durable.push_back(log.durable_offset()); };
+  for (const Ack ack : {Ack::os, Ack::disk, Ack::os}) REQUIRE(batch.submit(log, ack, done));
+  REQUIRE(log.tick());
+  CHECK(durable == std::vector<Offset>{{0}, {3}, {3}});
 }
 
 TEST_CASE("submit does not count towards async_bytes_max", "[submit]") {

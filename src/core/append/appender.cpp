@@ -7,6 +7,7 @@
 
 #include "varve/detail/append/conditions.hpp"
 #include "varve/detail/base/clock.hpp"
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/thread_buffer.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/policy/clock_skew.hpp"
@@ -176,9 +177,10 @@ Result<void> Appender::append_at(std::span<const FrameBody>& frames, Offset& end
     VARVE_TRY(check_open());
     const std::uint64_t actual = next_offset();
     if (actual != end.value)
-      return Error(std::make_error_code(std::errc::resource_unavailable_try_again),
-                   "expected_end is " + std::to_string(end.value) + " but the log ends at " +
-                       std::to_string(actual) + "; read the new records and submit again");
+      return make_error(std::make_error_code(std::errc::resource_unavailable_try_again),
+                        "expected_end is " + std::to_string(end.value) + " but the log ends at " +
+                            std::to_string(actual) + "; read the new records and submit again",
+                        {.actual_end = Offset{actual}});
     VARVE_TRY(admit({}));
     tick_clock(Ack::disk);
     for (; !frames.empty(); frames = frames.subspan(1)) {

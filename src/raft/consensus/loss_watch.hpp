@@ -20,8 +20,7 @@ namespace varve::inline v0::raft {
 
 // What a replica keeps in ReplicaLog::notes().
 struct LossNotes {
-  // Releases before 0.4 treat `old_copy` as `lost`.
-  enum class Verdict : std::uint8_t { none, lost, diverged, old_copy };
+  enum class Verdict : std::uint8_t { none, lost, diverged };
   static constexpr std::uint8_t current_version = 1;
 
   std::uint8_t version = current_version;

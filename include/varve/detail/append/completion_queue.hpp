@@ -220,9 +220,21 @@ class CompletionQueue {
     const auto begin = Clock::now();
     write();
     write_time_ = Clock::now() - begin;
-    const std::lock_guard lock(mutex_);
-    new_count_ -= written_.size();
-    round_.splice(round_.end(), written_);
+    {
+      const std::lock_guard lock(mutex_);
+      new_count_ -= written_.size();
+      round_.splice(round_.end(), written_);
+    }
+    complete_before_sync();
+  }
+
+  // Submissions with Ack::os at the front of a round do not wait for the sync of later requests.
+  void complete_before_sync() noexcept {
+    auto later = round_.begin();
+    while (later != round_.end() && later->is_submission() && later->ack == Ack::os) ++later;
+    if (later == round_.begin() || later == round_.end()) return;
+    synced_.splice(synced_.end(), round_, round_.begin(), later);
+    call_handlers();
   }
 
   void sync_round() noexcept {
