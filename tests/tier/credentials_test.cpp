@@ -3,6 +3,7 @@
 #include "mock_service.hpp"
 #include "store_contract.hpp"
 #include "support/temp_dir.hpp"
+#include "varve/detail/base/error_facts.hpp"
 
 namespace varve::test {
 namespace {
@@ -141,6 +142,7 @@ TEST_CASE("credentials: instance metadata is used only on request", "[tier][real
   };
   CHECK(mentions(error_of(open(false, "")), "no credentials"));
   CHECK(mentions(error_of(open(true, "true")), "no credentials"));
+  CHECK(detail::cause_of(open(false, "").error()) == detail::Cause::rejected);
   CHECK(metadata.requests().empty());
   CHECK(rig.signer(*open(true, "").value()) == "id7/us-east-1/t7");
 }

@@ -23,7 +23,8 @@ Result<std::string> read_small_file(const std::string& path) {
   std::ifstream file(path, std::ios::binary);
   std::string all(1 << 20, '\0');
   file.read(all.data(), static_cast<std::streamsize>(all.size()));
-  if (!file.is_open() || file.bad()) return denied("cannot read " + path);
+  if (!file.is_open() || file.bad())
+    return Error(std::make_error_code(std::errc::permission_denied), "cannot read " + path);
   all.resize(static_cast<std::size_t>(file.gcount()));
   if (const auto wide = WideEncoding::of(all)) return denied(wide->refusal(path));
   return std::string(

@@ -11,13 +11,18 @@
 #include <utility>
 #include <vector>
 
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/error.hpp"
 #include "varve/types.hpp"
 
 namespace varve::inline v0::tier {
 
+// With permission_denied, the store's credentials are at fault, not the mode of a local file.
 inline Error failure(std::errc code, std::string context) {
-  return {std::make_error_code(code), std::move(context)};
+  const bool is_denied = code == std::errc::permission_denied;
+  return detail::make_error(
+      std::make_error_code(code), std::move(context),
+      {.cause = is_denied ? detail::Cause::rejected : detail::Cause::unspecified});
 }
 inline Error cancelled() { return failure(std::errc::operation_canceled, "stopped"); }
 
