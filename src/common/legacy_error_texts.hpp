@@ -14,7 +14,8 @@
 
 namespace varve::inline v0::legacy {
 
-// Before 0.4, a failed fetch has the damaged range only as "offsets [1, 2) are damaged".
+// The range in "offsets [1, 2) are damaged". Before 0.4, a failed fetch has it only in this form.
+// So does each line of the message in a successful DescribeProducers, which released commands read.
 inline std::optional<OffsetRange> damaged_offsets(std::string_view message) {
   const std::size_t close = message.find(") are damaged");
   const std::size_t open = message.rfind('[', close);
@@ -33,10 +34,11 @@ inline bool is_other_site(std::string_view why) {
   return why.find("were not given the same new addresses") != std::string_view::npos;
 }
 
-// Before 0.4, LossNotes record an old copy as Verdict::lost.
+// LossNotes store an old copy as this part of the reason. A node that is rolled back must find it.
+inline constexpr const char* old_copy_mark =
+    "its directory is an old copy, or its disk has lost synced data";
 inline bool is_old_copy(std::string_view reason) {
-  return reason.find("its directory is an old copy, or its disk has lost synced data") !=
-         std::string_view::npos;
+  return reason.find(old_copy_mark) != std::string_view::npos;
 }
 
 // The protocol has one string for the two parts of each text below, in every release. They are

@@ -1,13 +1,13 @@
 #include "damage.hpp"
 
 #include <algorithm>
-#include <charconv>
 #include <optional>
 #include <string_view>
 #include <vector>
 
 #include <fmt/format.h>
 
+#include "common/legacy_error_texts.hpp"
 #include "kafka/wire/records.hpp"
 #include "kafka/wire/transactions.hpp"
 #include "wire_client.hpp"
@@ -15,24 +15,17 @@
 namespace varve::cli {
 namespace {
 
-// Takes `before` and a number off the front of `line`.
-bool take_offset(std::string_view& line, std::string_view before, std::int64_t& offset) {
-  if (!line.starts_with(before)) return false;
-  const auto [end, error] =
-      std::from_chars(line.data() + before.size(), line.data() + line.size(), offset);
-  line.remove_prefix(static_cast<std::size_t>(end - line.data()));
-  return error == std::errc();
-}
-
 // varve's message for an online partition has a line for each damaged range, in order.
 std::optional<Obstacle> next_damage(std::string_view lines, std::int64_t position) {
   while (!lines.empty()) {
-    std::string_view line = lines.substr(0, lines.find('\n'));
+    const std::string_view line = lines.substr(0, lines.find('\n'));
     lines.remove_prefix(std::min(lines.size(), line.size() + 1));
+    const auto range = legacy::damaged_offsets(line);
+    if (!range) continue;
     Obstacle damage{std::string(line), true};
-    if (take_offset(line, "offsets [", damage.begin) && take_offset(line, ", ", damage.end) &&
-        damage.end > position)
-      return damage;
+    damage.begin = static_cast<std::int64_t>(range->begin.value);
+    damage.end = static_cast<std::int64_t>(range->end.value);
+    if (damage.end > position) return damage;
   }
   return std::nullopt;
 }

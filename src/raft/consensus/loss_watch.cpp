@@ -27,8 +27,7 @@ Result<void> LossWatch::open(std::uint64_t lost_term) {
   if (!decoder.done() || notes_.version != LossNotes::current_version ||
       notes_.id != context_.state->id || notes_.group != context_.state->group)
     notes_ = {};
-  if (notes_.verdict == LossNotes::Verdict::old_copy ||
-      (notes_.verdict == LossNotes::Verdict::lost && legacy::is_old_copy(notes_.reason)))
+  if (notes_.verdict == LossNotes::Verdict::lost && legacy::is_old_copy(notes_.reason))
     context_.host.on_old_copy();
   if (notes_.verdict != LossNotes::Verdict::none) return verdict_error();
 
@@ -163,13 +162,12 @@ void LossWatch::check_own(const std::string& witness, const Holding& claim) {
   const auto term = claim.index > context_.state->index ? tail.term_of(claim.index) : std::nullopt;
   if (is_reached && term.value_or(claim.term) == claim.term) return;
   const std::string reason = witness + " knows that this replica had stored entry " +
-                             std::to_string(claim.index) +
-                             ", which it lacks now; its directory is an old copy, or its disk has "
-                             "lost synced data";
+                             std::to_string(claim.index) + ", which it lacks now; " +
+                             legacy::old_copy_mark;
   // Later terms without that entry belong to another history, which the others will not have.
   if (tail.last().term <= claim.term) {
     if (!context_.control.failed()) context_.host.on_old_copy();
-    return condemn(LossNotes::Verdict::old_copy, reason);
+    return condemn(LossNotes::Verdict::lost, reason);
   }
   condemn(LossNotes::Verdict::diverged, reason +
                                             "; it has begun another history, with the offsets " +

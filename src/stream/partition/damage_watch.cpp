@@ -14,7 +14,7 @@ constexpr std::size_t damaged_ranges_max = 32;
 
 }  // namespace
 
-// Nodes before 0.4 read the offsets from this text when they search.
+// The form of a line is frozen: see legacy::damaged_offsets.
 std::string describe_damage(const std::vector<DamagedRange>& ranges) {
   std::string lines;
   for (const DamagedRange& range : ranges) {
