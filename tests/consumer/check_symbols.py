@@ -18,6 +18,8 @@ MANGLED_NAMESPACE = re.compile(r"N[KRO]*(\d+)(?=(\w+))")
 LINKED_C = re.compile(r"operator |DW\.ref\.|__clang_|"
                       r"_(init|fini|edata|end)$|__bss_start$")
 NAMESPACE = re.compile(r"(?<![\w:>)}\]])(\w+)::")
+# clang mangles a name inside an expression as libstdc++ has written it, without its std::.
+UNQUALIFIED_STD = re.compile(r"(?<=[(<])(?=__detail::__|ranges::__)")
 # The linker defines a symbol for each version node in src/c/exports.map.
 VERSION_NODE = re.compile(r"VARVE_C_\d+\.\d+")
 
@@ -27,7 +29,7 @@ def is_foreign(symbol):
         return False
     if MANGLED_STD.match(symbol):
         return not {rest[:int(size)] for size, rest in MANGLED_NAMESPACE.findall(symbol)} <= LINKED
-    namespaces = set(NAMESPACE.findall(symbol))
+    namespaces = set(NAMESPACE.findall(UNQUALIFIED_STD.sub("std::", symbol)))
     if namespaces:
         return not namespaces <= LINKED
     return not LINKED_C.match(symbol) and not symbol.startswith("typeinfo ")
@@ -45,6 +47,7 @@ def main(nm, prefix):
     assert is_foreign("asio_detail_posix_thread_function")
     assert is_foreign("asio_signal_handler@@VARVE_C_0.2")
     assert is_foreign("_ZSt4swapIN4asio8executorEEvRT_S3_")
+    assert is_foreign("decltype(ranges::begin(0)) std::first<int>(int)")
     libraries = [one for one in Path(prefix).rglob("libvarve*") if one.suffix in (".a", ".so")]
     assert libraries, f"{prefix} has no libraries"
     found = False
