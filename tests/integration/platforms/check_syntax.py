@@ -9,7 +9,7 @@ from pathlib import Path
 
 
 def compiles(entry):
-    command = entry["command"] + " -fsyntax-only"
+    command = entry["command"].replace(" -c ", " -fsyntax-only ")
     return subprocess.run(command, shell=True, cwd=entry["directory"], check=False).returncode == 0
 
 
