@@ -23,7 +23,7 @@ namespace {
 
 using namespace test;
 
-constexpr std::uint64_t end = 400;
+constexpr std::uint64_t log_end = 400;
 
 std::vector<FrameInfo> dump_all(StorageBackend& storage) {
   std::vector<FrameInfo> frames;
@@ -46,8 +46,8 @@ std::vector<std::pair<std::string, FoundFrame>> all_frames(const Files& files) {
 
 TEST_CASE("inspect: verifying an intact log finds everything and nothing wrong", "[inspect]") {
   const bool closed = GENERATE(true, false);
-  const Files files = closed ? make_closed_log({.durable = end - 3, .more = 3})
-                             : make_crashed_log({.durable = end - 3, .more = 3}).files;
+  const Files files = closed ? make_closed_log({.durable = log_end - 3, .more = 3})
+                             : make_crashed_log({.durable = log_end - 3, .more = 3}).files;
   const auto storage = memory_with(files);
   Rising rising;
   const auto report = verify(*storage, rising.progress());
@@ -58,8 +58,8 @@ TEST_CASE("inspect: verifying an intact log finds everything and nothing wrong",
   CHECK(report->stale_indexes.empty());
   CHECK(report->unknown_files.empty());
   CHECK(report->segments == segment_names(files).size());
-  CHECK(report->records == end);
-  CHECK(report->offsets == OffsetRange{{0}, {end}});
+  CHECK(report->records == log_end);
+  CHECK(report->offsets == OffsetRange{{0}, {log_end}});
   std::uint64_t frames = 0;  // the place of the next frame is none yet
   for (const auto& [name, frame] : all_frames(files))
     if (frame.state == detail::FrameState::sealed || frame.count > 0) ++frames;
@@ -71,8 +71,8 @@ TEST_CASE("inspect: verifying an intact log finds everything and nothing wrong",
 
 TEST_CASE("inspect: verifying names exactly what is damaged", "[inspect]") {
   const bool closed = GENERATE(true, false);
-  Files files = closed ? make_closed_log({.durable = end, .per_flush = 10})
-                       : make_crashed_log({.durable = end, .per_flush = 10}).files;
+  Files files = closed ? make_closed_log({.durable = log_end, .per_flush = 10})
+                       : make_crashed_log({.durable = log_end, .per_flush = 10}).files;
   std::vector<std::pair<std::string, OffsetRange>> expected;
   for (const std::string& name : segment_names(files)) {
     auto& bytes = files.at(name);
@@ -95,7 +95,7 @@ TEST_CASE("inspect: verifying names exactly what is damaged", "[inspect]") {
     CHECK(report->damage[i].end > report->damage[i].begin);
     lost += expected[i].second.size();
   }
-  CHECK(report->records == end - lost);
+  CHECK(report->records == log_end - lost);
   CHECK(copy_files(*storage) == files);
 }
 
@@ -182,7 +182,7 @@ TEST_CASE("inspect: verifying agrees with opening on what may be appended to", "
 }
 
 TEST_CASE("inspect: verifying sees stale indexes, unknown files and lost ones", "[inspect]") {
-  Files files = make_closed_log({.durable = end});
+  Files files = make_closed_log({.durable = log_end});
   const auto names = segment_names(files);
   scribble(files.at(detail::index_name({0})), 70, 80, 1);
   files["notes.txt"] = {};
@@ -205,7 +205,7 @@ TEST_CASE("inspect: what holds no log is an error, and so is an I/O error", "[in
   CHECK(!dump(*empty, [](const FrameInfo&) { return true; }));
   CHECK(copy_files(*empty).empty());
 
-  const Files files = make_closed_log({.durable = end});
+  const Files files = make_closed_log({.durable = log_end});
   std::uint64_t calls = 0;
   {
     FaultyStorage storage(memory_with(files));
@@ -226,8 +226,9 @@ TEST_CASE("inspect: what holds no log is an error, and so is an I/O error", "[in
 
 TEST_CASE("inspect: dumping visits every frame in order", "[inspect]") {
   const bool closed = GENERATE(true, false);
-  const Files files = closed ? make_closed_log({.durable = end, .per_flush = 10})
-                             : make_crashed_log({.durable = end, .more = 5, .per_flush = 10}).files;
+  const Files files =
+      closed ? make_closed_log({.durable = log_end, .per_flush = 10})
+             : make_crashed_log({.durable = log_end, .more = 5, .per_flush = 10}).files;
   const auto storage = memory_with(files);
   auto expected = all_frames(files);
   if (closed)  // nothing after the end of a closed log counts
@@ -256,7 +257,7 @@ TEST_CASE("inspect: dumping visits every frame in order", "[inspect]") {
 }
 
 TEST_CASE("inspect: dumping shows damaged frames as such, and stops when told", "[inspect]") {
-  Files files = make_crashed_log({.durable = end, .per_flush = 10}).files;
+  Files files = make_crashed_log({.durable = log_end, .per_flush = 10}).files;
   auto& bytes = files.at(detail::segment_name({0}));
   const auto found = frames_of(bytes);
   flip_bit(bytes, (found[3].position.value + 60) * 8);
@@ -278,7 +279,7 @@ TEST_CASE("inspect: dumping shows damaged frames as such, and stops when told", 
 
 TEST_CASE("inspect: dumping tells of frames that lost their header, and of missing files",
           "[inspect]") {
-  Files files = make_closed_log({.durable = end, .per_flush = 10});
+  Files files = make_closed_log({.durable = log_end, .per_flush = 10});
   const std::size_t healthy = dump_all(*memory_with(files)).size();
   const std::string name = segment_names(files).front();
   const FoundFrame hidden = record_frames_of(files.at(name)).at(1);
