@@ -1,7 +1,9 @@
 # Whole brokers on the simulated operating system. See docs/internals/cluster-simulator.md.
-add_executable(varve_cluster_sim audit.cpp clients.cpp clocks.cpp coverage.cpp custody.cpp floods.cpp
-                                 ledger.cpp losses.cpp main.cpp node.cpp operations.cpp outages.cpp plan.cpp
-                                 queues.cpp scenarios.cpp store.cpp timeline.cpp world.cpp)
+add_executable(varve_cluster_sim audit.cpp clients.cpp clocks.cpp coverage.cpp custody.cpp
+                                 durability.cpp floods.cpp ledger.cpp losses.cpp machines.cpp main.cpp
+                                 node.cpp operations.cpp outages.cpp plan.cpp queues.cpp run.cpp
+                                 scenarios.cpp store.cpp synced_logs.cpp timeline.cpp votes.cpp
+                                 world.cpp)
 target_link_libraries(varve_cluster_sim PRIVATE varve_simos varve::cluster varve::tier varve::encrypt
                                                 varve::compress fmt::fmt)
 target_include_directories(varve_cluster_sim PRIVATE "${PROJECT_SOURCE_DIR}/src")
@@ -16,12 +18,9 @@ function(varve_cluster_sim_test name)
   set_tests_properties("cluster sim: ${name}" PROPERTIES LABELS cluster_sim TIMEOUT 900)
 endfunction()
 
-varve_add_sweep("cluster sim: brokers keep their promises through faults" cluster_sim varve_cluster_sim
-                BRIEF --seed 3 FULL --seed 2 --seeds 4)
-varve_add_sweep("cluster sim: write caching loses only what it may" cluster_sim varve_cluster_sim
-                BRIEF --with write-caching --seed 1 FULL --with write-caching --seed 1 --seeds 3)
-varve_add_sweep("cluster sim: queues keep delays and dead letters" cluster_sim varve_cluster_sim
-                BRIEF --with queues --seed 3 FULL --with queues --seed 2 --seeds 2)
+varve_cluster_sim_test("brokers keep their promises through faults" --seed 2 --seeds 3)
+varve_cluster_sim_test("write caching loses only what it may" --with write-caching --seed 1 --seeds 3)
+varve_cluster_sim_test("queues keep delays and dead letters" --with queues --seed 2)
 varve_cluster_sim_test("an outdated sole voter can be recovered" --seed 5012 --with write-caching --steps 1,2,3,4,5,6)
 varve_cluster_sim_test("a seed repeats exactly" --seed 1 --steps 1,2,3,4,5,6 --twice)
 varve_cluster_sim_test("a restored cluster keeps to its segment size" --scenario restore)

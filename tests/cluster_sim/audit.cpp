@@ -18,9 +18,9 @@ void require_soon(std::string_view rule, const std::function<std::string()>& fin
 
 // Each attempt closes the replicas without a leader, so it must leave time for elections.
 void recover_if_due(World& world, stream::Broker& broker) {
-  if (scheduler().now() < world.forced_recovery_at) return;
+  if (scheduler().now() < world.repairs.forced_recovery_at) return;
   (void)cluster::Admin(broker).recover_partitions();
-  world.forced_recovery_at = scheduler().now() + 15s;
+  world.repairs.forced_recovery_at = scheduler().now() + 15s;
 }
 
 std::string health_problem(World& world, stream::Broker& broker) {
@@ -155,8 +155,8 @@ void check_budgets(World& world) {
 }
 
 void await_health(World& world) {
-  if (std::exchange(world.needs_recovery, false))
-    world.forced_recovery_at = scheduler().now() + 1min;
+  if (std::exchange(world.repairs.needs_recovery, false))
+    world.repairs.forced_recovery_at = scheduler().now() + 1min;
   world.heal_all();
   const auto find_problem = [&] {
     for (Node& node : world.nodes) {
@@ -188,8 +188,8 @@ void settle(World& world) {
   }
   world.ledger.check_transactions();
   check_custody(world);
-  world.has_unrepaired_loss = false;
-  world.forced_recovery_at = simos::never;
+  world.repairs = {};
+  world.durability.check_all();
 }
 
 void audit_finally(World& world) {

@@ -55,6 +55,7 @@ Result<void> append(World& world, stream::Producer& producer, WriteId write, Par
   const std::string value = value_of(id);
   VARVE_TRY_ASSIGN(const auto place, producer.append(address.topic, {bytes(name), bytes(value)}));
   world.ledger.place(id, static_cast<std::int64_t>(place.offset.value));
+  world.durability.check_acknowledged(id);
   return {};
 }
 
@@ -133,6 +134,7 @@ Result<void> consume(World& world, Broker& broker, int /*node*/) {
     for (const stream::Location& one : positions)
       world.ledger.commit_offset(world.ledger.find(one.topic, one.partition),
                                  static_cast<std::int64_t>(one.offset.value));
+    world.durability.check_table(Table::groups);
   }
 }
 
@@ -200,6 +202,7 @@ Result<std::int64_t> read_once(World& world, Broker& broker, PartitionId in, std
     found[offset] = world.ledger.see(in, offset, text(record->value.value_or(Bytes())));
   }
   world.ledger.see_range(in, from, records.next_offset(), found);
+  if (!found.empty()) world.durability.check_visible(found.rbegin()->second);
   count("client.fetched");
   return records.next_offset();
 }

@@ -3,7 +3,13 @@
 #include "cluster_sim/timeline.hpp"
 
 namespace varve::cluster_sim {
-namespace {
+
+std::string describe(const LogEvent& event) {
+  std::string line(event.name);
+  for (const LogField& field : event.fields)
+    std::visit([&](auto value) { line += fmt::format(" {}={}", field.name, value); }, field.value);
+  return line;
+}
 
 std::string_view text_field(const LogEvent& event, std::string_view name) {
   for (const LogField& field : event.fields)
@@ -12,8 +18,6 @@ std::string_view text_field(const LogEvent& event, std::string_view name) {
       return *text;
   return {};
 }
-
-}  // namespace
 
 void count_deletion(Deletion path) {
   count(fmt::format("deletion.{}", deletion_names.at(static_cast<std::size_t>(path))));
@@ -41,7 +45,8 @@ void count_event(const LogEvent& event) {
                                                                      : found->second);
 }
 
-void count_directory(std::string_view created) {
+void count_change(std::string_view call, const std::filesystem::path& path) {
+  const std::string_view created = call == "mkdir" ? path.native() : std::string_view();
   if (created.ends_with(".empty"))
     count_deletion(created.ends_with(".new.empty") ? Deletion::folder_behind_archive
                                                    : Deletion::emptied_folder);

@@ -3,6 +3,8 @@
 
 #include <array>
 #include <cstdint>
+#include <filesystem>
+#include <string>
 #include <string_view>
 
 #include "varve/logger.hpp"
@@ -37,9 +39,12 @@ inline constexpr std::array deletion_names{
     "segment.start_offset", "segment.eviction", "segment.compaction", "segment.table_trim",
     "object.expired",       "object.of_topic",  "object.pruned"};
 
+std::string describe(const LogEvent& event);
+std::string_view text_field(const LogEvent& event, std::string_view name);  // empty: there is none
+
 void count_deletion(Deletion path);
 // Both also count the deletion that their argument shows.
 void count_event(const LogEvent& event);
-void count_directory(std::string_view created);
+void count_change(std::string_view call, const std::filesystem::path& path);
 
 }  // namespace varve::cluster_sim

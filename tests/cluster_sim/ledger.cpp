@@ -19,6 +19,16 @@ std::string value_of(RecordId id) {
   return value;
 }
 
+std::optional<RecordId> id_of(const RecordView& record) {
+  const std::string_view value = text(record.value.value_or(Bytes()));
+  RecordId id = 0;
+  if (!value.starts_with(value_mark) ||
+      std::from_chars(value.data() + value_mark.size(), value.data() + value.size(), id).ec !=
+          std::errc())
+    return std::nullopt;
+  return id;
+}
+
 std::set<RecordId> records_in(std::string_view bytes) {
   std::set<RecordId> found;
   for (std::size_t at = 0; (at = bytes.find(value_mark, at)) != std::string_view::npos;) {
@@ -71,6 +81,8 @@ void Ledger::place(RecordId id, std::int64_t offset) {
   if (record.offset >= 0 && record.offset != offset)
     violate("no record is repeated", fmt::format("{} is also at {}", describe(id), offset));
   record.offset = offset;
+  std::int64_t& synced_end = partitions_[record.partition].synced_end;
+  if (record.is_transactional) synced_end = std::max(synced_end, offset + 1);
   const RecordId owner = partitions_[record.partition].records.emplace(offset, id).first->second;
   if (owner != id) violate(nothing_is_lost, describe(id) + " replaces " + describe(owner));
   if (offset < record.offset_min)
@@ -154,18 +166,21 @@ void Ledger::set_cached_until(std::string_view topic, Time time) {
     if (partition.topic.name == topic) partition.cached_until = time;
 }
 
+bool Ledger::may_be_cached(RecordId id) const {
+  const Record& record = records_[id];
+  const Partition& partition = partitions_[record.partition];
+  return !record.is_transactional && record.sent_at < partition.cached_until &&
+         (record.offset < 0 || record.offset >= partition.synced_end);
+}
+
 void Ledger::lose_cache(PartitionId of, int node, Time synced_until) {
   Partition& partition = partitions_[of];
   const Topic& topic = partition.topic;
   if (2 * topic.write_quorum <= topic.replicas) return;
-  std::int64_t synced_end = 0;
-  for (const auto& [offset, id] : partition.records)
-    if (records_[id].is_transactional) synced_end = offset + 1;
   bool may_have_lost = false;
-  for (Record& record : records_) {
-    if (record.partition != of || record.is_transactional || record.may_be_lost ||
-        record.sent_at >= partition.cached_until ||
-        (record.offset >= 0 && record.offset < synced_end) ||
+  for (RecordId id = 0; id < records_.size(); ++id) {
+    Record& record = records_[id];
+    if (record.partition != of || record.may_be_lost || !may_be_cached(id) ||
         record.placed_at < synced_until - topic.flush_ms * 1ms)
       continue;
     record.lost_on |= 1u << node;
@@ -186,6 +201,7 @@ void Ledger::disregard(PartitionId id) {
     if (record.partition == id)
       record.is_disregarded = record.may_be_deleted = record.is_excused = true;
   partitions_[id].records.clear();
+  partitions_[id].synced_end = 0;
 }
 
 void Ledger::keep_promises_of(const Ledger& earlier) {

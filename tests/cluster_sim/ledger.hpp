@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "cluster_sim/plan.hpp"
+#include "varve/record.hpp"
 
 namespace varve::cluster_sim {
 
@@ -16,6 +17,7 @@ using PartitionId = std::size_t;
 using Fetched = std::map<std::int64_t, RecordId>;  // by offset
 
 std::string value_of(RecordId id);
+std::optional<RecordId> id_of(const RecordView& record);
 // The records whose values begin somewhere in `bytes`.
 std::set<RecordId> records_in(std::string_view bytes);
 
@@ -28,10 +30,30 @@ class Ledger {
     Fetched records{};
     std::int64_t group_offset = -1;  // the highest acknowledged commit
     Time cached_until = topic.caches_writes ? simos::never : Time();
-    std::int64_t lost_end = 0;  // of the records that a power loss may have taken
+    std::int64_t synced_end = 0;  // after its last transactional record
+    std::int64_t lost_end = 0;    // of the records that a power loss may have taken
 
     std::string name() const { return fmt::format("{}-{}", topic.name, index); }
     std::int64_t end() const { return records.empty() ? 0 : records.rbegin()->first + 1; }
+  };
+
+  struct Record {
+    WriteId write = 0;
+    PartitionId partition = 0;
+    int key = 0;
+    Time sent_at{};
+    std::int64_t offset_min = 0;
+    std::int64_t offset = -1;
+    bool may_be_deleted = false;
+    bool is_excused = false;
+    bool is_disregarded = false;
+    bool was_consumed = false;
+    bool was_shared = false;
+    Time accepted_at = simos::never;
+    Time placed_at = simos::never;
+    bool is_transactional = false;
+    unsigned lost_on = 0;  // a bit for each node
+    bool may_be_lost = false;
   };
 
   explicit Ledger(const std::vector<Topic>& topics);
@@ -72,6 +94,11 @@ class Ledger {
   void keep_promises_of(const Ledger& earlier);
   void go_back_to(Ledger copy);
 
+  const Record& record(RecordId id) const { return records_[id]; }
+  // Whether it may have been acknowledged from the page cache, and nothing has forced a sync since.
+  bool may_be_cached(RecordId id) const;
+  bool may_be_gone(RecordId id) const;
+  bool is_stored(RecordId id) const { return writes_[records_[id].write] == Fate::stored; }
   // Whether varve has to keep the record, and whether it also has to serve it.
   bool is_owed(RecordId id) const;
   bool must_be_readable(RecordId id) const { return is_owed(id) && !records_[id].is_excused; }
@@ -88,26 +115,7 @@ class Ledger {
     stored,
     dropped,
   };
-  struct Record {
-    WriteId write = 0;
-    PartitionId partition = 0;
-    int key = 0;
-    Time sent_at{};
-    std::int64_t offset_min = 0;
-    std::int64_t offset = -1;
-    bool may_be_deleted = false;
-    bool is_excused = false;
-    bool is_disregarded = false;
-    bool was_consumed = false;
-    bool was_shared = false;
-    Time accepted_at = simos::never;
-    Time placed_at = simos::never;
-    bool is_transactional = false;
-    unsigned lost_on = 0;  // a bit for each node
-    bool may_be_lost = false;
-  };
 
-  bool may_be_gone(RecordId id) const;
   bool may_be_superseded(RecordId id) const;
 
   std::vector<Partition> partitions_;

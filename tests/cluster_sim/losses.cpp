@@ -29,19 +29,19 @@ void replace_disk(Node& node, const fs::path& copy) {
 }
 
 bool wipe_disk(Scene& scene) {
-  if (std::exchange(scene.world.has_unrepaired_loss, true)) return false;
+  if (std::exchange(scene.world.repairs.has_lost_disk, true)) return false;
   wipe(scene.node);
   return true;
 }
 
 // Its replicas count as damaged, and are rebuilt when it works again.
 bool fail_disk(Scene& scene) {
-  if (std::exchange(scene.world.has_unrepaired_loss, true)) return false;
+  if (std::exchange(scene.world.repairs.has_lost_disk, true)) return false;
   return scene.node.disk.has_failed = true;
 }
 
 bool damage_file(Scene& scene) {
-  if (std::exchange(scene.world.has_unrepaired_loss, true)) return false;
+  if (std::exchange(scene.world.repairs.has_lost_disk, true)) return false;
   scene.random.one_in(2) ? scene.node.stop() : scene.node.kill();
   std::vector<fs::path> files;
   for (const auto& file : fs::recursive_directory_iterator(scene.node.disk.root())) {
@@ -77,6 +77,7 @@ bool revert_disk(Scene& scene) {
   World& world = scene.world;
   if (!std::exchange(world.has_disk_copy, false)) return false;
   settle(world);
+  world.repairs.has_lost_disk = true;
   if (scene.random.one_in(2)) {
     const int next = scene.node.host.id % world.features.nodes + 1;
     Node& behind = world.node(next);
@@ -111,14 +112,14 @@ bool lose_majority(Scene& scene) {
   wipe(world.node(first));
   wipe(world.node(pick_number(scene.random, first + 1, 5)));
   world.clients_write = true;
-  world.forced_recovery_at = scheduler().now() + 10s;
+  world.repairs.forced_recovery_at = scheduler().now() + 10s;
   settle(world);
   return true;
 }
 
 bool copy_directories(Scene& scene) {
   World& world = scene.world;
-  if (world.has_unrepaired_loss) return false;
+  if (world.repairs.has_lost_disk) return false;
   for (Node& node : world.nodes) node.stop();
   for (const Node& node : world.nodes) copy_tree(node.disk.root(), world.copy_path(node.host.id));
   world.copy = Copy{Copy::Kind::directories, world.ledger, world.topics};
@@ -128,7 +129,7 @@ bool copy_directories(Scene& scene) {
 bool copy_while_running(World& world, Copy::Kind kind, const std::function<bool()>& copy) {
   const Ledger before = world.ledger;
   world.copy.reset();
-  if (world.has_unrepaired_loss || !copy()) return false;
+  if (world.repairs.has_lost_disk || !copy()) return false;
   world.copy = Copy{kind, world.ledger, world.topics};
   world.copy->ledger.keep_promises_of(before);
   return true;
@@ -224,7 +225,7 @@ bool restore(Scene& scene) {
   world.ledger.go_back_to(copy->ledger);
   world.topics = copy->topics;
   world.queue.drop_promises();
-  world.has_unrepaired_loss = true;
+  world.repairs.has_lost_disk = world.repairs.is_restoring = true;
   world.has_disk_copy = false;
   if (!copy->has_archived_records) note_restored_archive(world);
   return true;
@@ -254,7 +255,8 @@ bool restore_partition(Scene& scene) {
     node.disk.settle(false);
   }
   world.ledger.disregard(0);
-  if (scene.node.membership) world.forced_recovery_at = scheduler().now() + 10s;
+  world.repairs.is_restoring = true;
+  if (scene.node.membership) world.repairs.forced_recovery_at = scheduler().now() + 10s;
   settle(world);
   return true;
 }

@@ -12,6 +12,7 @@
 
 #include "cluster_sim/actions.hpp"
 #include "cluster_sim/coverage.hpp"
+#include "cluster_sim/run.hpp"
 #include "support/temp_dir.hpp"
 
 namespace varve::cluster_sim {

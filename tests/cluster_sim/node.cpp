@@ -1,7 +1,5 @@
 #include "cluster_sim/node.hpp"
 
-#include <variant>
-
 #include "cluster_sim/coverage.hpp"
 
 namespace varve::cluster_sim {
@@ -9,26 +7,30 @@ namespace {
 
 class TimelineLogger final : public Logger {
  public:
+  explicit TimelineLogger(const Node& node) : node_(node) {}
+
   void log(const LogEvent& event) override {
     count_event(event);
-    const Detail detail = event.level >= LogLevel::warn ? Detail::steps : Detail::events;
-    const bool is_violation = event.name == "invariant_violated";
-    if (!shows(detail) && !is_violation) return;
-    std::string line(event.name);
-    for (const LogField& field : event.fields)
-      std::visit([&](auto value) { line += fmt::format(" {}={}", field.name, value); },
-                 field.value);
-    if (is_violation) violate("the broker's invariants hold", line);
-    note(detail, line);
+    print(event);
+    node_.on_event(event);
   }
+
+ private:
+  static void print(const LogEvent& event) {
+    if (event.name == "invariant_violated")
+      violate("the broker's invariants hold", describe(event));
+    const Detail detail = event.level >= LogLevel::warn ? Detail::steps : Detail::events;
+    if (shows(detail)) note(detail, describe(event));
+  }
+
+  const Node& node_;
 };
 
 }  // namespace
 
 Node::Node(int number, const std::filesystem::path& directory)
     : disk(directory), host{.id = number, .disk = &disk} {
-  options.logger = std::make_shared<TimelineLogger>();
-  disk.on_new_directory = count_directory;
+  options.logger = std::make_shared<TimelineLogger>(*this);
 }
 
 void Node::start() {

@@ -36,8 +36,9 @@ class Node {
   stream::BrokerOptions options;
   std::optional<cluster::Options> membership;  // nullopt: a single broker
   std::vector<Task> clients;                   // each is called again when it returns
-  std::int32_t id = -1;                        // in the cluster
-  bool is_troubled = false;                    // a fault may keep it from serving
+  std::function<void(const LogEvent&)> on_event;
+  std::int32_t id = -1;      // in the cluster
+  bool is_troubled = false;  // a fault may keep it from serving
   std::string last_failure;
   Time synced_until{};  // a background sync that was due by then is complete
 

@@ -137,7 +137,7 @@ bool rotate_key(Scene& scene) {
 }
 
 bool use_wrong_key(Scene& scene) {
-  if (scene.world.has_unrepaired_loss) return false;
+  if (scene.world.repairs.has_lost_disk) return false;
   Node& node = scene.node;
   const encrypt::Key keys[] = {{1, {std::byte{9}}}};
   node.kill();

@@ -259,7 +259,8 @@ Plan draw_scenario(std::uint64_t seed, std::string name) {
                     .self_healing = name == "healing",
                     .sync_latency = 2ms,
                     .link_latency = 200us,
-                    .topics = {{"t0", 6, 3, 2}}};
+                    .topics = {{"t0", 6, 3, 2}},
+                    .is_light = true};
   if (name == "clock-jump") {
     features.nodes = 1;
     features.is_cluster = false;

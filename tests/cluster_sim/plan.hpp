@@ -50,6 +50,7 @@ struct Features {
   Time link_latency{};
   std::vector<Topic> topics{};
   bool write_caching = false;
+  bool is_light = false;  // for a scenario: few clients, and no checks that read the disks
 
   std::string describe() const;
 };

@@ -95,8 +95,56 @@ int Disk::sync(int fd) {
   if (began > synced->synced_at) {
     synced->synced_at = began;
     synced->durable = std::move(contents);
+    synced->version = ++versions_;
   }
   return 0;
+}
+
+// A rename is atomic, so names that a file has passed between are kept or lost together.
+Disk::Names Disk::surviving_names(const Names& durable, const Names& cached, const Luck& is_kept) {
+  const auto at = [](const Names& names, const std::string& name) {
+    const auto found = names.find(name);
+    return found != names.end() ? found->second : nullptr;
+  };
+  std::set<std::string> changed;
+  for (const Names* names : {&durable, &cached})
+    for (const auto& entry : *names)
+      if (at(durable, entry.first) != at(cached, entry.first)) changed.insert(entry.first);
+  Names left = durable;
+  while (!changed.empty()) {
+    const bool keeps = is_kept();
+    for (std::vector<std::string> todo{changed.extract(changed.begin()).value()}; !todo.empty();) {
+      const std::string name = std::move(todo.back());
+      todo.pop_back();
+      const auto before = at(durable, name);
+      const auto after = at(cached, name);
+      if (keeps && after) left[name] = after;
+      if (keeps && !after) left.erase(name);
+      std::erase_if(changed, [&](const std::string& other) {
+        const bool is_linked =
+            (before && at(cached, other) == before) || (after && at(durable, other) == after);
+        if (is_linked) todo.push_back(other);
+        return is_linked;
+      });
+    }
+  }
+  return left;
+}
+
+std::map<std::string, Disk::Folder> Disk::survivors(
+    const std::function<bool(std::string_view)>& wanted, const Luck& is_kept) {
+  std::map<std::string, Folder> folders;
+  const Names top = cached(root_, true).names;
+  for (const auto& [name, folder] : surviving_names(inode_at(root_)->durable.names, top, is_kept)) {
+    if (!folder->is_directory || !wanted(name)) continue;
+    Names now;  // none if the folder was deleted
+    for (const auto& entry : top)
+      if (entry.second == folder) now = cached(root_ / entry.first, true).names;
+    Folder& files = folders[name];
+    for (const auto& entry : surviving_names(folder->durable.names, now, is_kept))
+      files[entry.first] = {entry.second->version, entry.second->durable.bytes};
+  }
+  return folders;
 }
 
 void Disk::write_back(const fs::path& path, double keep) {
@@ -106,6 +154,7 @@ void Disk::write_back(const fs::path& path, double keep) {
   Contents now = cached(path, stored->is_directory);
   for (const auto& entry : now.names) write_back(path / entry.first, keep);
   std::string& bytes = stored->durable.bytes;
+  stored->version = ++versions_;
   if (is_kept()) {
     stored->durable.names = std::move(now.names);
     bytes.resize(now.bytes.size());

@@ -17,6 +17,14 @@ std::string contents_of(const std::filesystem::path& file);
 // The threads of its Host use it for every file. Calls return an error number or 0.
 class Disk {
  public:
+  // Returns whether one more unsynced change reaches the disk.
+  using Luck = std::function<bool()>;
+  struct SyncedFile {
+    std::uint64_t version = 0;  // equal versions have equal bytes
+    std::string_view bytes{};   // valid until another thread runs
+  };
+  using Folder = std::map<std::string, SyncedFile>;
+
   explicit Disk(std::filesystem::path root);
   const std::filesystem::path& root() const noexcept { return root_; }
 
@@ -26,6 +34,11 @@ class Disk {
   void settle(bool are_copies);
   // Each unsynced sector, file size and directory is written with the chance `keep`.
   void cut_power(double keep);
+
+  // What a power cut could leave now of the root's folders that are `wanted`: synced bytes, under
+  // the synced names with some of their unsynced changes.
+  std::map<std::string, Folder> survivors(const std::function<bool(std::string_view)>& wanted,
+                                          const Luck& is_kept);
 
   int sync(int fd);  // wakes the threads that wait for this object
   // Before a call that changes a file or a name.
@@ -42,7 +55,8 @@ class Disk {
   bool has_failed = false;
   bool hangs = false;
   int boot_id = next_boot_id();  // changes with each power cut
-  std::function<void(std::string_view path)> on_new_directory{};
+  // Called after "mkdir", "rename" (with the old path) and "unlink".
+  std::function<void(std::string_view call, const std::filesystem::path& path)> on_change{};
 
  private:
   static int next_boot_id();
@@ -58,8 +72,10 @@ class Disk {
     bool is_directory = false;
     Time synced_at{};  // when the sync began that made `durable`
     Contents durable{};
+    std::uint64_t version = 0;  // of `durable`
   };
 
+  static Names surviving_names(const Names& durable, const Names& cached, const Luck& is_kept);
   std::shared_ptr<Inode> inode(ino_t number);
   std::shared_ptr<Inode> inode_at(const std::filesystem::path& path);
   Contents cached(const std::filesystem::path& path, bool is_directory);
@@ -69,6 +85,7 @@ class Disk {
   const std::filesystem::path root_;
   std::map<ino_t, std::shared_ptr<Inode>> inodes_;
   Time last_created_{};
+  std::uint64_t versions_ = 0;
 };
 
 }  // namespace varve::simos

@@ -40,6 +40,18 @@ void note_created(int directory, const char* name) {
     own_disk()->note_created(status.st_ino);
 }
 
+std::filesystem::path path_of(int directory, const char* name) {
+  if (directory == AT_FDCWD) return name;
+  std::error_code closed;
+  return std::filesystem::read_symlink("/proc/self/fd/" + std::to_string(directory), closed) / name;
+}
+
+int report(int result, const char* call, int directory, const char* name) {
+  if (result == 0 && own_disk() != nullptr && own_disk()->on_change)
+    own_disk()->on_change(call, path_of(directory, name));
+  return result;
+}
+
 int open_boot_id() {
   const std::string line = std::to_string(own_disk()->boot_id) + "\n";
   const int fd = ::memfd_create("boot_id", MFD_CLOEXEC);
@@ -155,13 +167,13 @@ int mkdir(const char* path, mode_t mode) noexcept {
   if (own_disk() != nullptr && ::access(path, F_OK) != 0 && !admits(true)) return -1;
   const int result = VARVE_REAL(mkdir)(path, mode);
   if (result == 0) note_created(AT_FDCWD, path);
-  if (result == 0 && own_disk() != nullptr && own_disk()->on_new_directory)
-    own_disk()->on_new_directory(path);
-  return result;
+  return report(result, "mkdir", AT_FDCWD, path);
 }
 
 int renameat(int from_directory, const char* from, int to_directory, const char* to) noexcept {
-  return admits(false) ? VARVE_REAL(renameat)(from_directory, from, to_directory, to) : -1;
+  if (!admits(false)) return -1;
+  const int result = VARVE_REAL(renameat)(from_directory, from, to_directory, to);
+  return report(result, "rename", from_directory, from);
 }
 
 int rename(const char* from, const char* to) noexcept {
@@ -169,7 +181,8 @@ int rename(const char* from, const char* to) noexcept {
 }
 
 int unlinkat(int directory, const char* name, int flags) noexcept {
-  return admits(false) ? VARVE_REAL(unlinkat)(directory, name, flags) : -1;
+  if (!admits(false)) return -1;
+  return report(VARVE_REAL(unlinkat)(directory, name, flags), "unlink", directory, name);
 }
 
 int fstat(int fd, struct stat* status) noexcept {

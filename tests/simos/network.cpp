@@ -82,6 +82,8 @@ ssize_t Socket::send(std::span<const char> data, int flags) {
       return result_of(error_ != 0 ? take_error() : EPIPE);
     const std::size_t size = std::min(data.size() - sent, send_space());
     if (size != 0) transmit(Kind::data, {data.data() + sent, size});
+    if (!tap_ && network().make_tap) tap_ = network().make_tap();
+    if (tap_) tap_(data.subspan(sent, size));
     unread_bytes_ += size;
     sent += size;
     if (sent == data.size() || !blocks || (flags & MSG_DONTWAIT) != 0)

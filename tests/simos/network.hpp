@@ -22,6 +22,9 @@ struct Link {
   std::int64_t bytes = 0;  // sent so far
 };
 
+// Sees the bytes of one direction of a connection when they are sent.
+using Tap = std::function<void(std::span<const char>)>;
+
 class Socket final : public Descriptor, public std::enable_shared_from_this<Socket> {
  public:
   explicit Socket(Host& host) : host_(host) {}
@@ -73,6 +76,7 @@ class Socket final : public Descriptor, public std::enable_shared_from_this<Sock
   std::size_t unread_bytes_ = 0;  // that it has sent
   Time held_until_{};
   std::string received_;
+  Tap tap_;
   std::deque<std::shared_ptr<Socket>> backlog_;
 };
 
@@ -85,6 +89,8 @@ class Network {
   void reset_connections(const Host& host, Time late_by);
   // What the host sends on some of its connections is delayed.
   void stall_connections(const Host& host, Time duration);
+
+  std::function<Tap()> make_tap{};
 
  private:
   friend class Socket;

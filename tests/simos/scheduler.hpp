@@ -10,6 +10,7 @@
 #include <optional>
 #include <set>
 #include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include "simos/fiber.hpp"
@@ -67,6 +68,18 @@ struct Thread {
 
 // Null outside the simulation, where the replaced functions behave as usual.
 extern thread_local constinit Thread* this_thread;
+
+// While it exists, the calling thread is not simulated: no time passes, and no other thread runs.
+class Outside {
+ public:
+  Outside() = default;
+  Outside(const Outside&) = delete;
+  Outside& operator=(const Outside&) = delete;
+  ~Outside() { this_thread = thread_; }
+
+ private:
+  Thread* const thread_ = std::exchange(this_thread, nullptr);
+};
 
 // While it exists, the thread that made it is simulated, and so are those that it starts. Code runs
 // without interruption between two calls that can block or that take a lock.

@@ -1,0 +1,193 @@
+#include "cluster_sim/durability.hpp"
+
+#include "cluster_sim/coverage.hpp"
+#include "cluster_sim/world.hpp"
+#include "stream/format/wire.hpp"
+
+namespace varve::cluster_sim {
+namespace {
+
+constexpr const char* is_synced_first = "what is acknowledged or shown is on enough disks";
+constexpr const char* stays_synced = "what was acknowledged stays on enough disks";
+
+// Every leader has a committed record, although a move may leave it on fewer than the write quorum.
+int committed_copies(const Topic& topic) {
+  return std::min(topic.write_quorum, topic.replicas / 2 + 1);
+}
+
+bool is_archived(const Store& store, const std::string& partition, std::int64_t offset) {
+  const std::string prefix = "partitions/" + partition + ".";
+  for (auto at = store.objects.lower_bound(prefix);
+       at != store.objects.end() && at->first.starts_with(prefix); ++at) {
+    if (!at->first.ends_with(".segment")) continue;
+    const char* const file = at->first.c_str() + at->first.rfind('/') + 1;
+    char* rest = nullptr;
+    if (std::strtoll(file, &rest, 10) <= offset && offset < std::strtoll(rest + 1, nullptr, 10))
+      return true;
+  }
+  return false;
+}
+
+// The folder of a table, and the prefix of its keys there.
+std::pair<std::string, std::string> place_of(Table table, const Node& node) {
+  if (table == Table::metadata) return {node.membership ? "_cluster" : "_metadata", ""};
+  if (node.membership) return {"_coordinator", table == Table::groups ? "g/" : "t/"};
+  return {table == Table::groups ? "_groups" : "_transactions", ""};
+}
+
+}  // namespace
+
+TablePromise offset_promise(const std::string& group, const stream::TopicPartition& of,
+                            std::int64_t offset_min) {
+  return {Table::groups,
+          stream::WireWriter().i8('o').string(group).string(of.topic).i32(of.partition).take(),
+          [offset_min](std::string_view value) {
+            stream::WireReader in(value);
+            in.i8();
+            in.uuid();
+            return in.i64() >= offset_min;
+          }};
+}
+
+Durability::Durability(World& world) : world_(world), logs_(world.root / "synced") {}
+
+int Durability::still_needed(int copies) const {
+  if (world_.repairs.may_lack_replicas()) return 1;
+  return std::max(1, copies - (world_.repairs.has_lost_disk ? 1 : 0));
+}
+
+// With write caching, a node need not have synced the record yet, and may have lost it.
+bool Durability::is_excused_on(const Node& node, RecordId id) const {
+  if (!world_.ledger.may_be_cached(id)) return false;
+  const Ledger::Record& record = world_.ledger.record(id);
+  const Topic& topic = world_.ledger.partitions()[record.partition].topic;
+  return record.placed_at >= node.synced_until - topic.flush_ms * 1ms ||
+         (record.lost_on & (1u << node.host.id)) != 0;
+}
+
+// `ids` are in the order of their offsets.
+void Durability::require_records(PartitionId in, const std::vector<RecordId>& ids, int copies,
+                                 std::string_view rule) {
+  const Ledger& ledger = world_.ledger;
+  const std::string name = ledger.partitions()[in].name();
+  std::vector<std::pair<RecordId, int>> lacking;
+  for (const RecordId id : ids)
+    if (!released_.contains(id)) lacking.emplace_back(id, still_needed(copies));
+  for (Node& node : world_.nodes) {
+    if (lacking.empty()) return;
+    const simos::Outside at_once;
+    const Fetched found = logs_.records(node, name, ledger.record(lacking[0].first).offset);
+    for (auto& [id, missing] : lacking) {
+      const auto at = found.find(ledger.record(id).offset);
+      if ((at != found.end() && at->second == id) || is_excused_on(node, id)) --missing;
+    }
+    std::erase_if(lacking, [](const auto& one) { return one.second == 0; });
+  }
+  for (const auto& [id, missing] : lacking) {
+    const Ledger::Record& record = ledger.record(id);
+    if (record.is_excused || ledger.may_be_gone(id))
+      released_.insert(id);
+    else if (!is_archived(*world_.store, name, record.offset))
+      violate(rule, fmt::format("{} lacks {} of {} copies", ledger.describe(id), missing,
+                                still_needed(copies)));
+  }
+}
+
+void Durability::check_acknowledged(RecordId id) {
+  if (world_.features.is_light) return;
+  const Ledger::Record& record = world_.ledger.record(id);
+  const Topic& topic = world_.ledger.partitions()[record.partition].topic;
+  // A late reply may follow a move, or the compaction of an aborted record.
+  const bool is_late = scheduler().now() - record.sent_at > 5s;
+  if (is_late && record.is_transactional && topic.is_compacted) return;
+  checked_.insert(id);
+  require_records(record.partition, {id}, is_late ? committed_copies(topic) : topic.write_quorum,
+                  is_synced_first);
+}
+
+void Durability::check_visible(RecordId id) {
+  if (world_.features.is_light || !checked_.insert(id).second) return;
+  const PartitionId in = world_.ledger.record(id).partition;
+  require_records(in, {id}, committed_copies(world_.ledger.partitions()[in].topic),
+                  is_synced_first);
+}
+
+void Durability::check_partition(PartitionId id) {
+  const Ledger::Partition& partition = world_.ledger.partitions()[id];
+  std::vector<RecordId> stored;
+  for (const auto& entry : partition.records)
+    if (world_.ledger.is_stored(entry.second)) stored.push_back(entry.second);
+  require_records(id, stored, committed_copies(partition.topic), stays_synced);
+}
+
+void Durability::require_entries(Table table, const std::vector<TablePromise>& entries) {
+  if (world_.features.is_light || entries.empty()) return;
+  const int nodes = world_.features.nodes;
+  const int copies = still_needed((nodes == 4 ? 3 : nodes) / 2 + 1);
+  std::vector<int> missing(entries.size(), copies);
+  for (Node& node : world_.nodes) {
+    const simos::Outside at_once;
+    const auto [folder, prefix] = place_of(table, node);
+    const SyncedLogs::Values values = logs_.table(node, folder);
+    for (std::size_t i = 0; i < entries.size(); ++i) {
+      const auto found = values.find(prefix + entries[i].key);
+      if (found != values.end() && (!entries[i].holds || entries[i].holds(found->second)))
+        --missing[i];
+    }
+    if (std::ranges::max(missing) <= 0) return;
+  }
+  const auto worst = std::ranges::max_element(missing);
+  violate(is_synced_first,
+          fmt::format("the entry {:?} of {} lacks {} of {} copies",
+                      entries[static_cast<std::size_t>(worst - missing.begin())].key,
+                      place_of(table, world_.nodes[0]).first, *worst, copies));
+}
+
+void Durability::check_entry(const TablePromise& entry) { require_entries(entry.table, {entry}); }
+
+void Durability::promise(TablePromise entry) {
+  check_entry(promises_.emplace_back(std::move(entry)));
+}
+
+void Durability::check_table(Table table) {
+  if (world_.repairs.may_lack_replicas()) return;
+  std::vector<TablePromise> entries;
+  for (const TablePromise& one : promises_)
+    if (one.table == table) entries.push_back(one);
+  for (const Ledger::Partition& one : world_.ledger.partitions())
+    if (table == Table::groups && one.group_offset >= 0)
+      entries.push_back(offset_promise("readers", {one.topic.name, one.index}, one.group_offset));
+  require_entries(table, entries);
+}
+
+// All logs depend on the journal.
+void Durability::check_folder(const std::string& folder) {
+  if (world_.features.is_light || world_.repairs.may_lack_replicas()) return;
+  const bool is_all = folder == "_journal";
+  for (PartitionId id = 0; id < world_.ledger.partitions().size(); ++id)
+    if (is_all || folder.starts_with(world_.ledger.partitions()[id].name() + "."))
+      check_partition(id);
+  for (const Table table : {Table::metadata, Table::groups, Table::transactions})
+    if (is_all || folder == place_of(table, world_.nodes[0]).first) check_table(table);
+}
+
+void Durability::check_all() { check_folder("_journal"); }
+
+void Durability::see_change(const Node& node, std::string_view call, const fs::path& path) {
+  const bool is_folder = path.parent_path() == node.disk.root();
+  const bool deletes = call == "unlink"
+                           ? path.extension() == ".log"
+                           : call == "rename" && (is_folder || path.extension() == ".compact");
+  if (!deletes) return;
+  // One change of a manifest deletes many files.
+  const fs::path folder = is_folder ? path : path.parent_path();
+  if (std::exchange(deleted_at_[folder], scheduler().now()) < scheduler().now() - 1ms)
+    check_folder(folder.filename());
+}
+
+void Durability::see_event(const LogEvent& event) {
+  if (event.name == "replica_rewritten")
+    check_folder(fs::path(text_field(event, "log")).filename());
+}
+
+}  // namespace varve::cluster_sim

@@ -1,0 +1,59 @@
+// Durability: checks that what was acknowledged would survive if all nodes lost power now.
+#pragma once
+
+#include "cluster_sim/synced_logs.hpp"
+#include "stream/api/common.hpp"
+
+namespace varve::cluster_sim {
+
+struct World;
+
+enum class Table : std::uint8_t { metadata, groups, transactions };
+
+// An entry that a table must have. Keys and values are as in docs/internals/stream-format.md.
+struct TablePromise {
+  Table table{};
+  std::string key{};
+  std::function<bool(std::string_view value)> holds{};  // empty: any value does
+};
+TablePromise offset_promise(const std::string& group, const stream::TopicPartition& of,
+                            std::int64_t offset_min);
+
+// No member takes simulated time. Each reports a contradiction with violate().
+class Durability {
+ public:
+  explicit Durability(World& world);
+
+  // A producer's record is on the write quorum, and one that a reader has got on a majority.
+  void check_acknowledged(RecordId id);
+  void check_visible(RecordId id);
+
+  // Checks the entry now. After promise() it must stay, also through a restore.
+  void check_entry(const TablePromise& entry);
+  void promise(TablePromise entry);
+  // The promised entries, and the ledger's offsets.
+  void check_table(Table table);
+
+  void check_all();
+  // These check the log again if the node may have deleted something of it.
+  void see_change(const Node& node, std::string_view call, const fs::path& path);
+  void see_event(const LogEvent& event);
+
+ private:
+  int still_needed(int copies) const;
+  bool is_excused_on(const Node& node, RecordId id) const;
+  void require_records(PartitionId in, const std::vector<RecordId>& ids, int copies,
+                       std::string_view rule);
+  void require_entries(Table table, const std::vector<TablePromise>& entries);
+  void check_partition(PartitionId id);
+  void check_folder(const std::string& folder);
+
+  World& world_;
+  SyncedLogs logs_;
+  std::vector<TablePromise> promises_;
+  std::set<RecordId> released_;  // they need no copy any more
+  std::set<RecordId> checked_;
+  std::map<fs::path, Time> deleted_at_;
+};
+
+}  // namespace varve::cluster_sim

@@ -1,0 +1,67 @@
+#include "cluster_sim/run.hpp"
+
+#include "cluster_sim/actions.hpp"
+#include "cluster_sim/audit.hpp"
+#include "cluster_sim/clients.hpp"
+#include "cluster_sim/coverage.hpp"
+#include "cluster_sim/votes.hpp"
+
+namespace varve::cluster_sim {
+namespace {
+
+void connect_checks(World& world) {
+  for (Node& node : world.nodes) {
+    node.clients = clients_of(world, node.host.id);
+    node.disk.on_change = [&world, &node](std::string_view call, const fs::path& path) {
+      count_change(call, path);
+      world.durability.see_change(node, call, path);
+    };
+    node.on_event = [&world](const LogEvent& event) { world.durability.see_event(event); };
+  }
+  if (!world.features.is_light) watch_votes(world);
+}
+
+void set_up(World& world) {
+  await_health(world);
+  for (const Topic& topic : world.topics) {
+    stream::TopicOptions options = options_of(topic);
+    options.replicas = static_cast<std::uint32_t>(topic.replicas);
+    if (!world.operate(
+            [&](stream::Broker& broker) { return broker.create_topic(topic.name, options); }))
+      violate("a healthy cluster serves requests", "creating " + topic.name);
+    world.durability.promise({Table::metadata, "topic/" + topic.name});
+  }
+  if (world.features.queues) set_up_queue(world);
+  await_health(world);
+}
+
+}  // namespace
+
+void run(const Plan& plan, const fs::path& directory) {
+  simos::Scheduler threads(plan.seed + (plan.schedule << 48));
+  World world(plan, directory);
+  note(Detail::steps, plan.features.describe());
+  connect_checks(world);
+  set_up(world);
+  world.clients_write = true;
+  const ActionTable actions = all_actions();
+  for (const Step& step : plan.steps) {
+    note(Detail::steps, fmt::format("step {}: {} n{}", step.number, step.action, step.node));
+    for (Node& one : world.nodes) one.note_syncing();
+    Scene scene{world, world.node(step.node), Random(step.seed)};
+    if (actions.at(step.action)(scene)) count(fmt::format("step.{}", step.action));
+    scheduler().sleep(step.pause);
+    check_budgets(world);
+    world.durability.check_all();
+  }
+  if (!plan.scenario.empty()) {
+    const int node = std::min(static_cast<int>(plan.seed % 3) + 1, plan.features.nodes);
+    Scene scene{world, world.node(node), Random(plan.seed)};
+    scenarios().at(plan.scenario)(scene);
+  }
+  note(Detail::steps, "the faults end");
+  audit_finally(world);
+  pass();
+}
+
+}  // namespace varve::cluster_sim

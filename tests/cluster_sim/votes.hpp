@@ -1,0 +1,10 @@
+// Reads the Raft messages that nodes send, and checks that their terms and votes are durable.
+#pragma once
+
+#include "cluster_sim/machines.hpp"
+
+namespace varve::cluster_sim {
+
+void watch_votes(Machines& machines);
+
+}  // namespace varve::cluster_sim
