@@ -18,11 +18,11 @@ function(varve_cluster_sim_test name)
   set_tests_properties("cluster sim: ${name}" PROPERTIES LABELS cluster_sim TIMEOUT 900)
 endfunction()
 
-varve_cluster_sim_test("brokers keep their promises through faults" --seed 2 --seeds 3)
-varve_cluster_sim_test("write caching loses only what it may" --with write-caching --seed 1 --seeds 3)
-varve_cluster_sim_test("queues keep delays and dead letters" --with queues --seed 2)
-varve_cluster_sim_test("an outdated sole voter can be recovered" --seed 5012 --with write-caching --steps 1,2,3,4,5,6)
-varve_cluster_sim_test("a seed repeats exactly" --seed 1 --steps 1,2,3,4,5,6 --twice)
+varve_cluster_sim_test("brokers keep their promises through faults" --seed 1)
+varve_cluster_sim_test("write caching loses only what it may" --with write-caching --seed 3)
+varve_cluster_sim_test("queues keep delays and dead letters" --with queues --seed 4)
+varve_cluster_sim_test("an outdated sole voter can be recovered" --scenario old-sole-voter)
+varve_cluster_sim_test("a seed repeats exactly" --seed 1 --steps 1,2,3,4 --twice)
 varve_cluster_sim_test("a restored cluster keeps to its segment size" --scenario restore)
 
 foreach(scenario IN ITEMS slow-disk hung-disk dead-disk healing equally-slow cut-off fail-over

@@ -1,10 +1,41 @@
 #include "cluster_sim/custody.hpp"
 
+#include "varve/detail/store/encrypted_body.hpp"
 #include "varve/log.hpp"
 #include "varve/stream/codec.hpp"
 
 namespace varve::cluster_sim {
 namespace {
+
+// Also looks into the encrypted and compressed frames of a file, whatever else it holds.
+std::set<RecordId> records_stored_in(std::string_view file) {
+  static const auto cipher = cipher_with_all_keys();
+  constexpr std::string_view magic = "VF\1";
+  constexpr std::size_t magic_at = 4;
+  std::set<RecordId> found = records_in(file);
+  std::vector<std::byte> plain;
+  for (std::size_t at = magic_at; (at = file.find(magic, at)) != std::string_view::npos; ++at) {
+    const Bytes rest = bytes(file.substr(at - magic_at));
+    if (rest.size() < detail::frame_header_bytes) break;
+    detail::Frame frame;
+    frame.header.flags = static_cast<std::uint8_t>(rest[7]);
+    const std::size_t size = detail::load_le<std::uint32_t>(rest.data() + 8);
+    if (!frame.header.is_compressed() || size < detail::compressed_prefix_bytes ||
+        size > rest.size() - detail::frame_header_bytes)
+      continue;
+    frame.body = rest.subspan(detail::frame_header_bytes, size);
+    const auto decrypted = detail::decrypt_frame(frame, "", {}, cipher.get(), plain);
+    if (!decrypted) continue;
+    const Bytes body = decrypted->body;
+    std::vector<std::byte> native(detail::load_le<std::uint32_t>(body.data() + 4));
+    const bool is_batch = body[0] == static_cast<std::byte>(stream::batch_codec_id) &&
+                          stream::batch_codec()
+                              ->decompress(body.subspan(detail::compressed_prefix_bytes), native)
+                              .has_value();
+    found.merge(records_in(text(is_batch ? Bytes(native) : body)));
+  }
+  return found;
+}
 
 // The records of a segment object, or those below a start marker.
 std::set<RecordId> excuse_object(Ledger& ledger, const std::string& key) {
@@ -21,6 +52,7 @@ std::set<RecordId> excuse_object(Ledger& ledger, const std::string& key) {
 void note_endangered(World& world, const Node& node, const std::set<RecordId>& lost) {
   Options options{.access = Access::read_only, .background = Background::manual};
   options.codecs = {stream::batch_codec()};
+  options.cipher = cipher_with_all_keys();
   for (PartitionId partition = 0; partition < world.ledger.partitions().size(); ++partition) {
     const auto log = Log::open(world.folder_of(node.disk.root(), partition), options);
     if (!log) continue;
@@ -42,7 +74,7 @@ void require_present(const World& world, const std::set<RecordId>& records) {
       const std::string folder = file.path().parent_path().filename();
       if (file.is_regular_file() && (!folder.starts_with('_') || folder.starts_with("_kept") ||
                                      folder.starts_with("_retired")))
-        present.merge(records_in(simos::contents_of(file.path())));
+        present.merge(records_stored_in(simos::contents_of(file.path())));
     }
   }
   for (const RecordId id : records)
@@ -54,14 +86,14 @@ void require_present(const World& world, const std::set<RecordId>& records) {
 
 std::set<RecordId> archived_records(const World& world) {
   std::set<RecordId> found;
-  for (const auto& object : world.store->objects) found.merge(records_in(object.second.bytes));
+  for (const auto& object : world.store->objects)
+    found.merge(records_stored_in(object.second.bytes));
   return found;
 }
 
 void check_custody(World& world) { require_present(world, world.endangered); }
 
 void check_prune(World& world, const std::set<RecordId>& archived) {
-  if (world.features.compression) return;  // which can cut a record's number short
   std::set<RecordId> readable = archived;
   std::erase_if(readable, [&](RecordId id) { return !world.ledger.must_be_readable(id); });
   require_present(world, readable);

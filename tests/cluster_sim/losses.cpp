@@ -5,6 +5,7 @@
 #include "cluster_sim/actions.hpp"
 #include "cluster_sim/audit.hpp"
 #include "cluster_sim/custody.hpp"
+#include "stream/api/service.hpp"
 #include "varve/cluster/restore.hpp"
 
 namespace varve::cluster_sim {
@@ -233,7 +234,7 @@ bool restore(Scene& scene) {
 
 // All replicas of one partition go back or are lost. That is beyond the fault model, but what the
 // cluster acknowledges afterwards must be safe.
-bool restore_partition(Scene& scene) {
+bool restore_partition(Scene& scene, int copies) {
   World& world = scene.world;
   if (!world.copy || world.copy->kind != Copy::Kind::directories) return false;
   world.copy.reset();
@@ -244,8 +245,6 @@ bool restore_partition(Scene& scene) {
   for (const Node& node : world.nodes)
     if (copy_of(node).filename() != world.folder_of(node.disk.root(), 0).filename()) return false;
   for (Node& node : world.nodes) node.stop();
-  const int all = world.features.nodes;
-  int copies = scene.node.membership ? pick<int>(scene.random, {0, 1, all, all}) : all;
   for (Node& node : world.nodes) {
     if (copy_of(node).empty()) continue;
     const fs::path folder = node.disk.root() / copy_of(node).filename();
@@ -261,7 +260,28 @@ bool restore_partition(Scene& scene) {
   return true;
 }
 
+bool restore_some_replicas(Scene& scene) {
+  const int all = scene.world.features.nodes;
+  return restore_partition(scene,
+                           scene.node.membership ? pick<int>(scene.random, {0, 1, all, all}) : all);
+}
+
 }  // namespace
+
+void old_sole_voter(Scene& scene) {
+  World& world = scene.world;
+  settle(world);
+  copy_directories(scene);
+  world.heal_all();
+  scheduler().sleep(20s);
+  const std::int64_t end = world.ledger.partitions()[0].end();
+  world.ledger.allow_deletion(0, end);
+  require_success(world, "deleting records", [&](stream::Broker& broker) {
+    return broker.service()->ask(stream::DeleteRecords{{"t0", 0}, end}).status.result();
+  });
+  if (!restore_partition(scene, world.features.nodes))
+    violate("replicas stay in place", "the partition has moved");
+}
 
 ActionTable loss_actions() {
   return {{"wipe_disk", wipe_disk},
@@ -275,7 +295,7 @@ ActionTable loss_actions() {
           {"back_up", back_up},
           {"snapshot_disks", snapshot_disks},
           {"restore", restore},
-          {"restore_partition", restore_partition}};
+          {"restore_partition", restore_some_replicas}};
 }
 
 }  // namespace varve::cluster_sim

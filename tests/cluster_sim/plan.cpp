@@ -17,14 +17,15 @@ class Planner {
     draw_features();
     for (int i = archive_ ? 1 : pick_number(random_, 1, 3); i > 0; --i) draw_topic();
     add("wait", 1, 10s);
-    for (int left = archive_ ? pick_number(random_, 1, 2) : pick_number(random_, 2, 4); left > 0;
-         --left)
-      episode();
+    for (int left = pick_number(random_, 2, archive_ ? 3 : 4); left > 0; --left) episode();
     return plan_;
   }
 
  private:
   bool chance(std::uint64_t one_in = 2) { return random_.one_in(one_in); }
+  bool has(const char* name, std::uint64_t one_in) {
+    return chance(one_in) || switches_.contains(name);
+  }
   int any_node() { return pick_number(random_, 1, features_.nodes); }
   Time any_pause() { return pick<Time>(random_, {5ms, 100ms, 1s, 3s, 8s, 20s}); }
 
@@ -35,16 +36,15 @@ class Planner {
     drawn.is_cluster = drawn.nodes > 1 || chance(4);
     if (drawn.nodes >= 3 && !archive_ && chance()) drawn.fragile_node = any_node();
     drawn.archive_faults = archive_;
-    drawn.write_caching = switches_.contains("write-caching");
+    drawn.write_caching = has("write-caching", 4);
     drawn.journal = !chance(3);
-    // The search for the last copy of a record needs plain text.
-    drawn.encryption = !archive_ && chance(3);
-    drawn.compression = !archive_ && chance(5);
+    drawn.encryption = chance(3);
+    drawn.compression = chance(4);
     drawn.store = archive_ || !chance(loses_partitions_ ? 4 : 2);
-    drawn.transactions = !loses_partitions_ && chance(archive_ ? 4 : 2);
-    drawn.consumer_group = !loses_partitions_ && !archive_ && chance();
-    drawn.queues = !archive_ && switches_.contains("queues");
-    drawn.share_group = drawn.queues || (!loses_partitions_ && !archive_ && chance(3));
+    drawn.transactions = !loses_partitions_ && !chance(3);
+    drawn.consumer_group = !loses_partitions_ && chance();
+    drawn.queues = queues_;
+    drawn.share_group = drawn.queues || (!loses_partitions_ && chance(4));
     drawn.disk_limit = !archive_ && chance(8);
     drawn.evicts = drawn.disk_limit && !drawn.queues && chance();
     drawn.self_healing = chance(3);
@@ -89,8 +89,8 @@ class Planner {
   void add_one_of(const Actions& actions, int node) { add(pick(random_, actions), node); }
 
   void episode() {
-    if (features_.write_caching && !chance(3)) return lost_caches();
-    if (archive_) return chance(3) ? restore() : lost_objects();
+    if (features_.write_caching && chance()) return lost_caches();
+    if (archive_) return chance(3) ? outage(2) : chance(3) ? restore() : lost_objects();
     if (loses_partitions_ && !chance(4)) return lost_partition();
     if (features_.disk_limit && chance(3)) return add("flood", any_node());
     if (features_.encryption && chance(8)) return add("rotate_key", 1);
@@ -239,9 +239,10 @@ class Planner {
 
   Random random_;
   const Switches& switches_;
-  const bool archive_ = switches_.contains("archive");
+  const bool archive_ = has("archive", 8);
+  const bool queues_ = has("queues", 5);
   // Such a loss tears transactions and rewinds groups, so these seeds have neither.
-  const bool loses_partitions_ = !archive_ && !switches_.contains("queues") && chance(4);
+  const bool loses_partitions_ = !archive_ && !queues_ && chance(8);
   Plan plan_;
   Features& features_ = plan_.features;
 };
@@ -266,6 +267,7 @@ Plan draw_scenario(std::uint64_t seed, std::string name) {
     features.is_cluster = false;
     features.topics = {{"t0", 2, 1, 1}};
   }
+  if (name == "old-sole-voter") features.topics = {{"t0", 1, 3, 1}};
   if (name == "restore")
     features.topics = {{.name = "t0", .replicas = 3, .write_quorum = 2, .retention_bytes = 20'000}};
   return {seed, features, {{"wait", 1, 0, 12s, 1}}, 0, std::move(name)};
@@ -280,6 +282,7 @@ std::string Features::describe() const {
   add(encryption, "encryption");
   add(compression, "compression");
   add(store, "store");
+  add(archive_faults, "lost objects");
   add(transactions, "transactions");
   add(consumer_group, "consumer group");
   add(share_group, "share group");

@@ -11,7 +11,7 @@
 
 namespace varve::cluster_sim {
 
-// Faults that are drawn only on request.
+// What a seed must have, instead of drawing it by chance.
 inline constexpr std::array switch_names{"archive", "queues", "write-caching"};
 using Switches = std::set<std::string>;
 

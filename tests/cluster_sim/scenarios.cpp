@@ -243,6 +243,7 @@ const std::map<std::string_view, void (*)(Scene&)>& scenarios() {
       {"slow-catch-up", slow_catch_up},
       {"large-batch", large_batch},
       {"hung-follower", hung_follower},
+      {"old-sole-voter", old_sole_voter},
       {"restore", restore_and_write}};
   return all;
 }
