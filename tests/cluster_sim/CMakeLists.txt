@@ -1,9 +1,9 @@
 # Whole brokers on the simulated operating system. See docs/internals/cluster-simulator.md.
 add_executable(varve_cluster_sim audit.cpp clients.cpp clocks.cpp coverage.cpp custody.cpp
-                                 durability.cpp floods.cpp ledger.cpp losses.cpp machines.cpp main.cpp
-                                 node.cpp operations.cpp outages.cpp plan.cpp queues.cpp run.cpp
-                                 scenarios.cpp store.cpp synced_logs.cpp timeline.cpp votes.cpp
-                                 world.cpp)
+                                 disk_model.cpp durability.cpp floods.cpp ledger.cpp losses.cpp
+                                 machines.cpp main.cpp node.cpp operations.cpp outages.cpp plan.cpp
+                                 queues.cpp run.cpp scenarios.cpp store.cpp synced_logs.cpp timeline.cpp
+                                 votes.cpp world.cpp)
 target_link_libraries(varve_cluster_sim PRIVATE varve_simos varve::cluster varve::tier varve::encrypt
                                                 varve::compress fmt::fmt)
 target_include_directories(varve_cluster_sim PRIVATE "${PROJECT_SOURCE_DIR}/src")
@@ -22,6 +22,7 @@ varve_cluster_sim_test("brokers keep their promises through faults" --seed 1)
 varve_cluster_sim_test("write caching loses only what it may" --with write-caching --seed 3)
 varve_cluster_sim_test("queues keep delays and dead letters" --with queues --seed 4)
 varve_cluster_sim_test("an outdated sole voter can be recovered" --scenario old-sole-voter)
+varve_cluster_sim_test("the simulated disk is as harsh as a real one" --scenario disk-model)
 varve_cluster_sim_test("a seed repeats exactly" --seed 1 --steps 1,2,3,4 --twice)
 varve_cluster_sim_test("a restored cluster keeps to its segment size" --scenario restore)
 

@@ -24,6 +24,7 @@ ActionTable flood_actions();
 const std::map<std::string_view, void (*)(Scene&)>& scenarios();
 void wrong_clock(Scene& scene);
 void clock_jump(Scene& scene);
+void disk_model(Scene& scene);
 void old_sole_voter(Scene& scene);
 
 inline ActionTable all_actions() {

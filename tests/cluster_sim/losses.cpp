@@ -38,7 +38,12 @@ bool wipe_disk(Scene& scene) {
 // Its replicas count as damaged, and are rebuilt when it works again.
 bool fail_disk(Scene& scene) {
   if (std::exchange(scene.world.repairs.has_lost_disk, true)) return false;
-  return scene.node.disk.has_failed = true;
+  simos::Disk& disk = scene.node.disk;
+  if (scene.random.one_in(4)) return disk.fails_reads = true;
+  scheduler().wait(&disk, scheduler().now() + 1s);  // for a sync
+  if (scene.random.one_in(2)) return disk.fails_once = true;
+  disk.fails_reads = scene.random.one_in(2);
+  return disk.has_failed = true;
 }
 
 bool damage_file(Scene& scene) {

@@ -66,6 +66,7 @@ void Machines::heal(Node& one) {
   store->cut_since.erase(one.host.id);
   one.disk.sync_latency = features.sync_latency;
   one.disk.is_full = one.disk.has_failed = one.disk.hangs = one.is_troubled = false;
+  one.disk.fails_once = one.disk.fails_reads = false;
   one.host.clock_error = {};
   one.start();
 }

@@ -36,6 +36,7 @@ Node::Node(int number, const std::filesystem::path& directory)
 void Node::start() {
   host.has_power = true;
   if (is_running()) return scheduler().resume(*process_);
+  if (scheduler().random().one_in(2)) disk.evict_lost_pages();
   process_ = &scheduler().start_process(host);
   scheduler().spawn(*process_, [this] {
     // As a service manager does.

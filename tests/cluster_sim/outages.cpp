@@ -34,6 +34,13 @@ void cut_power(Scene& scene) {
   scene.node.cut_power(kept_share(scene));
 }
 
+void remount(Scene& scene) {
+  await_activity(scene);
+  scene.world.lose_cache(scene.node);
+  scene.node.kill();
+  scene.node.disk.lose_cache(kept_share(scene));
+}
+
 void cut_all_power(Scene& scene) {
   await_activity(scene);
   for (Node& node : scene.world.nodes) scene.world.lose_cache(node);
@@ -147,6 +154,7 @@ ActionTable outage_actions() {
       {"kill_all", [](Scene& s) { s.world.kill_all(); }},
       {"cut_power", cut_power},
       {"cut_all_power", cut_all_power},
+      {"remount", remount},
       {"pause", pause_node},
       {"isolate", [](Scene& s) { s.world.isolate(s.node); }},
       {"cut_link", cut_link},

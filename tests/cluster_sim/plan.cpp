@@ -122,7 +122,8 @@ class Planner {
     if (features_.nodes > 3) faults.insert(faults.end(), {"split", "rotate_links"});
     if (features_.encryption) faults.emplace_back("wrong_key");
     if (features_.store) faults.insert(faults.end(), {"cut_store", "stop_store", "shake_store"});
-    faults.insert(faults.end(), {"hang_disk", "fail_disk", "crawl"});
+    faults.insert(faults.end(), {"hang_disk", "fail_disk", "fail_disk", "crawl"});
+    if (!features_.write_caching || switches_.contains("remount")) faults.emplace_back("remount");
     // A node that restarts alone cannot tell a wrong clock from downtime.
     if (features_.nodes > 1) faults.insert(faults.end(), 3, "shift_clock");
     const int node = any_node();
@@ -130,7 +131,13 @@ class Planner {
     add(fault, node);
     meanwhile(depth);
     add(fault == "split" ? "heal_all" : "heal", node);
-    if (fault == "fail_disk") add("settle", node, 0s);
+    if (fault != "fail_disk") return;
+    // Lost pages show only once the cache is gone.
+    if (chance()) {
+      add("cut_power", node, 100ms);
+      add("heal", node, 0s);
+    }
+    add("settle", node, 0s);
   }
 
   void meanwhile(int depth) {
@@ -153,7 +160,8 @@ class Planner {
     if (chance(3)) add_one_of({"stop", "kill", "isolate", "move"}, any_node());
     for (int left = pick_number(random_, 1, 3); left > 0; --left) {
       if (chance(3)) add_one_of({"toggle_caching", "delete_records"}, 1);
-      add_one_of({"cut_power", "cut_power", "cut_all_power", "kill_all"}, any_node());
+      const char* const loss = switches_.contains("remount") ? "remount" : "cut_power";
+      add_one_of({loss, loss, "cut_all_power", "kill_all"}, any_node());
       add_one_of({"heal", "start_all", "start_all"}, any_node());
     }
     add(chance() ? "settle" : "heal_all", 1);
@@ -262,7 +270,7 @@ Plan draw_scenario(std::uint64_t seed, std::string name) {
                     .link_latency = 200us,
                     .topics = {{"t0", 6, 3, 2}},
                     .is_light = true};
-  if (name == "clock-jump") {
+  if (name == "clock-jump" || name == "disk-model") {
     features.nodes = 1;
     features.is_cluster = false;
     features.topics = {{"t0", 2, 1, 1}};

@@ -22,11 +22,19 @@ struct stat status_at(const fs::path& path) {
   return status;
 }
 
-std::string contents_of(int fd) {
+struct stat status_of(int fd) {
   struct stat status {};
   ::fstat(fd, &status);
-  std::string bytes(static_cast<std::size_t>(status.st_size), '\0');
-  if (::pread(fd, bytes.data(), bytes.size(), 0) != status.st_size)
+  return status;
+}
+
+fs::path path_of_descriptor(int fd) { return "/proc/self/fd/" + std::to_string(fd); }
+
+std::string contents_of(int fd) {
+  if ((::fcntl(fd, F_GETFL) & O_ACCMODE) == O_WRONLY)
+    return simos::contents_of(path_of_descriptor(fd));
+  std::string bytes(static_cast<std::size_t>(status_of(fd).st_size), '\0');
+  if (VARVE_REAL(pread)(fd, bytes.data(), bytes.size(), 0) != std::ssize(bytes))
     throw std::runtime_error("cannot read a file of the simulated disk");
   return bytes;
 }
@@ -78,8 +86,67 @@ std::int64_t Disk::durable_bytes() const {
 int Disk::admit_change(bool needs_space) {
   scheduler().sleep(10us);  // so that a crash can separate two changes
   while (hangs) scheduler().sleep(100ms);
-  if (has_failed) return EIO;
+  if (std::exchange(fails_once, false) || has_failed) return EIO;
   return needs_space && is_full ? ENOSPC : 0;
+}
+
+std::string Disk::Inode::durable_page(std::size_t position, std::size_t size) const {
+  std::string page = durable.bytes.substr(std::min(position, durable.bytes.size()), size);
+  page.resize(size);
+  return page;
+}
+
+void Disk::Inode::make_durable(const std::string& from, std::size_t begin, std::size_t end) {
+  durable.bytes.resize(std::max(durable.bytes.size(), end));
+  from.copy(&durable.bytes[begin], end - begin, begin);
+}
+
+// A store through a mapping shows only as a change of the page.
+void Disk::Inode::leave_out_lost_pages(std::string& cached) {
+  std::erase_if(lost_pages, [&](const auto& lost) {
+    const auto& [at, page] = lost;
+    if (at >= cached.size() || cached.compare(at, page_bytes, page) != 0) return true;
+    cached.replace(at, page.size(), durable_page(at, page.size()));
+    return false;
+  });
+}
+
+int Disk::note_written(int fd, std::size_t position, std::size_t size, bool is_synced) {
+  const auto written = inode(status_of(fd).st_ino);
+  const std::size_t first = position / page_bytes * page_bytes;
+  written->lost_pages.erase(written->lost_pages.lower_bound(first),
+                            written->lost_pages.lower_bound(position + size));
+  if (!is_synced) return 0;
+  scheduler().wake(this);
+  scheduler().sleep(scheduler().vary(sync_latency));
+  if (const int error = admit_change(false)) return error;
+  const std::string now = contents_of(fd);
+  const std::size_t end =
+      std::min(now.size(), (position + size + page_bytes - 1) / page_bytes * page_bytes);
+  if (end <= first) return 0;
+  written->synced_writes.emplace_back(first, end);
+  written->make_durable(now, first, end);
+  written->version = ++versions_;
+  return 0;
+}
+
+void Disk::bypass_cache(int fd, std::size_t position, std::span<char> read) {
+  const auto file = inode(status_of(fd).st_ino);
+  if (file->lost_pages.empty()) return;
+  std::string bytes = contents_of(fd);
+  file->leave_out_lost_pages(bytes);
+  bytes.copy(read.data(), read.size(), position);
+}
+
+void Disk::evict_lost_pages() {
+  for (const auto& entry : fs::recursive_directory_iterator(root_)) {
+    const auto file = inode_at(entry.path());
+    if (file->lost_pages.empty()) continue;
+    std::string bytes = contents_of(entry.path());
+    file->leave_out_lost_pages(bytes);
+    file->lost_pages.clear();
+    std::ofstream(entry.path(), std::ios::binary) << bytes;
+  }
 }
 
 int Disk::sync(int fd) {
@@ -87,14 +154,25 @@ int Disk::sync(int fd) {
   if (::fstat(fd, &status) != 0) return errno;
   const auto synced = inode(status.st_ino);
   const Time began = scheduler().read_clock();
-  Contents contents = S_ISDIR(status.st_mode) ? cached("/proc/self/fd/" + std::to_string(fd), true)
-                                              : Contents{contents_of(fd)};
+  Contents contents =
+      S_ISDIR(status.st_mode) ? cached(path_of_descriptor(fd), true) : Contents{contents_of(fd)};
+  const std::size_t earlier_writes = synced->synced_writes.size();
+  synced->leave_out_lost_pages(contents.bytes);
   scheduler().wake(this);
   scheduler().sleep(scheduler().vary(sync_latency));
-  if (const int error = admit_change(false)) return error;
+  if (const int error = admit_change(false)) {
+    for (std::size_t at = 0; at < contents.bytes.size(); at += page_bytes) {
+      std::string page = contents.bytes.substr(at, page_bytes);
+      if (page != synced->durable_page(at, page.size()) && !scheduler().random().one_in(4))
+        synced->lost_pages[at] = std::move(page);
+    }
+    return error;
+  }
   if (began > synced->synced_at) {
     synced->synced_at = began;
-    synced->durable = std::move(contents);
+    std::swap(synced->durable, contents);
+    for (const auto& [begin, end] : std::span(synced->synced_writes).subspan(earlier_writes))
+      synced->make_durable(contents.bytes, begin, end);
     synced->version = ++versions_;
   }
   return 0;
@@ -147,18 +225,20 @@ std::map<std::string, Disk::Folder> Disk::survivors(
   return folders;
 }
 
-void Disk::write_back(const fs::path& path, double keep) {
+void Disk::write_back(const std::shared_ptr<Inode>& stored, const fs::path& path,
+                      const Luck& is_kept) {
   constexpr std::size_t sector_bytes = 512;
-  const auto is_kept = [keep] { return scheduler().random().fraction() < keep; };
-  const auto stored = inode_at(path);
-  Contents now = cached(path, stored->is_directory);
-  for (const auto& entry : now.names) write_back(path / entry.first, keep);
-  std::string& bytes = stored->durable.bytes;
+  if (path.empty() && !stored->is_directory) return;
+  Contents now = path.empty() ? Contents() : cached(path, stored->is_directory);
   stored->version = ++versions_;
-  if (is_kept()) {
-    stored->durable.names = std::move(now.names);
-    bytes.resize(now.bytes.size());
+  stored->durable.names = surviving_names(stored->durable.names, now.names, is_kept);
+  for (const auto& kept : stored->durable.names) {
+    const auto named = std::ranges::find(now.names, kept.second, &Names::value_type::second);
+    write_back(kept.second, named != now.names.end() ? path / named->first : fs::path(), is_kept);
   }
+  stored->leave_out_lost_pages(now.bytes);
+  std::string& bytes = stored->durable.bytes;
+  if (is_kept()) bytes.resize(now.bytes.size());
   const std::size_t common = std::min(bytes.size(), now.bytes.size());
   for (std::size_t at = 0; at < common; at += sector_bytes)
     if (is_kept()) now.bytes.copy(&bytes[at], std::min(sector_bytes, common - at), at);
@@ -171,6 +251,7 @@ void Disk::recreate(const fs::path& path, const std::shared_ptr<Inode>& stored) 
     std::ofstream(path, std::ios::binary) << stored->durable.bytes;
   // Hard links become separate files.
   const auto copy = inodes_[status_at(path).st_ino] = std::make_shared<Inode>(*stored);
+  copy->lost_pages.clear();
   for (auto& [name, inner] : copy->durable.names) {
     recreate(path / name, inner);
     inner = inode_at(path / name);
@@ -179,7 +260,7 @@ void Disk::recreate(const fs::path& path, const std::shared_ptr<Inode>& stored) 
 
 void Disk::settle(bool are_copies) {
   if (are_copies) inodes_.clear();
-  write_back(root_, 1);
+  write_back(inode_at(root_), root_, [] { return true; });
 }
 
 int Disk::next_boot_id() {
@@ -189,8 +270,12 @@ int Disk::next_boot_id() {
 
 void Disk::cut_power(double keep) {
   boot_id = next_boot_id();
-  write_back(root_, keep);
+  lose_cache(keep);
+}
+
+void Disk::lose_cache(double keep) {
   const auto top = inode_at(root_);
+  write_back(top, root_, [keep] { return scheduler().random().fraction() < keep; });
   fs::remove_all(root_);
   inodes_.clear();
   recreate(root_, top);

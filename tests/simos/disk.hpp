@@ -6,6 +6,7 @@
 #include <filesystem>
 #include <map>
 #include <memory>
+#include <span>
 #include <string>
 
 #include "simos/scheduler.hpp"
@@ -25,22 +26,34 @@ class Disk {
   };
   using Folder = std::map<std::string, SyncedFile>;
 
+  static constexpr std::size_t page_bytes = 4096;
+
   explicit Disk(std::filesystem::path root);
   const std::filesystem::path& root() const noexcept { return root_; }
 
-  // These two are for another host's thread, while no process runs on the disk.
+  // These four are for another host's thread, while no process runs on the disk.
 
   // Makes all files durable, after that thread has changed them. `are_copies`: they are new files.
   void settle(bool are_copies);
-  // Each unsynced sector, file size and directory is written with the chance `keep`.
+  // Each unsynced sector, file size and name is written with the chance `keep`.
   void cut_power(double keep);
+  // The same without a reboot, as when a network volume is mounted again.
+  void lose_cache(double keep);
+  // The pages that a failed sync has left in the cache show the disk's bytes again.
+  void evict_lost_pages();
 
   // What a power cut could leave now of the root's folders that are `wanted`: synced bytes, under
   // the synced names with some of their unsynced changes.
   std::map<std::string, Folder> survivors(const std::function<bool(std::string_view)>& wanted,
                                           const Luck& is_kept);
 
-  int sync(int fd);  // wakes the threads that wait for this object
+  // Wakes the threads that wait for this object. If it fails, some of the file's unsynced pages are
+  // lost: the cache shows them, but no later sync writes them unless they are written again.
+  int sync(int fd);
+  // After a write. With O_DSYNC, `is_synced` makes its pages and the size that they need durable.
+  int note_written(int fd, std::size_t position, std::size_t size, bool is_synced);
+  // After a read with O_DIRECT, which gets the disk's bytes in place of lost pages.
+  void bypass_cache(int fd, std::size_t position, std::span<char> read);
   // Before a call that changes a file or a name.
   int admit_change(bool needs_space);
   // The file system may have used the inode number before.
@@ -52,7 +65,9 @@ class Disk {
 
   Time sync_latency = 1ms;
   bool is_full = false;
-  bool has_failed = false;
+  bool has_failed = false;  // all changes and syncs fail
+  bool fails_once = false;  // only the next one does
+  bool fails_reads = false;
   bool hangs = false;
   int boot_id = next_boot_id();  // changes with each power cut
   // Called after "mkdir", "rename" (with the old path) and "unlink".
@@ -72,14 +87,24 @@ class Disk {
     bool is_directory = false;
     Time synced_at{};  // when the sync began that made `durable`
     Contents durable{};
-    std::uint64_t version = 0;  // of `durable`
+    std::uint64_t version = 0;                        // of `durable`
+    std::map<std::size_t, std::string> lost_pages{};  // by position, as the cache had them
+    // The ranges written with O_DSYNC, which an earlier sync must not undo when it ends.
+    std::vector<std::pair<std::size_t, std::size_t>> synced_writes{};
+
+    void make_durable(const std::string& from, std::size_t begin, std::size_t end);
+    std::string durable_page(std::size_t position, std::size_t size) const;
+    // Replaces the lost pages in the cache's bytes, unless they have changed.
+    void leave_out_lost_pages(std::string& cached);
   };
 
   static Names surviving_names(const Names& durable, const Names& cached, const Luck& is_kept);
   std::shared_ptr<Inode> inode(ino_t number);
   std::shared_ptr<Inode> inode_at(const std::filesystem::path& path);
   Contents cached(const std::filesystem::path& path, bool is_directory);
-  void write_back(const std::filesystem::path& path, double keep);
+  // An empty `path` stands for a deleted file.
+  void write_back(const std::shared_ptr<Inode>& stored, const std::filesystem::path& path,
+                  const Luck& is_kept);
   void recreate(const std::filesystem::path& path, const std::shared_ptr<Inode>& stored);
 
   const std::filesystem::path root_;

@@ -30,8 +30,37 @@ off_t file_size_of(int fd) {
   return VARVE_REAL(fstat)(fd, &status) == 0 ? status.st_size : 0;
 }
 
+int io_flags_of(int fd) {
+  const auto& all = this_thread->process->io_flags;
+  const auto found = all.find(fd);
+  return found != all.end() ? found->second : 0;
+}
+
+// Sets errno if O_DIRECT refuses the buffers.
+bool is_aligned(int fd, std::span<const iovec> pieces, off_t position) {
+  auto bits = static_cast<std::uintptr_t>(position);
+  for (const iovec& one : pieces)
+    bits |= reinterpret_cast<std::uintptr_t>(one.iov_base) | one.iov_len;
+  const bool is_direct = (io_flags_of(fd) & O_DIRECT) != 0;
+  return result_of(is_direct && bits % Disk::page_bytes != 0 ? EINVAL : 0) == 0;
+}
+
 bool admits_write(int fd, off_t end) {
   return own_disk() == nullptr || admits(own_disk()->is_full && end > file_size_of(fd));
+}
+
+// A direct write only reaches the device's cache, so it needs a sync like any other.
+ssize_t write_file(int fd, std::span<const iovec> pieces, off_t position, bool is_synced) {
+  off_t end = position;
+  for (const iovec& one : pieces) end += static_cast<off_t>(one.iov_len);
+  if (!is_aligned(fd, pieces, position) || !admits_write(fd, end)) return -1;
+  const ssize_t size =
+      VARVE_REAL(pwritev)(fd, pieces.data(), static_cast<int>(pieces.size()), position);
+  if (size < 0) return size;
+  const int error = own_disk()->note_written(fd, static_cast<std::size_t>(position),
+                                             static_cast<std::size_t>(size),
+                                             is_synced || (io_flags_of(fd) & O_DSYNC) != 0);
+  return error == 0 ? size : result_of(error);
 }
 
 void note_created(int directory, const char* name) {
@@ -68,7 +97,9 @@ int open_file(int directory, const char* name, int flags, va_list rest) {
   };
   if (creates() && !admits(true)) return -1;
   const bool is_new = creates();
-  const int fd = VARVE_REAL(openat)(directory, name, flags, mode);
+  const int simulated = own_disk() != nullptr ? flags & (O_DIRECT | O_SYNC) : 0;
+  const int fd = VARVE_REAL(openat)(directory, name, flags & ~simulated, mode);
+  if (fd >= 0 && simulated != 0) this_thread->process->io_flags[fd] = simulated;
   if (fd >= 0 && is_new) note_created(directory, name);
   if (fd >= 0 && this_thread != nullptr) this_thread->process->descriptors.insert(fd);
   return fd;
@@ -111,6 +142,7 @@ int open(const char* path, int flags, ...) {
 int close(int fd) {
   if (this_thread == nullptr) return VARVE_REAL(close)(fd);
   this_thread->process->descriptors.erase(fd);
+  this_thread->process->io_flags.erase(fd);
   return close_descriptor(fd) ? 0 : VARVE_REAL(close)(fd);
 }
 
@@ -142,15 +174,41 @@ int fdatasync(int fd) {
   return this_thread != nullptr ? simulate_sync(fd) : VARVE_REAL(fdatasync)(fd);
 }
 
+ssize_t pread(int fd, void* out, size_t size, off_t position) {
+  if (own_disk() == nullptr) return VARVE_REAL(pread)(fd, out, size, position);
+  if (own_disk()->fails_reads) return result_of(EIO);
+  const iovec piece{out, size};
+  if (!is_aligned(fd, {&piece, 1}, position)) return -1;
+  const ssize_t got = VARVE_REAL(pread)(fd, out, size, position);
+  if (got > 0 && (io_flags_of(fd) & O_DIRECT) != 0)
+    own_disk()->bypass_cache(fd, static_cast<std::size_t>(position),
+                             {static_cast<char*>(out), static_cast<std::size_t>(got)});
+  return got;
+}
+
+// Of the reads through a mapping, only those that are announced can fail.
+int madvise(void* address, size_t size, int advice) noexcept {
+  constexpr int populate_read = 22;
+  if (advice == populate_read && own_disk() != nullptr && own_disk()->fails_reads)
+    return result_of(EFAULT);
+  return VARVE_REAL(madvise)(address, size, advice);
+}
+
 ssize_t pwrite(int fd, const void* data, size_t size, off_t position) {
-  if (!admits_write(fd, position + static_cast<off_t>(size))) return -1;
-  return VARVE_REAL(pwrite)(fd, data, size, position);
+  if (own_disk() == nullptr) return VARVE_REAL(pwrite)(fd, data, size, position);
+  const iovec piece{const_cast<void*>(data), size};
+  return write_file(fd, {&piece, 1}, position, false);
 }
 
 ssize_t pwritev(int fd, const iovec* pieces, int count, off_t position) {
-  off_t end = position;
-  for (int i = 0; i < count; ++i) end += static_cast<off_t>(pieces[i].iov_len);
-  return admits_write(fd, end) ? VARVE_REAL(pwritev)(fd, pieces, count, position) : -1;
+  if (own_disk() == nullptr) return VARVE_REAL(pwritev)(fd, pieces, count, position);
+  return write_file(fd, {pieces, static_cast<std::size_t>(count)}, position, false);
+}
+
+ssize_t pwritev2(int fd, const iovec* pieces, int count, off_t position, int flags) {
+  if (own_disk() == nullptr) return VARVE_REAL(pwritev2)(fd, pieces, count, position, flags);
+  return write_file(fd, {pieces, static_cast<std::size_t>(count)}, position,
+                    (flags & (RWF_DSYNC | RWF_SYNC)) != 0);
 }
 
 int fallocate(int fd, int mode, off_t position, off_t size) {
@@ -160,7 +218,10 @@ int fallocate(int fd, int mode, off_t position, off_t size) {
 }
 
 int ftruncate(int fd, off_t size) noexcept {
-  return admits(false) ? VARVE_REAL(ftruncate)(fd, size) : -1;
+  if (!admits(false)) return -1;
+  if (own_disk() != nullptr)
+    own_disk()->note_written(fd, static_cast<std::size_t>(size), std::size_t{1} << 40, false);
+  return VARVE_REAL(ftruncate)(fd, size);
 }
 
 int mkdir(const char* path, mode_t mode) noexcept {

@@ -47,6 +47,7 @@ struct Process {
   bool is_paused = false;
   std::vector<Thread*> held_back{};  // by the pause
   std::set<int> descriptors{};
+  std::map<int, int> io_flags{};            // O_DIRECT and O_DSYNC, by descriptor
   std::map<void*, std::size_t> mappings{};  // of files
 };
 
