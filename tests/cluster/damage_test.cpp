@@ -153,6 +153,22 @@ TEST_CASE("cluster: an initial member that lost its folder does not create the g
   CHECK(all_values(nodes[1], "t") == numbered(0, 10));
 }
 
+TEST_CASE("cluster: a replica is reported as missing only if it is wanted", "[cluster][damage]") {
+  const bool is_wanted = GENERATE(false, true);
+  TestCluster nodes;
+  start_with_topic(nodes);
+  nodes.stop(1);
+  if (!is_wanted) REQUIRE(comes_true([&] { return nodes[2].remove_topic("t").has_value(); }));
+  // As after a crash between the deletion of the folder and that of the node's record of it.
+  fs::remove_all(folder_on(nodes, 1, "t-"));
+
+  nodes.start({1});
+  nodes.settle();
+  if (!is_wanted)
+    REQUIRE(comes_true([&] { return nodes.node(1).events->count("replica_deleted") == 1; }));
+  CHECK(nodes.node(1).events->count("replica_missing") == (is_wanted ? 1 : 0));
+}
+
 TEST_CASE("cluster: an old copy of a replica does not vote", "[cluster][damage]") {
   TestCluster nodes;
   start_with_topic(nodes);

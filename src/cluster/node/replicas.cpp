@@ -44,8 +44,8 @@ Result<void> Replicas::load() {
   for (const LocalReplica& record : records) {
     slots_[record.group].record = record;
     slots_[record.group].may_be_restored = true;
-    if (record.has_begun && !core_.broker.volume->open(folder_of(record), false))
-      log(LogLevel::warn, "replica_missing", record);
+    slots_[record.group].is_missing =
+        record.has_begun && !core_.broker.volume->open(folder_of(record), false);
   }
   return {};
 }
@@ -195,6 +195,8 @@ void Replicas::step_unwanted(const GroupId& group, Slot& slot) {
 void Replicas::step_wanted(const GroupId& group, Slot& slot, const Assignment& wanted) {
   slot.listed = true;
   slot.kept_until.reset();
+  // Not at the start, because a crash may have interrupted the deletion of an unwanted replica.
+  if (std::exchange(slot.is_missing, false)) log(LogLevel::warn, "replica_missing", *slot.record);
   const bool outdated =
       slot.record && (slot.discard || slot.record->generation != wanted.generation);
   if (outdated)

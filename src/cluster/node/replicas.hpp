@@ -79,6 +79,7 @@ class Replicas {
     bool warned = false;
     bool may_be_restored = false;  // its files predate this start, and were not examined yet
     bool listed = false;           // the current copy of the metadata has assigned it to this node
+    bool is_missing = false;       // it had no folder at the start; not logged yet
     Clock::time_point retry_at{};
     std::optional<Clock::time_point> kept_until{};  // it has moved away
     Applied applied{};
