@@ -16,11 +16,6 @@ PartitionId any_partition(const World& world) {
   return dice().below(world.ledger.partitions().size());
 }
 
-stream::TopicPartition address_of(const World& world, PartitionId id) {
-  const Ledger::Partition& partition = world.ledger.partitions()[id];
-  return {partition.topic.name, partition.index};
-}
-
 std::vector<std::string> topic_names(const World& world) {
   std::vector<std::string> names;
   names.reserve(world.topics.size());
@@ -47,7 +42,7 @@ Result<stream::Producer> producer_of(const World& world, Broker& broker,
 }
 
 Result<void> append(World& world, stream::Producer& producer, WriteId write, PartitionId to) {
-  const stream::TopicPartition address = address_of(world, to);
+  const stream::TopicPartition address = world.ledger.partitions()[to].address();
   // Rare keys stay the latest of their kind, so that a loss shows in a compacted topic too.
   const int key = pick_number(dice(), 1, dice().one_in(4) ? 1000 : 10);
   const RecordId id = world.ledger.send(write, to, key);
@@ -56,6 +51,7 @@ Result<void> append(World& world, stream::Producer& producer, WriteId write, Par
   VARVE_TRY_ASSIGN(const auto place, producer.append(address.topic, {bytes(name), bytes(value)}));
   world.ledger.place(id, static_cast<std::int64_t>(place.offset.value));
   world.durability.check_acknowledged(id);
+  world.progress.see_write(to);
   return {};
 }
 
@@ -184,9 +180,29 @@ Result<void> write_once(World& world, Broker& broker, PartitionId to) {
   return append_alone(world, producer, to);
 }
 
+void start_write(World& world, stream::Service& service, PartitionId to) {
+  const WriteId write = world.ledger.begin_write(false);
+  const RecordId id = world.ledger.send(write, to, 0);
+  const std::string value = value_of(id);
+  const Record record{bytes("probe"), bytes(value)};
+  auto batch = stream::encode_batch({&record, 1}, service.options().environment->now()).value();
+  service.produce(stream::make_produce_request(world.ledger.partitions()[to].address(),
+                                               std::move(batch), Ack::disk),
+                  [&world, write, id, to](const stream::ProduceResult& result) {
+                    if (result.status.code == stream::Errc::not_leader_or_follower)
+                      world.ledger.refuse(write);
+                    if (!result.status.ok()) return;
+                    world.ledger.place(id, result.base_offset);
+                    world.durability.check_acknowledged(id);
+                    world.progress.see_write(to);
+                    world.ledger.acknowledge(write);
+                  });
+}
+
 Result<std::int64_t> read_once(World& world, Broker& broker, PartitionId in, std::int64_t from) {
-  const stream::FetchRequest request{
-      {{address_of(world, in), from, 16'000}}, stream::Isolation::read_committed, 500ms};
+  const stream::FetchRequest request{{{world.ledger.partitions()[in].address(), from, 16'000}},
+                                     stream::Isolation::read_committed,
+                                     500ms};
   auto all = stream::wait_for<stream::FetchResult>(
       [&](const auto& done) { broker.service()->fetch(request, done); });
   stream::FetchedPartition& fetched = all.at(0);
@@ -209,8 +225,8 @@ Result<std::int64_t> read_once(World& world, Broker& broker, PartitionId in, std
 
 Result<void> check_group_offset(World& world, Broker& broker, PartitionId of) {
   const std::int64_t promised = world.ledger.partitions()[of].group_offset;
-  const auto reply =
-      broker.service()->ask(stream::FetchOffsets{"readers", {{address_of(world, of)}}});
+  const auto reply = broker.service()->ask(
+      stream::FetchOffsets{"readers", {{world.ledger.partitions()[of].address()}}});
   VARVE_TRY(stream::Status{reply.error}.result());
   const stream::CommittedOffset& stored = reply.offsets.at(0);
   VARVE_TRY(stream::Status{stored.error}.result());

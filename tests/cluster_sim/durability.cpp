@@ -15,17 +15,20 @@ int committed_copies(const Topic& topic) {
   return std::min(topic.write_quorum, topic.replicas / 2 + 1);
 }
 
-bool is_archived(const Store& store, const std::string& partition, std::int64_t offset) {
+// The end offset of each segment object, by its first offset.
+std::map<std::int64_t, std::int64_t> archived_ranges(const Store& store,
+                                                     const std::string& partition) {
+  std::map<std::int64_t, std::int64_t> ranges;
   const std::string prefix = "partitions/" + partition + ".";
   for (auto at = store.objects.lower_bound(prefix);
        at != store.objects.end() && at->first.starts_with(prefix); ++at) {
     if (!at->first.ends_with(".segment")) continue;
-    const char* const file = at->first.c_str() + at->first.rfind('/') + 1;
     char* rest = nullptr;
-    if (std::strtoll(file, &rest, 10) <= offset && offset < std::strtoll(rest + 1, nullptr, 10))
-      return true;
+    std::int64_t& end =
+        ranges[std::strtoll(at->first.c_str() + at->first.rfind('/') + 1, &rest, 10)];
+    end = std::max<std::int64_t>(end, std::strtoll(rest + 1, nullptr, 10));
   }
-  return false;
+  return ranges;
 }
 
 // The folder of a table, and the prefix of its keys there.
@@ -71,8 +74,16 @@ void Durability::require_records(PartitionId in, const std::vector<RecordId>& id
   const Ledger& ledger = world_.ledger;
   const std::string name = ledger.partitions()[in].name();
   std::vector<std::pair<RecordId, int>> lacking;
-  for (const RecordId id : ids)
-    if (!released_.contains(id)) lacking.emplace_back(id, still_needed(copies));
+  const auto archived = archived_ranges(*world_.store, name);
+  auto next = archived.begin();
+  std::int64_t archived_end = 0;
+  for (const RecordId id : ids) {
+    const std::int64_t offset = ledger.record(id).offset;
+    for (; next != archived.end() && next->first <= offset; ++next)
+      archived_end = std::max(archived_end, next->second);
+    if (offset >= archived_end && !released_.contains(id))
+      lacking.emplace_back(id, still_needed(copies));
+  }
   for (Node& node : world_.nodes) {
     if (lacking.empty()) return;
     const simos::Outside at_once;
@@ -84,12 +95,10 @@ void Durability::require_records(PartitionId in, const std::vector<RecordId>& id
     std::erase_if(lacking, [](const auto& one) { return one.second == 0; });
   }
   for (const auto& [id, missing] : lacking) {
-    const Ledger::Record& record = ledger.record(id);
-    if (record.is_excused || ledger.may_be_gone(id))
-      released_.insert(id);
-    else if (!is_archived(*world_.store, name, record.offset))
+    if (!ledger.record(id).is_excused && !ledger.may_be_gone(id))
       violate(rule, fmt::format("{} lacks {} of {} copies", ledger.describe(id), missing,
                                 still_needed(copies)));
+    released_.insert(id);
   }
 }
 
@@ -156,7 +165,7 @@ void Durability::check_table(Table table) {
     if (one.table == table) entries.push_back(one);
   for (const Ledger::Partition& one : world_.ledger.partitions())
     if (table == Table::groups && one.group_offset >= 0)
-      entries.push_back(offset_promise("readers", {one.topic.name, one.index}, one.group_offset));
+      entries.push_back(offset_promise("readers", one.address(), one.group_offset));
   require_entries(table, entries);
 }
 

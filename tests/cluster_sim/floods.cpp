@@ -12,6 +12,7 @@ bool flood_disk(Scene& scene) {
   World& world = scene.world;
   await_health(world);
   if (world.features.evicts) world.ledger.allow_eviction(simos::never);
+  world.is_flooded = true;
   stream::TopicOptions options{.partitions = 1};
   options.replicas = 1;
   options.config = {{"segment.bytes", "1048576"}};
@@ -31,6 +32,7 @@ bool flood_disk(Scene& scene) {
                                                       : Result<void>();
   });
   if (world.features.evicts) world.ledger.allow_eviction(scheduler().now() + 10s);
+  world.is_flooded = false;
   return done;
 }
 

@@ -99,6 +99,11 @@ void Ledger::acknowledge(WriteId write) {
     violate(transactions_are_whole, "a reader has passed over a transaction that then committed");
 }
 
+void Ledger::refuse(WriteId write) {
+  if (std::exchange(writes_[write], Fate::dropped) == Fate::stored)
+    violate("a refused write has no effect", fmt::format("a reader has got write {}", write));
+}
+
 RecordId Ledger::see(PartitionId in, std::int64_t offset, std::string_view value) {
   const std::set<RecordId> named = records_in(value);
   const RecordId id = named.empty() ? records_.size() : *named.begin();

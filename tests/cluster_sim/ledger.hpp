@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "cluster_sim/plan.hpp"
+#include "stream/api/common.hpp"
 #include "varve/record.hpp"
 
 namespace varve::cluster_sim {
@@ -34,6 +35,7 @@ class Ledger {
     std::int64_t lost_end = 0;    // of the records that a power loss may have taken
 
     std::string name() const { return fmt::format("{}-{}", topic.name, index); }
+    stream::TopicPartition address() const { return {topic.name, index}; }
     std::int64_t end() const { return records.empty() ? 0 : records.rbegin()->first + 1; }
   };
 
@@ -68,6 +70,8 @@ class Ledger {
   void place(RecordId id, std::int64_t offset);
   void request_commit(WriteId write);
   void acknowledge(WriteId write);
+  // The broker has said that it did not store the write.
+  void refuse(WriteId write);
 
   // Readers.
   RecordId see(PartitionId in, std::int64_t offset, std::string_view value);

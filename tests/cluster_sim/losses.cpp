@@ -30,14 +30,14 @@ void replace_disk(Node& node, const fs::path& copy) {
 }
 
 bool wipe_disk(Scene& scene) {
-  if (std::exchange(scene.world.repairs.has_lost_disk, true)) return false;
+  if (!scene.world.repairs.lose_disk(scene.node)) return false;
   wipe(scene.node);
   return true;
 }
 
 // Its replicas count as damaged, and are rebuilt when it works again.
 bool fail_disk(Scene& scene) {
-  if (std::exchange(scene.world.repairs.has_lost_disk, true)) return false;
+  if (!scene.world.repairs.lose_disk(scene.node)) return false;
   simos::Disk& disk = scene.node.disk;
   if (scene.random.one_in(4)) return disk.fails_reads = true;
   scheduler().wait(&disk, scheduler().now() + 1s);  // for a sync
@@ -47,7 +47,7 @@ bool fail_disk(Scene& scene) {
 }
 
 bool damage_file(Scene& scene) {
-  if (std::exchange(scene.world.repairs.has_lost_disk, true)) return false;
+  if (!scene.world.repairs.lose_disk(scene.node)) return false;
   scene.random.one_in(2) ? scene.node.stop() : scene.node.kill();
   std::vector<fs::path> files;
   for (const auto& file : fs::recursive_directory_iterator(scene.node.disk.root())) {
@@ -83,7 +83,7 @@ bool revert_disk(Scene& scene) {
   World& world = scene.world;
   if (!std::exchange(world.has_disk_copy, false)) return false;
   settle(world);
-  world.repairs.has_lost_disk = true;
+  world.repairs.lose_disk(scene.node);
   if (scene.random.one_in(2)) {
     const int next = scene.node.host.id % world.features.nodes + 1;
     Node& behind = world.node(next);

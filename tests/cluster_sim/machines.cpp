@@ -40,7 +40,7 @@ bool Machines::operate(const std::function<Result<void>(stream::Broker&)>& task)
   for (Node& one : nodes)
     if (one.answers() && !one.is_troubled) usable.push_back(&one);
   if (usable.empty()) return false;
-  Result<void> result;
+  Result<void> result = Error(stream::Errc::broker_not_available, "the node was killed");
   pick(scheduler().random(), usable)->call([&](stream::Broker& broker) { result = task(broker); });
   if (!result) note(Detail::steps, "refused: " + result.error().message());
   return result.has_value();

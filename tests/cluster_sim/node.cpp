@@ -66,7 +66,19 @@ void Node::serve() {
       for (;; scheduler().sleep(1s)) client(*broker_);
     });
   }
-  for (;;) scheduler().wait(nullptr);
+  for (;; scheduler().wait(&inbox_)) {
+    while (!inbox_.empty()) {
+      const Task task = std::move(inbox_.front());
+      inbox_.pop_front();
+      task(*broker_);
+    }
+  }
+}
+
+void Node::post(std::uint32_t to, Task task) {
+  if (to == 0 || to != session()) return;
+  inbox_.push_back(std::move(task));
+  scheduler().wake(&inbox_);
 }
 
 void Node::note_syncing() {
@@ -89,6 +101,8 @@ void Node::stop() {
 void Node::kill() {
   working_since_ = simos::never;
   broker_ = nullptr;
+  inbox_.clear();
+  for (const void* const thread : std::exchange(calls_, {})) scheduler().wake(thread);
   if (is_running()) scheduler().kill(*std::exchange(process_, nullptr));
 }
 
@@ -98,11 +112,17 @@ void Node::cut_power(double keep) {
   disk.cut_power(keep);
 }
 
-void Node::call(const Task& task) {
+bool Node::call(const Task& task) {
+  const std::uint32_t began_in = session();
+  if (began_in == 0) return false;
   simos::Thread& thread = scheduler().spawn(*process_, [&] { task(*broker_); });
+  calls_.insert(&thread);
   if (!scheduler().wait(&thread, scheduler().now() + 10min))
     violate("every call returns", fmt::format("one hangs on node {}", host.id));
+  if (session() != began_in) return false;
+  calls_.erase(&thread);
   scheduler().join(thread);
+  return true;
 }
 
 }  // namespace varve::cluster_sim

@@ -69,11 +69,14 @@ void crawl(Scene& scene) {
 }
 
 void delay_messages(Scene& scene) {
-  simos::network().stall_connections(scene.node.host, pick_number(scene.random, 1, 20) * 1s);
+  const Time delay = pick_number(scene.random, 1, 20) * 1s;
+  simos::network().stall_connections(scene.node.host, delay);
+  scene.node.delayed_until = std::max(scene.node.delayed_until, scheduler().now() + delay * 3 / 2);
 }
 
 void reset_connections(Scene& scene) {
   simos::network().stall_connections(scene.node.host, 2s);
+  scene.node.delayed_until = std::max<Time>(scene.node.delayed_until, scheduler().now() + 3s);
   scheduler().sleep(900ms);
   simos::network().reset_connections(scene.node.host, pick_number(scene.random, 0, 10'000) * 1ms);
 }

@@ -16,9 +16,16 @@ void connect_checks(World& world) {
       count_change(call, path);
       world.durability.see_change(node, call, path);
     };
-    node.on_event = [&world](const LogEvent& event) { world.durability.see_event(event); };
+    node.on_event = [&world, &node](const LogEvent& event) {
+      if (world.features.is_light) return;
+      world.causes.see_event(event, node.host.id);
+      world.durability.see_event(event);
+      world.progress.see_event(event);
+    };
   }
-  if (!world.features.is_light) watch_votes(world);
+  if (world.features.is_light) return;
+  watch_votes(world);
+  scheduler().spawn(*simos::this_thread->process, [&world] { world.progress.watch(); });
 }
 
 void set_up(World& world) {
@@ -48,6 +55,7 @@ void run(const Plan& plan, const fs::path& directory) {
   for (const Step& step : plan.steps) {
     note(Detail::steps, fmt::format("step {}: {} n{}", step.number, step.action, step.node));
     for (Node& one : world.nodes) one.note_syncing();
+    world.causes.see_action(step.action, step.node);
     Scene scene{world, world.node(step.node), Random(step.seed)};
     if (actions.at(step.action)(scene)) count(fmt::format("step.{}", step.action));
     scheduler().sleep(step.pause);

@@ -1,9 +1,11 @@
 // World: the machines of one run, and what is known of their data.
 #pragma once
 
+#include "cluster_sim/causes.hpp"
 #include "cluster_sim/durability.hpp"
 #include "cluster_sim/ledger.hpp"
 #include "cluster_sim/machines.hpp"
+#include "cluster_sim/progress.hpp"
 #include "cluster_sim/queues.hpp"
 
 namespace varve::cluster_sim {
@@ -20,10 +22,17 @@ struct Copy {
 // What the cluster has to repair before the next settle() ends.
 struct Repairs {
   bool has_lost_disk = false;
+  int lost_node = 0;  // whose disk it is; 0: all, or none
   bool is_restoring = false;
   bool needs_recovery = false;  // if partitions stay without a leader
   Time forced_recovery_at = simos::never;
 
+  // Returns false if another disk is lost already.
+  bool lose_disk(const Node& node) {
+    if (std::exchange(has_lost_disk, true)) return false;
+    lost_node = node.host.id;
+    return true;
+  }
   bool may_lack_replicas() const {
     return is_restoring || needs_recovery || forced_recovery_at != simos::never;
   }
@@ -43,9 +52,12 @@ struct World : Machines {
   Ledger ledger;
   QueueLedger queue;
   Durability durability{*this};
+  Progress progress{*this};
+  Causes causes;
   Repairs repairs;
 
   bool clients_write = false;
+  bool is_flooded = false;  // disks may be at their limit
   std::optional<Copy> copy;
   std::vector<Time> append_times;  // on untroubled nodes
   bool has_rotated_key = false;
