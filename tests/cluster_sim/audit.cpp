@@ -188,7 +188,7 @@ void settle(World& world) {
   }
   world.ledger.check_transactions();
   check_custody(world);
-  world.repairs = {};
+  if (std::exchange(world.repairs, {}).may_lack_replicas()) ++world.era;
   world.durability.check_all();
 }
 

@@ -1,8 +1,7 @@
 #include "cluster_sim/clients.hpp"
 
+#include "cluster_sim/writes.hpp"
 #include "stream/api/service.hpp"
-#include "stream/format/records.hpp"
-#include "varve/compress/codecs.hpp"
 #include "varve/detail/base/try.hpp"
 
 namespace varve::cluster_sim {
@@ -37,28 +36,30 @@ Result<stream::Producer> producer_of(const World& world, Broker& broker,
   options.partitioner = [](const Record& record, std::uint32_t) {
     return static_cast<std::uint32_t>(text(*record.key).front() - '0');
   };
-  if (world.features.compression) options.compression.codec = compress::lz4();
+  options.compression = draw_compression(world.features);
   return broker.producer(std::move(options));
 }
 
 Result<void> append(World& world, stream::Producer& producer, WriteId write, PartitionId to) {
-  const stream::TopicPartition address = world.ledger.partitions()[to].address();
-  // Rare keys stay the latest of their kind, so that a loss shows in a compacted topic too.
-  const int key = pick_number(dice(), 1, dice().one_in(4) ? 1000 : 10);
-  const RecordId id = world.ledger.send(write, to, key);
-  const std::string name = fmt::format("{}/{}", address.partition, key);
-  const std::string value = value_of(id);
-  VARVE_TRY_ASSIGN(const auto place, producer.append(address.topic, {bytes(name), bytes(value)}));
-  world.ledger.place(id, static_cast<std::int64_t>(place.offset.value));
-  world.durability.check_acknowledged(id);
-  world.progress.see_write(to);
+  const Batch batch = draw_batch(world, write, to, dice().one_in(4) ? 3 : 1, /*has_keys=*/true);
+  const std::deque<Contents> contents = contents_of(world, batch);
+  std::vector<Record> records;
+  records.reserve(contents.size());
+  for (const Contents& one : contents) records.push_back(one.record());
+  const std::string topic = world.ledger.partitions()[to].topic.name;
+  stream::Location first;
+  if (records.size() == 1) {
+    VARVE_TRY_ASSIGN(first, producer.append(topic, records[0]));
+  } else {
+    VARVE_TRY_ASSIGN(const auto places, producer.append_batch(topic, records));
+    first = places.at(0);
+  }
+  see_stored(world, batch, static_cast<std::int64_t>(first.offset.value));
   return {};
 }
 
 Result<void> append_alone(World& world, stream::Producer& producer, PartitionId to) {
-  const WriteId write = world.ledger.begin_write(false);
-  VARVE_TRY(append(world, producer, write, to));
-  world.ledger.acknowledge(write);
+  VARVE_TRY(append(world, producer, world.ledger.begin_write(false), to));
   count("client.appended");
   return {};
 }
@@ -66,7 +67,7 @@ Result<void> append_alone(World& world, stream::Producer& producer, PartitionId 
 Result<void> produce(World& world, Broker& broker, int node) {
   VARVE_TRY_ASSIGN(auto producer, producer_of(world, broker));
   for (;;) {
-    pace(world, 200ms);
+    pace(world, world.features.is_light ? 200ms : 500ms);
     const Time began = scheduler().now();
     const auto appended = append_alone(world, producer, any_partition(world));
     if (!world.node(node).is_troubled) world.append_times.push_back(scheduler().now() - began);
@@ -79,7 +80,7 @@ Result<void> transact(World& world, Broker& broker, int node) {
   const int owner = dice().one_in(4) ? pick_number(dice(), 1, world.features.nodes) : node;
   VARVE_TRY_ASSIGN(auto producer, producer_of(world, broker, fmt::format("writer{}", owner)));
   for (;;) {
-    pace(world, 700ms);
+    pace(world, 1500ms);
     VARVE_TRY_ASSIGN(auto transaction, producer.begin());
     const WriteId write = world.ledger.begin_write(true);
     for (int left = pick_number(dice(), 1, 4); left > 0; --left) {
@@ -100,7 +101,7 @@ Result<void> transact(World& world, Broker& broker, int node) {
 
 Result<void> read_around(World& world, Broker& broker, int /*node*/) {
   for (;;) {
-    pace(world, 500ms);
+    pace(world, world.features.is_light ? 500ms : 1s);
     const PartitionId partition = any_partition(world);
     const auto end = static_cast<int>(world.ledger.partitions()[partition].end());
     const int from = pick_number(dice(), dice().one_in(3) ? 0 : std::max(0, end - 5), end);
@@ -111,9 +112,7 @@ Result<void> read_around(World& world, Broker& broker, int /*node*/) {
 
 template <class Message>
 RecordId see(Ledger& ledger, const Message& message) {
-  return ledger.see(ledger.find(message.topic, message.partition),
-                    static_cast<std::int64_t>(message.record.offset.value),
-                    text(message.record.value.value_or(Bytes())));
+  return ledger.see(ledger.find(message.topic, message.partition), message.record);
 }
 
 Result<void> consume(World& world, Broker& broker, int /*node*/) {
@@ -180,47 +179,13 @@ Result<void> write_once(World& world, Broker& broker, PartitionId to) {
   return append_alone(world, producer, to);
 }
 
-void start_write(World& world, stream::Service& service, PartitionId to) {
-  const WriteId write = world.ledger.begin_write(false);
-  const RecordId id = world.ledger.send(write, to, 0);
-  const std::string value = value_of(id);
-  const Record record{bytes("probe"), bytes(value)};
-  auto batch = stream::encode_batch({&record, 1}, service.options().environment->now()).value();
-  service.produce(stream::make_produce_request(world.ledger.partitions()[to].address(),
-                                               std::move(batch), Ack::disk),
-                  [&world, write, id, to](const stream::ProduceResult& result) {
-                    if (result.status.code == stream::Errc::not_leader_or_follower)
-                      world.ledger.refuse(write);
-                    if (!result.status.ok()) return;
-                    world.ledger.place(id, result.base_offset);
-                    world.durability.check_acknowledged(id);
-                    world.progress.see_write(to);
-                    world.ledger.acknowledge(write);
-                  });
-}
-
 Result<std::int64_t> read_once(World& world, Broker& broker, PartitionId in, std::int64_t from) {
   const stream::FetchRequest request{{{world.ledger.partitions()[in].address(), from, 16'000}},
                                      stream::Isolation::read_committed,
                                      500ms};
   auto all = stream::wait_for<stream::FetchResult>(
       [&](const auto& done) { broker.service()->fetch(request, done); });
-  stream::FetchedPartition& fetched = all.at(0);
-  if (const std::int64_t start = fetched.log_start_offset; start > from) {
-    world.ledger.see_range(in, from, start, {});
-    return start;
-  }
-  VARVE_TRY(fetched.status.result());
-  stream::FetchedRecords records(std::move(fetched), from);
-  Fetched found;
-  while (const auto record = records.next().value()) {
-    const auto offset = static_cast<std::int64_t>(record->offset.value);
-    found[offset] = world.ledger.see(in, offset, text(record->value.value_or(Bytes())));
-  }
-  world.ledger.see_range(in, from, records.next_offset(), found);
-  if (!found.empty()) world.durability.check_visible(found.rbegin()->second);
-  count("client.fetched");
-  return records.next_offset();
+  return see_fetched(world, in, from, std::move(all.at(0)));
 }
 
 Result<void> check_group_offset(World& world, Broker& broker, PartitionId of) {

@@ -10,9 +10,6 @@ std::vector<Node::Task> clients_of(World& world, int node);
 // Appends one record with a new producer.
 Result<void> write_once(World& world, stream::Broker& broker, PartitionId to);
 
-// The same without a producer, and without waiting.
-void start_write(World& world, stream::Service& service, PartitionId to);
-
 // Fetches once, and returns the offset to continue at.
 Result<std::int64_t> read_once(World& world, stream::Broker& broker, PartitionId in,
                                std::int64_t from);

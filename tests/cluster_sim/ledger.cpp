@@ -2,43 +2,14 @@
 
 #include <algorithm>
 #include <bit>
-#include <charconv>
 
 namespace varve::cluster_sim {
 namespace {
 
-constexpr std::string_view value_mark = "<record ";
 constexpr const char* nothing_is_lost = "nothing acknowledged is lost";
 constexpr const char* transactions_are_whole = "transactions are whole";
 
 }  // namespace
-
-std::string value_of(RecordId id) {
-  std::string value = fmt::format("{}{}>", value_mark, id);
-  value.resize(500 + test::split_mix(id) % 1000, static_cast<char>('a' + id % 26));
-  return value;
-}
-
-std::optional<RecordId> id_of(const RecordView& record) {
-  const std::string_view value = text(record.value.value_or(Bytes()));
-  RecordId id = 0;
-  if (!value.starts_with(value_mark) ||
-      std::from_chars(value.data() + value_mark.size(), value.data() + value.size(), id).ec !=
-          std::errc())
-    return std::nullopt;
-  return id;
-}
-
-std::set<RecordId> records_in(std::string_view bytes) {
-  std::set<RecordId> found;
-  for (std::size_t at = 0; (at = bytes.find(value_mark, at)) != std::string_view::npos;) {
-    at += value_mark.size();
-    RecordId id = 0;
-    if (std::from_chars(bytes.data() + at, bytes.data() + bytes.size(), id).ec == std::errc())
-      found.insert(id);
-  }
-  return found;
-}
 
 Ledger::Ledger(const std::vector<Topic>& topics) {
   for (const Topic& topic : topics)
@@ -63,8 +34,9 @@ WriteId Ledger::begin_write(bool is_transaction) {
   return writes_.size() - 1;
 }
 
-RecordId Ledger::send(WriteId write, PartitionId to, int key) {
-  records_.push_back({write, to, key, scheduler().now(), partitions_[to].end()});
+RecordId Ledger::send(WriteId write, PartitionId to, const Shape& shape) {
+  if (writes_[write] != Fate::dropped) ++partitions_[to].unplaced;
+  records_.push_back({write, to, shape, scheduler().now(), partitions_[to].end()});
   records_.back().is_transactional = writes_[write] == Fate::open;
   return records_.size() - 1;
 }
@@ -80,7 +52,7 @@ void Ledger::place(RecordId id, std::int64_t offset) {
   record.placed_at = std::min(record.placed_at, scheduler().now());
   if (record.offset >= 0 && record.offset != offset)
     violate("no record is repeated", fmt::format("{} is also at {}", describe(id), offset));
-  record.offset = offset;
+  if (std::exchange(record.offset, offset) < 0) --partitions_[record.partition].unplaced;
   std::int64_t& synced_end = partitions_[record.partition].synced_end;
   if (record.is_transactional) synced_end = std::max(synced_end, offset + 1);
   const RecordId owner = partitions_[record.partition].records.emplace(offset, id).first->second;
@@ -104,12 +76,28 @@ void Ledger::refuse(WriteId write) {
     violate("a refused write has no effect", fmt::format("a reader has got write {}", write));
 }
 
-RecordId Ledger::see(PartitionId in, std::int64_t offset, std::string_view value) {
-  const std::set<RecordId> named = records_in(value);
-  const RecordId id = named.empty() ? records_.size() : *named.begin();
-  if (id >= records_.size() || value != value_of(id) || records_[id].partition != in)
+RecordId Ledger::identify(PartitionId in, const RecordView& read) const {
+  const RecordId id = id_of(read).value_or(records_.size());
+  const Partition& partition = partitions_[in];
+  if (id >= records_.size() || records_[id].partition != in ||
+      !Contents(id, partition.index, records_[id].shape).matches(read) ||
+      (!partition.topic.has_append_times &&
+       read.timestamp != Timestamp(records_[id].shape.timestamp * 1ms)))
     violate("records are unchanged",
-            fmt::format("offset {} of {}", offset, partitions_[in].name()));
+            fmt::format("offset {} of {}", read.offset.value, partition.name()));
+  return id;
+}
+
+RecordId Ledger::see_uncommitted(PartitionId in, const RecordView& read) {
+  const RecordId id = identify(in, read);
+  if (!records_[id].is_transactional) return see(in, read);
+  if (!records_[id].is_disregarded) place(id, static_cast<std::int64_t>(read.offset.value));
+  return id;
+}
+
+RecordId Ledger::see(PartitionId in, const RecordView& read) {
+  const RecordId id = identify(in, read);
+  const auto offset = static_cast<std::int64_t>(read.offset.value);
   if (records_[id].is_disregarded) return id;
   Fate& fate = writes_[records_[id].write];
   if (fate == Fate::open || fate == Fate::dropped)
@@ -226,7 +214,8 @@ void Ledger::keep_promises_of(const Ledger& earlier) {
 void Ledger::go_back_to(Ledger copy) {
   copy.writes_.resize(writes_.size() + 1, Fate::dropped);
   for (RecordId id = copy.records_.size(); id < records_.size(); ++id)
-    copy.records_.push_back({writes_.size(), records_[id].partition, 0, records_[id].sent_at});
+    copy.records_.push_back(
+        {writes_.size(), records_[id].partition, records_[id].shape, records_[id].sent_at});
   *this = std::move(copy);
 }
 
@@ -234,7 +223,7 @@ bool Ledger::may_be_superseded(RecordId id) const {
   const Record& old = records_[id];
   return std::any_of(records_.rbegin(), records_.rend(), [&](const Record& other) {
     const Fate fate = writes_[other.write];
-    return &other != &old && other.partition == old.partition && other.key == old.key &&
+    return &other != &old && other.partition == old.partition && other.shape.key == old.shape.key &&
            (other.offset < 0 || other.offset > old.offset) &&
            (fate == Fate::stored || fate == Fate::unknown);
   });
@@ -247,8 +236,8 @@ bool Ledger::may_be_gone(RecordId id) const {
   const Record& record = records_[id];
   const Partition& partition = partitions_[record.partition];
   const Topic& topic = partition.topic;
-  const std::int64_t later =
-      std::max(partition.end(), partition.lost_end) - record.offset + unknown_offsets_max;
+  const std::int64_t later = std::max(partition.end(), partition.lost_end) - record.offset +
+                             unknown_offsets_max + std::max<std::int64_t>(partition.unplaced, 0);
   return record.may_be_deleted ||
          (record.sent_at < evictable_before_ && !topic.is_compacted && !topic.is_tiered) ||
          (topic.retention_ms >= 0 &&

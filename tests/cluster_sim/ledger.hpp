@@ -6,23 +6,16 @@
 #include <string>
 #include <vector>
 
-#include "cluster_sim/plan.hpp"
+#include "cluster_sim/contents.hpp"
 #include "stream/api/common.hpp"
-#include "varve/record.hpp"
 
 namespace varve::cluster_sim {
 
-using RecordId = std::size_t;
 using WriteId = std::size_t;  // a transaction, or a record outside one
 using PartitionId = std::size_t;
 using Fetched = std::map<std::int64_t, RecordId>;  // by offset
 
-std::string value_of(RecordId id);
-std::optional<RecordId> id_of(const RecordView& record);
-// The records whose values begin somewhere in `bytes`.
-std::set<RecordId> records_in(std::string_view bytes);
-
-// Each member reports a contradiction with violate(). All reads are of committed records.
+// Each member reports a contradiction with violate().
 class Ledger {
  public:
   struct Partition {
@@ -31,6 +24,7 @@ class Ledger {
     Fetched records{};
     std::int64_t group_offset = -1;  // the highest acknowledged commit
     Time cached_until = topic.caches_writes ? simos::never : Time();
+    std::int64_t unplaced = 0;    // records that may be stored at unknown offsets
     std::int64_t synced_end = 0;  // after its last transactional record
     std::int64_t lost_end = 0;    // of the records that a power loss may have taken
 
@@ -42,7 +36,7 @@ class Ledger {
   struct Record {
     WriteId write = 0;
     PartitionId partition = 0;
-    int key = 0;
+    Shape shape{};
     Time sent_at{};
     std::int64_t offset_min = 0;
     std::int64_t offset = -1;
@@ -66,7 +60,7 @@ class Ledger {
 
   // Producers.
   WriteId begin_write(bool is_transaction);
-  RecordId send(WriteId write, PartitionId to, int key);
+  RecordId send(WriteId write, PartitionId to, const Shape& shape);
   void place(RecordId id, std::int64_t offset);
   void request_commit(WriteId write);
   void acknowledge(WriteId write);
@@ -74,7 +68,8 @@ class Ledger {
   void refuse(WriteId write);
 
   // Readers.
-  RecordId see(PartitionId in, std::int64_t offset, std::string_view value);
+  RecordId see(PartitionId in, const RecordView& read);
+  RecordId see_uncommitted(PartitionId in, const RecordView& read);
   void see_range(PartitionId in, std::int64_t begin, std::int64_t end, const Fetched& found);
   void see_in_group(RecordId id) { records_[id].was_consumed = true; }
   void commit_offset(PartitionId of, std::int64_t offset);
@@ -120,6 +115,7 @@ class Ledger {
     dropped,
   };
 
+  RecordId identify(PartitionId in, const RecordView& read) const;
   bool may_be_superseded(RecordId id) const;
 
   std::vector<Partition> partitions_;

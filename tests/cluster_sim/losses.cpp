@@ -218,6 +218,8 @@ bool restore(Scene& scene) {
   check_custody(world);
   world.kill_all();
   world.store->heal();
+  ++world.era;
+  ++world.restores;
   scheduler().sleep(30s);  // for the messages that are under way
   if (copy->kind == Copy::Kind::backup) {
     restore_backup(world);
@@ -229,6 +231,7 @@ bool restore(Scene& scene) {
       node.options.restore_name = std::to_string(scheduler().now() / 1s);
   world.store->is_unclaimed = world.features.store;
   world.ledger.go_back_to(copy->ledger);
+  ++world.era;  // for the clients that have begun meanwhile
   world.topics = copy->topics;
   world.queue.drop_promises();
   world.repairs.has_lost_disk = world.repairs.is_restoring = true;
@@ -259,6 +262,7 @@ bool restore_partition(Scene& scene, int copies) {
     node.disk.settle(false);
   }
   world.ledger.disregard(0);
+  ++world.era;
   world.repairs.is_restoring = true;
   if (scene.node.membership) world.repairs.forced_recovery_at = scheduler().now() + 10s;
   settle(world);

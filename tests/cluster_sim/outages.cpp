@@ -85,6 +85,7 @@ void shift_clock(Scene& scene) {
   for (Node& node : scene.world.nodes) node.host.clock_error = {};
   scheduler().sleep(4s);  // two that are wrong within one poll would be no minority
   scene.world.queue.distrust_clocks();
+  scene.world.trusts_clocks = false;
   scene.node.host.clock_error = pick<Time>(scene.random, {-200h, -25h, -2min, 2min, 25h, 200h});
   if (!scene.node.answers() || !scene.random.one_in(3)) return;
   scene.node.kill();

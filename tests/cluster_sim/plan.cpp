@@ -77,6 +77,7 @@ class Planner {
       topic.flush_ms = pick<std::int64_t>(random_, {200, 3000, 8000});
       topic.caches_writes = !chance(6);
     }
+    topic.has_append_times = chance(6);
     features_.topics.push_back(topic);
   }
 

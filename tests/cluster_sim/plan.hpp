@@ -29,6 +29,8 @@ struct Topic {
   std::int64_t retention_ms = -1;
   std::int64_t flush_ms = 0;  // 0: it never has write caching
   bool caches_writes = false;
+  bool has_append_times = false;
+  int segment_bytes = 16384;
 };
 
 struct Features {

@@ -1,6 +1,6 @@
 #include "cluster_sim/progress.hpp"
 
-#include "cluster_sim/clients.hpp"
+#include "cluster_sim/writes.hpp"
 #include "simos/network.hpp"
 #include "stream/api/service.hpp"
 #include "varve/cluster/admin.hpp"
@@ -53,7 +53,7 @@ void Progress::probe(PartitionId id) {
                          topic->partitions.at(static_cast<std::size_t>(address.partition)).leader))
         return;
       count("check.probe");
-      start_write(world, broker.service()->direct(), id);
+      start_write(world, broker.service()->direct(), id, Ack::disk);
     });
   }
 }

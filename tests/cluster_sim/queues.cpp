@@ -51,18 +51,17 @@ Result<void> QueueLedger::work_on(Ledger& ledger, stream::ShareConsumer& consume
   return {};
 }
 
-void QueueLedger::see_dead_letter(const RecordView& letter) {
+void QueueLedger::see_dead_letter(const Ledger& ledger, const RecordView& letter) {
   const auto header = [&](const std::string& name) {
     return text(
         letter.headers.find("__dlq.errors." + name).value_or(Header()).value.value_or(Bytes()));
   };
   const std::string origin =
       fmt::format("{}/{}/{}", header("topic"), header("partition"), header("offset"));
-  const std::string_view value = text(letter.value.value_or(Bytes()));
-  const std::set<RecordId> named = records_in(value);
-  if (named.empty() || value != value_of(*named.begin()))
+  const auto id = id_of(letter);
+  if (!id || !Contents(*id, 0, ledger.record(*id).shape).has_value_of(letter))
     violate("records are unchanged", "the dead letter of " + origin);
-  Job& job = jobs_[*named.begin()];
+  Job& job = jobs_[*id];
   if (!job.origin.empty() && job.origin != origin)
     violate("a dead letter names its record", origin + " instead of " + job.origin);
   const bool has_failed = header("message") == "rejected"
@@ -109,7 +108,8 @@ std::string queue_problem(World& world) {
       });
       VARVE_TRY(all.at(0).status.result());
       stream::FetchedRecords records(std::move(all[0]), from);
-      while (const auto letter = records.next().value()) world.queue.see_dead_letter(*letter);
+      while (const auto letter = records.next().value())
+        world.queue.see_dead_letter(world.ledger, *letter);
       if (records.next_offset() == from) return {};
       from = records.next_offset();
     }

@@ -17,7 +17,7 @@ class QueueLedger {
   // Checks a delivery, and commits a verdict on it.
   Result<void> work_on(Ledger& ledger, stream::ShareConsumer& consumer,
                        const stream::SharedMessage& message, RecordId id);
-  void see_dead_letter(const RecordView& letter);
+  void see_dead_letter(const Ledger& ledger, const RecordView& letter);
   std::optional<RecordId> first_unfinished(const Ledger& ledger) const;
 
   void drop_promises();  // after a restore

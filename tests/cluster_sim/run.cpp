@@ -4,6 +4,7 @@
 #include "cluster_sim/audit.hpp"
 #include "cluster_sim/clients.hpp"
 #include "cluster_sim/coverage.hpp"
+#include "cluster_sim/outsider.hpp"
 #include "cluster_sim/votes.hpp"
 
 namespace varve::cluster_sim {
@@ -18,6 +19,7 @@ void connect_checks(World& world) {
     };
     node.on_event = [&world, &node](const LogEvent& event) {
       if (world.features.is_light) return;
+      if (event.name == "partition_recovered" || event.name == "producers_incomplete") ++world.era;
       world.causes.see_event(event, node.host.id);
       world.durability.see_event(event);
       world.progress.see_event(event);
@@ -26,6 +28,16 @@ void connect_checks(World& world) {
   if (world.features.is_light) return;
   watch_votes(world);
   scheduler().spawn(*simos::this_thread->process, [&world] { world.progress.watch(); });
+}
+
+void start_outsiders(World& world) {
+  if (world.features.is_light) return;
+  Outsider::start(world, produce_in_sequence);
+  Outsider::start(world, inspect_partitions);
+  if (world.features.transactions) Outsider::start(world, read_process_write());
+  if (!world.features.consumer_group) return;
+  Outsider::start(world, join_classic_group);
+  Outsider::start(world, join_consumer_group);
 }
 
 void set_up(World& world) {
@@ -51,6 +63,7 @@ void run(const Plan& plan, const fs::path& directory) {
   connect_checks(world);
   set_up(world);
   world.clients_write = true;
+  start_outsiders(world);
   const ActionTable actions = all_actions();
   for (const Step& step : plan.steps) {
     note(Detail::steps, fmt::format("step {}: {} n{}", step.number, step.action, step.node));

@@ -12,6 +12,7 @@ fs::path World::folder_of(const fs::path& directory, PartitionId partition) cons
 void World::lose_cache(Node& one) {
   if (!features.write_caching) return;
   one.note_syncing();
+  ++era;
   for (PartitionId id = 0; id < ledger.partitions().size(); ++id)
     if (!folder_of(one.disk.root(), id).empty())
       ledger.lose_cache(id, one.host.id, one.synced_until);
@@ -22,12 +23,13 @@ void World::lose_cache(Node& one) {
 stream::TopicOptions options_of(const Topic& topic) {
   stream::TopicOptions options{.partitions = static_cast<std::uint32_t>(topic.partitions),
                                .write_quorum = static_cast<std::uint32_t>(topic.write_quorum)};
-  options.config = {{"segment.bytes", "16384"},
+  options.config = {{"segment.bytes", std::to_string(topic.segment_bytes)},
                     {"retention.bytes", std::to_string(topic.retention_bytes)},
                     {"retention.ms", std::to_string(topic.retention_ms)}};
   // No run lasts a day, so only a wrong clock gets there.
   if (topic.retention_ms < 0 && !topic.is_compacted) options.config["retention.ms"] = "86400000";
   if (topic.is_compacted) options.compaction = Compaction{.min_dirty_ratio = 0.1};
+  if (topic.has_append_times) options.config["message.timestamp.type"] = "LogAppendTime";
   if (topic.flush_ms > 0) {
     options.config["write.caching"] = topic.caches_writes ? "true" : "false";
     options.config["flush.ms"] = std::to_string(topic.flush_ms);

@@ -56,6 +56,10 @@ struct World : Machines {
   Causes causes;
   Repairs repairs;
 
+  std::uint64_t era = 0;  // rises whenever acknowledged state may be lost or go back
+  std::uint64_t restores = 0;
+  std::set<std::pair<std::int64_t, int>> issued_producers;  // ids and epochs
+  bool trusts_clocks = true;
   bool clients_write = false;
   bool is_flooded = false;  // disks may be at their limit
   std::optional<Copy> copy;

@@ -22,7 +22,8 @@ using namespace std::chrono_literals;
 using Time = std::chrono::nanoseconds;  // of the monotonic clock, or a duration
 inline constexpr Time never = Time::max();
 inline constexpr Time boot_time = 1000s;
-inline constexpr Time forever = 4'000'000'000s;  // it can be added to any time
+inline constexpr Time epoch_of_wall_clock = 1'800'000'000s;  // its time at a monotonic time of 0
+inline constexpr Time forever = 4'000'000'000s;              // it can be added to any time
 
 inline Time duration_of(const timespec& time) noexcept {
   return time.tv_sec >= forever / 1s ? forever : time.tv_sec * 1s + Time(time.tv_nsec);
@@ -96,7 +97,7 @@ class Scheduler {
   Time read_clock() noexcept { return now_ += 500ns; }
   // What the calling thread's wall clock adds to now().
   static Time wall_offset() noexcept {
-    return 1'800'000'000s + this_thread->process->host->clock_error;
+    return epoch_of_wall_clock + this_thread->process->host->clock_error;
   }
   test::Random& random() noexcept { return random_; }
   // From half to one and a half times `usual`.
