@@ -1,10 +1,11 @@
 # Whole brokers on the simulated operating system. See docs/internals/cluster-simulator.md.
-add_executable(varve_cluster_sim audit.cpp causes.cpp clients.cpp clocks.cpp contents.cpp coverage.cpp
-                                 custody.cpp disk_model.cpp durability.cpp floods.cpp inspections.cpp
-                                 ledger.cpp losses.cpp machines.cpp main.cpp memberships.cpp node.cpp
-                                 operations.cpp outages.cpp outsider.cpp pipeline.cpp plan.cpp
-                                 progress.cpp queues.cpp run.cpp scenarios.cpp sequences.cpp store.cpp
-                                 synced_logs.cpp timeline.cpp votes.cpp world.cpp writes.cpp)
+add_executable(varve_cluster_sim aim.cpp audit.cpp causes.cpp clients.cpp clocks.cpp contents.cpp
+                                 coverage.cpp custody.cpp disk_model.cpp durability.cpp floods.cpp
+                                 inspections.cpp keepsakes.cpp ledger.cpp losses.cpp machines.cpp
+                                 main.cpp memberships.cpp node.cpp operations.cpp outages.cpp
+                                 outsider.cpp pipeline.cpp plan.cpp progress.cpp queues.cpp run.cpp
+                                 scenarios.cpp sequences.cpp situations.cpp store.cpp synced_logs.cpp
+                                 timeline.cpp votes.cpp world.cpp writes.cpp)
 target_link_libraries(varve_cluster_sim PRIVATE varve_simos varve::cluster varve::tier varve::encrypt
                                                 varve::compress fmt::fmt)
 target_include_directories(varve_cluster_sim PRIVATE "${PROJECT_SOURCE_DIR}/src")
@@ -19,9 +20,8 @@ function(varve_cluster_sim_test name)
   set_tests_properties("cluster sim: ${name}" PROPERTIES LABELS cluster_sim TIMEOUT 900)
 endfunction()
 
-varve_cluster_sim_test("brokers keep their promises through faults" --seed 1)
-varve_cluster_sim_test("write caching loses only what it may" --with write-caching --seed 3)
-varve_cluster_sim_test("queues keep delays and dead letters" --with queues --seed 4)
+varve_cluster_sim_test("brokers keep their promises through faults" --seed 300 --seeds 4)
+varve_cluster_sim_test("a crash while a replica is deleted needs no repair" --seed 105)
 varve_cluster_sim_test("an outdated sole voter can be recovered" --scenario old-sole-voter)
 varve_cluster_sim_test("the simulated disk is as harsh as a real one" --scenario disk-model)
 varve_cluster_sim_test("a seed repeats exactly" --seed 1 --steps 1,2,3,4 --twice)

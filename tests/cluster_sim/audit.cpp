@@ -2,6 +2,7 @@
 
 #include "cluster_sim/clients.hpp"
 #include "cluster_sim/custody.hpp"
+#include "cluster_sim/keepsakes.hpp"
 #include "varve/cluster/admin.hpp"
 
 namespace varve::cluster_sim {
@@ -99,8 +100,8 @@ std::string leftover_problem(const World& world) {
 }
 
 std::string disk_problem(World& world) {
-  constexpr std::int64_t slack_bytes = 100'000;
   for (const Topic& topic : world.topics) {
+    const std::int64_t slack_bytes = 50'000 + 3 * std::int64_t{topic.segment_bytes};
     const std::int64_t limit =
         topic.is_tiered && topic.local_bytes >= 0 ? topic.local_bytes : topic.retention_bytes;
     for (int index = 0; index < topic.partitions; ++index) {
@@ -148,13 +149,14 @@ void check_budgets(World& world) {
       violate("budgets hold", fmt::format("node {} has {} bytes of segments", node.host.id, used));
     // Its files are preallocated, and a write-back copies what unopened logs need.
     const std::int64_t journal = segment_bytes_in(node.disk.root() / "_journal");
-    if (journal > 12 * static_cast<std::int64_t>(World::journal_bytes))
+    if (journal > 12 * std::max<std::int64_t>(world.features.sizes.journal_bytes, 256 << 10))
       violate("budgets hold",
               fmt::format("node {} has a journal of {} bytes", node.host.id, journal));
   }
 }
 
 void await_health(World& world) {
+  world.aim.disarm();
   if (std::exchange(world.repairs.needs_recovery, false))
     world.repairs.forced_recovery_at = scheduler().now() + 1min;
   world.heal_all();
@@ -187,9 +189,11 @@ void settle(World& world) {
                     [&](stream::Broker& broker) { return check_group_offset(world, broker, id); });
   }
   world.ledger.check_transactions();
+  check_keepsakes(world);
   check_custody(world);
   if (std::exchange(world.repairs, {}).may_lack_replicas()) ++world.era;
   world.durability.check_all();
+  world.durability.check_tombstones();
 }
 
 void audit_finally(World& world) {

@@ -46,6 +46,14 @@ void count_event(const LogEvent& event) {
 }
 
 void count_change(std::string_view call, const std::filesystem::path& path) {
+  // Names that have an offset or an id are of one kind, and so are folders.
+  const std::string name = path.filename();
+  const bool is_fixed = name.find_first_of("0123456789") == std::string::npos;
+  const std::string extension = path.extension();
+  count(fmt::format("{}.{}", call,
+                    is_fixed                                      ? name
+                    : name.starts_with('0') && !extension.empty() ? extension.substr(1)
+                                                                  : "other"));
   const std::string_view created = call == "mkdir" ? path.native() : std::string_view();
   if (created.ends_with(".empty"))
     count_deletion(created.ends_with(".new.empty") ? Deletion::folder_behind_archive

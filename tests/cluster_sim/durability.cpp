@@ -182,6 +182,36 @@ void Durability::check_folder(const std::string& folder) {
 
 void Durability::check_all() { check_folder("_journal"); }
 
+void Durability::check_tombstones() {
+  const Ledger& ledger = world_.ledger;
+  for (const Ledger::Partition& partition : ledger.partitions()) {
+    for (Node& node : world_.nodes) {
+      if (!partition.topic.is_compacted || node.host.id == world_.features.fragile_node) continue;
+      const Fetched found = [&] {
+        const simos::Outside at_once;
+        return logs_.records(node, partition.name(), 0);
+      }();
+      std::map<int, RecordId> latest;  // by key
+      std::optional<RecordId> revived;
+      for (const auto& [offset, id] : partition.records) {
+        if (!ledger.is_stored(id)) continue;
+        const Shape& shape = ledger.record(id).shape;
+        if (const auto at = found.find(offset); at != found.end() && at->second == id) {
+          // It has a later record, so it does not merely lag.
+          if (revived)
+            violate("a deleted key stays deleted",
+                    fmt::format("node {} has {} without its tombstone", node.host.id,
+                                ledger.describe(*revived)));
+          latest[shape.key] = id;
+        } else if (shape.value_bytes < 0) {
+          count("check.removed_tombstone");
+          if (latest.contains(shape.key)) revived = latest[shape.key];
+        }
+      }
+    }
+  }
+}
+
 void Durability::see_change(const Node& node, std::string_view call, const fs::path& path) {
   const bool is_folder = path.parent_path() == node.disk.root();
   const bool deletes = call == "unlink"

@@ -35,6 +35,8 @@ class Durability {
   void check_table(Table table);
 
   void check_all();
+  // No replica has a record without the tombstone that deleted it.
+  void check_tombstones();
   // These check the log again if the node may have deleted something of it.
   void see_change(const Node& node, std::string_view call, const fs::path& path);
   void see_event(const LogEvent& event);

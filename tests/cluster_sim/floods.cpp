@@ -50,8 +50,23 @@ bool flood_offsets(Scene& scene) {
   });
 }
 
+// Does the same to the metadata's table.
+bool flood_values(Scene& scene) {
+  return scene.world.operate([&](stream::Broker& broker) -> Result<void> {
+    for (int left = 14; left > 0; --left) {
+      VARVE_TRY(stream::wait_for<stream::Status>([&](const auto& done) {
+                  broker.service()->catalog().write_values(
+                      "flood", {{"key", scene.random.text(100'000)}}, done);
+                }).result());
+    }
+    return {};
+  });
+}
+
 }  // namespace
 
-ActionTable flood_actions() { return {{"flood", flood_disk}, {"flood_offsets", flood_offsets}}; }
+ActionTable flood_actions() {
+  return {{"flood", flood_disk}, {"flood_offsets", flood_offsets}, {"flood_values", flood_values}};
+}
 
 }  // namespace varve::cluster_sim

@@ -243,6 +243,8 @@ bool Ledger::may_be_gone(RecordId id) const {
          (topic.retention_ms >= 0 &&
           scheduler().now() - record.sent_at >= (topic.retention_ms - 2) * 1ms) ||
          (topic.retention_bytes >= 0 && later * offset_bytes_max >= topic.retention_bytes) ||
+         (topic.is_compacted && record.shape.value_bytes < 0 &&
+          scheduler().now() - record.sent_at >= (topic.tombstone_ms - 2) * 1ms) ||
          (topic.is_compacted && may_be_superseded(id));
 }
 

@@ -15,8 +15,11 @@ Machines::Machines(const Plan& plan, fs::path directory)
     Node& added = nodes.emplace_back(number, root / fmt::format("n{}", number));
     stream::BrokerOptions& options = added.options;
     options.auto_create_topics = false;
-    options.threads = 4;
-    options.expiration_interval = 5s;
+    const Sizes& sizes = features.sizes;
+    options.threads = sizes.threads;
+    options.expiration_interval = sizes.expiration_interval;
+    options.flush_delay = sizes.flush_delay;
+    options.fetch_bytes_max = sizes.fetch_bytes_max;
     // By default these depend on the real machine.
     options.memory_bytes = 256u << 20;
     options.descriptors_max = descriptors_max;
@@ -26,11 +29,13 @@ Machines::Machines(const Plan& plan, fs::path directory)
       options.disk = {disk_bytes_max,
                       features.evicts ? stream::WhenFull::delete_oldest : stream::WhenFull::refuse,
                       disk_bytes_max / 2};
-    options.journal_bytes = features.journal ? journal_bytes : 0;
+    options.journal_bytes = features.journal ? sizes.journal_bytes : 0;
     if (features.encryption) options.cipher = encrypt::make_cipher(keys, 1).value();
-    if (features.store) options.tier = {.store = store, .download_threads = 2};
+    if (features.store)
+      options.tier = {.store = store, .cache_bytes = sizes.tier_cache_bytes, .download_threads = 2};
     if (!features.is_cluster) continue;
     added.membership = cluster::Options{.listen = address, .peers = peers};
+    added.membership->balance_delay = sizes.balance_delay;
     if (features.self_healing) added.membership->heal_after = 10s;
   }
 }

@@ -13,7 +13,6 @@ namespace varve::cluster_sim {
 namespace fs = std::filesystem;
 
 struct Machines {
-  static constexpr std::uint64_t journal_bytes = 256u << 10;
   static constexpr std::uint32_t descriptors_max = 1024;
   static constexpr std::uint64_t disk_bytes_max = 32u << 20;  // with Features::disk_limit
 

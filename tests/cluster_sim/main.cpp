@@ -11,8 +11,8 @@
 #include <fmt/ranges.h>
 
 #include "cluster_sim/actions.hpp"
-#include "cluster_sim/coverage.hpp"
 #include "cluster_sim/run.hpp"
+#include "cluster_sim/situations.hpp"
 #include "support/temp_dir.hpp"
 
 namespace varve::cluster_sim {
@@ -21,7 +21,7 @@ namespace {
 constexpr const char* usage = R"(usage: varve_cluster_sim [OPTION..]
   --seed S        the first seed (1)
   --seeds N       how many seeds to run (1)
-  --seconds N     instead, run seeds for so long
+  --seconds N     instead, run seeds for so long, and name the situations that none has reached
   --with A,B      give every seed these features: archive, queues, write-caching, remount
   --scenario NAME instead, measure one of: slow-disk, hung-disk, dead-disk, healing, equally-slow,
                   cut-off, fail-over, fail-over-1000, slow-catch-up, large-batch, hung-follower,
@@ -175,11 +175,9 @@ int run_seeds(const Arguments& arguments) {
     if (!outcome.rule.empty()) ++failed;
     if (failed != 0 && !arguments.flags.at("--keep-going")) break;
   }
-  if (arguments.flags.at("--counters")) {
-    for (const auto& action : all_actions()) total.counters[fmt::format("step.{}", action.first)];
-    for (const char* const name : deletion_names) total.counters[fmt::format("deletion.{}", name)];
+  if (arguments.flags.at("--counters"))
     for (const auto& [name, value] : total.counters) fmt::print("{:10} {}\n", value, name);
-  }
+  if (budget != 0s) fmt::print("never reached: {}\n", fmt::join(situations_not_in(total), " "));
   rusage used{};
   ::getrusage(RUSAGE_CHILDREN, &used);
   const auto cpu_ms = (used.ru_utime.tv_sec + used.ru_stime.tv_sec) * 1000 +

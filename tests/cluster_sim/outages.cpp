@@ -140,6 +140,11 @@ void idle(Scene& scene) {
   scene.world.clients_write = true;
 }
 
+void end_aim(Scene& scene) {
+  scene.world.aim.disarm();
+  if (scene.world.repairs.has_lost_disk) settle(scene.world);
+}
+
 void start_all(Scene& scene) {
   for (Node& node : scene.world.nodes) node.start();
 }
@@ -175,6 +180,8 @@ ActionTable outage_actions() {
       {"shake_store", [](Scene& s) { s.world.store->is_shaky = true; }},
       {"hold_request", hold_request},
       {"deliver_request", [](Scene& s) { s.world.store->heal(); }},
+      {"aim", [](Scene& s) { s.world.aim.arm(s.random.bits()); }},
+      {"end_aim", end_aim},
       {"heal", heal_node},
       {"split", split},
       {"rotate_links", rotate_links},

@@ -15,9 +15,10 @@ class Planner {
 
   Plan draw() {
     draw_features();
+    draw_sizes();
     for (int i = archive_ ? 1 : pick_number(random_, 1, 3); i > 0; --i) draw_topic();
     add("wait", 1, 10s);
-    for (int left = pick_number(random_, 2, archive_ ? 3 : 4); left > 0; --left) episode();
+    for (int left = pick_number(random_, 2, 3); left > 0; --left) episode();
     return plan_;
   }
 
@@ -52,8 +53,37 @@ class Planner {
     drawn.link_latency = pick<Time>(random_, {100us, 1ms, 8ms});
   }
 
+  void draw_sizes() {
+    using Millis = std::chrono::milliseconds;
+    features_.sizes = {
+        .journal_bytes = pick<std::uint32_t>(random_, {64 << 10, 256 << 10, 4 << 20}),
+        .fetch_bytes_max = pick<std::uint32_t>(random_, {4096, 16 << 20}),
+        .tier_cache_bytes = pick<std::uint32_t>(random_, {1 << 20, 1 << 30}),
+        .threads = pick<std::uint32_t>(random_, {3, 4, 6}),
+        .flush_delay = pick<Millis>(random_, {1ms, 50ms, 800ms}),
+        .expiration_interval = pick<Millis>(random_, {1s, 5s, 20s}),
+        .balance_delay = pick<Millis>(random_, {2s, 10s})};
+  }
+
+  void draw_sizes(Topic& topic) {
+    // Constant rolls would sync what other code forgets, but only sealed segments are archived or compacted.
+    const bool needs_rolls = topic.is_tiered || topic.becomes_tiered || topic.is_compacted;
+    if (!archive_)
+      topic.segment_bytes =
+          pick<int>(random_, {16, 16, 32, needs_rolls ? 16 : 128, needs_rolls ? 64 : 1024}) << 10;
+    if (chance()) topic.tombstone_ms = 3000;
+    auto& config = topic.other_config;
+    if (topic.retention_bytes < 0 && chance(5)) config["segment.ms"] = chance() ? "3000" : "15000";
+    if (topic.flush_ms > 0 && chance(4)) config["flush.bytes"] = "8192";
+    if (topic.is_compacted && chance(3)) config["max.compaction.lag.ms"] = "10000";
+    if (features_.compression && chance(3))
+      config["compression.type"] =
+          pick<const char*>(random_, {"uncompressed", "gzip", "snappy", "lz4", "zstd"});
+  }
+
   void draw_topic() {
-    Topic topic{fmt::format("t{}", features_.topics.size()), pick_number(random_, 1, 2)};
+    Topic topic{fmt::format("t{}", features_.topics.size()),
+                chance(12) ? 6 : pick_number(random_, 1, 2)};
     const bool survives_loss = features_.fragile_node != 0 || archive_;
     topic.replicas = chance() ? std::min(3, features_.nodes)
                               : pick_number(random_, survives_loss ? 3 : 1, features_.nodes);
@@ -78,6 +108,7 @@ class Planner {
       topic.caches_writes = !chance(6);
     }
     topic.has_append_times = chance(6);
+    draw_sizes(topic);
     features_.topics.push_back(topic);
   }
 
@@ -90,6 +121,7 @@ class Planner {
   void add_one_of(const Actions& actions, int node) { add(pick(random_, actions), node); }
 
   void episode() {
+    if (chance(3)) return aimed_faults();
     if (features_.write_caching && chance()) return lost_caches();
     if (archive_) return chance(3) ? outage(2) : chance(3) ? restore() : lost_objects();
     if (loses_partitions_ && !chance(4)) return lost_partition();
@@ -143,7 +175,7 @@ class Planner {
 
   void meanwhile(int depth) {
     Actions changes{"delete_records", "replace_topic", "idle"};
-    if (chance(3)) changes.emplace_back("flood_offsets");
+    if (chance(3)) changes.emplace_back(chance() ? "flood_offsets" : "flood_values");
     if (features_.nodes > 1)
       changes.insert(changes.end(), {"move", "prefer", "move_away", "rebalance"});
     if (features_.store) changes.emplace_back("alter_tiering");
@@ -155,6 +187,23 @@ class Planner {
       // The first one only creates it.
       if (plan_.steps.back().action == "replace_topic") add("replace_topic", any_node());
     }
+  }
+
+  void aimed_faults() {
+    for (int left = pick_number(random_, 1, 2); left > 0; --left) {
+      // A node that returns has to recover, to catch up, and to take over.
+      const int node = any_node();
+      const bool returns = chance();
+      if (returns) {
+        add_one_of({"kill", "cut_power", "isolate", "stop"}, node);
+        meanwhile(0);
+      }
+      add("aim", node, 0s);
+      if (returns) add("heal", node, 4s);
+      meanwhile(0);
+      add("wait", node, 4s);
+    }
+    add("end_aim", 1, 0s);
   }
 
   void lost_caches() {
@@ -174,6 +223,7 @@ class Planner {
     if (loss == "revert_disk") add("copy_disk", node);
     meanwhile(1);
     add(loss, node);
+    if (chance()) add("aim", node, 0s);
     add("heal", node);
     meanwhile(1);
     add("settle", node, 0s);
@@ -211,6 +261,7 @@ class Planner {
       const int node = any_node();
       add(pick(random_, Actions{"kill", "cut_power", "cut_all_power"}), node, 100ms);
     }
+    if (chance(3)) add("aim", 1, 0s);
     add("start_all", 1, 15s);
     if (features_.store && !chance(4)) add("claim", 1);
     if (features_.store && !chance(3)) add("alter_tiering", 1, 5s);
@@ -287,7 +338,7 @@ std::string Features::describe() const {
   const auto add = [&text](bool has, std::string_view name) {
     if (has) text += fmt::format(", {}", name);
   };
-  add(journal, "journal");
+  add(journal, fmt::format("journal of {} bytes", sizes.journal_bytes));
   add(encryption, "encryption");
   add(compression, "compression");
   add(store, "store");
@@ -299,8 +350,10 @@ std::string Features::describe() const {
   add(self_healing, "self-healing");
   add(disk_limit, evicts ? "disk limit that deletes" : "disk limit");
   for (const Topic& topic : topics) {
-    text += fmt::format("; {}: {} partitions, RF {}, W {}", topic.name, topic.partitions,
-                        topic.replicas, topic.write_quorum);
+    text += fmt::format("; {}: {} partitions, RF {}, W {}, segment.bytes {}", topic.name,
+                        topic.partitions, topic.replicas, topic.write_quorum, topic.segment_bytes);
+    for (const auto& [name, value] : topic.other_config)
+      add(true, fmt::format("{} {}", name, value));
     add(topic.caches_writes, "write caching");
     add(topic.flush_ms > 0, fmt::format("flush.ms {}", topic.flush_ms));
     add(topic.is_compacted, "compacted");

@@ -31,6 +31,18 @@ struct Topic {
   bool caches_writes = false;
   bool has_append_times = false;
   int segment_bytes = 16384;
+  std::int64_t tombstone_ms = 86'400'000;
+  std::map<std::string, std::string> other_config{};  // on which no check depends
+};
+
+struct Sizes {
+  std::uint32_t journal_bytes = 256u << 10;
+  std::uint32_t fetch_bytes_max = 16u << 20;
+  std::uint32_t tier_cache_bytes = 1u << 30;
+  std::uint32_t threads = 4;
+  std::chrono::milliseconds flush_delay = 50ms;
+  std::chrono::milliseconds expiration_interval = 5s;
+  std::chrono::milliseconds balance_delay = 10s;
 };
 
 struct Features {
@@ -53,6 +65,7 @@ struct Features {
   Time link_latency{};
   std::vector<Topic> topics{};
   bool write_caching = false;
+  Sizes sizes{};
   bool is_light = false;  // for a scenario: few clients, and no checks that read the disks
 
   std::string describe() const;

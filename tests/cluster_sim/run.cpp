@@ -4,6 +4,7 @@
 #include "cluster_sim/audit.hpp"
 #include "cluster_sim/clients.hpp"
 #include "cluster_sim/coverage.hpp"
+#include "cluster_sim/keepsakes.hpp"
 #include "cluster_sim/outsider.hpp"
 #include "cluster_sim/votes.hpp"
 
@@ -27,6 +28,7 @@ void connect_checks(World& world) {
   }
   if (world.features.is_light) return;
   watch_votes(world);
+  on_each_count([&world](std::string_view event) { world.aim.see(event); });
   scheduler().spawn(*simos::this_thread->process, [&world] { world.progress.watch(); });
 }
 
@@ -40,6 +42,11 @@ void start_outsiders(World& world) {
   Outsider::start(world, join_consumer_group);
 }
 
+bool needs_steady_nodes(std::string_view action) {
+  return loss_actions().contains(action) || action == "import" || action == "rotate_key" ||
+         action == "wrong_key";
+}
+
 void set_up(World& world) {
   await_health(world);
   for (const Topic& topic : world.topics) {
@@ -51,6 +58,7 @@ void set_up(World& world) {
     world.durability.promise({Table::metadata, "topic/" + topic.name});
   }
   if (world.features.queues) set_up_queue(world);
+  if (!world.features.is_light) store_keepsakes(world);
   await_health(world);
 }
 
@@ -64,10 +72,12 @@ void run(const Plan& plan, const fs::path& directory) {
   set_up(world);
   world.clients_write = true;
   start_outsiders(world);
+  scheduler().spawn(*simos::this_thread->process, [&world] { world.aim.watch(); });
   const ActionTable actions = all_actions();
   for (const Step& step : plan.steps) {
     note(Detail::steps, fmt::format("step {}: {} n{}", step.number, step.action, step.node));
     for (Node& one : world.nodes) one.note_syncing();
+    if (needs_steady_nodes(step.action)) world.aim.disarm();
     world.causes.see_action(step.action, step.node);
     Scene scene{world, world.node(step.node), Random(step.seed)};
     if (actions.at(step.action)(scene)) count(fmt::format("step.{}", step.action));

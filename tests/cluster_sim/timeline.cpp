@@ -12,6 +12,7 @@ namespace {
 Detail shown_detail = Detail::none;
 int outcome_fd = -1;
 Outcome own_outcome;
+std::function<void(std::string_view)> count_listener;
 
 }  // namespace
 
@@ -47,7 +48,14 @@ void note(Detail detail, std::string_view line) {
   std::fflush(stdout);
 }
 
-void count(std::string_view counter) { ++own_outcome.counters[std::string(counter)]; }
+void count(std::string_view counter) {
+  ++own_outcome.counters[std::string(counter)];
+  if (count_listener) count_listener(counter);
+}
+
+void on_each_count(std::function<void(std::string_view)> listener) {
+  count_listener = std::move(listener);
+}
 
 void pass() {
   own_outcome.trace = scheduler().trace();

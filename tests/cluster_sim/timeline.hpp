@@ -40,6 +40,7 @@ void begin_timeline(Detail detail, int result_fd);
 bool shows(Detail detail);
 void note(Detail detail, std::string_view line);
 void count(std::string_view counter);
+void on_each_count(std::function<void(std::string_view counter)> listener);
 
 // These end the process.
 [[noreturn]] void pass();

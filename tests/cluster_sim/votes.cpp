@@ -71,6 +71,21 @@ void check_claim(Node& node, const raft::Envelope& envelope, const Claim& claim)
                         claim.vote != 0 ? "its vote in term" : "term", claim.term, envelope.log));
 }
 
+void count_message(Bytes payload) {
+  const auto kind = [](const raft::Message& message) { return message.index(); };
+  static const std::map<std::size_t, const char*> names{
+      {kind(raft::InstallSnapshot()), "message.install_snapshot"},
+      {kind(raft::TimeoutNow()), "message.timeout_now"},
+      {kind(raft::Fetched()), "message.fetched"},
+      {kind(raft::Forgotten()), "message.forgotten"},
+      {kind(raft::ImagePart()), "message.image_part"},
+      {kind(raft::Asleep()), "message.asleep"},
+      {kind(raft::SuspectVote()), "message.suspect_vote"},
+      {kind(raft::CaughtUp()), "message.caught_up"}};
+  const auto found = names.find(static_cast<std::size_t>(payload[0]));
+  if (found != names.end()) count(found->second);
+}
+
 // Splits a connection's bytes as raft::PeerConnection does.
 class MessageTap {
  public:
@@ -93,6 +108,7 @@ class MessageTap {
 
  private:
   void see(Bytes head, Bytes payload) {
+    count_message(payload);
     const auto envelope = raft::decode_whole<raft::Envelope>(head).value();
     const Claim claim = claim_of(envelope, payload);
     std::uint64_t& checked = terms_[{envelope.log, envelope.from}];

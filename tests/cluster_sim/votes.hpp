@@ -5,6 +5,7 @@
 
 namespace varve::cluster_sim {
 
+// It also counts the rare kinds of messages.
 void watch_votes(Machines& machines);
 
 }  // namespace varve::cluster_sim

@@ -28,7 +28,11 @@ stream::TopicOptions options_of(const Topic& topic) {
                     {"retention.ms", std::to_string(topic.retention_ms)}};
   // No run lasts a day, so only a wrong clock gets there.
   if (topic.retention_ms < 0 && !topic.is_compacted) options.config["retention.ms"] = "86400000";
-  if (topic.is_compacted) options.compaction = Compaction{.min_dirty_ratio = 0.1};
+  if (topic.is_compacted) {
+    options.compaction = Compaction{.min_dirty_ratio = 0.1};
+    options.config["delete.retention.ms"] = std::to_string(topic.tombstone_ms);
+  }
+  options.config.insert(topic.other_config.begin(), topic.other_config.end());
   if (topic.has_append_times) options.config["message.timestamp.type"] = "LogAppendTime";
   if (topic.flush_ms > 0) {
     options.config["write.caching"] = topic.caches_writes ? "true" : "false";

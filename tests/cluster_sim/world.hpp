@@ -1,6 +1,7 @@
 // World: the machines of one run, and what is known of their data.
 #pragma once
 
+#include "cluster_sim/aim.hpp"
 #include "cluster_sim/causes.hpp"
 #include "cluster_sim/durability.hpp"
 #include "cluster_sim/ledger.hpp"
@@ -53,12 +54,14 @@ struct World : Machines {
   QueueLedger queue;
   Durability durability{*this};
   Progress progress{*this};
+  Aim aim{*this};
   Causes causes;
   Repairs repairs;
 
   std::uint64_t era = 0;  // rises whenever acknowledged state may be lost or go back
   std::uint64_t restores = 0;
   std::set<std::pair<std::int64_t, int>> issued_producers;  // ids and epochs
+  stream::ProducerId fenced_producer;                       // see keepsakes.hpp
   bool trusts_clocks = true;
   bool clients_write = false;
   bool is_flooded = false;  // disks may be at their limit

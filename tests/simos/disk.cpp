@@ -84,6 +84,7 @@ std::int64_t Disk::durable_bytes() const {
 }
 
 int Disk::admit_change(bool needs_space) {
+  scheduler().wake(&inodes_);
   scheduler().sleep(10us);  // so that a crash can separate two changes
   while (hangs) scheduler().sleep(100ms);
   if (std::exchange(fails_once, false) || has_failed) return EIO;

@@ -56,6 +56,8 @@ class Disk {
   void bypass_cache(int fd, std::size_t position, std::span<char> read);
   // Before a call that changes a file or a name.
   int admit_change(bool needs_space);
+  // Returns when a thread is about to change something, or at the deadline.
+  void await_change(Time deadline) { scheduler().wait(&inodes_, deadline); }
   // The file system may have used the inode number before.
   void note_created(ino_t number) { inodes_.erase(number); }
   Time creation_time(ino_t number) { return inode(number)->created; }

@@ -1,0 +1,78 @@
+#include "cluster_sim/aim.hpp"
+
+#include "cluster_sim/world.hpp"
+
+namespace varve::cluster_sim {
+
+void Aim::arm(std::uint64_t seed) {
+  random_ = Random(seed);
+  strikes_left_ = pick_number(random_, 1, 4);
+  choose_target();
+}
+
+void Aim::disarm() {
+  strikes_left_ = 0;
+  heal();
+}
+
+void Aim::choose_target() {
+  if (seen_.empty()) return;
+  target_ =
+      std::next(seen_.begin(), static_cast<std::ptrdiff_t>(random_.below(seen_.size())))->first;
+}
+
+void Aim::see(std::string_view event) {
+  constexpr int rare_max = 5;
+  const int host = simos::this_thread->process->host->id;
+  if (host == 0) return;
+  const int times = ++seen_[std::string(event)];
+  if (strikes_left_ == 0 || sighted_ != nullptr) return;
+  if (!(times <= rare_max && random_.one_in(4 * static_cast<unsigned>(times))) &&
+      !(event == target_ && random_.one_in(2)))
+    return;
+  note(Detail::steps, fmt::format("is sighted at {}", event));
+  sighted_ = &world_.node(host);
+  scheduler().wake(this);
+}
+
+void Aim::strike(Node& node) {
+  auto fault = pick<std::string_view>(
+      random_, {"kill", "kill", "cut_power", "cut_power", "cut_all_power", "cut_all_power",
+                "fail_disk", "fill_disk", "isolate", "pause"});
+  if (fault == "fail_disk" && !world_.repairs.lose_disk(node)) fault = "kill";
+  note(Detail::steps, fmt::format("strike: {} n{}", fault, node.host.id));
+  count(fmt::format("strike.{}", fault));
+  world_.causes.see_action(fault, node.host.id);
+  for (Node& one : world_.nodes)
+    if (&one == &node || fault == "cut_all_power") struck_.push_back(&one);
+  if (fault == "kill") node.kill();
+  if (fault == "pause") node.pause();
+  if (fault == "isolate") world_.isolate(node);
+  if (fault == "fail_disk") node.disk.fails_once = true;
+  if (fault == "fill_disk") node.disk.is_full = true;
+  if (!fault.ends_with("power")) return;
+  for (Node* const one : struck_) world_.lose_cache(*one);
+  for (Node* const one : struck_) one->cut_power(random_.one_in(2) ? 0 : random_.fraction());
+}
+
+void Aim::heal() {
+  for (Node* const node : std::exchange(struck_, {})) world_.heal(*node);
+}
+
+void Aim::watch() {
+  for (auto& entry : seen_) entry.second = 0;
+  for (;; sighted_ = nullptr) {
+    scheduler().wait(this);
+    const Time deadline = scheduler().now() + 300ms;
+    for (int left = random_.one_in(3) ? 0 : pick_number(random_, 1, 12); left > 0; --left)
+      sighted_->disk.await_change(deadline);
+    if (strikes_left_ == 0) continue;
+    --strikes_left_;
+    strike(*sighted_);
+    scheduler().sleep(pick<Time>(random_, {20ms, 500ms, 4s}));
+    heal();
+    choose_target();
+  }
+}
+
+}  // namespace varve::cluster_sim

@@ -1,0 +1,37 @@
+// Aim: strikes a node just after a rare event there, or a few changes of its disk later. Any name
+// that a node's thread passes to count() is an event.
+#pragma once
+
+#include "cluster_sim/node.hpp"
+
+namespace varve::cluster_sim {
+
+struct World;
+
+class Aim {
+ public:
+  explicit Aim(World& world) : world_(world) {}
+
+  // The body of a thread. Events before it has started do not make others less rare.
+  [[noreturn]] void watch();
+  void see(std::string_view event);
+
+  void arm(std::uint64_t seed);
+  // Also ends the fault of the last strike. Call it before anything that needs nodes to stay up or down.
+  void disarm();
+
+ private:
+  void choose_target();
+  void strike(Node& node);
+  void heal();
+
+  World& world_;
+  Random random_{0};
+  std::map<std::string, int, std::less<>> seen_;
+  int strikes_left_ = 0;
+  std::string target_;  // an event that need not be rare
+  Node* sighted_ = nullptr;
+  std::vector<Node*> struck_;
+};
+
+}  // namespace varve::cluster_sim
