@@ -3,6 +3,7 @@
 #include "cluster_sim/clients.hpp"
 #include "cluster_sim/custody.hpp"
 #include "cluster_sim/keepsakes.hpp"
+#include "stream/api/service.hpp"
 #include "varve/cluster/admin.hpp"
 
 namespace varve::cluster_sim {
@@ -71,6 +72,20 @@ void read_all(World& world, PartitionId id) {
     return from >= end ? ""
                        : fmt::format("{} stops at {} of {}", world.ledger.partitions()[id].name(),
                                      from, end);
+  });
+}
+
+void check_start(World& world, PartitionId id) {
+  const Ledger::Partition& partition = world.ledger.partitions()[id];
+  if (partition.deleted_end == 0) return;
+  require_success(world, "the start of " + partition.name(), [&](stream::Broker& broker) {
+    const auto start = broker.service()->ask(
+        stream::ListOffset{partition.address(), stream::ListOffset::earliest});
+    if (start.status.ok() && start.offset < partition.deleted_end)
+      violate("deleted records stay deleted",
+              fmt::format("{} starts at {}, not {}", partition.name(), start.offset,
+                          partition.deleted_end));
+    return start.status.result();
   });
 }
 
@@ -185,6 +200,7 @@ void settle(World& world) {
       return write_once(world, broker, id);
     });
     read_all(world, id);
+    check_start(world, id);
     require_success(world, "the group's offset of " + name,
                     [&](stream::Broker& broker) { return check_group_offset(world, broker, id); });
   }

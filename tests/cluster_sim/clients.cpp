@@ -64,12 +64,27 @@ Result<void> append_alone(World& world, stream::Producer& producer, PartitionId 
   return {};
 }
 
+Result<void> append_without_waiting(World& world, stream::Producer& producer, PartitionId to) {
+  for (int left = 3; left > 0; --left) {
+    const Batch batch =
+        draw_batch(world, world.ledger.begin_write(false), to, 1, /*has_keys=*/true);
+    VARVE_TRY(producer.append_async(
+        world.ledger.partitions()[to].topic.name, contents_of(world, batch)[0].record(),
+        [&world, batch](const Result<stream::Location>& place) {
+          if (place) see_stored(world, batch, static_cast<std::int64_t>(place->offset.value));
+        }));
+  }
+  return producer.flush();
+}
+
 Result<void> produce(World& world, Broker& broker, int node) {
   VARVE_TRY_ASSIGN(auto producer, producer_of(world, broker));
   for (;;) {
     pace(world, world.features.is_light ? 200ms : 500ms);
     const Time began = scheduler().now();
-    const auto appended = append_alone(world, producer, any_partition(world));
+    const auto write =
+        !world.features.is_light && dice().one_in(6) ? append_without_waiting : append_alone;
+    const auto appended = write(world, producer, any_partition(world));
     if (!world.node(node).is_troubled) world.append_times.push_back(scheduler().now() - began);
     if (!appended && dice().one_in(3)) return appended.error();
   }

@@ -106,7 +106,8 @@ void send_malformed(Outsider& client, PartitionId to) {
   if (!lacks_key) encoded[encoded.size() - 9] ^= std::byte{1};
   client.require_refusal(
       lacks_key ? "no key" : "a wrong checksum", to,
-      stream::make_produce_request(client.address_of(to), std::move(encoded), Ack::disk));
+      stream::make_produce_request(client.address_of(to), std::move(encoded), Ack::disk),
+      lacks_key ? stream::Errc::invalid_record : stream::Errc::corrupt_message);
 }
 
 void write_without_producer(Outsider& client, PartitionId to) {

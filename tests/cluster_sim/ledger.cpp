@@ -141,6 +141,14 @@ void Ledger::allow_deletion(PartitionId in, std::int64_t end) {
       record.may_be_deleted = true;
 }
 
+void Ledger::confirm_deletion(PartitionId in, std::int64_t end) {
+  partitions_[in].deleted_end = std::max(partitions_[in].deleted_end, end);
+}
+
+void Ledger::undo_deletions() {
+  for (Partition& partition : partitions_) partition.deleted_end = 0;
+}
+
 std::set<RecordId> Ledger::excuse(PartitionId in, std::int64_t begin, std::int64_t end) {
   std::set<RecordId> excused;
   for (RecordId id = 0; id < records_.size(); ++id) {
@@ -194,7 +202,7 @@ void Ledger::disregard(PartitionId id) {
     if (record.partition == id)
       record.is_disregarded = record.may_be_deleted = record.is_excused = true;
   partitions_[id].records.clear();
-  partitions_[id].synced_end = 0;
+  partitions_[id].synced_end = partitions_[id].deleted_end = 0;
 }
 
 void Ledger::keep_promises_of(const Ledger& earlier) {

@@ -24,9 +24,10 @@ class Ledger {
     Fetched records{};
     std::int64_t group_offset = -1;  // the highest acknowledged commit
     Time cached_until = topic.caches_writes ? simos::never : Time();
-    std::int64_t unplaced = 0;    // records that may be stored at unknown offsets
-    std::int64_t synced_end = 0;  // after its last transactional record
-    std::int64_t lost_end = 0;    // of the records that a power loss may have taken
+    std::int64_t deleted_end = 0;  // the highest acknowledged DeleteRecords
+    std::int64_t unplaced = 0;     // records that may be stored at unknown offsets
+    std::int64_t synced_end = 0;   // after its last transactional record
+    std::int64_t lost_end = 0;     // of the records that a power loss may have taken
 
     std::string name() const { return fmt::format("{}-{}", topic.name, index); }
     stream::TopicPartition address() const { return {topic.name, index}; }
@@ -78,6 +79,9 @@ class Ledger {
 
   // Operators and faults.
   void allow_deletion(PartitionId in, std::int64_t end);
+  void confirm_deletion(PartitionId in, std::int64_t end);
+  // As a forced recovery does.
+  void undo_deletions();
   // A full disk may delete the records sent before `time`, unless their topic is exempt.
   void allow_eviction(Time time) { evictable_before_ = time; }
   // These records may have become unreadable. Returns them.

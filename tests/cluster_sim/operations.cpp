@@ -39,6 +39,46 @@ bool rebalance(Scene& scene) {
   });
 }
 
+bool cancel_moves(Scene& scene) {
+  reassign(scene, &scene.node);
+  scheduler().sleep(pick_number(scene.random, 0, 1500) * 1ms);
+  return scene.world.operate([](stream::Broker& broker) -> Result<void> {
+    for (const stream::Reassignment& one : broker.service()->catalog().reassignments())
+      VARVE_TRY(
+          cluster::Admin(broker).cancel_reassignment(one.partition.topic, one.partition.partition));
+    return {};
+  });
+}
+
+// The coordinator moves too.
+bool drain_node(Scene& scene) {
+  World& world = scene.world;
+  await_health(world);
+  const std::int32_t id = scene.node.id;
+  if (!world.operate(
+          [id](stream::Broker& broker) { return cluster::Admin(broker).decommission_node(id); }))
+    return false;
+  world.aim.arm(scene.random.bits());
+  scheduler().sleep(pick_number(scene.random, 1, 12) * 1s);
+  world.aim.disarm();
+  require_success(world, "recommissioning a node", [id](stream::Broker& broker) {
+    return cluster::Admin(broker).recommission_node(id);
+  });
+  return true;
+}
+
+bool abort_transactions(Scene& scene) {
+  return scene.world.operate([](stream::Broker& broker) -> Result<void> {
+    for (int left = 20; left > 0; --left, scheduler().sleep(200ms)) {
+      VARVE_TRY_ASSIGN(const auto open, broker.transactions());
+      for (const stream::TransactionInfo& one : open)
+        if (one.transactional_id.starts_with("writer"))
+          (void)broker.abort_transaction(one.transactional_id);
+    }
+    return {};
+  });
+}
+
 bool delete_records(Scene& scene) {
   Ledger& ledger = scene.world.ledger;
   return scene.world.operate([&](stream::Broker& broker) -> Result<void> {
@@ -52,6 +92,7 @@ bool delete_records(Scene& scene) {
       ledger.allow_deletion(id, end);
       const stream::DeleteRecords request{{partition.topic.name, partition.index}, end};
       VARVE_TRY(broker.service()->ask(request).status.result());
+      ledger.confirm_deletion(id, end);
     }
     return {};
   });
@@ -171,6 +212,9 @@ ActionTable operator_actions() {
           {"move_away", [](Scene& s) { return reassign(s, &s.node); }},
           {"prefer", [](Scene& s) { return reassign(s, nullptr, &s.node); }},
           {"rebalance", rebalance},
+          {"cancel_moves", cancel_moves},
+          {"drain", drain_node},
+          {"abort_transactions", abort_transactions},
           {"delete_records", delete_records},
           {"alter_tiering", [](Scene& s) { return alter_tiering(s, true); }},
           {"enable_tiering", [](Scene& s) { return alter_tiering(s, false); }},

@@ -107,12 +107,16 @@ stream::ProduceResult Outsider::produce(const Batch& batch, const stream::Produc
 }
 
 void Outsider::require_refusal(const char* what, PartitionId to,
-                               const stream::ProduceRequest& request) {
+                               const stream::ProduceRequest& request,
+                               std::optional<stream::Errc> error) {
   const auto result =
       repeat<stream::ProduceResult>(to, !request.transactional_id.empty(), producing(request), {});
   require(!result.status.ok(), "an invalid request is refused",
           fmt::format("a batch with {} is at offset {} of {}", what, result.base_offset,
                       world.ledger.partitions()[to].name()));
+  require(error.value_or(result.status.code) == result.status.code,
+          "a refusal has Kafka's error code",
+          fmt::format("a batch with {} gets {}", what, to_text(result.status.code)));
   count("client.refused");
 }
 

@@ -59,7 +59,8 @@ class Outsider {
   }
   stream::ProduceResult produce(const Batch& batch, const stream::ProduceRequest& request);
   // The batch must not be stored. The ledger must know that already.
-  void require_refusal(const char* what, PartitionId to, const stream::ProduceRequest& request);
+  void require_refusal(const char* what, PartitionId to, const stream::ProduceRequest& request,
+                       std::optional<stream::Errc> error = {});
   stream::FetchedPartition fetch(PartitionId from, std::int64_t offset,
                                  stream::Isolation isolation);
   stream::ProducerId init_producer(const stream::InitProducer& request);

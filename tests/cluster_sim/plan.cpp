@@ -127,6 +127,7 @@ class Planner {
     if (loses_partitions_ && !chance(4)) return lost_partition();
     if (features_.disk_limit && chance(3)) return add("flood", any_node());
     if (features_.encryption && chance(8)) return add("rotate_key", 1);
+    if (features_.nodes == 4 && chance(4)) return add("drain", any_node());
     if (!features_.is_cluster && chance(6)) {
       add("import", 1, 0s);
       return add("settle", 1, 0s);
@@ -161,7 +162,8 @@ class Planner {
     if (features_.nodes > 1) faults.insert(faults.end(), 3, "shift_clock");
     const int node = any_node();
     const std::string_view fault = pick(random_, faults);
-    add(fault, node);
+    // Only a fault that lasts shows whether the others make progress.
+    add(fault, node, depth == 2 && features_.nodes > 2 && chance() ? 18s : any_pause());
     meanwhile(depth);
     add(fault == "split" ? "heal_all" : "heal", node);
     if (fault != "fail_disk") return;
@@ -177,7 +179,8 @@ class Planner {
     Actions changes{"delete_records", "replace_topic", "idle"};
     if (chance(3)) changes.emplace_back(chance() ? "flood_offsets" : "flood_values");
     if (features_.nodes > 1)
-      changes.insert(changes.end(), {"move", "prefer", "move_away", "rebalance"});
+      changes.insert(changes.end(), {"move", "prefer", "move_away", "rebalance", "cancel_moves"});
+    if (features_.transactions && chance()) changes.emplace_back("abort_transactions");
     if (features_.store) changes.emplace_back("alter_tiering");
     for (int left = pick_number(random_, 0, 2); left > 0; --left) {
       if (depth > 0 && !chance(3))

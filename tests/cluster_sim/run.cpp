@@ -21,6 +21,7 @@ void connect_checks(World& world) {
     node.on_event = [&world, &node](const LogEvent& event) {
       if (world.features.is_light) return;
       if (event.name == "partition_recovered" || event.name == "producers_incomplete") ++world.era;
+      if (event.name == "partition_recovered") world.ledger.undo_deletions();
       world.causes.see_event(event, node.host.id);
       world.durability.see_event(event);
       world.progress.see_event(event);

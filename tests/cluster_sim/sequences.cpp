@@ -85,7 +85,9 @@ class Sequence {
     world_.ledger.refuse(write);
     const Batch batch = draw_batch(world_, write, to_, 1);
     client_.require_refusal(
-        what, to_, request_for(world_, batch, {.producer = producer, .base_sequence = sequence}));
+        what, to_, request_for(world_, batch, {.producer = producer, .base_sequence = sequence}),
+        producer == producer_ ? stream::Errc::out_of_order_sequence_number
+                              : stream::Errc::invalid_producer_epoch);
   }
 
   Outsider& client_;
