@@ -20,11 +20,16 @@ function(varve_cluster_sim_test name)
   set_tests_properties("cluster sim: ${name}" PROPERTIES LABELS cluster_sim TIMEOUT 900)
 endfunction()
 
-varve_cluster_sim_test("brokers keep their promises through faults" --seed 1)
+varve_add_sweep("cluster sim: brokers keep their promises through faults" cluster_sim varve_cluster_sim
+                BRIEF --seed 1 FULL --seed 1 --seeds 3)
+varve_add_sweep("cluster sim: write caching loses only what it may" cluster_sim varve_cluster_sim
+                BRIEF --with write-caching --seed 2035 FULL --with write-caching --seed 2035 --seeds 2)
+varve_add_sweep("cluster sim: queues and the archive keep their records" cluster_sim varve_cluster_sim
+                BRIEF --with archive,queues --seed 1857 FULL --with archive,queues --seed 1857 --seeds 2)
 varve_cluster_sim_test("brokers keep them through a backup" --seed 3736)
 varve_cluster_sim_test("brokers keep them through aimed faults" --seed 3492)
-varve_cluster_sim_test("write caching loses only what it may" --with write-caching --seed 2035)
-varve_cluster_sim_test("queues and the archive keep their records" --with archive,queues --seed 1857)
+set_property(TEST "cluster sim: brokers keep them through a backup" "cluster sim: brokers keep them through aimed faults"
+             APPEND PROPERTY LABELS full)
 varve_cluster_sim_test("an outdated sole voter can be recovered" --scenario old-sole-voter)
 varve_cluster_sim_test("the simulated disk is as harsh as a real one" --scenario disk-model)
 varve_cluster_sim_test("a seed repeats exactly" --seed 1 --steps 1,2,3,4 --twice)
