@@ -4,7 +4,7 @@
 
 ci_stages=(test raft shipped asan-core format lint)
 ci_named_stages=(asan tsan) # with them, a run from cold would take two cores well over an hour
-soak_stages=(long asan tsan noexcept shared analyze sim cluster-sim crash fuzz mutants unattended)
+soak_stages=(long asan tsan gcc noexcept shared analyze sim cluster-sim crash fuzz mutants unattended)
 
 passed=0
 failed=0
@@ -36,10 +36,9 @@ step() {
   say "$* took $((SECONDS - began)) s"
 }
 
-# The Raft tests and both simulators at their full length, on the system's libraft. The stage
-# `shipped` runs them on the pinned one.
+# The replication simulator at its full length on the system's libraft. `shipped` has the pinned one.
 raft_in_full() {
-  ./dev build dev && ctest --preset full --parallel "$(nproc)" -L '^(raft|sim|cluster_sim)$'
+  ./dev build dev varve_sim && ctest --preset full --parallel "$(nproc)" -L '^sim$'
 }
 
 ci_stage() {
@@ -57,7 +56,7 @@ ci_stage() {
 soak_stage() {
   case $1 in
     long) step ./dev check-long ;;
-    asan | tsan | noexcept | shared) step ./dev check "$1" ;;
+    asan | tsan | gcc | noexcept | shared) step ./dev check "$1" ;;
     analyze) step ./dev lint --analyze ;;
     sim) step ./dev sim --seed "$(date +%y%m%d)0000" --seeds 10000 ;;
     cluster-sim) step ./dev sim cluster --seed "$(date +%y%m%d)0000" --seconds 1800 ;;

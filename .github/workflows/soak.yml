@@ -9,7 +9,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stage: [long, asan, tsan, noexcept, shared, analyze, sim, cluster-sim, crash, fuzz, mutants]
+        stage: [long, asan, tsan, gcc, noexcept, shared, analyze, sim, cluster-sim, crash, fuzz, mutants]
     uses: ./.github/workflows/stage.yml
     with:
       tier: soak
