@@ -25,9 +25,9 @@ bool is_transient(stream::Errc error) {
 
 void Outsider::start(World& world, std::function<void(Outsider&)> session) {
   scheduler().spawn(*simos::this_thread->process, [&world, session = std::move(session)] {
-    for (Time straggles_until{};; scheduler().sleep(1s)) {
+    for (Time until{};; scheduler().sleep(1s)) {
       Outsider client(world);
-      client.straggles_until = straggles_until;
+      client.straggles_until = until;
       try {
         client.pace(100ms);
         session(client);
@@ -35,7 +35,7 @@ void Outsider::start(World& world, std::function<void(Outsider&)> session) {
         count("client.undone");
         client.straggles_until = scheduler().now() + 90s;
       }
-      straggles_until = client.straggles_until;
+      until = client.straggles_until;
     }
   });
 }
