@@ -15,7 +15,8 @@ def compiles(entry):
 
 def main():
     entries = json.loads(Path(sys.argv[1], "compile_commands.json").read_text(encoding="utf-8"))
-    with ThreadPoolExecutor(int(os.environ.get("CMAKE_BUILD_PARALLEL_LEVEL") or os.cpu_count())) as pool:
+    jobs = int(os.environ.get("CMAKE_BUILD_PARALLEL_LEVEL") or os.cpu_count())
+    with ThreadPoolExecutor(jobs) as pool:
         passed = sum(pool.map(compiles, entries))
     print(f"{passed} of {len(entries)} units compile")
     return 0 if entries and passed == len(entries) else 1
