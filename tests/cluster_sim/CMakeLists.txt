@@ -24,12 +24,12 @@ varve_add_sweep("cluster sim: brokers keep their promises through faults" cluste
                 BRIEF --seed 1 FULL --seed 1 --seeds 3)
 varve_add_sweep("cluster sim: write caching loses only what it may" cluster_sim varve_cluster_sim
                 BRIEF --with write-caching --seed 2035 FULL --with write-caching --seed 2035 --seeds 2)
-varve_add_sweep("cluster sim: queues and the archive keep their records" cluster_sim varve_cluster_sim
-                BRIEF --with archive,queues --seed 1857 FULL --with archive,queues --seed 1857 --seeds 2)
+varve_cluster_sim_test("queues and the archive keep their records" --with archive,queues --seed 1857)
+varve_cluster_sim_test("queues keep delays and dead letters" --with queues --seed 2)
 varve_cluster_sim_test("brokers keep them through a backup" --seed 3736)
 varve_cluster_sim_test("brokers keep them through aimed faults" --seed 3492)
 set_property(TEST "cluster sim: brokers keep them through a backup" "cluster sim: brokers keep them through aimed faults"
-             APPEND PROPERTY LABELS full)
+                  "cluster sim: queues keep delays and dead letters" APPEND PROPERTY LABELS full)
 varve_cluster_sim_test("an outdated sole voter can be recovered" --scenario old-sole-voter)
 varve_cluster_sim_test("the simulated disk is as harsh as a real one" --scenario disk-model)
 varve_cluster_sim_test("a seed repeats exactly" --seed 1 --steps 1,2,3,4 --twice)

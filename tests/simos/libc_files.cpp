@@ -9,6 +9,7 @@
 
 #include <cstdarg>
 #include <cstdio>
+#include <exception>
 
 #include "simos/descriptors.hpp"
 #include "simos/disk.hpp"
@@ -219,8 +220,12 @@ int fallocate(int fd, int mode, off_t position, off_t size) {
 
 int ftruncate(int fd, off_t size) noexcept {
   if (!admits(false)) return -1;
-  if (own_disk() != nullptr)
-    own_disk()->note_written(fd, static_cast<std::size_t>(size), std::size_t{1} << 40, false);
+  try {
+    if (own_disk() != nullptr)
+      own_disk()->note_written(fd, static_cast<std::size_t>(size), std::size_t{1} << 40, false);
+  } catch (...) {
+    std::terminate();  // the model has failed, not the simulated disk
+  }
   return VARVE_REAL(ftruncate)(fd, size);
 }
 
