@@ -72,7 +72,7 @@ class VARVE_EXPORT FaultyStorage final : public StorageBackend {
   void on_call(std::function<void(StorageOp, std::string_view)> hook);
 
   // Cuts the power: every file and mapping opened so far is dead (EIO, and stores into its mappings
-  // go nowhere), the lock is free, and the inner storage holds what the medium does. So that nobody
+  // go nowhere), the locks are free, and the inner storage holds what the medium does. So that nobody
   // who has not heard of it changes that, names cannot be changed and files not be opened for
   // writing (EIO) until somebody takes the lock.
   Result<void> cut_power(PowerCut cut);
@@ -95,6 +95,7 @@ class VARVE_EXPORT FaultyStorage final : public StorageBackend {
                      StorageBackend& to) override;  // a call of either, a rename
   Result<void> sync_names() override;
   Result<std::unique_ptr<StorageLock>> lock() override;
+  Result<std::unique_ptr<StorageLock>> lock_reader(std::string_view name) override;
 
   struct State;  // shared with the files it opened
 

@@ -85,6 +85,9 @@ class ForwardingStorage : public StorageBackend {
   bool was_replaced() const override { return inner_->was_replaced(); }
   void close_descriptors() noexcept override { inner_->close_descriptors(); }
   bool has_running_writer() const override { return inner_->has_running_writer(); }
+  Result<std::unique_ptr<StorageLock>> lock_reader(std::string_view name) override {
+    return inner_->lock_reader(name);
+  }
 
  private:
   std::shared_ptr<StorageBackend> inner_;

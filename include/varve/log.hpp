@@ -6,7 +6,6 @@
 #include <filesystem>
 #include <memory>
 #include <optional>
-#include <ratio>
 #include <span>
 #include <string_view>
 #include <vector>
@@ -14,8 +13,10 @@
 #include "varve/batch.hpp"
 #include "varve/batch_view.hpp"
 #include "varve/checkpoint.hpp"
+#include "varve/detail/base/ceil_timestamp.hpp"
 #include "varve/export.hpp"
 #include "varve/metrics.hpp"
+#include "varve/named_reader.hpp"
 #include "varve/observer.hpp"
 #include "varve/options.hpp"
 #include "varve/pin.hpp"
@@ -107,7 +108,7 @@ class VARVE_EXPORT Log {
   // those that are not committed within two seconds, with Errc::closed or Errc::indeterminate.
   //
   // Errors, after which nothing is appended and `done` is not called: EAGAIN (more than
-  // Options::async_bytes_max would be in flight; see watch_room()),
+  // Options::async_bytes_max would be in flight; see AppendOptions::room_timeout and watch_room()),
   // Errc::invalid_argument, Errc::batch_too_large, Errc::failed, Errc::closed, Errc::read_only.
   Result<void> append_async(const Record& record, AppendOptions options, SubmitHandler done);
   Result<void> append_async(std::span<const Record> records, AppendOptions options,
@@ -163,13 +164,22 @@ class VARVE_EXPORT Log {
   Result<Watch> watch(Offset offset, WatchHandler ready,
                       Visible visible = Visible::committed) const;
 
-  // Like watch(), for a retry after Errc::full or EAGAIN: calls `ready` when the log and the queue
-  // of append_async() have room. It reserves nothing. Errors: as watch(), and Errc::read_only.
+  // Like watch(), for a retry after Errc::full, Errc::no_space or EAGAIN: calls `ready` when the
+  // log, its disk and the queue of append_async() have room. It reserves nothing. Errors: as
+  // watch(), and Errc::read_only.
   Result<Watch> watch_room(WatchHandler ready) const;
 
   // A cursor that reads `from` first. Never fails by itself: the first read does, if `from` is out
   // of range.
   Reader reader(Offset from, ReadOptions options = {}) const;
+
+  // Named readers, which resume at the position that Reader::commit stored. Details and errors:
+  // named_reader.hpp. A name has one user at a time, in any process (Errc::locked).
+  Result<Reader> open_reader(std::string_view name, const NamedReaderOptions& options = {});
+  // Durably removes the position, also from a read-only log. Succeeds if there is none.
+  Result<void> remove_reader(std::string_view name);
+  // The positions, sorted by name. Without replication they are the named pins. Errors: as pins().
+  Result<std::vector<NamedPin>> readers() const;
 
   // Returns a copy of the record at exactly `offset`. Use a Reader for consecutive records. Errors:
   // Errc::offset_out_of_range if the offset is outside [start_offset(), high_watermark()) or has no
@@ -203,16 +213,7 @@ class VARVE_EXPORT Log {
   Result<Offset> find(Timestamp time) const;
   template <class Duration>  // of the system's clock, say
   Result<Offset> find(std::chrono::sys_time<Duration> time) const {
-    if constexpr (std::chrono::treat_as_floating_point_v<typename Duration::rep> ||
-                  std::ratio_greater_v<typename Duration::period, std::milli>) {
-      // There are times that have no Timestamp, and some are no number.
-      const std::chrono::duration<long double, std::milli> ms = time.time_since_epoch();
-      if (!(ms < Timestamp::max().time_since_epoch())) return find(Timestamp::max());
-      if (ms <= Timestamp::min().time_since_epoch()) return find(Timestamp::min());
-      return find(Timestamp(std::chrono::ceil<std::chrono::milliseconds>(ms)));
-    } else {
-      return find(std::chrono::ceil<std::chrono::milliseconds>(time));
-    }
+    return find(detail::ceil_timestamp(time));
   }
 
   // Durably removes the records below `new_start`, and deletes the segments that hold no others.
@@ -311,17 +312,8 @@ class VARVE_EXPORT Log {
   // because only the writer applies retention.
   Result<Pin> pin(Offset from) const;
 
-  // Creates the named pin, or moves it in either direction. It protects the records from `offset` on
-  // against retention, also across restarts, and can serve as a consumer's stored position. On
-  // return the pin and all records below it are durable; this takes two syncs. Moving a pin needs no
-  // free disk space. Like a Pin it does not hold back truncate_prefix() or compaction. Snapshots
-  // include it. In a replicated log it belongs to this replica only.
-  // With Options::reader_pins, one read-only log at a time may use each name. It syncs no records:
-  // if a crash removes some, the pin moves back. Errc::timed_out: the writer is stalled.
-  //
-  // Errors: Errc::invalid_argument (the name is empty, longer than pin_name_bytes_max or has control
-  // characters, or there are named_pins_max pins), Errc::offset_out_of_range outside
-  // [start_offset(), high_watermark()], Errc::no_space, Errc::failed, Errc::closed, Errc::read_only.
+  // Durably creates the named pin, or moves it in either direction. It protects the records from
+  // `offset` on against retention, also across restarts. Details and errors: pin.hpp.
   Result<NamedPin> pin(std::string_view name, Offset offset, const PinOptions& options = {});
 
   // Durably removes the named pin. Succeeds if there is none. Errors: Errc::failed, Errc::closed,

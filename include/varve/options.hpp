@@ -281,8 +281,10 @@ struct Options {
   // Bounds the log: appends fail with Errc::full while the sealed segments leave less than
   // `segment_bytes` of this size. So Metrics::bytes exceeds it by at most one append and a 4 KiB
   // header. The limit deletes nothing: retention, truncation, checkpoints and compaction make room.
-  // It must be at least Retention::bytes plus twice `segment_bytes`. A replica checks its own size
-  // before it proposes an append, and stores all that was proposed. Zero: no limit.
+  // It must be at least Retention::bytes plus twice `segment_bytes`; if the default `segment_bytes`
+  // is too large for that, segments get an eighth of the difference. A full log with `compaction`
+  // compacts itself, and accepts tombstones for up to one more segment. A replica checks its own
+  // size before it proposes an append, and stores all that was proposed. Zero: no limit.
   std::uint64_t log_bytes_max = 0;
 
   // For the writer: lets read-only logs set and remove named pins, which hold back retention like
@@ -293,6 +295,11 @@ struct Options {
   // For a read-only log: how long Log::open waits for a writer to create the log and its directory.
   // After that it fails as it does without waiting.
   std::chrono::milliseconds open_timeout{0};
+
+  // Deletes the sealed segments that all named readers (Log::open_reader) and all pins have passed,
+  // and on a full disk the active one too. Without a named reader it deletes nothing. Deletion
+  // follows a commit at once, or within a second if another process made it. Implies `reader_pins`.
+  bool delete_consumed = false;
 };
 
 struct AppendOptions {
@@ -308,8 +315,10 @@ struct AppendOptions {
   std::optional<Offset> expected_end{};
   std::optional<Epoch> expected_epoch{};
 
-  // How long Log::append waits while the log is full, before it returns Errc::full. Must be zero
-  // for append_async, which never waits: use Log::watch_room.
+  // How long the call waits while the log is full (Errc::full), its disk is full (Errc::no_space),
+  // or the queue of append_async is full (EAGAIN). Then it returns that error. append_async waits
+  // before it queues the records, so `done` can still get one of the first two. It does not wait in
+  // a handler, or with Background::manual. An event loop leaves this zero and uses Log::watch_room.
   std::chrono::milliseconds room_timeout{0};
 };
 

@@ -15,8 +15,21 @@ namespace varve::inline v0 {
 inline constexpr std::size_t pin_name_bytes_max = 255;
 inline constexpr std::size_t named_pins_max = 4096;  // in one log
 
-// A durable pin as it is stored; see Log::pin(name, offset). This is a copy: destroying or changing
-// it does not affect the log.
+// Log::pin(name, offset) stores a named pin. On return the pin and all records below it are durable;
+// this takes two syncs. Moving a pin needs no free disk space. Like a Pin it does not hold back
+// truncate_prefix() or compaction. Snapshots include it. In a replicated log it belongs to this
+// replica only. For a consumer's position, prefer Log::open_reader.
+//
+// With Options::reader_pins, one read-only log at a time may use each name. It syncs no records: if
+// a crash or truncate_suffix removes some, the pin moves back. So does an offset that a Reader of
+// that log may have reached before a truncation, until the Reader seeks or is destroyed.
+//
+// Errors: Errc::invalid_argument (the name is empty, longer than pin_name_bytes_max or has control
+// characters, or there are named_pins_max pins), Errc::offset_out_of_range outside
+// [start_offset(), high_watermark()], Errc::timed_out (a read-only log's writer is stalled),
+// Errc::no_space, Errc::failed, Errc::closed, Errc::read_only.
+//
+// A NamedPin is a copy of what is stored: destroying or changing it does not affect the log.
 struct NamedPin {
   std::string name{};
   Offset offset{};                            // the first offset that retention keeps

@@ -100,6 +100,21 @@ class VARVE_EXPORT Reader {
   // Errc::offset_out_of_range at ReadOptions::until, Errc::invalid_argument (`ready` is empty).
   Result<Watch> watch(WatchHandler ready) const;
 
+  // Durably stores next_offset() as the position of a named reader (see named_reader.hpp). It needs
+  // no free disk space, and leaves the current record valid. It does not sync the records: if a
+  // crash or Log::truncate_suffix removes some, the position moves back to the first of them.
+  //
+  // Errors: that of status(), or Errc::corrupt for earlier damage that no call has returned yet;
+  // nothing is stored then. Errc::invalid_argument (the Reader has no name),
+  // Errc::offset_out_of_range (the log does not hold the offset), Errc::closed, Errc::failed, or the
+  // storage's, after which the old or the new position is stored.
+  Result<void> commit();
+
+  // Stores `offset`, the first record that is not finished, if jobs finish later than they are
+  // read. Errors: Errc::invalid_argument if it is above next_offset(); otherwise as above, but
+  // status() does not matter, and damage counts only below `offset`.
+  Result<void> commit(Offset offset);
+
   Iterator begin();
   std::default_sentinel_t end() const noexcept { return {}; }
 

@@ -172,6 +172,12 @@ class StorageLock {
   virtual void mark_recovered() noexcept {}
 };
 
+namespace detail {
+// The default of StorageBackend::lock_reader.
+VARVE_EXPORT Result<std::unique_ptr<StorageLock>> lock_reader_in_process(const void* storage,
+                                                                         std::string_view name);
+}  // namespace detail
+
 // A unique address for each class of storage, by which StorageBackend::kind() identifies it.
 template <class Storage>
 inline constexpr char storage_kind = 0;
@@ -237,6 +243,13 @@ class StorageBackend {
   // Returns whether any process holds the lock and has called StorageLock::mark_recovered; false if
   // that is unknown. Readers then need no access to the log's journal. Must not take the lock.
   virtual bool has_running_writer() const { return false; }
+
+  // Takes the lock of the reader `name`, which is any text and not a file, or returns Errc::locked.
+  // It is independent of lock() and ends like it, and must be destroyed before the storage. The
+  // default excludes only the users of this object: override it if other processes share the files.
+  virtual Result<std::unique_ptr<StorageLock>> lock_reader(std::string_view name) {
+    return detail::lock_reader_in_process(this, name);
+  }
 };
 
 }  // namespace varve::inline v0

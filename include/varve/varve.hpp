@@ -20,6 +20,7 @@
 #include "varve/logger.hpp"
 #include "varve/memory_storage.hpp"
 #include "varve/metrics.hpp"
+#include "varve/named_reader.hpp"
 #include "varve/observer.hpp"
 #include "varve/options.hpp"
 #include "varve/prometheus.hpp"

@@ -93,8 +93,11 @@ TEST_CASE("bounded log: is never full while retention can delete", "[log][bounde
 }
 
 TEST_CASE("bounded log: rejects settings that would stay full", "[log][bounded]") {
-  CHECK(fails_with(Log::open(make_memory_storage(), {.log_bytes_max = 4u << 20}),
-                   Errc::invalid_argument, {"segment_bytes"}));
+  CHECK(fails_with(
+      Log::open(make_memory_storage(), {.segment_bytes = 4u << 20, .log_bytes_max = 4u << 20}),
+      Errc::invalid_argument, {"segment_bytes"}));
+  CHECK(fails_with(Log::open(make_memory_storage(), {.log_bytes_max = 20'000}),
+                   Errc::invalid_argument, {"log_bytes_max"}));
   Log log = open_log(make_memory_storage(), bounded());
   CHECK(log.set_retention({.bytes = limit / 2}));
   CHECK(fails_with(log.set_retention({.bytes = limit / 2 + 1}), Errc::invalid_argument));

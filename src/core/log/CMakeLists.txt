@@ -14,6 +14,8 @@ target_sources(
   log_lookup.cpp
   log_open.cpp
   log_pins.cpp
+  log_readers.cpp
+  log_replica_readers.cpp
   plain_image.cpp
   replica_image.cpp
   replica_reader.cpp

@@ -70,6 +70,7 @@ struct Log::Impl {
   // Nobody works for the parts any more, nor do they call anybody.
   void stop_background() noexcept {
     if (appender) appender->on_work(nullptr, nullptr);
+    if (core) core->position_listener.set(nullptr);
     if (core) core->segments.on_many(nullptr);  // which Readers and Pins may keep
     ahead.place.reset();
     recorder.place.reset();
@@ -217,6 +218,18 @@ struct Log::Impl {
   Result<void> close_writer();
   Result<void> prepare_snapshot() const;
   Result<detail::PinList> list_pins(std::string_view name) const;
+
+  // Named readers. The log is open and the name valid, and the caller holds the name's lock.
+  Result<detail::OpenedPosition> open_local_position(std::string_view name,
+                                                     const NamedReaderOptions& options);
+  Result<void> remove_local_position(std::string_view name);
+
+  // The same for a replica, also a read-only one; see log_replica_readers.cpp.
+  Result<void> start_replica_positions();  // of a writer, before its background and replicator
+  Result<detail::OpenedPosition> open_replica_position(std::string_view name,
+                                                       const NamedReaderOptions& options);
+  Result<void> remove_replica_position(std::string_view name);
+  Result<detail::PinList> list_replica_positions() const;
 };
 
 }  // namespace varve::inline v0

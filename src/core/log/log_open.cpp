@@ -94,6 +94,11 @@ Result<void> check(const Options& options) {
   return check_level(options.compression);
 }
 
+void derive_options(Options& options) {
+  if (options.delete_consumed) options.reader_pins = true;
+  options.segment_bytes = Room::segment_bytes_for(options);
+}
+
 // Spends Options::open_timeout. `locate` opens the storage anew each time, because the directory
 // may be missing, or be replaced by one with the log.
 template <class Locate>
@@ -114,6 +119,7 @@ void await_creation(Options& options, const Locate& locate) {
 
 Result<Log> Log::open(const std::filesystem::path& directory, Options options) {
   const bool create = options.create && options.access == Access::read_write;
+  derive_options(options);
   auto checked = check(options);
   if (checked) await_creation(options, [&] { return open_file_storage(directory, false); });
   auto storage = checked ? open_file_storage(directory, create, options.file_mode)
@@ -146,6 +152,7 @@ Result<Log> Log::open(std::shared_ptr<StorageBackend> storage, Options options) 
 
 Result<std::unique_ptr<Log::Impl>> Log::Impl::open(std::shared_ptr<StorageBackend> storage,
                                                    Options options) {
+  derive_options(options);
   VARVE_TRY(check(options));
   await_creation(options, [&] { return storage; });
   auto impl = std::make_unique<Impl>();
@@ -202,6 +209,7 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
   core->marks.durable.store(recovered.durable_offset);
   core->marks.end.store(recovered.end.next_offset);
   core->cleaned.store(recovered.manifest.cleaned_offset);
+  core->writer_epoch.store(recovered.manifest.epoch());
   core->checkpoint.set(recovered.manifest.checkpoint);
   if (keys) VARVE_TRY(keys->verify());
 
@@ -229,6 +237,7 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
     replica = std::make_unique<ReplicaWriter>(core, manifest, *encoder, keys.get(), *appender,
                                               *chores, std::move(state));
     appender->mark_end();
+    VARVE_TRY(start_replica_positions());
   }
   appender->file_watch().start(*lock);
   VARVE_TRY(start_background());
@@ -266,9 +275,12 @@ Result<void> Log::Impl::start_background() {
   });
   if (core->options.compaction) VARVE_TRY(start_compactor());
   appender->on_work([this] { ahead.place->notify(); }, [this] { recorder.place->notify(); });
+  core->position_listener.set([this] {
+    if (core->options.delete_consumed || chores->is_held()) recorder.place->notify();
+  });
   // For what has grown old since the log was open last, and what it did not get to remove then.
-  if (forgets(core->options.retention) || roll_age(core->options).count() != 0 ||
-      chores->has_removals() || chores->has_deferred_trim())
+  if (forgets(core->options.retention) || core->options.delete_consumed ||
+      roll_age(core->options).count() != 0 || chores->has_removals() || chores->has_deferred_trim())
     recorder.place->notify();
   return {};
 }

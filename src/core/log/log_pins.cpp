@@ -14,7 +14,7 @@ namespace varve::inline v0 {
 Result<NamedPin> Log::pin(std::string_view name, Offset offset, const PinOptions& options) {
   if (impl_->follower) {
     VARVE_TRY(impl_->check_open());
-    const detail::LogCore& core = *impl_->core;
+    detail::LogCore& core = *impl_->core;
     const std::lock_guard one_at_a_time(impl_->control);
     // No refresh otherwise: the offset belongs to the epoch that the caller has read.
     if (offset.value > core.visible_end(Visible::committed))

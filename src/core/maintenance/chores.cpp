@@ -51,7 +51,8 @@ Result<void> Chores::run(Deadline& next) {
   if (auto forgot = trimmer_.trim_when_due(next); !forgot) done = std::move(forgot);
   if (auto trimmed = trim_deferred(next); !trimmed) done = std::move(trimmed);
   if (!done) be_called_in(next, std::chrono::seconds(1));
-  if (done && core_.room.is_log_full() && (trimmer_.is_held() || trimmer_.has_deferred()))
+  if (done && core_.room.is_log_full() &&
+      (trimmer_.is_held() || trimmer_.has_deferred() || core_.options.delete_consumed))
     be_called_in(next, Room::poll_interval);
   if (auto synced = sync_when_due(next); !synced) done = std::move(synced);
   trimmer_.remove_when_due(next);

@@ -45,6 +45,9 @@ class Chores {
   // Whether there are files that run() is to remove.
   bool has_removals() const { return trimmer_.has_removals() || trimmer_.has_spent(); }
 
+  // See Trimmer::is_held().
+  bool is_held() const { return trimmer_.is_held(); }
+
   // See Trimmer::has_deferred().
   bool has_deferred_trim() const { return trimmer_.has_deferred(); }
 

@@ -165,13 +165,13 @@ Result<void> Chores::truncate_suffix(Offset new_end) {
 Result<NamedPin> Chores::pin(std::string_view name, Offset offset, const PinOptions& options) {
   const std::shared_lock end_stays(end_stays_);
   auto stored = named_pins_.set(name, offset, options);
-  if (stored && trimmer_.is_held()) appender_.wake_maintenance();
+  if (stored) core_.position_moved(offset);
   return stored;
 }
 
 Result<void> Chores::unpin(std::string_view name) {
   VARVE_TRY(named_pins_.remove(name));
-  if (trimmer_.is_held()) appender_.wake_maintenance();
+  core_.position_moved();
   return {};
 }
 

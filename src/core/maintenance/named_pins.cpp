@@ -158,6 +158,15 @@ Result<void> NamedPins::change_files(const Change& change) {
   return {};
 }
 
+Result<void> NamedPins::allow_readers() {
+  if (has_readers_) return {};
+  const auto retention_waits = core_.pins.lock();
+  const std::lock_guard lock(structure_.mutex);
+  VARVE_TRY(change_files([&] { return create_readers_file(*core_.storage); }));
+  has_readers_ = true;
+  return {};
+}
+
 Result<void> NamedPins::remove_from_reader(std::string_view name) {
   if (!has_readers_) return {};
   return change_files([&] { return delete_reader_pin(*core_.storage, name); });

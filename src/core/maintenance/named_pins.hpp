@@ -1,6 +1,7 @@
 // NamedPins: the durable pins of a log that is open for writing.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <mutex>
 #include <optional>
@@ -30,6 +31,9 @@ class NamedPins {
 
   // Loads the pins. Must be called before the first append and before retention runs.
   Result<void> recover();
+
+  // Turns on Options::reader_pins.
+  Result<void> allow_readers();
 
   // See Log::pin and Log::unpin. The caller keeps the log's suffix from being truncated.
   Result<NamedPin> set(std::string_view name, Offset offset, const PinOptions& options);
@@ -66,8 +70,8 @@ class NamedPins {
   LogStructure& structure_;
   LogCore& core_;
   PinFile file_;
-  bool has_readers_ = false;
-  mutable std::mutex mutex_;  // of pins_; never held during I/O
+  std::atomic<bool> has_readers_{false};  // set under both locks
+  mutable std::mutex mutex_;              // of pins_; never held during I/O
   PinList pins_;
 };
 

@@ -44,11 +44,17 @@ Result<void> settle_reader_pin(StorageBackend& storage, std::string_view name, L
   return store_reader_pin(storage, copies.front(), log);
 }
 
-Result<void> check_readers_may_pin(const StorageBackend& storage) {
-  VARVE_TRY_ASSIGN(const bool allowed, has_readers_file(storage));
-  if (allowed) return {};
-  return Error(Errc::read_only,
-               "to let readers change pins, set Options::reader_pins in the writer");
+// Only the writer changes PINS. A reader removes one of those pins by overriding it with this one,
+// which every release's retention takes for expired.
+NamedPin removal_of(std::string_view name) {
+  return {.name = std::string(name), .expire_after = std::chrono::milliseconds(1)};
+}
+
+// Returns when every trim that may have missed a pin stored before the call is in the manifest.
+Result<void> await_trims(LogCore& core) {
+  if (core.refresher) return TrimPass::await_end(*core.storage);
+  const auto no_trim = core.pins.lock();
+  return {};
 }
 
 // Returns the offset that the pin has in the log as it is stored now.
@@ -63,6 +69,13 @@ Result<Offset> check_reader_offset(const LogCore& core, Offset offset, Epoch epo
 
 }  // namespace
 
+Result<void> check_readers_may_pin(const StorageBackend& storage) {
+  VARVE_TRY_ASSIGN(const bool allowed, has_readers_file(storage));
+  if (allowed) return {};
+  return Error(Errc::read_only,
+               "to let readers change pins, set Options::reader_pins in the writer");
+}
+
 Result<PinList> with_reader_pins(PinList pins, StorageBackend& storage, const ManifestFacts& log,
                                  std::string_view name) {
   std::vector<std::string> files{reader_pin_file(name)};
@@ -73,12 +86,11 @@ Result<PinList> with_reader_pins(PinList pins, StorageBackend& storage, const Ma
     VARVE_TRY_ASSIGN(auto copies, read_reader_pin(storage, file, log.log));
     if (copies.empty()) continue;
     auto& [pin, epoch] = is_first_current(copies, log) ? copies.front() : copies.back();
+    auto place = std::ranges::lower_bound(pins, pin.name, {}, &NamedPin::name);
+    if (place != pins.end() && place->name == pin.name) place = pins.erase(place);
+    if (pin == removal_of(pin.name)) continue;
     pin.offset = surviving_offset(pin.offset, epoch, log);
-    const auto place = std::ranges::lower_bound(pins, pin.name, {}, &NamedPin::name);
-    if (place != pins.end() && place->name == pin.name)
-      *place = std::move(pin);
-    else
-      pins.insert(place, std::move(pin));
+    pins.insert(place, std::move(pin));
   }
   return pins;
 }
@@ -115,8 +127,8 @@ Result<void> delete_reader_pin(StorageBackend& storage, std::string_view name) {
   return is_missing(removed.error()) ? Result<void>() : removed;
 }
 
-Result<NamedPin> pin_as_reader(const LogCore& core, std::string_view name, Offset offset,
-                               Epoch epoch, const PinOptions& options) {
+Result<NamedPin> pin_as_reader(LogCore& core, std::string_view name, Offset offset, Epoch epoch,
+                               const PinOptions& options) {
   StorageBackend& storage = *core.storage;
   VARVE_TRY(check_readers_may_pin(storage));
   VARVE_TRY(check_pin_arguments(name, options));
@@ -135,16 +147,16 @@ Result<NamedPin> pin_as_reader(const LogCore& core, std::string_view name, Offse
   VARVE_TRY_ASSIGN(pin.offset, check_reader_offset(core, offset, epoch, end));
   pin.updated = Timestamp(now);
   pin.expire_after = options.expire_after.value_or(pin.expire_after);
-  if (old) VARVE_TRY(settle_reader_pin(storage, name, core.log));
+  if (stored) VARVE_TRY(settle_reader_pin(storage, name, core.log));
   VARVE_TRY(store_reader_pin(storage, {pin, epoch.value}, core.log));
   if (old && old->offset <= pin.offset && old->expire_after.count() == 0) return pin;
 
   // The records were not protected before, so retention may be deleting them right now.
-  const auto waited = TrimPass::await_end(storage);
+  const auto waited = await_trims(core);
   const auto kept = waited ? check_reader_offset(core, offset, epoch, end) : waited.error();
   if (kept) return pin;
   VARVE_TRY(old ? store_reader_pin(storage, {*old, epoch.value}, core.log)
-                : delete_reader_pin(storage, name));
+                : remove_pin_as_reader(core, name));
   return kept.error();
 }
 
@@ -154,6 +166,16 @@ Result<void> unpin_as_reader(const LogCore& core, std::string_view name) {
   if (find_named_pin(writers, name))
     return Error(Errc::read_only, "the writer has set this pin; remove it in the writer");
   return delete_reader_pin(*core.storage, name);
+}
+
+Result<void> remove_pin_as_reader(const LogCore& core, std::string_view name) {
+  StorageBackend& storage = *core.storage;
+  VARVE_TRY(check_readers_may_pin(storage));
+  VARVE_TRY_ASSIGN(const PinList writers, read_pins(storage, core.log));
+  if (!find_named_pin(writers, name)) return delete_reader_pin(storage, name);
+  const auto settled = settle_reader_pin(storage, name, core.log);
+  if (!settled && settled.error() != Errc::corrupt) return settled;  // damage is overwritten
+  return store_reader_pin(storage, {removal_of(name)}, core.log);
 }
 
 Result<void> copy_pins(StorageBackend& from, StorageBackend& to, LogId log, Offset end) {

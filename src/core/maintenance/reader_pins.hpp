@@ -26,9 +26,15 @@ Result<PinList> list_pins_as_reader(const LogCore& core, std::string_view name);
 Result<void> delete_reader_pin(StorageBackend& storage, std::string_view name);
 
 // Log::pin and Log::unpin of a read-only log. `epoch` is the one in which the reader saw `offset`.
-Result<NamedPin> pin_as_reader(const LogCore& core, std::string_view name, Offset offset,
-                               Epoch epoch, const PinOptions& options);
+Result<NamedPin> pin_as_reader(LogCore& core, std::string_view name, Offset offset, Epoch epoch,
+                               const PinOptions& options);
 Result<void> unpin_as_reader(const LogCore& core, std::string_view name);
+
+// Like unpin_as_reader(), but also removes a pin that the writer has set.
+Result<void> remove_pin_as_reader(const LogCore& core, std::string_view name);
+
+// Returns Errc::read_only unless the log has Options::reader_pins.
+Result<void> check_readers_may_pin(const StorageBackend& storage);
 
 // Copies all pins into a snapshot that ends at `end`.
 Result<void> copy_pins(StorageBackend& from, StorageBackend& to, LogId log, Offset end);

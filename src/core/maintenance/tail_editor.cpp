@@ -129,6 +129,7 @@ Result<void> TailEditor::truncate(std::uint64_t new_end, Tail& tail, Changes& ch
     core_.marks.end.store(new_end, std::memory_order_release);
     publish(kept);
   }
+  core_.writer_epoch.store(tail.epoch);
   core_.cleaned.store(std::min(core_.cleaned.load(), new_end));
   core_.segments.forget(dropped);
   core_.counters.removed.fetch_add(changes.removed.size(), std::memory_order_relaxed);

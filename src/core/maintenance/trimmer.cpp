@@ -10,6 +10,23 @@
 
 namespace varve::inline v0::detail {
 
+namespace {
+
+// The end of the last segment that has no record from `offset` on, or zero.
+std::uint64_t whole_segments_below(const std::vector<SegmentMeta>& sealed, std::uint64_t offset) {
+  std::uint64_t end = 0;
+  for (const SegmentMeta& meta : sealed)
+    if (meta.end_offset <= offset) end = meta.end_offset;
+  return end;
+}
+
+std::optional<std::uint64_t> lower_of(std::optional<std::uint64_t> one,
+                                      std::optional<std::uint64_t> other) {
+  return one && other ? std::min(one, other) : one ? one : other;
+}
+
+}  // namespace
+
 Trimmer::Trimmer(LogStructure& structure, const NamedPins& named_pins)
     : structure_(structure), core_(*structure.core), named_pins_(named_pins) {
   queue_removals();
@@ -18,12 +35,13 @@ Trimmer::Trimmer(LogStructure& structure, const NamedPins& named_pins)
 Result<void> Trimmer::trim_when_due(Deadline& next) {
   VARVE_TRY(trim_sealed());
   const Retention retention = core_.policies.retention();
-  if (!forgets(retention)) return {};
+  if (!forgets(retention) && !core_.options.delete_consumed) return {};
   const LogTime time = core_.clock.read();
   time.poll_while_delayed(next);
   Forgotten forgotten;
   std::optional<Held> held;
   bool hold_changed = false;
+  std::uint64_t expired = 0;
   {
     const auto pins_stay = core_.pins.lock();
     const std::vector<SegmentMeta> sealed = structure_.sealed();
@@ -34,8 +52,10 @@ Result<void> Trimmer::trim_when_due(Deadline& next) {
     const Expiry expiry =
         expire(retention, {sealed, end.next_position, time.expiry_ms, last_append});
     if (expiry.next_in) be_called_in(next, *expiry.next_in);
-    if (expiry.segments == 0) return {};
-    std::uint64_t start = sealed[expiry.segments - 1].end_offset;
+    if (expiry.segments != 0) expired = sealed[expiry.segments - 1].end_offset;
+    VARVE_TRY_ASSIGN(const std::uint64_t consumed, consumed_below(sealed, time, next));
+    if (expiry.segments == 0 && consumed == 0) return {};
+    std::uint64_t start = std::max(expired, consumed);
     VARVE_TRY_ASSIGN(const TrimPass pass, named_pins_.begin_trim());
     VARVE_TRY_ASSIGN(auto pinned, lowest_pin(time));
     if (const auto checkpoint = core_.checkpoint.get())
@@ -55,17 +75,15 @@ Result<void> Trimmer::trim_when_due(Deadline& next) {
                              ? std::clamp<std::chrono::milliseconds>(retention.age,
                                                                      std::chrono::seconds(1), again)
                              : again);
-      if (pinned && *pinned < start) held = Held{*pinned, start};
-      start = 0;
-      for (const SegmentMeta& meta : sealed)
-        if (meta.end_offset <= *lowest) start = meta.end_offset;
+      if (pinned && *pinned < expired) held = Held{*pinned, expired};
+      start = whole_segments_below(sealed, *lowest);
     }
     const std::lock_guard lock(structure_.mutex);
     VARVE_TRY_ASSIGN(forgotten, forget_below(start));
     // Before a pin can move again, because a move wakes maintenance only if is_held().
     hold_changed = note_held(held);
   }
-  tell_forgotten(forgotten, "retention");
+  tell_forgotten(forgotten, forgotten.start <= expired ? "retention" : "delete_consumed");
   if (held && hold_changed) core_.events.write(events::retention_held, held->pinned, held->wanted);
   if (!held)
     warned_bytes_ = 0;
@@ -87,10 +105,32 @@ void Trimmer::warn_of_growth(const Retention& retention, const Held& held) {
   core_.events.write(events::retention_exceeded, held.pinned, bytes, retention.bytes);
 }
 
+Result<std::optional<std::uint64_t>> Trimmer::lowest_position(LogTime time) const {
+  if (!core_.replicated) return named_pins_.lowest(time);
+  if (core_.replica_positions) return core_.replica_positions->lowest(time);
+  return std::optional<std::uint64_t>();
+}
+
+// The lowest offset that a pin or a position protects.
 Result<std::optional<std::uint64_t>> Trimmer::lowest_pin(LogTime time) const {
-  const auto unnamed = core_.pins.lowest(core_.policies.retention(), time.expiry_ms);
-  VARVE_TRY_ASSIGN(const auto named, named_pins_.lowest(time));
-  return unnamed && named ? std::min(unnamed, named) : unnamed ? unnamed : named;
+  auto lowest = core_.pins.lowest(core_.policies.retention(), time.expiry_ms);
+  if (core_.replicated) {  // its named pins are not positions
+    VARVE_TRY_ASSIGN(const auto named, named_pins_.lowest(time));
+    lowest = lower_of(lowest, named);
+  }
+  VARVE_TRY_ASSIGN(const auto position, lowest_position(time));
+  return lower_of(lowest, position);
+}
+
+// Where Options::delete_consumed wants the log to start, or zero.
+Result<std::uint64_t> Trimmer::consumed_below(const std::vector<SegmentMeta>& sealed, LogTime time,
+                                              Deadline& next) const {
+  if (!core_.options.delete_consumed || sealed.empty()) return std::uint64_t{0};
+  VARVE_TRY_ASSIGN(const auto position, lowest_position(time));
+  const std::uint64_t consumed = whole_segments_below(sealed, position.value_or(0));
+  // A commit in another process wakes nothing here.
+  if (consumed < sealed.back().end_offset) be_called_in(next, std::chrono::seconds(1));
+  return consumed;
 }
 
 std::uint64_t Trimmer::allowed_start(std::uint64_t wanted) const {

@@ -87,7 +87,11 @@ class Trimmer {
   struct NewCheckpoint {
     std::optional<CheckpointMeta> meta{};
   };
+  // The lowest position of a named reader, or nullopt if there is none.
+  Result<std::optional<std::uint64_t>> lowest_position(LogTime time) const;
   Result<std::optional<std::uint64_t>> lowest_pin(LogTime time) const;
+  Result<std::uint64_t> consumed_below(const std::vector<SegmentMeta>& sealed, LogTime time,
+                                       Deadline& next) const;
   void warn_of_growth(const Retention& retention, const Held& held);
   std::uint64_t requested_start() const;
   Result<void> trim_sealed();

@@ -5,6 +5,7 @@ target_sources(
   pin.cpp
   reader.cpp
   reader_batch.cpp
+  reader_commit.cpp
   reader_seek.cpp
   subscription.cpp
   watch.cpp)

@@ -35,7 +35,7 @@ class Follower final : public Refresher {
   // if nobody looks for news. Returns when to be called again. Any thread.
   Deadline close_removed();
 
-  Epoch epoch() const;
+  Epoch epoch() const override;
   SegmentMeta active_meta();  // of the growing segment; it ends after its last complete frame
 
  private:

@@ -572,8 +572,10 @@ bool Reader::go_on() {
   auto moved = impl_->without_truncation([&] { return impl_->step(); });
   if (moved.has_value()) {
     impl_->error_.reset();
+    if (!*moved && impl_->name_) impl_->release_segment();
   } else {
     impl_->error_ = in_log(*impl_->core_->storage, moved.error());
+    if (impl_->name_) impl_->note_damage(back.to);
     impl_->leave_faulted();
   }
   back.answered = true;
@@ -586,13 +588,15 @@ Result<std::optional<RecordView>> Reader::next() & {
   if (!impl_->error_) return std::optional<RecordView>();
   WayBack back{*this, from};
   Result<std::optional<RecordView>> lost = *impl_->error_;
+  impl_->note_reported();
   back.answered = true;
   return lost;
 }
 
 Result<void> Reader::status() const {
-  if (impl_->error_) return *impl_->error_;
-  return {};
+  if (!impl_->error_) return {};
+  impl_->note_reported();
+  return *impl_->error_;
 }
 
 void Reader::seek(Offset offset) noexcept {
@@ -616,6 +620,7 @@ Result<bool> Reader::wait(std::chrono::milliseconds timeout) {
   const auto there = reader.look();
   if (!there.has_value()) return in_log(*reader.core_->storage, there.error());
   if (*there) return true;
+  if (reader.name_) reader.release_segment();
   const Deadline deadline = deadline_after(timeout);
   for (;;) {
     auto readable = wait_readable(*reader.core_, reader.next, reader.options_.visible,

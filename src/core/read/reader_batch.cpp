@@ -94,6 +94,7 @@ Result<std::optional<BatchView>> Reader::next_batch(std::optional<CodecId> verba
   auto batch = impl_->without_truncation([&] { return impl_->step_batch(verbatim); });
   if (batch.has_value()) {
     impl_->error_.reset();
+    if (!*batch && impl_->name_) impl_->release_segment();
   } else {
     impl_->error_ = detail::in_log(*impl_->core_->storage, batch.error());
     impl_->leave_faulted();

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "varve/detail/base/process.hpp"
 #include "varve/detail/segment/segment.hpp"
 #include "varve/detail/state/log_core.hpp"
 #include "varve/detail/state/recent_segments.hpp"
@@ -30,6 +31,16 @@ struct WayBack {
   ~WayBack() {
     if (!answered) reader.seek(to);
   }
+};
+
+// What a Reader has only if it has a name.
+struct ReaderName {
+  std::unique_ptr<StorageLock> lock{};
+  std::unique_ptr<ReaderPosition> position{};
+  std::uint32_t process = process_generation();
+  // The first damage that the Reader has passed and no call has returned, and where it begins.
+  std::optional<Error> unreported{};
+  std::uint64_t unreported_at = 0;
 };
 }  // namespace detail
 
@@ -62,8 +73,15 @@ struct Reader::Impl : detail::RecordCursor {
   void leave_segment() noexcept;
   void leave_faulted() noexcept;
 
+  // For a reader with a name.
+  void release_segment() noexcept;
+  void note_damage(Offset from);
+  void note_reported() noexcept;
+  Result<void> commit(Offset offset);
+
   std::shared_ptr<detail::LogCore> core_;
   ReadOptions options_;
+  std::unique_ptr<detail::ReaderName> name_{};  // null: it has none
   std::optional<Error> error_{};
   std::optional<std::uint64_t> truncated_at_{};  // below `next`; an error until seek()
   std::optional<CodecId> verbatim_{};  // during next_batch(): frames of this codec stay encoded

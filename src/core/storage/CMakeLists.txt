@@ -8,6 +8,7 @@ target_sources(
   file_storage.cpp
   memory_storage.cpp
   posix_file.cpp
+  reader_lock.cpp
   sigbus_guard.cpp
   simulated_disk.cpp
   simulated_file.cpp

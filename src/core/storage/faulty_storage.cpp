@@ -4,6 +4,7 @@
 #include <array>
 #include <atomic>
 #include <cerrno>
+#include <map>
 #include <mutex>
 #include <numeric>
 #include <optional>
@@ -71,7 +72,8 @@ struct FaultyStorage::State {
   // How often the power was cut; what was opened in another is dead.
   std::atomic<std::uint64_t> lives{0};
   bool off = false;  // the power was cut and nobody has taken the lock since
-  std::unique_ptr<StorageLock> inner_lock;
+  // The writer's lock under nullopt, and those of readers under their names.
+  std::map<std::optional<std::string>, std::unique_ptr<StorageLock>> inner_locks;
   SimulatedDisk files;
 
   std::string path_of(std::string_view name) const {
@@ -220,16 +222,32 @@ class FaultyFile final : public StorageFile {
 
 class FaultyLock final : public StorageLock {
  public:
-  FaultyLock(std::shared_ptr<State> state, std::uint64_t life)
-      : state_(std::move(state)), life_(life) {}
+  FaultyLock(std::shared_ptr<State> state, std::optional<std::string> reader)
+      : state_(std::move(state)), reader_(std::move(reader)) {}
   ~FaultyLock() override {
+    if (!life_) return;
     const std::lock_guard lock(state_->mutex);
-    if (life_ == state_->lives) state_->inner_lock.reset();
+    if (life_ == state_->lives) state_->inner_locks.erase(reader_);
+  }
+
+  static Result<std::unique_ptr<StorageLock>> take(const std::shared_ptr<State>& state,
+                                                   const std::optional<std::string>& reader) {
+    const Call call = state->begin(StorageOp::lock, {});
+    if (!call) return *call.error;
+    auto taken = std::make_unique<FaultyLock>(state, reader);
+    const std::lock_guard lock(state->mutex);
+    auto inner = reader ? state->inner->lock_reader(*reader) : state->inner->lock();
+    if (!inner) return inner;
+    state->inner_locks[reader] = *std::move(inner);
+    taken->life_ = state->lives;
+    if (!reader) state->off = false;
+    return taken;
   }
 
  private:
   std::shared_ptr<State> state_;
-  std::uint64_t life_;
+  std::optional<std::string> reader_;
+  std::optional<std::uint64_t> life_{};  // in which it was taken
 };
 
 }  // namespace
@@ -278,7 +296,7 @@ Result<void> FaultyStorage::State::check_power(std::string_view name) const {
 Result<void> FaultyStorage::State::cut_power(const Dice& dice) {
   ++lives;
   off = true;
-  inner_lock.reset();
+  inner_locks.clear();
   return files.cut_power(dice);
 }
 
@@ -408,15 +426,11 @@ Result<void> FaultyStorage::sync_names() {
 }
 
 Result<std::unique_ptr<StorageLock>> FaultyStorage::lock() {
-  const Call call = state_->begin(StorageOp::lock, {});
-  if (!call) return *call.error;
-  const std::lock_guard lock(state_->mutex);
-  auto inner = state_->inner->lock();
-  if (!inner) return inner;
-  auto lock_of_this_life = std::make_unique<FaultyLock>(state_, state_->lives);
-  state_->inner_lock = *std::move(inner);
-  state_->off = false;
-  return lock_of_this_life;
+  return FaultyLock::take(state_, std::nullopt);
+}
+
+Result<std::unique_ptr<StorageLock>> FaultyStorage::lock_reader(std::string_view name) {
+  return FaultyLock::take(state_, std::string(name));
 }
 
 }  // namespace varve::inline v0

@@ -22,6 +22,7 @@
 #include "storage/file_lock.hpp"
 #include "storage/free_space.hpp"
 #include "storage/posix_file.hpp"
+#include "storage/reader_lock.hpp"
 #include "storage/storage_name.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/detail/store/filename.hpp"
@@ -162,6 +163,11 @@ class FileStorage final : public StorageBackend {
     VARVE_TRY_ASSIGN(auto lock, lock_directory(directory_));
     if (directory_->file_mode) VARVE_TRY(apply_mode());
     return lock;
+  }
+
+  Result<std::unique_ptr<StorageLock>> lock_reader(std::string_view name) override {
+    VARVE_TRY_ASSIGN(const auto use, directory_->idle.use());
+    return lock_reader_in(*directory_, name);
   }
 
   bool was_replaced() const override {

@@ -20,6 +20,7 @@ class Idle final : public Refresher {
  public:
   Result<void> refresh() override { return {}; }
   Result<void> refresh_structure() override { return {}; }
+  Epoch epoch() const override { return {}; }
   void pause(std::uint64_t, std::chrono::microseconds longest) override {
     pauses.push_back(longest);
     std::this_thread::sleep_for(longest);

@@ -24,6 +24,7 @@
 #include "varve/detail/state/current_checkpoint.hpp"
 #include "varve/detail/state/event_log.hpp"
 #include "varve/detail/state/log_clock.hpp"
+#include "varve/detail/state/positions.hpp"
 #include "varve/detail/state/room.hpp"
 #include "varve/detail/state/segment_set.hpp"
 #include "varve/detail/state/truncations.hpp"
@@ -46,6 +47,8 @@ class Refresher {
   // Sleeps, but for no longer than that, until an append may have moved the log's end, which was
   // `end`.
   virtual void pause(std::uint64_t end, std::chrono::microseconds longest) = 0;
+
+  virtual Epoch epoch() const = 0;
 };
 
 struct LogCore {
@@ -99,6 +102,22 @@ struct LogCore {
   mutable std::atomic<std::uint64_t> damaged_end{0};
 
   LogClock clock{options.environment.get()};
+
+  // Of a replica; set before its background work starts. Null: it has none.
+  std::shared_ptr<ReplicaPositions> replica_positions{};
+  PositionListener position_listener;
+  // Of a writer without replication. It changes after `truncations` does.
+  std::atomic<std::uint32_t> writer_epoch{0};
+
+  // An epoch whose suffix truncations are all in `truncations`.
+  Epoch known_epoch() const { return refresher ? refresher->epoch() : Epoch{writer_epoch.load()}; }
+
+  // Wakes maintenance if a position that has moved to `offset`, or was removed, may free a segment.
+  void position_moved(Offset offset = offset_max) const {
+    const auto list = segments.list();
+    if (!list->sealed.empty() && list->sealed.front().end_offset <= offset.value)
+      position_listener.notify();
+  }
 
   // Up to where a reader sees. After a failure what is not durable may never have been.
   std::uint64_t visible_end(Visible visible) const noexcept {

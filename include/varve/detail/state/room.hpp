@@ -9,6 +9,7 @@
 
 #include "varve/detail/manifest/segment_table.hpp"
 #include "varve/detail/state/watermarks.hpp"
+#include "varve/detail/store/format.hpp"
 #include "varve/options.hpp"
 #include "varve/result.hpp"
 
@@ -34,6 +35,21 @@ class Room {
                      ", but must be at least retention.bytes (" +
                      std::to_string(options.retention.bytes) + ") plus twice segment_bytes (" +
                      std::to_string(options.segment_bytes) + "); raise it or lower those");
+  }
+
+  // Options::segment_bytes, or a size that suits the limit if the default does not. Space is freed
+  // by whole segments, so the log should have several.
+  static std::uint32_t segment_bytes_for(const Options& options) noexcept {
+    const std::uint64_t limit = options.log_bytes_max;
+    const std::uint64_t left = limit - std::min(limit, options.retention.bytes);
+    if (limit == 0 || options.segment_bytes != Options().segment_bytes ||
+        left / 2 >= options.segment_bytes)
+      return options.segment_bytes;
+    const std::uint64_t for_batch =
+        whole_pages(align_frame(options.batch_bytes_max.value_or(0)) + around_body_bytes);
+    const std::uint64_t wanted =
+        std::max({left / 8 / 4096 * 4096, for_batch, std::uint64_t{segment_bytes_min}});
+    return static_cast<std::uint32_t>(std::min<std::uint64_t>(wanted, options.segment_bytes));
   }
 
   bool is_log_full() const noexcept { return log_full_.load(std::memory_order_relaxed); }

@@ -1,0 +1,61 @@
+// The positions of named readers, as a Reader and the trimmer see them.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <utility>
+
+#include "varve/detail/state/log_clock.hpp"
+#include "varve/result.hpp"
+#include "varve/types.hpp"
+
+namespace varve::inline v0::detail {
+
+// Where one named Reader commits. The Reader owns it, so it may outlive the Log. One thread at a
+// time.
+class ReaderPosition {
+ public:
+  virtual ~ReaderPosition() = default;
+
+  // Durably stores `offset`. The records below it are those that the log had in `epoch`.
+  virtual Result<void> store(Offset offset, Epoch epoch) = 0;
+};
+
+struct OpenedPosition {
+  std::unique_ptr<ReaderPosition> position{};
+  Offset offset{};  // where the Reader resumes
+};
+
+// The positions of a replica, which are separate from its pins. Thread-safe.
+class ReplicaPositions {
+ public:
+  virtual ~ReplicaPositions() = default;
+
+  // The lowest position that has not expired, or nullopt if there is none. An error stops deletion
+  // for now. Called under Pins::lock(), and possibly under the structure's lock.
+  virtual Result<std::optional<std::uint64_t>> lowest(LogTime time) const = 0;
+};
+
+// Tells a writer's maintenance that a position has moved. Thread-safe.
+class PositionListener {
+ public:
+  // Waits for a running call of the previous function.
+  void set(std::function<void()> moved) noexcept {
+    const std::lock_guard lock(mutex_);
+    moved_ = std::move(moved);
+  }
+
+  void notify() const {
+    const std::lock_guard lock(mutex_);
+    if (moved_) moved_();
+  }
+
+ private:
+  mutable std::mutex mutex_;
+  std::function<void()> moved_;
+};
+
+}  // namespace varve::inline v0::detail

@@ -1,0 +1,44 @@
+// Named readers: Readers whose positions the log stores, which makes it a durable queue.
+//
+//   Reader worker = log.open_reader("worker").value();
+//   while (worker.wait(1s).value()) {
+//     for (const RecordView& job : worker) handle(job);
+//     worker.commit().value();
+//   }
+//
+// Log::open_reader stores a new name at once, and resumes an existing one at its last commit. So
+// every record is delivered at least once. A position holds back retention and
+// Options::delete_consumed. If records were deleted all the same, by Log::truncate_prefix or after
+// the position expired, the first read fails with Errc::offset_out_of_range.
+//
+// A name is in use until its Reader is destroyed or its process ends. Meanwhile Log::open_reader
+// and Log::remove_reader return Errc::locked for it. When a named Reader finds no more records, it
+// releases its segment so that the disk space can be freed; the last RecordView is then invalid.
+//
+// Without replication a position is a named pin (see pin.hpp). A read-only log needs write access
+// to the directory, and a writer that has set Options::reader_pins or Options::delete_consumed.
+// Log::open_reader in the writer turns on Options::reader_pins.
+//
+// Errors of Log::open_reader and Log::remove_reader: Errc::locked, and those of Log::pin.
+#pragma once
+
+#include <chrono>
+#include <optional>
+
+#include "varve/options.hpp"
+#include "varve/types.hpp"
+
+namespace varve::inline v0 {
+
+struct NamedReaderOptions {
+  // Where a new name begins. nullopt: at the log's start. Ignored for an existing name.
+  std::optional<Offset> start{};
+
+  Visible visible = Visible::committed;
+
+  // The position stops holding back deletion when it was neither opened nor committed for this
+  // long. Zero: never. nullopt: never for a new name, unchanged for an existing one.
+  std::optional<std::chrono::milliseconds> expire_after{};
+};
+
+}  // namespace varve::inline v0

@@ -1,0 +1,109 @@
+// Log: named readers. Without replication, a position is a pin in a reader's file, also in the
+// writer's process. So any process can resume or remove it, and commits take none of the log's locks.
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "log/log_impl.hpp"
+#include "maintenance/named_pins.hpp"
+#include "maintenance/reader_pins.hpp"
+#include "read/reader_impl.hpp"
+#include "varve/detail/base/log_error.hpp"
+
+namespace varve::inline v0 {
+
+using namespace detail;
+
+namespace {
+
+class LocalPosition final : public ReaderPosition {
+ public:
+  LocalPosition(std::shared_ptr<LogCore> core, std::string_view name, PinOptions options)
+      : core_(std::move(core)), name_(name), options_(options) {}
+
+  Result<void> store(Offset offset, Epoch epoch) override {
+    if (core_->failure.happened()) return core_->failure.answer();
+    VARVE_TRY(pin_as_reader(*core_, name_, offset, epoch, options_));
+    core_->position_moved(offset);
+    return {};
+  }
+
+ private:
+  const std::shared_ptr<LogCore> core_;
+  const std::string name_;
+  const PinOptions options_;
+};
+
+}  // namespace
+
+Result<OpenedPosition> Log::Impl::open_local_position(std::string_view name,
+                                                      const NamedReaderOptions& options) {
+  VARVE_TRY(chores ? report_failure(chores->named_pins().allow_readers())
+                   : check_readers_may_pin(*core->storage));
+  auto position = std::make_unique<LocalPosition>(core, name, PinOptions{options.expire_after});
+  const Epoch epoch = core->known_epoch();
+  VARVE_TRY_ASSIGN(const PinList pins, list_pins(name));
+  if (const auto pin = find_named_pin(pins, name)) {
+    if (options.expire_after || pin->expire_after.count() != 0) {
+      // If its records are gone, the first read reports that.
+      auto renewed = position->store(pin->offset, epoch);
+      if (!renewed && renewed.error() != Errc::offset_out_of_range) return renewed.error();
+    }
+    return OpenedPosition{std::move(position), pin->offset};
+  }
+  for (int attempt = 1;; ++attempt) {  // retention may move the start meanwhile
+    const Offset start = options.start.value_or(Offset{core->marks.start.load()});
+    const auto stored = position->store(start, epoch);
+    if (stored) return OpenedPosition{std::move(position), start};
+    if (options.start || stored.error() != Errc::offset_out_of_range ||
+        attempt == attempts_beside_writer)
+      return stored.error();
+    if (follower) VARVE_TRY(follower->refresh_structure());
+  }
+}
+
+Result<void> Log::Impl::remove_local_position(std::string_view name) {
+  return chores ? report_failure(chores->unpin(name)) : remove_pin_as_reader(*core, name);
+}
+
+Result<Reader> Log::open_reader(std::string_view name, const NamedReaderOptions& options) {
+  const auto open = [&](Impl& log) -> Result<Reader> {
+    VARVE_TRY(log.check_open());
+    VARVE_TRY(check_pin_arguments(name, {options.expire_after}));
+    auto named = std::make_unique<ReaderName>();
+    VARVE_TRY_ASSIGN(named->lock, log.core->storage->lock_reader(name));
+    if (log.follower) VARVE_TRY(log.follower->refresh_structure());
+    // Before the position is read, so that the Reader notices every later truncation.
+    Reader opened = reader({}, {.visible = options.visible});
+    VARVE_TRY_ASSIGN(OpenedPosition found, log.core->replicated
+                                               ? log.open_replica_position(name, options)
+                                               : log.open_local_position(name, options));
+    named->position = std::move(found.position);
+    opened.impl_->name_ = std::move(named);
+    opened.impl_->next = found.offset.value;
+    return opened;
+  };
+  auto opened = open(*impl_);
+  if (!opened) return in_log(*impl_->core->storage, opened.error());
+  return opened;
+}
+
+Result<void> Log::remove_reader(std::string_view name) {
+  const auto remove = [&](Impl& log) -> Result<void> {
+    VARVE_TRY(log.check_open());
+    VARVE_TRY(check_pin_arguments(name, {}));
+    VARVE_TRY_ASSIGN(const auto unused, log.core->storage->lock_reader(name));
+    return log.core->replicated ? log.remove_replica_position(name)
+                                : log.remove_local_position(name);
+  };
+  auto removed = remove(*impl_);
+  return removed ? removed : in_log(*impl_->core->storage, removed.error());
+}
+
+Result<std::vector<NamedPin>> Log::readers() const {
+  VARVE_TRY(impl_->check_open());
+  return impl_->core->replicated ? impl_->list_replica_positions() : impl_->list_pins({});
+}
+
+}  // namespace varve::inline v0

@@ -1,0 +1,65 @@
+// Reader::commit, and what else only a named Reader does.
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "read/reader_impl.hpp"
+#include "varve/detail/base/log_error.hpp"
+#include "varve/detail/base/try.hpp"
+
+namespace varve::inline v0 {
+
+// A deleted segment takes disk space for as long as it is mapped. A reader that has caught up waits
+// for the append that needs this space.
+void Reader::Impl::release_segment() noexcept {
+  leave_segment();
+  stop = visible_ = 0;
+  version_ = ~std::uint64_t{0};
+  frames_.reset();
+  source_.reset();
+  index_ = {};
+  file_.reset();
+  list_.reset();
+}
+
+// The next read clears error_, also if the caller has not looked at it.
+void Reader::Impl::note_damage(Offset from) {
+  if (*error_ != Errc::corrupt || name_->unreported) return;
+  name_->unreported = error_;
+  name_->unreported_at = from.value;
+}
+
+// The caller is about to get error_.
+void Reader::Impl::note_reported() noexcept {
+  if (name_ && name_->unreported && name_->unreported->context() == error_->context())
+    name_->unreported.reset();
+}
+
+Result<void> Reader::Impl::commit(Offset offset) {
+  if (!name_)
+    return Error(Errc::invalid_argument,
+                 "only a named reader can commit; open it with Log::open_reader");
+  if (name_->process != detail::process_generation() || core_->closed.load()) return Errc::closed;
+  if (offset.value > next)
+    return Error(Errc::invalid_argument, "cannot commit offset " + std::to_string(offset.value) +
+                                             ": the reader is only at " + std::to_string(next));
+  if (name_->unreported && offset.value > name_->unreported_at)
+    return *std::exchange(name_->unreported, std::nullopt);
+  // The epoch first. A truncation that it includes lowers the offset here, and a later one lowers
+  // the stored position.
+  const Epoch epoch = core_->known_epoch();
+  std::uint64_t seen = truncations_seen;
+  const std::uint64_t kept = std::min(
+      {offset.value, core_->truncations.lowest_since(seen), truncated_at_.value_or(offset.value)});
+  auto stored = name_->position->store({kept}, epoch);
+  return stored ? stored : detail::in_log(*core_->storage, stored.error());
+}
+
+Result<void> Reader::commit() {
+  if (impl_->name_) VARVE_TRY(status());
+  return impl_->commit(next_offset());
+}
+
+Result<void> Reader::commit(Offset offset) { return impl_->commit(offset); }
+
+}  // namespace varve::inline v0
