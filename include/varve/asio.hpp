@@ -5,9 +5,10 @@
 // or if standalone Asio is not installed.
 //
 // Each operation completes with one Result, so `co_await` does not throw on an error. The handler
-// runs on its associated executor, never inside the initiating call, and counts as work there. If
-// that executor's context is destroyed first, the handler is destroyed without being called. The
-// arguments are borrowed until the operation starts: with use_awaitable or deferred, at co_await.
+// may be move-only. It runs and is destroyed on its associated executor, never inside the
+// initiating call, and counts as work there. If that executor's context is destroyed first, the
+// handler is destroyed with it, without being called. The arguments are borrowed until the
+// operation starts: with use_awaitable or deferred, at co_await.
 #pragma once
 
 #if defined(VARVE_USE_BOOST_ASIO) || (defined(BOOST_ASIO_DECL) && !defined(ASIO_DECL)) || \
@@ -114,21 +115,22 @@ class PendingHandler final : public Operation {
  public:
   explicit PendingHandler(Handler handler)
       : work_(io::make_work_guard(io::get_associated_executor(handler))),
-        handler_(std::move(handler)) {}
+        handler_(std::make_unique<Handler>(std::move(handler))) {}
 
   // Leaves nothing that refers to the execution context.
   void post(const Result<T>& result) {
-    io::post(work_->get_executor(), [handler = std::move(*handler_), result = result]() mutable {
+    io::post(work_->get_executor(), [owned = std::move(handler_), result = result]() mutable {
+      Handler& handler = *owned;
       io::get_associated_cancellation_slot(handler).clear();
       std::move(handler)(std::move(result));
     });
-    handler_.reset();
     work_.reset();
   }
 
  private:
   std::optional<io::executor_work_guard<io::associated_executor_t<Handler>>> work_;
-  std::optional<Handler> handler_;
+  // Moving the handler itself could leave a copy of its captures for varve's thread to destroy.
+  std::unique_ptr<Handler> handler_;
 };
 
 // Calls start(callback), which returns Result<void> or, if it can be cancelled, Result<Watch>.

@@ -110,6 +110,30 @@ TEST_CASE(VARVE_TEST_ASIO ": a context may be destroyed before its operations en
   CHECK(values.empty());
 }
 
+TEST_CASE(VARVE_TEST_ASIO ": the completing thread neither moves nor destroys a handler",
+          "[asio]") {
+  struct Witness {  // move-only, and its moved-from shells count too
+    explicit Witness(int& count) : elsewhere(count) {}
+    Witness(Witness&&) = default;
+    ~Witness() { elsewhere += std::this_thread::get_id() != loop ? 1 : 0; }
+
+    int& elsewhere;
+    std::thread::id loop = std::this_thread::get_id();
+  };
+  Log log = open_log(make_memory_storage());
+  int elsewhere = 0;
+  bool stored = false;
+  io::io_context loop;
+  async_append(log, {.value = bytes("a")}, {},
+               io::bind_executor(loop, [&, witness = Witness(elsewhere)](const auto& offsets) {
+                 stored = offsets.has_value();
+               }));
+  std::thread([&] { log.tick().value(); }).join();
+  loop.run();
+  CHECK(stored);
+  CHECK(elsewhere == 0);
+}
+
 #ifdef VARVE_TEST_STREAM
 inline io::awaitable<void> echo(stream::Producer& producer, stream::Consumer& consumer,
                                 std::string& seen) {

@@ -23,4 +23,5 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_CXX_COMPILER_VERSION VERSION
   target_compile_options(${target} PRIVATE -fno-sanitize=function)
 endif()
 include("${PROJECT_SOURCE_DIR}/tests/docs/excerpt.cmake")
-varve_doc_excerpt(${target} library/event-loops.md "Use Asio" copy_loop.inc)
+varve_doc_excerpt(${target} library/event-loops.md "Use Asio" first_coroutine.inc)
+varve_doc_excerpt(${target} library/event-loops.md "Copy a log with back-pressure" copy_loop.inc)

@@ -5,12 +5,23 @@
 #include <asio/io_context.hpp>
 #include <asio/strand.hpp>
 #include <asio/use_awaitable.hpp>
+#include <iostream>
 
 namespace io = asio;
 #define VARVE_TEST_ASIO "asio"
 #include "operations.hpp"
 
 namespace varve::test {
+
+TEST_CASE("asio: the first coroutine of the guide appends a record", "[asio]") {
+  const TempDir directory;
+  const auto previous = std::filesystem::current_path();
+  std::filesystem::current_path(directory.path());
+#include "first_coroutine.inc"
+  CHECK(read_values(orders, {0}) == std::vector<std::string>{"paid"});
+  CHECK(orders.close());
+  std::filesystem::current_path(previous);
+}
 
 TEST_CASE("asio: the loop of the guide copies records of any size", "[asio]") {
 #include "copy_loop.inc"

@@ -4,13 +4,18 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
+#include <functional>
+#include <future>
 #include <memory>
 #include <new>
 #include <optional>
 #include <stdexcept>
+#include <string>
 #include <thread>
+#include <utility>
 #include <vector>
 
+#include "support/encoded.hpp"
 #include "support/log_tools.hpp"
 
 namespace varve::test::handler_queue {
@@ -19,6 +24,12 @@ namespace {
 bool is_readable(const HandlerQueue& queue, int timeout_ms = 0) {
   pollfd wanted{queue.descriptor(), POLLIN, 0};
   return ::poll(&wanted, 1, timeout_ms) == 1;
+}
+
+// A move-only handler that notes the thread that destroys it.
+auto session(std::thread::id& destroyed_on) {
+  const auto note = [](std::thread::id* id) { *id = std::this_thread::get_id(); };
+  return [owned = std::unique_ptr<std::thread::id, decltype(note)>(&destroyed_on)](const auto&) {};
 }
 
 TEST_CASE("handler queue: appends and watches complete on the loop's thread", "[async]") {
@@ -31,8 +42,8 @@ TEST_CASE("handler queue: appends and watches complete on the loop's thread", "[
         CHECK(std::this_thread::get_id() == loop);
         CHECK(offsets.value().begin.value == next++);
       });
-  const Watch watch =
-      log.watch({49}, queue.wrap([&](const auto& result) { ready = result.has_value(); })).value();
+  const auto arrived = queue.wrap([&](const auto& result) { ready = result.has_value(); });
+  const Watch watch = log.watch({49}, arrived).value();
   CHECK_FALSE(is_readable(queue));
   for (int i = 0; i < 50; ++i) REQUIRE(log.append_async({.value = bytes("x")}, {}, stored));
   while (next < 50 || !ready) {
@@ -90,6 +101,96 @@ TEST_CASE("handler queue: a result that cannot be copied is reported", "[async]"
   CHECK(is_readable(queue));
   CHECK(queue.run().error().code() == std::errc::not_enough_memory);
   CHECK(queue.run().value() == 0);
+}
+
+TEST_CASE("handler queue: a handler that another thread releases is destroyed in the loop",
+          "[async]") {
+  std::thread::id destroyed_on;
+  std::optional queue(HandlerQueue::open().value());
+  std::function<void(int)> callback = queue->wrap(session(destroyed_on));
+  if (GENERATE(false, true)) {
+    callback(0);
+    CHECK(queue->run().value() == 1);
+  }
+  std::thread([&] { callback = nullptr; }).join();
+  CHECK(destroyed_on == std::thread::id());
+  CHECK(is_readable(*queue));
+  SECTION("by run") {
+    CHECK(queue->run().value() == 0);
+    CHECK_FALSE(is_readable(*queue));
+  }
+  SECTION("by the run after one that threw") {
+    queue->wrap([](int) { throw std::runtime_error("handler"); })(0);
+    CHECK_THROWS_AS(queue->run(), std::runtime_error);
+    CHECK(is_readable(*queue));
+    CHECK(queue->run().value() == 0);
+  }
+  SECTION("by the queue's destructor") { queue.reset(); }
+  CHECK(destroyed_on == std::this_thread::get_id());
+}
+
+TEST_CASE("handler queue: the handler of a cancelled watch is destroyed in the loop", "[async]") {
+  std::thread::id destroyed_on;
+  auto queue = HandlerQueue::open().value();
+  const Log log = open_log(make_memory_storage());
+  Watch watch = log.watch({0}, queue.wrap(session(destroyed_on))).value();
+  SECTION("at once, if the loop cancels it") { CHECK(watch.cancel()); }
+  SECTION("later, if another thread does") {
+    std::thread([&] { watch.cancel(); }).join();
+    CHECK(queue.run().value() == 0);
+  }
+  CHECK(destroyed_on == std::this_thread::get_id());
+  CHECK_FALSE(is_readable(queue));
+}
+
+TEST_CASE("handler queue: the loop's thread is the one that ran it last", "[async]") {
+  std::thread::id destroyed_on;
+  auto queue = HandlerQueue::open().value();
+  std::function<void(int)> callback = queue.wrap(session(destroyed_on));
+  std::thread([&] { queue.run().value(); }).join();
+  SECTION("not the one that opened it") { callback = nullptr; }
+  SECTION("not a new one with the same id") {
+    std::thread([&] { callback = nullptr; }).join();
+  }
+  CHECK(destroyed_on == std::thread::id());
+  CHECK(queue.run().value() == 0);
+  CHECK(destroyed_on == std::this_thread::get_id());
+}
+
+TEST_CASE("handler queue: a handler that outlives the queue is destroyed when it is released",
+          "[async]") {
+  std::thread::id destroyed_on;
+  std::function<void(int)> callback;
+  std::function<void(int)> another;  // keeps the queue's state alive
+  {
+    const auto queue = HandlerQueue::open().value();
+    callback = queue.wrap(session(destroyed_on));
+    another = queue.wrap([](int) {});
+  }
+  std::thread([&] { callback = nullptr; }).join();
+  CHECK(destroyed_on != std::thread::id());
+}
+
+TEST_CASE("shared handler: every call of a log takes a move-only handler", "[async]") {
+  std::vector<std::future<void>> calls;
+  const auto once = [&]<class Value>(Value value) {
+    std::promise<void> called;
+    calls.push_back(called.get_future());
+    return shared_handler([called = std::move(called), value](auto&) mutable -> Value {
+      called.set_value();
+      return value;
+    });
+  };
+  Log log = Log::open(make_memory_storage(), with_app_codec({})).value();
+  REQUIRE(log.append_async({.value = bytes("a")}, {}, once(0)));
+  REQUIRE(log.checkpoint({1}, once(Result<void>())));
+  const Watch of_log = log.watch({1}, once(0)).value();
+  const Watch of_reader = log.reader({1}).watch(once(0)).value();
+  const Watch of_room = log.watch_room(once(0)).value();
+  const Subscription subscribed = log.subscribe({1}, once(false)).value();
+  const Subscription replayed = log.replay({0}, once(Result<void>()), once(false)).value();
+  REQUIRE(Encoded(Encoded::Pairs{{"key", "b"}}).submit(log, Ack::os, once(0)));
+  for (std::future<void>& call : calls) CHECK_NOTHROW(call.get());
 }
 
 }  // namespace

@@ -2,13 +2,16 @@
 
 #include <unistd.h>
 
+#include <atomic>
 #include <cerrno>
+#include <cstdint>
 #include <list>
 #include <mutex>
 #include <tuple>
 
 #include "platform/platform.hpp"
 #include "varve/detail/base/guard.hpp"
+#include "varve/detail/base/process.hpp"
 #include "varve/detail/base/system_error.hpp"
 
 namespace varve::inline v0 {
@@ -16,6 +19,28 @@ namespace varve::inline v0 {
 // No handler is called or destroyed under the mutex, because either may close a log.
 struct HandlerQueue::State {
   using Calls = std::list<Call>;
+  using Handlers = std::list<std::shared_ptr<void>>;
+
+  // Owns one handler for its callbacks. The list node exists already, so releasing cannot fail.
+  struct Owner {
+    ~Owner() {
+      if (state->process != detail::process_generation()) return;  // the mutex may be held for good
+      const std::lock_guard lock(state->mutex);
+      if (state->descriptor < 0 || state->loop_thread == this_thread()) return;
+      state->released.splice(state->released.end(), handler);
+      state->signal();
+    }
+
+    std::shared_ptr<State> state;
+    Handlers handler;
+  };
+
+  // Unlike a std::thread::id, it does not pass from a thread that has ended to one of varve's.
+  static std::uint64_t this_thread() noexcept {
+    static std::atomic<std::uint64_t> last{0};
+    thread_local const std::uint64_t number = ++last;
+    return number;
+  }
 
   // The caller holds the mutex. Results that arrive before the next run() share one wake-up.
   void signal() noexcept {
@@ -23,8 +48,11 @@ struct HandlerQueue::State {
     if (descriptor >= 0 && !signaled) signaled = ::write(writer, &one, sizeof one) > 0;
   }
 
+  const std::uint32_t process = detail::process_generation();
   std::mutex mutex;
   Calls calls;
+  Handlers released;  // by other threads, for the loop to destroy
+  std::uint64_t loop_thread = this_thread();
   int descriptor = -1;  // -1 once the queue is destroyed
   int writer = -1;      // makes `descriptor` readable, and may equal it
   bool signaled = false;
@@ -32,6 +60,7 @@ struct HandlerQueue::State {
 };
 
 Result<HandlerQueue> HandlerQueue::open() {
+  detail::watch_forks();
   auto state = std::make_shared<State>();
   if (detail::platform::open_notifier(state->descriptor, state->writer) == 0)
     return HandlerQueue(std::move(state));
@@ -48,13 +77,22 @@ HandlerQueue& HandlerQueue::operator=(HandlerQueue&& other) noexcept {
 HandlerQueue::~HandlerQueue() {
   if (!state_) return;
   State::Calls discarded;
+  State::Handlers released;
   const std::lock_guard lock(state_->mutex);
   discarded.swap(state_->calls);
+  released.swap(state_->released);
   if (state_->writer != state_->descriptor) ::close(state_->writer);
   ::close(std::exchange(state_->descriptor, -1));
 }
 
 int HandlerQueue::descriptor() const noexcept { return state_->descriptor; }
+
+std::shared_ptr<void> HandlerQueue::adopt(std::shared_ptr<void> handler) const {
+  auto owner = std::make_shared<State::Owner>();
+  owner->state = state_;
+  owner->handler.push_back(std::move(handler));
+  return owner;
+}
 
 void HandlerQueue::post(State& state, const std::function<Call()>& bind) noexcept {
   State::Calls one;
@@ -68,13 +106,15 @@ void HandlerQueue::post(State& state, const std::function<Call()>& bind) noexcep
 Result<std::size_t> HandlerQueue::run() {
   const std::shared_ptr<State> state = state_;  // a handler may destroy this object
   std::unique_lock lock(state->mutex);
+  state->loop_thread = State::this_thread();
   // Also after a handler has thrown.
   const auto rearm = [&lock](State* queue) {
     if (!lock.owns_lock()) lock.lock();
     std::uint64_t ignored = 0;
     if (queue->descriptor >= 0 && std::exchange(queue->signaled, false))
       std::ignore = ::read(queue->descriptor, &ignored, sizeof ignored);
-    if (!queue->calls.empty()) queue->signal();  // a new edge, for EPOLLET
+    // A new edge, for EPOLLET.
+    if (!queue->calls.empty() || !queue->released.empty()) queue->signal();
   };
   const std::unique_ptr<State, decltype(rearm)> at_exit(state.get(), rearm);
   std::size_t count = 0;
@@ -84,6 +124,11 @@ Result<std::size_t> HandlerQueue::run() {
     lock.unlock();
     next.front()();
     next.clear();
+    lock.lock();
+  }
+  if (State::Handlers released = std::exchange(state->released, {}); !released.empty()) {
+    lock.unlock();
+    released.clear();
     lock.lock();
   }
   if (std::exchange(state->lost, false))
