@@ -1,13 +1,19 @@
-// A small event-sourced service: bank accounts. A command is checked against the state and becomes
-// events; events are appended to the log, and only then applied. The state itself is never stored:
-// it is what comes out of applying all events again. Run it twice to see it go on where it was.
-#include <charconv>
+// An event store for bank accounts. See docs/library/event-store.md.
+//
+//   event_sourced [DIRECTORY] < COMMANDS
+//
+// Each line is a command: its id, and ACCOUNT EXPECTED_VERSION CENTS for each account to change.
+#include <chrono>
 #include <cstdint>
+#include <functional>
 #include <iostream>
 #include <map>
-#include <span>
+#include <optional>
+#include <set>
+#include <sstream>
+#include <stdexcept>
 #include <string>
-#include <string_view>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -15,160 +21,121 @@
 
 namespace {
 
-using Cents = std::int64_t;
-
-// What happened. In the log: key = account, value = cents in decimal, header "event" = what.
-struct Event {
-  enum class What { opened, deposited, withdrawn };
-
-  What what;
-  std::string account;
-  Cents cents = 0;
+struct Account {
+  std::int64_t version = 0;  // the number of its events
+  std::int64_t cents = 0;
 };
 
-constexpr std::string_view name_of(Event::What what) {
-  switch (what) {
-    case Event::What::opened:
-      return "opened";
-    case Event::What::deposited:
-      return "deposited";
-    case Event::What::withdrawn:
-      return "withdrawn";
-  }
-  return "";
-}
+struct Change {
+  std::string account{};
+  std::int64_t expected_version = 0;
+  std::int32_t cents = 0;
+};
 
-// Understands a record, or says why not: a log may hold what this version of the service never
-// wrote.
-varve::Result<Event> decode(const varve::RecordView& record) {
-  const auto header = record.headers.find("event");
-  if (header && header->value && record.key && record.value) {
-    for (const auto what : {Event::What::opened, Event::What::deposited, Event::What::withdrawn}) {
-      if (varve::text(*header->value) != name_of(what)) continue;
-      Event event{what, std::string(varve::text(*record.key)), 0};
-      const std::string_view digits = varve::text(*record.value);
-      const auto [end, error] =
-          std::from_chars(digits.data(), digits.data() + digits.size(), event.cents);
-      if (error == std::errc() && end == digits.data() + digits.size()) return event;
-    }
-  }
-  return varve::Error(varve::Errc::invalid_argument,
-                      "no event of a bank at offset " + std::to_string(record.offset.value));
-}
+struct Command {
+  std::string id{};  // chosen by the client, and the same in each retry
+  std::vector<Change> changes{};
+};
 
 class Bank {
  public:
-  static varve::Result<Bank> open(const char* directory) {
-    auto log = varve::Log::open(directory);
-    if (!log) return log.error();
-    Bank bank(*std::move(log));
-    auto accounts = replay(bank.log_);
-    if (!accounts) return accounts.error();
-    bank.accounts_ = *std::move(accounts);
-    return bank;
-  }
-
-  // Commands. False: refused, nothing happened.
-  varve::Result<bool> open_account(const std::string& account) {
-    if (accounts_.contains(account)) return false;
-    return commit({{Event::What::opened, account}});
-  }
-  varve::Result<bool> deposit(const std::string& account, Cents cents) {
-    if (!accounts_.contains(account) || cents <= 0) return false;
-    return commit({{Event::What::deposited, account, cents}});
-  }
-  varve::Result<bool> transfer(const std::string& from, const std::string& to, Cents cents) {
-    if (!accounts_.contains(from) || !accounts_.contains(to) || cents <= 0) return false;
-    if (accounts_.at(from) < cents) return false;
-    // One batch: a crash leaves both events or neither, so no money is lost on the way.
-    return commit({{Event::What::withdrawn, from, cents}, {Event::What::deposited, to, cents}});
-  }
-
-  // Whether the state is what the log says, as a service would check in its tests.
-  varve::Result<bool> agrees_with_log() const {
-    return replay(log_).transform([&](const auto& accounts) { return accounts == accounts_; });
-  }
-
-  const std::map<std::string, Cents>& accounts() const { return accounts_; }
-  std::uint64_t events() const { return log_.end_offset() - log_.start_offset(); }
-  varve::Result<void> close() { return log_.close(); }
-
- private:
-  using Accounts = std::map<std::string, Cents>;
-
   explicit Bank(varve::Log log) : log_(std::move(log)) {}
 
-  static varve::Result<Accounts> replay(const varve::Log& log) {
-    Accounts accounts;
-    varve::Reader reader = log.reader(log.start_offset());
+  // Applies the events that are new to this object. Nothing else changes the accounts.
+  varve::Result<void> catch_up() {
+    if (auto end = log_.read_barrier(std::chrono::seconds(1)); !end) return end.error();
+    varve::Reader reader = log_.reader(next_);
     for (const varve::RecordView& record : reader) {
-      const auto event = decode(record);
-      if (!event) return event.error();
-      apply(accounts, *event);
+      const varve::OwnedRecord event = varve::to_owned(record);
+      Account& account = accounts_[event.key.value_or("")];
+      std::istringstream fields(event.value.value_or(""));
+      std::int64_t version = 0;
+      std::int32_t cents = 0;
+      std::string command;
+      if (!(fields >> version >> cents >> command) || version != account.version + 1)
+        return varve::Error(varve::Errc::corrupt,
+                            "unexpected event at offset " + std::to_string(event.offset.value));
+      account = {version, account.cents + cents};
+      stored_.insert(command);
+      next_ = event.offset + 1;
     }
-    if (auto status = reader.status(); !status) return status.error();
-    return accounts;
+    return reader.status();
   }
 
-  // The one place where events change the state: now and at every replay.
-  static void apply(Accounts& accounts, const Event& event) {
-    accounts[event.account] += event.what == Event::What::withdrawn ? -event.cents : event.cents;
-  }
+  // Returns the reply. After an error the events may be stored or not, and a repeat is safe.
+  varve::Result<std::string> attempt(const Command& command) {
+    if (auto current = catch_up(); !current) return current.error();
+    if (stored_.contains(command.id)) return std::string("stored");
 
-  // First durable, then visible.
-  varve::Result<bool> commit(const std::vector<Event>& events) {
-    std::vector<std::string> amounts;
-    std::vector<varve::Header> headers;
-    for (const Event& event : events) {
-      amounts.push_back(std::to_string(event.cents));
-      headers.push_back({.name = "event", .value = varve::bytes(name_of(event.what))});
+    std::map<std::string, Account> changed;
+    varve::Batch events;  // atomic, so that a transfer cannot lose money
+    for (const auto& [name, expected_version, cents] : command.changes) {
+      const Account before = accounts_.contains(name) ? accounts_.at(name) : Account();
+      Account& account = changed.try_emplace(name, before).first->second;
+      if (account.version != expected_version) return std::string("stale");
+      account = {account.version + 1, account.cents + cents};
+      if (account.cents < 0) return std::string("overdrawn");
+      events.add(name,
+                 std::to_string(account.version) + ' ' + std::to_string(cents) + ' ' + command.id);
     }
-    std::vector<varve::Record> records;  // borrow from all of the above until append returns
-    for (std::size_t i = 0; i < events.size(); ++i)
-      records.push_back({.key = varve::bytes(events[i].account),
-                         .value = varve::bytes(amounts[i]),
-                         .headers = std::span(headers).subspan(i, 1)});
-    if (auto offsets = log_.append(records); !offsets) return offsets.error();
-    for (const Event& event : events) apply(accounts_, event);
-    return true;
+    // Fails if the log has anything that these checks have not seen, such as an earlier attempt.
+    if (auto added = log_.append(events, {.expected_end = next_}); !added) return added.error();
+    return std::string("stored");
   }
 
+  const std::map<std::string, Account>& accounts() const { return accounts_; }
+
+ private:
   varve::Log log_;
-  Accounts accounts_;
+  varve::Offset next_{};
+  std::map<std::string, Account> accounts_;
+  std::set<std::string> stored_;  // the ids of commands
 };
 
-int fail(const varve::Error& error) {
-  std::cerr << "event_sourced: " << error.message() << '\n';
-  return 1;
+// Repeats the command until its outcome is known. Throws after 16 s of pauses, or on other errors.
+std::string execute(const Command& command, std::optional<Bank>& bank,
+                    const std::function<varve::Log()>& open) {
+  using varve::Errc;
+  for (std::chrono::milliseconds pause(1);; pause *= 2) {
+    if (!bank) bank.emplace(open());
+    const auto reply = bank->attempt(command);
+    if (reply) return *reply;
+    const varve::Error& error = reply.error();
+    if (error == Errc::failed) bank.reset();  // only reopening shows what the disk has
+    const bool may_pass = error == Errc::failed || error == Errc::indeterminate ||
+                          error == Errc::conflict || error == Errc::not_leader ||
+                          error == Errc::timed_out;
+    if (!may_pass || pause > std::chrono::seconds(10)) throw varve::Exception(error);
+    std::this_thread::sleep_for(pause);
+  }
 }
 
-// A day at the bank.
-varve::Result<void> work(Bank& bank) {
-  for (const char* account : {"ada", "grace"})
-    if (auto opened = bank.open_account(account); !opened.has_value()) return opened.error();
-  if (auto deposited = bank.deposit("ada", 10000); !deposited.has_value()) return deposited.error();
-  if (auto moved = bank.transfer("ada", "grace", 2500); !moved.has_value()) return moved.error();
-  const auto overdrawn = bank.transfer("grace", "ada", 1000000000);
-  if (!overdrawn.has_value()) return overdrawn.error();
-  std::cout << "too large a transfer is " << (*overdrawn ? "made?!" : "refused") << '\n';
-  return {};
+Command parse(const std::string& line) {
+  std::istringstream words(line);
+  Command command;
+  words >> command.id;
+  do {
+    Change& change = command.changes.emplace_back();
+    if (!(words >> change.account >> change.expected_version >> change.cents))
+      throw std::invalid_argument("expected ID ACCOUNT EXPECTED_VERSION CENTS..., not: " + line);
+  } while (!(words >> std::ws).eof());
+  return command;
 }
 
 }  // namespace
 
-int main(int argc, char** argv) {
-  auto bank = Bank::open(argc > 1 ? argv[1] : "event_sourced.varve");
-  if (!bank) return fail(bank.error());
-  std::cout << "rebuilt " << bank->accounts().size() << " accounts from " << bank->events()
-            << " events\n";
-
-  if (auto worked = work(*bank); !worked) return fail(worked.error());
-  for (const auto& [account, cents] : bank->accounts())
-    std::cout << account << " has " << cents / 100 << '.' << cents % 100 / 10 << cents % 10 << '\n';
-
-  const auto agrees = bank->agrees_with_log();
-  if (!agrees.has_value()) return fail(agrees.error());
-  if (!*agrees) return 1;
-  if (auto closed = bank->close(); !closed) return fail(closed.error());
+int main(int argc, char** argv) try {
+  const auto open = [&] { return varve::Log::open(argc > 1 ? argv[1] : "bank").value(); };
+  std::optional<Bank> bank(open());
+  for (std::string line; std::getline(std::cin, line);) {
+    const Command command = parse(line);
+    std::cout << command.id + ' ' + execute(command, bank, open) << std::endl;
+  }
+  bank->catch_up().value();
+  for (const auto& [name, account] : bank->accounts())
+    std::cout << name << " has " << account.cents << " at version " << account.version << '\n';
   return 0;
+} catch (const std::exception& error) {
+  std::cerr << error.what() << '\n';
+  return 1;
 }

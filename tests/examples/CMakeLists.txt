@@ -10,3 +10,9 @@ add_test(NAME "examples: event_loop stores and reads every record"
 set_tests_properties(
   "examples: event_loop stores and reads every record"
   PROPERTIES LABELS examples PASS_REGULAR_EXPRESSION "10000 records are durable, and 10000 were read")
+
+add_test(NAME "examples: the event store stores each command once through kills"
+         COMMAND Python3::Interpreter "${CMAKE_CURRENT_SOURCE_DIR}/kill_event_store.py"
+                 $<TARGET_FILE:example_event_sourced>)
+set_tests_properties("examples: the event store stores each command once through kills"
+                     PROPERTIES LABELS examples)
