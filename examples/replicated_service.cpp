@@ -22,7 +22,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <condition_variable>
 #include <cstdint>
 #include <cstdlib>
 #include <functional>
@@ -75,11 +74,9 @@ class Store {
   varve::Result<std::optional<std::string>> get(const std::string& key) {
     const auto end = log_.read_barrier(std::chrono::seconds(5));
     if (!end) return end.error();
-    std::unique_lock lock(mutex_);
-    if (!changed_.wait_for(lock, std::chrono::seconds(5), [&] { return applied_ >= *end; })) {
-      const auto status = replay_->status();
-      return status ? varve::Error(varve::Errc::timed_out) : status.error();
-    }
+    const auto applied = replay_->catch_up(*end, std::chrono::seconds(5));
+    if (!applied) return applied.error();
+    const std::lock_guard lock(mutex_);
     const auto found = values_.find(key);
     return found == values_.end() ? std::nullopt : std::optional(found->second);
   }
@@ -99,9 +96,7 @@ class Store {
         values_[std::move(key)] = varve::text(*record.value);
       else
         values_.erase(key);
-      applied_ = next;
     }
-    changed_.notify_all();
     if (next.value % records_per_checkpoint != 0) return true;
     // A failure loses nothing: the log keeps its records until a later checkpoint succeeds.
     const auto stored = log_.checkpoint(next, [this](auto& state) { return save(state); });
@@ -126,16 +121,12 @@ class Store {
     for (std::string key; std::getline(lines, key, ' ');) std::getline(lines, values[key]);
     const std::lock_guard lock(mutex_);
     values_ = std::move(values);
-    applied_ = state.info().offset;
-    changed_.notify_all();
     return {};
   }
 
   varve::Log log_;
-  std::mutex mutex_;  // of the map and its offset
-  std::condition_variable changed_;
+  std::mutex mutex_;  // of the map
   std::map<std::string, std::string> values_;
-  varve::Offset applied_{};
   std::optional<varve::Subscription> replay_;  // last, so that it stops first
 };
 

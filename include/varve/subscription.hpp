@@ -56,6 +56,17 @@ class VARVE_EXPORT Subscription {
   // All records below it were handed over, or passed over.
   Offset next_offset() const noexcept;
 
+  // Waits until the handler has returned for the record at `offset`, or a checkpoint or a gap has
+  // taken the subscription past it. The caller then sees what the handler has written. A `timeout`
+  // of zero only checks. Errors: Errc::timed_out; if the subscription has ended before that record,
+  // the error of status() or else Errc::closed; Errc::invalid_argument inside the handler, which
+  // would wait for itself.
+  Result<void> wait(Offset offset, std::chrono::milliseconds timeout) const;
+
+  // Like wait(), for all records below `end`, such as the result of Log::read_barrier. After
+  // Log::replay it also waits for the first restore, even if `end` is 0.
+  Result<void> catch_up(Offset end, std::chrono::milliseconds timeout) const;
+
   // How many were passed over.
   std::uint64_t skipped() const noexcept;
 

@@ -84,6 +84,45 @@ Result<void> Subscription::Impl::status() const {
   return failure_.happened() ? Result<void>(failure_.cause()) : Result<void>();
 }
 
+// Runs for every record, so it has no fence and can miss a waiter that arrives at this moment.
+void Subscription::Impl::advance_to(std::uint64_t offset) noexcept {
+  next.store(offset, std::memory_order_release);
+  if (offset < awaited_.load(std::memory_order_relaxed)) [[likely]]
+    return;
+  awaited_.store(no_waiter);
+  advanced_.notify_all();
+}
+
+Result<void> Subscription::Impl::catch_up(std::uint64_t end, milliseconds timeout) {
+  const Deadline deadline = deadline_after(timeout);
+  const auto is_reached = [&] { return has_state_.load() && next.load() >= end; };
+  const auto refusal = [&](Errc code, const char* what) {
+    return Error(code, "the subscription is at offset " + std::to_string(next.load()) + what);
+  };
+  for (bool registered = false;;) {
+    const bool has_ended = !here() || !active.load();
+    if (is_reached()) return {};
+    if (has_ended) {
+      VARVE_TRY(status());
+      return refusal(Errc::closed, " and has ended");
+    }
+    if (runs_here())
+      return refusal(Errc::invalid_argument, "; its handler cannot wait for a later record");
+    if (deadline && steady_clock::now() >= *deadline)
+      return refusal(Errc::timed_out, " and has not reached the record yet");
+    const std::uint32_t key = advanced_.prepare();
+    std::uint64_t lowest = awaited_.load();
+    while (end < lowest && !awaited_.compare_exchange_weak(lowest, end)) {
+    }
+    Deadline until = deadline;
+    if (!registered || end < lowest) be_called_in(until, milliseconds(1));  // see advance_to()
+    if (is_reached() || !active.load())
+      advanced_.cancel();
+    else
+      registered = !advanced_.wait(key, until);
+  }
+}
+
 void Subscription::Impl::run() noexcept {
   runner_.store(std::this_thread::get_id());
   const ThreadRoleScope role(ThreadRole::application);
@@ -102,6 +141,7 @@ void Subscription::Impl::run() noexcept {
   }
   pin_.reset();
   active.store(false);
+  advanced_.notify_all();
   runner_.store({});  // a later thread may get this id
   if (orphan) dispose_later(orphan);
 }
@@ -130,12 +170,13 @@ Result<void> Subscription::Impl::restore_if_behind() {
     if (checkpoint && is_needed(checkpoint->info().offset.value)) {
       const Offset offset = checkpoint->info().offset;
       VARVE_TRY(call_guarded<void>(offset, [&] { return restore_(*checkpoint); }));
-      next.store(offset.value, std::memory_order_release);
+      advance_to(offset.value);
       reader_.seek(offset);
       if (pin_) move_pin();
     }
   }
   restore_due_ = false;
+  if (!has_state_.exchange(true)) advanced_.notify_all();
   return {};
 }
 
@@ -164,7 +205,7 @@ Result<Subscription::Impl::Step> Subscription::Impl::drain() {
     const std::uint64_t before = next.load();
     while (!stopping_.load(std::memory_order_relaxed) && reader_.advance()) {
       VARVE_TRY_ASSIGN(const bool more, call_handler());
-      next.store(reader_.record().offset.value + 1, std::memory_order_release);
+      advance_to(reader_.record().offset.value + 1);
       if (!more) return Step::end;
       if (pin_) move_pin_if_due();
     }
@@ -172,7 +213,7 @@ Result<Subscription::Impl::Step> Subscription::Impl::drain() {
     if (next.load() != before) delivered_ = true;
     const auto status = reader_.status();
     if (status) {
-      next.store(reader_.next_offset().value, std::memory_order_release);  // after a gap, too
+      advance_to(reader_.next_offset().value);  // after a gap, too
       return Step::go_on;
     }
     VARVE_TRY(meet(status.error()));
@@ -196,7 +237,7 @@ Result<void> Subscription::Impl::meet(const Error& error) {
   if (restore_ && can_resume_replay(error)) return {};
   if (const auto end = cursor().truncated_at_) {
     if (!options_.skip_lost) return error;
-    next.store(*end, std::memory_order_release);
+    advance_to(*end);
     reader_.seek({*end});
     return {};
   }
@@ -220,7 +261,7 @@ Result<void> Subscription::Impl::meet(const Error& error) {
   const std::uint64_t to = reader_.next_offset().value;
   if (to <= from) return error;  // it does not lead any further
   skipped.fetch_add(to - from, std::memory_order_relaxed);
-  next.store(to, std::memory_order_release);
+  advance_to(to);
   return {};
 }
 
@@ -265,6 +306,14 @@ void Subscription::stop() noexcept { impl_->stop(); }
 
 Offset Subscription::next_offset() const noexcept {
   return {impl_->next.load(std::memory_order_acquire)};
+}
+
+Result<void> Subscription::wait(Offset offset, milliseconds timeout) const {
+  return impl_->catch_up(std::max(offset.value, offset.value + 1), timeout);
+}
+
+Result<void> Subscription::catch_up(Offset end, milliseconds timeout) const {
+  return impl_->catch_up(end.value, timeout);
 }
 
 std::uint64_t Subscription::skipped() const noexcept {

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "varve/checkpoint.hpp"
+#include "varve/detail/base/event_count.hpp"
 #include "varve/detail/base/failure.hpp"
 #include "varve/detail/base/process.hpp"
 #include "varve/detail/base/service_thread.hpp"
@@ -33,6 +34,7 @@ struct Subscription::Impl {
   void restore_with(RestoreHandler restore) noexcept {
     restore_ = std::move(restore);
     restore_due_ = true;
+    has_state_ = false;
   }
   Result<void> start();
   void stop() noexcept;
@@ -45,11 +47,15 @@ struct Subscription::Impl {
   std::unique_ptr<Impl> orphan{};  // itself, once its handler has destroyed the Subscription
 
   Result<void> status() const;
+  Result<void> catch_up(std::uint64_t end, std::chrono::milliseconds timeout);
 
  private:
   enum class Step : std::uint8_t { go_on, end };
 
+  static constexpr std::uint64_t no_waiter = ~std::uint64_t{0};
+
   void run() noexcept;
+  void advance_to(std::uint64_t offset) noexcept;
   void fail(const Error& error) noexcept;
   Result<Step> drain();
   Result<void> meet(const Error& error);
@@ -74,6 +80,9 @@ struct Subscription::Impl {
   bool delivered_ = false;  // since the last wait
   bool dense_ = false;      // the last sleep ended within SubscribeOptions::linger
   std::atomic<bool> stopping_{false};
+  std::atomic<bool> has_state_{true};              // false until a replay's first restore is over
+  std::atomic<std::uint64_t> awaited_{no_waiter};  // the lowest end that catch_up() waits for
+  detail::EventCount advanced_{};
   std::atomic<std::thread::id> runner_{};
   detail::Failure failure_{};
   std::mutex stop_mutex_;
