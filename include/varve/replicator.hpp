@@ -280,7 +280,8 @@ class Replicator {
   virtual Result<OffsetRange> append(const ReplicaEntry& batch, Ack ack) = 0;
 
   // The high watermark, once it is certain that everything acknowledged before this call is below
-  // it. Errors: Errc::not_leader, Errc::timed_out.
+  // it. Errors: Errc::not_leader, Errc::timed_out. While no leader is known, varve::raft waits for
+  // one, and returns Errc::not_leader only after `timeout`.
   virtual Result<Offset> read_barrier(std::chrono::milliseconds timeout) = 0;
 
   virtual Replication status() const = 0;
@@ -308,10 +309,10 @@ class Replicator {
     return unsupported("submit");
   }
 
-  // Like read_barrier(), without a timeout: a leader that cannot reach a majority steps down. Calls
-  // `done` exactly once; inside this call only if the log is not open. After the first barrier of
-  // an epoch, all entries of earlier epochs in this log are below the result. Errors:
-  // Errc::not_leader, Errc::closed.
+  // Like read_barrier(), without a timeout: a leader that cannot reach a majority steps down. It
+  // does not wait for an election. Calls `done` exactly once; inside this call only if the log is
+  // not open. After the first barrier of an epoch, all entries of earlier epochs in this log are
+  // below the result. Errors: Errc::not_leader, Errc::closed.
   virtual void submit_barrier(OffsetHandler done) { done(unsupported("submit_barrier")); }
 
   // Makes submit() and appends with Ack::quorum also wait until `members` replicas have stored the

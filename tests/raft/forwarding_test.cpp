@@ -63,11 +63,34 @@ TEST_CASE("forwarding: an append without its reply is indeterminate", "[raft][fo
   script.refuses = has_kind<Forward>;
   const auto unsent = follower.append();
   SECTION("after the timeout") { follower.pass(10'100); }
-  SECTION("under another leader") { script.handle(3, AppendEntries{3, 1, 1, 1}); }
+  SECTION("under another leader") {
+    script.handle(3, AppendEntries{3, 1, 1, 1});
+    script.pass(110);
+  }
+  SECTION("at once if the leader has been silent") {
+    script.now += 100;
+    script.handle(3, AppendEntries{3, 1, 1, 1});
+  }
   SECTION("when the replica stops") { script.restart(); }
   script.handle(2, Forwarded{2, 7, sequence});
   CHECK(fails_with(answer->value(), Errc::indeterminate));
   CHECK(fails_with(unsent->value(), Errc::not_leader));
+}
+
+TEST_CASE("forwarding: a former leader's replies still count", "[raft][forward]") {
+  Following follower;
+  Script& script = follower.script;
+  const auto stored = follower.append();
+  const auto refused = follower.append();
+  follower.grant_session();
+  script.handle(3, AppendEntries{3, 1, 1, 1});
+  script.handle(3, Forwarded{2, 7, 1});
+  script.handle(2, Forwarded{2, 6, 1});
+  CHECK_FALSE(*stored);
+  script.handle(2, Forwarded{2, 7, 1, ForwardOutcome::done, 4, 5});
+  script.handle(2, Forwarded{2, 7, 2, ForwardOutcome::not_leader});
+  CHECK(stored->value().value().begin == Offset{4});
+  CHECK(fails_with(refused->value(), Errc::not_leader));
 }
 
 TEST_CASE("forwarding: a barrier waits until the follower has the records", "[raft][forward]") {

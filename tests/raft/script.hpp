@@ -86,6 +86,11 @@ class Script final : public ReplicaHost {
     done();
   }
 
+  void remind_soon() override { awaits_reminder = true; }
+  void remind() {
+    if (std::exchange(awaits_reminder, false)) replica->on_reminder();
+  }
+
   CacheOwner* cache_owner() noexcept override { return cache; }
   std::uint64_t term_floor() override { return floor; }
   Result<void> before_reset(Offset /*committed*/, Offset end) override {
@@ -160,6 +165,7 @@ class Script final : public ReplicaHost {
   bool keeps_later = false;              // what is promised: when it has stored what came before
   std::function<bool(Bytes)> refuses{};  // to send a message
   CacheOwner* cache = nullptr;
+  bool awaits_reminder = false;
   int catch_ups_left = 1;
   bool allows_reset = true;
   std::optional<Offset> reset_end;  // of the last before_reset()

@@ -86,7 +86,7 @@ TEST_CASE("raft: a log begins on a slow disk, and the node's others go on", "[ra
 
   std::atomic<bool> answered{false};
   std::thread asks([&] {
-    answered = append_text(*member.log, "more", {}) && !slow.read_barrier(milliseconds(10'000)) &&
+    answered = append_text(*member.log, "more", {}) && !slow.read_barrier(milliseconds(20)) &&
                slow.replication().role == Replication::Role::none;
   });
   CHECK(comes_true([&] { return answered.load(); }));

@@ -105,7 +105,9 @@ Replica::Proposal World::make_proposal(Node& leader, std::optional<Offset>& expe
 void World::note_result(const Batch& batch, const Result<OffsetRange>& range) {
   trace(4, range ? range->begin.value : 0);
   if (!range) {
-    if (range.error() != Errc::indeterminate)
+    if (range.error() == Errc::indeterminate)
+      ++unknown_;
+    else
       refused_.insert(batch.values.begin(), batch.values.end());
     if (range.error().code() != std::errc::resource_unavailable_try_again) return;
     ++outcome.conflicts;

@@ -121,6 +121,7 @@ int main(int count, char** arguments) {
     all.quorum_checks += one.quorum_checks;
     all.conflicts += one.conflicts;
     all.forwarded += one.forwarded;
+    all.transfers += one.transfers;
     all.elections += one.elections;
     all.installations += one.installations;
     all.changes += one.changes;
@@ -165,6 +166,7 @@ int main(int count, char** arguments) {
   print(all.idle_failovers, "idle fail-overs, ");
   print(all.acknowledged, "acknowledged appends, ");
   print(all.forwarded, "forwarded appends, ");
+  print(all.transfers, "planned transfers, ");
   print(all.quorum_checks, "write quorums, ");
   print(all.conflicts, "refused conditional appends, ");
   print(violations, "violations; ");

@@ -143,6 +143,13 @@ void Node::run(std::function<void()> work, std::function<void()> done, bool asid
   });
 }
 
+void Node::remind_soon() {
+  if (!world.plan().forwards) return;
+  world.at(world.now + millisecond, [this, which = life] {
+    if (which == life) replica->on_reminder();
+  });
+}
+
 void Node::keep(std::function<void()> work, std::function<void()> done) {
   if (!world.weather().hasty) return run(std::move(work), std::move(done), false);
   work();

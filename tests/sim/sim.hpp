@@ -16,7 +16,7 @@ struct Plan {
   bool forgive_lies =
       false;  // only what comes of them counts: records that are lost, a group that stands still
   bool print = false;
-  bool forwards = false;  // clients also call followers, and set conditions
+  bool forwards = false;  // clients also call followers and set conditions; commits are announced
 };
 
 struct Outcome {
@@ -28,6 +28,7 @@ struct Outcome {
   std::uint64_t quorum_checks = 0;  // acknowledgements checked against a write quorum above 1
   std::uint64_t conflicts = 0;      // refused conditional appends
   std::uint64_t forwarded = 0;      // appends that a follower has acknowledged
+  std::uint64_t transfers = 0;      // under load, and checked for unknown outcomes
   std::uint64_t elections = 0;
   std::uint64_t installations = 0;
   std::uint64_t changes = 0;      // of members

@@ -50,8 +50,9 @@ void World::transmit(const Node& from, const Node& to, const std::function<void(
   if (!calm_ && random_.fraction() < weather_.lossy) return;
   const int copies = !calm_ && random_.fraction() < weather_.duplicating ? 2 : 1;
   for (int i = 0; i < copies; ++i) {
-    const std::uint64_t takes =
-        weather_.reorders ? random_.between(50, weather_.latency_us) : weather_.latency_us / 2;
+    const std::uint64_t takes = weather_.reorders && !keeps_order_
+                                    ? random_.between(50, weather_.latency_us)
+                                    : weather_.latency_us / 2;
     at(now + takes, [this, link, arrive] {
       if (!cut_.contains(link)) arrive();
     });
@@ -64,7 +65,7 @@ void World::tick(Node& node) {
   const auto every = static_cast<std::uint64_t>(10 * millisecond / node.drift);
   at(now + every, [this, &node] { tick(node); });
   if (node.node_links) node.node_links->tick();
-  if (!node.runs()) return;
+  if (!node.runs() || node.skips_ticks) return;
   check_sleep(node);
   if (node.replica->asleep() && !random_.one_in(3)) return;  // as on a node with many logs
   node.replica->tick();
@@ -133,6 +134,7 @@ Outcome World::run() {
     while (events_.top().when < recovered + 1000 * millisecond) step();
     if (acknowledged_end_ == before) violate("nothing is acknowledged any more");
     check_end();
+    if (plan_.forwards) check_planned_transfer();
     if (sleeps()) check_idle_failover();
     check_refused();
     if (plan_.forwards) check_appended_once();

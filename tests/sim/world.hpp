@@ -120,6 +120,7 @@ class Node final : public raft::ReplicaHost {
   raft::NodeLinks* links() noexcept override { return node_links.get(); }
   bool send(const Member& to, std::vector<std::byte> message) override;
   void run(std::function<void()> work, std::function<void()> done, bool aside) override;
+  void remind_soon() override;
   void keep(std::function<void()> work, std::function<void()> done) override;
 
   World& world;
@@ -145,6 +146,7 @@ class Node final : public raft::ReplicaHost {
   bool slept = false;
   std::uint64_t sleep_justified_us = 0;
   bool led = false;
+  bool skips_ticks = false;
   bool shunned = false;  // nobody appends while it leads
   bool gone = false;     // for good
   bool was_installing = false;
@@ -251,6 +253,11 @@ class World {
   Replica::Proposal make_forwardable(Node& node);
   void check_appended_once() const;
 
+  // state_machine.cpp
+  void run_for(std::uint64_t duration_us);
+  void check_commit_is_announced(Node& leader);
+  void check_planned_transfer();
+
   // sleep.cpp
   void deliver_pulse(Node& from, Node& to, const std::vector<std::byte>& pulse);
   void repeat_late(std::function<void()> arrive);
@@ -310,6 +317,8 @@ class World {
   std::set<std::pair<std::size_t, std::size_t>> cut_;  // links that deliver nothing
   bool calm_ = false;
   bool clients_pause_ = false;
+  bool keeps_order_ = false;          // the network does, whatever the weather
+  std::uint64_t unknown_ = 0;         // appends that ended as Errc::indeterminate
   std::uint64_t heartbeats_ = 0;      // AppendEntries sent
   std::uint64_t image_part_at_ = 0;   // when the last one was sent
   std::uint64_t quiet_ = UINT64_MAX;  // from then on nobody appends

@@ -156,7 +156,8 @@ class VARVE_EXPORT Cluster {
   // Takes a member out. It keeps its copy, and may be shut down.
   Result<void> remove(const std::string& log, const std::string& member) const;
 
-  // Has another member lead; empty: whoever has the most.
+  // Has another member lead; empty: whoever has the most. The leader first completes the appends
+  // that it has begun, and refuses later ones with Errc::not_leader.
   Result<void> transfer(const std::string& log, const std::string& member) const;
 
  private:

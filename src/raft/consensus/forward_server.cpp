@@ -70,7 +70,8 @@ void ForwardServer::reply(const Member& to, Forwarded message,
     message.context = result.error().context();
     if (const auto end = result.error().actual_end()) message.set_actual_end(*end);
   }
-  context_.outbox.send(to, std::move(message));
+  // A leader that was just deposed is still storing the new term, and the follower waits briefly.
+  context_.outbox.send_at_once(to, std::move(message));
 }
 
 }  // namespace varve::inline v0::raft

@@ -11,6 +11,9 @@ namespace {
 // Limits what one follower adds to its connection and to the leader's queue.
 constexpr std::uint64_t forwarded_bytes_max = 4u << 20;
 
+constexpr const char* leader_lost =
+    "the leader changed or was lost while the request was forwarded";
+
 Errc code_of(ForwardOutcome outcome, bool is_barrier) {
   if (outcome == ForwardOutcome::not_leader) return Errc::not_leader;
   if (outcome == ForwardOutcome::no_space) return Errc::no_space;
@@ -35,11 +38,26 @@ void Forwarder::read_barrier(Done<Offset> done) {
 void Forwarder::follow_leader() {
   Member now = target();
   if (now.id == leader_.id && engine_.term() == term_) return;
-  abandon("the leader changed or was lost while the request was forwarded");
+  strand_appends();
+  abandon_session(leader_lost);
   leader_ = std::move(now);
   term_ = engine_.term();
   nonce_ = context_.host.random();
   session_ = send_at_ms_ = 0;
+}
+
+// After a transfer, the former leader runs and answers every request. One that has been silent for
+// an election timeout is taken for lost, so a fail-over does not wait for it.
+void Forwarder::strand_appends() {
+  const std::uint64_t election_ms = context_.settings.election_ms;
+  const std::uint64_t silence_ms = context_.contacts.silence_ms(leader_.id).value_or(election_ms);
+  if (silence_ms >= election_ms) return;
+  const std::uint64_t deadline_ms = context_.host.now_ms() + election_ms - silence_ms;
+  for (auto& [sequence, request] : sent_) {
+    if (request.is_barrier()) continue;
+    Stranded& stranded = stranded_[sequence];
+    stranded = {std::exchange(request, {}), leader_.id, term_, session_, deadline_ms};
+  }
 }
 
 void Forwarder::advance() {
@@ -100,6 +118,9 @@ bool Forwarder::is_overdue(const Request& request) const {
 }
 
 void Forwarder::expire() {
+  for (; !stranded_.empty() && context_.host.now_ms() >= stranded_.begin()->second.deadline_ms;
+       stranded_.erase(stranded_.begin()))
+    finish(stranded_.begin()->second.request, Error(Errc::indeterminate, leader_lost));
   for (; !sent_.empty() && is_overdue(sent_.begin()->second); sent_.erase(sent_.begin())) {
     Request& request = sent_.begin()->second;
     finish(request, Error(code_of(ForwardOutcome::unknown, request.is_barrier()),
@@ -122,24 +143,41 @@ void Forwarder::receive(const Member& from, const ForwardingOpened& message) {
 }
 
 void Forwarder::receive(const Member& from, const Forwarded& message) {
+  if (const auto late = stranded_.find(message.sequence); late != stranded_.end()) {
+    Stranded& one = late->second;
+    if (from.id != one.leader || message.term != one.term || message.session != one.session) return;
+    finish_as_replied(one.request, from, message);
+    stranded_.erase(late);
+    return;
+  }
   const auto found = sent_.find(message.sequence);
   if (found == sent_.end() || from.id != leader_.id || message.term != term_ ||
       message.session != session_)
     return;
   Request& request = found->second;
   sent_bytes_ -= request.bytes;
+  finish_as_replied(request, from, message);
+  sent_.erase(found);
+}
+
+void Forwarder::finish_as_replied(Request& request, const Member& from, const Forwarded& message) {
   if (message.outcome != ForwardOutcome::done)
     finish(request, detail::make_error(code_of(message.outcome, request.is_barrier()),
-                                       "forwarded to " + leader_.address + ": " + message.context,
+                                       "forwarded to " + from.address + ": " + message.context,
                                        {.actual_end = message.actual_end()}));
   else if (request.is_barrier())
     confirmed_.emplace(Offset{message.end}, std::move(request));
   else
     finish(request, OffsetRange{{message.begin}, {message.end}});
-  sent_.erase(found);
 }
 
 void Forwarder::abandon(const char* why) {
+  for (auto& [sequence, one] : stranded_) finish(one.request, Error(Errc::indeterminate, why));
+  stranded_.clear();
+  abandon_session(why);
+}
+
+void Forwarder::abandon_session(const char* why) {
   for (auto& [sequence, request] : sent_)
     finish(request, Error(request.is_barrier() ? Errc::not_leader : Errc::indeterminate, why));
   for (auto& [end, barrier] : confirmed_) finish(barrier, Error(Errc::not_leader, why));

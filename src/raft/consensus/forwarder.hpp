@@ -26,7 +26,9 @@ class Forwarder {
   void receive(const Member& from, const ForwardingOpened& message);
   void receive(const Member& from, const Forwarded& message);
 
-  bool empty() const noexcept { return queued_.empty() && sent_.empty() && confirmed_.empty(); }
+  bool empty() const noexcept {
+    return queued_.empty() && sent_.empty() && confirmed_.empty() && stranded_.empty();
+  }
   // Sends, completes and expires requests. Call it after each event, unless empty().
   void advance();
   // Fails all requests.
@@ -41,13 +43,23 @@ class Forwarder {
     bool is_barrier() const noexcept { return bytes == 0; }
   };
 
+  // An append that was sent to a former leader, which may still reply.
+  struct Stranded {
+    Request request;
+    std::uint64_t leader = 0, term = 0, session = 0;
+    std::uint64_t deadline_ms = 0;
+  };
+
   Member target() const { return engine_.leads() ? Member{} : leaders_.leader(); }
   void follow_leader();
+  void strand_appends();
+  void abandon_session(const char* why);
   void open_session();
   void send_queued();
   void expire();
   bool is_overdue(const Request& request) const;
   void finish(Request& request, Result<OffsetRange> result);
+  void finish_as_replied(Request& request, const Member& from, const Forwarded& message);
   void refuse_queued(const std::string& why);
 
   const ReplicaContext& context_;
@@ -62,7 +74,8 @@ class Forwarder {
   std::deque<Request> queued_;
   std::map<std::uint64_t, Request> sent_;  // by sequence
   std::uint64_t sent_bytes_ = 0;
-  std::multimap<Offset, Request> confirmed_;  // barriers, by the offset that they wait for
+  std::multimap<Offset, Request> confirmed_;    // barriers, by the offset that they wait for
+  std::map<std::uint64_t, Stranded> stranded_;  // by sequence
 };
 
 }  // namespace varve::inline v0::raft

@@ -42,7 +42,7 @@ bool KeyWatch::may_count_vote_of(const Member& voter) const {
 void KeyWatch::tick() {
   const std::uint64_t now_ms = context_.host.now_ms();
   std::erase_if(mismatches_, [&](const auto& one) { return one.second.until_ms <= now_ms; });
-  if (!engine_.leads() || engine_.transferring() || now_ms < transfer_at_ms_ || !lacks_key())
+  if (!engine_.leads() || changes_.transferring() || now_ms < transfer_at_ms_ || !lacks_key())
     return;
   Members others = engine_.members();
   std::erase_if(others, [this](const Member& one) {

@@ -1,6 +1,7 @@
 #include "raft/consensus/member_changes.hpp"
 
 #include <algorithm>
+#include <system_error>
 #include <utility>
 
 namespace varve::inline v0::raft {
@@ -120,6 +121,30 @@ std::uint64_t MemberChanges::best_successor() const {
 }
 
 void MemberChanges::transfer(std::uint64_t id, Done<void> done) {
+  if (planned_)
+    return complete(std::move(done), Error(std::make_error_code(std::errc::device_or_resource_busy),
+                                           "transfer leadership: another transfer is in progress"));
+  const bool is_refused =
+      !engine_.leads() || engine_.transferring() || (id == 0 && best_successor() == 0);
+  if (is_refused || !has_open_appends_()) return transfer_now(id, std::move(done));
+  planned_ = {id, context_.host.now_ms() + context_.patience_ms(), std::move(done)};
+  context_.control.settle();
+}
+
+void MemberChanges::advance_transfer() {
+  if (!planned_ || (has_open_appends_() && context_.host.now_ms() < planned_->deadline_ms)) return;
+  PlannedTransfer due = *std::exchange(planned_, std::nullopt);
+  transfer_now(due.id, std::move(due.done));
+  engine_.advance();
+}
+
+void MemberChanges::cancel_transfer() {
+  if (!planned_) return;
+  context_.completions.post([done = std::exchange(planned_, std::nullopt)->done,
+                             error = leaders_.not_leader()] { done(error); });
+}
+
+void MemberChanges::transfer_now(std::uint64_t id, Done<void> done) {
   if (!engine_.leads()) return complete(std::move(done), leaders_.not_leader());
   if (id == 0) id = best_successor();
   if (id == 0)

@@ -4,7 +4,9 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "raft/consensus/leader_tracker.hpp"
@@ -14,21 +16,39 @@ namespace varve::inline v0::raft {
 
 class MemberChanges {
  public:
-  MemberChanges(const ReplicaContext& context, RaftEngine& engine,
-                const LeaderTracker& leaders) noexcept
-      : context_(context), engine_(engine), leaders_(leaders) {}
+  // `has_open_appends`: whether an appended entry is uncommitted, or waits for the write quorum.
+  MemberChanges(const ReplicaContext& context, RaftEngine& engine, const LeaderTracker& leaders,
+                std::function<bool()> has_open_appends) noexcept
+      : context_(context),
+        engine_(engine),
+        leaders_(leaders),
+        has_open_appends_(std::move(has_open_appends)) {}
 
   // Adds the member if needed and gives it its role. Repeating an interrupted call continues it.
   void add(const Member& member, Done<void> done);
   void remove(std::uint64_t id, Done<void> done);
-  // `id` 0: to the responding voter with the most entries.
+  // `id` 0: to the responding voter with the most entries. It first waits for the open appends,
+  // whose outcome a former leader would not know, but no longer than for a member's reply.
   void transfer(std::uint64_t id, Done<void> done);
+  // Does not wait: for a leader that cannot complete its appends.
+  void transfer_now(std::uint64_t id, Done<void> done);
+  // While it is true, the leader must append nothing.
+  bool transferring() const noexcept { return planned_ || engine_.transferring(); }
+  // Ends the wait of transfer() when it is due. Call it after each event.
+  void advance_transfer();
+  void cancel_transfer();  // this replica no longer leads
 
   bool has_postponed() const noexcept { return !postponed_.empty(); }
   // Retries the changes that waited for the leader's first entry to commit.
   void resume();
 
  private:
+  struct PlannedTransfer {
+    std::uint64_t id = 0;
+    std::uint64_t deadline_ms = 0;
+    Done<void> done{};
+  };
+
   void change(const RaftEngine::Change& what, Done<void> done);
   void complete(Done<void> done, Result<void> result);
   void complete_failed(Done<void> done, const Error& error);
@@ -41,7 +61,9 @@ class MemberChanges {
   const ReplicaContext& context_;
   RaftEngine& engine_;
   const LeaderTracker& leaders_;
+  const std::function<bool()> has_open_appends_;
   std::vector<std::function<void()>> postponed_;
+  std::optional<PlannedTransfer> planned_{};
 };
 
 }  // namespace varve::inline v0::raft

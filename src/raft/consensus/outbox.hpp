@@ -59,6 +59,11 @@ class Outbox {
     return sent;
   }
 
+  // For a message that claims nothing about the sender's term, vote or log. It is never held.
+  void send_at_once(const Member& to, Message message) {
+    if (!control_.failed()) host_.send(to, encode_message(std::move(message)));
+  }
+
   // Whether granted votes are sent as SuspectVote.
   void mark_votes(bool marks) noexcept { marks_votes_ = marks; }
 

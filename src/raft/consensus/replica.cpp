@@ -49,7 +49,8 @@ Replica::Replica(ReplicaHost& host, ReplicaLog& log, ReplicaSettings settings)
       proposals_(tail_, quorum_, completions_),
       barriers_(tail_, completions_, patient_elections * settings_.election_ms),
       leaders_(context_, *engine_),
-      changes_(context_, *engine_, leaders_),
+      changes_(context_, *engine_, leaders_,
+               [this] { return proposals_.has_waiting() || !quorum_.empty(); }),
       keys_(context_, *engine_, changes_),
       fetch_server_(context_, *engine_),
       image_server_(context_, *engine_),
@@ -279,6 +280,11 @@ void Replica::tick() {
       asleep() && idle() && tail_.bytes() <= settings_.idle_bytes && losses_.is_settled();
 }
 
+void Replica::on_reminder() {
+  notices_.send_due();
+  settle();
+}
+
 // ---- after each event --------------------------------------------------------------------------
 
 void Replica::settle() {
@@ -301,8 +307,10 @@ void Replica::settle_all() {
     if (active()) {
       note_applied();
       losses_.note_progress();
-      submit_proposals();
       release_waiters();
+      changes_.advance_transfer();
+      submit_proposals();
+      if (leads()) notices_.schedule();
     }
     if (!forwarder_.empty()) forwarder_.advance();
     if (!failure_) state_.flush();  // before the entries that depend on it
@@ -315,6 +323,7 @@ void Replica::settle_all() {
 void Replica::was_elected() {
   led_ = true;
   progress_ms_ = host_.now_ms();
+  notices_.on_elected();
   engine_->begin_leading();
   cache_.on_elected();
 }
@@ -327,6 +336,7 @@ void Replica::was_deposed(const char* why) {
   const Error error = leaders_.not_leader();
   proposals_.fail_queued(error);
   changes_.resume();
+  changes_.cancel_transfer();
   barriers_.fail(error);
 }
 
@@ -344,9 +354,11 @@ void Replica::note_applied() {
 }
 
 void Replica::submit_proposals() {
-  while (proposals_.has_queued() && leads() && !engine_->transferring() &&
-         tail_.bytes_after(applied()) <= uncommitted_bytes_max)
+  while (proposals_.has_queued() && leads() && !changes_.transferring() &&
+         tail_.bytes_after(applied()) <= uncommitted_bytes_max) {
+    notices_.on_append();
     engine_->append(proposals_.take());
+  }
 }
 
 void Replica::release_waiters() {
@@ -384,8 +396,8 @@ bool Replica::has_faster_voter() const {
 
 // For a leader whose disk is full or stuck.
 void Replica::yield_leadership() {
-  if (!leads() || engine_->transferring()) return;
-  hand_over(0, [this](const Result<void>& transferred) {
+  if (!leads() || changes_.transferring()) return;
+  changes_.transfer_now(0, [this](const Result<void>& transferred) {
     if (!transferred && writes_.disk_is_full())
       proposals_.abandon_waiting("the leader's disk is full and the leadership transfer failed");
   });
@@ -397,7 +409,7 @@ void Replica::release_window_if_idle() {
   const std::uint64_t idle_ms = host_.now_ms() - applied_ms_;
   if (idle_ms < settings_.idle_ms || tail_.bytes() <= settings_.idle_bytes) return;
   engine_->release_window();
-  if (idle_ms < 2 * settings_.idle_ms || !leads() || engine_->transferring() ||
+  if (idle_ms < 2 * settings_.idle_ms || !leads() || changes_.transferring() ||
       applied() < tail_.last_index())
     return;
   for (const RaftEngine::Peer& peer : engine_->peers())
@@ -510,7 +522,7 @@ bool Replica::idle() const {
 bool Replica::quiet() const {
   const std::uint64_t last = tail_.last_index();
   if (!active() || applied() < last || !state_.keeps_promises() || writes_.storing() ||
-      installing() || damage() || engine_->transferring())
+      installing() || damage() || changes_.transferring())
     return false;
   if (cache_.is_suspect()) return false;
   if (!forwarder_.empty()) return false;

@@ -18,6 +18,7 @@
 
 #include "raft/consensus/cache_watch.hpp"
 #include "raft/consensus/catch_up.hpp"
+#include "raft/consensus/commit_notices.hpp"
 #include "raft/consensus/fetch_server.hpp"
 #include "raft/consensus/forward_server.hpp"
 #include "raft/consensus/forwarder.hpp"
@@ -70,7 +71,8 @@ class Replica final : private ReplicaControl,
 
   Result<void> start();
 
-  void tick();  // every heartbeat_ms; about once a second is enough while asleep()
+  void tick();         // every heartbeat_ms; about once a second is enough while asleep()
+  void on_reminder();  // see ReplicaHost::remind_soon
   // Also wakes the other members. Call it before the replica stops getting ticks and messages.
   void wake() noexcept { quiescence_.wake(); }
   // `group`: the sender's.
@@ -108,7 +110,7 @@ class Replica final : private ReplicaControl,
 
   // Whether nothing is left to do that needs ticks, except scrubbing and noticing failures: every
   // entry is committed and below the restart point, and no request or job is pending. A leader also
-  // requires that all members have every entry. A follower learns of a commit from a heartbeat.
+  // requires that all members have every entry.
   bool idle() const;
   // Whether it neither sends nor expects heartbeats. ReplicaHost::on_wake reports the end.
   bool asleep() const noexcept { return quiescence_.asleep(); }
@@ -261,6 +263,7 @@ class Replica final : private ReplicaControl,
   CatchUp catch_up_;
   Quiescence quiescence_;
   NoteFinder notes_{context_};
+  CommitNotices notices_{context_, *engine_};
   Forwarder forwarder_{context_, *engine_, leaders_};
   ForwardServer forward_server_{context_, *engine_};
 

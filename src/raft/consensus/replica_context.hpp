@@ -27,10 +27,11 @@ struct ReplicaContext {
   Outbox& outbox;
   WriteQueue& writes;
 
-  // How long to wait for a reply from that member. Operators allow for slow networks in election_ms.
+  // How long to wait for a reply. Operators allow for slow networks in election_ms.
+  std::uint64_t patience_ms() const { return std::max<std::uint64_t>(250, settings.election_ms); }
+  // The same for one from that member.
   std::uint64_t patience_ms(const Member& source) const {
-    return std::max<std::uint64_t>(250, settings.election_ms) *
-           (host.is_saturated(source.address) ? timeout_stretch_max : 1);
+    return patience_ms() * (host.is_saturated(source.address) ? timeout_stretch_max : 1);
   }
 };
 

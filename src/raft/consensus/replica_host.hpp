@@ -63,6 +63,10 @@ class ReplicaHost {
     run(std::move(both), std::move(done), false);
   }
 
+  // Calls Replica::on_reminder() in about a millisecond. If it never does, followers learn of the
+  // last commit from a heartbeat.
+  virtual void remind_soon() {}
+
   // The links of this node, which must outlive the replica. Null: the replica never sleeps.
   virtual NodeLinks* links() noexcept { return nullptr; }
   // The replica needs every tick again. Must not call it.

@@ -2,6 +2,7 @@
 set(consensus_sources
   consensus/cache_watch.cpp
   consensus/catch_up.cpp
+  consensus/commit_notices.cpp
   consensus/entries.cpp
   consensus/fetch_server.cpp
   consensus/forward_server.cpp

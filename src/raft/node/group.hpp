@@ -64,6 +64,9 @@ class Group final : public Replicator, public ReplicaHost {
   // Both return whether the group sleeps. The second is enough from then until it wakes.
   bool tick();
   bool tick_asleep();
+  void on_reminder() noexcept {
+    if (origin_.begun()) core_.drive([this] { core_.replica->on_reminder(); });
+  }
   const std::string& log() const noexcept { return core_.log; }
   void handle(const std::string& address, const Envelope& envelope, Bytes payload);
   // Hastens an election if that node was the leader, and returns whether it was.
@@ -85,6 +88,7 @@ class Group final : public Replicator, public ReplicaHost {
   void keep(std::function<void()> work, std::function<void()> done) override;
   void store(std::function<void()> append, std::function<void()> sync,
              std::function<void()> done) override;
+  void remind_soon() override { core_.shared->remind_soon(core_.log); }
   NodeLinks* links() noexcept override { return &core_.shared->links; }
   void on_wake() noexcept override { core_.shared->ticks.wake(this, tick_place_); }
   std::uint64_t term_floor() override;

@@ -1,9 +1,11 @@
 #include "raft/node/group_submit.hpp"
 
 #include <algorithm>
+#include <thread>
 #include <utility>
 
 #include "raft/node/once.hpp"
+#include "varve/detail/base/deadline.hpp"
 
 namespace varve::inline v0::raft {
 namespace {
@@ -95,7 +97,33 @@ void GroupSubmissions::propose(std::vector<Replica::Proposal> proposals) {
   for (const Replica::Proposal& one : proposals) one.done(why);
 }
 
+// A barrier changes nothing, so it is repeated until there is a leader or the time is over.
 Result<Offset> GroupSubmissions::read_barrier(std::chrono::milliseconds timeout) {
+  using namespace std::chrono;
+  const detail::Deadline deadline = detail::deadline_after(timeout);
+  for (milliseconds pause{1};; pause = std::min(2 * pause, milliseconds(10))) {
+    Result<Offset> end = try_barrier(timeout);
+    if (end || end.error() != Errc::not_leader || end.error().leader() || !expects_leader())
+      return end;
+    std::this_thread::sleep_for(std::min(pause, timeout));
+    if (deadline) timeout = ceil<milliseconds>(*deadline - steady_clock::now());
+    if (timeout <= pause) {
+      std::this_thread::sleep_for(timeout);
+      return end;
+    }
+  }
+}
+
+bool GroupSubmissions::expects_leader() const {
+  bool expects = false;
+  core_.shared->call([&] {
+    expects = core_.replica && (origin_.founding() ||
+                                (!core_.replica->failure() && core_.replica->removed_by().empty()));
+  });
+  return expects;
+}
+
+Result<Offset> GroupSubmissions::try_barrier(std::chrono::milliseconds timeout) {
   const net::Pending<Offset> end;
   core_.shared->call([this, answer = end.answer()] {
     if (core_.replica && !origin_.founding()) return core_.replica->read_barrier(answer);

@@ -45,6 +45,8 @@ class GroupSubmissions {
   }
 
  private:
+  Result<Offset> try_barrier(std::chrono::milliseconds timeout);
+  bool expects_leader() const;
   bool queue_if_open(Replica::Proposal& proposal);
   void take_proposals(std::vector<Replica::Proposal>& round);
   void propose(std::vector<Replica::Proposal> proposals);

@@ -109,6 +109,23 @@ void Shared::tick() {
   resume_catch_ups();
 }
 
+void Shared::remind_soon(const std::string& log) {
+  reminders_.emplace_back(log, std::chrono::steady_clock::now() + std::chrono::milliseconds(1));
+  if (reminders_.size() == 1) schedule_reminders();
+}
+
+void Shared::schedule_reminders() {
+  reminder_.expires_at(reminders_.front().second);
+  reminder_.async_wait([this](const asio::error_code& error) {
+    if (error) return;
+    const auto now = std::chrono::steady_clock::now();
+    for (; !reminders_.empty() && reminders_.front().second <= now; reminders_.pop_front())
+      if (const auto group = groups.find(reminders_.front().first); group != groups.end())
+        group->second->on_reminder();
+    if (!reminders_.empty()) schedule_reminders();
+  });
+}
+
 void Shared::end_catch_up(const void* replica) noexcept {
   budgets.end_catch_up(replica);
   if (!awaiting_catch_up.empty())

@@ -66,6 +66,9 @@ struct Shared {
   // Wakes a writer after the messages and proposals that are already waiting have been handled.
   void dispatch_writes_soon();
 
+  // Calls Group::on_reminder() in a millisecond, if that log is open then.
+  void remind_soon(const std::string& log);
+
   void resolve(std::string address, NodeControl::Done<std::vector<std::string>> done);
 
   // Passes the group's place on to the next one in `awaiting_catch_up`.
@@ -98,6 +101,7 @@ struct Shared {
 
   void schedule_tick(std::chrono::steady_clock::time_point at);
   void tick();
+  void schedule_reminders();
   void resume_catch_ups();
   void peer_gone(const std::string& address);
   void handle(const std::string& address, const Envelope& envelope, Bytes payload,
@@ -106,6 +110,9 @@ struct Shared {
   void serve(const std::string& from, CallTarget target, Payload request, Respond respond);
 
   asio::steady_timer ticker_{io};
+  asio::steady_timer reminder_{io};
+  // Logs, and when each is due. The timer is set for the first.
+  std::deque<std::pair<std::string, std::chrono::steady_clock::time_point>> reminders_;
   bool dispatch_posted_ = false;
   std::shared_ptr<net::Mailbox> replies_;  // outlives the node if a handler keeps a Reply
   // Apart from the replies, some of which the node's thread posts. asio queues such a wake-up only
