@@ -6,6 +6,7 @@
             print(record.offset, record.value)
 """
 
+from ._compaction import Compaction, CompactionReport
 from ._errors import Code, Error
 from ._journal import Journal
 from ._log import Log
@@ -13,6 +14,6 @@ from ._native import lib as _lib
 from ._reader import Reader
 from ._records import Checkpoint, Pin, Record, StoredRecord
 
-__all__ = ["Checkpoint", "Code", "Error", "Journal", "Log", "Pin", "Reader", "Record",
-           "StoredRecord"]
+__all__ = ["Checkpoint", "Code", "Compaction", "CompactionReport", "Error", "Journal", "Log", "Pin",
+           "Reader", "Record", "StoredRecord"]
 __version__: str = _lib.varve_version().decode()

@@ -1,5 +1,6 @@
 """Converts arguments, and refuses those that ctypes would silently wrap around or cut."""
 
+import dataclasses
 import math
 import operator
 import os
@@ -7,13 +8,15 @@ import re
 import time
 from collections.abc import Iterator, Mapping
 from ctypes import Array, c_char_p
-from typing import Union
+from datetime import timedelta
+from typing import TypeVar, Union
 
 from . import _native
 
 Data = Union[bytes, bytearray, memoryview, str]
 StrPath = Union[str, os.PathLike[str]]
-Setting = Union[int, StrPath, None]
+Milliseconds = Union[int, timedelta]
+_Number = TypeVar("_Number", int, float)
 
 
 def integer(name: str, value: int, low: int = 0, high: int = 2**64 - 1) -> int:
@@ -68,26 +71,52 @@ def path(value: StrPath) -> bytes:
     return text(os.fsencode(value))
 
 
-def settings(values: Mapping[str, Setting]) -> "Array[c_char_p]":
-    lines = []
-    for name, value in values.items():
-        if value is None:
-            continue
-        if isinstance(value, os.PathLike):
-            value = os.fspath(value)
-        elif name == "file_mode" and isinstance(value, int):
-            value = f"{value:o}"
-        lines.append(path(re.sub(r"^(retention|sync)_", r"\1.", name) + f"={value}"))
+def milliseconds(value: _Number | timedelta) -> _Number | int:
+    """Rounds up, because 0 turns most settings off."""
+    return math.ceil(value / timedelta(milliseconds=1)) if isinstance(value, timedelta) else value
+
+
+def expiry(value: Milliseconds | None) -> int:
+    if value is None:
+        return _native.KEEP_EXPIRY
+    return integer("expire_after_ms", milliseconds(value), high=2**63 - 1)
+
+
+def settings(values: Mapping[str, object]) -> "Array[c_char_p]":
+    lines = [path(f"{name}={value}") for name, value in _setting_texts(values)]
     return (c_char_p * (len(lines) + 1))(*lines)
 
 
-def waits_ms(timeout: float | None) -> Iterator[int]:
-    """Splits a timeout in seconds into short waits; only the last is 0. None has no limit."""
-    if timeout is not None and not timeout >= 0:
-        raise ValueError(f"timeout must be at least 0 seconds, or None for no limit, not {timeout}")
-    left = math.inf if timeout is None else timeout
-    deadline = time.monotonic() + left
-    while left > 0:
-        yield math.ceil(min(left * 1000, _native.WAIT_SLICE_MS))
-        left = deadline - time.monotonic()
-    yield 0
+def _setting_texts(values: Mapping[str, object]) -> Iterator[tuple[str, object]]:
+    for name, value in values.items():
+        name = re.sub(r"^(retention|sync|compaction)_", r"\1.", name)
+        if dataclasses.is_dataclass(value):
+            yield name, True
+            fields = dataclasses.asdict(value).items()
+            yield from _setting_texts({f"{name}.{field}": held for field, held in fields})
+        elif isinstance(value, os.PathLike):
+            yield name, os.fspath(value)
+        elif isinstance(value, timedelta) and name.endswith("_ms"):
+            yield name, milliseconds(value)
+        elif name == "file_mode" and isinstance(value, int):
+            yield name, f"{value:o}"
+        elif value is not None:
+            yield name, value
+
+
+class Deadline:
+    """The end of a timeout in seconds. None has no limit."""
+
+    def __init__(self, timeout: float | None) -> None:
+        if timeout is not None and not timeout >= 0:
+            raise ValueError("timeout must be at least 0 seconds, or None for no limit, "
+                             f"not {timeout}")
+        self._end = None if timeout is None or timeout == math.inf else time.monotonic() + timeout
+
+    def seconds_left(self) -> float | None:
+        return None if self._end is None else max(self._end - time.monotonic(), 0)
+
+    def slice_ms(self) -> int:
+        """How long the next call may wait; 0 once the time is over."""
+        left = self.seconds_left()
+        return math.ceil(min(math.inf if left is None else left * 1000, _native.WAIT_SLICE_MS))

@@ -1,9 +1,10 @@
 """Journal: one sync for the appends to many logs."""
 
 import threading
+from typing import NoReturn
 
 from . import _arguments
-from ._arguments import Setting, StrPath
+from ._arguments import Milliseconds, StrPath
 from ._errors import Code, Error
 from ._native import Handle, lib
 
@@ -14,7 +15,11 @@ class Journal:
     Threads may share it. The settings are those of a journal in docs/library/c-api.md.
     """
 
-    def __init__(self, directory: StrPath, **settings: Setting) -> None:
+    def __init__(self, directory: StrPath, *, write_back_bytes: int | None = None,
+                 write_back_age_ms: Milliseconds | None = None, flush_bytes_max: int | None = None,
+                 file_mode: int | None = None, **untyped: NoReturn) -> None:
+        settings = {"write_back_bytes": write_back_bytes, "write_back_age_ms": write_back_age_ms,
+                    "flush_bytes_max": flush_bytes_max, "file_mode": file_mode, **untyped}
         self._lock = threading.RLock()
         self._journal = Handle(lib.varve_journal_close)
         lib.varve_journal_open(_arguments.path(directory), _arguments.settings(settings), None,

@@ -1,19 +1,20 @@
 """Log: a durable sequence of records in a directory."""
 
-import threading
 import time
-from collections.abc import Iterable, Mapping
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import Callable, Mapping
 from ctypes import c_uint64
-from typing import Any, Literal
+from datetime import timedelta
+from typing import Literal, NoReturn
 
-from . import _arguments, _native
-from ._arguments import Data, Setting, StrPath, integer
+from . import _arguments, _loop, _native
+from ._arguments import Data, Milliseconds, StrPath, integer
+from ._compaction import Compaction, CompactionReport
+from ._cursor import Cursor, Cursors
 from ._errors import Code, Error
 from ._journal import Journal
 from ._native import Handle, lib
 from ._reader import Reader
-from ._records import Checkpoint, Headers, Pin, Record, StoredRecord, to_native
+from ._records import Batch, Checkpoint, Headers, Pin, Record, to_batch
 
 Ack = Literal["disk", "os"]
 
@@ -21,15 +22,47 @@ Ack = Literal["disk", "os"]
 class Log:
     """An open log. Threads may share it, also while one closes it. Do not use it after a fork."""
 
-    def __init__(self, directory: StrPath, *, journal: Journal | None = None,
-                 keys: Mapping[int, bytes] | None = None, open_timeout_ms: float = 0,
-                 **settings: Setting) -> None:
+    def __init__(
+        self, directory: StrPath, *,
+        journal: Journal | None = None,
+        keys: Mapping[int, bytes] | None = None,
+        open_timeout_ms: float | timedelta = 0,
+        access: Literal["read_write", "read_only"] | None = None,
+        create: bool | None = None,
+        log_bytes_max: int | None = None,
+        delete_consumed: bool | None = None,
+        reader_pins: bool | None = None,
+        retention_bytes: int | None = None,
+        retention_age_ms: Milliseconds | None = None,
+        compaction: bool | Compaction | None = None,
+        compression: str | None = None,
+        key_file: StrPath | None = None,
+        sync_every_bytes: int | None = None,
+        sync_every_ms: Milliseconds | None = None,
+        recovery: Literal["drop_torn_tail", "fail_on_any_damage"] | None = None,
+        file_mode: int | None = None,
+        first_offset: int | None = None,
+        segment_bytes: int | None = None,
+        segment_age_ms: Milliseconds | None = None,
+        batch_bytes_max: int | None = None,
+        index_interval_bytes: int | None = None,
+        page_cache_bytes: int | None = None,
+        reserve_bytes: int | None = None,
+        backlog_bytes_max: int | None = None,
+        async_bytes_max: int | None = None,
+        **untyped: NoReturn,
+    ) -> None:
         """Opens the log, creates it if there is none, and recovers it after a crash.
 
-        `keys` maps ids to secrets of 32 random bytes; the first encrypts new data. `settings` are
-        those of docs/library/c-api.md, with an underscore for each dot. A read-only log waits up to
-        `open_timeout_ms` for a writer to create it.
+        `keys` maps ids to secrets of 32 random bytes; the first encrypts new data. A read-only log
+        waits up to `open_timeout_ms` for a writer to create it. The other arguments are the
+        settings of docs/library/c-api.md, with an underscore for each dot. None keeps a default.
+        `untyped` takes them as they are spelled there; type checkers refuse that.
         """
+        settings = dict(locals())
+        for name in ("self", "directory", "journal", "keys", "open_timeout_ms", "untyped"):
+            del settings[name]
+        settings.update(untyped)
         options = Handle(lib.varve_options_free)
         lib.varve_options_new(options.pointer)
         if journal is not None:
@@ -39,15 +72,18 @@ class Log:
                     for name, secret in keys.items()]
             lib.varve_options_set_keys(options, (_native.Key * len(held))(*held), len(held))
         self._log = Handle(lib.varve_close)
+        self._cursors = Cursors(self._log)
         self._journal = journal  # collecting it would close it
         path, lines = _arguments.path(directory), _arguments.settings(settings)
-        for wait_ms in _arguments.waits_ms(open_timeout_ms / 1000):
+        deadline = _arguments.Deadline(_arguments.milliseconds(open_timeout_ms) / 1000)
+        while True:
+            wait_ms = deadline.slice_ms()
             try:
                 lib.varve_open_with(path, lines, options, self._log.pointer)
                 return
             except (FileNotFoundError, Error) as error:
                 missing = not isinstance(error, Error) or error.code == Code.NOT_A_LOG
-                if not (missing and wait_ms and settings.get("access") == "read_only"):
+                if not (missing and wait_ms and access == "read_only"):
                     raise
             time.sleep(wait_ms / 1000)
 
@@ -69,31 +105,49 @@ class Log:
                                  expected_end=expected_end, expected_epoch=expected_epoch,
                                  timeout=timeout).start
 
-    def append_batch(self, records: Iterable[Record | StoredRecord | Data], *,
-                     ack: Ack = "disk", expected_end: int | None = None,
+    def append_batch(self, records: Batch, *, ack: Ack = "disk", expected_end: int | None = None,
                      expected_epoch: int | None = None, timeout: float | None = 0) -> range:
         """Appends records or values atomically, and returns their offsets.
 
         They then survive power loss, or with ack="os" a crash of the process.
 
-        Nothing is appended after Code.CONFLICT (end_offset or epoch is not the expected one) and
-        Code.FULL (the log stayed at log_bytes_max for `timeout` seconds; None has no limit).
+        Nothing is appended after Code.CONFLICT (end_offset or epoch is not the expected one), and
+        after Code.FULL or Code.NO_SPACE (the log or the disk stayed full for `timeout` seconds;
+        None has no limit).
         """
-        if isinstance(records, (str, bytes, bytearray, memoryview)):
-            raise TypeError("append_batch takes a list of records; use append for one value")
         options = _arguments.append_options(ack, expected_end, expected_epoch)
-        converted = [to_native(record) for record in records]
-        batch = (_native.Record * len(converted))(*converted)
-        first = c_uint64()
-        for wait_ms in _arguments.waits_ms(timeout):
-            options.room_timeout_ms = wait_ms
+        batch, first = to_batch(records), c_uint64()
+        deadline = _arguments.Deadline(timeout)
+        while True:
+            options.room_timeout_ms = deadline.slice_ms()
             try:
                 lib.varve_append_with(self._log, batch, len(batch), options, first)
-                break
+                return range(first.value, first.value + len(batch))
             except Error as error:
-                if error.code != Code.FULL or not wait_ms:
+                if error.code not in _native.NO_ROOM or not options.room_timeout_ms:
                     raise
-        return range(first.value, first.value + len(batch))
+
+    async def append_async(self, value: Data | None, *, key: Data | None = None,
+                           headers: Headers = (), timestamp_ms: int | None = None,
+                           ack: Ack = "disk", expected_end: int | None = None,
+                           expected_epoch: int | None = None, timeout: float | None = 0) -> int:
+        """Appends one record as append_batch_async does, and returns its offset."""
+        offsets = await self.append_batch_async(
+            [Record(value, key, headers, timestamp_ms)], ack=ack, expected_end=expected_end,
+            expected_epoch=expected_epoch, timeout=timeout)
+        return offsets.start
+
+    async def append_batch_async(self, records: Batch, *, ack: Ack = "disk",
+                                 expected_end: int | None = None, expected_epoch: int | None = None,
+                                 timeout: float | None = 0) -> range:
+        """Like append_batch, but other tasks run meanwhile, and their appends share syncs.
+
+        It always waits while async_bytes_max is reached. A cancelled append may be stored.
+        """
+        options = _arguments.append_options(ack, expected_end, expected_epoch)
+        batch = to_batch(records)
+        first = await _loop.completions().append(self._log, batch, options, timeout)
+        return range(first, first + len(batch))
 
     def sync(self) -> None:
         """Makes every earlier append durable."""
@@ -107,9 +161,37 @@ class Log:
         it returns only records that survive power loss.
         """
         first = self.start_offset if start is None else integer("start", start)
-        return Reader(self._log, first, follow, durable)
+        handle, flags = Handle(lib.varve_reader_close), _native.READ_DURABLE if durable else 0
+        lib.varve_reader_open(self._log, first, flags, handle.pointer)
+        return Reader(Cursor(self._cursors, handle, flags), follow)
+
+    def open_reader(self, name: str, *, start: int | None = None, follow: bool = False,
+                    durable: bool = False, expire_after_ms: Milliseconds | None = None) -> Reader:
+        """Like read, but resumes at the last Reader.commit under that name.
+
+        A new name is stored at once, at `start` or at the first record. Its position holds back
+        retention and delete_consumed; `expire_after_ms` is as for pin. Raises Code.LOCKED while an
+        open reader of any process has the name.
+        """
+        first = (_native.FROM_START if start is None
+                 else integer("start", start, high=_native.FROM_START - 1))
+        handle, flags = Handle(lib.varve_reader_close), _native.READ_DURABLE if durable else 0
+        lib.varve_log_open_reader(self._log, _arguments.text(name), first, flags,
+                                  _arguments.expiry(expire_after_ms), handle.pointer)
+        return Reader(Cursor(self._cursors, handle, flags), follow)
+
+    def remove_reader(self, name: str) -> None:
+        """Durably removes the position, if there is one. Raises Code.LOCKED while it is in use."""
+        lib.varve_log_remove_reader(self._log, _arguments.text(name))
+
+    def readers(self) -> dict[str, Pin]:
+        """The positions of all named readers, in the order of their names. They are also pins."""
+        return self._list(lib.varve_log_readers)
 
     def __iter__(self) -> Reader:
+        return self.read()
+
+    def __aiter__(self) -> Reader:
         return self.read()
 
     @property
@@ -144,16 +226,32 @@ class Log:
 
     def truncate_suffix(self, new_end: int) -> None:
         """Durably and atomically removes the records from `new_end` on."""
-        lib.varve_truncate_suffix(self._log, integer("new_end", new_end))
+        end = integer("new_end", new_end)
+        with self._cursors.truncating():
+            lib.varve_truncate_suffix(self._log, end)
 
-    def pin(self, name: str, offset: int, *, expire_after_ms: int | None = None) -> None:
+    def roll(self) -> int:
+        """Seals the active segment. Returns an offset below which all records are sealed."""
+        end = c_uint64()
+        lib.varve_roll(self._log, end)
+        return end.value
+
+    def compact(self, *, dry_run: bool = False) -> CompactionReport:
+        """Keeps only the latest record of each key in the sealed segments, at its offset.
+
+        Call roll first to include the newest records. With `dry_run` it only reports.
+        """
+        report = _native.CompactionReport()
+        lib.varve_compact(self._log, _native.COMPACT_DRY_RUN if dry_run else 0, report)
+        return CompactionReport(*report)
+
+    def pin(self, name: str, offset: int, *, expire_after_ms: Milliseconds | None = None) -> None:
         """Durably stores a position, from which retention keeps the records.
 
         It expires once it has not moved for `expire_after_ms`. 0 means never. None keeps the pin's
         time, which is 0 for a new one.
         """
-        expiry = (_native.KEEP_EXPIRY if expire_after_ms is None
-                  else integer("expire_after_ms", expire_after_ms, high=2**63 - 1))
+        expiry = _arguments.expiry(expire_after_ms)
         lib.varve_pin_set(self._log, _arguments.text(name), integer("offset", offset), expiry)
 
     def find_pin(self, name: str) -> int | None:
@@ -168,25 +266,7 @@ class Log:
 
     def pins(self) -> dict[str, Pin]:
         """All pins, in the order of their names."""
-        found = {}
-
-        def visit(_: object, pointer: Any) -> None:
-            pin = pointer.contents
-            name = pin.name.decode(errors="surrogateescape")
-            found[name] = Pin(pin.offset, pin.updated_ms, pin.expire_after_ms)
-
-        def visit_all() -> None:
-            lib.varve_pin_list(self._log, _native.PinVisitor(visit), None)
-
-        # On the main thread, ctypes would drop a KeyboardInterrupt in the callback, and a pin too.
-        # Once that thread has ended, Python refuses to start a worker.
-        main = threading.main_thread()
-        if threading.current_thread() is main and main.is_alive():
-            with ThreadPoolExecutor(1) as worker:
-                worker.submit(visit_all).result()
-        else:
-            visit_all()
-        return found
+        return self._list(lib.varve_log_pins)
 
     def checkpoint(self, offset: int, state: Data, *, keep_from: int | None = None) -> None:
         """Atomically stores the state after all records below `offset`, and removes those records.
@@ -221,3 +301,13 @@ class Log:
     def retire_key(self, key_id: int) -> None:
         """Encrypts what needs the key with the current one. After a crash, call it again."""
         lib.varve_key_retire(self._log, _arguments.key_id(key_id))
+
+    def _list(self, copy: Callable[..., object]) -> dict[str, Pin]:
+        pins = Handle(lib.varve_pins_free)
+        copy(self._log, pins.pointer)
+        found: dict[str, Pin] = {}
+        while pointer := lib.varve_pins_at(pins, len(found)):
+            pin = pointer.contents
+            name = pin.name.decode(errors="surrogateescape")
+            found[name] = Pin(pin.offset, pin.updated_ms, pin.expire_after_ms)
+        return found

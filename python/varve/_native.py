@@ -8,15 +8,17 @@ from ctypes import (POINTER, Structure, c_char_p, c_int, c_int64, c_size_t, c_ui
 from pathlib import Path
 from typing import Any
 
-from ._errors import Error
+from ._errors import Code, Error
 
 OK, END, NOT_FOUND = 0, 1000, 1001
 ACKS = {"disk": 0, "os": 1}
-KEEP_NONE = 2**64 - 1
+KEEP_NONE = FROM_START = 2**64 - 1
 KEEP_EXPIRY = -1
 HAS_TIMESTAMP = 1
 READ_DURABLE = 1
 EXPECT_END, EXPECT_EPOCH = 1, 2
+COMPACT_DRY_RUN = 1
+NO_ROOM = (Code.FULL, Code.NO_SPACE)
 
 # Python runs signal handlers only between calls, so no call waits for longer than this.
 WAIT_SLICE_MS = 50
@@ -41,19 +43,22 @@ class Header(Structure):
     _fields_ = [("name", Bytes), ("value", Bytes)]
 
 
-class HeaderView(Structure):
-    _fields_ = [("name", BytesView), ("value", BytesView)]
-
-
 class Record(Structure):
     _fields_ = [("key", Bytes), ("value", Bytes), ("headers", POINTER(Header)),
                 ("header_count", c_size_t), ("timestamp_ms", c_int64), ("flags", c_uint64)]
 
 
-class RecordView(Structure):
-    _fields_ = [("offset", c_uint64), ("key", BytesView), ("value", BytesView),
-                ("headers", POINTER(HeaderView)), ("header_count", c_size_t),
-                ("timestamp_ms", c_int64), ("append_time_ms", c_int64), ("epoch", c_uint32)]
+class Column(Structure):
+    _fields_ = [("data", POINTER(ctypes.c_char)), ("size", c_size_t), ("sizes", POINTER(c_int64)),
+                ("count", c_size_t), ("absent_count", c_size_t)]
+
+
+class RecordBlock(Structure):
+    _fields_ = [("count", c_size_t), ("offsets", POINTER(c_uint64)),
+                ("timestamps_ms", POINTER(c_int64)), ("append_times_ms", POINTER(c_int64)),
+                ("epochs", POINTER(c_uint32)), ("header_counts", POINTER(c_size_t)),
+                ("keys", Column), ("values", Column), ("header_names", Column),
+                ("header_values", Column)]
 
 
 class AppendOptions(Structure):
@@ -70,9 +75,14 @@ class Key(Structure):
     _fields_ = [("id", c_uint32), ("secret", Bytes)]
 
 
-PinVisitor = ctypes.CFUNCTYPE(None, c_void_p, POINTER(Pin))
+class Completion(Structure):
+    _fields_ = [("tag", c_uint64), ("first_offset", c_uint64), ("status", c_int)]
+
+
+CompactionReport = c_uint64 * 8
 
 # The result and the arguments of each function. A result of c_int is a status.
+# None may take a callback: see _loop.py.
 _FUNCTIONS: dict[str, list[Any]] = {
     "last_error": [c_char_p],
     "last_error_damaged_offsets": [c_int, POINTER(c_uint64), POINTER(c_uint64)],
@@ -98,21 +108,38 @@ _FUNCTIONS: dict[str, list[Any]] = {
     "find_time": [c_int, c_void_p, c_int64, POINTER(c_uint64)],
     "truncate_prefix": [c_int, c_void_p, c_uint64],
     "truncate_suffix": [c_int, c_void_p, c_uint64],
+    "roll": [c_int, c_void_p, POINTER(c_uint64)],
+    "compact": [c_int, c_void_p, c_uint32, POINTER(c_uint64)],
     "reader_open": [c_int, c_void_p, c_uint64, c_uint32, POINTER(c_void_p)],
     "reader_close": [None, c_void_p],
-    "reader_next": [c_int, c_void_p, c_int64, POINTER(POINTER(RecordView))],
+    "reader_next_block": [c_int, c_void_p, c_size_t, c_size_t, POINTER(POINTER(RecordBlock))],
+    "wait_readable": [c_int, c_void_p, c_uint64, c_uint32, c_int64],
     "reader_seek": [c_int, c_void_p, c_uint64],
     "reader_offset": [c_uint64, c_void_p],
+    "reader_commit_at": [c_int, c_void_p, c_uint64],
+    "log_open_reader": [c_int, c_void_p, c_char_p, c_uint64, c_uint32, c_int64, POINTER(c_void_p)],
+    "log_remove_reader": [c_int, c_void_p, c_char_p],
+    "log_readers": [c_int, c_void_p, POINTER(c_void_p)],
     "pin_set": [c_int, c_void_p, c_char_p, c_uint64, c_int64],
     "pin_get": [c_int, c_void_p, c_char_p, POINTER(c_uint64)],
     "pin_remove": [c_int, c_void_p, c_char_p],
-    "pin_list": [c_int, c_void_p, PinVisitor, c_void_p],
+    "log_pins": [c_int, c_void_p, POINTER(c_void_p)],
+    "pins_at": [POINTER(Pin), c_void_p, c_size_t],
+    "pins_free": [None, c_void_p],
     "checkpoint_set": [c_int, c_void_p, c_uint64, c_uint64, Bytes],
     "checkpoint_remove": [c_int, c_void_p],
     "checkpoint_open": [c_int, c_void_p, POINTER(c_void_p)],
     "checkpoint_close": [None, c_void_p],
     "checkpoint_offset": [c_uint64, c_void_p],
     "checkpoint_next": [c_int, c_void_p, POINTER(BytesView)],
+    "completions_open": [c_int, POINTER(c_void_p), POINTER(c_int)],
+    "completions_close": [None, c_void_p],
+    "completions_append": [c_int, c_void_p, c_uint64, c_void_p, POINTER(Record), c_size_t,
+                           POINTER(AppendOptions)],
+    "completions_watch_reader": [c_int, c_void_p, c_uint64, c_void_p, POINTER(c_void_p)],
+    "completions_watch_room": [c_int, c_void_p, c_uint64, c_void_p, POINTER(c_void_p)],
+    "completions_next": [c_int, c_void_p, POINTER(Completion)],
+    "watch_close": [None, c_void_p],
     "journal_open": [c_int, c_char_p, POINTER(c_char_p), c_void_p, POINTER(c_void_p)],
     "journal_close": [c_int, c_void_p],
     "journal_write_back": [c_int, c_void_p],
@@ -123,13 +150,13 @@ _FUNCTIONS: dict[str, list[Any]] = {
 def _checked(status: int, *_: object) -> int:
     if status in (OK, END, NOT_FOUND):
         return status
+    raise last_error(status)
+
+
+def last_error(status: int) -> Error | OSError:
     message = lib.varve_last_error().decode(errors="replace")
     if status < 0:
-        raise OSError(-status, message)
-    raise _last_error(status, message)
-
-
-def _last_error(status: int, message: str) -> Error:
+        return OSError(-status, message)
     error = Error(status, message)
     begin, end = c_uint64(), c_uint64()
     if lib.varve_last_error_damaged_offsets(begin, end) == OK:

@@ -1,87 +1,101 @@
 """Reader: an iterator over a log."""
 
-import threading
-from ctypes import POINTER
+from functools import partial
 
-from . import _arguments, _native
+from . import _arguments, _loop
+from ._cursor import Cursor
 from ._errors import Code, Error
-from ._native import Handle, lib
-from ._records import StoredRecord, from_native
+from ._records import StoredRecord
 
 
 class Reader:
-    """A cursor from Log.read. After an iteration has caught up, another returns the newer records.
+    """A cursor from Log.read or Log.open_reader, for `for` and `async for`.
 
-    Any thread or signal handler may close it. After Code.CORRUPT it continues behind the damage.
+    After an iteration has caught up, another returns the newer records. After Code.CORRUPT it
+    continues behind the damage. A timeout or a cancellation skips no record. Any thread or signal
+    handler may close it.
     """
 
-    def __init__(self, log: Handle, start: int, follow: bool, durable: bool) -> None:
-        handle = Handle(lib.varve_reader_close)
-        lib.varve_reader_open(log, start, _native.READ_DURABLE if durable else 0, handle.pointer)
-        # The log stays open while it is read, unless the application closes it.
-        self._handles: tuple[Handle, Handle] | None = (handle, log)
+    def __init__(self, cursor: Cursor, follow: bool) -> None:
+        self._cursor = cursor
         self._timeout = None if follow else 0
-        self._offset = start
-        self._lock = threading.RLock()
 
     @property
     def offset(self) -> int:
         """The offset to resume at. It remains available after close."""
-        return self._offset
+        return self._cursor.block.offset
 
     def seek(self, offset: int) -> None:
         """Moves the reader, so that it reads `offset` next."""
-        with self._lock:
-            lib.varve_reader_seek(self._handle(), _arguments.integer("offset", offset))
-            self._offset = offset
+        self._cursor.seek(_arguments.integer("offset", offset))
 
     def poll(self, timeout: float | None = 0) -> StoredRecord | None:
         """Returns the next record, or None after `timeout` seconds; a timeout of None has no limit.
 
         Raises Code.CLOSED if the reader is closed, or would wait for a closed log.
         """
-        for wait_ms in _arguments.waits_ms(timeout):
-            with self._lock:
-                if record := self._read(wait_ms):
-                    return record
-        return None
+        deadline = _arguments.Deadline(timeout)
+        while not (record := self._cursor.block.take()):
+            if not self._cursor.fill():
+                if not (wait_ms := deadline.slice_ms()):
+                    break
+                self._cursor.wait(wait_ms)
+        return record
+
+    async def poll_async(self, timeout: float | None = 0) -> StoredRecord | None:
+        """Like poll, but other tasks run while it waits."""
+        deadline = _arguments.Deadline(timeout)
+        # No await follows take(), so a cancellation cannot lose the record.
+        while not (record := self._cursor.block.take()):
+            await _loop.run_other_tasks()
+            if not self._cursor.fill():
+                if (seconds := deadline.seconds_left()) == 0:
+                    break
+                await self._cursor.wait_async(seconds)
+        return record
+
+    def commit(self, offset: int | None = None) -> None:
+        """Durably stores the position of a reader from Log.open_reader. Any thread may call it.
+
+        The position is after the last record that the reader has returned. If records finish later
+        than they are read, pass the offset of the first unfinished one.
+        """
+        self._cursor.commit(self.offset if offset is None else _arguments.integer("offset", offset))
+
+    async def commit_async(self, offset: int | None = None) -> None:
+        """Like commit, but syncs on the loop's executor. A cancelled commit may be stored."""
+        await _loop.in_thread(partial(self.commit, self.offset if offset is None else offset))
 
     def close(self) -> None:
-        """Releases the reader, and ends its iteration."""
-        self._handles = None
+        """Releases the reader and its name, and ends its iteration. It does not commit."""
+        self._cursor.close()
 
     def __iter__(self) -> "Reader":
         return self
 
     def __next__(self) -> StoredRecord:
         try:
-            if record := self.poll(self._timeout):
+            if record := self._cursor.block.take() or self.poll(self._timeout):
                 return record
         except Error as error:
             if error.code != Code.CLOSED:
                 raise
         raise StopIteration
 
+    def __aiter__(self) -> "Reader":
+        return self
+
+    async def __anext__(self) -> StoredRecord:
+        try:
+            if record := self._cursor.block.take() or await self.poll_async(self._timeout):
+                return record
+        except Error as error:
+            if error.code != Code.CLOSED:
+                raise
+        raise StopAsyncIteration
+
     def __enter__(self) -> "Reader":
         return self
 
     def __exit__(self, *_: object) -> None:
         self.close()
-
-    def _handle(self) -> Handle:
-        if handles := self._handles:
-            return handles[0]
-        raise Error(Code.CLOSED, "the reader is closed")
-
-    def _read(self, wait_ms: int) -> StoredRecord | None:
-        handle = self._handle()
-        view = POINTER(_native.RecordView)()
-        try:
-            lib.varve_reader_next(handle, wait_ms, view)
-            return from_native(view[0]) if view else None
-        except BaseException:
-            if view:  # Ctrl-C and a record arrived during the same wait
-                lib.varve_reader_seek(handle, view[0].offset)
-            raise
-        finally:
-            self._offset = lib.varve_reader_offset(handle)

@@ -1,6 +1,7 @@
 """The values that a log takes and returns. Times are milliseconds since 1970 in UTC."""
 
 from collections.abc import Iterable, Mapping
+from ctypes import Array
 from dataclasses import dataclass
 from typing import Optional, Union
 
@@ -50,7 +51,10 @@ class Pin:
     expire_after_ms: int  # 0: never
 
 
-def to_native(record: Record | StoredRecord | Data) -> _native.Record:
+Batch = Iterable[Union[Record, StoredRecord, Data]]
+
+
+def _to_native(record: Record | StoredRecord | Data) -> _native.Record:
     if not isinstance(record, (Record, StoredRecord)):
         return _native.Record(value=_arguments.data(record))
     result = _native.Record(_arguments.data(record.key), _arguments.data(record.value))
@@ -66,8 +70,11 @@ def to_native(record: Record | StoredRecord | Data) -> _native.Record:
     return result
 
 
-def from_native(view: _native.RecordView) -> StoredRecord:
-    headers = [((header.name.copy() or b"").decode(errors="surrogateescape"), header.value.copy())
-               for header in view.headers[:view.header_count]]
-    return StoredRecord(view.offset, view.key.copy(), view.value.copy(), headers,
-                        view.timestamp_ms, view.append_time_ms, view.epoch)
+def to_batch(records: Batch) -> "Array[_native.Record]":
+    if isinstance(records, (str, bytes, bytearray, memoryview)):
+        raise TypeError("append_batch takes a list of records; use append for one value")
+    if isinstance(records, Mapping):  # iterating it would drop its values
+        raise TypeError("append_batch takes a list of records, not a mapping; pass "
+                        "[varve.Record(value, key) for key, value in mapping.items()]")
+    converted = [_to_native(record) for record in records]
+    return (_native.Record * len(converted))(*converted)

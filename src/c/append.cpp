@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "c/completions.hpp"
 #include "c/convert.hpp"
 #include "c/handle.hpp"
 #include "c/status.hpp"
@@ -114,6 +115,15 @@ int convert_options(const varve_append_options* from, AppendOptions& to) {
   return convert_ack(from->ack, to.ack.emplace());
 }
 
+int start_append(Log& log, std::span<const varve_record> from, const varve_append_options* options,
+                 SubmitHandler done) {
+  AppendOptions converted;
+  if (const int status = convert_options(options, converted)) return status;
+  return with_records(from, [&](std::span<const Record> records) {
+    return status_of(log.append_async(records, converted, std::move(done)));
+  });
+}
+
 }  // namespace
 }  // namespace varve::inline v0::c
 
@@ -146,8 +156,6 @@ VARVE_C_EXPORT int varve_append_async(varve_log* log, const varve_record* record
                                       varve_append_handler done, void* context) {
   namespace c = varve::c;
   if (log == nullptr || records == nullptr) return c::fail_null(__func__, "log and records");
-  varve::AppendOptions converted;
-  if (const int status = c::convert_options(options, converted)) return status;
   return c::shielded([&] {
     varve::SubmitHandler handler;
     if (done != nullptr) {
@@ -155,8 +163,17 @@ VARVE_C_EXPORT int varve_append_async(varve_log* log, const varve_record* record
         done(context, c::status_of(offsets), offsets ? offsets->begin.value : 0);
       };
     }
-    return c::with_records({records, count}, [&](std::span<const varve::Record> batch) {
-      return c::status_of(log->log.append_async(batch, converted, std::move(handler)));
-    });
+    return c::start_append(log->log, {records, count}, options, std::move(handler));
+  });
+}
+
+VARVE_C_EXPORT int varve_completions_append(varve_completions* completions, uint64_t tag,
+                                            varve_log* log, const varve_record* records,
+                                            size_t count, const varve_append_options* options) {
+  namespace c = varve::c;
+  if (completions == nullptr || log == nullptr || records == nullptr)
+    return c::fail_null(__func__, "completions, log and records");
+  return c::shielded([&] {
+    return c::start_append(log->log, {records, count}, options, completions->append_handler(tag));
   });
 }

@@ -1,6 +1,7 @@
 // Conversions between the types of c.h and those of the C++ API. None copies bytes.
 #pragma once
 
+#include <chrono>
 #include <cstddef>
 #include <optional>
 #include <vector>
@@ -48,6 +49,11 @@ inline Result<Visible> visible_of(uint32_t flags) {
   if (flags > VARVE_READ_DURABLE)
     return Error(Errc::invalid_argument, "flags must be 0 or VARVE_READ_DURABLE");
   return flags != 0 ? Visible::durable : Visible::committed;
+}
+
+inline std::optional<std::chrono::milliseconds> expiry_of(int64_t expire_after_ms) {
+  if (expire_after_ms == VARVE_PIN_KEEP_EXPIRY) return std::nullopt;
+  return std::chrono::milliseconds(expire_after_ms);
 }
 
 }  // namespace varve::inline v0::c

@@ -5,8 +5,10 @@
 #include <utility>
 #include <vector>
 
+#include "c/completions.hpp"
 #include "c/convert.hpp"
 #include "c/handle.hpp"
+#include "c/record_block.hpp"
 #include "c/start_gate.hpp"
 #include "c/status.hpp"
 #include "varve/detail/base/deadline.hpp"
@@ -15,6 +17,7 @@ struct varve_reader {  // NOLINT(readability-identifier-naming): c.h names it
   varve::Reader reader;
   varve_record_view view{};
   std::vector<varve_header> headers{};  // of `view`
+  varve::c::RecordBlock block{};
 };
 
 struct varve_watch {  // NOLINT(readability-identifier-naming): c.h names it
@@ -53,19 +56,40 @@ namespace {
   }
 }
 
+int fill_block(Reader& reader, RecordBlock& block) {
+  while (reader.advance()) {
+    block.add(reader.record());
+    if (block.full()) return VARVE_OK;
+  }
+  const auto status = reader.status();
+  if (block.empty()) return status ? VARVE_END : fail(status.error());
+  // After an error of the disk, the last records may have been copied as zeros.
+  if (!status && status.error().code().category() != error_category()) return fail(status.error());
+  // The next call meets the error again. Only damage and gaps have moved the reader.
+  if (reader.next_offset() != block.end() || (!status && status.error() == Errc::corrupt))
+    reader.seek(block.end());
+  return VARVE_OK;
+}
+
+template <class Start>
+int store_watch(varve_watch** watch, Start start) {
+  auto handle = std::make_unique<varve_watch>();
+  auto started = start();
+  if (!started) return fail(started.error());
+  handle->watch = std::move(*started);
+  *watch = handle.release();
+  return VARVE_OK;
+}
+
 template <class Start>
 int start_watch(varve_watch_handler ready, void* context, varve_watch** watch, Start start) {
-  return shielded([&]() -> int {
-    auto handle = std::make_unique<varve_watch>();
+  return shielded([&] {
     const StartGate gate;
-    auto started = start([ready, context, pass = gate.waiter()](const Result<void>& result) {
+    const auto handler = [ready, context, pass = gate.waiter()](const Result<void>& result) {
       pass();
       ready(context, status_of(result));
-    });
-    if (!started) return fail(started.error());
-    handle->watch = std::move(*started);
-    *watch = handle.release();
-    return VARVE_OK;
+    };
+    return store_watch(watch, [&] { return start(handler); });
   });
 }
 
@@ -86,6 +110,35 @@ VARVE_C_EXPORT int varve_reader_open(const varve_log* log, uint64_t from, uint32
   });
 }
 
+VARVE_C_EXPORT int varve_log_open_reader(varve_log* log, const char* name, uint64_t start,
+                                         uint32_t flags, int64_t expire_after_ms,
+                                         varve_reader** reader) {
+  if (reader != nullptr) *reader = nullptr;
+  if (log == nullptr || name == nullptr || reader == nullptr)
+    return c::fail_null(__func__, "log, name and reader");
+  return c::shielded([&]() -> int {
+    const auto visible = c::visible_of(flags);
+    if (!visible) return c::fail(visible.error());
+    varve::NamedReaderOptions options{.visible = *visible,
+                                      .expire_after = c::expiry_of(expire_after_ms)};
+    if (start != VARVE_FROM_START) options.start = varve::Offset{start};
+    auto opened = log->log.open_reader(name, options);
+    if (!opened) return c::fail(opened.error());
+    *reader = new varve_reader{std::move(*opened)};
+    return VARVE_OK;
+  });
+}
+
+VARVE_C_EXPORT int varve_reader_commit(varve_reader* reader) {
+  if (reader == nullptr) return c::fail_null(__func__, "reader");
+  return c::shielded([&] { return c::status_of(reader->reader.commit()); });
+}
+
+VARVE_C_EXPORT int varve_reader_commit_at(varve_reader* reader, uint64_t offset) {
+  if (reader == nullptr) return c::fail_null(__func__, "reader");
+  return c::shielded([&] { return c::status_of(reader->reader.commit({offset})); });
+}
+
 VARVE_C_EXPORT void varve_reader_close(varve_reader* reader) { delete reader; }
 
 VARVE_C_EXPORT int varve_reader_next(varve_reader* reader, int64_t timeout_ms,
@@ -104,6 +157,34 @@ VARVE_C_EXPORT int varve_reader_next(varve_reader* reader, int64_t timeout_ms,
     }
     *record = &view;
     return VARVE_OK;
+  });
+}
+
+VARVE_C_EXPORT int varve_reader_next_block(varve_reader* reader, size_t count_max, size_t bytes_max,
+                                           const varve_record_block** block) {
+  if (block != nullptr) *block = nullptr;
+  if (reader == nullptr || block == nullptr) return c::fail_null(__func__, "reader and block");
+  if (count_max == 0)
+    return c::fail(VARVE_ERROR_INVALID_ARGUMENT, "invalid argument: count_max must be at least 1");
+  const varve::Offset from = reader->reader.next_offset();
+  reader->block.reset(count_max, bytes_max);
+  const int status = c::shielded([&] { return c::fill_block(reader->reader, reader->block); });
+  if (status == VARVE_OK) *block = &reader->block.view();
+  if (status < 0 || status == VARVE_ERROR_INTERNAL) reader->reader.seek(from);
+  return status;
+}
+
+VARVE_C_EXPORT int varve_wait_readable(const varve_log* log, uint64_t offset, uint32_t flags,
+                                       int64_t timeout_ms) {
+  using std::chrono::milliseconds;
+  if (log == nullptr) return c::fail_null(__func__, "log");
+  return c::shielded([&]() -> int {
+    const auto visible = c::visible_of(flags);
+    if (!visible) return c::fail(visible.error());
+    const auto ready = log->log.reader({offset}, {.visible = *visible})
+                           .wait(timeout_ms < 0 ? milliseconds::max() : milliseconds(timeout_ms));
+    if (!ready.has_value()) return c::fail(ready.error());
+    return *ready ? VARVE_OK : VARVE_END;
   });
 }
 
@@ -134,6 +215,28 @@ VARVE_C_EXPORT int varve_watch_room(const varve_log* log, varve_watch_handler re
     return c::fail_null(__func__, "log, ready and watch");
   return c::start_watch(ready, context, watch, [&](const varve::WatchHandler& handler) {
     return log->log.watch_room(handler);
+  });
+}
+
+VARVE_C_EXPORT int varve_completions_watch_reader(varve_completions* completions, uint64_t tag,
+                                                  const varve_reader* reader, varve_watch** watch) {
+  if (watch != nullptr) *watch = nullptr;
+  if (completions == nullptr || reader == nullptr || watch == nullptr)
+    return c::fail_null(__func__, "completions, reader and watch");
+  return c::shielded([&] {
+    return c::store_watch(watch,
+                          [&] { return reader->reader.watch(completions->watch_handler(tag)); });
+  });
+}
+
+VARVE_C_EXPORT int varve_completions_watch_room(varve_completions* completions, uint64_t tag,
+                                                const varve_log* log, varve_watch** watch) {
+  if (watch != nullptr) *watch = nullptr;
+  if (completions == nullptr || log == nullptr || watch == nullptr)
+    return c::fail_null(__func__, "completions, log and watch");
+  return c::shielded([&] {
+    return c::store_watch(watch,
+                          [&] { return log->log.watch_room(completions->watch_handler(tag)); });
   });
 }
 

@@ -5,9 +5,11 @@
 #include <chrono>
 #include <cstdint>
 #include <limits>
+#include <locale>
 #include <memory>
 #include <optional>
 #include <span>
+#include <sstream>
 #include <string>
 #include <string_view>
 
@@ -55,6 +57,14 @@ struct Value {
     return {};
   }
 
+  // libc++ has no from_chars for it.
+  Result<void> to(double& out) const {
+    std::istringstream in{std::string(text)};
+    in.imbue(std::locale::classic());
+    if (in >> out && in.eof()) return {};
+    return expected("a decimal number such as 0.5");
+  }
+
   Result<void> to(bool& out) const {
     out = text == "true" || text == "True" || text == "1";
     if (out || text == "false" || text == "False" || text == "0") return {};
@@ -64,8 +74,7 @@ struct Value {
   Result<void> to(std::optional<Compaction>& out) const {
     bool enabled = false;
     VARVE_TRY(to(enabled));
-    out.reset();
-    if (enabled) out.emplace();
+    out = enabled ? std::optional(out.value_or(Compaction())) : std::nullopt;
     return {};
   }
 
@@ -103,14 +112,31 @@ struct Setting {
   Result<void> (*apply)(Value, Target&);
 };
 
+// Sets a field of the policy, which turns compaction on.
+template <auto Field>
+Result<void> set_compaction(Value value, Options& options) {
+  Compaction& policy = options.compaction ? *options.compaction : options.compaction.emplace();
+  return value.to(policy.*Field);
+}
+
 constexpr Setting<Options> log_settings[] = {
     {"access", [](Value v, Options& o) { return v.to(o.access); }},
     {"async_bytes_max", [](Value v, Options& o) { return v.to(o.async_bytes_max); }},
     {"backlog_bytes_max", [](Value v, Options& o) { return v.to(o.backlog_bytes_max); }},
     {"batch_bytes_max", [](Value v, Options& o) { return v.to(o.batch_bytes_max); }},
     {"compaction", [](Value v, Options& o) { return v.to(o.compaction); }},
+    {"compaction.bytes_per_second", set_compaction<&Compaction::bytes_per_second>},
+    {"compaction.delete_retention_ms", set_compaction<&Compaction::delete_retention>},
+    {"compaction.expire_when_idle", set_compaction<&Compaction::expire_when_idle>},
+    {"compaction.join_segments", set_compaction<&Compaction::join_segments>},
+    {"compaction.key_map_bytes", set_compaction<&Compaction::key_map_bytes>},
+    {"compaction.max_lag_ms", set_compaction<&Compaction::max_lag>},
+    {"compaction.min_dirty_ratio", set_compaction<&Compaction::min_dirty_ratio>},
+    {"compaction.min_lag_ms", set_compaction<&Compaction::min_lag>},
+    {"compaction.remove_keyless", set_compaction<&Compaction::remove_keyless>},
     {"compression", [](Value v, Options& o) { return v.to(o.compression); }},
     {"create", [](Value v, Options& o) { return v.to(o.create); }},
+    {"delete_consumed", [](Value v, Options& o) { return v.to(o.delete_consumed); }},
     {"file_mode", [](Value v, Options& o) { return v.to(o.file_mode, 8); }},
     {"first_offset", [](Value v, Options& o) { return v.to(o.first_offset.value); }},
     {"index_interval_bytes", [](Value v, Options& o) { return v.to(o.index_interval_bytes); }},

@@ -7,7 +7,7 @@ function(varve_c_test name)
   set_tests_properties("c: ${name}" PROPERTIES LABELS c)
 endfunction()
 
-set(programs api callbacks checkpoints guide)
+set(programs api blocks callbacks checkpoints compaction guide queue)
 if(TARGET varve_compress AND TARGET varve_encrypt)
   list(APPEND programs modules)
 endif()
@@ -29,6 +29,7 @@ endforeach()
 target_sources(varve_c_api PRIVATE layout.c)
 include("${PROJECT_SOURCE_DIR}/tests/docs/excerpt.cmake")
 varve_doc_excerpt(varve_c_guide library/c-api.md "Tail a log" consumer.inc)
+varve_doc_excerpt(varve_c_queue library/c-api.md "A durable queue" queue.inc)
 
 if(CMAKE_CXX_FLAGS MATCHES "-fsanitize") # Python cannot load such a library
   return()
@@ -52,8 +53,10 @@ else()
 endif()
 varve_c_test("the shared library serves Python and exports the header's functions" Python3::Interpreter -B
              "${CMAKE_CURRENT_SOURCE_DIR}/test_library.py" $<TARGET_FILE:${library}>)
-varve_c_test(
-  "the Python package works" ${CMAKE_COMMAND} -E env "PYTHONPATH=${PROJECT_SOURCE_DIR}/python"
-  VARVE_C_LIBRARY=$<TARGET_FILE:${library}>
-  "VARVE_TEST_MODULES=$<$<TARGET_EXISTS:varve_compress>:compress> $<$<TARGET_EXISTS:varve_encrypt>:encrypt>"
-  $<TARGET_FILE:Python3::Interpreter> -B "${CMAKE_CURRENT_SOURCE_DIR}/test_package.py")
+foreach(part IN ITEMS package package_asyncio package_queue package_scans)
+  varve_c_test(
+    "Python passes test_${part}" ${CMAKE_COMMAND} -E env "PYTHONPATH=${PROJECT_SOURCE_DIR}/python"
+    VARVE_C_LIBRARY=$<TARGET_FILE:${library}>
+    "VARVE_TEST_MODULES=$<$<TARGET_EXISTS:varve_compress>:compress> $<$<TARGET_EXISTS:varve_encrypt>:encrypt>"
+    $<TARGET_FILE:Python3::Interpreter> -B "${CMAKE_CURRENT_SOURCE_DIR}/test_${part}.py")
+endforeach()

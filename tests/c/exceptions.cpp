@@ -48,9 +48,18 @@ void run(const std::string& directory) {
   check(starve("next", 0, [&] { return varve_reader_next(reader, 0, &view); }) > 0,
         "next allocates");
   check(view->offset == 0 && view->header_count == 1, "a failed read skips no record");
+  const varve_record_block* block = nullptr;
+  check(starve("block", 0, [&] { return varve_reader_next_block(reader, 2, 999, &block); }) > 0,
+        "a block allocates");
+  check(block->count == 2 && block->offsets[0] == 1, "a failed block skips no record");
+  starve("wait", 0, [&] { return varve_wait_readable(log, 0, 0, 0); });
   starve("find_time", 0, [&] { return varve_find_time(log, 0, &offset); });
   starve("pin_set", 0, [&] { return varve_pin_set(log, "a name that is allocated", 1, 0); });
   starve("pin_get", 0, [&] { return varve_pin_get(log, "a name that is allocated", &offset); });
+
+  varve_pins* pins = nullptr;
+  starve("pins", 0, [&] { return varve_log_pins(log, &pins); });
+  varve_pins_free(pins);
 
   const auto thrower = [](void*, const varve_pin*) { throw std::logic_error("from the visitor"); };
   starve("pin_list", VARVE_ERROR_INTERNAL, [&] { return varve_pin_list(log, thrower, nullptr); });

@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <ftw.h>
 #include <glob.h>
+#include <poll.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdio.h>

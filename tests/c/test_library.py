@@ -57,7 +57,7 @@ class Library(unittest.TestCase):
             self.skipTest(f"this needs a git clone with {file}; run git fetch --unshallow")
 
     def test_it_exports_the_functions_of_the_header_and_nothing_else(self):
-        header = (ROOT / "include/varve/c.h").read_text()
+        header = subprocess.check_output(["cc", "-E", "-P", ROOT / "include/varve/c.h"], text=True)
         declared = re.findall(r"^\w[\w* ]* (varve_\w+)\(", header, re.M)
         symbols = subprocess.check_output(["nm", "-D", "--defined-only", LIBRARY], text=True)
         self.assertIn("varve_open", declared)

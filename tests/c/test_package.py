@@ -3,61 +3,23 @@
 VARVE_TEST_MODULES names the optional modules that its library has.
 """
 
+import dataclasses
 import gc
+import inspect
 import os
-import pickle
 import re
-import signal
-import subprocess
-import sys
-import tempfile
 import unittest
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
-from pathlib import Path
+from datetime import timedelta
 
 import varve
+from python_support import ROOT, Case, guide_program, values
 from varve import Code
 
-ROOT = Path(__file__).resolve().parents[2]
 MODULES = os.environ["VARVE_TEST_MODULES"].split()
 
 
-def values(records):
-    return [record.value for record in records]
-
-
-class Package(unittest.TestCase):
-    def setUp(self):
-        folder = tempfile.TemporaryDirectory()
-        self.addCleanup(folder.cleanup)
-        self.folder = Path(folder.name)
-
-    def open(self, name="log", **settings):
-        log = varve.Log(self.folder / name, **{"segment_bytes": 16384, **settings})
-        self.addCleanup(log.close)
-        return log
-
-    def run_python(self, code):
-        done = subprocess.run([sys.executable, "-B", "-c", code], cwd=self.folder, text=True,
-                              capture_output=True, timeout=120)
-        self.assertEqual((done.returncode, done.stderr), (0, ""))
-        return done.stdout
-
-    @contextmanager
-    def fails(self, code, text=""):
-        with self.assertRaisesRegex(varve.Error, text) as caught:
-            yield
-        self.assertEqual(pickle.loads(pickle.dumps(caught.exception)).code, code)
-
-    @contextmanager
-    def interrupted(self):
-        previous = signal.signal(signal.SIGALRM, signal.default_int_handler)
-        self.addCleanup(signal.signal, signal.SIGALRM, previous)
-        with self.assertRaises(KeyboardInterrupt):
-            signal.setitimer(signal.ITIMER_REAL, 0.1)
-            yield
-
+class Package(Case):
     def test_every_field_is_read_back_and_can_be_copied(self):
         headers = [("a", b"\0"), ("a", None), ("\udcff", b"")]
         with self.open("lög") as log:
@@ -189,6 +151,63 @@ class Package(unittest.TestCase):
             self.open("other", size=1)
         self.assertRaises(FileNotFoundError, self.open, "missing/log")
 
+    def test_every_setting_is_a_typed_argument(self):
+        names = re.findall(r'^    \{"([\w.]+)",', (ROOT / "src/c/settings.cpp").read_text(), re.M)
+        typed = {*inspect.signature(varve.Log).parameters,
+                 *inspect.signature(varve.Journal).parameters,
+                 *(f"compaction_{field.name}" for field in dataclasses.fields(varve.Compaction))}
+        self.assertEqual(typed - {name.replace(".", "_") for name in names},
+                         {"directory", "journal", "keys", "untyped"})
+        self.assertEqual([name for name in names if name.replace(".", "_") not in typed], [])
+
+    def test_settings_take_durations_and_the_spellings_of_c(self):
+        self.open("new", retention_age_ms=timedelta(days=7), open_timeout_ms=timedelta(seconds=1))
+        old = self.open(**{"retention.bytes": "1000000", "first_offset": "7", "create": "true"})
+        self.assertEqual(old.append("a"), 7)
+        for bad in [{"sync_every_ms": timedelta(seconds=-1)}, {"retention_bytes": timedelta(1)},
+                    {"compaction": varve.Compaction(min_dirty_ratio=1.5)}]:
+            with self.fails(Code.INVALID_ARGUMENT):
+                self.open("other", **bad)
+
+    def test_compaction_keeps_the_latest_record_of_each_key(self):
+        log = self.open(compaction=varve.Compaction(min_lag_ms=timedelta(days=1)))
+        log.append_batch(varve.Record(str(i), f"k{i % 2}") for i in range(10))
+        log.append(None, key="k0")
+        with self.fails(Code.INVALID_ARGUMENT, "key"):
+            log.append("no key")
+        self.assertEqual(log.roll(), 11)
+        self.assertEqual((log.compact(dry_run=True).records_removed, len(values(log))), (9, 11))
+        report = log.compact()
+        self.assertEqual((report.cleaned_offset, report.records_before, report.records_removed,
+                          report.tombstones_kept, report.segments_left_alone), (11, 11, 9, 1, 0))
+        self.assertEqual([(record.offset, record.value) for record in log], [(9, b"9"), (10, None)])
+
+    def test_a_program_exits_while_daemon_threads_are_in_the_library(self):
+        for _ in range(3):
+            self.run_python("""if True:
+                import asyncio, threading, varve
+                log = varve.Log("log", segment_bytes=16384)
+                for number in range(20):
+                    log.pin(f"reader-{number}", 0)
+                async def follow():
+                    async for record in log.read(follow=True):
+                        running.release()
+                calls = [log.pins, log.pins, log.compact, log.last_checkpoint, lambda: list(log),
+                         lambda: asyncio.run(log.append_async("a")), lambda: asyncio.run(follow())]
+                running = threading.Semaphore(0)
+                def repeat(call):
+                    while True:
+                        call()
+                for call in calls:
+                    threading.Thread(target=repeat, args=[call], daemon=True).start()
+                for _ in range(log.end_offset + 3):
+                    running.acquire()
+                """)
+
+    def test_the_package_passes_no_callback_to_the_library(self):
+        for source in (ROOT / "python/varve").glob("*.py"):
+            self.assertNotIn("FUNCTYPE", source.read_text(), source)
+
     def test_bad_arguments_change_nothing(self):
         log = self.open()
         log.append("a")
@@ -201,6 +220,8 @@ class Package(unittest.TestCase):
         self.assertRaises(TypeError, log.checkpoint, 1, None)
         self.assertRaises(TypeError, log.append_batch, "text")
         self.assertRaises(TypeError, log.append_batch, ["b", 5])
+        self.assertRaisesRegex(TypeError, "varve.Record", log.append_batch, {"k": "v"})
+        self.assertRaises(TypeError, log.append_batch, {"k": "v"}.items())
         with self.fails(Code.BATCH_TOO_LARGE):
             log.append(bytes(20000))
         self.assertEqual((values(log), log.pins()), ([b"a"], {}))
@@ -274,13 +295,12 @@ class Package(unittest.TestCase):
         self.assertEqual(values(self.open(keys=new)), [b"a"])
 
     def test_the_codes_are_those_of_the_header(self):
-        header = (ROOT / "include/varve/c.h").read_text()
+        header = (ROOT / "include/varve/c/status.h").read_text()
         self.assertEqual(re.findall(r"VARVE_ERROR_(\w+) = (\d+)", header),
                          [(code.name, str(code.value)) for code in Code])
 
     def test_the_program_of_the_guide_resumes(self):
-        guide = (ROOT / "docs/library/python.md").read_text()
-        program = re.search(r"```python\n(.*?)```", guide, re.S)[1]
+        program = guide_program("Append and read")
         self.run_python(program)
         self.assertEqual(self.run_python(program), "3 b'paid'\n4 b'packed'\n5 b'shipped'\n")
 

@@ -1,0 +1,119 @@
+/* Readers. Part of varve/c.h, whose rules apply. */
+#ifndef VARVE_C_READER_H
+#define VARVE_C_READER_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+#include "log.h"
+#include "pins.h"
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/* A cursor over a log, for one thread at a time. It may outlive its log. */
+typedef struct varve_reader varve_reader;
+
+enum { VARVE_READ_DURABLE = 1 }; /* Return only records that survive power loss. */
+
+/* Opens a reader at the offset `from`. `flags` is 0 or VARVE_READ_DURABLE. The first read reports an
+ * offset that is out of range. Sets *reader, to NULL on an error. */
+int varve_reader_open(const varve_log* log, uint64_t from, uint32_t flags, varve_reader** reader);
+
+/* Frees the reader, which may be NULL. */
+void varve_reader_close(varve_reader* reader);
+
+/* Sets *record to the next record, or to NULL if the status is not VARVE_OK. The record and its bytes
+ * stay valid until the reader's next read, seek or close.
+ *
+ * If there is no record yet, waits up to `timeout_ms`, without a limit if that is negative, and then
+ * returns VARVE_END. A later call returns what has been appended since.
+ *
+ * Errors: CORRUPT (the next call continues after the damage), OFFSET_OUT_OF_RANGE (seek to continue),
+ * UNSUPPORTED_FORMAT, an errno. Unless `timeout_ms` is 0, also CLOSED or FAILED once every record has
+ * been read and no more can come. */
+int varve_reader_next(varve_reader* reader, int64_t timeout_ms, const varve_record_view** record);
+
+/* Moves the reader, so that it reads `offset` next. */
+int varve_reader_seek(varve_reader* reader, uint64_t offset);
+
+/* The offset that the reader reads next; 0 if `reader` is NULL. */
+uint64_t varve_reader_offset(const varve_reader* reader);
+
+/* Waits until a reader at `offset` has something to read, or returns VARVE_END after `timeout_ms`;
+ * a negative one has no limit. `flags` is as for a reader. It needs no reader, so other threads can
+ * use that meanwhile. Errors: CLOSED, FAILED, OFFSET_OUT_OF_RANGE, an errno. */
+int varve_wait_readable(const varve_log* log, uint64_t offset, uint32_t flags, int64_t timeout_ms);
+
+/* ---- Named readers --------------------------------------------------------------------------- */
+
+#define VARVE_FROM_START UINT64_MAX
+
+/* Opens a reader whose position the log stores. An existing name resumes at its last commit. A new
+ * one is stored at once, at the offset `start` or at VARVE_FROM_START. `name` and `expire_after_ms`
+ * are as for varve_pin_set, and `flags` as for varve_reader_open. Sets *reader, to NULL on an error.
+ *
+ * A position holds back retention and the setting delete_consumed. A read-only log needs write access
+ * to the directory, and a writer with that setting or with reader_pins.
+ * Errors: LOCKED (an open reader of any process has the name), and those of varve_pin_set. */
+int varve_log_open_reader(varve_log* log, const char* name, uint64_t start, uint32_t flags,
+                          int64_t expire_after_ms, varve_reader** reader);
+
+/* Durably stores varve_reader_offset as the position. The last record or block stays valid. If a
+ * crash or a suffix truncation removes records below it, the position moves back to the first one.
+ * Errors: that of the last read, INVALID_ARGUMENT (the reader has no name), OFFSET_OUT_OF_RANGE,
+ * CLOSED, FAILED, an errno. */
+int varve_reader_commit(varve_reader* reader);
+
+/* Stores `offset` instead, that of the first unfinished record, also after a failed read.
+ * INVALID_ARGUMENT: it is above varve_reader_offset. */
+int varve_reader_commit_at(varve_reader* reader, uint64_t offset);
+
+/* Durably removes the position. Succeeds if there is none. Errors: as varve_log_open_reader. */
+int varve_log_remove_reader(varve_log* log, const char* name);
+
+/* Like varve_log_pins, for the positions. */
+int varve_log_readers(const varve_log* log, varve_pins** readers);
+
+/* ---- Blocks ---------------------------------------------------------------------------------- */
+
+/* Byte strings, stored one after the other. */
+typedef struct varve_column {
+  varve_bytes data;
+  const int64_t* sizes; /* Of each string; -1 if it is absent. */
+  size_t count;
+  size_t absent_count;
+} varve_column;
+
+/* Consecutive records, with an array of `count` elements for each field of varve_record_view. The
+ * library allocates it. */
+typedef struct varve_record_block {
+  size_t count;
+  const uint64_t* offsets;
+  const int64_t* timestamps_ms;
+  const int64_t* append_times_ms;
+  const uint32_t* epochs;
+  const size_t* header_counts;
+  varve_column keys;
+  varve_column values;
+  varve_column header_names; /* The headers of all records, in order. */
+  varve_column header_values;
+} varve_record_block;
+
+/* Reads many records in one call, for languages whose calls into C are slow. It stops after
+ * `count_max` records, or after the record with which keys, values and headers reach `bytes_max`.
+ * Sets *block, to NULL if the status is not VARVE_OK. It stays valid until the reader's next read,
+ * seek or close, and the reader's offset is that after its last record.
+ *
+ * It never waits, and returns VARVE_END if there is no record. Errors: those of varve_reader_next.
+ * The records before an error are returned first, except that an errno leaves the reader where it
+ * was before the call. */
+int varve_reader_next_block(varve_reader* reader, size_t count_max, size_t bytes_max,
+                            const varve_record_block** block);
+
+#ifdef __cplusplus
+}
+#endif
+
+#endif

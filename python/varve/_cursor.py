@@ -1,0 +1,180 @@
+"""Cursor: a reader of the library, and the block that it has read ahead."""
+
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from ctypes import POINTER
+from typing import Concatenate, ParamSpec, TypeVar
+from weakref import WeakSet
+
+from . import _loop, _native
+from ._block import Block
+from ._errors import Code, Error
+from ._native import Handle, lib
+
+# Blocks grow to these limits, so that reading a few records does not pay for many.
+_COUNT_MAX = 1024
+_BYTES_MAX = 64 << 10
+_BlockPointer = POINTER(_native.RecordBlock)
+_Arguments = ParamSpec("_Arguments")
+_Result = TypeVar("_Result")
+
+
+class Cursors:
+    """The cursors of one log."""
+
+    def __init__(self, log: Handle) -> None:
+        self.log = log  # it stays open while it is read, unless the application closes it
+        self.truncations = 0  # that are running
+        self._lock = threading.RLock()
+        self._all: "WeakSet[Cursor]" = WeakSet()
+
+    def add(self, cursor: "Cursor") -> None:
+        with self._lock:
+            self._all.add(cursor)
+
+    @contextmanager
+    def truncating(self) -> Iterator[None]:
+        """No cursor is ahead meanwhile, so none returns a record that has been removed."""
+        with self._lock:
+            self.truncations += 1
+        try:
+            with self._lock:
+                cursors = list(self._all)
+            for cursor in cursors:
+                cursor.give_back()
+            yield
+        finally:
+            with self._lock:
+                self.truncations -= 1
+
+
+def _uses_handle(method: Callable[Concatenate["Cursor", _Arguments], _Result]
+                 ) -> Callable[Concatenate["Cursor", _Arguments], _Result]:
+    """Takes the lock. If a signal handler closes the cursor meanwhile, frees it afterwards."""
+    def call(self: "Cursor", /, *args: _Arguments.args, **kwargs: _Arguments.kwargs) -> _Result:
+        with self._lock:
+            self._calls += 1
+            try:
+                return method(self, *args, **kwargs)
+            finally:
+                self._calls -= 1
+                if self._cursors is None:
+                    self.block.discard()
+                    if not self._calls:
+                        self._handle.free()
+    return call
+
+
+class Cursor:
+    """Its position is block.offset. The library's reader may be further.
+
+    Any thread may call it. No call holds the lock while it waits for records.
+    """
+
+    def __init__(self, cursors: Cursors, handle: Handle, flags: int) -> None:
+        self.block = Block(lib.varve_reader_offset(handle))
+        self._cursors: Cursors | None = cursors  # None once it is closed
+        self._handle = handle
+        self._flags = flags
+        self._count = 1  # of the next block
+        self._lock = threading.RLock()
+        self._calls = 0  # that use the handle
+        self._waits: set[_loop.Wait] = set()
+        cursors.add(self)
+
+    @_uses_handle
+    def fill(self) -> bool:
+        """Reads a block unless it has records. Returns False if it has caught up."""
+        count = 1 if self._open().truncations else self._count
+        if self.block.has_more:
+            return True
+        start, view = self._rewind(), _BlockPointer()
+        self._count = 1
+        try:
+            lib.varve_reader_next_block(self._handle, count, _BYTES_MAX, view)
+        except Error:
+            self.block = Block(lib.varve_reader_offset(self._handle))  # behind any damage
+            raise
+        if view:
+            self.block = Block(start, view[0])
+            self._count = min(count * 4, _COUNT_MAX)
+            return True
+        if (end := lib.varve_reader_offset(self._handle)) != start:  # offsets without records
+            self.block = Block(end)
+        self._count = count
+        return False
+
+    def wait(self, wait_ms: int) -> None:
+        """Returns when fill() is worth another try, or after that time."""
+        log = self._open().log
+        try:
+            lib.varve_wait_readable(log, self.block.offset, self._flags, wait_ms)
+        except Error:
+            if not self.fill():  # which knows better, such as after a seek on another thread
+                raise
+
+    async def wait_async(self, seconds: float | None) -> None:
+        """The same on the running loop."""
+        completions = _loop.completions()
+        with completions.expect() as wait:
+            self._waits.add(wait)
+            try:
+                self._watch(completions, wait)
+                await wait.result(seconds)
+            finally:
+                self._waits.discard(wait)
+
+    @_uses_handle
+    def seek(self, offset: int) -> None:
+        self._open()
+        self.block.discard()
+        lib.varve_reader_seek(self._handle, offset)
+        self.block, self._count = Block(offset), 1
+        self._wake()
+
+    @_uses_handle
+    def commit(self, offset: int) -> None:
+        self._open()
+        if offset > self.block.offset:  # the library would accept what was read ahead
+            raise Error(Code.INVALID_ARGUMENT,
+                        f"cannot commit offset {offset}: the reader is only at {self.block.offset}")
+        lib.varve_reader_commit_at(self._handle, offset)
+
+    @_uses_handle
+    def give_back(self) -> None:
+        """Moves the library's reader back to the position."""
+        if self._cursors:
+            self.block.discard()
+            self._rewind()
+
+    @_uses_handle
+    def close(self) -> None:
+        self._cursors = None
+        self._wake()
+
+    @_uses_handle
+    def _watch(self, completions: _loop.Completions, wait: _loop.Wait) -> None:
+        self._open()
+        if self.block.has_more:  # another thread has read
+            wait.finish()
+        else:
+            self._rewind()
+            lib.varve_completions_watch_reader(completions.handle, wait.tag, self._handle,
+                                               wait.watch.pointer)
+
+    def _rewind(self) -> int:
+        """Also undoes a read whose block was lost to Ctrl-C."""
+        offset = self.block.offset
+        if lib.varve_reader_offset(self._handle) != offset:
+            lib.varve_reader_seek(self._handle, offset)
+        return offset
+
+    def _open(self) -> Cursors:
+        if cursors := self._cursors:
+            return cursors
+        raise Error(Code.CLOSED, "the reader is closed")
+
+    def _wake(self) -> None:
+        for wait in self._waits.copy():
+            wait.wake()

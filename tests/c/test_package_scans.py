@@ -1,0 +1,142 @@
+"""A reader of the Python package reads ahead, and a program cannot tell."""
+
+import dataclasses
+import pickle
+import random
+import signal
+import sys
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+from itertools import islice
+
+import varve
+from python_support import Case, values
+from varve import Code
+
+
+def offsets(records):
+    return [record.offset for record in records]
+
+
+class Scans(Case):
+    def numbered_log(self, count):
+        log = self.open(segment_bytes=1 << 18)
+        log.append_batch(map(str, range(count)), ack="os")
+        return log
+
+    def test_records_of_every_shape_are_read_back(self):
+        draw = random.Random(1)
+
+        def data():
+            return draw.choice([None, b"", draw.randbytes(draw.randrange(50))])
+
+        written = [varve.Record(data(), data(), [("é", data())] * draw.choice([0, 0, 1, 3]),
+                                draw.randrange(-5, 5)) for _ in range(2000)]
+        for index in (0, 700, 701, 702):
+            written[index].value = draw.randbytes(150_000)
+        log = self.open(segment_bytes=1 << 20)
+        for first in range(0, len(written), 100):
+            log.append_batch(written[first:first + 100], ack="os")
+        self.assertEqual([varve.Record(record.value, record.key, record.headers,
+                                       record.timestamp_ms) for record in log], written)
+
+    def test_a_record_is_a_dataclass_with_its_own_headers(self):
+        log = self.numbered_log(10)
+        *_, first, second = log
+        time = first.append_time_ms
+        self.assertEqual(dataclasses.astuple(first), (8, None, b"8", [], time, time, log.epoch))
+        self.assertEqual(pickle.loads(pickle.dumps(first)), first)
+        first.headers.append(("a", None))
+        self.assertEqual(second.headers, [])
+
+    def test_a_reader_agrees_with_a_list_through_seeks_and_truncations(self):
+        draw, log, model, at = random.Random(2), self.open(segment_bytes=1 << 16), [], 0
+        reader = log.read()
+        for step in range(400):
+            action = draw.random()
+            if action < 0.25:
+                model += (added := [b"%d" % step] * draw.randrange(1, 100))
+                log.append_batch(added, ack="os")
+            elif action < 0.3:
+                reader.seek(at := draw.randint(0, len(model)))
+            elif action < 0.36:
+                end = draw.randint(max(at - 5, 0), min(at + 20, len(model)))
+                log.truncate_suffix(end)
+                model[end:] = [b"new"] * 30
+                log.append_batch(model[end:], ack="os")
+                if end < at:
+                    with self.fails(Code.OFFSET_OUT_OF_RANGE):
+                        next(reader)
+                    reader.seek(at := end)
+            else:
+                expected = model[at:at + (count := draw.randrange(40))]
+                self.assertEqual(values(islice(reader, count)), expected)
+                at += len(expected)
+            self.assertEqual(reader.offset, at)
+
+    def test_a_truncation_by_another_writer_is_reported(self):
+        log = self.numbered_log(100)
+        reader = self.open(access="read_only").read(follow=True)
+        self.assertEqual(len(values(islice(reader, 100))), 100)
+        log.truncate_suffix(50)
+        log.append_batch(["new"] * 100)
+        with self.fails(Code.OFFSET_OUT_OF_RANGE):
+            next(reader)
+
+    def test_damage_is_raised_once_after_the_records_before_it(self):
+        reader = self.damaged_log().read()
+        self.assertEqual((offsets(islice(reader, 30)), reader.offset), (list(range(30)), 30))
+        with self.assertRaises(varve.Error) as caught:
+            next(reader)
+        self.assertEqual((caught.exception.damaged_offsets, reader.offset), (range(30, 40), 40))
+        self.assertEqual(offsets(reader), list(range(40, 60)))
+
+    def test_closing_drops_what_was_read_ahead(self):
+        reader = self.numbered_log(100).read()
+        values(islice(reader, 10))
+        reader.close()
+        self.assertEqual((values(reader), reader.offset), ([], 10))
+
+    def test_threads_that_share_a_reader_get_each_record_once(self):
+        self.addCleanup(sys.setswitchinterval, sys.getswitchinterval())
+        sys.setswitchinterval(1e-5)
+        reader = self.numbered_log(10_000).read()
+        with ThreadPoolExecutor(3) as pool:
+            records = sum(pool.map(list, [reader] * 3), [])
+        self.assertEqual(sorted((record.offset, int(record.value)) for record in records),
+                         [(i, i) for i in range(10_000)])
+
+    def test_an_interrupt_during_a_read_skips_no_record(self):
+        reader = self.numbered_log(100).read()
+        reads = 0
+
+        def interrupt_some_reads(frame, event, _):
+            nonlocal reads
+            if event == "call" and frame.f_code.co_name == "_strings":
+                reads += 1
+                if reads % 3 == 1:
+                    raise KeyboardInterrupt
+
+        self.addCleanup(sys.setprofile, None)
+        seen, interrupts = [], 0
+        while len(seen) < 100:
+            sys.setprofile(interrupt_some_reads)
+            try:
+                seen.append(next(reader).offset)
+            except KeyboardInterrupt:
+                interrupts += 1
+        self.assertEqual(seen, list(range(100)))
+        self.assertGreater(interrupts, 0)
+
+    def test_a_signal_handler_may_close_a_reader_during_a_scan(self):
+        log = self.numbered_log(10_000)
+        self.addCleanup(signal.signal, signal.SIGALRM, signal.getsignal(signal.SIGALRM))
+        for attempt in range(1, 20):
+            reader = log.read(follow=True)
+            signal.signal(signal.SIGALRM, lambda *_: reader.close())
+            signal.setitimer(signal.ITIMER_REAL, attempt * 1e-4)
+            self.assertEqual(values(reader), [b"%d" % i for i in range(reader.offset)])
+
+
+if __name__ == "__main__":
+    unittest.main()
