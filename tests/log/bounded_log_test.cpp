@@ -2,6 +2,7 @@
 #include <future>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "support/log_tools.hpp"
 #include "support/lone_replica.hpp"
@@ -101,7 +102,6 @@ TEST_CASE("bounded log: rejects settings that would stay full", "[log][bounded]"
   Log log = open_log(make_memory_storage(), bounded());
   CHECK(log.set_retention({.bytes = limit / 2}));
   CHECK(fails_with(log.set_retention({.bytes = limit / 2 + 1}), Errc::invalid_argument));
-  CHECK(fails_with(log.append_async(Record(), {.room_timeout = 1s}, {}), Errc::invalid_argument));
 }
 
 TEST_CASE("bounded log: waits end when a pin moves or the log closes", "[log][bounded]") {
@@ -138,6 +138,82 @@ TEST_CASE("bounded log: a watch waits for room in the append queue", "[log][boun
   REQUIRE(log.tick());
   CHECK(room.get());
   CHECK(log.append_async(Record(), {}, {}));
+}
+
+TEST_CASE("bounded log: derives its segment size from the limit", "[log][bounded]") {
+  Options options{.background = Background::manual, .log_bytes_max = 1u << 20};
+  const std::size_t largest = GENERATE(100'000U, 300'000U);
+  if (largest > 100'000) options.batch_bytes_max = 400'000;
+  Log log = open_log(make_memory_storage(), options);
+  CHECK(append_text(log, std::string(largest, 'x')));
+  fill_up(log);
+  CHECK(log.metrics().bytes > 1u << 19);
+  CHECK(log.metrics().bytes < (1u << 20) + 4096 + 2000);
+}
+
+TEST_CASE("bounded log: append_async waits for the queue and for the log", "[log][bounded]") {
+  Options options = bounded();
+  options.background = Background::thread;
+  options.async_bytes_max = 1;
+  Log log = open_log(make_memory_storage(), options);
+  for (int i = 0; i < 100; ++i) REQUIRE(log.append_async(Record(), {.room_timeout = 30s}, {}));
+  CHECK(log.end_offset() == Offset{100});
+  fill_up(log);
+  CHECK(fails_with(log.append_async(Record(), {.room_timeout = 3ms}, {}), Errc::full));
+  const Offset end = log.end_offset();
+  auto queued = std::async(std::launch::async,
+                           [&] { return log.append_async(Record(), {.room_timeout = 30s}, {}); });
+  CHECK(queued.wait_for(10ms) == std::future_status::timeout);
+  REQUIRE(log.truncate_prefix(end));
+  CHECK(queued.get());
+  CHECK(log.end_offset() == end + 1);
+}
+
+Result<Offset> put(Log& log, int key, bool deletes = false) {
+  const std::string name = std::to_string(key);
+  const std::string value(1000, 'x');
+  Record record{.key = bytes(name)};
+  if (!deletes) record.value = bytes(value);
+  return log.append(record, {.ack = Ack::os, .room_timeout = deletes ? 0s : 30s});
+}
+
+TEST_CASE("bounded log: a full compacted log compacts itself", "[log][bounded]") {
+  Options options = bounded();
+  options.background = GENERATE(Background::manual, Background::thread);
+  options.compaction = Compaction{.min_dirty_ratio = 1};
+  Log log = open_log(make_memory_storage(), options);
+  for (int i = 0; i < 200; ++i) REQUIRE(put(log, i % 25));
+  CHECK(log.metrics().bytes < limit + 4096 + 2000);
+}
+
+TEST_CASE("bounded log: tombstones empty a log that is full of live keys", "[log][bounded]") {
+  Options options = bounded();
+  options.background = GENERATE(Background::manual, Background::thread);
+  options.compaction = Compaction{};
+  if (GENERATE(false, true)) options.compression.codec = run_codec();
+  Log log = open_log(make_memory_storage(), options);
+  int keys = 0;
+  const std::string value = Random(1).text(1000);
+  while (log.append({.key = bytes(std::to_string(keys)), .value = bytes(value)}, os_ack)) ++keys;
+  const std::vector<Record> mixed{{.key = bytes("0")}, {.key = bytes("1"), .value = bytes("v")}};
+  CHECK(fails_with(log.append(mixed), Errc::full));
+  for (int key = 0; key < keys; ++key) REQUIRE(put(log, key, /*deletes=*/true));
+  CHECK(put(log, keys));
+}
+
+TEST_CASE("bounded log: tombstones are bounded too, until they expire", "[log][bounded]") {
+  const auto clock = std::make_shared<SettableEnvironment>();
+  Options options = bounded();
+  options.environment = clock;
+  options.compaction = Compaction{.delete_retention = 1h};
+  Log log = open_log(make_memory_storage(), options);
+  int keys = 0;
+  while (keys < 1000 && log.append({.key = bytes(std::string(500, 'k') + std::to_string(keys))}))
+    ++keys;
+  CHECK(log.metrics().bytes <= limit + std::uint64_t{2} * small_segment + 4096 + 1000);
+  REQUIRE(log.tick());
+  clock->set(10'000'000);
+  CHECK(put(log, 0));
 }
 
 }  // namespace bounded_log_tests

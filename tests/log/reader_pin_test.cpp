@@ -185,6 +185,15 @@ TEST_CASE("reader pins: version 1 of the file is written byte for byte", "[log][
   CHECK(std::string(text(files.at(file))) == read_file(tests_dir / "golden" / "pins-v1" / file));
 }
 
+TEST_CASE("reader pins: a removal is written byte for byte", "[log][golden]") {
+  Shared log;
+  REQUIRE(log.writer.pin("a/b", {20}));
+  REQUIRE(log.reader.remove_reader("a/b"));
+  const Files files = copy_files(*log.storage);
+  CHECK(std::string(text(files.at(log.pin_file()))) ==
+        read_file(tests_dir / "golden" / "pins-v1" / "removed.pin"));
+}
+
 // Reopens the log after each batch of records, as a restarted consumer does.
 bool consume(const std::filesystem::path& path, Offset end) {
   for (Offset next; next < end;) {
@@ -215,6 +224,24 @@ TEST_CASE("reader pins: a process that starts first drains a bounded log", "[log
   REQUIRE(::waitpid(child, &status, 0) == child);
   CHECK(status == 0);
   CHECK(position(log) == Offset{200});
+}
+
+TEST_CASE("reader pins: an offset from before a noticed truncation moves back", "[log][pin]") {
+  Shared log;
+  Reader reader = log.reader.reader({0});
+  while (reader.advance()) {
+  }
+  const Offset old_end = reader.next_offset();
+  REQUIRE(log.writer.truncate_suffix({5}));
+  while (log.writer.end_offset() < old_end + 4) REQUIRE(append_text(log.writer, "new"));
+  REQUIRE(comes_true([&] { return log.reader.end_offset() == old_end + 4; }));
+  CHECK(log.reader.pin("a/b", old_end).value().offset == Offset{5});
+  CHECK(log.reader.pin("a/b", old_end + 1).value().offset == old_end + 1);
+  CHECK(!reader.advance());
+  CHECK(log.reader.pin("a/b", old_end).value().offset == Offset{5});
+  SECTION("until the reader seeks") { reader.seek({5}); }
+  SECTION("until it is destroyed") { reader = log.reader.reader({5}); }
+  CHECK(log.reader.pin("a/b", old_end).value().offset == old_end);
 }
 
 }  // namespace reader_pin_tests

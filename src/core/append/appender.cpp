@@ -82,7 +82,7 @@ Result<OffsetRange> Appender::append(const MeasuredBatch& batch, const AppendOpt
     if (core_->failure.happened() || core_->closed.load(std::memory_order_relaxed)) [[unlikely]]
       return check_open().error();
     if (is_conditional(options) || core_->room.is_log_full()) [[unlikely]]
-      VARVE_TRY(admit(options));
+      VARVE_TRY(admit(options, records));
     tick_clock(ack);
     if (files_.time_moved()) [[unlikely]]
       VARVE_TRY(check_files());
@@ -107,9 +107,9 @@ Result<OffsetRange> Appender::append(const MeasuredBatch& batch, const AppendOpt
 }
 
 // Checks the append's conditions and the size limit. The caller holds mutex_ until it has appended.
-Result<void> Appender::admit(const AppendOptions& options) const {
+Result<void> Appender::admit(const AppendOptions& options, std::span<const Record> records) const {
   VARVE_TRY(check_conditions(options, {next_offset()}, epoch()));
-  if (core_->room.is_log_full()) return core_->room.refusal();
+  if (core_->room.refuses(records, core_->policies.compacts())) return core_->room.refusal();
   return {};
 }
 
@@ -147,7 +147,7 @@ Result<std::optional<OffsetRange>> Appender::append_packed(const MeasuredBatch& 
                    encoder_.encode_frame(*packer, batch, how, base_time_ms, timestamp_ms));
   if (!body) return std::optional<OffsetRange>();
   VARVE_TRY_ASSIGN(const std::optional<OffsetRange> range,
-                   append_frame(*body, batch.bytes, base_time_ms, options));
+                   append_frame(*body, batch, base_time_ms, options));
   if (!range) return range;
   core_->marks.appended.notify_all();
   if (ack != Ack::os) VARVE_TRY(wait_disk(range->end.value, called));
@@ -155,18 +155,18 @@ Result<std::optional<OffsetRange>> Appender::append_packed(const MeasuredBatch& 
 }
 
 Result<std::optional<OffsetRange>> Appender::append_frame(const FrameBody& body,
-                                                          std::uint64_t bytes,
+                                                          const MeasuredBatch& batch,
                                                           std::int64_t base_time_ms,
                                                           const AppendOptions& options) {
   const std::lock_guard lock(mutex_);
   VARVE_TRY(check_open());
-  VARVE_TRY(admit(options));
+  VARVE_TRY(admit(options, batch.records));
   // Times of plain records count from that of their frame. It keeps the time at which it was made,
   // unless there are later ones in the log by now.
   if (body.is_plain() && now_ms_ != base_time_ms) return std::optional<OffsetRange>();
   tick_clock(options.ack.value_or(Ack::disk));
   if (body.is_plain()) now_ms_ = base_time_ms;
-  VARVE_TRY_ASSIGN(const OffsetRange range, place_frame(body, bytes));
+  VARVE_TRY_ASSIGN(const OffsetRange range, place_frame(body, batch.bytes));
   return std::optional<OffsetRange>(range);
 }
 
@@ -285,7 +285,15 @@ Result<void> Appender::make_room(std::uint64_t bytes, std::uint64_t count) {
   return wait_ready(active_->reach(bytes, count));
 }
 
-// The same for a frame of its own; none is open then.
+Result<void> Appender::reserve_append(std::uint64_t bytes) {
+  const std::lock_guard lock(mutex_);
+  VARVE_TRY(check_open());
+  tick_clock(Ack::disk);
+  return make_room(
+      std::min<std::uint64_t>(bytes, body_bytes_max(core_->options.segment_bytes) - 64), 1);
+}
+
+// The same as make_room() for a frame of its own; none is open then.
 Result<void> Appender::make_room_for_frame(std::uint64_t body_bytes, std::uint64_t count) {
   VARVE_TRY(check_files());
   VARVE_TRY(check_offsets(count));

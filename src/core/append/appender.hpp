@@ -121,6 +121,9 @@ class Appender final : FlushSource {
   // or to flush. Neither must call back.
   void on_work(std::function<void()> ahead, std::function<void()> chores);
 
+  // Gets the disk space that an append of that size needs, but appends nothing.
+  Result<void> reserve_append(std::uint64_t bytes);
+
   void wake_maintenance();
   FileWatch& file_watch() noexcept { return files_; }
   Result<void> make_ready();     // pages ahead of the active segment's end
@@ -147,10 +150,10 @@ class Appender final : FlushSource {
                                                    const Compression* how,
                                                    const AppendOptions& options);
   Result<void> append_entry(const ReplicaEntry& entry);
-  Result<std::optional<OffsetRange>> append_frame(const FrameBody& body, std::uint64_t bytes,
+  Result<std::optional<OffsetRange>> append_frame(const FrameBody& body, const MeasuredBatch& batch,
                                                   std::int64_t base_time_ms,
                                                   const AppendOptions& options);
-  Result<void> admit(const AppendOptions& options) const;
+  Result<void> admit(const AppendOptions& options, std::span<const Record> records = {}) const;
   Result<OffsetRange> place_frame(const FrameBody& body, std::uint64_t counted_bytes);
   bool joins(std::uint64_t bytes, std::uint64_t count) const noexcept;
   void count_rolled() noexcept;

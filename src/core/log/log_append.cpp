@@ -37,6 +37,32 @@ Result<OffsetRange> await_append_if(Replicator& replicator, const ReplicaEntry& 
   finished.wait(lock, [&] { return result.has_value(); });
   return *std::move(result);
 }
+
+// The pauses between attempts that found no room. They are short at first, because other processes
+// free room without a notification.
+class RoomPauses {
+ public:
+  RoomPauses(Room& room, const Deadline& deadline) : room_(room), deadline_(deadline) {}
+
+  // Returns false at the deadline. Does not sleep if `lacks_room` returns false.
+  template <class Lacks>
+  bool pause(const Lacks& lacks_room) {
+    if (deadline_ && std::chrono::steady_clock::now() >= *deadline_) return false;
+    Deadline next = deadline_;
+    be_called_in(next, std::exchange(pause_, std::min(2 * pause_, Room::poll_interval)));
+    const std::uint32_t key = room_.changed().prepare();
+    if (lacks_room())
+      room_.changed().wait(key, next);
+    else
+      room_.changed().cancel();
+    return true;
+  }
+
+ private:
+  Room& room_;
+  Deadline deadline_;
+  std::chrono::milliseconds pause_{1};
+};
 }  // namespace
 
 Result<OffsetRange> Log::Impl::try_append(std::span<const Record> records,
@@ -69,7 +95,8 @@ Result<ReplicaEntry> Log::Impl::encode_entry(BatchPacker& packer, const Measured
 
 // The Replicator stores the entry through ReplicaWriter, on this replica as on the others.
 Result<OffsetRange> Log::Impl::replicate(const MeasuredBatch& batch, const AppendOptions& options) {
-  if (core->room.is_log_full()) VARVE_TRY(await_room(deadline_after(options.room_timeout)));
+  if (core->room.is_log_full())
+    VARVE_TRY(await_room(batch.records, deadline_after(options.room_timeout)));
   const auto called = std::chrono::steady_clock::now();
   ThreadBuffer<BatchPacker> packer;
   VARVE_TRY_ASSIGN(const ReplicaEntry entry, encode_entry(*packer, batch, options));
@@ -85,7 +112,7 @@ Result<OffsetRange> Log::Impl::replicate(const MeasuredBatch& batch, const Appen
 // Like replicate(), but waits neither for room nor for the result.
 Result<void> Log::Impl::propose(std::span<const Record> records, const AppendOptions& options,
                                 SubmitHandler done) {
-  if (core->room.is_log_full()) {
+  if (refuses(records)) {
     note_full();
     return core->room.refusal();
   }
@@ -122,44 +149,67 @@ Result<OffsetRange> Log::append(std::span<const Record> records, AppendOptions o
   return impl_->append(records, options);
 }
 
-Result<void> Log::Impl::await_room(const Deadline& deadline) const {
-  Room& room = core->room;
-  for (std::chrono::milliseconds pause{1};; pause = std::min(2 * pause, Room::poll_interval)) {
+Result<void> Log::Impl::await_room(std::span<const Record> records,
+                                   const Deadline& deadline) const {
+  for (RoomPauses pauses(core->room, deadline);;) {
     VARVE_TRY(appender->check_open());
-    if (room.is_log_full()) chores->trim_now();
-    if (!room.is_log_full()) return {};
-    if (deadline && std::chrono::steady_clock::now() >= *deadline) return room.refusal();
-    Deadline next = deadline;
-    be_called_in(next, pause);
-    const std::uint32_t key = room.changed().prepare();
-    if (room.is_log_full())
-      room.changed().wait(key, next);
-    else
-      room.changed().cancel();
+    if (refuses(records)) chores->trim_now();
+    if (!refuses(records)) return {};
+    if (!pauses.pause([&] { return refuses(records); })) return core->room.refusal();
   }
 }
 
-// Retries an append when a full log has room again, and once if the disk was full and deleting files
-// made room. Reports a lasting error. A replica has waited already, and its Errc::full may also be
-// the replicator's.
+Result<void> Log::Impl::await_room_to_queue(std::span<const Record> records,
+                                            const Deadline& deadline) const {
+  Room& room = core->room;
+  const auto lacks_room = [&] { return room.is_disk_full() || room.is_queue_full(); };
+  watch_disk();
+  for (RoomPauses pauses(room, deadline);;) {
+    VARVE_TRY(await_room(records, deadline));
+    if (!lacks_room()) return {};
+    if (pauses.pause(lacks_room)) continue;
+    if (!room.is_disk_full()) return {};  // the queue itself refuses the call
+    return Error(Errc::no_space, "the disk is still full; free disk space or trim the log");
+  }
+}
+
+// Tries an append again while the log or its disk is full, until AppendOptions::room_timeout is
+// over. Reports a lasting error. A replica has waited for its log already, and its Errc::full may
+// also be the replicator's.
 Result<OffsetRange> Log::Impl::settle_failed(Result<OffsetRange> failed,
                                              std::span<const Record> records,
                                              const AppendOptions& options) {
   const Deadline deadline = deadline_after(options.room_timeout);
-  while (!replica && !failed && failed.error() == Errc::full) {
-    const auto room = await_room(deadline);
-    failed = room ? try_append(records, options) : room.error();
-    if (!room) break;
+  RoomPauses pauses(core->room, deadline);
+  for (bool made_room = false; !failed; failed = try_append(records, options)) {
+    if (failed.error() == Errc::full && !replica) {
+      const auto room = await_room(records, deadline);
+      if (room) continue;
+      failed = room.error();
+    } else if (failed.error() == Errc::no_space) {
+      if (!std::exchange(made_room, true) && chores->make_room()) continue;
+      if (pauses.pause([] { return true; })) {
+        if (appender->check_open()) {
+          chores->trim_now();
+          chores->make_room();
+        }
+        continue;
+      }
+    }
+    std::uint64_t bytes = 0;
+    if (failed.error() == Errc::no_space)
+      for (const Record& record : records) bytes += measure(record).total;
+    note_refused(failed.error(), bytes);
+    break;
   }
-  if (!failed && failed.error() == Errc::no_space && chores->make_room())
-    failed = try_append(records, options);
-  if (!failed) note_refused(failed.error());
   return report_failure(std::move(failed));
 }
 
-void Log::Impl::note_refused(const Error& error) {
+void Log::Impl::note_refused(const Error& error, std::uint64_t bytes) {
   core->counters.refused.fetch_add(1, std::memory_order_relaxed);
   const std::uint64_t end = core->marks.end.load(std::memory_order_relaxed);
+  // A replica's refusal may be about the disks of the others.
+  if (error == Errc::no_space && !replica) core->room.note_no_space(end, bytes);
   if (error == Errc::no_space && full_at.exchange(end) != end) core->tell_trouble(error);
   if (error == Errc::full) note_full();
 }

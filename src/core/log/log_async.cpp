@@ -20,9 +20,10 @@ Result<void> Log::append_async(std::span<const Record> records, AppendOptions op
                                SubmitHandler done) {
   Impl& log = *impl_;
   VARVE_TRY(log.check_writable());
-  if (options.room_timeout.count() > 0)
-    return Error(Errc::invalid_argument,
-                 "append_async does not wait for AppendOptions::room_timeout; use Log::watch_room");
+  // Otherwise this thread is the one that would have to make room.
+  const bool waits = options.room_timeout.count() > 0 &&
+                     log.core->options.background == Background::thread && !log.works_here();
+  const Deadline deadline = waits ? deadline_after(options.room_timeout) : Deadline();
   CallbackAppends::Requests request;
   request.push_back({options.ack.value_or(log.replica ? Ack::quorum : Ack::disk),
                      std::chrono::steady_clock::now(), std::move(done),
@@ -34,11 +35,17 @@ Result<void> Log::append_async(std::span<const Record> records, AppendOptions op
         if (const Compression* how = log.encoder->compression_of(options))
           VARVE_TRY(log.encoder->check_compression(*how));
         VARVE_TRY(log.appender->check_open());
-        VARVE_TRY(log.callbacks->add(batch, request));
-        return OffsetRange{};
+        for (;;) {
+          if (waits) VARVE_TRY(log.await_room_to_queue(records, deadline));
+          const auto added = log.callbacks->add(batch, request);
+          if (added) return OffsetRange{};
+          if (!waits || added.error().code() != std::errc::resource_unavailable_try_again ||
+              (deadline && std::chrono::steady_clock::now() >= *deadline))
+            return added.error();
+        }
       });
   if (queued) return {};
-  log.note_refused(queued.error());
+  log.note_refused(queued.error(), log.core->room.disk_wanted());
   return queued.error();
 }
 
@@ -59,7 +66,8 @@ Result<void> Log::submit(std::span<const EncodedBatch> batches, Offset expected_
   };
   const bool is_replica = log.replica != nullptr;  // its handler may destroy the Log at once
   Result<void> started = start();
-  if (!started) log.note_refused(started.error());
+  if (!started)
+    log.note_refused(started.error(), batches.empty() ? 0 : batches.front().bytes.size());
   if (is_replica) return started;
   log.help_record();
   return log.report_failure(std::move(started));
@@ -91,6 +99,7 @@ Result<Watch> Log::watch(Offset offset, WatchHandler ready, Visible visible) con
 
 Result<Watch> Log::watch_room(WatchHandler ready) const {
   VARVE_TRY(impl_->check_writable());
+  impl_->watch_disk();
   return start_watch(impl_->core, {.ready = std::move(ready), .for_room = true});
 }
 

@@ -180,8 +180,18 @@ struct Log::Impl {
   Result<OffsetRange> settle_failed(Result<OffsetRange> failed, std::span<const Record> records,
                                     const AppendOptions& options);
 
-  // Applies retention until the log is not full. Returns Errc::full at the deadline.
-  Result<void> await_room(const detail::Deadline& deadline) const;
+  // Applies retention until the limit admits the records. Returns Errc::full at the deadline.
+  Result<void> await_room(std::span<const Record> records, const detail::Deadline& deadline) const;
+  // Waits until an append that is queued now is likely to succeed.
+  Result<void> await_room_to_queue(std::span<const Record> records,
+                                   const detail::Deadline& deadline) const;
+  bool refuses(std::span<const Record> records) const noexcept {
+    return core->room.refuses(records, core->policies.compacts());
+  }
+  // Has maintenance look for space if the disk has refused the last append.
+  void watch_disk() const {
+    if (core->room.await_disk(core->marks.end.load())) appender->wake_maintenance();
+  }
 
   // Who records what rolls may lag, or there is nobody. What was appended is: nothing may throw.
   void help_record() const noexcept {
@@ -189,7 +199,7 @@ struct Log::Impl {
       (void)detail::guarded([&] { (void)report_failure(chores->catch_up()); });
   }
 
-  void note_refused(const Error& error);
+  void note_refused(const Error& error, std::uint64_t bytes = 0);
   void note_full();
   Result<void> submit(std::span<const detail::FrameBody> frames, Offset expected_end, Ack ack,
                       SubmitHandler& done);

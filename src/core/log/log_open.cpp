@@ -231,6 +231,9 @@ Result<void> Log::Impl::open_writer(std::shared_ptr<StorageBackend> storage, Opt
                                         std::move(journal));
   chores = std::make_unique<Chores>(core, manifest, *appender);
   VARVE_TRY(chores->named_pins().recover());
+  if (core->options.log_bytes_max != 0 ||
+      recovered.end.next_position >= ManifestKeeper::spare_from_bytes)
+    manifest->reserve_space();
   chores->warn_of_clock_skew();
   if (core->options.replicator) {
     core->replicated = true;

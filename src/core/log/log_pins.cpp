@@ -19,7 +19,10 @@ Result<NamedPin> Log::pin(std::string_view name, Offset offset, const PinOptions
     // No refresh otherwise: the offset belongs to the epoch that the caller has read.
     if (offset.value > core.visible_end(Visible::committed))
       VARVE_TRY(impl_->follower->refresh_structure());
-    auto stored = detail::pin_as_reader(core, name, offset, epoch(), options);
+    // The epoch first: surviving() covers the truncations up to it, and the stored pin later ones.
+    const Epoch known = epoch();
+    offset.value = core.truncations.surviving(offset.value);
+    auto stored = detail::pin_as_reader(core, name, offset, known, options);
     return stored ? stored : detail::in_log(*core.storage, stored.error());
   }
   VARVE_TRY(impl_->begin_change(offset, Visible::committed));

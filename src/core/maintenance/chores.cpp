@@ -56,6 +56,7 @@ Result<void> Chores::run(Deadline& next) {
     be_called_in(next, Room::poll_interval);
   if (auto synced = sync_when_due(next); !synced) done = std::move(synced);
   trimmer_.remove_when_due(next);
+  look_for_disk_space(next);
   return report(std::move(done), cannot_record_);
 }
 
@@ -116,19 +117,11 @@ Result<void> Chores::roll_when_old(Deadline& next) {
   return {};
 }
 
-// Trimming a full disk needs space for a manifest, and gets it by deleting an index. A log with a
-// single segment has none, so it gets an empty one.
+// The manifest itself learns of the log's size only when a segment is sealed.
 void Chores::reserve_manifest_space() {
-  constexpr std::uint64_t worth_bytes = 256u << 10;
-  const Filling filling = appender_.filling();
-  if (filling.end.value < worth_bytes || space_reserved_for_ == filling.segment->id()) return;
-  const std::unique_lock lock(structure_.mutex, std::try_to_lock);
-  if (!lock || structure_.retired || appender_.active() != filling.segment) return;
-  space_reserved_for_ = filling.segment->id();
-  const Offset base{filling.segment->base_offset()};
-  if (!core_.segments.list()->sealed.empty() || core_.storage->stat(index_name(base))) return;
-  (void)store_index(*core_.storage, GrowingIndex(core_.options.index_interval_bytes), base,
-                    {core_.log, filling.segment->id(), after_begin.value});
+  if (space_reserved_ || appender_.end().next_position < ManifestKeeper::spare_from_bytes) return;
+  structure_.manifest->reserve_space();
+  space_reserved_ = true;
 }
 
 void Chores::warn_of_clock_skew() {
@@ -337,6 +330,13 @@ void Chores::resume_compaction(bool log_replaced) {
 }
 
 Result<void> Chores::compact_when_due(Deadline& next, Pace pace) {
+  VARVE_TRY(cleaner_.compact_when_due(next, pace));
+  if (!core_.room.is_log_full() || !core_.policies.compacts() || core_.closed.load()) return {};
+  // A full log still takes tombstones. They count once they are sealed, and wake nothing.
+  be_called_in(next, Room::poll_interval);
+  const Filling filling = appender_.filling();
+  if (!filling.segment || core_.cleaned.load() < filling.segment->base_offset()) return {};
+  VARVE_TRY(roll());
   return cleaner_.compact_when_due(next, pace);
 }
 

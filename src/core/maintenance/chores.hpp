@@ -35,11 +35,12 @@ class Chores {
   // asks.
   Result<void> run(Deadline& next);
 
-  // Removes what the log has forgotten at once, for want of room. Whether there was anything.
+  // For a full disk: deletes at once what was truncated or consumed. Whether there was anything.
   bool make_room();
 
   // Applies retention and deferred trims on the calling thread, so that a bounded log does not
   // refuse appends only because the background is behind. Errors are left for run() to report.
+  // With Background::manual it also compacts a log that is still full.
   void trim_now();
 
   // Whether there are files that run() is to remove.
@@ -142,6 +143,8 @@ class Chores {
   Result<void> roll_when_old(Deadline& next);
   Result<void> roll_or_seal(const SegmentWriter& segment);
   Result<void> seal_active();
+  bool delete_consumed_now();
+  void look_for_disk_space(Deadline& next);
   bool is_worth_sealing(Offset new_start) const;
   Result<void> prepare_trim(Offset new_start);
   Result<void> trim_deferred(Deadline& next);
@@ -166,7 +169,7 @@ class Chores {
   // after the locks of compaction and snapshots, and before Pins::lock().
   std::shared_mutex end_stays_;
   std::atomic<bool> clock_skewed_{false};
-  std::uint64_t space_reserved_for_ = 0;  // a segment id; under preparing_
+  bool space_reserved_ = false;  // under preparing_
   std::mutex preparing_;
   std::atomic<bool> cannot_prepare_{false};  // and the host was told so, likewise the next one
   std::atomic<bool> cannot_record_{false};

@@ -64,8 +64,36 @@ bool Chores::is_worth_sealing(Offset new_start) const {
   return available && freed >= *available / 32;
 }
 
+// Also deletes the active segment, which may be all that the log has on a small disk.
+bool Chores::delete_consumed_now() {
+  if (!core_.options.delete_consumed) return false;
+  const std::uint64_t start = core_.marks.start.load(std::memory_order_acquire);
+  const SegmentMeta active = appender_.active_meta();
+  if (active.base_offset < active.end_offset && trimmer_.is_consumed(active.end_offset)) {
+    const std::shared_lock end_stays(end_stays_, std::try_to_lock);
+    if (end_stays) (void)seal_active();
+  }
+  trim_now();
+  return core_.marks.start.load(std::memory_order_acquire) != start;
+}
+
+// For Log::watch_room and append_async, which do not try the append again themselves.
+void Chores::look_for_disk_space(Deadline& next) {
+  const std::uint64_t wanted = core_.room.disk_wanted();
+  if (wanted == 0) return;
+  const auto has_space = [&] {
+    const auto reserved = appender_.reserve_append(wanted);
+    return reserved || reserved.error() != Errc::no_space;  // the append reports other errors
+  };
+  if (!core_.room.is_log_full() && (has_space() || (make_room() && has_space())))
+    core_.room.note_disk_free();
+  else
+    be_called_in(next, Room::poll_interval);
+}
+
 bool Chores::make_room() {
-  const bool removed = trimmer_.remove_all();
+  const bool consumed = delete_consumed_now();
+  const bool removed = trimmer_.remove_all() || consumed;
   const SegmentMeta active = appender_.active_meta();
   const std::uint64_t start = core_.marks.start.load(std::memory_order_acquire);
   const bool all_trimmed = active.base_offset < active.end_offset && active.end_offset <= start;
@@ -79,6 +107,9 @@ void Chores::trim_now() {
   (void)trimmer_.trim_when_due(ignored);
   (void)trim_deferred(ignored);
   trimmer_.remove_all();
+  if (core_.room.is_log_full() && core_.options.background == Background::manual &&
+      !core_.replicated && !compacts_here())
+    (void)compact_when_due(ignored, Pace::free);
 }
 
 Result<void> Chores::truncate_prefix(Offset new_start, Offset allowed) {
@@ -165,6 +196,10 @@ Result<void> Chores::truncate_suffix(Offset new_end) {
 Result<NamedPin> Chores::pin(std::string_view name, Offset offset, const PinOptions& options) {
   const std::shared_lock end_stays(end_stays_);
   auto stored = named_pins_.set(name, offset, options);
+  // A pin that a reader has created has no space in PINS yet, but can move in its own file.
+  if (!stored && stored.error() == Errc::no_space && named_pins_.has_readers() &&
+      core_.storage->stat(reader_pin_file(name)))
+    stored = pin_as_reader(core_, name, offset, core_.known_epoch(), options);
   if (stored) core_.position_moved(offset);
   return stored;
 }

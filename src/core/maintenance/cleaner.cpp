@@ -155,9 +155,9 @@ Result<void> Cleaner::compact_when_due(Deadline& next, Pace pace) {
   };
   const auto allowed = compactable(how, sealed);
   if (allowed.size() < sealed.size()) be_called_in(next, std::chrono::seconds(1));
-  const Due due_now =
-      due(how, {allowed, core_.cleaned.load(), time.expiry_ms, first_append,
-                [&](std::size_t i) { return structure_.ages.last_append(log, i); }});
+  const Due due_now = due(how, {allowed, core_.cleaned.load(), time.expiry_ms, first_append,
+                                [&](std::size_t i) { return structure_.ages.last_append(log, i); },
+                                core_.room.is_log_full()});
   if (due_now.next_in) be_called_in(next, *due_now.next_in);
   if (!due_now.now && !has_expired(how, allowed.first(due_now.segments), next)) return {};
   const std::uint64_t end = sealed[due_now.segments - 1].end_offset;
@@ -183,12 +183,12 @@ Result<void> Cleaner::compact_when_due(Deadline& next, Pace pace) {
   return {};
 }
 
-// Whether a pass is due for Compaction::expire_when_idle. Otherwise sets `next`.
+// Whether a pass is due for Compaction::expire_when_idle, which a full log implies. Otherwise sets `next`.
 bool Cleaner::has_expired(const Compaction& how, std::span<const SegmentMeta> allowed,
                           Deadline& next) {
   const std::uint64_t cleaned = core_.cleaned.load();
-  if (!how.expire_when_idle || allowed.empty() || cleaned <= allowed.front().base_offset ||
-      allowed.back().end_offset < cleaned)
+  if ((!how.expire_when_idle && !core_.room.is_log_full()) || allowed.empty() ||
+      cleaned <= allowed.front().base_offset || allowed.back().end_offset < cleaned)
     return false;
   const auto wait = expiry_.wait(how.delete_retention, core_.clock.read().expiry_ms);
   if (wait && wait->count() > 0) be_called_in(next, *wait);
@@ -266,7 +266,7 @@ Result<CompactionReport> Cleaner::run_pass(const Goal& goal, std::vector<Segment
   const auto next_expiry_ms = compactor.finish();
   expiry_ = {};
   // A shorter pass has not seen all tombstones.
-  if (goal.how.expire_when_idle && goal.end >= core_.cleaned.load()) {
+  if ((goal.how.expire_when_idle || core_.room.is_log_full()) && goal.end >= core_.cleaned.load()) {
     expiry_.note_pass(
         next_expiry_ms, goal.how.delete_retention, core_.clock.read().expiry_ms,
         std::chrono::ceil<std::chrono::milliseconds>(std::chrono::steady_clock::now() - begin));

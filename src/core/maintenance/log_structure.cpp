@@ -54,6 +54,7 @@ Result<void> LogStructure::remove_files(const std::vector<DroppedSegment>& dropp
     return removed.error();
   }
   manifest->forget_dropped(*removed);
+  manifest->renew_spare();
   return {};
 }
 

@@ -76,9 +76,10 @@ std::optional<NamedPin> find_named_pin(const PinList& pins, std::string_view nam
 
 Result<void> NamedPins::recover() {
   VARVE_TRY_ASSIGN(pins_, file_.recover());
-  VARVE_TRY_ASSIGN(has_readers_, core_.options.reader_pins ? Result<bool>(true)
-                                                           : has_readers_file(*core_.storage));
-  if (has_readers_) VARVE_TRY(create_readers_file(*core_.storage));
+  VARVE_TRY_ASSIGN(const bool has_readers, core_.options.reader_pins
+                                               ? Result<bool>(true)
+                                               : has_readers_file(*core_.storage));
+  if (has_readers) VARVE_TRY(admit_readers());
   // A replica gets its committed records back, so its pins stay valid beyond its end.
   if (core_.options.replicator) return {};
   // Completes an interrupted truncate_suffix, and follows a salvage that shortened the log.
@@ -162,14 +163,29 @@ Result<void> NamedPins::allow_readers() {
   if (has_readers_) return {};
   const auto retention_waits = core_.pins.lock();
   const std::lock_guard lock(structure_.mutex);
-  VARVE_TRY(change_files([&] { return create_readers_file(*core_.storage); }));
+  return change_files([&] { return admit_readers(); });
+}
+
+// Readers empty the log, so neither their moves nor the trims that follow may need free space.
+Result<void> NamedPins::admit_readers() {
+  structure_.manifest->reserve_space();
+  for (const NamedPin& pin : list()) reserve_reader_pin(*core_.storage, pin.name);
+  VARVE_TRY(create_readers_file(*core_.storage));  // syncs the names
   has_readers_ = true;
   return {};
 }
 
 Result<void> NamedPins::remove_from_reader(std::string_view name) {
   if (!has_readers_) return {};
-  return change_files([&] { return delete_reader_pin(*core_.storage, name); });
+  return change_files([&]() -> Result<void> {
+    StorageBackend& storage = *core_.storage;
+    VARVE_TRY(delete_reader_pin(storage, name));
+    if (!find(name))
+      unreserve_reader_pin(storage, name);
+    else if (reserve_reader_pin(storage, name))
+      return sync_pin_names(storage);
+    return {};
+  });
 }
 
 Result<void> NamedPins::store(PinList pins) {

@@ -62,6 +62,7 @@ class NamedPins {
 
  private:
   Result<void> check_offset(std::string_view name, Offset offset) const;
+  Result<void> admit_readers();
   Result<void> store(PinList pins);
   Result<void> remove_from_reader(std::string_view name);
   template <class Change>

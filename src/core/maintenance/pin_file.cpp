@@ -17,6 +17,7 @@
 #include "varve/detail/store/byte_source.hpp"
 #include "varve/detail/store/codec.hpp"
 #include "varve/detail/store/filename.hpp"
+#include "varve/detail/store/spare_file.hpp"
 
 namespace varve::inline v0::detail {
 namespace {
@@ -142,20 +143,36 @@ Result<void> sync_pins(Sync sync) {
   });
 }
 
-// The caller syncs the names.
-Result<void> create_pin_file(StorageBackend& storage, const std::string& name, Bytes copy,
-                             std::size_t slot_bytes) {
-  const std::string new_name = name + ".new";
+std::vector<std::byte> both_slots(Bytes copy, std::size_t slot_bytes) {
   std::vector<std::byte> content(2 * slot_bytes);
   put_bytes(content.data(), copy);
   put_bytes(content.data() + slot_bytes, copy);
-  VARVE_TRY_ASSIGN(auto file, storage.open(new_name, OpenMode::create));
-  auto written = file->write_at({0}, content);
-  if (written) written = file->sync();
-  file.reset();
-  if (written) written = storage.rename(new_name, name);
-  if (!written) (void)storage.remove(new_name);
-  return written;
+  return content;
+}
+
+// The caller syncs the names.
+Result<void> create_pin_file(StorageBackend& storage, const std::string& name, Bytes content) {
+  const std::string new_name = name + ".new";
+  VARVE_TRY(write_new_file(storage, new_name, content));
+  auto renamed = storage.rename(new_name, name);
+  if (!renamed) (void)storage.remove(new_name);
+  return renamed;
+}
+
+// A hash, because a pin's name may be too long for a file, or contain a slash.
+std::string hashed_pin_name(std::string_view pin_name, std::string_view suffix) {
+  return offset_name({checksum(bytes(pin_name)) >> 1U}, suffix);
+}
+
+// The caller syncs the names.
+Result<void> create_reader_file(StorageBackend& storage, std::string_view pin_name, Bytes copy) {
+  const std::vector<std::byte> content = both_slots(copy, reader_slot_bytes);
+  const std::string spare = hashed_pin_name(pin_name, reader_pin_spare_suffix);
+  const auto filled = fill_spare(storage, spare, content);
+  if (filled) return storage.rename(spare, reader_pin_file(pin_name));
+  // A reader that runs as another user can only free the spare's space.
+  if (!is_missing(filled.error())) (void)storage.remove(spare);
+  return create_pin_file(storage, reader_pin_file(pin_name), content);
 }
 
 Result<void> write_reader_slots(StorageFile& file, Bytes copy) {
@@ -211,7 +228,7 @@ Result<void> PinFile::overwrite(StorageFile& file, Bytes copy) {
 
 Result<void> PinFile::replace(Bytes copy) {
   const auto slot_bytes = static_cast<std::size_t>(whole_pages(2 * copy.size()));
-  VARVE_TRY(create_pin_file(*storage_, std::string(pins_name), copy, slot_bytes));
+  VARVE_TRY(create_pin_file(*storage_, std::string(pins_name), both_slots(copy, slot_bytes)));
   slot_bytes_ = slot_bytes;
   return sync_pin_names(*storage_);
 }
@@ -260,9 +277,18 @@ Result<void> sync_pin_names(StorageBackend& storage) {
   return sync_pins([&] { return storage.sync_names(); });
 }
 
-// A hash, because a pin's name may be too long for a file, or contain a slash.
 std::string reader_pin_file(std::string_view pin_name) {
-  return offset_name({checksum(bytes(pin_name)) >> 1U}, reader_pin_suffix);
+  return hashed_pin_name(pin_name, reader_pin_suffix);
+}
+
+bool reserve_reader_pin(StorageBackend& storage, std::string_view pin_name) {
+  return !storage.stat(reader_pin_file(pin_name)) &&
+         keep_spare(storage, hashed_pin_name(pin_name, reader_pin_spare_suffix),
+                    2 * reader_slot_bytes);
+}
+
+void unreserve_reader_pin(StorageBackend& storage, std::string_view pin_name) {
+  (void)storage.remove(hashed_pin_name(pin_name, reader_pin_spare_suffix));
 }
 
 Result<std::vector<std::string>> list_reader_pin_files(const StorageBackend& storage) {
@@ -299,7 +325,7 @@ Result<void> store_reader_pin(StorageBackend& storage, const ReaderPin& stored, 
   if (file) {
     VARVE_TRY(write_reader_slots(*file, copy));
   } else {
-    VARVE_TRY(create_pin_file(storage, name, copy, reader_slot_bytes));
+    VARVE_TRY(create_reader_file(storage, stored.pin.name, copy));
   }
   return sync_pin_names(storage);  // always: the file's creator may have crashed before this step
 }

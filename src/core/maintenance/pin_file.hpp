@@ -65,6 +65,11 @@ struct ReaderPin {
 std::string reader_pin_file(std::string_view pin_name);
 Result<std::vector<std::string>> list_reader_pin_files(const StorageBackend& storage);
 
+// For a pin in PINS: keeps the disk space that a reader needs to move it, if there is any now.
+// Returns whether the caller must sync the names.
+bool reserve_reader_pin(StorageBackend& storage, std::string_view pin_name);
+void unreserve_reader_pin(StorageBackend& storage, std::string_view pin_name);
+
 // Returns the valid copies, the latest first, or none if there is no such file.
 Result<std::vector<ReaderPin>> read_reader_pin(StorageBackend& storage, const std::string& file,
                                                LogId log);

@@ -133,6 +133,13 @@ Result<std::uint64_t> Trimmer::consumed_below(const std::vector<SegmentMeta>& se
   return consumed;
 }
 
+bool Trimmer::is_consumed(std::uint64_t offset) const {
+  const auto pins_stay = core_.pins.lock();
+  const LogTime time = core_.clock.read();
+  const auto reached = [&](const auto& lowest) { return lowest.has_value() && *lowest >= offset; };
+  return reached(lowest_position(time)) && reached(lowest_pin(time));
+}
+
 std::uint64_t Trimmer::allowed_start(std::uint64_t wanted) const {
   const auto lowest = lowest_pin(core_.clock.read());
   if (!lowest.has_value()) return 0;  // an unreadable pin may protect any record

@@ -51,6 +51,9 @@ class Trimmer {
   // starts.
   bool has_spent() const;
 
+  // Whether there are named readers, and they and all pins have reached `offset`.
+  bool is_consumed(std::uint64_t offset) const;
+
   // Whether a pin held back retention the last time that segments were due.
   bool is_held() const;
 

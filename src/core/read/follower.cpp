@@ -104,7 +104,7 @@ std::unique_lock<std::mutex> Follower::note_truncation(const Manifest& manifest)
   durable_position_ = 0;
   Watermarks& marks = core_.marks;
   if (begun->offset >= marks.end.load()) return {};
-  auto lock = core_.truncations.add(begun->offset);
+  auto lock = core_.truncations.add(begun->offset, marks.end.load());
   marks.durable.store(std::min(marks.durable.load(), begun->offset));
   return lock;
 }

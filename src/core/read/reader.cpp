@@ -103,6 +103,7 @@ Result<void> Reader::Impl::check_truncations() {
   if (truncated()) {
     const std::uint64_t end = forget_truncated();
     if (end < next) truncated_at_ = std::min(end, truncated_at_.value_or(end));
+    if (reading_ && !truncated_at_) reading_->move_to(truncations_seen);
   }
   if (!truncated_at_) return {};
   return Error(Errc::offset_out_of_range,
@@ -602,6 +603,7 @@ Result<void> Reader::status() const {
 void Reader::seek(Offset offset) noexcept {
   if (impl_->truncated()) impl_->forget_truncated();
   impl_->truncated_at_.reset();
+  if (impl_->reading_) impl_->reading_->move_to(impl_->truncations_seen);
   impl_->next = offset.value;
   impl_->stop = 0;
   impl_->slice_records_ = 1;

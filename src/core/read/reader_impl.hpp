@@ -50,6 +50,7 @@ struct Reader::Impl : detail::RecordCursor {
     next = from.value;
     truncations = &core_->truncations.count();
     truncations_seen = core_->truncations.completed();
+    if (core_->refresher) reading_.emplace(core_->truncations, truncations_seen);
   }
 
   Result<bool> step();  // to the next record; false: there is none yet
@@ -81,7 +82,8 @@ struct Reader::Impl : detail::RecordCursor {
 
   std::shared_ptr<detail::LogCore> core_;
   ReadOptions options_;
-  std::unique_ptr<detail::ReaderName> name_{};  // null: it has none
+  std::unique_ptr<detail::ReaderName> name_{};             // null: it has none
+  std::optional<detail::Truncations::Reading> reading_{};  // of a read-only log, for Log::pin
   std::optional<Error> error_{};
   std::optional<std::uint64_t> truncated_at_{};  // below `next`; an error until seek()
   std::optional<CodecId> verbatim_{};  // during next_batch(): frames of this codec stay encoded

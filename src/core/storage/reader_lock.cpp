@@ -11,6 +11,7 @@
 #include "storage/held_locks.hpp"
 #include "varve/detail/base/checksum.hpp"
 #include "varve/detail/base/clock.hpp"
+#include "varve/detail/base/error_facts.hpp"
 #include "varve/detail/base/per_process.hpp"
 #include "varve/detail/base/try.hpp"
 #include "varve/record.hpp"
@@ -19,8 +20,8 @@ namespace varve::inline v0::detail {
 namespace {
 
 Error reader_in_use(std::string_view name) {
-  return {Errc::locked, "the reader '" + std::string(name) +
-                            "' is in use; stop its other user, or choose another name"};
+  return advised({Errc::locked, "the reader '" + std::string(name) + "' is in use"},
+                 "; stop its other user first");
 }
 
 // A directory takes only shared locks. So a candidate locks the name's first byte, and wins if

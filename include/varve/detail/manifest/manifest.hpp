@@ -21,6 +21,7 @@
 #include "varve/detail/segment/segment_meta.hpp"
 #include "varve/detail/store/filename.hpp"
 #include "varve/detail/store/format.hpp"
+#include "varve/detail/store/spare_file.hpp"
 #include "varve/result.hpp"
 #include "varve/storage.hpp"
 
@@ -160,8 +161,17 @@ Result<Manifest> decode_manifest(Bytes file);
 Result<std::optional<Manifest>> load_manifest(StorageBackend& storage);
 
 // Replaces the manifest by this one, durably. A transient error (see is_transient) leaves the old
-// one; after any other it is not known which one the medium holds.
+// one; after any other it is not known which one the medium holds. On a full disk it uses up the
+// spare, and makes another one from the space of the old manifest.
 Result<void> store_manifest(StorageBackend& storage, const Manifest& manifest);
+
+// Keeps the space for a manifest of about twice that size. See keep_spare().
+inline void keep_manifest_spare(StorageBackend& storage, const ManifestFacts& facts,
+                                std::size_t segments) noexcept {
+  const std::uint64_t entries = segments + facts.epochs.size() + facts.dropped.size();
+  keep_spare(storage, manifest_spare_name,
+             whole_pages(1024 + facts.journal.path.size() + 128 * entries));
+}
 
 // Whether a writer has given up a sealed segment since it was read of that log.
 bool was_truncated(StorageBackend& storage, LogId log, const SegmentMeta& meta);
@@ -170,9 +180,9 @@ bool was_truncated(StorageBackend& storage, LogId log, const SegmentMeta& meta);
 // was any.
 bool free_an_index(StorageBackend& storage, const Manifest& manifest);
 
-// Calls `store`, which stores a manifest like that one. If there is no room for it, deletes
-// indexes, which can be made again, until there is. Truncating is the way out of a full disk, and
-// it needs a new manifest.
+// Calls `store`, which stores a manifest like that one. If there is neither room nor a spare for it,
+// deletes indexes, which can be made again, until there is room. Truncating is the way out of a
+// full disk, and it needs a new manifest.
 template <class Store>
 Result<void> store_in_any_room(StorageBackend& storage, const Manifest& manifest, Store store) {
   auto stored = store();
@@ -223,7 +233,23 @@ class ManifestKeeper {
     if (auto stored = store_manifest(*storage_, next); !stored) return stored;
     segments_ = std::move(segments);
     facts_ = std::move(next);
+    renew_spare_locked();
     return {};
+  }
+
+  // From now on keeps a spare, so that update() needs no free space. A log gets one by itself once
+  // it has grown to this size; a smaller one has little to free.
+  static constexpr std::uint64_t spare_from_bytes = 256u << 10;
+  void reserve_space() noexcept {
+    const std::lock_guard lock(mutex_);
+    keeps_spare_ = true;
+    renew_spare_locked();
+  }
+
+  // To be called when space was freed: another program may have taken that of the last spare.
+  void renew_spare() noexcept {
+    const std::lock_guard lock(mutex_);
+    renew_spare_locked();
   }
 
   // Leaves these out from the next update on: their files are gone.
@@ -235,10 +261,16 @@ class ManifestKeeper {
  private:
   Manifest whole() const { return {facts_, segments_.all()}; }
 
+  void renew_spare_locked() noexcept {
+    if (keeps_spare_ || facts_.next_position >= spare_from_bytes)
+      keep_manifest_spare(*storage_, facts_, segments_.size());
+  }
+
   StorageBackend* storage_;
   mutable std::mutex mutex_;
   SegmentTable segments_;
   ManifestFacts facts_;
+  bool keeps_spare_ = false;
 };
 
 // Layout (docs/internals/format.md): a fixed part, then epochs, segments, dropped segments and what
@@ -561,15 +593,12 @@ inline Result<void> store_manifest(StorageBackend& storage, const Manifest& mani
   // What could not be read back must never replace what can.
   if (const char* wrong = inconsistency(manifest)) return bad_manifest(wrong);
   const std::vector<std::byte> bytes = encode_manifest(manifest);
-  VARVE_TRY_ASSIGN(auto file, storage.open(manifest_new_name, OpenMode::create));
-  auto written = file->write_at({0}, bytes);
-  if (written) written = file->sync();
-  file.reset();
-  if (!written) {
-    (void)storage.remove(manifest_new_name);  // the disk may be full
+  const auto written = write_new_file(storage, manifest_new_name, bytes);
+  if (!written &&
+      (written.error() != Errc::no_space || !fill_spare(storage, manifest_spare_name, bytes)))
     return written;
-  }
-  VARVE_TRY(storage.rename(manifest_new_name, manifest_name));
+  VARVE_TRY(storage.rename(written ? manifest_new_name : manifest_spare_name, manifest_name));
+  if (!written) keep_manifest_spare(storage, manifest, manifest.segments.size());
   return keep_failure([&]() -> Result<void> {
     auto synced = storage.sync_names();
     if (!synced && is_transient(synced.error())) {  // too late to be that

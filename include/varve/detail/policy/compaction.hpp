@@ -24,6 +24,8 @@ struct CompactionInput {
   // When the first and the last record of sealed[i] were appended; nullopt if it cannot be said.
   std::function<std::optional<std::int64_t>(std::size_t i)> first_append_ms{};
   std::function<std::optional<std::int64_t>(std::size_t i)> last_append_ms{};
+
+  bool full = false;  // the log refuses appends, so any dirty segment is worth a pass
 };
 
 struct Due {
@@ -84,6 +86,7 @@ inline Due due(const Compaction& compaction, const CompactionInput& input) {
   if (first_dirty >= found.segments) return found;
   if (dirty_ratio(input.sealed.first(found.segments), input.cleaned) >= compaction.min_dirty_ratio)
     found.now = true;
+  if (input.full) found.now = true;
   if (!found.now && compaction.max_lag > compaction.max_lag.zero()) {
     const auto first = input.first_append_ms(first_dirty);
     const auto age = first ? age_at(input.now_ms, *first) : compaction.max_lag;

@@ -1,16 +1,18 @@
-// Room: whether Options::log_bytes_max and Options::async_bytes_max allow another append.
+// Room: whether Options::log_bytes_max, the disk and Options::async_bytes_max allow another append.
 #pragma once
 
 #include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <cstdint>
+#include <span>
 #include <string>
 
 #include "varve/detail/manifest/segment_table.hpp"
 #include "varve/detail/state/watermarks.hpp"
 #include "varve/detail/store/format.hpp"
 #include "varve/options.hpp"
+#include "varve/record.hpp"
 #include "varve/result.hpp"
 
 namespace varve::inline v0::detail {
@@ -53,13 +55,44 @@ class Room {
   }
 
   bool is_log_full() const noexcept { return log_full_.load(std::memory_order_relaxed); }
-  bool is_available() const noexcept { return !log_full_.load() && !queue_full_.load(); }
+  bool is_disk_full() const noexcept { return disk_wanted_.load() != 0; }
+  bool is_queue_full() const noexcept { return queue_full_.load(); }
+  bool is_available() const noexcept {
+    return !log_full_.load() && !is_disk_full() && !is_queue_full();
+  }
+
+  // Whether the limit refuses these records. A compacted log is emptied by tombstones.
+  bool refuses(std::span<const Record> records, bool compacts) const noexcept {
+    if (!is_log_full()) return false;
+    const auto is_tombstone = [](const Record& record) { return record.key && !record.value; };
+    return !compacts || overfull_.load() || records.empty() ||
+           !std::all_of(records.begin(), records.end(), is_tombstone);
+  }
+
+  // An append of that size found no disk space when the log ended at `end`.
+  void note_no_space(std::uint64_t end, std::uint64_t bytes) noexcept {
+    refused_bytes_.store(std::max<std::uint64_t>(bytes, 1));
+    refused_at_.store(end);
+  }
+
+  // For a caller that is about to wait. The disk counts as full if nothing was appended since such
+  // a refusal. Returns whether it does; maintenance must then look for disk_wanted() bytes.
+  bool await_disk(std::uint64_t end) noexcept {
+    if (refused_at_.load() != end) return false;
+    disk_wanted_.store(refused_bytes_.load());
+    return true;
+  }
+  std::uint64_t disk_wanted() const noexcept { return disk_wanted_.load(); }
+  void note_disk_free() noexcept {
+    disk_wanted_.store(0);
+    changed_.notify_all();
+  }
 
   [[gnu::cold]] Error refusal() const {
-    return {
-        Errc::full,
-        "Options::log_bytes_max is " + std::to_string(bytes_max_) +
-            "; truncate the prefix, move the pins that hold back retention, or raise the limit"};
+    return {Errc::full, "Options::log_bytes_max is " + std::to_string(bytes_max_) +
+                            "; let the readers commit, move the pins that hold back retention, "
+                            "truncate the prefix, "
+                            "or raise the limit"};
   }
 
   // Each of these two is called by one thread at a time.
@@ -69,6 +102,7 @@ class Room {
     // The oldest may be from a larger segment_bytes. Retention deletes it only after more appends.
     if (!sealed.empty())
       bytes -= std::max(sealed.front().end_position, segment_bytes_) - segment_bytes_;
+    overfull_.store(bytes >= segment_bytes_ && bytes - segment_bytes_ >= bytes_max_);
     set(log_full_, bytes + segment_bytes_ > bytes_max_);
   }
   void set_queue_full(bool full) noexcept { set(queue_full_, full); }
@@ -86,7 +120,11 @@ class Room {
   const std::uint64_t bytes_max_;
   const std::uint32_t segment_bytes_;
   std::atomic<bool> log_full_{false};
+  std::atomic<bool> overfull_{false};  // also for tombstones
   std::atomic<bool> queue_full_{false};
+  std::atomic<std::uint64_t> refused_at_{~std::uint64_t{0}};
+  std::atomic<std::uint64_t> refused_bytes_{0};
+  std::atomic<std::uint64_t> disk_wanted_{0};
   WatchedEvent changed_;
 };
 

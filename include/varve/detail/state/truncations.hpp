@@ -4,12 +4,12 @@
 
 #include <algorithm>
 #include <atomic>
-#include <cstddef>
 #include <cstdint>
 #include <limits>
 #include <mutex>
-#include <utility>
 #include <vector>
+
+#include "varve/detail/base/process.hpp"
 
 namespace varve::inline v0::detail {
 
@@ -22,15 +22,16 @@ class alignas(64) Truncations {
   std::uint64_t completed() const noexcept {
     if (count_.load() == 0) return 0;
     const std::lock_guard lock(mutex_);
-    return ends_.size();
+    return all_.size();
   }
 
-  // Records a truncation at `end`. The caller lowers the watermarks and publishes the segment list
-  // before it releases the returned lock.
-  std::unique_lock<std::mutex> add(std::uint64_t end) {
+  // Records a truncation from `old_end` to `end`. The caller lowers the watermarks and publishes the
+  // segment list before it releases the returned lock.
+  std::unique_lock<std::mutex> add(std::uint64_t end, std::uint64_t old_end = 0) {
     std::unique_lock lock(mutex_);
-    ends_.push_back(end);
-    count_.store(ends_.size());
+    all_.push_back({end, old_end, current_readers_});
+    current_readers_ = 0;
+    count_.store(all_.size());
     return lock;
   }
 
@@ -38,16 +39,62 @@ class alignas(64) Truncations {
   // there are none. Sets `seen` to the current count.
   std::uint64_t lowest_since(std::uint64_t& seen) const noexcept {
     const std::lock_guard lock(mutex_);
-    const auto first =
-        ends_.begin() + static_cast<std::ptrdiff_t>(std::exchange(seen, ends_.size()));
-    return first == ends_.end() ? std::numeric_limits<std::uint64_t>::max()
-                                : *std::min_element(first, ends_.end());
+    std::uint64_t lowest = std::numeric_limits<std::uint64_t>::max();
+    for (; seen < all_.size(); ++seen) lowest = std::min(lowest, all_[seen].end);
+    return lowest;
+  }
+
+  // Counts a reader for surviving(), as one whose offset is valid after the first `seen`
+  // truncations. One thread at a time.
+  class Reading {
+   public:
+    Reading(Truncations& of, std::uint64_t seen) noexcept : of_(of), seen_(seen) { count(1); }
+    Reading(const Reading&) = delete;
+    Reading& operator=(const Reading&) = delete;
+    ~Reading() {
+      if (process_ == process_generation()) count(-1);  // in a forked child the lock may be held
+    }
+
+    void move_to(std::uint64_t seen) noexcept {
+      if (seen == seen_) return;
+      count(-1);
+      seen_ = seen;
+      count(1);
+    }
+
+   private:
+    void count(std::int64_t change) noexcept {
+      const std::lock_guard lock(of_.mutex_);
+      (seen_ < of_.all_.size() ? of_.all_[seen_].readers : of_.current_readers_) += change;
+    }
+
+    Truncations& of_;
+    std::uint64_t seen_;
+    const std::uint32_t process_ = process_generation();
+  };
+
+  // Lowers an offset that a counted reader may have reached in records that were removed since.
+  std::uint64_t surviving(std::uint64_t offset) const noexcept {
+    const std::lock_guard lock(mutex_);
+    std::int64_t earlier_readers = 0;
+    for (const One& one : all_) {
+      earlier_readers += one.readers;
+      if (earlier_readers != 0 && offset <= one.old_end) offset = std::min(offset, one.end);
+    }
+    return offset;
   }
 
  private:
+  struct One {
+    std::uint64_t end = 0;
+    std::uint64_t old_end = 0;
+    std::int64_t readers = 0;  // that have handled the earlier truncations, but not this one
+  };
+
   std::atomic<std::uint64_t> count_{0};
   mutable std::mutex mutex_;
-  std::vector<std::uint64_t> ends_;
+  std::vector<One> all_;
+  std::int64_t current_readers_ = 0;
 };
 
 }  // namespace varve::inline v0::detail

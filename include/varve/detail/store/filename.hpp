@@ -13,6 +13,7 @@ namespace varve::inline v0::detail {
 
 inline constexpr std::string_view manifest_name = "MANIFEST";
 inline constexpr std::string_view manifest_new_name = "MANIFEST.new";
+inline constexpr std::string_view manifest_spare_name = "MANIFEST.spare";
 inline constexpr std::string_view lock_name = "LOCK";
 inline constexpr std::string_view spare_name = "spare.log";
 inline constexpr std::string_view replica_name = "REPLICA";
@@ -22,6 +23,7 @@ inline constexpr std::string_view pins_new_name = "PINS.new";
 inline constexpr std::string_view readers_name = "READERS";
 inline constexpr std::string_view reader_pin_suffix = ".pin";
 inline constexpr std::string_view reader_pin_new_suffix = ".pin.new";
+inline constexpr std::string_view reader_pin_spare_suffix = ".pin.spare";
 inline constexpr std::string_view staged_name = "REPLICA.staged";
 inline constexpr std::string_view segment_suffix = ".log";
 inline constexpr std::string_view index_suffix = ".idx";
@@ -107,7 +109,8 @@ inline bool is_varve_name(std::string_view name) {
          parse_offset_name(name, index_new_suffix) || parse_offset_name(name, salvage_new_suffix) ||
          parse_offset_name(name, compact_suffix) || is_checkpoint_name(name) ||
          name == readers_name || parse_offset_name(name, reader_pin_suffix) ||
-         parse_offset_name(name, reader_pin_new_suffix) || parse_key_marker(name);
+         parse_offset_name(name, reader_pin_new_suffix) || parse_key_marker(name) ||
+         name == manifest_spare_name || parse_offset_name(name, reader_pin_spare_suffix);
 }
 
 }  // namespace varve::inline v0::detail

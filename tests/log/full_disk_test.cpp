@@ -1,0 +1,132 @@
+// Emptying a log needs no free disk space.
+#include <chrono>
+#include <future>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "support/comes_true.hpp"
+#include "support/log_tools.hpp"
+#include "support/lone_replica.hpp"
+#include "support/small_disk.hpp"
+
+namespace varve::test {
+namespace full_disk_tests {
+
+using namespace std::chrono_literals;
+
+std::shared_ptr<SmallDisk> small_disk() {
+  return std::make_shared<SmallDisk>(make_memory_storage(), 1u << 20);
+}
+
+void append_until_refused(Log& log) {
+  Result<Offset> last = Offset{};
+  for (int i = 0; last && i < 5000; ++i) last = append_text(log, std::string(1000, 'x'));
+  REQUIRE(fails_with(last, Errc::no_space));
+}
+
+// Keeps every segment and index of the log mapped.
+std::vector<Reader> map_everything(const Log& log) {
+  std::vector<Reader> readers;
+  for (const SegmentInfo& segment : log.segments()) {
+    readers.push_back(log.reader(segment.offsets.begin));
+    readers.back().advance();
+  }
+  return readers;
+}
+
+TEST_CASE("full disk: trims and reopens while every file is mapped", "[log][no_space]") {
+  const auto disk = small_disk();
+  const LoneReplica replica;
+  const bool replicated = GENERATE(false, true);
+  const Options options = replicated ? replica.options() : small_log();
+  Log log = open_log(disk, options);
+  fill_segments(log, 24);
+  REQUIRE(log.roll());
+  REQUIRE(log.sync());
+  if (replicated) replica.log().release(replica.log().end());
+  const Log outside = open_log(disk, read_only());
+  const std::vector<Reader> readers = map_everything(outside);
+  for (std::uint64_t start = 30; start < 240; start += 30) {
+    disk->fill();
+    CAPTURE(replicated, start);
+    REQUIRE_NOTHROW(log.truncate_prefix({start}).value());
+    REQUIRE(log.start_offset() == Offset{start});
+  }
+  disk->fill();
+  if (replicated) return;
+  REQUIRE(log.close());
+  log = open_log(disk, options);
+  CHECK(log.recovery().unknown_files.empty());
+  CHECK(log.truncate_prefix({240}));
+}
+
+TEST_CASE("full disk: a pin moves, whoever has created it", "[log][no_space][pin]") {
+  const auto disk = small_disk();
+  Options options = small_log();
+  options.reader_pins = GENERATE(false, true);
+  Log log = open_log(disk, options);
+  fill_segments(log, 2);
+  REQUIRE(log.pin("writer's", {0}));
+  REQUIRE(log.pin("abandoned", {0}));
+  REQUIRE(log.open_reader("reader's"));
+  Log outside = open_log(disk, read_only());
+  disk->fill();
+  CHECK(outside.pin("writer's", {1}));
+  CHECK(outside.remove_reader("abandoned"));
+  CHECK(log.pin("reader's", {2}));
+  CHECK(log.pin("writer's", {3}));
+  disk->fill();
+  CHECK(outside.pin("writer's", {4}));
+  const std::vector<NamedPin> pins = log.pins().value();
+  REQUIRE(pins.size() == 2);
+  CHECK(pins[0].offset == Offset{2});
+  CHECK(pins[1].offset == Offset{4});
+  for (const NamedPin& pin : pins) REQUIRE(log.unpin(pin.name));
+  for (const FileEntry& entry : disk->list().value()) CHECK(!entry.name.ends_with(".pin.spare"));
+}
+
+TEST_CASE("full disk: the writer moves a reader's pin without a PINS file",
+          "[log][no_space][pin]") {
+  const auto disk = small_disk();
+  Log log = open_log(disk);
+  REQUIRE(log.open_reader("a"));
+  fill_segments(log, 2);
+  disk->fill();
+  REQUIRE(log.pin("a", {7}));
+  CHECK(log.open_reader("a").value().next_offset() == Offset{7});
+}
+
+TEST_CASE("full disk: every way of waiting ends when a reader commits", "[log][no_space]") {
+  const auto disk = small_disk();
+  // The active segment is all that there is to delete.
+  Log log = open_log(disk, {.delete_consumed = true});
+  Log outside = open_log(disk, read_only());
+  Reader reader = (GENERATE(false, true) ? outside : log).open_reader("a").value();
+  append_until_refused(log);
+  const Offset end = log.end_offset();
+  const std::string value(1000, 'y');
+  const Record record{.value = bytes(value)};
+  CHECK(fails_with(log.append(record, {.room_timeout = 3ms}), Errc::no_space));
+  CHECK(fails_with(log.append_async(record, {.room_timeout = 3ms}, {}), Errc::no_space));
+
+  const int way = GENERATE(0, 1, 2);
+  auto appended = std::async(std::launch::async, [&] {
+    if (way == 0) return log.append(record, {.room_timeout = 30s}).has_value();
+    if (way == 1) return log.append_async(record, {.room_timeout = 30s}, {}).has_value();
+    std::promise<void> ready;
+    const Watch watch = log.watch_room([&](const Result<void>&) { ready.set_value(); }).value();
+    return ready.get_future().wait_for(30s) == std::future_status::ready && log.append(record);
+  });
+  CHECK(appended.wait_for(10ms) == std::future_status::timeout);
+  while (reader.advance()) {
+  }
+  REQUIRE(reader.commit());
+  CHECK(reader.wait(30s).value());
+  CHECK(appended.get());
+  CHECK(log.start_offset() == end);
+}
+
+}  // namespace full_disk_tests
+}  // namespace varve::test
