@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <chrono>
 #include <filesystem>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -45,12 +46,13 @@ Exit list_pins(const PinSettings& settings) {
 }
 
 // Opens the log for a change of the pin. A mistyped name must not pass for a success.
-Result<Log> open_for_pin(const PinSettings& settings, bool must_exist) {
+Result<Log> open_for_pin(const PinSettings& settings, bool must_exist, bool as_writer = true) {
   Options options = looking();
-  if (!settings.dry_run) options.access = Access::read_write;
+  as_writer = as_writer && !settings.dry_run;
+  if (as_writer) options.access = Access::read_write;
   Result<Log> log = Log::open(settings.directory, options);
   if (!log) return log;
-  if (!settings.dry_run) complain_of_torn(log->recovery());
+  if (as_writer) complain_of_torn(log->recovery());
   const auto pin = log->find_pin(settings.name);
   if (!pin.has_value()) return pin.error();
   if (must_exist && !*pin)
@@ -99,13 +101,19 @@ Exit set_pin(const PinSettings& settings, bool must_exist) {
 
 Exit remove_pin(const PinSettings& settings) {
   Result<Log> log = open_for_pin(settings, /*must_exist=*/true);
+  std::optional<Error> writer_runs;
+  if (!log && log.error() == Errc::locked) {
+    writer_runs = log.error();
+    log = open_for_pin(settings, /*must_exist=*/true, /*as_writer=*/false);
+  }
   if (!log) return fail(log.error());
   announce(
       settings.dry_run,
       fmt::format("remove pin '{}' of {}; retention may then delete the records that it protects",
                   settings.name, settings.directory.string()));
   if (settings.dry_run) return Exit::ok;
-  if (const auto removed = log->unpin(settings.name); !removed) return fail(removed.error());
+  if (const auto removed = log->remove_reader(settings.name); !removed)
+    return fail(writer_runs && removed.error() == Errc::read_only ? *writer_runs : removed.error());
   const auto closed = log->close();
   return closed ? Exit::ok : fail(closed.error());
 }
@@ -158,7 +166,9 @@ std::string to_text(const NamedPin& pin, const Log& log) {
 
 void add_pin_commands(Command& varve) {
   Command& pin = varve.add_command("pin", "Manage the named pins that hold back retention");
-  pin.footer("Only 'list' and --dry-run work on a replica or while a writer is running.");
+  pin.footer(
+      "Only 'list' and --dry-run work on a replica or while a writer is running.\n"
+      "'remove' also works while the writer of a log with named readers is running.");
 
   Command& list = pin.add_command("list", "Print each pin with its offset and lag");
   auto& listing = list.state<PinSettings>();
@@ -169,7 +179,7 @@ void add_pin_commands(Command& varve) {
   add_set_pin(pin.add_command("set", "Create a pin, or move it if it exists"), false);
   add_set_pin(pin.add_command("move", "Move an existing pin forward or back"), true);
 
-  Command& remove = pin.add_command("remove", "Remove a pin");
+  Command& remove = pin.add_command("remove", "Remove a pin, or a named reader that is not in use");
   auto& removal = remove.state<PinSettings>();
   add_directory(remove, removal.directory);
   remove.argument("NAME", removal.name, "Name of the pin");

@@ -37,6 +37,24 @@ TEST_CASE("cli: pin creates, lists, moves and removes pins", "[cli][pin]") {
   CHECK(json_of(run_varve({"pin", "list", dir.path(), "--json"}))["name"] == "outbox");
 }
 
+TEST_CASE("cli: pin remove drops an abandoned reader while the writer runs", "[cli][pin]") {
+  const LogDir dir;
+  dir.fill(10);
+  varve::Log writer = dir.open();
+  REQUIRE(writer.pin("outbox", {4}));
+  {
+    const varve::Reader busy = writer.open_reader("worker").value();
+    const Outcome refused = run_varve({"pin", "remove", dir.path(), "worker"});
+    CHECK(refused.exit == locked);
+    CHECK(refused.err.find("'worker' is in use") != std::string::npos);
+    CHECK(refused.err.find("that is writing") == std::string::npos);
+  }
+  CHECK(run_varve({"pin", "remove", dir.path(), "worker"}).exit == ok);
+  CHECK(run_varve({"pin", "remove", dir.path(), "outbox"}).exit == ok);
+  CHECK(run_varve({"pin", "remove", dir.path(), "outbox"}).exit != ok);
+  CHECK(writer.readers().value().empty());
+}
+
 TEST_CASE("cli: trim deletes pinned records only when told to", "[cli][pin]") {
   const LogDir dir;
   dir.fill(10);
