@@ -1,7 +1,7 @@
 // An outbox: orders are appended to a log, and a relay delivers them to another system later.
 //
-// The named pin "outbox" is the relay's position. It also keeps retention from deleting undelivered
-// orders, however long the other system is down and however often this program restarts. Delivery is
+// The named reader "outbox" stores the relay's position. Orders are deleted only after their
+// delivery, however long the other system is down and however often this program restarts. Delivery is
 // at least once: after a crash, the orders since the last stored position are delivered again, so
 // the receiver should ignore offsets that it has seen.
 //
@@ -19,17 +19,7 @@
 
 namespace {
 
-constexpr std::string_view pin_name = "outbox";
 constexpr std::uint64_t batch_size = 100;
-
-varve::Log open_outbox(const char* directory) {
-  varve::Options options;
-  options.segment_bytes = 64u << 10;
-  options.retention.bytes = 128u << 10;  // of delivered orders; the pin keeps the others
-  varve::Log log = varve::Log::open(directory, options).value();
-  if (!log.find_pin(pin_name).value()) log.pin(pin_name, log.start_offset()).value();
-  return log;
-}
 
 void place(varve::Log& log, std::uint64_t orders) {
   varve::Batch batch;
@@ -48,15 +38,13 @@ bool deliver(const varve::RecordView& order) {
   return std::cout.flush().good();
 }
 
-void relay(varve::Log& log, std::uint64_t orders) {
-  varve::Offset delivered = log.find_pin(pin_name).value()->offset;
-  // Only durable orders may leave: a power loss could take the others and reuse their offsets.
-  varve::Reader reader = log.reader(delivered, {.visible = varve::Visible::durable});
+void relay(varve::Reader& reader, std::uint64_t orders) {
+  varve::Offset delivered = reader.next_offset();
   for (std::uint64_t i = 1; i <= orders && reader.advance() && deliver(reader.record()); ++i) {
     delivered = reader.next_offset();
-    if (i % batch_size == 0) log.pin(pin_name, delivered).value();  // each move syncs
+    if (i % batch_size == 0) reader.commit().value();  // each commit syncs
   }
-  log.pin(pin_name, delivered).value();
+  reader.commit(delivered).value();
   reader.status().value();
 }
 
@@ -74,12 +62,15 @@ int main(int argc, char** argv) try {
     std::cerr << "usage: outbox DIR place|relay COUNT\n";
     return 2;
   }
-  varve::Log log = open_outbox(argv[1]);
+  varve::Log log =
+      varve::Log::open(argv[1], {.segment_bytes = 64u << 10, .delete_consumed = true}).value();
+  // Only durable orders may leave: a power loss could take the others and reuse their offsets.
+  varve::Reader reader = log.open_reader("outbox", {.visible = varve::Visible::durable}).value();
   if (command == "place")
     place(log, orders);
   else
-    relay(log, orders);
-  std::cerr << log.end_offset() - log.find_pin(pin_name).value()->offset << " orders are waiting\n";
+    relay(reader, orders);
+  std::cerr << log.end_offset() - log.find_pin("outbox").value()->offset << " orders are waiting\n";
   log.close().value();
   return 0;
 } catch (const std::exception& error) {

@@ -16,3 +16,8 @@ add_test(NAME "examples: the event store stores each command once through kills"
                  $<TARGET_FILE:example_event_sourced>)
 set_tests_properties("examples: the event store stores each command once through kills"
                      PROPERTIES LABELS examples)
+
+add_test(NAME "examples: the queue delivers every job through kills"
+         COMMAND Python3::Interpreter "${CMAKE_CURRENT_SOURCE_DIR}/kill_queue.py"
+                 $<TARGET_FILE:example_queue>)
+set_tests_properties("examples: the queue delivers every job through kills" PROPERTIES LABELS examples)

@@ -62,7 +62,7 @@ def lsm_store(program, directory):
 
 def outbox(program, directory):
     log = directory / "outbox"
-    orders = 10_000  # several times what retention keeps
+    orders = 10_000  # many segments
     lines_of(program, log, "place", str(orders))
     delivered = 0
     relay = [program, log, "relay", str(orders)]
