@@ -47,4 +47,13 @@ struct Replication {
   std::string id{};  // of this replica, as in `members`; only in the process that runs it
 };
 
+// The position of a named reader (see Log::open_reader), as one replica knows it.
+struct ReplicaPosition {
+  std::string name{};
+  Offset offset{};  // committed
+  // The first record that retention keeps. It is above `offset` if the reader has finished more
+  // records, and a full disk keeps it from committing that.
+  Offset needed{};
+};
+
 }  // namespace varve::inline v0

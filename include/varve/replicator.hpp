@@ -14,6 +14,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <string_view>
 #include <system_error>
 #include <vector>
 
@@ -225,6 +226,12 @@ class ReplicaLog {
   // still stores entries, but its Log refuses appends, so it should not lead. Does not block.
   virtual Result<void> key_status() const { return {}; }
 
+  // Replaces the positions that Log::readers() lists, and that hold back retention and
+  // Options::delete_consumed. They are sorted by name. The log does not store them, so call it
+  // after each opening, before release(). Any thread, one at a time. After the first release() it
+  // does not wait for the disk.
+  virtual void set_positions(std::span<const ReplicaPosition> /*positions*/) {}
+
  protected:
   ~ReplicaLog() = default;
 
@@ -360,6 +367,27 @@ class Replicator {
   virtual void append_if(const ReplicaEntry& /*batch*/, const AppendOptions& /*options*/,
                          const std::function<void(const Result<OffsetRange>&)>& done) {
     done(unsupported("append_if, which conditional appends need"));
+  }
+
+  // The members below are for named readers. They block, except for close_reader(). The log has
+  // validated the name, and makes one call at a time for it. A change succeeds once it is committed
+  // and ReplicaLog::set_positions has reported it. Errors: Errc::locked (another replica's user has
+  // the name), Errc::not_leader, Errc::indeterminate (it may still take effect), Errc::timed_out,
+  // Errc::no_space, Errc::invalid_argument (too many names), Errc::failed, Errc::closed, ENOTSUP.
+
+  // Makes the caller the name's user, and returns where it resumes, which is not above the local
+  // high watermark. A new name begins at `start`. Earlier users can no longer commit.
+  virtual Result<Offset> open_reader(std::string_view /*name*/, Offset /*start*/) {
+    return unsupported("named readers");
+  }
+  // `offset` is not above the local high watermark.
+  virtual Result<void> commit_reader(std::string_view /*name*/, Offset /*offset*/) {
+    return unsupported("named readers");
+  }
+  virtual void close_reader(std::string_view /*name*/) noexcept {}  // the position stays
+  // Succeeds if there is no such name.
+  virtual Result<void> remove_reader(std::string_view /*name*/) {
+    return unsupported("named readers");
   }
 
  private:

@@ -110,18 +110,22 @@ Buffer encoded(T value) {
 std::map<std::string, Buffer> fuzz::seeds() {
   const Members members{{7, "a:1", MemberRole::voter}, {8, "[::1]:2", MemberRole::standby}};
   const Bytes body = bytes("some bytes");
-  const std::vector<Message> messages{AppendEntries{3, 9, 2, 8, {{3, 1, body}, {3, 2, {}}}},
-                                      AppendResult{3, 0, 11},
-                                      RequestVote{4, 11, 3, false, true},
-                                      VoteResult{4, true, 1},
-                                      InstallSnapshot{4, 900, 3, 1, members},
-                                      TimeoutNow{4, 11, 3},
-                                      Fetch{10, 20},
-                                      Fetched{10, 20, {{3, 2, 77, body}, {3, 0, 0, body}}},
-                                      Confirm{4, 1},
-                                      Confirmed{4, 1},
-                                      Forgotten{90, 180, 3, 1, members, 5, {{3, 1}}},
-                                      Ended{4, 11}};
+  const std::vector<Message> messages{
+      AppendEntries{3, 9, 2, 8, {{3, 1, body}, {3, 2, {}}}},
+      AppendResult{3, 0, 11},
+      RequestVote{4, 11, 3, false, true},
+      VoteResult{4, true, 1},
+      InstallSnapshot{4, 900, 3, 1, members},
+      TimeoutNow{4, 11, 3},
+      Fetch{10, 20},
+      Fetched{10, 20, {{3, 2, 77, body}, {3, 0, 0, body}}},
+      Confirm{4, 1},
+      Confirmed{4, 1},
+      Forgotten{90, 180, 3, 1, members, 5, {{3, 1}}},
+      Ended{4, 11},
+      ChangeReader{ChangeReader::Kind::open, "w", 5, 0, 1, 0, 0, 0, {7, 8}},
+      AskReader{1, "w"},
+      ReaderReport{1, true, true, {2, 1, {{"w", 1, 7, 5, 1, 9}}}}};
   std::map<std::string, Buffer> seeds;
   const auto add = [&](std::uint8_t kind, const std::string& name, const Buffer& content) {
     Buffer& seed = seeds["seed-" + name];

@@ -43,6 +43,11 @@ void World::check_said(const Node& from, const Node& to, const raft::Message& sa
 void World::check_start(Node& node) {
   const Offset start = node.log->start_offset();
   if (std::exchange(node.checked_start, start) == start) return;
+  if (deletes_consumed()) {
+    if (start.value > std::max(highest_trim_.value, positions_.finished))
+      violate(node.address() + " has deleted records that a named reader has not finished");
+    return;
+  }
   const std::vector<SegmentInfo> segments = node.log->segments();
   const Offset stored = segments.empty() ? start : segments.front().offsets.begin;
   // An image has the segment boundaries of another replica.
@@ -107,6 +112,7 @@ void World::check(Node& node) {
   if (std::exchange(node.was_installing, installing) && !installing) check_keys(node);
   check_start(node);
   check_checkpoint(node);
+  if (plan_.readers) check_readers(node);
 
   // What one replica agreed on, all have.
   const std::uint64_t watermark = node.log->high_watermark().value;
@@ -170,6 +176,7 @@ void World::check_end() {
       violate(node->address() + " is damaged in the end: " + intact.error().message());
     check_keys(*node);
     check_checkpoint(*node, true);
+    if (plan_.readers) check_readers_at_end(*leader, *node);
     if (node->log->high_watermark() != leader->log->high_watermark())
       violate(node->address() +
               " does not catch up: " + std::to_string(node->log->high_watermark().value) + " of " +

@@ -129,7 +129,7 @@ void World::back_up_all() {
                node->replica->applied() > 1 && node->replica->stored() > 1;
       }))
     return at(now + 20 * millisecond, [this] { back_up_all(); });
-  Backup backup{{}, agreed_.size(), acknowledged_.size(), acknowledged_end_};
+  Backup backup{{}, agreed_.size(), acknowledged_.size(), acknowledged_end_, positions_};
   for (const auto& node : nodes_) backup.copies.push_back(node->copy());
   say("all nodes are backed up");
   at(now + random_.between(50, 700) * millisecond, [this, backup] { restore_all(backup); });
@@ -151,6 +151,8 @@ void World::restore_all(const Backup& backup) {
   changes_.resize(std::min(changes_.size(), backup.agreed));
   acknowledged_.resize(backup.acknowledged);
   acknowledged_end_ = backup.acknowledged_end;
+  positions_ = backup.positions;
+  restored_at_ = now;
   abandoned_term_ = leader_of_.rbegin()->first;
 }
 

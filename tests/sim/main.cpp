@@ -26,6 +26,7 @@ int usage() {
       "good for\n"
       "                 [--forgive-lies]   only what comes of them counts\n"
       "                 [--forward]   clients also call followers, and set conditions\n"
+      "                 [--readers]   workers use named readers at any replica\n"
       "                 [--until-wrong]   ends well at the first violation, and badly without one\n"
       "rules:");
   for (std::size_t rule = 0; rule < std::size(rules); ++rule)
@@ -69,6 +70,7 @@ std::string replay(const varve::sim::Plan& plan) {
   for (std::size_t rule = 0; rule < std::size(rules); ++rule)
     if (plan.without[rule]) command.append(" --without ").append(rules[rule]);
   if (plan.forwards) command += " --forward";
+  if (plan.readers) command += " --readers";
   return command + (plan.forgive_lies ? " --forgive-lies --print" : " --print");
 }
 
@@ -83,6 +85,7 @@ int main(int count, char** arguments) {
     bool* const asked = name == "--print"          ? &plan.print
                         : name == "--forgive-lies" ? &plan.forgive_lies
                         : name == "--forward"      ? &plan.forwards
+                        : name == "--readers"      ? &plan.readers
                         : name == "--until-wrong"  ? &until_wrong
                                                    : nullptr;
     if (asked != nullptr) {
@@ -122,6 +125,8 @@ int main(int count, char** arguments) {
     all.conflicts += one.conflicts;
     all.forwarded += one.forwarded;
     all.transfers += one.transfers;
+    all.positions += one.positions;
+    all.fenced += one.fenced;
     all.elections += one.elections;
     all.installations += one.installations;
     all.changes += one.changes;
@@ -167,6 +172,8 @@ int main(int count, char** arguments) {
   print(all.acknowledged, "acknowledged appends, ");
   print(all.forwarded, "forwarded appends, ");
   print(all.transfers, "planned transfers, ");
+  print(all.positions, "positions committed, ");
+  print(all.fenced, "stale readers refused, ");
   print(all.quorum_checks, "write quorums, ");
   print(all.conflicts, "refused conditional appends, ");
   print(violations, "violations; ");

@@ -39,6 +39,7 @@ Result<void> Node::open() {
   options.environment =
       std::make_shared<test::SettableEnvironment>(random(), static_cast<std::int64_t>(now_ms()));
   options.replicator = handle;
+  options.delete_consumed = world.deletes_consumed();
   auto opened = Log::open(storage, options);
   if (!opened) return opened.error();
   log.emplace(*std::move(opened));
@@ -86,6 +87,8 @@ void Node::halt() {
   led = shunned = slept = false;
   applied = 0;
   unanswered = 0;
+  workers.clear();
+  checked_readers = 0;
 }
 
 void Node::crash(double kept) {

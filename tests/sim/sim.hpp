@@ -17,6 +17,7 @@ struct Plan {
       false;  // only what comes of them counts: records that are lost, a group that stands still
   bool print = false;
   bool forwards = false;  // clients also call followers and set conditions; commits are announced
+  bool readers = false;   // workers open named readers at any replica, and commit
 };
 
 struct Outcome {
@@ -29,6 +30,8 @@ struct Outcome {
   std::uint64_t conflicts = 0;      // refused conditional appends
   std::uint64_t forwarded = 0;      // appends that a follower has acknowledged
   std::uint64_t transfers = 0;      // under load, and checked for unknown outcomes
+  std::uint64_t positions = 0;      // committed by named readers
+  std::uint64_t fenced = 0;         // commits of users that had lost their name
   std::uint64_t elections = 0;
   std::uint64_t installations = 0;
   std::uint64_t changes = 0;      // of members

@@ -42,6 +42,11 @@ void World::deliver(Node& from, const Member& to, std::vector<std::byte> message
   if (raft::has_kind<raft::OpenForwarding, raft::ForwardingOpened, raft::Forward, raft::Forwarded>(
           message))
     repeat_late(arrive);
+  // A connection does not outlast the restore of both its ends.
+  if (raft::has_kind<raft::ChangeReader, raft::AskReader, raft::ReaderReport>(message))
+    repeat_late([this, arrive, sent_at = now] {
+      if (sent_at > restored_at_) arrive();
+    });
 }
 
 void World::transmit(const Node& from, const Node& to, const std::function<void()>& arrive) {
@@ -125,6 +130,7 @@ Outcome World::run() {
     if (compacts()) at(500 * millisecond, [this] { compact(); });
     if (stores_checkpoints()) at(500 * millisecond, [this] { store_checkpoint(); });
     if (weather_.forgets) at(500 * millisecond, [this] { forget(); });
+    if (plan_.readers) at(250 * millisecond, [this] { work(); });
     // The faults end, then the appends, then all is as it should be.
     const std::uint64_t healed = healed_at();
     at(healed, [this] { heal(); });

@@ -95,6 +95,14 @@ class Node final : public raft::ReplicaHost {
     std::map<Epoch, Offset> durable_in{};
   };
 
+  // The user of a named reader.
+  struct Worker {
+    bool is_busy = false;
+    std::uint64_t number = 0;    // counts the successful opens; 0: not open
+    std::uint64_t replaces = 0;  // the users up to this one were open before it began
+    std::uint64_t offset = 0;
+  };
+
   Node(World& world, std::size_t number);
   ~Node() override { halt(); }
 
@@ -143,6 +151,8 @@ class Node final : public raft::ReplicaHost {
   std::uint64_t applied = 0;
   Offset checked_start{};
   std::optional<Offset> checked_checkpoint{};
+  std::map<std::string, Worker> workers;  // by name
+  std::uint64_t checked_readers = 0;      // the version of the table
   bool slept = false;
   std::uint64_t sleep_justified_us = 0;
   bool led = false;
@@ -183,6 +193,7 @@ class World {
   const Members& founders() const { return founders_; }
   unsigned write_quorum() const { return write_quorum_; }
   bool stores_checkpoints() const { return plan_.seed % 5 < 2 && !weather_.forgets; }
+  bool deletes_consumed() const { return plan_.readers && weather_.forgets; }
   bool sleeps() const { return plan_.seed % 7 == 2 || plan_.seed % 7 == 5; }
   std::unique_ptr<raft::NodeLinks> make_links(Node& node);
 
@@ -215,11 +226,23 @@ class World {
     bool sets;  // false: a tombstone
   };
 
+  // What is known about the named readers.
+  struct Positions {
+    std::map<std::uint64_t, raft::ReaderTable> tables{};  // by version, as first seen
+    std::map<std::uint64_t, std::uint64_t> version_at{};  // by the index of an entry
+    // The rest is about the name that is never removed.
+    std::uint64_t opens = 0;         // that have succeeded
+    std::uint64_t stale_until = 0;   // the users up to this one have been replaced
+    std::uint64_t finished = 0;      // the highest offset that a user has tried to commit
+    std::uint64_t acknowledged = 0;  // and the highest that was acknowledged
+  };
+
   struct Backup {
     std::vector<Node::Copy> copies{};
     std::size_t agreed = 0;
     std::size_t acknowledged = 0;
     std::uint64_t acknowledged_end = 0;
+    Positions positions{};
   };
 
   // losses.cpp
@@ -252,6 +275,13 @@ class World {
   void call_any_replica();
   Replica::Proposal make_forwardable(Node& node);
   void check_appended_once() const;
+
+  // readers.cpp
+  void work();
+  void open_reader(Node& node, const std::string& name);
+  void commit_reader(Node& node, const std::string& name);
+  void check_readers(Node& node);
+  void check_readers_at_end(const Node& leader, const Node& node);
 
   // state_machine.cpp
   void run_for(std::uint64_t duration_us);
@@ -328,6 +358,8 @@ class World {
   std::vector<KeyChange> changes_;     // by offset, if the run compacts
   std::deque<std::string> keys_;
   Offset highest_trim_{};
+  Positions positions_{};
+  std::uint64_t restored_at_ = 0;
   std::vector<Acknowledged> acknowledged_;
   std::uint64_t acknowledged_end_ = 0;
   std::set<std::uint64_t> refused_;  // values that were reported as not appended

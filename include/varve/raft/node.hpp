@@ -93,7 +93,8 @@ struct Origin {
 
   bool votes = true;  // else it only follows, and counts in no majority: a copy to read
 
-  // A replica that does not lead sends its appends and read barriers to the leader. Set it on every
+  // A replica that does not lead sends its appends, read barriers and the commits of named
+  // readers to the leader. Set it on every
   // replica, each time the log is opened. An append whose reply is lost is Errc::indeterminate.
   // Log::submit is not forwarded.
   bool forwards = false;

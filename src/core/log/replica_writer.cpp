@@ -517,6 +517,15 @@ void ReplicaWriter::release(const ReplicaPoint& needed) noexcept {
   core_->needed_entry.store(std::max(core_->needed_entry.load(), needed.index));
 }
 
+void ReplicaWriter::set_positions(std::span<const ReplicaPosition> positions) {
+  const auto needed = positions_->set(positions);
+  // A pass of retention that has found no position must end before the first release().
+  if (core_->needed_entry.load() == 0) {
+    const auto no_trim = core_->pins.lock();
+  }
+  core_->position_moved(needed ? Offset{*needed} : offset_max);
+}
+
 bool ReplicaWriter::awaits_release() const noexcept {
   return std::max(core_->requested_start.load(), chores_.expired_below()) >
          core_->needed_offset.load();

@@ -10,6 +10,7 @@
 
 #include "append/appender.hpp"
 #include "log/image_receiver.hpp"
+#include "log/replica_positions.hpp"
 #include "log/replica_reader.hpp"
 #include "log/replica_repair.hpp"
 #include "maintenance/chores.hpp"
@@ -72,6 +73,9 @@ class ReplicaWriter final : public ReplicaLog {
     return keys_ != nullptr ? &keys_->configured() : nullptr;
   }
   Result<void> key_status() const override { return encoder_.check_cipher(); }
+  void set_positions(std::span<const ReplicaPosition> positions) override;
+
+  const std::shared_ptr<KnownPositions>& positions() const noexcept { return positions_; }
 
   // See Log::truncate_prefix. Any thread.
   Result<void> truncate_prefix(Offset new_start);
@@ -107,6 +111,7 @@ class ReplicaWriter final : public ReplicaLog {
   const std::unique_ptr<ReplicaState> state_;
   const ReplicaReader reader_;
   const ReplicaRepair repair_;
+  const std::shared_ptr<KnownPositions> positions_ = std::make_shared<KnownPositions>();
   // Held while the requested start is raised, and while entries are replaced: a request must not
   // apply to records that reuse its offsets. Taken before the structure's lock.
   std::mutex request_mutex_;

@@ -235,6 +235,7 @@ void CatchUp::store_fetched() {
                     [this, job] {
                       if (context_.control.failed()) return;
                       session_->busy = session_->storing = false;
+                      session_->lacks_space = !job->result;
                       if (job->result) {
                         note_stored(*job);
                       } else if (job->result.error() == Errc::no_space) {
@@ -315,6 +316,7 @@ void CatchUp::note_stored(StoreJob& job) {
 void CatchUp::note_fetched(const std::vector<FetchedEntry>& entries) {
   PersistentState& state = *state_;
   for (const FetchedEntry& entry : entries) {
+    if (const auto table = readers_in(stored_form(entry))) state.readers.adopt(*table);
     ++state.index;
     state.offset += entry.records;
     state.index_term = entry.epoch;

@@ -43,6 +43,7 @@ class CatchUp {
   // Starts to replace the entries up to the scrubber's damaged one. The engine is stopped.
   void replace_damaged();
   const std::optional<Error>& image_error() const noexcept { return copy_.space_error(); }
+  bool lacks_space() const noexcept { return session_ && session_->lacks_space; }
   // Ends the catch-up, if any, and returns its source.
   Member finish() noexcept;
 
@@ -78,12 +79,13 @@ class CatchUp {
     Member source{};    // the leader; id 0: not known
     Member answered{};  // the sender of the last entries
     InstallSnapshot target{};
-    bool budgeted = false;  // ReplicaHost::end_catch_up is owed
-    bool busy = false;      // a job or an image copy is running
-    bool storing = false;   // that job stores fetched entries
-    Arrived arrived{};      // not yet given to a job
-    ReplicaPoint next{};    // after those
-    bool asked = false;     // for the entries at `next`
+    bool budgeted = false;     // ReplicaHost::end_catch_up is owed
+    bool busy = false;         // a job or an image copy is running
+    bool storing = false;      // that job stores fetched entries
+    bool lacks_space = false;  // the last such job found the disk full
+    Arrived arrived{};         // not yet given to a job
+    ReplicaPoint next{};       // after those
+    bool asked = false;        // for the entries at `next`
     std::uint64_t asked_ms = 0;
     std::uint64_t asked_others = 0;       // times since then
     std::uint64_t bytes_since_flush = 0;  // of the state

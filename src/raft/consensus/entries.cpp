@@ -19,6 +19,9 @@ constexpr std::byte command_flag_caching{1};
 // A note's bytes: u32 zero, u32 version, u64 zero, the content.
 constexpr std::array<std::byte, command_head_bytes> note_head{{{}, {}, {}, {}, std::byte{1}}};
 
+// A ReaderTable follows the same head, with 2 as the version.
+constexpr std::array<std::byte, command_head_bytes> readers_head{{{}, {}, {}, {}, std::byte{2}}};
+
 bool is_note(Bytes command) noexcept {
   return command.size() > note_head.size() &&
          std::ranges::equal(command.first(note_head.size()), note_head);
@@ -49,6 +52,12 @@ EntryBuffer EntryBuffer::note(Bytes content) {
   return buffer;
 }
 
+EntryBuffer EntryBuffer::of_readers(const ReaderTable& table) {
+  EntryBuffer buffer(readers_head.size(), encode(table));
+  std::memcpy(buffer.memory_.get(), readers_head.data(), readers_head.size());
+  return buffer;
+}
+
 void EntryBuffer::allow_caching() noexcept {
   static_cast<std::byte*>(memory_.get())[command_flags_position] = command_flag_caching;
 }
@@ -62,6 +71,20 @@ std::optional<Bytes> note_in(const ReplicaEntry& stored) noexcept {
       stored.body[0] != std::byte{entry_command} || !is_note(stored.body.subspan(own_head_bytes)))
     return std::nullopt;
   return stored.body.subspan(own_head_bytes + note_head.size());
+}
+
+std::optional<ReaderTable> readers_in(const WireEntry& entry) {
+  if (entry.type != entry_command || entry.data.size() <= readers_head.size() ||
+      !std::ranges::equal(entry.data.first(readers_head.size()), readers_head) ||
+      entry.data.size() > readers_head.size() + ReaderTable::bytes_max)
+    return std::nullopt;
+  return decode_whole<ReaderTable>(entry.data.subspan(readers_head.size()));
+}
+
+std::optional<ReaderTable> readers_in(const ReplicaEntry& stored) {
+  if (stored.records != 0 || stored.body.size() < own_head_bytes) return std::nullopt;
+  return readers_in(WireEntry{stored.epoch.value, std::to_integer<std::uint8_t>(stored.body[0]),
+                              stored.body.subspan(own_head_bytes)});
 }
 
 ReplicaEntry batch_of(const WireEntry& command) noexcept {
@@ -88,7 +111,7 @@ bool is_valid(const WireEntry& entry) {
   if (entry.type == entry_command) {
     if (entry.data.size() <= command_head_bytes) return false;
     const ReplicaEntry batch = batch_of(entry);
-    return batch.records > 0 ? batch.is_whole() : is_note(entry.data);
+    return batch.records > 0 ? batch.is_whole() : is_note(entry.data) || readers_in(entry);
   }
   return entry.type == entry_barrier ||
          (entry.type == entry_change && decode_members(entry.data).has_value());

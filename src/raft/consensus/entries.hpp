@@ -27,6 +27,8 @@ class EntryBuffer {
   static EntryBuffer copy_of(Bytes data) { return {0, data}; }
   // A command without records. Releases before 0.3 refuse it.
   static EntryBuffer note(Bytes content);
+  // Another kind of command without records. Releases that have no named readers refuse it.
+  static EntryBuffer of_readers(const ReaderTable& table);
 
   // Lets replicas acknowledge this batch of records before they sync it. The log does not store that.
   void allow_caching() noexcept;
@@ -62,6 +64,9 @@ bool allows_caching(const WireEntry& entry) noexcept;
 std::vector<std::byte> own_body(const WireEntry& entry);
 // Returns the content of a stored note, which it borrows from; nullopt for any other entry.
 std::optional<Bytes> note_in(const ReplicaEntry& stored) noexcept;
+// Return the table in an entry; nullopt for any other entry.
+std::optional<ReaderTable> readers_in(const WireEntry& entry);
+std::optional<ReaderTable> readers_in(const ReplicaEntry& stored);
 
 // Whether an entry from a peer can be stored and read again. One that cannot would fail the log of
 // every replica.

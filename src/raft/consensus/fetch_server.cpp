@@ -13,6 +13,7 @@ struct FetchLimit {
   std::uint64_t index = 0;
   std::uint64_t term = 0;
   Configuration configuration{};
+  ReaderTable readers{};
 };
 
 // Whether the log has more than its entries, which a replica that skips to its start would miss.
@@ -38,7 +39,8 @@ std::vector<std::byte> describe_start(const ReplicaLog& log, const FetchLimit& l
                   limit.configuration.index,
                   limit.configuration.members,
                   begin.time.time_since_epoch().count(),
-                  {}};
+                  {},
+                  limit.readers};
   constexpr std::size_t described_bytes = 64u << 10;
   if (const auto next = log.read(begin, described_bytes))
     for (const ReplicaEntry& entry : next->entries)
@@ -88,7 +90,7 @@ void FetchServer::receive(const Member& from, const Fetch& message) {
   }
   ++reading_;
   const FetchLimit limit{tail.committed(), tail.find(tail.committed())->term,
-                         context_.membership.oldest()};
+                         context_.membership.oldest(), context_.readers_at(tail.committed())};
   const auto reply = std::make_shared<std::vector<std::byte>>();
   context_.host.run(
       [this, reply, limit, message] {

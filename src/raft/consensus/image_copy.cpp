@@ -11,6 +11,7 @@
 namespace varve::inline v0::raft {
 
 void move_commit_position(PersistentState& state, const Forgotten& position) {
+  state.readers.adopt(position.readers);
   state.index = position.index;
   state.offset = position.offset;
   state.time_ms = position.time_ms;

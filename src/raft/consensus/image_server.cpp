@@ -49,6 +49,7 @@ void ImageServer::begin(const Member& to, std::uint64_t least_index) {
   transfer->head.term = engine_.term();
   transfer->head.end = {index, last.end_offset, last.term, configuration.index,
                         configuration.members};
+  transfer->head.end.readers = context_.readers_at(index);
   transfer->needed = {index, {last.end_offset}};
   transfers_.insert_or_assign(to.id, transfer);
   hold_entries();

@@ -48,7 +48,7 @@ std::string MemberChanges::objection_to(const Member& member) const {
   }
   // Every replica must be able to persist the list.
   state.members.push_back(member);
-  if (encode(state).size() <= ReplicaLog::saved_bytes_max) return "";
+  if (fits_in_state(state.members, context_.latest_readers().is_used())) return "";
   return "the member list is full at " + std::to_string(state.members.size() - 1) +
          " members; remove members that no longer exist";
 }

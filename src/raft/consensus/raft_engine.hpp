@@ -124,10 +124,11 @@ std::unique_ptr<RaftEngine> make_raft_engine(const ReplicaContext& context);
 std::string_view libraft_version() noexcept;
 Rules guard_rules() noexcept;
 
-// Records an entry as the last in the tail, and its member list if it has one.
+// Records an entry as the last in the tail, and its member list or positions if it has them.
 inline void note_entry(Tail& tail, Membership& membership, const WireEntry& entry) {
   constexpr std::size_t overhead_bytes = 200;  // in the engine, the allocator and the tail
   tail.append(entry.term, records_of(entry), entry.data.size() + overhead_bytes);
+  if (auto table = readers_in(entry)) tail.note_readers(*std::move(table));
   if (entry.type != entry_change) return;
   if (auto decoded = decode_members(entry.data))
     membership.append({tail.last_index(), std::move(decoded->members)});

@@ -61,6 +61,7 @@ Replica::Replica(ReplicaHost& host, ReplicaLog& log, ReplicaSettings settings)
 Replica::~Replica() {
   forward_server_.close();
   try {
+    reader_requests_.fail({Errc::closed, "the replicated log was closed"});  // or they would send
     stop_engine();
   } catch (...) {  // out of memory: the engine leaks what it has
   }
@@ -103,6 +104,7 @@ Result<void> Replica::open(std::uint64_t given_id) {
   if (auto intact = losses_.open(cache_.find_lost_term()); !intact) return intact;
   if (auto noted = cache_.open(); !noted) return noted;
   const ReplicaPoint committed = state_->point();
+  reader_keeper_.publish();
   log_.release(committed);
   suffix_ = read_suffix(log_, committed);
   if (auto current = check_voters(); !current) return current;
@@ -273,6 +275,7 @@ void Replica::tick() {
     cache_.tick();
     keys_.tick();
   }
+  reader_keeper_.tick();
   scrubber_.tick();
   if (leads()) quiescence_.tick(quiet());
   settle();
@@ -313,11 +316,19 @@ void Replica::settle_all() {
       if (leads()) notices_.schedule();
     }
     if (!forwarder_.empty()) forwarder_.advance();
+    advance_readers();
     if (!failure_) state_.flush();  // before the entries that depend on it
     if (!failure_ && writes_.can_start()) writes_.start(proposals_.waits_for(Ack::os));
     if (completions_.empty()) return;
     completions_.run();
   }
+}
+
+void Replica::advance_readers() {
+  if (!failure_) reader_keeper_.publish();
+  if (reader_requests_.empty()) return;
+  if (failure_) return reader_requests_.fail({Errc::failed, failure_->message()});
+  reader_requests_.advance();
 }
 
 void Replica::was_elected() {
@@ -326,6 +337,7 @@ void Replica::was_elected() {
   notices_.on_elected();
   engine_->begin_leading();
   cache_.on_elected();
+  reader_keeper_.on_elected();
 }
 
 void Replica::was_deposed(const char* why) {
@@ -347,6 +359,7 @@ void Replica::note_applied() {
   tail_.set_committed(index);
   applied_ms_ = progress_ms_ = host_.now_ms();
   log_.commit({tail_.find(index)->end_offset});
+  reader_keeper_.on_committed(index);
   proposals_.committed(index, applied_ms_);
   membership_.commit(index);
   if (leads() && index >= engine_->first_of_term()) changes_.resume();
@@ -417,95 +430,6 @@ void Replica::release_window_if_idle() {
   engine_->append_barrier();
 }
 
-// ---- requests ----------------------------------------------------------------------------------
-
-// Returns why nothing can be appended now.
-std::optional<Error> Replica::refusal() const {
-  if (failure_) return Error(Errc::failed, failure_->message());
-  if (!leads()) return leaders_.not_leader();
-  if (writes_.disk_is_full())
-    return Error(Errc::no_space,
-                 "the leader's disk is full and it is transferring leadership; try again");
-  if (commits_stalled()) return Error(Errc::no_space, no_majority);
-  return std::nullopt;
-}
-
-void Replica::append(std::vector<Proposal> proposals) {
-  std::optional<Error> why = refusal();
-  if (!why) why = proposals_.check(proposals, term());
-  for (Proposal& one : proposals) {
-    if (why && one.may_forward && forwarder_.has_target())
-      forwarder_.append(std::move(one));
-    else if (why)
-      completions_.post([done = std::move(one.done), error = *why] { done(error); });
-    else
-      proposals_.push_if(std::move(one), term());
-  }
-  settle();
-}
-
-// With other voters, the next election might not show the loss.
-bool Replica::refuses_member_change(const Done<void>& done) {
-  if (!cache_.awaits_owner()) return false;
-  completions_.post([done] {
-    done(Error(std::make_error_code(std::errc::device_or_resource_busy),
-               "the group is recovering from a power loss; try again"));
-  });
-  settle();
-  return true;
-}
-
-void Replica::add(const Member& member, Done<void> done) {
-  if (!refuses_member_change(done)) changes_.add(member, std::move(done));
-}
-
-void Replica::remove(std::uint64_t id, Done<void> done) {
-  if (!refuses_member_change(done)) changes_.remove(id, std::move(done));
-}
-
-void Replica::set_write_quorum(unsigned members) {
-  quorum_.set(members);
-  if (!quorum_.empty()) settle();
-}
-
-void Replica::await_write_quorum(Offset end, Done<void> done) {
-  const auto index = tail_.first_reaching(end.value);
-  if (leads() && index) {
-    quorum_.wait(*index, host_.now_ms(), std::move(done));
-  } else {
-    const Error error =
-        leads() ? Error(Errc::invalid_argument, "the log ends at offset " +
-                                                    std::to_string(tail_.last().end_offset) +
-                                                    ", before " + std::to_string(end.value))
-                : leaders_.not_leader();
-    completions_.post([done = std::move(done), error] { done(error); });
-  }
-  settle();
-}
-
-void Replica::read_barrier(Done<Offset> done) {
-  if (!forwarder_.has_target()) return add_barrier(std::move(done));
-  forwarder_.read_barrier(std::move(done));
-  settle();
-}
-
-void Replica::add_barrier(Done<Offset> done) {
-  if (leads()) {
-    const std::uint64_t index = std::max(engine_->commit_index(), engine_->first_of_term());
-    barriers_.add(id(), index, host_.now_ms(), std::move(done));
-    ask_to_confirm();
-  } else {
-    completions_.post([done = std::move(done), error = leaders_.not_leader()] { done(error); });
-  }
-  settle();
-}
-
-void Replica::ask_to_confirm() {
-  for (const Member& member : members())
-    if (member.id != id() && member.role == MemberRole::voter)
-      outbox_.send(member, Confirm{term(), barriers_.round()});
-}
-
 // ---- state -------------------------------------------------------------------------------------
 
 bool Replica::responds(std::uint64_t member) const {
@@ -525,7 +449,8 @@ bool Replica::quiet() const {
       installing() || damage() || changes_.transferring())
     return false;
   if (cache_.is_suspect()) return false;
-  if (!forwarder_.empty()) return false;
+  if (!forwarder_.empty() || !reader_requests_.empty() || reader_keeper_.checks_release())
+    return false;
   if (!leads()) return !leader().empty();
   if (keys_.lacks_key()) return false;
   if (proposals_.has_queued() || !quorum_.empty() || !barriers_.empty() ||

@@ -30,6 +30,7 @@
 #include "raft/consensus/quiescence.hpp"
 #include "raft/consensus/raft_engine.hpp"
 #include "raft/consensus/read_barriers.hpp"
+#include "raft/consensus/reader_requests.hpp"
 #include "raft/protocol/messages.hpp"
 #include "varve/replicator.hpp"
 
@@ -94,6 +95,12 @@ class Replica final : private ReplicaControl,
   void await_write_quorum(Offset end, Done<void> done);
   void read_barrier(Done<Offset> done);
   void find_note(Done<Note> done) { notes_.find(std::move(done)); }
+  // Named readers: see Replicator::open_reader. Only the first has a meaningful result.
+  void open_reader(const std::string& name, Offset start, Done<Offset> done);
+  void commit_reader(const std::string& name, Offset offset, Done<Offset> done);
+  void remove_reader(const std::string& name, Done<Offset> done);
+  void close_reader(const std::string& name) { reader_requests_.close(name); }
+  const ReaderTable& readers() const noexcept { return state_->readers.table; }  // committed
   // Adds the member if needed and gives it its role, once it has caught up.
   void add(const Member& member, Done<void> done);
   void remove(std::uint64_t id, Done<void> done);
@@ -185,6 +192,7 @@ class Replica final : private ReplicaControl,
   bool active() const noexcept { return engine_->running() && !failure_; }
   bool quiet() const;
   void settle_all();
+  void advance_readers();
   void was_elected();
   void was_deposed(const char* why);
   void note_applied();
@@ -233,6 +241,9 @@ class Replica final : private ReplicaControl,
   void handle(const Member& from, const ForwardingOpened& message);
   void handle(const Member& from, const Forward& message);
   void handle(const Member& from, const Forwarded& message) { forwarder_.receive(from, message); }
+  void handle(const Member& from, const ChangeReader& message);
+  void handle(const Member& from, const AskReader& message);
+  void handle(const Member& from, const ReaderReport& message);
 
   ReplicaHost& host_;
   ReplicaLog& log_;
@@ -266,6 +277,9 @@ class Replica final : private ReplicaControl,
   CommitNotices notices_{context_, *engine_};
   Forwarder forwarder_{context_, *engine_, leaders_};
   ForwardServer forward_server_{context_, *engine_};
+  ReaderKeeper reader_keeper_{context_, *engine_, changes_,
+                              [this] { return writes_.disk_is_full() || catch_up_.lacks_space(); }};
+  ReaderRequests reader_requests_{context_, *engine_, leaders_, reader_keeper_};
 
   std::optional<LogSuffix> suffix_{};  // read ahead for start()
   bool had_entries_ = false;           // after open() or bootstrap()

@@ -27,6 +27,14 @@ struct ReplicaContext {
   Outbox& outbox;
   WriteQueue& writes;
 
+  // The positions after entry `index`, which must not be before the commit position.
+  const ReaderTable& readers_at(std::uint64_t index) const noexcept {
+    const ReaderTable* const logged = tail.readers_at(index);
+    const ReaderTable& known = state->readers.table;
+    return logged != nullptr && logged->version > known.version ? *logged : known;
+  }
+  const ReaderTable& latest_readers() const noexcept { return readers_at(tail.last_index()); }
+
   // How long to wait for a reply. Operators allow for slow networks in election_ms.
   std::uint64_t patience_ms() const { return std::max<std::uint64_t>(250, settings.election_ms); }
   // The same for one from that member.

@@ -143,6 +143,20 @@ void Replica::handle(const Member& from, const Forward& message) {
   append(std::move(alone));
 }
 
+void Replica::handle(const Member& from, const ChangeReader& message) {
+  if (std::ranges::count(members(), from.id, &Member::id) != 0)
+    reader_keeper_.receive(from, message);
+}
+
+void Replica::handle(const Member& from, const AskReader& message) {
+  reader_requests_.receive(from, message);
+}
+
+void Replica::handle(const Member& from, const ReaderReport& message) {
+  reader_keeper_.receive(from, message);
+  reader_requests_.receive(from, message);
+}
+
 void Replica::handle(const Member& from, const Removed& message) {
   leaders_.receive(from, message);
 }

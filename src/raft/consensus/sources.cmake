@@ -18,8 +18,12 @@ set(consensus_sources
   consensus/note_finder.cpp
   consensus/proposal_queue.cpp
   consensus/quiescence.cpp
+  consensus/reader_keeper.cpp
+  consensus/reader_requests.cpp
+  consensus/reader_table.cpp
   consensus/replica.cpp
   consensus/replica_messages.cpp
+  consensus/replica_requests.cpp
   consensus/scrubber.cpp
   consensus/state_keeper.cpp
   consensus/state_store.cpp

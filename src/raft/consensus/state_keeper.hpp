@@ -7,8 +7,10 @@
 #include <cstdint>
 #include <mutex>
 #include <optional>
+#include <utility>
 #include <vector>
 
+#include "raft/consensus/reader_table.hpp"
 #include "raft/protocol/messages.hpp"
 #include "varve/replicator.hpp"
 
@@ -28,6 +30,7 @@ struct PersistentState {
   bool arrived = false;      // it has been what it was to become in the group
   bool begins = false;       // the log is yet to forget all that it has, and to begin at `index`,
   std::int64_t time_ms = 0;  // where this was the time
+  StoredReaders readers{};
 
   void enter(std::uint64_t later_term) noexcept {
     term = later_term;
@@ -41,7 +44,15 @@ struct PersistentState {
 void io(auto& archive, PersistentState& state) {
   archive(state.id, state.group, state.term, state.vote, state.index, state.index_term,
           state.offset, state.configuration_index, state.members, state.arrived, state.begins,
-          state.time_ms);
+          state.time_ms, state.readers);
+}
+
+// Whether a replica can persist that member list, and if `has_readers` any positions beside it.
+inline bool fits_in_state(Members members, bool has_readers) {
+  PersistentState state;
+  state.members = std::move(members);
+  return encode(std::move(state)).size() + (has_readers ? StoredReaders::bytes_max : 0) <=
+         ReplicaLog::saved_bytes_max;
 }
 
 // Counts the versions of a state, and knows which of them is durable. The node's thread calls it,

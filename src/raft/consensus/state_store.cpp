@@ -69,6 +69,7 @@ void StateStore::reset_restart_point() noexcept {
 
 void StateStore::set_committed(const Tail& tail, std::uint64_t index, Configuration configuration) {
   const Tail::Entry& last = *tail.find(index);
+  if (const ReaderTable* table = tail.readers_at(index)) state_.readers.adopt(*table);
   state_.index = index;
   state_.index_term = last.term;
   state_.offset = last.end_offset;

@@ -6,7 +6,12 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <iterator>
+#include <map>
 #include <optional>
+#include <utility>
+
+#include "raft/protocol/readers.hpp"
 
 namespace varve::inline v0::raft {
 
@@ -21,6 +26,7 @@ class Tail {
   // Begins anew after the entry of that index.
   void reset(std::uint64_t index, std::uint64_t term, std::uint64_t end_offset) {
     entries_.clear();
+    readers_.clear();
     base_index_ = index;
     base_ = {term, end_offset, 0};
   }
@@ -57,6 +63,18 @@ class Tail {
   // Forgets the entries from `index` on.
   void truncate(std::uint64_t index) noexcept {
     while (!entries_.empty() && last_index() >= index) entries_.pop_back();
+    readers_.erase(readers_.lower_bound(index), readers_.end());
+  }
+
+  // The last entry holds that table.
+  void note_readers(ReaderTable table) { readers_[last_index()] = std::move(table); }
+  // The last table up to entry `index` that was not dropped; null: none.
+  const ReaderTable* readers_at(std::uint64_t index) const noexcept {
+    const auto after = readers_.upper_bound(index);
+    return after != readers_.begin() ? &std::prev(after)->second : nullptr;
+  }
+  void drop_readers(std::uint64_t last) noexcept {
+    readers_.erase(readers_.begin(), readers_.upper_bound(last));
   }
 
   // Forgets the entries before `index`.
@@ -89,6 +107,7 @@ class Tail {
   std::uint64_t base_index_ = 0;
   Entry base_{};
   std::deque<Entry> entries_;
+  std::map<std::uint64_t, ReaderTable> readers_;  // by index
 };
 
 }  // namespace varve::inline v0::raft

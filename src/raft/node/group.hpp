@@ -56,6 +56,16 @@ class Group final : public Replicator, public ReplicaHost {
   Result<void> set_write_quorum(std::uint32_t members) override;
   Replication status() const override;
   Result<void> watch(ReplicationListener listener) override;
+  Result<Offset> open_reader(std::string_view name, Offset start) override {
+    return submissions_.open_reader(name, start);
+  }
+  Result<void> commit_reader(std::string_view name, Offset offset) override {
+    return submissions_.commit_reader(name, offset);
+  }
+  void close_reader(std::string_view name) noexcept override { submissions_.close_reader(name); }
+  Result<void> remove_reader(std::string_view name) override {
+    return submissions_.remove_reader(name);
+  }
   bool supports_compaction() const noexcept override { return true; }
   bool supports_checkpoints() const noexcept override { return true; }
   bool expects_skipped_records() const noexcept override { return core_.shared->skips_records; }

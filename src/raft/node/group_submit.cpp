@@ -97,12 +97,18 @@ void GroupSubmissions::propose(std::vector<Replica::Proposal> proposals) {
   for (const Replica::Proposal& one : proposals) one.done(why);
 }
 
-// A barrier changes nothing, so it is repeated until there is a leader or the time is over.
 Result<Offset> GroupSubmissions::read_barrier(std::chrono::milliseconds timeout) {
+  return await_leader(timeout,
+                      [this](std::chrono::milliseconds left) { return try_barrier(left); });
+}
+
+// Errc::not_leader changes nothing, so the attempt is repeated until a leader is known.
+Result<Offset> GroupSubmissions::await_leader(std::chrono::milliseconds timeout,
+                                              const Attempt& attempt) const {
   using namespace std::chrono;
   const detail::Deadline deadline = detail::deadline_after(timeout);
   for (milliseconds pause{1};; pause = std::min(2 * pause, milliseconds(10))) {
-    Result<Offset> end = try_barrier(timeout);
+    Result<Offset> end = attempt(timeout);
     if (end || end.error() != Errc::not_leader || end.error().leader() || !expects_leader())
       return end;
     std::this_thread::sleep_for(std::min(pause, timeout));
@@ -165,6 +171,44 @@ void GroupSubmissions::append_async(const ReplicaEntry& batch, Ack ack, Appended
   (void)detail::guarded([&] {
     if (!queue_if_open(proposal)) proposal.done(closed_error());
   });
+}
+
+// The replica limits the wait itself, once the log has begun.
+Result<Offset> GroupSubmissions::change_reader(const ReaderCall& call) {
+  const auto elections = static_cast<int>(ReplicaSettings{}.forward_elections);
+  return await_leader(elections * core_.shared->options.election, [&](std::chrono::milliseconds) {
+    const net::Pending<Offset> result(closed_error());
+    const bool posted = post_if_open([this, &call, answer = result.answer()] {
+      origin_.begun() ? call(*core_.replica, answer) : answer(origin_.not_begun());
+    });
+    return posted ? result.get() : closed_error();
+  });
+}
+
+Result<Offset> GroupSubmissions::open_reader(std::string_view name, Offset start) {
+  return change_reader([=](Replica& replica, Done<Offset> done) {
+    replica.open_reader(std::string(name), start, std::move(done));
+  });
+}
+
+Result<void> GroupSubmissions::commit_reader(std::string_view name, Offset offset) {
+  const auto stored = change_reader([=](Replica& replica, Done<Offset> done) {
+    replica.commit_reader(std::string(name), offset, std::move(done));
+  });
+  return stored ? Result<void>() : stored.error();
+}
+
+Result<void> GroupSubmissions::remove_reader(std::string_view name) {
+  const auto removed = change_reader([=](Replica& replica, Done<Offset> done) {
+    replica.remove_reader(std::string(name), std::move(done));
+  });
+  return removed ? Result<void>() : removed.error();
+}
+
+// Without memory, other replicas find the name in use until the next term.
+void GroupSubmissions::close_reader(std::string_view name) noexcept {
+  (void)detail::guarded(
+      [&] { post_if_open([this, own = std::string(name)] { core_.replica->close_reader(own); }); });
 }
 
 void GroupSubmissions::append_note(const Note& note, Done<OffsetRange> done) {

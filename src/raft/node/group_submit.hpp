@@ -28,6 +28,10 @@ class GroupSubmissions {
   Result<Offset> read_barrier(std::chrono::milliseconds timeout);
   void submit_barrier(Replicator::OffsetHandler done);
   void await_write_quorum(Offset end, Replicator::OffsetHandler done);
+  Result<Offset> open_reader(std::string_view name, Offset start);
+  Result<void> commit_reader(std::string_view name, Offset offset);
+  void close_reader(std::string_view name) noexcept;
+  Result<void> remove_reader(std::string_view name);
   // See NodeControl.
   void append_note(const Note& note, Done<OffsetRange> done);
   void find_note(Done<Note> done);
@@ -45,6 +49,11 @@ class GroupSubmissions {
   }
 
  private:
+  using Attempt = std::function<Result<Offset>(std::chrono::milliseconds timeout)>;
+  using ReaderCall = std::function<void(Replica&, Done<Offset>)>;
+
+  Result<Offset> await_leader(std::chrono::milliseconds timeout, const Attempt& attempt) const;
+  Result<Offset> change_reader(const ReaderCall& call);
   Result<Offset> try_barrier(std::chrono::milliseconds timeout);
   bool expects_leader() const;
   bool queue_if_open(Replica::Proposal& proposal);

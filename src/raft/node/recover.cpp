@@ -29,6 +29,7 @@ Result<ReplicaPoint> go_to_end(const ReplicaLog& log, PersistentState& state) {
                                       std::to_string(at.index));
     for (const ReplicaEntry& entry : read->entries) {
       state.index_term = entry.epoch.value;
+      if (const auto table = readers_in(entry)) state.readers.adopt(*table);
       if (auto members = entry.records == 0 ? decode_change(entry.body) : std::nullopt)
         state.members = std::move(*members);
     }
@@ -131,6 +132,7 @@ Result<void> make_alone(ReplicaLog& log, PersistentState& state, const std::stri
   if (!address.empty()) self.address = address;
   state.index = state.configuration_index = at.index;
   state.offset = at.offset.value;
+  state.readers.limit_to(state.offset);
   if (state.term == term_max)
     return Error(Errc::invalid_argument, "the replica has reached the maximum epoch");
   state.enter(state.term + 1);

@@ -23,6 +23,8 @@ class Encoder {
 
   explicit Encoder(std::vector<std::byte>& out) : out_(out) {}
 
+  void require(bool /*is_valid*/) noexcept {}
+
   template <class... Parts>
   void operator()(Parts&... parts) {
     (part(parts), ...);
@@ -67,6 +69,7 @@ class Decoder {
   explicit Decoder(Bytes in) : in_(in) {}
 
   bool done() const noexcept { return !failed_ && in_.empty(); }  // all of it, and no more
+  void require(bool is_valid) noexcept { failed_ = failed_ || !is_valid; }
 
   template <class... Parts>
   void operator()(Parts&... parts) {

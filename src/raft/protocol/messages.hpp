@@ -10,6 +10,7 @@
 #include "raft/protocol/archive.hpp"
 #include "raft/protocol/forwarding.hpp"
 #include "raft/protocol/pulse.hpp"
+#include "raft/protocol/readers.hpp"
 #include "varve/export.hpp"
 #include "varve/types.hpp"
 
@@ -33,7 +34,7 @@ using Members = std::vector<Member>;
 void io(auto& archive, Member& member) { archive(member.id, member.address, member.role); }
 
 // The types of entries, numbered as in libraft.
-inline constexpr std::uint8_t entry_command = 1;  // a batch of records, or a note
+inline constexpr std::uint8_t entry_command = 1;  // a batch of records, a note or a ReaderTable
 inline constexpr std::uint8_t entry_barrier = 2;  // no content
 inline constexpr std::uint8_t entry_change = 3;   // a member list
 
@@ -164,10 +165,15 @@ struct Forgotten {
   Members members{};              // now, and since that entry
   std::int64_t time_ms = 0;       // of the log, there
   std::vector<EntryHead> next{};  // the first entries after it
+  ReaderTable readers{};          // committed, and no older than that entry
 };
-void io(auto& archive, Forgotten& message) {
+void io_position(auto& archive, Forgotten& message) {
   archive(message.index, message.offset, message.epoch, message.configuration_index,
           message.members, message.time_ms, message.next);
+}
+void io(auto& archive, Forgotten& message) {
+  io_position(archive, message);
+  io_if_used(archive, message.readers);
 }
 
 // A leader's answer to a Fetch for what comes after its last entry.
@@ -201,7 +207,10 @@ struct ImagePart {
   Bytes data{};            // from ReplicaImage::next
 };
 void io(auto& archive, ImagePart& message) {
-  archive(message.image, message.part, message.last, message.term, message.end, message.data);
+  archive(message.image, message.part, message.last, message.term);
+  io_position(archive, message.end);
+  archive(message.data);
+  io_if_used(archive, message.end.readers);
 }
 
 // The last committed entry that a member is known to have stored durably.
@@ -267,7 +276,7 @@ struct Message
                     TimeoutNow, Fetch, Fetched, Confirm, Confirmed, Compare, Differs, Removed,
                     Forgotten, Ended, Compacted, FetchImage, ImagePart, Holdings, Sleep, Asleep,
                     Throttled, KeySample, SuspectVote, AskCaughtUp, CaughtUp, OpenForwarding,
-                    ForwardingOpened, Forward, Forwarded> {
+                    ForwardingOpened, Forward, Forwarded, ChangeReader, AskReader, ReaderReport> {
   using OneOf::OneOf;
 };
 

@@ -1,0 +1,49 @@
+// KnownPositions: the positions of a replica's named readers, as its replicator last reported them.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <mutex>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "varve/detail/state/positions.hpp"
+#include "varve/pin.hpp"
+#include "varve/replicator.hpp"
+
+namespace varve::inline v0::detail {
+
+// Thread-safe.
+class KnownPositions final : public ReplicaPositions {
+ public:
+  // Returns the lowest offset that is needed now; nullopt if there is no position.
+  std::optional<std::uint64_t> set(std::span<const ReplicaPosition> positions) {
+    std::vector<NamedPin> listed;
+    std::optional<std::uint64_t> needed;
+    for (const ReplicaPosition& one : positions) {
+      listed.push_back({one.name, one.offset});
+      needed = std::min(needed.value_or(one.needed.value), one.needed.value);
+    }
+    const std::lock_guard lock(mutex_);
+    listed_.swap(listed);
+    return lowest_ = needed;
+  }
+
+  std::vector<NamedPin> list() const {
+    const std::lock_guard lock(mutex_);
+    return listed_;
+  }
+
+  Result<std::optional<std::uint64_t>> lowest(LogTime /*time*/) const override {
+    const std::lock_guard lock(mutex_);
+    return lowest_;
+  }
+
+ private:
+  mutable std::mutex mutex_;
+  std::vector<NamedPin> listed_;
+  std::optional<std::uint64_t> lowest_{};
+};
+
+}  // namespace varve::inline v0::detail

@@ -1,0 +1,260 @@
+#include "raft/consensus/reader_requests.hpp"
+
+#include <algorithm>
+#include <system_error>
+#include <utility>
+
+namespace varve::inline v0::raft {
+namespace {
+
+using ReaderVerb = ChangeReader::Kind;
+
+std::string reader_called(const std::string& name) { return "the reader '" + name + "'"; }
+
+}  // namespace
+
+void ReaderRequests::open(const std::string& name, Offset start, Done<Offset> done) {
+  add({ReaderVerb::open, name, context_.host.random() | 1, start.value}, std::move(done));
+}
+
+void ReaderRequests::remove(const std::string& name, Done<Offset> done) {
+  add({ReaderVerb::remove, name}, std::move(done));
+}
+
+void ReaderRequests::commit(const std::string& name, Offset offset, Done<Offset> done) {
+  const auto user = users_.find(name);
+  if (user == users_.end())
+    return context_.completions.post([done = std::move(done), name] {
+      done(Error(Errc::closed, reader_called(name) + " is not open at this replica"));
+    });
+  // An idle worker commits the same offset again and again, which must add no entries.
+  ChangeReader& last = user->second.commit;
+  if (std::exchange(last.offset, offset.value) != offset.value) ++last.sequence;
+  add(last, std::move(done));
+}
+
+void ReaderRequests::add(ChangeReader change, Done<Offset> done) {
+  Request& request =
+      requests_.emplace_back(Request{std::move(change), std::move(done), context_.host.now_ms()});
+  if (request.change.kind != ReaderVerb::commit) start_poll(request);
+}
+
+void ReaderRequests::start_poll(Request& request) {
+  request.poll = {context_.host.random() | 1, context_.host.now_ms()};
+  request.poll->in_use[context_.state->id] = false;  // the caller holds the name's local lock
+  request.send_at_ms = 0;
+}
+
+void ReaderRequests::receive(const Member& from, const AskReader& message) {
+  const ReaderTable& table = keeper_.stored().table;
+  const ReaderRow* const row = table.find(message.name);
+  const auto user = users_.find(message.name);
+  const bool in_use = row != nullptr && user != users_.end() &&
+                      user->second.term == engine_.term() && may_commit(*row, user->second.commit);
+  context_.outbox.send(from, ReaderReport{message.nonce, in_use, keeper_.is_current(), table});
+}
+
+void ReaderRequests::receive(const Member& from, const ReaderReport& message) {
+  for (Request& request : requests_) {
+    if (!request.poll || request.poll->nonce != message.nonce) continue;
+    request.poll->in_use[from.id] = message.in_use;
+    if (message.is_current) request.poll->is_current = true;
+  }
+}
+
+void ReaderRequests::fail(const Error& error) {
+  for (Request& request : std::exchange(requests_, {}))
+    context_.completions.post([done = std::move(request.done), error] { done(error); });
+}
+
+void ReaderRequests::advance() {
+  for (auto request = requests_.begin(); request != requests_.end();) {
+    Step result = advance(*request);
+    if (!result) {
+      ++request;
+      continue;
+    }
+    context_.completions.post(
+        [done = std::move(request->done), outcome = *std::move(result)] { done(outcome); });
+    request = requests_.erase(request);
+  }
+}
+
+ReaderRequests::Step ReaderRequests::advance(Request& request) {
+  const bool commits = request.change.kind == ReaderVerb::commit;
+  if (!commits && is_refused(request)) return leaders_.not_leader();
+  if (Step result = commits        ? check_commit(request)
+                    : request.poll ? check_poll(request)
+                                   : check_change(request))
+    return result;
+  if (Step result = expire(request)) return result;
+  send(request);
+  return std::nullopt;
+}
+
+// A request that has begun is finished at the next leader. Full disks keep leadership moving.
+bool ReaderRequests::is_refused(const Request& request) const {
+  return !context_.settings.forwards && !request.was_sent && !engine_.leads() &&
+         leaders_.leader().id != 0 && !keeper_.lacks_space();
+}
+
+ReaderRequests::Step ReaderRequests::check_commit(const Request& request) {
+  const ChangeReader& change = request.change;
+  const ReaderRow* const row = keeper_.stored().table.find(change.name);
+  if (row == nullptr || !may_commit(*row, change))
+    return Error(Errc::locked, reader_called(change.name) +
+                                   " was taken over by another user, or removed; destroy this "
+                                   "Reader and open the name again");
+  if (is_refused(request)) return leaders_.not_leader();
+  const bool is_stored =
+      change.sequence == 0 || (row->owner == change.owner && row->sequence >= change.sequence);
+  if (!is_stored) return std::nullopt;
+  if (const auto user = users_.find(change.name); user != users_.end())
+    user->second.term = engine_.term();
+  return Offset{change.offset};
+}
+
+// The poll only spares a live user. Safety rests on the table's generation and owners.
+ReaderRequests::Step ReaderRequests::check_poll(Request& request) {
+  const Poll& poll = *request.poll;
+  ChangeReader& change = request.change;
+  const ReaderTable& table = keeper_.stored().table;
+  const ReaderRow* const row = table.find(change.name);
+  const bool is_current = poll.is_current || keeper_.is_current();
+  // Opening a name again at the same replica takes no entry, and so no disk space.
+  if (change.kind == ReaderVerb::open && row != nullptr && row->holder == context_.state->id)
+    return is_current || keeper_.lacks_space() ? resume(change, *row) : std::nullopt;
+  if (is_current && row == nullptr && change.kind == ReaderVerb::remove) return Offset{};
+  const Members members = engine_.members();
+  const auto has_replied = [&](const Member& one) { return poll.in_use.contains(one.id); };
+  if (!table.is_used() && !std::ranges::all_of(members, has_replied))
+    return check_first_name(request);
+  if (!is_current) return std::nullopt;
+  for (const Member& member : members) {
+    if (row == nullptr || member.id != row->holder) continue;
+    if (has_replied(member) && poll.in_use.at(member.id))
+      return Error(Errc::locked, reader_called(change.name) + " is in use at " + member.address +
+                                     "; destroy that Reader first");
+    if (!has_replied(member) &&
+        context_.host.now_ms() - poll.since_ms < context_.patience_ms(member))
+      return std::nullopt;
+  }
+  change.generation = table.generation;
+  if (!changed_table(table, change, 0) || !fits_in_state(members, true))
+    return Error(Errc::invalid_argument, "the log has no room for another named reader beside " +
+                                             std::to_string(table.rows.size()) + " and " +
+                                             std::to_string(members.size()) +
+                                             " members; remove unused ones, or use shorter names");
+  change.upgraded.clear();
+  if (!table.is_used())
+    for (const auto& reply : poll.in_use) change.upgraded.push_back(reply.first);
+  request.row_id = row != nullptr ? row->id : 0;
+  request.poll.reset();
+  request.send_at_ms = 0;
+  return std::nullopt;
+}
+
+// A member of an earlier release would delete unread records, and could not follow the log.
+ReaderRequests::Step ReaderRequests::check_first_name(const Request& request) const {
+  for (const Member& member : engine_.members()) {
+    if (request.poll->in_use.contains(member.id) || leaders_.leader().id == 0 ||
+        context_.host.now_ms() - request.poll->since_ms < 4 * context_.patience_ms(member))
+      continue;
+    return Error(std::make_error_code(std::errc::not_supported),
+                 "a log's first named reader needs every member, and " + member.address +
+                     " is unreachable or runs a release without named readers; start, upgrade or "
+                     "remove it");
+  }
+  return std::nullopt;
+}
+
+ReaderRequests::Step ReaderRequests::check_change(Request& request) {
+  const ChangeReader& change = request.change;
+  const ReaderTable& table = keeper_.stored().table;
+  const ReaderRow* const row = table.find(change.name);
+  if (change.kind == ReaderVerb::remove && (row == nullptr || row->id != request.row_id))
+    return Offset{};
+  if (change.kind == ReaderVerb::open && row != nullptr && row->owner == change.owner)
+    return resume(change, *row);
+  const auto is_new = [&](const Member& one) {
+    return std::ranges::count(change.upgraded, one.id) == 0;
+  };
+  if (table.generation != change.generation ||
+      (!table.is_used() && std::ranges::any_of(engine_.members(), is_new)))
+    start_poll(request);
+  return std::nullopt;
+}
+
+ReaderRequests::Step ReaderRequests::resume(const ChangeReader& open, const ReaderRow& row) {
+  std::uint64_t offset = keeper_.stored().needed_by(row);
+  // After a restart without a leader, the table may be older than the one that records were
+  // deleted for.
+  if (const ReaderRow* const latest = context_.latest_readers().find(row.name);
+      latest != nullptr && latest->id == row.id && keeper_.lacks_space())
+    offset = std::max(offset, latest->offset);
+  if (context_.log.committed().value < offset) return std::nullopt;
+  users_[open.name] = {{.kind = ReaderVerb::commit,
+                        .name = open.name,
+                        .owner = open.owner,
+                        .offset = row.offset,
+                        .replaces = row.owner,
+                        .resumed_at = offset},
+                       engine_.term()};
+  return Offset{offset};
+}
+
+ReaderRequests::Step ReaderRequests::expire(const Request& request) const {
+  const std::uint64_t waited_ms = context_.host.now_ms() - request.since_ms;
+  const std::string& name = request.change.name;
+  if (waited_ms > 2 * context_.patience_ms() && keeper_.lacks_space()) {
+    if (request.change.kind == ReaderVerb::commit)
+      return Error(Errc::no_space,
+                   "the disk is full, so the position of " + reader_called(name) +
+                       " is not committed yet; read on and commit again, which frees space");
+    return Error(Errc::no_space, "the disk is full, so " + reader_called(name) +
+                                     " cannot be changed here; use the replica that opened it "
+                                     "last, or free some space");
+  }
+  if (!request.was_sent && !request.poll &&
+      !fits_in_segment(keeper_.stored().table, request.change, context_.tail.last().end_offset))
+    return Error(Errc::full,
+                 "the positions since the last record fill a segment; append a record, or commit "
+                 "after more records");
+  if (waited_ms <= context_.settings.forward_elections * context_.settings.election_ms)
+    return std::nullopt;
+  if (!request.was_sent && leaders_.leader().id == 0) return leaders_.not_leader();
+  return Error(request.was_sent ? Errc::indeterminate : Errc::timed_out,
+               "no majority has confirmed the change of " + reader_called(name) +
+                   ", or this replica has not caught up; try again");
+}
+
+void ReaderRequests::send(Request& request) {
+  const std::uint64_t now_ms = context_.host.now_ms();
+  const std::uint64_t election_ms = context_.settings.election_ms;
+  const Member leader = leaders_.leader();
+  const bool is_same_leader = std::exchange(request.sent_to, leader.id) == leader.id;
+  if (is_same_leader && now_ms < request.send_at_ms) return;
+  request.send_at_ms = now_ms + election_ms / 2;
+  const std::uint64_t self = context_.state->id;
+  // A commit that does not get through may be what lets the members free their disks.
+  const bool tells_all = request.change.kind == ReaderVerb::commit &&
+                         (now_ms - request.since_ms > election_ms || keeper_.lacks_space());
+  Members members = tells_all || request.poll ? engine_.members() : Members{};
+  if (leader.id != 0 && std::ranges::count(members, leader.id, &Member::id) == 0)
+    members.push_back(leader);
+  for (const Member& member : members) {
+    if (request.poll) {
+      if (member.id != self)
+        context_.outbox.send(member, AskReader{request.poll->nonce, request.change.name});
+      continue;
+    }
+    request.was_sent = true;
+    if (member.id != self)
+      context_.outbox.send(member, request.change);
+    else  // like a message, after the steps of a member change that are already due
+      context_.completions.post(
+          [this, member, change = request.change] { keeper_.receive(member, change); });
+  }
+}
+
+}  // namespace varve::inline v0::raft

@@ -1,0 +1,279 @@
+// Named readers at a scripted replica, and their formats.
+#include <fstream>
+#include <iterator>
+#include <string>
+
+#include "outcome.hpp"
+#include "script.hpp"
+#include "support/paths.hpp"
+
+namespace varve::test::reader_protocol {
+namespace {
+
+using Verb = ChangeReader::Kind;
+
+const ReaderTable example{4, 3, {{"w", 1, 2, 5, 6, 7}}, 8, 9};
+
+ChangeReader commit_by(std::uint64_t owner, std::uint64_t sequence, std::uint64_t offset) {
+  return {
+      .kind = Verb::commit, .name = "w", .owner = owner, .offset = offset, .sequence = sequence};
+}
+
+struct Leading {
+  Leading() { commit(); }
+  void commit() {
+    script.finish_storing();
+    for (const std::uint64_t member : {2u, 3u})
+      script.handle(member, AppendResult{term, 0, script.replica->tail().last_index()});
+  }
+  void pass(int milliseconds) {
+    for (; milliseconds > 0; milliseconds -= 20) {
+      script.pass(20);
+      commit();
+    }
+  }
+  void reply(std::uint64_t member, bool in_use = false) {
+    script.handle(member, ReaderReport{script.last<AskReader>(member).value().nonce, in_use});
+    commit();
+  }
+  // Member 2 opens "w" as owner 5.
+  void open_elsewhere() {
+    script.handle(2, ChangeReader{.name = "w", .owner = 5, .upgraded = {script.self, 2, 3}});
+    commit();
+  }
+  Outcome<Offset> open() {
+    const Outcome<Offset> opened;
+    script.replica->open_reader("w", Offset{0}, opened.done());
+    return opened;
+  }
+  std::uint64_t entries() const { return script.replica->tail().last_index(); }
+  std::uint64_t position() const { return script.log->readers().value().at(0).offset.value; }
+
+  Script script;
+  std::uint64_t term = script.be_elected();
+};
+
+TEST_CASE("readers: the first name needs every member to be upgraded", "[raft][readers]") {
+  Leading leader;
+  const std::uint64_t entries = leader.entries();
+  const auto opened = leader.open();
+  leader.reply(2);
+  leader.script.handle(2, ChangeReader{.name = "w", .upgraded = {leader.script.self, 2}});
+  leader.pass(1100);
+  CHECK(opened.get().error().code() == std::errc::not_supported);
+  CHECK(opened.get().error().context().find("third") != std::string::npos);
+  CHECK(leader.entries() == entries);
+  CHECK_FALSE(leader.script.replica->readers().is_used());
+}
+
+TEST_CASE("readers: a node joins only once it has shown its release", "[raft][readers]") {
+  Leading leader;
+  leader.open_elsewhere();
+  const Outcome<void> added;
+  leader.script.replica->add({4, "fourth", MemberRole::standby}, added.done());
+  CHECK(leader.script.replica->members().size() == 3);
+  SECTION("a new one") {
+    leader.script.replica->receive(4, "fourth", leader.script.group,
+                                   encode_message(ReaderReport{}));
+    CHECK(leader.script.replica->members().size() == 4);
+  }
+  SECTION("an old one") {
+    leader.pass(1100);
+    CHECK(fails_with(added.get(), Errc::invalid_argument, {"fourth", "upgrade"}));
+    CHECK(leader.script.replica->members().size() == 3);
+  }
+}
+
+TEST_CASE("readers: late and repeated changes do nothing", "[raft][readers]") {
+  Leading leader;
+  Script& script = leader.script;
+  const auto changes = [&](const ChangeReader& change) {
+    const std::uint64_t before = leader.entries();
+    script.handle(2, change);
+    leader.commit();
+    return leader.entries() != before;
+  };
+  leader.open_elsewhere();
+  CHECK(changes(commit_by(5, 2, 20)));
+  CHECK_FALSE(changes(commit_by(5, 2, 20)));
+  CHECK_FALSE(changes(commit_by(5, 1, 10)));
+  ChangeReader reopened = commit_by(6, 1, 15);
+  reopened.replaces = 5;
+  reopened.resumed_at = 10;
+  CHECK_FALSE(changes(reopened));
+  const ChangeReader takeover{.name = "w", .owner = 7, .generation = 1};
+  CHECK(changes(takeover));
+  CHECK_FALSE(changes(commit_by(5, 3, 30)));
+  CHECK_FALSE(changes({.kind = Verb::remove, .name = "w", .generation = 1}));
+  CHECK(leader.position() == 20);
+  CHECK(changes({.kind = Verb::remove, .name = "w", .generation = 2}));
+  CHECK_FALSE(changes(takeover));
+  CHECK(script.log->readers().value().empty());
+  CHECK(script.log->end_offset() == Offset{0});
+}
+
+TEST_CASE("readers: a live user keeps its name, and a silent one loses it", "[raft][readers]") {
+  Leading leader;
+  leader.open_elsewhere();
+  const auto opened = leader.open();
+  SECTION("live") {
+    leader.reply(2, true);
+    CHECK(fails_with(opened.get(), Errc::locked, {"second"}));
+  }
+  SECTION("silent") {
+    leader.pass(300);
+    CHECK(opened.get().value() == Offset{0});
+  }
+}
+
+TEST_CASE("readers: reopening and idle commits add no entries", "[raft][readers]") {
+  Leading leader;
+  Script& script = leader.script;
+  const auto first = leader.open();
+  leader.reply(2);
+  leader.reply(3);
+  REQUIRE(first.get());
+  script.append("a");
+  const auto commit = [&] {
+    const Outcome<Offset> stored;
+    script.replica->commit_reader("w", Offset{1}, stored.done());
+    leader.commit();
+    return stored.get();
+  };
+  CHECK(commit());
+  const std::uint64_t entries = leader.entries();
+  CHECK(commit());
+  script.replica->close_reader("w");
+  CHECK(leader.open().get().value() == Offset{1});
+  CHECK(commit());
+  CHECK(leader.entries() == entries);
+}
+
+TEST_CASE("readers: a replica that skips or lacks entries gets the table", "[raft][readers]") {
+  Script script;
+  SECTION("with a reset") {
+    script.handle(3, InstallSnapshot{2, 10, 2, 1, script.founders});
+    script.finish_storing();
+    script.handle(3, Forgotten{10, 0, 2, 1, script.founders, 0, {}, example});
+  }
+  SECTION("from the leader") { script.handle(3, ReaderReport{.table = example}); }
+  script.finish_storing();
+  script.handle(3, ReaderReport{.table = {3, 3}});
+  script.restart();
+  CHECK(script.log->readers().value() == std::vector<NamedPin>{{"w", Offset{7}}});
+}
+
+TEST_CASE("readers: only a full replica gives up finished records early", "[raft][readers]") {
+  Script script;
+  script.forwards = true;
+  script.restart();
+  const std::string value(3000, 'x');
+  const Proposal record = script.proposal(value, Ack::quorum, {});
+  const auto receive = [&](std::size_t count) {
+    const Tail& tail = script.replica->tail();
+    const std::vector<WireEntry> entries(count, {2, entry_command, record.batch.bytes()});
+    script.handle(2, AppendEntries{2, tail.last_index(), tail.last().term, 11, entries});
+    script.finish_storing();
+  };
+  const auto resumes_at = [&] {
+    const Outcome<Offset> opened;
+    script.replica->open_reader("w", Offset{0}, opened.done());
+    script.handle(2,
+                  ReaderReport{script.last<AskReader>(2).value_or(AskReader{}).nonce, false, true});
+    return opened.get().value().value;
+  };
+  receive(10);
+  script.handle(2, ReaderReport{.table = {1, 1, {{"w", 1, script.self, 5, 0, 0}}}});
+  script.handle(3, commit_by(5, 1, 4));
+  CHECK(resumes_at() == 0);
+  script.storage->inject({.ops = {StorageOp::allocate},
+                          .times = 1000,
+                          .error = std::make_error_code(std::errc::no_space_on_device)});
+  receive(20);
+  script.handle(3, commit_by(6, 1, 9));
+  CHECK(resumes_at() == 0);
+  const Outcome<Offset> stored;
+  script.replica->commit_reader("w", Offset{8}, stored.done());
+  CHECK(script.last<ChangeReader>(3).value().offset == 8);
+  script.pass(520);
+  CHECK(fails_with(stored.get(), Errc::no_space, {"commit again"}));
+  script.restart();
+  receive(0);
+  CHECK(resumes_at() == 8);
+  CHECK(script.log->readers().value().at(0).offset == Offset{0});
+}
+
+TEST_CASE("readers: a closing replica ends its requests", "[raft][readers]") {
+  Leading leader;
+  const auto opened = leader.open();
+  leader.script.restart();
+  CHECK(fails_with(opened.get(), Errc::closed));
+}
+
+TEST_CASE("readers: a leader sends its table to a member that lags", "[raft][readers]") {
+  Leading leader;
+  Script& script = leader.script;
+  leader.open_elsewhere();
+  const std::uint64_t stuck = leader.entries();
+  script.handle(2, commit_by(5, 1, 9));
+  for (int i = 0; i < 15; ++i) {
+    script.finish_storing();
+    script.handle(2, AppendResult{leader.term, 0, leader.entries()});
+    script.handle(3, AppendResult{leader.term, 0, stuck});
+    script.pass(20);
+  }
+  CHECK(script.last<ReaderReport>(3).value().table.rows.at(0).offset == 9);
+  CHECK_FALSE(script.last<ReaderReport>(2));
+}
+
+TEST_CASE("readers: the table and a run of its entries are bounded", "[raft][readers]") {
+  ReaderTable table;
+  while (const auto next = changed_table(
+             table, {.name = std::to_string(table.version), .generation = table.generation}, 1))
+    table = *next;
+  StoredReaders stored{table};
+  for (const ReaderRow& row : table.rows) stored.note_finished(row, 1);
+  CHECK(table.rows.size() > 150);
+  CHECK(encode(stored).size() <= StoredReaders::bytes_max);
+
+  table = example;
+  table.run_offset = 107;
+  table.run_bytes = 800u << 20;
+  CHECK_FALSE(fits_in_segment(table, commit_by(5, 7, 8), 107));
+  CHECK(fits_in_segment(table, commit_by(5, 7, 57), 107));
+  CHECK(fits_in_segment(table, commit_by(5, 7, 8), 108));
+  count_appended(table, 108);
+  CHECK(table.run_bytes < 300);
+}
+
+TEST_CASE("readers: the formats match their golden file", "[raft][golden]") {
+  PersistentState state;
+  const std::size_t released_bytes = encode(state).size();
+  CHECK(released_bytes == 78);
+  state.readers = {example, {{1, 10}}};
+  const Forgotten start{1, 2, 3, 4, {}, 5, {}, example};
+  const EntryBuffer entry = EntryBuffer::of_readers(example);
+  std::string hex;
+  for (const auto& encoded :
+       {own_body({1, entry_command, entry.bytes()}), encode(state), encode_message(start),
+        encode_message(ImagePart{1, 2, true, 3, start, bytes("x")}),
+        encode_message(ChangeReader{Verb::commit, "w", 1, 2, 3, 4, 5, 6, {7}}),
+        encode_message(AskReader{1, "w"}), encode_message(ReaderReport{1, true, false, example})}) {
+    constexpr std::string_view digits = "0123456789abcdef";
+    for (const std::byte one : encoded) {
+      const auto byte = std::to_integer<std::size_t>(one);
+      hex += {digits[byte / 16], digits[byte % 16]};
+    }
+    hex += '\n';
+  }
+  std::ifstream golden(tests_dir / "raft/golden/readers_v1.txt");
+  CHECK(hex == std::string(std::istreambuf_iterator<char>(golden), {}));
+
+  std::vector<std::byte> later = encode(state);
+  CHECK(decode_whole<PersistentState>(later).value().readers.finished.at(0).offset == 10);
+  later[released_bytes] = std::byte{2};
+  CHECK_FALSE(decode_whole<PersistentState>(later));
+}
+
+}  // namespace
+}  // namespace varve::test::reader_protocol

@@ -1,0 +1,186 @@
+// A queue on three nodes: named readers through the public API.
+#include <array>
+#include <string>
+
+#include "trio.hpp"
+#include "varve/faulty_storage.hpp"
+
+namespace varve::test::replicated_queue {
+namespace {
+
+using namespace std::chrono_literals;
+using raft::Cluster;
+using raft::recover_alone;
+
+const std::string job(3000, 'x');
+
+struct Queue {
+  explicit Queue(bool forwarding, std::uint64_t bytes_max = 0) : forwards(forwarding) {
+    options.segment_bytes = 16u << 10;
+    options.log_bytes_max = bytes_max;
+    options.delete_consumed = true;
+    for (Machine& member : members) {
+      member.start({.election = 200ms, .heartbeat = 10ms});
+      founders.push_back(member.address);
+    }
+    for (std::size_t i = 0; i < members.size(); ++i) {
+      disks[i] = std::make_shared<FaultyStorage>(make_memory_storage());
+      // Deleting a segment is what frees space.
+      disks[i]->on_call([disk = disks[i].get()](StorageOp op, std::string_view name) {
+        if (op == StorageOp::remove && name.ends_with(".log")) disk->clear_faults();
+      });
+      open(i);
+    }
+  }
+  void open(std::size_t i) {
+    Options own = options;
+    own.replicator = members[i].node->replicator("q", {.founders = founders, .forwards = forwards});
+    members[i].log = open_log(disks[i], own);
+  }
+  Log& log(std::size_t i) { return *members[i % members.size()].log; }
+  std::size_t leader() {
+    std::size_t found = 0;
+    REQUIRE(comes_true([&] {
+      found = (found + 1) % members.size();
+      return std::ranges::all_of(members,
+                                 [&](const Machine& one) {
+                                   return !one.log ||
+                                          one.log->replication().leader == founders[found];
+                                 }) &&
+             members[found].log;
+    }));
+    return found;
+  }
+  void add(int jobs) {
+    while (jobs-- > 0)
+      REQUIRE(comes_true([&] { return append_text(log(leader()), job, {}).has_value(); }));
+  }
+  void fill_disk(std::size_t i) const {
+    disks[i % disks.size()]->inject({.ops = {StorageOp::allocate},
+                                     .times = 1'000'000,
+                                     .error = std::make_error_code(std::errc::no_space_on_device)});
+  }
+  bool everywhere(const std::function<bool(Log&)>& holds) {
+    return comes_true([&] {
+      return std::ranges::all_of(members, [&](Machine& one) { return holds(*one.log); });
+    });
+  }
+
+  bool forwards;
+  Options options;
+  std::vector<std::string> founders;
+  std::array<std::shared_ptr<FaultyStorage>, 3> disks;
+  std::array<Machine, 3> members;
+};
+
+void read_all(Reader& reader) {
+  for (const RecordView& record : reader) CHECK(record.value->size() == job.size());
+  REQUIRE(reader.status());
+}
+
+TEST_CASE("queue: a position holds every replica's records, and fails over", "[raft][readers]") {
+  Queue queue(false, 128u << 10);
+  const std::size_t first = queue.leader();
+  CHECK(fails_with(queue.log(first + 1).open_reader("w"), Errc::not_leader));
+  CHECK(
+      fails_with(queue.log(first).open_reader("w", {.expire_after = 1s}), Errc::invalid_argument));
+  CHECK(fails_with(queue.log(first).open_reader("w", {.start = Offset{1}}),
+                   Errc::offset_out_of_range));
+  Reader worker = queue.log(first).open_reader("w").value();
+  Result<Offset> appended = Offset{0};
+  while (appended) appended = append_text(queue.log(first), job, {});
+  REQUIRE(fails_with(appended, Errc::full));
+  read_all(worker);
+  REQUIRE(worker.commit(Offset{13}));
+  CHECK(queue.everywhere([](Log& log) {
+    return log.readers().value() == std::vector<NamedPin>{{"w", Offset{13}}} &&
+           log.start_offset() > Offset{8};
+  }));
+  CHECK(queue.everywhere(
+      [](Log& log) { return log.start_offset() <= Offset{13} && log.pins().value().empty(); }));
+
+  REQUIRE(Cluster(queue.founders[first]).transfer("q", {}));
+  const std::size_t second = queue.leader();
+  CHECK(fails_with(worker.commit(), Errc::not_leader));
+  Reader next = queue.log(second).open_reader("w").value();
+  CHECK(next.next_offset() == Offset{13});
+  CHECK(comes_true([&] { return worker.commit().error() == Errc::locked; }));
+  CHECK(append_text(queue.log(second), job, {.room_timeout = 30s}));
+
+  for (Machine& member : queue.members) member.log.reset();
+  CHECK(fails_with(next.commit(), Errc::closed));
+  { const Reader closed = std::move(next), stale = std::move(worker); }
+  CHECK(fails_with(open_log(queue.disks[0], read_only()).open_reader("w"), Errc::read_only));
+  for (std::size_t i = 0; i < 3; ++i) queue.open(i);
+  CHECK(queue.log(queue.leader()).open_reader("w").value().next_offset() == Offset{13});
+}
+
+TEST_CASE("queue: a forwarding follower has the name to itself", "[raft][readers]") {
+  Queue queue(true);
+  Log& follower = queue.log(queue.leader() + 1);
+  Log& other = queue.log(queue.leader() + 2);
+  {
+    Reader worker = follower.open_reader("w").value();
+    queue.add(2);
+    REQUIRE(follower.wait(Offset{1}, 30s));
+    read_all(worker);
+    REQUIRE(worker.commit());
+    CHECK(follower.readers().value().at(0).offset == worker.next_offset());
+    CHECK(fails_with(follower.open_reader("w"), Errc::locked));
+    CHECK(fails_with(other.open_reader("w"), Errc::locked, {"in use"}));
+    CHECK(fails_with(other.remove_reader("w"), Errc::locked));
+  }
+  (void)follower.replication();  // the node has noticed the close
+  CHECK(other.open_reader("w").value().next_offset() >= Offset{2});
+  REQUIRE(other.remove_reader("w"));
+  CHECK(other.remove_reader("w"));
+  CHECK(queue.everywhere([](Log& log) { return log.readers().value().empty(); }));
+}
+
+TEST_CASE("queue: finishing jobs frees full disks", "[raft][readers]") {
+  Queue queue(true);
+  const std::size_t leader = queue.leader();
+  Log& log = queue.log(leader);
+  std::optional<Reader> worker = log.open_reader("w").value();
+  queue.add(20);
+  REQUIRE(queue.everywhere([](Log& one) { return one.high_watermark() >= Offset{20}; }));
+  const std::size_t full = GENERATE(1u, 3u);
+  for (std::size_t i = 1; i <= full; ++i) queue.fill_disk(leader + i);
+  // More than the space that the replicas have allocated ahead.
+  for (int i = 0; i < 15; ++i)
+    log.append_async({.value = bytes(job)}, {}, [](const Result<OffsetRange>&) {}).value();
+  const std::uint64_t allocations = queue.disks[(leader + 1) % 3]->calls(StorageOp::allocate);
+  REQUIRE(comes_true(
+      [&] { return queue.disks[(leader + 1) % 3]->calls(StorageOp::allocate) > allocations + 1; }));
+  worker.reset();
+  worker = log.open_reader("w").value();
+  worker->seek(Offset{20});
+  CHECK(comes_true([&] { return worker->commit().has_value(); }));
+  CHECK(queue.everywhere([](Log& one) { return one.start_offset() > Offset{0}; }));
+  queue.add(1);
+  const Offset end = log.read_barrier(30s).value();
+  CHECK(queue.everywhere([&](Log& one) { return one.high_watermark() >= end; }));
+}
+
+TEST_CASE("queue: a forced recovery keeps the positions for new members", "[raft][readers]") {
+  Machine alone, joiner;
+  alone.start();
+  alone.open({});
+  {
+    Reader worker = alone.log->open_reader("w").value();
+    REQUIRE(append_text(*alone.log, job, {}));
+    read_all(worker);
+    REQUIRE(worker.commit());
+  }
+  alone.log.reset();
+  REQUIRE(recover_alone(alone.directory.path()));
+  alone.open({});
+  joiner.start();
+  joiner.open({.seeds = {alone.address}, .votes = false, .forwards = true});
+  CHECK(comes_true([&] {
+    return joiner.log->readers().value() == std::vector<NamedPin>{{"w", Offset{1}}};
+  }));
+}
+
+}  // namespace
+}  // namespace varve::test::replicated_queue
