@@ -12,7 +12,8 @@ from pathlib import Path
 
 def free_addresses(count: int) -> list[str]:
     with ExitStack() as stack:
-        servers = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(count)]
+        any_port = ("127.0.0.1", 0)
+        servers = [stack.enter_context(socket.create_server(any_port)) for _ in range(count)]
         return [f"127.0.0.1:{server.getsockname()[1]}" for server in servers]
 
 
@@ -22,7 +23,8 @@ class Node:
         self.start()
 
     def start(self) -> None:
-        self.process = subprocess.Popen(self.command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        self.process = subprocess.Popen(self.command, stdin=subprocess.PIPE,
+                                        stdout=subprocess.PIPE, text=True)
 
     def kill(self) -> None:
         self.process.kill()
@@ -97,7 +99,8 @@ def run(nodes: list[Node], directory: Path) -> None:
 def main() -> None:
     addresses = free_addresses(3)
     with tempfile.TemporaryDirectory() as directory:
-        nodes = [Node([sys.argv[1], f"{directory}/{i}", own, *addresses]) for i, own in enumerate(addresses)]
+        nodes = [Node([sys.argv[1], f"{directory}/{i}", own, *addresses])
+                 for i, own in enumerate(addresses)]
         try:
             run(nodes, Path(directory))
         finally:
