@@ -8,6 +8,7 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
 from itertools import islice
+from shutil import which
 
 import varve
 from python_support import Case, guide_program, values
@@ -21,6 +22,29 @@ WORKER = """if True:
             print(job.offset, flush=True)
             sys.stdin.readline()
             worker.commit()
+    """
+
+# Fills the disk, and then appends more than the disk holds while a worker runs.
+FULL_DISK = """if True:
+    import asyncio, threading, varve
+    log, job = varve.Log("disk/log", delete_consumed=True), bytes(50_000)
+    worker = log.open_reader("worker", follow=True)
+    try:
+        while True:
+            log.append(job, timeout=0.01)
+    except varve.Error as error:
+        assert error.code == varve.Code.NO_SPACE, error
+    held = log.end_offset
+    thread = threading.Thread(target=lambda: [worker.commit() for _ in worker], daemon=True)
+    async def produce():
+        asyncio.get_running_loop().call_later(0.05, thread.start)
+        for _ in range(2 * held):
+            await log.append_async(job, timeout=30)
+    asyncio.run(produce())
+    for _ in range(2 * held):
+        log.append(job, timeout=30)
+    log.close()
+    assert log.end_offset == 5 * held > 0
     """
 
 
@@ -128,6 +152,15 @@ class Queue(Case):
         self.assertEqual(asyncio.run(run())[1], jobs)
         self.assertEqual(log.readers()["worker"].offset, len(jobs))
         self.assertGreater(log.start_offset, 0)
+
+    def test_appends_wait_for_a_full_disk(self):
+        (self.folder / "disk").mkdir()
+        on_small_disk = ["unshare", "-rm", "sh", "-c",
+                         'mount -t tmpfs -o size=3m disk disk && exec "$@"', "sh"]
+        if not which("unshare") or subprocess.call([*on_small_disk, "true"], cwd=self.folder):
+            self.skipTest("this needs a mount namespace")
+        subprocess.run([*on_small_disk, sys.executable, "-B", "-c", FULL_DISK], cwd=self.folder,
+                       check=True)
 
     def test_the_queue_of_the_guide_resumes(self):
         for offset in range(2):
