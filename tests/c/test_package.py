@@ -182,6 +182,9 @@ class Package(Case):
                           report.tombstones_kept, report.segments_left_alone), (11, 11, 9, 1, 0))
         self.assertEqual([(record.offset, record.value) for record in log], [(9, b"9"), (10, None)])
 
+    def test_the_compaction_of_the_guide_runs(self):
+        self.assertEqual(self.run_python(guide_program("Compaction")), "[b'3.20', None]\n")
+
     def test_a_program_exits_while_daemon_threads_are_in_the_library(self):
         for _ in range(3):
             self.run_python("""if True:
