@@ -39,6 +39,7 @@ std::vector<Reader> map_everything(const Log& log) {
 TEST_CASE("full disk: trims and reopens while every file is mapped", "[log][no_space]") {
   const auto disk = small_disk();
   const LoneReplica replica;
+  const LoneReplica restarted;
   const bool replicated = GENERATE(false, true);
   const Options options = replicated ? replica.options() : small_log();
   Log log = open_log(disk, options);
@@ -55,11 +56,13 @@ TEST_CASE("full disk: trims and reopens while every file is mapped", "[log][no_s
     REQUIRE(log.start_offset() == Offset{start});
   }
   disk->fill();
-  if (replicated) return;
   REQUIRE(log.close());
-  log = open_log(disk, options);
+  disk->fill();
+  log = open_log(disk, replicated ? restarted.options() : options);
   CHECK(log.recovery().unknown_files.empty());
+  if (replicated) restarted.log().release(restarted.log().end());
   CHECK(log.truncate_prefix({240}));
+  CHECK(log.start_offset() == Offset{240});
 }
 
 TEST_CASE("full disk: a pin moves, whoever has created it", "[log][no_space][pin]") {

@@ -593,7 +593,7 @@ inline Result<void> store_manifest(StorageBackend& storage, const Manifest& mani
   // What could not be read back must never replace what can.
   if (const char* wrong = inconsistency(manifest)) return bad_manifest(wrong);
   const std::vector<std::byte> bytes = encode_manifest(manifest);
-  const auto written = write_new_file(storage, manifest_new_name, bytes);
+  auto written = write_new_file(storage, manifest_new_name, bytes);
   if (!written &&
       (written.error() != Errc::no_space || !fill_spare(storage, manifest_spare_name, bytes)))
     return written;
