@@ -15,11 +15,13 @@ _allocate = object.__new__
 class Block:
     """Taking a record and advancing `offset` are one step, which no thread or signal can split."""
 
-    __slots__ = ("_start", "_offsets", "_untaken", "_timestamps", "_rows")
+    __slots__ = ("_start", "_offsets", "_untaken", "_timestamps", "_rows", "epoch", "doubted")
 
     def __init__(self, start: int, view: _native.RecordBlock | None = None) -> None:
         self._start = start
         count = view.count if view else 0
+        self.epoch: int = view.epochs[count - 1] if view else 0  # of the last record
+        self.doubted = False  # it was discarded because another Log may have removed its records
         self._offsets: list[int] = view.offsets[:count] if view else []
         self._timestamps: list[int] = view.timestamps_ms[:count] if view else []
         self._untaken = iter(self._offsets)

@@ -1,8 +1,9 @@
 """Cursor: a reader of the library, and the block that it has read ahead."""
 
+import sys
 import threading
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from ctypes import POINTER
 from typing import Concatenate, ParamSpec, TypeVar
 from weakref import WeakSet
@@ -23,15 +24,28 @@ _Result = TypeVar("_Result")
 class Cursors:
     """The cursors of one log."""
 
-    def __init__(self, log: Handle) -> None:
+    def __init__(self, log: Handle, read_only: bool) -> None:
         self.log = log  # it stays open while it is read, unless the application closes it
         self.truncations = 0  # that are running
+        self._read_only = read_only
+        self._epoch: int | None = None
         self._lock = threading.RLock()
         self._all: "WeakSet[Cursor]" = WeakSet()
 
     def add(self, cursor: "Cursor") -> None:
+        self.notice_truncation()
         with self._lock:
             self._all.add(cursor)
+
+    def notice_truncation(self) -> None:
+        """Follows each call that can show a read-only log's caller that its writer truncated it."""
+        if self._read_only and (epoch := lib.varve_epoch(self.log)) != self._epoch:
+            with self._lock:
+                for block in [cursor.block for cursor in self._all]:
+                    if block.has_more:
+                        block.doubted = True
+                        block.discard()
+                self._epoch = epoch
 
     @contextmanager
     def truncating(self) -> Iterator[None]:
@@ -72,6 +86,8 @@ class Cursor:
     Any thread may call it. No call holds the lock while it waits for records.
     """
 
+    _exiting = staticmethod(sys.is_finalizing)  # globals may be gone by then
+
     def __init__(self, cursors: Cursors, handle: Handle, flags: int) -> None:
         self.block = Block(lib.varve_reader_offset(handle))
         self._cursors: Cursors | None = cursors  # None once it is closed
@@ -86,9 +102,17 @@ class Cursor:
     @_uses_handle
     def fill(self) -> bool:
         """Reads a block unless it has records. Returns False if it has caught up."""
-        count = 1 if self._open().truncations else self._count
+        cursors = self._open()
         if self.block.has_more:
             return True
+        try:
+            if self.block.doubted:
+                self._resolve_doubt(cursors.log)
+            return self._read(1 if cursors.truncations else self._count)
+        finally:
+            cursors.notice_truncation()  # which may also concern the new block
+
+    def _read(self, count: int) -> bool:
         start, view = self._rewind(), _BlockPointer()
         self._count = 1
         try:
@@ -148,20 +172,56 @@ class Cursor:
             self.block.discard()
             self._rewind()
 
-    @_uses_handle
     def close(self) -> None:
         self._cursors = None
+        self.block.discard()
+        # An exit or a fork can end a thread that holds the lock.
+        if not self._exiting() and not self._handle.inherited:
+            self._release()
+
+    @_uses_handle
+    def _release(self) -> None:
         self._wake()
 
     @_uses_handle
     def _watch(self, completions: _loop.Completions, wait: _loop.Wait) -> None:
         self._open()
-        if self.block.has_more:  # another thread has read
+        if self.block.has_more or self.block.doubted:  # another thread has read
             wait.finish()
         else:
             self._rewind()
             lib.varve_completions_watch_reader(completions.handle, wait.tag, self._handle,
                                                wait.watch.pointer)
+
+    def _resolve_doubt(self, log: Handle) -> None:
+        """Raises if the log was truncated below the position, and otherwise goes back there."""
+        epoch = lib.varve_epoch(log)
+        if not self._has_survived(log):
+            try:
+                # It is further on, so it reports the truncation, and repeats that until a seek.
+                lib.varve_reader_next_block(self._handle, 1, _BYTES_MAX, _BlockPointer())
+            except Error as error:
+                if error.code == Code.OFFSET_OUT_OF_RANGE and error.available_offsets is None:
+                    raise
+        offset = self._rewind()
+        # That seek also made the library's reader forget a truncation since the first check.
+        if lib.varve_epoch(log) != epoch and not self._has_survived(log):
+            raise Error(Code.OFFSET_OUT_OF_RANGE, "the log was truncated below the reader's "
+                                                  f"offset {offset}; seek to continue")
+        self.block = Block(offset)
+
+    def _has_survived(self, log: Handle) -> bool:
+        """Whether the log is known to have the records before the position that were read.
+
+        Records that are appended after a truncation have a higher epoch.
+        """
+        if not (offset := self.block.offset):
+            return True
+        probe, view = Handle(lib.varve_reader_close), _BlockPointer()
+        lib.varve_reader_open(log, max(offset - 1, lib.varve_start_offset(log)), 0, probe.pointer)
+        with suppress(Error):
+            lib.varve_reader_next_block(probe, 1, _BYTES_MAX, view)
+        return bool(view) and view[0].epochs[0] <= self.block.epoch
 
     def _rewind(self) -> int:
         """Also undoes a read whose block was lost to Ctrl-C."""

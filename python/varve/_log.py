@@ -1,7 +1,9 @@
 """Log: a durable sequence of records in a directory."""
 
 import time
+import warnings
 from collections.abc import Callable, Mapping
+from contextlib import nullcontext
 from ctypes import c_uint64
 from datetime import timedelta
 from typing import Literal, NoReturn
@@ -17,6 +19,7 @@ from ._reader import Reader
 from ._records import Batch, Checkpoint, Headers, Pin, Record, to_batch
 
 Ack = Literal["disk", "os"]
+_FOR_A_MAPPING = "pass [varve.Record(value, key) for key, value in mapping.items()]"
 
 
 class Log:
@@ -72,7 +75,7 @@ class Log:
                     for name, secret in keys.items()]
             lib.varve_options_set_keys(options, (_native.Key * len(held))(*held), len(held))
         self._log = Handle(lib.varve_close)
-        self._cursors = Cursors(self._log)
+        self._cursors = Cursors(self._log, access == "read_only")
         self._journal = journal  # collecting it would close it
         path, lines = _arguments.path(directory), _arguments.settings(settings)
         deadline = _arguments.Deadline(_arguments.milliseconds(open_timeout_ms) / 1000)
@@ -114,7 +117,12 @@ class Log:
         Nothing is appended after Code.CONFLICT (end_offset or epoch is not the expected one), and
         after Code.FULL or Code.NO_SPACE (the log or the disk stayed full for `timeout` seconds;
         None has no limit).
+
+        Of a mapping it appends only the keys, as values, and warns if that drops anything.
         """
+        if isinstance(records, Mapping) and any(value is not None for value in records.values()):
+            warnings.warn("append_batch stores a mapping's keys as values and drops its values; "
+                          + _FOR_A_MAPPING, RuntimeWarning, stacklevel=2)
         options = _arguments.append_options(ack, expected_end, expected_epoch)
         batch, first = to_batch(records), c_uint64()
         deadline = _arguments.Deadline(timeout)
@@ -143,7 +151,10 @@ class Log:
         """Like append_batch, but other tasks run meanwhile, and their appends share syncs.
 
         It always waits while async_bytes_max is reached. A cancelled append may be stored.
+        A mapping raises TypeError.
         """
+        if isinstance(records, Mapping):
+            raise TypeError("append_batch_async would drop a mapping's values; " + _FOR_A_MAPPING)
         options = _arguments.append_options(ack, expected_end, expected_epoch)
         batch = to_batch(records)
         first = await _loop.completions().append(self._log, batch, options, timeout)
@@ -197,28 +208,28 @@ class Log:
     @property
     def start_offset(self) -> int:
         """The offset of the first record."""
-        return int(lib.varve_start_offset(self._log))
+        return self._seen(lib.varve_start_offset(self._log))
 
     @property
     def end_offset(self) -> int:
         """The offset of the next append."""
-        return int(lib.varve_end_offset(self._log))
+        return self._seen(lib.varve_end_offset(self._log))
 
     @property
     def durable_offset(self) -> int:
         """The records below this offset survive power loss."""
-        return int(lib.varve_durable_offset(self._log))
+        return self._seen(lib.varve_durable_offset(self._log))
 
     @property
     def epoch(self) -> int:
         """The epoch of new records. It rises after a crash or a suffix truncation."""
-        return int(lib.varve_epoch(self._log))
+        return self._seen(lib.varve_epoch(self._log))
 
     def find_time(self, timestamp_ms: int) -> int:
         """The offset of the first record with that timestamp or a later one, or else the end."""
         offset = c_uint64()
         lib.varve_find_time(self._log, _arguments.timestamp(timestamp_ms), offset)
-        return offset.value
+        return self._seen(offset.value)
 
     def truncate_prefix(self, new_start: int) -> None:
         """Durably removes the records below `new_start`, pinned ones too."""
@@ -276,7 +287,9 @@ class Log:
         """
         kept = _native.KEEP_NONE if keep_from is None else integer("keep_from", keep_from)
         whole = _arguments.encoded(state)  # refuses None, which would store an empty state
-        lib.varve_checkpoint_set(self._log, integer("offset", offset), kept, _arguments.data(whole))
+        at = integer("offset", offset)
+        with self._cursors.truncating() if at > self.end_offset else nullcontext():
+            lib.varve_checkpoint_set(self._log, at, kept, _arguments.data(whole))
 
     def last_checkpoint(self) -> Checkpoint | None:
         """Reads and verifies the checkpoint, if there is one."""
@@ -301,6 +314,11 @@ class Log:
     def retire_key(self, key_id: int) -> None:
         """Encrypts what needs the key with the current one. After a crash, call it again."""
         lib.varve_key_retire(self._log, _arguments.key_id(key_id))
+
+    def _seen(self, value: int) -> int:
+        """Returns `value`, which may show a truncation, once the readers agree with it."""
+        self._cursors.notice_truncation()
+        return value
 
     def _list(self, copy: Callable[..., object]) -> dict[str, Pin]:
         pins = Handle(lib.varve_pins_free)

@@ -196,9 +196,14 @@ class Handle:
         self._free = free
         self._owner = self._getpid()
 
+    @property
+    def inherited(self) -> bool:
+        """Whether this process is a forked child of its owner."""
+        return self._owner != self._getpid()
+
     def free(self) -> None:
         """Frees it now. No other thread may be using it."""
-        if self.pointer and self._owner == self._getpid():
+        if self.pointer and not self.inherited:
             try:
                 self._free(self.pointer)
             finally:

@@ -1,6 +1,8 @@
 """Reader: an iterator over a log."""
 
+from collections.abc import Coroutine
 from functools import partial
+from typing import Any
 
 from . import _arguments, _loop
 from ._cursor import Cursor
@@ -62,9 +64,12 @@ class Reader:
         """
         self._cursor.commit(self.offset if offset is None else _arguments.integer("offset", offset))
 
-    async def commit_async(self, offset: int | None = None) -> None:
-        """Like commit, but syncs on the loop's executor. A cancelled commit may be stored."""
-        await _loop.in_thread(partial(self.commit, self.offset if offset is None else offset))
+    def commit_async(self, offset: int | None = None) -> Coroutine[Any, Any, None]:
+        """Like commit, but syncs on the loop's executor. A cancelled commit may be stored.
+
+        It stores the position at this call, also if it is awaited after further reads.
+        """
+        return _loop.in_thread(partial(self.commit, self.offset if offset is None else offset))
 
     def close(self) -> None:
         """Releases the reader and its name, and ends its iteration. It does not commit."""

@@ -9,6 +9,7 @@ import inspect
 import os
 import re
 import unittest
+import warnings
 from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
 
@@ -185,6 +186,35 @@ class Package(Case):
     def test_the_compaction_of_the_guide_runs(self):
         self.assertEqual(self.run_python(guide_program("Compaction")), "[b'3.20', None]\n")
 
+    def test_a_reader_is_closed_at_exit_and_in_a_child_while_a_thread_reads(self):
+        self.run_python("""if True:
+            import os, sys, threading, warnings, varve
+            warnings.simplefilter("ignore", DeprecationWarning)  # about fork with threads
+            class Service:
+                def __del__(self):
+                    self.reader.close()
+            log, service, reading = varve.Log("log"), Service(), threading.Lock()
+            log.append("a")
+            service.reader = log.read()
+            # The thread stays inside a read, and has no reference to this module.
+            scope = {"sys": sys, "reading": reading, "reader": service.reader}
+            exec('''if True:
+                def stay(frame, event, _):
+                    if frame.f_code.co_name == "_strings":
+                        reading.release()
+                        __import__("time").sleep(1000)
+                def read():
+                    sys.setprofile(stay)
+                    next(reader)''', scope)
+            reading.acquire()
+            threading.Thread(target=scope["read"], daemon=True).start()
+            reading.acquire()
+            if not os.fork():
+                service.reader.close()
+                os._exit(0)
+            assert os.wait()[1] == 0
+            """)
+
     def test_a_program_exits_while_daemon_threads_are_in_the_library(self):
         for _ in range(3):
             self.run_python("""if True:
@@ -223,11 +253,21 @@ class Package(Case):
         self.assertRaises(TypeError, log.checkpoint, 1, None)
         self.assertRaises(TypeError, log.append_batch, "text")
         self.assertRaises(TypeError, log.append_batch, ["b", 5])
-        self.assertRaisesRegex(TypeError, "varve.Record", log.append_batch, {"k": "v"})
         self.assertRaises(TypeError, log.append_batch, {"k": "v"}.items())
         with self.fails(Code.BATCH_TOO_LARGE):
             log.append(bytes(20000))
         self.assertEqual((values(log), log.pins()), ([b"a"], {}))
+
+    def test_a_mapping_appends_its_keys_and_warns_of_dropped_values(self):
+        log = self.open()
+        with self.assertWarnsRegex(RuntimeWarning, "varve.Record") as caught:
+            log.append_batch({"k": "v"})
+        self.assertEqual(caught.filename, __file__)
+        with warnings.catch_warnings():
+            warnings.simplefilter("error")
+            log.append_batch(dict.fromkeys(["a", "b", "a"]))
+            self.assertRaises(RuntimeWarning, log.append_batch, {"refused": "v"})
+        self.assertEqual(values(log), [b"k", b"a", b"b"])
 
     def test_a_module_transforms_the_data_or_names_its_option(self):
         value = b"secret" * 1000

@@ -26,7 +26,7 @@ WORKER = """if True:
 
 # Fills the disk, and then appends more than the disk holds while a worker runs.
 FULL_DISK = """if True:
-    import asyncio, threading, varve
+    import asyncio, itertools, threading, varve
     log, job = varve.Log("disk/log", delete_consumed=True), bytes(50_000)
     worker = log.open_reader("worker", follow=True)
     try:
@@ -35,7 +35,8 @@ FULL_DISK = """if True:
     except varve.Error as error:
         assert error.code == varve.Code.NO_SPACE, error
     held = log.end_offset
-    thread = threading.Thread(target=lambda: [worker.commit() for _ in worker], daemon=True)
+    jobs = itertools.islice(worker, 5 * held)
+    thread = threading.Thread(target=lambda: [worker.commit() for _ in jobs], daemon=True)
     async def produce():
         asyncio.get_running_loop().call_later(0.05, thread.start)
         for _ in range(2 * held):
@@ -43,8 +44,8 @@ FULL_DISK = """if True:
     asyncio.run(produce())
     for _ in range(2 * held):
         log.append(job, timeout=30)
-    log.close()
-    assert log.end_offset == 5 * held > 0
+    thread.join()
+    assert log.readers()["worker"].offset == log.end_offset == 5 * held > 0
     """
 
 
@@ -69,6 +70,19 @@ class Queue(Case):
             pool.submit(list, worker)
             worker.commit(1)
         self.assertEqual(log.readers()["worker"].offset, 1)
+
+    def test_a_commit_in_a_task_leaves_out_later_jobs(self):
+        log = self.open()
+        log.append_batch(["a"] * 10)
+
+        async def work(worker):
+            values(islice(worker, 2))
+            commit = asyncio.create_task(worker.commit_async())
+            await anext(worker)
+            await commit
+
+        asyncio.run(work(log.open_reader("worker")))
+        self.assertEqual(log.readers()["worker"].offset, 2)
 
     def test_a_name_has_one_user_until_it_is_closed(self):
         log = self.open()

@@ -5,9 +5,11 @@ import pickle
 import random
 import signal
 import sys
+import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
-from itertools import islice
+from contextlib import suppress
+from itertools import islice, product
 
 import varve
 from python_support import Case, values
@@ -80,6 +82,40 @@ class Scans(Case):
         self.assertEqual(len(values(islice(reader, 100))), 100)
         log.truncate_suffix(50)
         log.append_batch(["new"] * 100)
+        with self.fails(Code.OFFSET_OUT_OF_RANGE):
+            next(reader)
+
+    def test_a_truncation_that_a_read_only_log_has_seen_drops_what_was_read_ahead(self):
+        def by_reading(log):
+            with suppress(varve.Error):  # it notices the truncation during this scan
+                return len(values(log.read(0))) == 200
+
+        looks = [lambda log: log.end_offset == 200, by_reading]
+        for number, (end, has_seen) in enumerate(product([5, 29, 30, 31, 90], looks)):
+            writer = self.open(str(number), reader_pins=True)
+            writer.append_batch(["old"] * 100)
+            log = self.open(str(number), access="read_only")
+            reader = log.open_reader("worker")
+            values(islice(reader, 30))
+            writer.truncate_suffix(end)
+            writer.append_batch(["new"] * (200 - end))
+            while not has_seen(log):
+                time.sleep(0.005)
+            if end < 30:
+                for _ in range(2):
+                    with self.fails(Code.OFFSET_OUT_OF_RANGE, f"truncated at offset {end}"):
+                        next(reader)
+                self.assertEqual(reader.offset, 30)
+                reader.commit()
+                self.assertEqual(log.readers()["worker"].offset, end)
+                reader.seek(end)
+            self.assertEqual(values(reader), [b"old"] * (end - 30) + [b"new"] * (200 - end))
+
+    def test_a_checkpoint_above_the_end_drops_what_was_read_ahead(self):
+        log = self.numbered_log(100)
+        reader = log.read()
+        values(islice(reader, 30))
+        log.checkpoint(500, b"")
         with self.fails(Code.OFFSET_OUT_OF_RANGE):
             next(reader)
 
