@@ -41,6 +41,7 @@ int main(int argc, char** argv) try {
     return 2;
   }
   (role == "produce" ? produce : work)(argv[1]);
+  return 0;
 } catch (const std::exception& error) {
   std::cerr << "queue: " << error.what() << '\n';
   return 1;
