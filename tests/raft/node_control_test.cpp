@@ -88,6 +88,27 @@ TEST_CASE("control: a leader vouches only for entries that it can compare", "[ra
   CHECK_FALSE(may_lack(recent));
 }
 
+TEST_CASE("control: a replica recalls its last committed record after a restart",
+          "[raft][control]") {
+  Hosts hosts;
+  hosts.found();
+  Host& follower = hosts.all[1];
+  const auto recall = [&] {
+    return result_of_call<raft::Recollection>(
+               [&](const auto& done) { follower.control->recall("test", "", done); })
+        .value()
+        .committed;
+  };
+  const Offset last = hosts.all[0].log->append({.value = bytes("record")}).value();
+  follower.log->wait(last, call_timeout).value();
+  const raft::EntryId before = recall();
+
+  for (Host& host : hosts.all) host.log.reset();
+  follower.open(follower.control->found("test", hosts.founding));
+  CHECK(recall().index == before.index);
+  CHECK(recall().term == before.term);
+}
+
 TEST_CASE("calls: nodes and clients reach the handler, which knows the caller", "[raft][calls]") {
   const Authority authority;
   raft::NodeOptions options = patient();

@@ -58,8 +58,12 @@ void GroupMembers::measure(const Replica::Done<Replication>& done) {
 Recollection GroupMembers::recall(const std::string& address) const {
   if (!origin_.begun()) return {};
   Recollection known{core_.shared->mesh.address(), core_.replica->group()};
-  if (const auto term = core_.replica->tail().term_of(core_.replica->applied()))
-    known.committed = {core_.replica->applied(), *term};
+  // A restart forgets the commit index, but the log keeps its high watermark.
+  const Tail& tail = core_.replica->tail();
+  const std::uint64_t index = std::max(
+      tail.committed(),
+      tail.first_reaching(core_.replica_log->committed().value).value_or(tail.last_index()));
+  if (const auto term = tail.term_of(index)) known.committed = {index, *term};
   for (const Member& member : core_.replica->members()) {
     const Holding* const holding = core_.replica->holding(member.id);
     if (holding == nullptr || member.address != core_.stored(address)) continue;
