@@ -44,6 +44,27 @@ TEST_CASE("cluster: partitions are under-replicated until a removed node is repl
   CHECK(comes_true([&] { return stream::summarize_cluster(service).under_replicated == 0; }));
 }
 
+TEST_CASE("cluster: a partition that moves back does not reuse its old copy", "[cluster][moves]") {
+  TestCluster nodes;
+  for (const int id : {1, 2, 3}) nodes.node(id).options.snapshot_spread = 10min;
+  nodes.start();
+  nodes[1].create_topic("t", {.partitions = 1, .replicas = 2}).value();
+  const auto move_to = [&](const Ids& ids) {
+    nodes.admin().reassign("t", 0, ids).value();
+    REQUIRE(comes_true([&] { return nodes.replicas("t", 0) == ids; }));
+    nodes.settle();
+  };
+  move_to({1, 2});
+  append_values(nodes[1], "t", numbered(0, 5));
+  move_to({3, 2});
+  REQUIRE(nodes.folders(1, "t") == 1);
+
+  move_to({1, 2});
+  CHECK(nodes.node(1).events->count("replica_deleted") == 1);
+  CHECK(nodes.node(1).events->count("replica_discarded") == 0);
+  CHECK(all_values(nodes[1], "t") == numbered(0, 5));
+}
+
 TEST_CASE("cluster: replacing all nodes keeps records and offsets", "[cluster][moves]") {
   TestCluster nodes;
   nodes.start();

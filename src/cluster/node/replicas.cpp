@@ -108,6 +108,7 @@ void Replicas::suspend(stream::Task done) {
   on_idle_.push_back(std::move(done));
   for (auto& [group, slot] : slots_) {
     slot.listed = false;
+    slot.kept_until.reset();
     due_.insert(group);
   }
   drain();
@@ -145,7 +146,13 @@ void Replicas::step(const GroupId& group, Slot& slot) {
   }
   if (!core_.ready || Clock::now() < slot.retry_at) return;
   const Assignment* const wanted = core_.metadata->assignment(group);
-  if (wanted != nullptr && wanted->has_host(core_.self())) return step_wanted(group, slot, *wanted);
+  if (wanted != nullptr && wanted->has_host(core_.self())) {
+    if (!slot.kept_until || slot.record->generation != wanted->generation)
+      return step_wanted(group, slot, *wanted);
+    // The group has moved back. The old copy is no member, and the leader may no longer have the
+    // entries that would show it to be of the same history.
+    slot.kept_until = Clock::now();
+  }
   if (slot.record) step_unwanted(group, slot);
 }
 
