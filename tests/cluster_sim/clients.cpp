@@ -22,13 +22,6 @@ std::vector<std::string> topic_names(const World& world) {
   return names;
 }
 
-// The whole cluster then acts about once in `interval`.
-void pace(const World& world, Time interval) {
-  do {
-    scheduler().sleep(scheduler().vary(interval * world.features.nodes));
-  } while (!world.clients_write);
-}
-
 Result<stream::Producer> producer_of(const World& world, Broker& broker,
                                      std::string transactional_id = {}) {
   stream::ProducerOptions options{.transactional_id = std::move(transactional_id),
@@ -93,7 +86,9 @@ Result<void> produce(World& world, Broker& broker, int node) {
 Result<void> transact(World& world, Broker& broker, int node) {
   // Sometimes it fences the producer of another node.
   const int owner = dice().one_in(4) ? pick_number(dice(), 1, world.features.nodes) : node;
-  VARVE_TRY_ASSIGN(auto producer, producer_of(world, broker, fmt::format("writer{}", owner)));
+  const std::string id = fmt::format("writer{}", owner);
+  VARVE_TRY_ASSIGN(auto producer, producer_of(world, broker, id));
+  const int number = ++world.producers_started[id];
   for (;;) {
     pace(world, 1500ms);
     VARVE_TRY_ASSIGN(auto transaction, producer.begin());
@@ -111,6 +106,11 @@ Result<void> transact(World& world, Broker& broker, int node) {
     VARVE_TRY(transaction.commit());
     world.ledger.acknowledge(write);
     count("client.committed");
+    // Another producer may have the next epoch, but only one that has started can use it.
+    using enum stream::TransactionState;
+    if (world.producers_started[id] == number)
+      world.durability.check_entry(
+          transaction_promise(id, {prepare_commit, complete_commit, empty}));
   }
 }
 
@@ -130,7 +130,21 @@ RecordId see(Ledger& ledger, const Message& message) {
   return ledger.see(ledger.find(message.topic, message.partition), message.record);
 }
 
-Result<void> consume(World& world, Broker& broker, int /*node*/) {
+// The transaction also has a record, which is visible only together with the offsets.
+Result<void> commit_in_transaction(World& world, Broker& broker, int node,
+                                   stream::Consumer& consumer) {
+  VARVE_TRY_ASSIGN(auto producer, producer_of(world, broker, fmt::format("copier{}", node)));
+  VARVE_TRY_ASSIGN(auto transaction, producer.begin());
+  const WriteId write = world.ledger.begin_write(true);
+  VARVE_TRY(append(world, producer, write, any_partition(world)));
+  world.ledger.request_commit(write);
+  VARVE_TRY(transaction.commit(consumer));
+  world.ledger.acknowledge(write);
+  count("client.committed_with_consumer");
+  return {};
+}
+
+Result<void> consume(World& world, Broker& broker, int node) {
   VARVE_TRY_ASSIGN(auto consumer, broker.consumer(topic_names(world),
                                                   {.group = "readers", .session_timeout = 8s}));
   for (;;) {
@@ -139,13 +153,37 @@ Result<void> consume(World& world, Broker& broker, int /*node*/) {
     world.ledger.see_in_group(see(world.ledger, *message));
     if (!dice().one_in(6)) continue;
     const auto positions = consumer.positions();
-    if (!consumer.commit()) continue;
+    const bool is_transactional = world.features.transactions && dice().one_in(4);
+    if (!(is_transactional ? commit_in_transaction(world, broker, node, consumer)
+                           : consumer.commit()))
+      continue;
     count("client.offsets_committed");
     for (const stream::Location& one : positions)
       world.ledger.commit_offset(world.ledger.find(one.topic, one.partition),
                                  static_cast<std::int64_t>(one.offset.value));
     world.durability.check_table(Table::groups);
   }
+}
+
+Result<void> accept_or_release(World& world, stream::ShareConsumer& consumer,
+                               const stream::SharedMessage& message, RecordId id) {
+  const bool accepts = !dice().one_in(10);
+  VARVE_TRY(consumer.acknowledge(
+      message.location(), accepts ? stream::Disposition::accept : stream::Disposition::release));
+  VARVE_TRY(consumer.commit());
+  if (accepts) world.ledger.accept(id);
+  count("client.shared");
+  return {};
+}
+
+void check_accepted(World& world, Broker& broker, RecordId id) {
+  const Ledger::Record& record = world.ledger.record(id);
+  const Ledger::Partition& partition = world.ledger.partitions()[record.partition];
+  const auto topic = broker.service()->catalog().topic(partition.topic.name);
+  // After a loss, the group may be rewound at any time.
+  if (!topic || partition.lost_end > 0 || world.repairs.may_lack_replicas()) return;
+  count("check.accepted");
+  world.durability.check_entry(share_promise("workers", topic->id, partition.index, record.offset));
 }
 
 Result<void> share(World& world, Broker& broker, int /*node*/) {
@@ -158,20 +196,20 @@ Result<void> share(World& world, Broker& broker, int /*node*/) {
     if (!message) continue;
     const RecordId id = see(world.ledger, *message);
     world.ledger.see_in_share_group(id, asked_at);
-    if (world.features.queues) {
-      VARVE_TRY(world.queue.work_on(world.ledger, consumer, *message, id));
-      continue;
-    }
-    const bool accepts = !dice().one_in(10);
-    VARVE_TRY(consumer.acknowledge(
-        message->location(), accepts ? stream::Disposition::accept : stream::Disposition::release));
-    VARVE_TRY(consumer.commit());
-    if (accepts) world.ledger.accept(id);
-    count("client.shared");
+    VARVE_TRY(world.features.queues ? world.queue.work_on(world.ledger, consumer, *message, id)
+                                    : accept_or_release(world, consumer, *message, id));
+    if (world.ledger.record(id).accepted_at == scheduler().now() && dice().one_in(8))
+      check_accepted(world, broker, id);
   }
 }
 
 }  // namespace
+
+void pace(const World& world, Time interval) {
+  do {
+    scheduler().sleep(scheduler().vary(interval * world.features.nodes));
+  } while (!world.clients_write);
+}
 
 std::vector<Node::Task> clients_of(World& world, int node) {
   std::vector<Node::Task> clients;
@@ -183,6 +221,7 @@ std::vector<Node::Task> clients_of(World& world, int node) {
   };
   add("producer", produce);
   add("reader", read_around);
+  if (world.features.fetch_sessions) add("fetch session", read_in_session);
   if (world.features.transactions) add("transaction", transact);
   if (world.features.consumer_group && node <= 3) add("consumer", consume);
   if (world.features.share_group && node <= 2) add("share consumer", share);

@@ -6,6 +6,9 @@
 namespace varve::cluster_sim {
 
 std::vector<Node::Task> clients_of(World& world, int node);
+Result<void> read_in_session(World& world, stream::Broker& broker, int node);
+// For these clients. The whole cluster then acts about once in `interval`.
+void pace(const World& world, Time interval);
 
 // Appends one record with a new producer.
 Result<void> write_once(World& world, stream::Broker& broker, PartitionId to);

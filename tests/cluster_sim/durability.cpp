@@ -2,7 +2,6 @@
 
 #include "cluster_sim/coverage.hpp"
 #include "cluster_sim/world.hpp"
-#include "stream/format/wire.hpp"
 
 namespace varve::cluster_sim {
 namespace {
@@ -39,18 +38,6 @@ std::pair<std::string, std::string> place_of(Table table, const Node& node) {
 }
 
 }  // namespace
-
-TablePromise offset_promise(const std::string& group, const stream::TopicPartition& of,
-                            std::int64_t offset_min) {
-  return {Table::groups,
-          stream::WireWriter().i8('o').string(group).string(of.topic).i32(of.partition).take(),
-          [offset_min](std::string_view value) {
-            stream::WireReader in(value);
-            in.i8();
-            in.uuid();
-            return in.i64() >= offset_min;
-          }};
-}
 
 Durability::Durability(World& world) : world_(world), logs_(world.root / "synced") {}
 
@@ -140,7 +127,8 @@ void Durability::require_entries(Table table, const std::vector<TablePromise>& e
     const SyncedLogs::Values values = logs_.table(node, folder);
     for (std::size_t i = 0; i < entries.size(); ++i) {
       const auto found = values.find(prefix + entries[i].key);
-      if (found != values.end() && (!entries[i].holds || entries[i].holds(found->second)))
+      const auto& holds = entries[i].holds;
+      if (found == values.end() ? entries[i].is_deleted : !holds || holds(found->second))
         --missing[i];
     }
     if (std::ranges::max(missing) <= 0) return;

@@ -1,23 +1,12 @@
 // Durability: checks that what was acknowledged would survive if all nodes lost power now.
 #pragma once
 
+#include "cluster_sim/promises.hpp"
 #include "cluster_sim/synced_logs.hpp"
-#include "stream/api/common.hpp"
 
 namespace varve::cluster_sim {
 
 struct World;
-
-enum class Table : std::uint8_t { metadata, groups, transactions };
-
-// An entry that a table must have. Keys and values are as in docs/internals/stream-format.md.
-struct TablePromise {
-  Table table{};
-  std::string key{};
-  std::function<bool(std::string_view value)> holds{};  // empty: any value does
-};
-TablePromise offset_promise(const std::string& group, const stream::TopicPartition& of,
-                            std::int64_t offset_min);
 
 // No member takes simulated time. Each reports a contradiction with violate().
 class Durability {

@@ -45,6 +45,34 @@ void look_up_time(Outsider& client, PartitionId id) {
   count("client.time_found");
 }
 
+void look_up_time_range(Outsider& client, PartitionId id) {
+  const Ledger& ledger = client.world.ledger;
+  const Fetched known = ledger.partitions()[id].records;
+  if (known.empty() || ledger.partitions()[id].topic.has_append_times || ledger.has_excuses(id))
+    return;
+  const auto wanted = std::next(
+      known.begin(), pick_number(Outsider::random(), 0, static_cast<int>(known.size()) - 1));
+  const std::int64_t from = ledger.record(wanted->second).shape.timestamp;
+  stream::FindTimeRange request{client.address_of(id), from,
+                                from + pick<int>(Outsider::random(), {1, 5000}), 0,
+                                stream::Isolation::read_uncommitted};
+  for (bool is_last = false; !is_last;) {
+    const stream::TimeRangePart part = client.ask(request, id);
+    client.require_success(part.status.code, "FindTimeRange");
+    is_last = part.is_last;
+    for (auto at = known.lower_bound(request.offset); at != known.end(); ++at) {
+      const std::int64_t time = ledger.record(at->second).shape.timestamp;
+      const bool is_passed = at->first < part.begin || (is_last && at->first >= part.end);
+      if (is_passed && from <= time && time < request.until && ledger.must_be_readable(at->second))
+        client.require(false, lookups_are_right,
+                       fmt::format("the time range is in [{}, {}), despite {}", part.begin,
+                                   part.end, ledger.describe(at->second)));
+    }
+    request.offset = part.end;
+  }
+  count("client.time_range_found");
+}
+
 // Returns the header of the last batch.
 std::optional<stream::BatchHeader> check_batches(Outsider& client,
                                                  const stream::FetchedPartition& fetched) {
@@ -120,8 +148,9 @@ void write_without_producer(Outsider& client, PartitionId to) {
 }  // namespace
 
 void inspect_partitions(Outsider& client) {
-  const std::vector acts{look_up_ends,     look_up_ends,   look_up_time,          read_uncommitted,
-                         read_uncommitted, send_malformed, write_without_producer};
+  const std::vector acts{look_up_ends,       look_up_ends,          look_up_time,
+                         look_up_time_range, read_uncommitted,      read_uncommitted,
+                         send_malformed,     write_without_producer};
   for (;; client.pace(600ms)) pick(Outsider::random(), acts)(client, client.any_partition());
 }
 

@@ -182,7 +182,8 @@ bool snapshot_disks(Scene& scene) {
     for (int i = 0; i < world.features.nodes; ++i) {
       const Node& node = world.node((scene.node.host.id + i) % world.features.nodes + 1);
       copy_tree(node.disk.root(), world.copy_path(node.host.id));
-      scheduler().sleep(pick_number(scene.random, 0, 5000) * 1ms);
+      scheduler().sleep(world.features.sizes.snapshot_spread * pick_number(scene.random, 0, 250) /
+                        1000);
     }
     return true;
   });

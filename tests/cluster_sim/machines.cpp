@@ -34,8 +34,16 @@ Machines::Machines(const Plan& plan, fs::path directory)
     if (features.store)
       options.tier = {.store = store, .cache_bytes = sizes.tier_cache_bytes, .download_threads = 2};
     if (!features.is_cluster) continue;
-    added.membership = cluster::Options{.listen = address, .peers = peers};
-    added.membership->balance_delay = sizes.balance_delay;
+    added.membership = {.listen = address,
+                        .peers = peers,
+                        .rack = features.fetch_sessions ? rack_of_node(number) : "",
+                        .election = sizes.election,
+                        .heartbeat = sizes.heartbeat,
+                        .balance_delay = sizes.balance_delay,
+                        .rebalance_after = sizes.rebalance_after,
+                        .auto_moves_max = sizes.auto_moves_max,
+                        .auto_move_bytes_per_second = sizes.auto_move_bytes_per_second,
+                        .snapshot_spread = sizes.snapshot_spread};
     if (features.self_healing) added.membership->heal_after = 10s;
   }
 }

@@ -36,6 +36,7 @@ struct Machines {
   std::shared_ptr<Store> store = std::make_shared<Store>();
 };
 
+inline std::string rack_of_node(int number) { return fmt::format("rack{}", number); }
 inline std::string address_of_node(int number) {
   return fmt::format("127.0.0.1:{}", 7400 + number);
 }

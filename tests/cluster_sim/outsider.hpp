@@ -19,7 +19,8 @@ stream::Errc error_of(const Reply& reply) {
   } else if constexpr (std::is_same_v<Reply, stream::ItemErrors>) {
     return reply.error != stream::Errc::none ? reply.error : reply.items.at(0);
   } else if constexpr (std::is_same_v<Reply, stream::FetchOffsetsResult>) {
-    return reply.error != stream::Errc::none ? reply.error : reply.offsets.at(0).error;
+    return reply.error != stream::Errc::none || reply.offsets.empty() ? reply.error
+                                                                      : reply.offsets[0].error;
   } else {
     return reply.error;
   }
@@ -103,6 +104,7 @@ class Outsider {
 // The sessions of each kind of client.
 void produce_in_sequence(Outsider& client);
 void inspect_partitions(Outsider& client);
+void keep_offsets(Outsider& client);
 void join_classic_group(Outsider& client);
 void join_consumer_group(Outsider& client);
 std::function<void(Outsider&)> read_process_write();

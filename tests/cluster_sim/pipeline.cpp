@@ -2,7 +2,6 @@
 // commits an offset of the first partition with its own number, so the group's offset shows which
 // transaction was the last to commit. Its records must be visible, and those of no other.
 #include "cluster_sim/outsider.hpp"
-#include "stream/format/wire.hpp"
 
 namespace varve::cluster_sim {
 namespace {
@@ -22,15 +21,6 @@ struct Worker {
 
   stream::TransactionRef ref() const { return {pipeline_name, producer}; }
 };
-
-bool is_commit_record(std::string_view value) {
-  constexpr std::size_t producers_bytes = 20;
-  auto in = stream::WireReader::versioned(value);
-  in.raw(producers_bytes);
-  const auto state = static_cast<stream::TransactionState>(in.i8());
-  return state == stream::TransactionState::prepare_commit ||
-         state == stream::TransactionState::complete_commit;
-}
 
 class Pipeline {
  public:
@@ -195,8 +185,10 @@ class Pipeline {
     const bool is_alone = scheduler().now() > std::max(client_.straggles_until, fenceable_until_);
     const Time deadline = is_alone ? scheduler().now() + client_.patience : Time();
     const auto on_success = [&world = world_, deadline] {
+      using enum stream::TransactionState;
       if (scheduler().now() < deadline)
-        world.durability.check_entry({Table::transactions, pipeline_name, is_commit_record});
+        world.durability.check_entry(
+            transaction_promise(pipeline_name, {prepare_commit, complete_commit}));
     };
     if (!goes_on(end(*worker_, true, on_success), "a commit")) return false;
     world_.ledger.acknowledge(write);

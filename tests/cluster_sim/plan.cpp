@@ -48,6 +48,7 @@ class Planner {
     drawn.share_group = drawn.queues || (!loses_partitions_ && chance(4));
     drawn.disk_limit = !archive_ && chance(8);
     drawn.evicts = drawn.disk_limit && !drawn.queues && chance();
+    drawn.fetch_sessions = chance();
     drawn.self_healing = chance(3);
     drawn.sync_latency = pick<Time>(random_, {200us, 2ms, 10ms});
     drawn.link_latency = pick<Time>(random_, {100us, 1ms, 8ms});
@@ -62,7 +63,13 @@ class Planner {
         .threads = pick<std::uint32_t>(random_, {3, 4, 6}),
         .flush_delay = pick<Millis>(random_, {1ms, 50ms, 800ms}),
         .expiration_interval = pick<Millis>(random_, {1s, 5s, 20s}),
-        .balance_delay = pick<Millis>(random_, {2s, 10s})};
+        .balance_delay = pick<Millis>(random_, {2s, 10s}),
+        .election = pick<Millis>(random_, {600ms, 1s, 1s}),
+        .heartbeat = pick<Millis>(random_, {100ms, 150ms}),
+        .snapshot_spread = pick<Millis>(random_, {4s, 20s}),
+        .rebalance_after = pick<Millis>(random_, {0s, 0s, 0s, 10s}),
+        .auto_moves_max = pick<std::uint32_t>(random_, {1, 8}),
+        .auto_move_bytes_per_second = pick<std::uint64_t>(random_, {100'000, 64 << 20})};
   }
 
   void draw_sizes(Topic& topic) {
@@ -350,6 +357,7 @@ std::string Features::describe() const {
   add(consumer_group, "consumer group");
   add(share_group, "share group");
   add(queues, "dead letters");
+  add(fetch_sessions, "fetch sessions");
   add(self_healing, "self-healing");
   add(disk_limit, evicts ? "disk limit that deletes" : "disk limit");
   for (const Topic& topic : topics) {

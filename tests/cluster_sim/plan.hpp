@@ -43,6 +43,12 @@ struct Sizes {
   std::chrono::milliseconds flush_delay = 50ms;
   std::chrono::milliseconds expiration_interval = 5s;
   std::chrono::milliseconds balance_delay = 10s;
+  std::chrono::milliseconds election = 1s;
+  std::chrono::milliseconds heartbeat = 100ms;
+  std::chrono::milliseconds snapshot_spread = 20s;
+  std::chrono::milliseconds rebalance_after = 0s;
+  std::uint32_t auto_moves_max = 8;
+  std::uint64_t auto_move_bytes_per_second = 64u << 20;
 };
 
 struct Features {
@@ -56,7 +62,8 @@ struct Features {
   bool transactions = false;
   bool consumer_group = false;
   bool share_group = false;
-  bool queues = false;  // the share group has a back-off and a dead-letter topic
+  bool queues = false;          // the share group has a back-off and a dead-letter topic
+  bool fetch_sessions = false;  // they also read from followers
   bool self_healing = false;
   bool disk_limit = false;
   bool evicts = false;

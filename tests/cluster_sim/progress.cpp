@@ -18,12 +18,15 @@ bool is_healthy(const World& world, const Node& node) {
 }  // namespace
 
 void Progress::see_event(const LogEvent& event) {
-  if (event.name == "partition_moving" || event.name == "partition_moved")
-    moved_at_ = scheduler().now();
+  if (event.name != "partition_moving" && event.name != "partition_moved") return;
+  moved_at_ = scheduler().now();
+  may_miss_move_ = true;
 }
 
 void Progress::sample_faults() {
   for (const Node& from : world_.nodes) {
+    auto& started = started_[from.host.id];
+    if (started.first != from.session()) started = {from.session(), scheduler().now()};
     for (const Node& to : world_.nodes) {
       const simos::Link& link = simos::network().link(from.host.id, to.host.id);
       const bool works = &from == &to ? is_healthy(world_, from)
@@ -84,9 +87,13 @@ void Progress::judge(PartitionId id, Side side) {
   };
   // Without the controller, the side may not know of a move. A sole voter cannot tell whether its
   // log is whole, so it needs the coordinator after a restart.
+  const bool has_restarted = std::ranges::any_of(world_.nodes, [&](const Node& node) {
+    return is_inside(node) && started_[node.host.id].second >= waiting_since_[id];
+  });
   if (!can_serve(partition.topic.name, partition.index, partition.topic.write_quorum) ||
-      (moved_at_ != Time() && !can_serve(cluster::metadata_topic, 0, 1)) ||
-      (partition.topic.write_quorum == 1 && !can_serve(cluster::coordinator_topic, 0, 1)))
+      (may_miss_move_ && !can_serve(cluster::metadata_topic, 0, 1)) ||
+      (partition.topic.write_quorum == 1 && has_restarted &&
+       !can_serve(cluster::coordinator_topic, 0, 1)))
     return;
   const Time stalled = scheduler().now() - waiting_since_[id];
   if (stalled > limit && is_sound(side) && moved_at_ < scheduler().now() - limit)
@@ -103,6 +110,8 @@ void Progress::watch() {
       scheduler().sleep(100ms);
       sample_faults();
     }
+    const Side all = (2u << world_.features.nodes) - 2;
+    if (is_sound(all) && moved_at_ < scheduler().now() - 3s) may_miss_move_ = false;
     const bool is_due =
         world_.clients_write && !world_.is_flooded && !world_.repairs.may_lack_replicas();
     for (PartitionId id = 0; id < world_.ledger.partitions().size(); ++id) {
@@ -111,7 +120,6 @@ void Progress::watch() {
           scheduler().now() - waiting_since_.try_emplace(id, scheduler().now()).first->second;
       if (stalled > limit / 3) probe(id);
       if (stalled <= limit) continue;
-      const Side all = (2u << world_.features.nodes) - 2;
       for (Side side = all; side != 0; side -= 2) {
         bool is_largest = is_sound(side);
         for (Side more = 2; is_largest && more <= all; more *= 2)

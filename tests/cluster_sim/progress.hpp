@@ -33,6 +33,8 @@ class Progress {
   // When a link last had a fault. That of a node with itself stands for the node.
   std::map<std::pair<int, int>, Time> faulty_at_;
   Time moved_at_{};
+  bool may_miss_move_ = false;  // there has been no calm period since the last one
+  std::map<int, std::pair<std::uint32_t, Time>> started_;  // each node's session, and its start
 };
 
 }  // namespace varve::cluster_sim

@@ -39,6 +39,7 @@ void start_outsiders(World& world) {
   Outsider::start(world, inspect_partitions);
   if (world.features.transactions) Outsider::start(world, read_process_write());
   if (!world.features.consumer_group) return;
+  Outsider::start(world, keep_offsets);
   Outsider::start(world, join_classic_group);
   Outsider::start(world, join_consumer_group);
 }

@@ -10,9 +10,10 @@ namespace {
 
 // Besides all actions and all kinds of deletion.
 const std::map<std::string, std::string> situations_by_prefix{
-    {"check", "endangered probe removed_tombstone vote"},
+    {"check", "accepted endangered probe removed_tombstone vote"},
     {"client",
-     "commit_resolved committed committed_v1 committed_v2 dead_letters fenced "
+     "commit_resolved committed committed_v1 committed_v2 committed_with_consumer "
+     "dead_letters fenced follower_fetched offsets_deleted session_fetched time_range_found "
      "fenced_by_restore gave_up_waiting offsets_committed partitions_divided pipelined "
      "refused repeated shared stale_generation time_found"},
     {"event",

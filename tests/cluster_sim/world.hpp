@@ -61,6 +61,7 @@ struct World : Machines {
   std::uint64_t era = 0;  // rises whenever acknowledged state may be lost or go back
   std::uint64_t restores = 0;
   std::set<std::pair<std::int64_t, int>> issued_producers;  // ids and epochs
+  std::map<std::string, int> producers_started;             // by transactional id
   stream::ProducerId fenced_producer;                       // see keepsakes.hpp
   bool trusts_clocks = true;
   bool clients_write = false;

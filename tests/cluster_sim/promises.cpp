@@ -1,0 +1,74 @@
+#include "cluster_sim/promises.hpp"
+
+#include "stream/format/wire.hpp"
+
+namespace varve::cluster_sim {
+namespace {
+
+std::string offset_key(const std::string& group, const stream::TopicPartition& of) {
+  return stream::WireWriter().i8('o').string(group).string(of.topic).i32(of.partition).take();
+}
+
+stream::CommittedOffset decode_offset(std::string_view value) {
+  stream::WireReader in(value);
+  stream::CommittedOffset stored;
+  in.i8();
+  in.uuid();
+  stored.offset = in.i64();
+  stored.leader_epoch = in.i32();
+  in.i64();
+  stored.metadata = in.string();
+  return stored;
+}
+
+bool is_deliverable(std::string_view share_state, std::int64_t offset) {
+  constexpr std::int8_t delayed = 1;  // higher states are dead letters
+  constexpr std::size_t delay_bytes = 12;
+  stream::WireReader in(share_state);
+  const bool has_states = in.i8() > 1;
+  in.string();
+  if (offset >= in.i64()) return true;
+  for (std::size_t left = in.count(); left > 0; --left) {
+    const std::int64_t begin = in.i64();
+    const std::int64_t end = in.i64();
+    in.i16();
+    const std::int8_t state = has_states ? in.i8() : std::int8_t{0};
+    if (state == delayed) in.raw(delay_bytes);
+    if (begin <= offset && offset < end) return state <= delayed;
+  }
+  return !in.done();
+}
+
+}  // namespace
+
+TablePromise offset_promise(const std::string& group, const stream::TopicPartition& of,
+                            std::int64_t offset_min) {
+  return {Table::groups, offset_key(group, of), [offset_min](std::string_view value) {
+            return decode_offset(value).offset >= offset_min;
+          }};
+}
+
+TablePromise metadata_promise(const std::string& group, const stream::TopicPartition& of,
+                              const std::string& metadata) {
+  return {Table::groups, offset_key(group, of),
+          [metadata](std::string_view value) { return decode_offset(value).metadata == metadata; },
+          metadata.empty()};
+}
+
+TablePromise transaction_promise(std::string id, std::set<stream::TransactionState> states) {
+  return {Table::transactions, std::move(id), [states = std::move(states)](std::string_view value) {
+            constexpr std::size_t producers_bytes = 20;
+            auto in = stream::WireReader::versioned(value);
+            in.raw(producers_bytes);
+            return states.contains(static_cast<stream::TransactionState>(in.i8()));
+          }};
+}
+
+TablePromise share_promise(const std::string& group, const stream::Uuid& topic,
+                           std::int32_t partition, std::int64_t offset) {
+  return {Table::groups,
+          stream::WireWriter().i8('s').string(group).uuid(topic).i32(partition).take(),
+          [offset](std::string_view value) { return !is_deliverable(value, offset); }};
+}
+
+}  // namespace varve::cluster_sim
