@@ -1,8 +1,38 @@
 #include "cluster_sim/aim.hpp"
 
 #include "cluster_sim/world.hpp"
+#include "stream/api/service.hpp"
 
 namespace varve::cluster_sim {
+
+std::int32_t Aim::holder_of(Role role, Random& random) {
+  // The loss of one node stops only the partitions that need all their replicas.
+  std::vector<stream::TopicPartition> choices;
+  for (const Ledger::Partition& one : world_.ledger.partitions())
+    choices.insert(choices.end(), one.topic.write_quorum == one.topic.replicas ? 4 : 1,
+                   one.address());
+  const stream::TopicPartition partition = pick(random, choices);
+  std::int32_t holder = -1;
+  world_.operate([&](stream::Broker& broker) {
+    const stream::Catalog& catalog = broker.service()->catalog();
+    const auto topic = catalog.topic(partition.topic);
+    if (topic && catalog.cluster())
+      holder = role == Role::coordinator
+                   ? catalog.cluster()->coordinator
+                   : topic->partitions.at(static_cast<std::size_t>(partition.partition)).leader;
+    return Result<void>();
+  });
+  return holder;
+}
+
+Node& Aim::await_turn(const Step& step) {
+  Random random(step.seed);
+  const std::int32_t holder = step.role == Role::none ? -1 : holder_of(step.role, random);
+  cue_ = step.cue;
+  if (!cue_.empty() && scheduler().wait(&cue_, scheduler().now() + 3s)) count("step.cued");
+  const auto found = std::ranges::find(world_.nodes, holder, &Node::id);
+  return holder >= 0 && found != world_.nodes.end() ? *found : world_.node(step.node);
+}
 
 void Aim::arm(std::uint64_t seed) {
   random_ = Random(seed);
@@ -23,6 +53,7 @@ void Aim::choose_target() {
 
 void Aim::see(std::string_view event) {
   constexpr int rare_max = 5;
+  if (event == cue_) scheduler().wake(&cue_);
   const int host = simos::this_thread->process->host->id;
   if (host == 0) return;
   const int times = ++seen_[std::string(event)];

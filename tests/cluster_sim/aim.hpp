@@ -3,6 +3,7 @@
 #pragma once
 
 #include "cluster_sim/node.hpp"
+#include "cluster_sim/plan.hpp"
 
 namespace varve::cluster_sim {
 
@@ -16,11 +17,15 @@ class Aim {
   [[noreturn]] void watch();
   void see(std::string_view event);
 
+  // Waits for the step's cue, and returns the node that it is meant for.
+  Node& await_turn(const Step& step);
+
   void arm(std::uint64_t seed);
   // Also ends the fault of the last strike. Call it before anything that needs nodes to stay up or down.
   void disarm();
 
  private:
+  std::int32_t holder_of(Role role, Random& random);
   void choose_target();
   void strike(Node& node);
   void heal();
@@ -30,6 +35,7 @@ class Aim {
   std::map<std::string, int, std::less<>> seen_;
   int strikes_left_ = 0;
   std::string target_;  // an event that need not be rare
+  std::string_view cue_;
   Node* sighted_ = nullptr;
   std::vector<Node*> struck_;
 };

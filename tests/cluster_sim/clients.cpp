@@ -97,12 +97,16 @@ Result<void> transact(World& world, Broker& broker, int node) {
       VARVE_TRY(append(world, producer, write, any_partition(world)));
       scheduler().sleep(scheduler().vary(100ms));
     }
-    if (dice().one_in(4)) {
+    // Long ones overlap each other, and the rolls and compactions of their partitions.
+    if (!world.features.is_light && dice().one_in(3))
+      scheduler().sleep(pick_number(dice(), 1, 8) * 1s);
+    if (dice().one_in(3)) {
       VARVE_TRY(transaction.abort());
       count("client.aborted");
       continue;
     }
     world.ledger.request_commit(write);
+    count("request.commit");
     VARVE_TRY(transaction.commit());
     world.ledger.acknowledge(write);
     count("client.committed");
@@ -122,6 +126,27 @@ Result<void> read_around(World& world, Broker& broker, int /*node*/) {
     const int from = pick_number(dice(), dice().one_in(3) ? 0 : std::max(0, end - 5), end);
     VARVE_TRY(read_once(world, broker, partition, from));
     if (world.features.consumer_group) VARVE_TRY(check_group_offset(world, broker, partition));
+  }
+}
+
+// Calls between nodes may arrive late or twice, but never after a later one of the same sender.
+Result<void> count_in_offset(World& world, Broker& broker, int /*node*/) {
+  const std::string group = fmt::format("counter{}", dice().bits());
+  const stream::TopicPartition partition = world.ledger.partitions()[0].address();
+  std::uint64_t era = world.era;
+  for (std::int64_t next = 1, committed = 0;; ++next) {
+    count("request.offset");
+    const stream::CommitOffsets commit{{group}, {{partition, 0, -1, std::to_string(next)}}};
+    if (broker.service()->ask(commit).items.at(0) == stream::Errc::none) committed = next;
+    pace(world, 600ms);
+    const auto reply = broker.service()->ask(stream::FetchOffsets{group, {{partition}}});
+    if (std::exchange(era, world.era) != world.era || world.repairs.may_lack_replicas())
+      committed = 0;
+    const stream::CommittedOffset& found = reply.offsets.at(0);
+    if (reply.error == stream::Errc::none && found.error == stream::Errc::none &&
+        std::stoll("0" + found.metadata) < committed)
+      violate("offsets do not go back",
+              fmt::format("{} has the commit '{}', not {}", group, found.metadata, committed));
   }
 }
 
@@ -161,7 +186,7 @@ Result<void> consume(World& world, Broker& broker, int node) {
     for (const stream::Location& one : positions)
       world.ledger.commit_offset(world.ledger.find(one.topic, one.partition),
                                  static_cast<std::int64_t>(one.offset.value));
-    world.durability.check_table(Table::groups);
+    if (dice().one_in(3)) world.durability.check_table(Table::groups);
   }
 }
 
@@ -176,14 +201,16 @@ Result<void> accept_or_release(World& world, stream::ShareConsumer& consumer,
   return {};
 }
 
-void check_accepted(World& world, Broker& broker, RecordId id) {
-  const Ledger::Record& record = world.ledger.record(id);
-  const Ledger::Partition& partition = world.ledger.partitions()[record.partition];
+void check_accepted(World& world, Broker& broker, PartitionId in) {
+  const Ledger::Partition& partition = world.ledger.partitions()[in];
   const auto topic = broker.service()->catalog().topic(partition.topic.name);
   // After a loss, the group may be rewound at any time.
   if (!topic || partition.lost_end > 0 || world.repairs.may_lack_replicas()) return;
+  std::vector<std::int64_t> accepted;
+  for (const auto& [offset, one] : partition.records)
+    if (world.ledger.record(one).accepted_at != simos::never) accepted.push_back(offset);
   count("check.accepted");
-  world.durability.check_entry(share_promise("workers", topic->id, partition.index, record.offset));
+  world.durability.check_entry(share_promise("workers", topic->id, partition.index, accepted));
 }
 
 Result<void> share(World& world, Broker& broker, int /*node*/) {
@@ -199,7 +226,7 @@ Result<void> share(World& world, Broker& broker, int /*node*/) {
     VARVE_TRY(world.features.queues ? world.queue.work_on(world.ledger, consumer, *message, id)
                                     : accept_or_release(world, consumer, *message, id));
     if (world.ledger.record(id).accepted_at == scheduler().now() && dice().one_in(8))
-      check_accepted(world, broker, id);
+      check_accepted(world, broker, world.ledger.record(id).partition);
   }
 }
 
@@ -221,6 +248,7 @@ std::vector<Node::Task> clients_of(World& world, int node) {
   };
   add("producer", produce);
   add("reader", read_around);
+  if (world.features.consumer_group) add("counter", count_in_offset);
   if (world.features.fetch_sessions) add("fetch session", read_in_session);
   if (world.features.transactions) add("transaction", transact);
   if (world.features.consumer_group && node <= 3) add("consumer", consume);
@@ -234,7 +262,8 @@ Result<void> write_once(World& world, Broker& broker, PartitionId to) {
 }
 
 Result<std::int64_t> read_once(World& world, Broker& broker, PartitionId in, std::int64_t from) {
-  const stream::FetchRequest request{{{world.ledger.partitions()[in].address(), from, 16'000}},
+  const int bytes_max = pick<int>(dice(), {1, 4000, 16'000, 16'000});
+  const stream::FetchRequest request{{{world.ledger.partitions()[in].address(), from, bytes_max}},
                                      stream::Isolation::read_committed,
                                      500ms};
   auto all = stream::wait_for<stream::FetchResult>(

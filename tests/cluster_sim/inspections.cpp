@@ -16,9 +16,13 @@ void look_up_ends(Outsider& client, PartitionId id) {
   client.require(
       latest.offset >= end, lookups_are_right,
       fmt::format("{} ends at {}, not {}", ledger.partitions()[id].name(), latest.offset, end));
+  const std::int64_t deleted_end = ledger.partitions()[id].deleted_end;
   const auto earliest =
       client.ask(stream::ListOffset{client.address_of(id), stream::ListOffset::earliest}, id);
   client.require_success(earliest.status.code, "ListOffset");
+  client.require(earliest.offset >= deleted_end, "deleted records stay deleted",
+                 fmt::format("{} starts at {}, not {}", ledger.partitions()[id].name(),
+                             earliest.offset, deleted_end));
   ledger.see_range(id, 0, earliest.offset, {});
 }
 
@@ -146,6 +150,25 @@ void write_without_producer(Outsider& client, PartitionId to) {
 }
 
 }  // namespace
+
+void trim_partitions(Outsider& client) {
+  Ledger& ledger = client.world.ledger;
+  for (;; client.pace(4s)) {
+    const PartitionId id = client.any_partition();
+    const Ledger::Partition& partition = ledger.partitions()[id];
+    // A late request must not find new records at the offsets of lost ones.
+    if (partition.topic.is_compacted || partition.topic.flush_ms > 0) continue;
+    const std::int64_t end = partition.end() * pick_number(Outsider::random(), 3, 7) / 10;
+    ledger.allow_deletion(id, end);
+    count("request.delete");
+    const stream::Errc error =
+        error_of(client.ask(stream::DeleteRecords{partition.address(), end}, id));
+    if (error == stream::Errc::policy_violation) continue;  // a backup holds the partition
+    client.require_success(error, "DeleteRecords");
+    ledger.confirm_deletion(id, end);
+    count("client.trimmed");
+  }
+}
 
 void inspect_partitions(Outsider& client) {
   const std::vector acts{look_up_ends,       look_up_ends,          look_up_time,

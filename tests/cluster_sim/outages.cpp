@@ -52,6 +52,11 @@ void pause_node(Scene& scene) {
   scene.node.pause();
 }
 
+void isolate_node(Scene& scene) {
+  await_activity(scene);
+  scene.world.isolate(scene.node);
+}
+
 void cut_link(Scene& scene) {
   const int other = other_node(scene);
   scene.world.cut_link(scene.node.host.id, other);
@@ -165,7 +170,7 @@ ActionTable outage_actions() {
       {"cut_all_power", cut_all_power},
       {"remount", remount},
       {"pause", pause_node},
-      {"isolate", [](Scene& s) { s.world.isolate(s.node); }},
+      {"isolate", isolate_node},
       {"cut_link", cut_link},
       {"slow_link", slow_link},
       {"delay_messages", delay_messages},

@@ -104,6 +104,7 @@ class Outsider {
 // The sessions of each kind of client.
 void produce_in_sequence(Outsider& client);
 void inspect_partitions(Outsider& client);
+void trim_partitions(Outsider& client);
 void keep_offsets(Outsider& client);
 void join_classic_group(Outsider& client);
 void join_consumer_group(Outsider& client);

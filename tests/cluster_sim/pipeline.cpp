@@ -181,6 +181,7 @@ class Pipeline {
   bool commit(WriteId write) {
     world_.ledger.request_commit(write);
     in_doubt_ = write;
+    count("request.commit");
     // A late reply or a late request may find the next state.
     const bool is_alone = scheduler().now() > std::max(client_.straggles_until, fenceable_until_);
     const Time deadline = is_alone ? scheduler().now() + client_.patience : Time();

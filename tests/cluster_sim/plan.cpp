@@ -16,9 +16,11 @@ class Planner {
   Plan draw() {
     draw_features();
     draw_sizes();
-    for (int i = archive_ ? 1 : pick_number(random_, 1, 3); i > 0; --i) draw_topic();
-    add("wait", 1, 10s);
-    for (int left = pick_number(random_, 2, 3); left > 0; --left) episode();
+    for (int i = archive_ ? 1 : pick<int>(random_, {1, 2, 2, 2, 3}); i > 0; --i) draw_topic();
+    add("wait", 1, 6s);
+    const int episodes = pick<int>(random_, {2, 2, 3});
+    const int stormy = pick_number(random_, 1, episodes);
+    for (int number = 1; number <= episodes; ++number) number == stormy ? storm() : episode();
     return plan_;
   }
 
@@ -41,14 +43,15 @@ class Planner {
     drawn.journal = !chance(3);
     drawn.encryption = chance(3);
     drawn.compression = chance(4);
-    drawn.store = archive_ || !chance(loses_partitions_ ? 4 : 2);
-    drawn.transactions = !loses_partitions_ && !chance(3);
+    drawn.store = archive_ || !chance(loses_partitions_ ? 4 : 3);
+    drawn.transactions = !loses_partitions_ && !chance(5);
     drawn.consumer_group = !loses_partitions_ && chance();
     drawn.queues = queues_;
-    drawn.share_group = drawn.queues || (!loses_partitions_ && chance(4));
+    drawn.share_group = drawn.queues || (!loses_partitions_ && chance(3));
     drawn.disk_limit = !archive_ && chance(8);
     drawn.evicts = drawn.disk_limit && !drawn.queues && chance();
     drawn.fetch_sessions = chance();
+    drawn.trims = chance();
     drawn.self_healing = chance(3);
     drawn.sync_latency = pick<Time>(random_, {200us, 2ms, 10ms});
     drawn.link_latency = pick<Time>(random_, {100us, 1ms, 8ms});
@@ -97,12 +100,14 @@ class Planner {
     topic.write_quorum = archive_ || !chance(3)
                              ? topic.replicas / 2 + 1
                              : pick_number(random_, survives_loss ? 2 : 1, topic.replicas);
-    if (features_.store && (archive_ || chance())) {
+    // Most seeds have one topic of each kind that their features allow.
+    const bool is_first = features_.topics.empty();
+    if (features_.store && (archive_ || chance(4) != is_first)) {
       topic.becomes_tiered = chance(archive_ ? 2 : 3);
       topic.is_tiered = !topic.becomes_tiered;
       topic.local_bytes = pick<std::int64_t>(random_, {1, 1, 40'000, 40'000, -2});
     } else {
-      topic.is_compacted = chance(3);
+      topic.is_compacted = features_.topics.size() == 1 ? !chance(3) : chance(4);
     }
     if (!topic.is_compacted && chance(archive_ ? 8 : 3)) {
       if (chance())
@@ -127,7 +132,41 @@ class Planner {
   void add(std::string_view action, int node) { add(action, node, any_pause()); }
   void add_one_of(const Actions& actions, int node) { add(pick(random_, actions), node); }
 
+  void aim_last_step() {
+    Actions cues{"", "request.produce", "request.offset"};
+    if (features_.transactions) cues.insert(cues.end(), 3, "request.commit");
+    if (features_.trims) cues.emplace_back("request.delete");
+    plan_.steps.back().role = pick<Role>(random_, {Role::none, Role::coordinator, Role::leader});
+    plan_.steps.back().cue = pick(random_, cues);
+  }
+
+  // Many short faults, some of which overlap.
+  void storm() {
+    Actions faults{"kill", "kill", "cut_power", "cut_power", "stop", "fill_disk", "cut_all_power"};
+    if (features_.nodes > 1)
+      faults.insert(faults.end(), {"isolate", "isolate", "isolate", "pause", "cut_link", "prefer",
+                                   "slow_disk", "reset_connections", "reset_connections"});
+    if (features_.store) faults.emplace_back("stop_store");
+    for (int left = pick_number(random_, 6, 12); left > 0; --left) {
+      add(pick(random_, faults), any_node(), pick<Time>(random_, {50ms, 1s, 2500ms}));
+      aim_last_step();
+      if (left == 1 || !chance(4)) add("heal_all", 1, pick<Time>(random_, {0s, 1s, 2s}));
+    }
+  }
+
+  // One partition is unavailable for longer than a call between nodes is repeated.
+  void stranded_partition() {
+    const int node = any_node();
+    add(chance() ? "kill" : "isolate", node, 35s);
+    plan_.steps.back().role = Role::leader;
+    plan_.steps.back().cue = "request.commit";
+    add("heal_all", node);
+  }
+
   void episode() {
+    const auto needs_all = [](const Topic& one) { return one.write_quorum == one.replicas; };
+    if (features_.nodes > 2 && std::ranges::any_of(features_.topics, needs_all) && chance(3))
+      return stranded_partition();
     if (chance(3)) return aimed_faults();
     if (features_.write_caching && chance()) return lost_caches();
     if (archive_) return chance(3) ? outage(2) : chance(3) ? restore() : lost_objects();
@@ -358,6 +397,7 @@ std::string Features::describe() const {
   add(share_group, "share group");
   add(queues, "dead letters");
   add(fetch_sessions, "fetch sessions");
+  add(trims, "frequent DeleteRecords");
   add(self_healing, "self-healing");
   add(disk_limit, evicts ? "disk limit that deletes" : "disk limit");
   for (const Topic& topic : topics) {

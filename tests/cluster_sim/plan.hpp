@@ -64,6 +64,7 @@ struct Features {
   bool share_group = false;
   bool queues = false;          // the share group has a back-off and a dead-letter topic
   bool fetch_sessions = false;  // they also read from followers
+  bool trims = false;           // a client deletes old records all the time
   bool self_healing = false;
   bool disk_limit = false;
   bool evicts = false;
@@ -78,6 +79,8 @@ struct Features {
   std::string describe() const;
 };
 
+enum class Role : std::uint8_t { none, coordinator, leader };
+
 // A step does nothing if its precondition fails, so any part of a plan is a valid plan.
 struct Step {
   std::string_view action{};  // see actions.hpp
@@ -85,6 +88,8 @@ struct Step {
   std::uint64_t seed = 0;  // for its own choices
   Time pause{};            // afterwards
   int number = 0;
+  Role role = Role::none;  // the node that has it at that moment replaces `node`
+  std::string_view cue{};  // a request of a client, for which the step waits some seconds
 };
 
 struct Plan {

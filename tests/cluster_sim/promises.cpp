@@ -65,10 +65,13 @@ TablePromise transaction_promise(std::string id, std::set<stream::TransactionSta
 }
 
 TablePromise share_promise(const std::string& group, const stream::Uuid& topic,
-                           std::int32_t partition, std::int64_t offset) {
+                           std::int32_t partition, std::vector<std::int64_t> offsets) {
   return {Table::groups,
           stream::WireWriter().i8('s').string(group).uuid(topic).i32(partition).take(),
-          [offset](std::string_view value) { return !is_deliverable(value, offset); }};
+          [offsets = std::move(offsets)](std::string_view value) {
+            return std::ranges::none_of(
+                offsets, [value](std::int64_t one) { return is_deliverable(value, one); });
+          }};
 }
 
 }  // namespace varve::cluster_sim

@@ -25,8 +25,8 @@ TablePromise offset_promise(const std::string& group, const stream::TopicPartiti
 TablePromise metadata_promise(const std::string& group, const stream::TopicPartition& of,
                               const std::string& metadata);
 TablePromise transaction_promise(std::string id, std::set<stream::TransactionState> states);
-// The share group does not deliver the record again.
+// The share group delivers none of these records again.
 TablePromise share_promise(const std::string& group, const stream::Uuid& topic,
-                           std::int32_t partition, std::int64_t offset);
+                           std::int32_t partition, std::vector<std::int64_t> offsets);
 
 }  // namespace varve::cluster_sim

@@ -37,6 +37,7 @@ void start_outsiders(World& world) {
   if (world.features.is_light) return;
   Outsider::start(world, produce_in_sequence);
   Outsider::start(world, inspect_partitions);
+  if (world.features.trims) Outsider::start(world, trim_partitions);
   if (world.features.transactions) Outsider::start(world, read_process_write());
   if (!world.features.consumer_group) return;
   Outsider::start(world, keep_offsets);
@@ -76,15 +77,19 @@ void run(const Plan& plan, const fs::path& directory) {
   start_outsiders(world);
   scheduler().spawn(*simos::this_thread->process, [&world] { world.aim.watch(); });
   const ActionTable actions = all_actions();
+  Time checked_at{};
   for (const Step& step : plan.steps) {
-    note(Detail::steps, fmt::format("step {}: {} n{}", step.number, step.action, step.node));
+    Node& node = world.aim.await_turn(step);
+    note(Detail::steps, fmt::format("step {}: {} n{}", step.number, step.action, node.host.id));
     for (Node& one : world.nodes) one.note_syncing();
     if (needs_steady_nodes(step.action)) world.aim.disarm();
-    world.causes.see_action(step.action, step.node);
-    Scene scene{world, world.node(step.node), Random(step.seed)};
+    world.causes.see_action(step.action, node.host.id);
+    Scene scene{world, node, Random(step.seed)};
     if (actions.at(step.action)(scene)) count(fmt::format("step.{}", step.action));
     scheduler().sleep(step.pause);
     check_budgets(world);
+    if (scheduler().now() < checked_at + 4s) continue;
+    checked_at = scheduler().now();
     world.durability.check_all();
   }
   if (!plan.scenario.empty()) {

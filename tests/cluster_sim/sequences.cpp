@@ -47,6 +47,7 @@ class Sequence {
     const Route route = client_.route_to(to_);
     std::vector<Call<stream::ProduceResult>> calls;
     calls.reserve(waiting.size());
+    count("request.produce");
     for (const Sent& one : waiting)
       calls.push_back(client_.start_produce(route, one.batch, one.request));
     if (calls.size() > 1) count("client.pipelined");

@@ -14,6 +14,7 @@ const std::map<std::string, std::string> situations_by_prefix{
     {"client",
      "commit_resolved committed committed_v1 committed_v2 committed_with_consumer "
      "dead_letters fenced follower_fetched offsets_deleted session_fetched time_range_found "
+     "trimmed "
      "fenced_by_restore gave_up_waiting offsets_committed partitions_divided pipelined "
      "refused repeated shared stale_generation time_found"},
     {"event",
@@ -23,6 +24,7 @@ const std::map<std::string, std::string> situations_by_prefix{
      "restore_truncated tier_history_forked torn_tail transaction_timed_out write_cache_lost"},
     {"ledger", "may_be_lost"},
     {"message", "asleep fetched forgotten image_part install_snapshot suspect_vote timeout_now"},
+    {"step", "cued"},
     {"store", "failure held"},
     {"strike", "cut_all_power cut_power fail_disk fill_disk isolate kill pause"}};
 
