@@ -8,9 +8,16 @@ namespace {
 constexpr const char* lookups_are_right = "lookups find what was acknowledged";
 constexpr const char* fetches_are_valid = "fetches follow Kafka's rules";
 
+// A follower may show a record before the leader, which waits for the whole write quorum.
+std::int64_t end_at_leader(const World& world, PartitionId id) {
+  const Ledger::Partition& partition = world.ledger.partitions()[id];
+  return world.features.fetch_sessions ? std::min(partition.end(), partition.acknowledged_end)
+                                       : partition.end();
+}
+
 void look_up_ends(Outsider& client, PartitionId id) {
   Ledger& ledger = client.world.ledger;
-  const std::int64_t end = ledger.partitions()[id].end();
+  const std::int64_t end = end_at_leader(client.world, id);
   const auto latest = client.ask(stream::ListOffset{client.address_of(id)}, id);
   client.require_success(latest.status.code, "ListOffset");
   client.require(
@@ -29,7 +36,7 @@ void look_up_ends(Outsider& client, PartitionId id) {
 void look_up_time(Outsider& client, PartitionId id) {
   const Ledger& ledger = client.world.ledger;
   const Ledger::Partition& partition = ledger.partitions()[id];
-  const std::int64_t end = partition.end();
+  const std::int64_t end = end_at_leader(client.world, id);
   if (end == 0 || partition.topic.has_append_times || ledger.has_excuses(id)) return;
   const RecordId wanted =
       partition.records.lower_bound(pick_number(Outsider::random(), 0, static_cast<int>(end) - 1))
@@ -51,7 +58,8 @@ void look_up_time(Outsider& client, PartitionId id) {
 
 void look_up_time_range(Outsider& client, PartitionId id) {
   const Ledger& ledger = client.world.ledger;
-  const Fetched known = ledger.partitions()[id].records;
+  const Fetched& all = ledger.partitions()[id].records;
+  const Fetched known(all.begin(), all.lower_bound(end_at_leader(client.world, id)));
   if (known.empty() || ledger.partitions()[id].topic.has_append_times || ledger.has_excuses(id))
     return;
   const auto wanted = std::next(
@@ -158,7 +166,8 @@ void trim_partitions(Outsider& client) {
     const Ledger::Partition& partition = ledger.partitions()[id];
     // A late request must not find new records at the offsets of lost ones.
     if (partition.topic.is_compacted || partition.topic.flush_ms > 0) continue;
-    const std::int64_t end = partition.end() * pick_number(Outsider::random(), 3, 7) / 10;
+    const std::int64_t end =
+        end_at_leader(client.world, id) * pick_number(Outsider::random(), 3, 7) / 10;
     ledger.allow_deletion(id, end);
     count("request.delete");
     const stream::Errc error =

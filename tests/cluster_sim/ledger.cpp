@@ -62,6 +62,10 @@ void Ledger::place(RecordId id, std::int64_t offset) {
             fmt::format("{} is below {}", describe(id), record.offset_min));
 }
 
+void Ledger::acknowledge_end(PartitionId of, std::int64_t end) {
+  partitions_[of].acknowledged_end = std::max(partitions_[of].acknowledged_end, end);
+}
+
 void Ledger::request_commit(WriteId write) {
   if (writes_[write] == Fate::open) writes_[write] = Fate::unknown;
 }
@@ -193,6 +197,7 @@ void Ledger::lose_cache(PartitionId of, int node, Time synced_until) {
   }
   if (!may_have_lost) return;
   partition.group_offset = std::min(partition.group_offset, partition.end());
+  partition.acknowledged_end = std::min(partition.acknowledged_end, partition.end());
   for (Record& record : records_)
     if (record.partition == of) record.offset_min = std::min(record.offset_min, partition.end());
 }
@@ -202,7 +207,7 @@ void Ledger::disregard(PartitionId id) {
     if (record.partition == id)
       record.is_disregarded = record.may_be_deleted = record.is_excused = true;
   partitions_[id].records.clear();
-  partitions_[id].synced_end = partitions_[id].deleted_end = 0;
+  partitions_[id].synced_end = partitions_[id].deleted_end = partitions_[id].acknowledged_end = 0;
 }
 
 void Ledger::keep_promises_of(const Ledger& earlier) {

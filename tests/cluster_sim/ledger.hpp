@@ -28,6 +28,7 @@ class Ledger {
     std::int64_t unplaced = 0;     // records that may be stored at unknown offsets
     std::int64_t synced_end = 0;   // after its last transactional record
     std::int64_t lost_end = 0;     // of the records that a power loss may have taken
+    std::int64_t acknowledged_end = 0;
 
     std::string name() const { return fmt::format("{}-{}", topic.name, index); }
     stream::TopicPartition address() const { return {topic.name, index}; }
@@ -63,6 +64,7 @@ class Ledger {
   WriteId begin_write(bool is_transaction);
   RecordId send(WriteId write, PartitionId to, const Shape& shape);
   void place(RecordId id, std::int64_t offset);
+  void acknowledge_end(PartitionId of, std::int64_t end);
   void request_commit(WriteId write);
   void acknowledge(WriteId write);
   // The broker has said that it did not store the write.

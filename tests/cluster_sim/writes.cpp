@@ -42,6 +42,7 @@ stream::ProduceRequest request_for(const World& world, const Batch& batch,
 
 void see_stored(World& world, const Batch& batch, std::int64_t base_offset) {
   for (const RecordId id : batch.records) world.ledger.place(id, base_offset++);
+  world.ledger.acknowledge_end(batch.to, base_offset);
   world.durability.check_acknowledged(batch.records.back());
   world.progress.see_write(batch.to);
   if (!world.ledger.record(batch.records[0]).is_transactional)
