@@ -135,6 +135,20 @@ std::string disk_problem(World& world) {
   return {};
 }
 
+// Each kind of client has completed a round since then.
+std::string client_problem(World& world, Time since) {
+  const Features& features = world.features;
+  for (const auto& [runs, round] : {std::pair{true, "client.sequence_continued"},
+                                    {features.transactions, "client.committed"},
+                                    {features.transactions, "client.processed"},
+                                    {features.consumer_group, "client.generation_committed"},
+                                    {features.consumer_group, "client.heartbeat"},
+                                    {features.consumer_group, "client.offsets_kept"}})
+    if (runs && !features.is_light && world.counted_at[round] < since)
+      return fmt::format("there is no {}", round);
+  return {};
+}
+
 }  // namespace
 
 void require_success(World& world, const std::string& what,
@@ -213,7 +227,10 @@ void settle(World& world) {
 }
 
 void audit_finally(World& world) {
+  const Time healed_at = scheduler().now();
   settle(world);
+  require_soon("no client is stuck once the faults stop",
+               [&] { return client_problem(world, healed_at); });
   world.clients_write = false;
   if (!world.endangered.empty()) scheduler().sleep(20s);  // time for a wrong deletion
   check_custody(world);

@@ -73,6 +73,8 @@ const std::map<std::string_view, unsigned> causes_of_events{
     {"compaction_failed", cause::io_error},
     {"partition_offline", cause::io_error},
     {"producer_snapshot_failed", cause::io_error},
+    {"replica_failed", cause::io_error | cause::damage},
+    {"replication_failed", cause::io_error | cause::damage},
     {"table_failed", cause::io_error},
     {"marker_conflict", 0}};
 

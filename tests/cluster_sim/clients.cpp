@@ -225,7 +225,7 @@ Result<void> share(World& world, Broker& broker, int /*node*/) {
     world.ledger.see_in_share_group(id, asked_at);
     VARVE_TRY(world.features.queues ? world.queue.work_on(world.ledger, consumer, *message, id)
                                     : accept_or_release(world, consumer, *message, id));
-    if (world.ledger.record(id).accepted_at == scheduler().now() && dice().one_in(8))
+    if (world.ledger.record(id).accepted_at == scheduler().now() && dice().one_in(12))
       check_accepted(world, broker, world.ledger.record(id).partition);
   }
 }

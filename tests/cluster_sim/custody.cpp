@@ -7,36 +7,6 @@
 namespace varve::cluster_sim {
 namespace {
 
-// Also looks into the encrypted and compressed frames of a file, whatever else it holds.
-std::set<RecordId> records_stored_in(std::string_view file) {
-  static const auto cipher = cipher_with_all_keys();
-  constexpr std::string_view magic = "VF\1";
-  constexpr std::size_t magic_at = 4;
-  std::set<RecordId> found = records_in(file);
-  std::vector<std::byte> plain;
-  for (std::size_t at = magic_at; (at = file.find(magic, at)) != std::string_view::npos; ++at) {
-    const Bytes rest = bytes(file.substr(at - magic_at));
-    if (rest.size() < detail::frame_header_bytes) break;
-    detail::Frame frame;
-    frame.header.flags = static_cast<std::uint8_t>(rest[7]);
-    const std::size_t size = detail::load_le<std::uint32_t>(rest.data() + 8);
-    if (!frame.header.is_compressed() || size < detail::compressed_prefix_bytes ||
-        size > rest.size() - detail::frame_header_bytes)
-      continue;
-    frame.body = rest.subspan(detail::frame_header_bytes, size);
-    const auto decrypted = detail::decrypt_frame(frame, "", {}, cipher.get(), plain);
-    if (!decrypted) continue;
-    const Bytes body = decrypted->body;
-    std::vector<std::byte> native(detail::load_le<std::uint32_t>(body.data() + 4));
-    const bool is_batch = body[0] == static_cast<std::byte>(stream::batch_codec_id) &&
-                          stream::batch_codec()
-                              ->decompress(body.subspan(detail::compressed_prefix_bytes), native)
-                              .has_value();
-    found.merge(records_in(text(is_batch ? Bytes(native) : body)));
-  }
-  return found;
-}
-
 // The records of a segment object, or those below a start marker.
 std::set<RecordId> excuse_object(Ledger& ledger, const std::string& key) {
   const std::string file = fs::path(key).filename();
@@ -83,6 +53,35 @@ void require_present(const World& world, const std::set<RecordId>& records) {
 }
 
 }  // namespace
+
+std::set<RecordId> records_stored_in(std::string_view file) {
+  static const auto cipher = cipher_with_all_keys();
+  constexpr std::string_view magic = "VF\1";
+  constexpr std::size_t magic_at = 4;
+  std::set<RecordId> found = records_in(file);
+  std::vector<std::byte> plain;
+  for (std::size_t at = magic_at; (at = file.find(magic, at)) != std::string_view::npos; ++at) {
+    const Bytes rest = bytes(file.substr(at - magic_at));
+    if (rest.size() < detail::frame_header_bytes) break;
+    detail::Frame frame;
+    frame.header.flags = static_cast<std::uint8_t>(rest[7]);
+    const std::size_t size = detail::load_le<std::uint32_t>(rest.data() + 8);
+    if (!frame.header.is_compressed() || size < detail::compressed_prefix_bytes ||
+        size > rest.size() - detail::frame_header_bytes)
+      continue;
+    frame.body = rest.subspan(detail::frame_header_bytes, size);
+    const auto decrypted = detail::decrypt_frame(frame, "", {}, cipher.get(), plain);
+    if (!decrypted) continue;
+    const Bytes body = decrypted->body;
+    std::vector<std::byte> native(detail::load_le<std::uint32_t>(body.data() + 4));
+    const bool is_batch = body[0] == static_cast<std::byte>(stream::batch_codec_id) &&
+                          stream::batch_codec()
+                              ->decompress(body.subspan(detail::compressed_prefix_bytes), native)
+                              .has_value();
+    found.merge(records_in(text(is_batch ? Bytes(native) : body)));
+  }
+  return found;
+}
 
 std::set<RecordId> archived_records(const World& world) {
   std::set<RecordId> found;

@@ -6,6 +6,8 @@
 
 namespace varve::cluster_sim {
 
+// Also looks into the encrypted and compressed frames of a file, whatever else it holds.
+std::set<RecordId> records_stored_in(std::string_view file);
 // Each endangered record is still in some folder or object.
 void check_custody(World& world);
 

@@ -1,6 +1,7 @@
 #include "cluster_sim/durability.hpp"
 
 #include "cluster_sim/coverage.hpp"
+#include "cluster_sim/custody.hpp"
 #include "cluster_sim/world.hpp"
 
 namespace varve::cluster_sim {
@@ -12,22 +13,6 @@ constexpr const char* stays_synced = "what was acknowledged stays on enough disk
 // Every leader has a committed record, although a move may leave it on fewer than the write quorum.
 int committed_copies(const Topic& topic) {
   return std::min(topic.write_quorum, topic.replicas / 2 + 1);
-}
-
-// The end offset of each segment object, by its first offset.
-std::map<std::int64_t, std::int64_t> archived_ranges(const Store& store,
-                                                     const std::string& partition) {
-  std::map<std::int64_t, std::int64_t> ranges;
-  const std::string prefix = "partitions/" + partition + ".";
-  for (auto at = store.objects.lower_bound(prefix);
-       at != store.objects.end() && at->first.starts_with(prefix); ++at) {
-    if (!at->first.ends_with(".segment")) continue;
-    char* rest = nullptr;
-    std::int64_t& end =
-        ranges[std::strtoll(at->first.c_str() + at->first.rfind('/') + 1, &rest, 10)];
-    end = std::max<std::int64_t>(end, std::strtoll(rest + 1, nullptr, 10));
-  }
-  return ranges;
 }
 
 // The folder of a table, and the prefix of its keys there.
@@ -55,22 +40,36 @@ bool Durability::is_excused_on(const Node& node, RecordId id) const {
          (record.lost_on & (1u << node.host.id)) != 0;
 }
 
+const Durability::Archived& Durability::archived(const std::string& key, std::string_view bytes) {
+  const auto [known, is_new] = archived_.try_emplace(key);
+  if (is_new) {
+    const simos::Outside at_once;
+    const std::string file = fs::path(key).filename();
+    known->second = {std::stoll(file), std::stoll(file.substr(file.find('_') + 1)),
+                     records_stored_in(bytes)};
+  }
+  return known->second;
+}
+
 // `ids` are in the order of their offsets.
 void Durability::require_records(PartitionId in, const std::vector<RecordId>& ids, int copies,
                                  std::string_view rule) {
   const Ledger& ledger = world_.ledger;
   const std::string name = ledger.partitions()[in].name();
   std::vector<std::pair<RecordId, int>> lacking;
-  const auto archived = archived_ranges(*world_.store, name);
-  auto next = archived.begin();
-  std::int64_t archived_end = 0;
-  for (const RecordId id : ids) {
-    const std::int64_t offset = ledger.record(id).offset;
-    for (; next != archived.end() && next->first <= offset; ++next)
-      archived_end = std::max(archived_end, next->second);
-    if (offset >= archived_end && !released_.contains(id))
-      lacking.emplace_back(id, still_needed(copies));
-  }
+  for (const RecordId id : ids)
+    if (!released_.contains(id)) lacking.emplace_back(id, still_needed(copies));
+  const std::string prefix = "partitions/" + name + ".";
+  const auto& objects = world_.store->objects;
+  for (auto at = objects.lower_bound(prefix); at != objects.end() && at->first.starts_with(prefix);
+       ++at)
+    if (at->first.ends_with(".segment"))
+      std::erase_if(lacking, [&, &object = archived(at->first, at->second.bytes)](const auto& one) {
+        // Only a record with a value can be told from that of another history.
+        const Ledger::Record& record = ledger.record(one.first);
+        return object.begin <= record.offset && record.offset < object.end &&
+               (record.shape.value_bytes <= 0 || object.records.contains(one.first));
+      });
   for (Node& node : world_.nodes) {
     if (lacking.empty()) return;
     const simos::Outside at_once;

@@ -31,6 +31,13 @@ class Durability {
   void see_event(const LogEvent& event);
 
  private:
+  struct Archived {
+    std::int64_t begin = 0;
+    std::int64_t end = 0;
+    std::set<RecordId> records{};
+  };
+
+  const Archived& archived(const std::string& key, std::string_view bytes);
   int still_needed(int copies) const;
   bool is_excused_on(const Node& node, RecordId id) const;
   void require_records(PartitionId in, const std::vector<RecordId>& ids, int copies,
@@ -44,6 +51,7 @@ class Durability {
   std::vector<TablePromise> promises_;
   std::set<RecordId> released_;  // they need no copy any more
   std::set<RecordId> checked_;
+  std::map<std::string, Archived> archived_;  // by the key of a segment object
   std::map<fs::path, Time> deleted_at_;
 };
 

@@ -70,10 +70,14 @@ void store_keepsakes(World& world) {
     VARVE_TRY(broker.remove_group(discarded));
     VARVE_TRY(broker.create_topic_if_missing(discarded));
     VARVE_TRY(broker.remove_topic(discarded));
+    world.durability.promise(
+        {.table = Table::metadata, .key = fmt::format("topic/{}", discarded), .is_deleted = true});
     const auto first = service.ask(stream::InitProducer{keepsake});
     VARVE_TRY(first.status.result());
     world.fenced_producer = first.producer;
-    VARVE_TRY(service.ask(stream::InitProducer{keepsake}).status.result());
+    const auto second = service.ask(stream::InitProducer{keepsake});
+    VARVE_TRY(second.status.result());
+    world.durability.check_entry(producer_promise(keepsake, second.producer));
     world.durability.promise({Table::transactions, keepsake});
     return {};
   });

@@ -35,7 +35,6 @@ WriteId Ledger::begin_write(bool is_transaction) {
 }
 
 RecordId Ledger::send(WriteId write, PartitionId to, const Shape& shape) {
-  if (writes_[write] != Fate::dropped) ++partitions_[to].unplaced;
   records_.push_back({write, to, shape, scheduler().now(), partitions_[to].end()});
   records_.back().is_transactional = writes_[write] == Fate::open;
   return records_.size() - 1;
@@ -52,7 +51,7 @@ void Ledger::place(RecordId id, std::int64_t offset) {
   record.placed_at = std::min(record.placed_at, scheduler().now());
   if (record.offset >= 0 && record.offset != offset)
     violate("no record is repeated", fmt::format("{} is also at {}", describe(id), offset));
-  if (std::exchange(record.offset, offset) < 0) --partitions_[record.partition].unplaced;
+  record.offset = offset;
   std::int64_t& synced_end = partitions_[record.partition].synced_end;
   if (record.is_transactional) synced_end = std::max(synced_end, offset + 1);
   const RecordId owner = partitions_[record.partition].records.emplace(offset, id).first->second;
@@ -178,10 +177,10 @@ bool Ledger::may_be_cached(RecordId id) const {
          (record.offset < 0 || record.offset >= partition.synced_end);
 }
 
-void Ledger::lose_cache(PartitionId of, int node, Time synced_until) {
+bool Ledger::lose_cache(PartitionId of, int node, Time synced_until) {
   Partition& partition = partitions_[of];
   const Topic& topic = partition.topic;
-  if (2 * topic.write_quorum <= topic.replicas) return;
+  if (2 * topic.write_quorum <= topic.replicas) return false;
   bool may_have_lost = false;
   for (RecordId id = 0; id < records_.size(); ++id) {
     Record& record = records_[id];
@@ -195,11 +194,12 @@ void Ledger::lose_cache(PartitionId of, int node, Time synced_until) {
     partition.lost_end = std::max(partition.lost_end, record.offset + 1);
     if (!record.is_disregarded) partition.records.erase(record.offset);
   }
-  if (!may_have_lost) return;
+  if (!may_have_lost) return false;
   partition.group_offset = std::min(partition.group_offset, partition.end());
   partition.acknowledged_end = std::min(partition.acknowledged_end, partition.end());
   for (Record& record : records_)
     if (record.partition == of) record.offset_min = std::min(record.offset_min, partition.end());
+  return true;
 }
 
 void Ledger::disregard(PartitionId id) {
@@ -242,20 +242,31 @@ bool Ledger::may_be_superseded(RecordId id) const {
   });
 }
 
+// Recent records without a reply may be stored after the last known one.
+std::int64_t Ledger::possible_end(PartitionId of) const {
+  constexpr std::int64_t unknown_offsets_max = 8;
+  const Partition& partition = partitions_[of];
+  const Time since = partition.records.empty()
+                         ? Time()
+                         : records_[partition.records.rbegin()->second].sent_at - 15s;
+  std::int64_t end = std::max(partition.end(), partition.lost_end) + unknown_offsets_max;
+  for (auto at = records_.rbegin(); at != records_.rend() && at->sent_at >= since; ++at)
+    if (at->partition == of && at->offset < 0 && writes_[at->write] != Fate::dropped) ++end;
+  return end;
+}
+
 bool Ledger::may_be_gone(RecordId id) const {
   // Retention counts whole files. An archived segment of about ten records takes 25 KB.
   constexpr std::int64_t offset_bytes_max = 3000;
-  constexpr std::int64_t unknown_offsets_max = 8;
   const Record& record = records_[id];
-  const Partition& partition = partitions_[record.partition];
-  const Topic& topic = partition.topic;
-  const std::int64_t later = std::max(partition.end(), partition.lost_end) - record.offset +
-                             unknown_offsets_max + std::max<std::int64_t>(partition.unplaced, 0);
+  const Topic& topic = partitions_[record.partition].topic;
   return record.may_be_deleted ||
          (record.sent_at < evictable_before_ && !topic.is_compacted && !topic.is_tiered) ||
          (topic.retention_ms >= 0 &&
           scheduler().now() - record.sent_at >= (topic.retention_ms - 2) * 1ms) ||
-         (topic.retention_bytes >= 0 && later * offset_bytes_max >= topic.retention_bytes) ||
+         (topic.retention_bytes >= 0 &&
+          (possible_end(record.partition) - record.offset) * offset_bytes_max >=
+              topic.retention_bytes) ||
          (topic.is_compacted && record.shape.value_bytes < 0 &&
           scheduler().now() - record.sent_at >= (topic.tombstone_ms - 2) * 1ms) ||
          (topic.is_compacted && may_be_superseded(id));

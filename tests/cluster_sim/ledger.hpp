@@ -25,7 +25,6 @@ class Ledger {
     std::int64_t group_offset = -1;  // the highest acknowledged commit
     Time cached_until = topic.caches_writes ? simos::never : Time();
     std::int64_t deleted_end = 0;  // the highest acknowledged DeleteRecords
-    std::int64_t unplaced = 0;     // records that may be stored at unknown offsets
     std::int64_t synced_end = 0;   // after its last transactional record
     std::int64_t lost_end = 0;     // of the records that a power loss may have taken
     std::int64_t acknowledged_end = 0;
@@ -91,8 +90,8 @@ class Ledger {
   // Later records of the topic are synced before they are acknowledged.
   void set_cached_until(std::string_view topic, Time time);
   // A replica loses its page cache. A record may be lost once most replicas have done so before they
-  // had to sync it: by flush.ms, or for a transaction.
-  void lose_cache(PartitionId of, int node, Time synced_until);
+  // had to sync it: by flush.ms, or for a transaction. Returns whether one may be lost now.
+  bool lose_cache(PartitionId of, int node, Time synced_until);
   // Nothing is known any more of the partition's earlier records.
   void disregard(PartitionId id);
   // For a copy that took from `earlier` until now: only the promises of `earlier` hold.
@@ -123,6 +122,7 @@ class Ledger {
 
   RecordId identify(PartitionId in, const RecordView& read) const;
   bool may_be_superseded(RecordId id) const;
+  std::int64_t possible_end(PartitionId of) const;
 
   std::vector<Partition> partitions_;
   std::vector<Fate> writes_;

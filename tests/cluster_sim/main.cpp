@@ -32,6 +32,7 @@ constexpr const char* usage = R"(usage: varve_cluster_sim [OPTION..]
   --keep-going    after a failure, print one line and continue
   --twice         run each seed twice, and compare the traces
   --detail N      print the timeline of every run: 1 steps and warnings, 2 all events, 3 stacks
+  --reach A,B     fail unless the seeds reach these situations, named as by --counters
   --counters      print how often each fault, deletion and event occurred
 )";
 
@@ -40,7 +41,8 @@ struct Arguments {
       {"--seed", 1}, {"--seeds", 1}, {"--seconds", 0}, {"--detail", 0}, {"--schedule", 0}};
   std::map<std::string, bool> flags{
       {"--reduce", false}, {"--keep-going", false}, {"--twice", false}, {"--counters", false}};
-  std::map<std::string, std::set<std::string>> lists{{"--with", {}}, {"--steps", {}}};
+  std::map<std::string, std::set<std::string>> lists{
+      {"--with", {}}, {"--steps", {}}, {"--reach", {}}};
   std::string scenario{};
 };
 
@@ -184,6 +186,11 @@ int run_seeds(const Arguments& arguments) {
                       (used.ru_utime.tv_usec + used.ru_stime.tv_usec) / 1000;
   fmt::print("{} of {} seeds passed; {} simulated seconds in {} ms of CPU time; trace {:016x}\n",
              seeds - failed, seeds, total.seconds, cpu_ms, total.trace);
+  for (const std::string& name : arguments.lists.at("--reach")) {
+    if (total.counters.contains(name)) continue;
+    fmt::print("no seed has reached {}\n", name);
+    return 1;
+  }
   return failed == 0 ? 0 : 1;
 }
 

@@ -65,6 +65,7 @@ void send_heartbeat(Outsider& client, ConsumerMember& member) {
   client.require_success(reply.status.code, "ConsumerHeartbeat: " + reply.status.message);
   client.require(reply.epoch >= member.epoch, "generations only rise",
                  fmt::format("a member's epoch goes from {} to {}", member.epoch, reply.epoch));
+  count("client.heartbeat");
   member = {member.id, reply.epoch, reply.assignment.value_or(member.owned), sent_at};
 }
 
@@ -88,6 +89,7 @@ void join_classic_group(Outsider& client) {
         error_of(client.ask(stream::CommitOffsets{member, {{partition, 0, -1, token}}}));
     if (must_rejoin(committed)) continue;
     client.require_success(committed, "CommitOffsets");
+    count("client.generation_committed");
     client.pace(2s);
     if (stale) {
       const auto reply = client.ask(stream::CommitOffsets{*stale, {{partition, 0, -1, "stale"}}});

@@ -60,6 +60,7 @@ void keep_offsets(Outsider& client) {
     // A late copy of the request is harmless only while the group does not change again.
     if (client.straggles_until != Time() || Outsider::random().one_in(8)) groups.emplace_back();
     check_group(client, pick(Outsider::random(), groups));
+    count("client.offsets_kept");
   }
 }
 

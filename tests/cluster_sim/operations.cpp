@@ -64,6 +64,7 @@ bool drain_node(Scene& scene) {
   require_success(world, "recommissioning a node", [id](stream::Broker& broker) {
     return cluster::Admin(broker).recommission_node(id);
   });
+  if (world.repairs.has_lost_disk) settle(world);
   return true;
 }
 

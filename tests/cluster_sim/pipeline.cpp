@@ -46,7 +46,8 @@ class Pipeline {
     client_.straggles_until = {};
     const auto old = std::exchange(
         worker_, Worker{producer, Outsider::random().one_in(2), {}, false, world_.restores});
-    world_.durability.check_entry({Table::transactions, pipeline_name});
+    if (scheduler().now() > fenceable_until_)
+      world_.durability.check_entry(producer_promise(pipeline_name, producer));
     if (old) test_fenced(*old);
   }
 
@@ -195,6 +196,7 @@ class Pipeline {
     world_.ledger.acknowledge(write);
     in_doubt_.reset();
     committed_ = {.offset = position_, .metadata = std::to_string(write)};
+    count("client.processed");
     count(worker_->is_v2 ? "client.committed_v2" : "client.committed_v1");
     return true;
   }

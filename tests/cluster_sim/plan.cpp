@@ -11,12 +11,16 @@ using Actions = std::vector<std::string_view>;
 class Planner {
  public:
   Planner(std::uint64_t seed, const Switches& switches)
-      : random_(seed), switches_(switches), plan_{seed} {}
+      : random_(seed),
+        switches_(switches),
+        is_busy_(seed % 2 == 1 && !switches.contains("archive")),
+        plan_{seed} {}
 
   Plan draw() {
     draw_features();
     draw_sizes();
-    for (int i = archive_ ? 1 : pick<int>(random_, {1, 2, 2, 2, 3}); i > 0; --i) draw_topic();
+    const int topics = archive_ ? 1 : pick<int>(random_, {is_busy_ ? 2 : 1, 2, 2, 2, 3});
+    for (int i = 0; i < topics; ++i) draw_topic();
     add("wait", 1, 6s);
     const int episodes = pick<int>(random_, {2, 2, 3});
     const int stormy = pick_number(random_, 1, episodes);
@@ -36,22 +40,23 @@ class Planner {
     Features& drawn = features_;
     drawn.nodes =
         archive_ ? pick_number(random_, 3, 5) : pick<int>(random_, {1, 1, 2, 3, 3, 3, 3, 4, 5, 5});
+    if (is_busy_) drawn.nodes = pick<int>(random_, {3, 3, 3, 4});
     drawn.is_cluster = drawn.nodes > 1 || chance(4);
     if (drawn.nodes >= 3 && !archive_ && chance()) drawn.fragile_node = any_node();
     drawn.archive_faults = archive_;
-    drawn.write_caching = has("write-caching", 4);
+    drawn.write_caching = has("write-caching", is_busy_ ? 8 : 3);
     drawn.journal = !chance(3);
     drawn.encryption = chance(3);
     drawn.compression = chance(4);
-    drawn.store = archive_ || !chance(loses_partitions_ ? 4 : 3);
-    drawn.transactions = !loses_partitions_ && !chance(5);
-    drawn.consumer_group = !loses_partitions_ && chance();
+    drawn.store = archive_ || is_busy_ || !chance(loses_partitions_ ? 4 : 3);
+    drawn.transactions = is_busy_ || (!loses_partitions_ && !chance(3));
+    drawn.consumer_group = !loses_partitions_ && chance(4) != is_busy_;
     drawn.queues = queues_;
-    drawn.share_group = drawn.queues || (!loses_partitions_ && chance(3));
+    drawn.share_group = drawn.queues || (!loses_partitions_ && chance(is_busy_ ? 2 : 6));
     drawn.disk_limit = !archive_ && chance(8);
     drawn.evicts = drawn.disk_limit && !drawn.queues && chance();
     drawn.fetch_sessions = chance();
-    drawn.trims = chance();
+    drawn.trims = chance(4) != is_busy_;
     drawn.self_healing = chance(3);
     drawn.sync_latency = pick<Time>(random_, {200us, 2ms, 10ms});
     drawn.link_latency = pick<Time>(random_, {100us, 1ms, 8ms});
@@ -60,7 +65,7 @@ class Planner {
   void draw_sizes() {
     using Millis = std::chrono::milliseconds;
     features_.sizes = {
-        .journal_bytes = pick<std::uint32_t>(random_, {64 << 10, 256 << 10, 4 << 20}),
+        .journal_bytes = pick<std::uint32_t>(random_, {64 << 10, 128 << 10, 256 << 10, 1 << 20}),
         .fetch_bytes_max = pick<std::uint32_t>(random_, {4096, 16 << 20}),
         .tier_cache_bytes = pick<std::uint32_t>(random_, {1 << 20, 1 << 30}),
         .threads = pick<std::uint32_t>(random_, {3, 4, 6}),
@@ -100,14 +105,12 @@ class Planner {
     topic.write_quorum = archive_ || !chance(3)
                              ? topic.replicas / 2 + 1
                              : pick_number(random_, survives_loss ? 2 : 1, topic.replicas);
-    // Most seeds have one topic of each kind that their features allow.
-    const bool is_first = features_.topics.empty();
-    if (features_.store && (archive_ || chance(4) != is_first)) {
-      topic.becomes_tiered = chance(archive_ ? 2 : 3);
+    if (features_.store && (archive_ || (is_busy_ ? features_.topics.empty() : chance()))) {
+      topic.becomes_tiered = chance(archive_ ? 2 : is_busy_ ? 8 : 3);
       topic.is_tiered = !topic.becomes_tiered;
       topic.local_bytes = pick<std::int64_t>(random_, {1, 1, 40'000, 40'000, -2});
     } else {
-      topic.is_compacted = features_.topics.size() == 1 ? !chance(3) : chance(4);
+      topic.is_compacted = is_busy_ ? features_.topics.size() == 1 : chance(3);
     }
     if (!topic.is_compacted && chance(archive_ ? 8 : 3)) {
       if (chance())
@@ -348,10 +351,12 @@ class Planner {
 
   Random random_;
   const Switches& switches_;
-  const bool archive_ = has("archive", 8);
+  // Every other seed has most features at once, so that a few seeds in a row cover them all.
+  const bool is_busy_;
+  const bool archive_ = switches_.contains("archive") || (!is_busy_ && chance(4));
   const bool queues_ = has("queues", 5);
   // Such a loss tears transactions and rewinds groups, so these seeds have neither.
-  const bool loses_partitions_ = !archive_ && !queues_ && chance(8);
+  const bool loses_partitions_ = !is_busy_ && !archive_ && !queues_ && chance(4);
   Plan plan_;
   Features& features_ = plan_.features;
 };

@@ -55,6 +55,13 @@ TablePromise metadata_promise(const std::string& group, const stream::TopicParti
           metadata.empty()};
 }
 
+TablePromise producer_promise(std::string id, stream::ProducerId producer) {
+  return {Table::transactions, std::move(id), [producer](std::string_view value) {
+            auto in = stream::WireReader::versioned(value);
+            return in.i64() == producer.id && in.i16() >= producer.epoch;
+          }};
+}
+
 TablePromise transaction_promise(std::string id, std::set<stream::TransactionState> states) {
   return {Table::transactions, std::move(id), [states = std::move(states)](std::string_view value) {
             constexpr std::size_t producers_bytes = 20;

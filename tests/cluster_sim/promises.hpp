@@ -24,6 +24,8 @@ TablePromise offset_promise(const std::string& group, const stream::TopicPartiti
 // The offset has that metadata. Without any, it is deleted.
 TablePromise metadata_promise(const std::string& group, const stream::TopicPartition& of,
                               const std::string& metadata);
+// The transactional id has that producer, or a later epoch of it.
+TablePromise producer_promise(std::string id, stream::ProducerId producer);
 TablePromise transaction_promise(std::string id, std::set<stream::TransactionState> states);
 // The share group delivers none of these records again.
 TablePromise share_promise(const std::string& group, const stream::Uuid& topic,

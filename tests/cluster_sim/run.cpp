@@ -29,7 +29,10 @@ void connect_checks(World& world) {
   }
   if (world.features.is_light) return;
   watch_votes(world);
-  on_each_count([&world](std::string_view event) { world.aim.see(event); });
+  on_each_count([&world](std::string_view event) {
+    if (event.starts_with("client.")) world.counted_at[std::string(event)] = scheduler().now();
+    world.aim.see(event);
+  });
   scheduler().spawn(*simos::this_thread->process, [&world] { world.progress.watch(); });
 }
 
@@ -83,9 +86,14 @@ void run(const Plan& plan, const fs::path& directory) {
     note(Detail::steps, fmt::format("step {}: {} n{}", step.number, step.action, node.host.id));
     for (Node& one : world.nodes) one.note_syncing();
     if (needs_steady_nodes(step.action)) world.aim.disarm();
+    const Causes causes = world.causes;
+    const Time began = scheduler().now();
     world.causes.see_action(step.action, node.host.id);
     Scene scene{world, node, Random(step.seed)};
-    if (actions.at(step.action)(scene)) count(fmt::format("step.{}", step.action));
+    if (actions.at(step.action)(scene))
+      count(fmt::format("step.{}", step.action));
+    else if (scheduler().now() == began)
+      world.causes = causes;  // its precondition has failed
     scheduler().sleep(step.pause);
     check_budgets(world);
     if (scheduler().now() < checked_at + 4s) continue;

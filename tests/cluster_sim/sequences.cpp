@@ -41,6 +41,7 @@ class Sequence {
       next_ += batch.size();
     }
     while (!waiting.empty()) attempt(waiting);
+    count("client.sequence_continued");
   }
 
   void attempt(std::deque<Sent>& waiting) {

@@ -12,12 +12,14 @@ fs::path World::folder_of(const fs::path& directory, PartitionId partition) cons
 void World::lose_cache(Node& one) {
   if (!features.write_caching) return;
   one.note_syncing();
-  ++era;
   for (PartitionId id = 0; id < ledger.partitions().size(); ++id)
-    if (!folder_of(one.disk.root(), id).empty())
-      ledger.lose_cache(id, one.host.id, one.synced_until);
+    if (!folder_of(one.disk.root(), id).empty() &&
+        ledger.lose_cache(id, one.host.id, one.synced_until))
+      ++era;
   // With a replica that must be rebuilt, too few intact ones may remain.
-  if (repairs.has_lost_disk && one.membership) repairs.needs_recovery = true;
+  if (!repairs.has_lost_disk) return;
+  ++era;
+  if (one.membership) repairs.needs_recovery = true;
 }
 
 stream::TopicOptions options_of(const Topic& topic) {

@@ -66,6 +66,8 @@ struct World : Machines {
   bool trusts_clocks = true;
   bool clients_write = false;
   bool is_flooded = false;  // disks may be at their limit
+  std::map<std::string, Time, std::less<>>
+      counted_at;  // when clients have last counted each outcome
   std::optional<Copy> copy;
   std::vector<Time> append_times;  // on untroubled nodes
   bool has_rotated_key = false;
