@@ -191,10 +191,10 @@ Result<void> consume(World& world, Broker& broker, int node) {
 }
 
 Result<void> accept_or_release(World& world, stream::ShareConsumer& consumer,
-                               const stream::SharedMessage& message, RecordId id) {
+                               const stream::Location& place, RecordId id) {
   const bool accepts = !dice().one_in(10);
   VARVE_TRY(consumer.acknowledge(
-      message.location(), accepts ? stream::Disposition::accept : stream::Disposition::release));
+      place, accepts ? stream::Disposition::accept : stream::Disposition::release));
   VARVE_TRY(consumer.commit());
   if (accepts) world.ledger.accept(id);
   count("client.shared");
@@ -217,14 +217,28 @@ Result<void> share(World& world, Broker& broker, int /*node*/) {
   // With more, next() may return a record whose lock has long ended.
   VARVE_TRY_ASSIGN(auto consumer, broker.share_consumer(topic_names(world),
                                                         {.group = "workers", .records_max = 1}));
+  std::vector<std::pair<stream::Location, RecordId>> slow;  // they leave gaps between finished ones
+  const auto finish_slow_ones = [&]() -> Result<void> {
+    for (const auto& [place, id] : std::exchange(slow, {}))
+      VARVE_TRY(accept_or_release(world, consumer, place, id));
+    return {};
+  };
   for (;;) {
     const Time asked_at = scheduler().now();
     VARVE_TRY_ASSIGN(const auto message, consumer.next(2s));
-    if (!message) continue;
+    if (!message) {
+      VARVE_TRY(finish_slow_ones());
+      continue;
+    }
     const RecordId id = see(world.ledger, *message);
     world.ledger.see_in_share_group(id, asked_at);
+    if (!world.features.queues && dice().one_in(6)) {
+      slow.emplace_back(message->location(), id);
+      if (slow.size() > 3) VARVE_TRY(finish_slow_ones());
+      continue;
+    }
     VARVE_TRY(world.features.queues ? world.queue.work_on(world.ledger, consumer, *message, id)
-                                    : accept_or_release(world, consumer, *message, id));
+                                    : accept_or_release(world, consumer, message->location(), id));
     if (world.ledger.record(id).accepted_at == scheduler().now() && dice().one_in(12))
       check_accepted(world, broker, world.ledger.record(id).partition);
   }
