@@ -363,9 +363,9 @@ class VARVE_EXPORT Log {
   Replication replication() const;
 
   // For reads that must not be stale: returns an offset such that every record that any replica
-  // acknowledged before the call is below it. Asks a majority, and works only on the leader
-  // (Errc::not_leader) or with raft::Origin::forwards. Errc::timed_out. Errc::read_only: the log is
-  // a replica that another process has open. Without replication: high_watermark().
+  // acknowledged before the call is below it. Waits for a leader, which asks a majority. Works only
+  // on the leader (Errc::not_leader) or with raft::Origin::forwards. Errc::timed_out. Errc::read_only:
+  // the log is a replica that another process has open. Without replication: high_watermark().
   Result<Offset> read_barrier(std::chrono::milliseconds timeout) const;
 
   std::vector<SegmentInfo> segments() const;
