@@ -126,6 +126,66 @@ TEST_CASE("readers: a live user keeps its name, and a silent one loses it", "[ra
   }
 }
 
+TEST_CASE("readers: of two opens at the same time, one gets the name", "[raft][readers]") {
+  Leading leader;
+  Script& script = leader.script;
+  const auto opened = leader.open();
+  leader.reply(2);
+  SECTION("this one") {
+    script.handle(3, ReaderReport{script.last<AskReader>(3).value().nonce});
+    script.handle(2, AskReader{9, "w"});
+    CHECK(opened.calls() == 0);
+    CHECK(script.last<ReaderReport>(2).value().in_use);
+  }
+  SECTION("the other, after it has replied") {
+    leader.open_elsewhere();
+    leader.commit();
+    leader.reply(2, true);
+    CHECK(fails_with(opened.get(), Errc::locked));
+  }
+}
+
+TEST_CASE("readers: a user whose replica gets no records loses its name", "[raft][readers]") {
+  Script script;
+  script.forwards = true;
+  script.restart();
+  const auto follow = [&](int milliseconds) {
+    for (; milliseconds > 0; milliseconds -= 20) {
+      script.handle(2, AppendEntries{2, 1, 1, 1});
+      script.pass(20);
+    }
+  };
+  const auto is_in_use = [&] {
+    script.handle(3, AskReader{9, "w"});
+    return script.last<ReaderReport>(3).value().in_use;
+  };
+  follow(20);
+  script.finish_storing();
+  const Outcome<Offset> opened;
+  script.replica->open_reader("w", Offset{0}, opened.done());
+  script.handle(2, ReaderReport{script.last<AskReader>(2).value().nonce,
+                                false,
+                                true,
+                                {1, 1, {{"w", 1, script.self, 5, 0, 0}}}});
+  REQUIRE(opened.get());
+  follow(1100);
+  CHECK(is_in_use());
+  SECTION("its disk hangs") {
+    script.handle(2, AppendEntries{2, 1, 1, 1, Script::entries(2, 1)});
+    follow(1100);
+  }
+  SECTION("it does not hear the leader") { script.pass(1100); }
+  CHECK_FALSE(is_in_use());
+}
+
+TEST_CASE("readers: a table that cannot be persisted is ignored", "[raft][readers]") {
+  CHECK(example.encoded_bytes() == encode(example).size());
+  Script script;
+  script.handle(3, ReaderReport{.table = {1, 1, {{std::string(100'000, 'w')}}}});
+  CHECK_FALSE(script.replica->failure());
+  CHECK_FALSE(script.replica->readers().is_used());
+}
+
 TEST_CASE("readers: reopening and idle commits add no entries", "[raft][readers]") {
   Leading leader;
   Script& script = leader.script;

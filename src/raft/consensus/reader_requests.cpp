@@ -40,18 +40,38 @@ void ReaderRequests::add(ChangeReader change, Done<Offset> done) {
 }
 
 void ReaderRequests::start_poll(Request& request) {
-  request.poll = {context_.host.random() | 1, context_.host.now_ms()};
+  const ReaderRow* const row = keeper_.stored().table.find(request.change.name);
+  request.poll = {context_.host.random() | 1, context_.host.now_ms(),
+                  row != nullptr ? row->owner : 0};
   request.poll->in_use[context_.state->id] = false;  // the caller holds the name's local lock
   request.send_at_ms = 0;
 }
 
+// A user whose replica gets no new records would idle, and keep the others from working.
+bool ReaderRequests::has_working_user(const std::string& name) const {
+  constexpr std::uint64_t stuck_elections = 10;  // a write to a full or hung disk
+  if (leaders_.leader().id == 0 ||
+      context_.writes.job_age_ms() > stuck_elections * context_.settings.election_ms)
+    return false;
+  const ReaderRow* const row = keeper_.stored().table.find(name);
+  const auto user = users_.find(name);
+  return row != nullptr && user != users_.end() && user->second.term == engine_.term() &&
+         may_commit(*row, user->second.commit);
+}
+
+// Others can learn that the name is this replica's before it does. An open that takes long is stuck.
+bool ReaderRequests::is_opening(const std::string& name) const {
+  return std::ranges::any_of(requests_, [&](const Request& one) {
+    return one.change.kind == ReaderVerb::open && one.change.name == name &&
+           (context_.settings.forwards || engine_.leads()) &&
+           context_.host.now_ms() - one.since_ms < 4 * context_.patience_ms();
+  });
+}
+
 void ReaderRequests::receive(const Member& from, const AskReader& message) {
-  const ReaderTable& table = keeper_.stored().table;
-  const ReaderRow* const row = table.find(message.name);
-  const auto user = users_.find(message.name);
-  const bool in_use = row != nullptr && user != users_.end() &&
-                      user->second.term == engine_.term() && may_commit(*row, user->second.commit);
-  context_.outbox.send(from, ReaderReport{message.nonce, in_use, keeper_.is_current(), table});
+  const bool in_use = has_working_user(message.name) || is_opening(message.name);
+  context_.outbox.send(
+      from, ReaderReport{message.nonce, in_use, keeper_.is_current(), keeper_.stored().table});
 }
 
 void ReaderRequests::receive(const Member& from, const ReaderReport& message) {
@@ -125,6 +145,10 @@ ReaderRequests::Step ReaderRequests::check_poll(Request& request) {
   if (change.kind == ReaderVerb::open && row != nullptr && row->holder == context_.state->id)
     return is_current || keeper_.lacks_space() ? resume(change, *row) : std::nullopt;
   if (is_current && row == nullptr && change.kind == ReaderVerb::remove) return Offset{};
+  if (row != nullptr && row->owner != poll.owner) {  // the replies may be older than this user
+    start_poll(request);
+    return std::nullopt;
+  }
   const Members members = engine_.members();
   const auto has_replied = [&](const Member& one) { return poll.in_use.contains(one.id); };
   if (!table.is_used() && !std::ranges::all_of(members, has_replied))

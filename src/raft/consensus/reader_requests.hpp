@@ -43,6 +43,7 @@ class ReaderRequests {
   struct Poll {
     std::uint64_t nonce = 0;
     std::uint64_t since_ms = 0;
+    std::uint64_t owner = 0;  // of the name when they were asked
     bool is_current = false;  // the leader is among them
     std::map<std::uint64_t, bool> in_use{};
   };
@@ -61,6 +62,8 @@ class ReaderRequests {
 
   void add(ChangeReader change, Done<Offset> done);
   void start_poll(Request& request);
+  bool has_working_user(const std::string& name) const;
+  bool is_opening(const std::string& name) const;
   Step advance(Request& request);
   Step check_commit(const Request& request);
   Step check_poll(Request& request);

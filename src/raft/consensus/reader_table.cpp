@@ -31,7 +31,7 @@ std::optional<ReaderTable> changed_table(ReaderTable table, const ChangeReader& 
     *row = {row->name, row->id, from, change.owner, 0, row->offset};
   } else {
     table.rows.insert(row, {change.name, table.generation, from, change.owner, 0, change.offset});
-    if (encode(table).size() > ReaderTable::bytes_max) return std::nullopt;
+    if (table.encoded_bytes() > ReaderTable::bytes_max) return std::nullopt;
   }
   ++table.version;
   return table;
@@ -50,7 +50,7 @@ bool fits_in_segment(const ReaderTable& table, const ChangeReader& change, std::
 void count_appended(ReaderTable& table, std::uint64_t end) {
   constexpr std::uint64_t frame_bytes = 128;  // at least what the log adds
   if (std::exchange(table.run_offset, end) != end) table.run_bytes = 0;
-  table.run_bytes += encode(table).size() + frame_bytes;
+  table.run_bytes += table.encoded_bytes() + frame_bytes;
 }
 
 bool StoredReaders::adopt(const ReaderTable& committed) {

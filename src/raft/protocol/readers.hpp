@@ -37,6 +37,12 @@ struct ReaderTable {
   std::uint64_t run_offset = 0, run_bytes = 0;
 
   bool is_used() const noexcept { return version != 0; }
+  std::size_t encoded_bytes() const noexcept {
+    constexpr std::size_t head_bytes = 37, row_bytes = 44;
+    std::size_t bytes = head_bytes;
+    for (const ReaderRow& row : rows) bytes += row_bytes + row.name.size();
+    return bytes;
+  }
   const ReaderRow* find(std::string_view name) const noexcept {
     const auto row = std::find_if(rows.begin(), rows.end(),
                                   [&](const ReaderRow& one) { return one.name == name; });
@@ -46,7 +52,9 @@ struct ReaderTable {
 void io(auto& archive, ReaderTable& table) {
   std::uint8_t format = ReaderTable::current_format;
   archive(format, table.version, table.generation, table.rows, table.run_offset, table.run_bytes);
-  archive.require(format == ReaderTable::current_format && table.is_used());
+  // A replica could not persist a larger one, and would fail.
+  archive.require(format == ReaderTable::current_format && table.is_used() &&
+                  table.encoded_bytes() <= ReaderTable::bytes_max);
 }
 
 // For the end of a message. An unused table takes no bytes, so the released encodings stay.
