@@ -93,6 +93,38 @@ TEST_CASE("replica: a transfer first completes the open appends", "[raft][replic
   }
 }
 
+TEST_CASE("replica: a transfer waits while a backlog commits", "[raft][replica]") {
+  Leading leader;
+  Script& script = leader.script;
+  std::uint64_t stored = leader.last();
+  Script::Answer last;
+  for (int i = 0; i < 10; ++i) last = script.append("a");
+  script.finish_storing();
+  const Outcome<void> transferred;
+  script.replica->hand_over(2, transferred.done());
+  while (stored < leader.last()) {
+    CHECK(transferred.calls() == 0);
+    script.pass(60);
+    script.handle(2, AppendResult{leader.term, 0, ++stored});
+  }
+  CHECK(last->value());
+  CHECK(script.last<TimeoutNow>(2));
+}
+
+TEST_CASE("replica: a deposed leader forwards its barrier", "[raft][replica]") {
+  Script script;
+  script.forwards = true;
+  script.restart();
+  const std::uint64_t term = script.be_elected() + 1;
+  const Outcome<Offset> end;
+  script.replica->read_barrier(end.done());
+  script.handle(2, AppendEntries{term, 1, 1, 1});
+  script.finish_storing();
+  script.handle(2, ForwardingOpened{term, script.last<OpenForwarding>(2).value().nonce, 7});
+  script.handle(2, Forwarded{term, 7, 1, ForwardOutcome::done});
+  CHECK(end.get().value() == Offset{0});
+}
+
 TEST_CASE("raft: a barrier waits for a leader within its timeout", "[raft][node]") {
   using namespace std::chrono_literals;
   Machine first, second;

@@ -26,7 +26,7 @@ set_tests_properties("sim: an idle group sleeps, wakes and fails over" PROPERTIE
                      FAIL_REGULAR_EXPRESSION " 0 (sleeps|wakes|idle fail-overs)")
 varve_sim_test("forwarded appends happen at most once" sim --seed 1 --seeds 8 --forward)
 set_tests_properties("sim: forwarded appends happen at most once" PROPERTIES
-                     FAIL_REGULAR_EXPRESSION " 0 (forwarded|planned)")
+                     FAIL_REGULAR_EXPRESSION " 0 (forwarded|planned|barriers)")
 varve_sim_test("forwarded appends happen at most once, from seed 9" "sim;long" --seed 9 --seeds 300 --forward)
 varve_sim_test("named readers keep their positions" sim --seed 1 --seeds 6 --forward --readers)
 set_tests_properties("sim: named readers keep their positions" PROPERTIES

@@ -125,6 +125,7 @@ int main(int count, char** arguments) {
     all.conflicts += one.conflicts;
     all.forwarded += one.forwarded;
     all.transfers += one.transfers;
+    all.barriers += one.barriers;
     all.positions += one.positions;
     all.fenced += one.fenced;
     all.elections += one.elections;
@@ -172,6 +173,7 @@ int main(int count, char** arguments) {
   print(all.acknowledged, "acknowledged appends, ");
   print(all.forwarded, "forwarded appends, ");
   print(all.transfers, "planned transfers, ");
+  print(all.barriers, "barriers without a leader, ");
   print(all.positions, "positions committed, ");
   print(all.fenced, "stale readers refused, ");
   print(all.quorum_checks, "write quorums, ");

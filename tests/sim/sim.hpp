@@ -30,6 +30,7 @@ struct Outcome {
   std::uint64_t conflicts = 0;      // refused conditional appends
   std::uint64_t forwarded = 0;      // appends that a follower has acknowledged
   std::uint64_t transfers = 0;      // under load, and checked for unknown outcomes
+  std::uint64_t barriers = 0;       // that began without a leader
   std::uint64_t positions = 0;      // committed by named readers
   std::uint64_t fenced = 0;         // commits of users that had lost their name
   std::uint64_t elections = 0;

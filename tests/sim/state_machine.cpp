@@ -1,5 +1,5 @@
-// After the faults: followers learn of a commit without a heartbeat, and a transfer under load
-// leaves no append with an unknown outcome.
+// After the faults: followers learn of a commit without a heartbeat, a transfer under load leaves
+// no append with an unknown outcome, and barriers outlast a change of leader.
 #include "world.hpp"
 
 namespace varve::sim {
@@ -21,6 +21,45 @@ void World::check_commit_is_announced(Node& leader) {
         violate(node->address() + " learns of a commit only from a heartbeat");
 }
 
+// Stands in for GroupSubmissions::read_barrier, whose caller sleeps on a real clock between attempts.
+void World::await_barrier(Node& node, std::uint64_t least) {
+  ++open_barriers_;
+  node.replica->read_barrier([this, &node, least](const Result<Offset>& end) {
+    // Forwarded requests time out much earlier here, before a learner gives up its leader.
+    if (!end && node.replica &&
+        (node.replica->expects_leader(end.error()) || end.error() == Errc::timed_out))
+      return at(now + 10 * millisecond, [this, &node, least] {
+        --open_barriers_;
+        await_barrier(node, least);
+      });
+    --open_barriers_;
+    if (!end)
+      report("a barrier at " + node.address() + " does not wait: " + end.error().message());
+    else if (end->value < least || node.log->high_watermark() < *end)
+      report("a read at " + node.address() + " would miss what was acknowledged before");
+  });
+}
+
+// The leader dies, or all voters do and return later.
+void World::check_barriers_await_leader() {
+  Node* const leader = any_leader();
+  if (leader == nullptr || !all_exist(leader->replica->members())) return;
+  const bool loses_all = random_.one_in(2);
+  for (const Member& member : leader->replica->members())
+    for (const auto& node : nodes_) {
+      if (!node->runs() || node->id != member.id || member.role == MemberRole::spare) continue;
+      if (node.get() == leader || (loses_all && member.role == MemberRole::voter)) {
+        node->crash(1);
+      } else {
+        ++outcome.barriers;
+        at(now, [this, &node] { await_barrier(*node, acknowledged_end_); });
+      }
+    }
+  run_for(700 * millisecond);
+  heal();
+  run_until([&] { return open_barriers_ == 0; }, "a barrier does not end after an election");
+}
+
 void World::check_planned_transfer() {
   Node& leader = *any_leader();
   if (!all_exist(leader.replica->members()) || voters() < 2) return;
@@ -32,7 +71,10 @@ void World::check_planned_transfer() {
   const std::uint64_t unknown = unknown_;
   const std::uint64_t every_us = std::max(weather_.latency_us, weather_.disk_us) / 8;
   for (std::uint64_t call = 0; call < 100; ++call)
-    at(now + call * every_us, [this] { call_any_replica(); });
+    at(now + call * every_us, [this, &leader] {
+      call_any_replica();
+      await_barrier(leader, acknowledged_end_);
+    });
   run_for(random_.between(30, 50) * every_us);
   const auto transferred = std::make_shared<std::optional<Result<void>>>();
   leader.replica->hand_over(0,
@@ -42,6 +84,7 @@ void World::check_planned_transfer() {
   if (unknown_ != unknown)
     violate("a planned transfer left " + std::to_string(unknown_ - unknown) +
             " appends with an unknown outcome");
+  run_until([&] { return open_barriers_ == 0; }, "a barrier does not end after a transfer");
   ++outcome.transfers;
   check_end();
 }

@@ -142,6 +142,7 @@ Outcome World::run() {
     check_end();
     if (plan_.forwards) check_planned_transfer();
     if (sleeps()) check_idle_failover();
+    if (plan_.forwards) check_barriers_await_leader();
     check_refused();
     if (plan_.forwards) check_appended_once();
   } catch (const Violation& violation) {

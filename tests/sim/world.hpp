@@ -286,6 +286,8 @@ class World {
   // state_machine.cpp
   void run_for(std::uint64_t duration_us);
   void check_commit_is_announced(Node& leader);
+  void await_barrier(Node& node, std::uint64_t least);
+  void check_barriers_await_leader();
   void check_planned_transfer();
 
   // sleep.cpp
@@ -349,6 +351,7 @@ class World {
   bool clients_pause_ = false;
   bool keeps_order_ = false;          // the network does, whatever the weather
   std::uint64_t unknown_ = 0;         // appends that ended as Errc::indeterminate
+  std::uint64_t open_barriers_ = 0;   // of await_barrier()
   std::uint64_t heartbeats_ = 0;      // AppendEntries sent
   std::uint64_t image_part_at_ = 0;   // when the last one was sent
   std::uint64_t quiet_ = UINT64_MAX;  // from then on nobody appends

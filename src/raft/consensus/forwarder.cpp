@@ -192,7 +192,10 @@ void Forwarder::refuse_queued(const std::string& why) {
   const Error error =
       detail::make_error(Errc::not_leader, "the leader is " + leader_.address + ", and it " + why,
                          {.leader = leader_.address});
-  for (Request& request : queued_) finish(request, error);
+  // A learner remembers a dead leader for long. Its barrier names none, and so waits for the next.
+  const bool is_lost = !context_.contacts.responds(leader_.id);
+  for (Request& request : queued_)
+    finish(request, is_lost && request.is_barrier() ? Error(Errc::not_leader, leader_lost) : error);
   queued_.clear();
 }
 

@@ -127,12 +127,17 @@ void MemberChanges::transfer(std::uint64_t id, Done<void> done) {
   const bool is_refused =
       !engine_.leads() || engine_.transferring() || (id == 0 && best_successor() == 0);
   if (is_refused || !has_open_appends_()) return transfer_now(id, std::move(done));
-  planned_ = {id, context_.host.now_ms() + context_.patience_ms(), std::move(done)};
+  planned_ = {id, context_.tail.committed(), context_.host.now_ms() + context_.patience_ms(),
+              std::move(done)};
   context_.control.settle();
 }
 
 void MemberChanges::advance_transfer() {
-  if (!planned_ || (has_open_appends_() && context_.host.now_ms() < planned_->deadline_ms)) return;
+  if (!planned_) return;
+  const std::uint64_t committed = context_.tail.committed();
+  if (std::exchange(planned_->committed, committed) != committed)
+    planned_->deadline_ms = context_.host.now_ms() + context_.patience_ms();
+  if (has_open_appends_() && context_.host.now_ms() < planned_->deadline_ms) return;
   PlannedTransfer due = *std::exchange(planned_, std::nullopt);
   transfer_now(due.id, std::move(due.done));
   engine_.advance();

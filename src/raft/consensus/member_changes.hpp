@@ -28,7 +28,7 @@ class MemberChanges {
   void add(const Member& member, Done<void> done);
   void remove(std::uint64_t id, Done<void> done);
   // `id` 0: to the responding voter with the most entries. It first waits for the open appends,
-  // whose outcome a former leader would not know, but no longer than for a member's reply.
+  // whose outcome a former leader would not know, for as long as entries keep committing.
   void transfer(std::uint64_t id, Done<void> done);
   // Does not wait: for a leader that cannot complete its appends.
   void transfer_now(std::uint64_t id, Done<void> done);
@@ -45,6 +45,7 @@ class MemberChanges {
  private:
   struct PlannedTransfer {
     std::uint64_t id = 0;
+    std::uint64_t committed = 0;  // when the deadline was set
     std::uint64_t deadline_ms = 0;
     Done<void> done{};
   };

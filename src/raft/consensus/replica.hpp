@@ -94,6 +94,8 @@ class Replica final : private ReplicaControl,
   // Errc::not_leader, Errc::indeterminate, Errc::invalid_argument if the log ends earlier.
   void await_write_quorum(Offset end, Done<void> done);
   void read_barrier(Done<Offset> done);
+  // Whether a request that ended with `error` only lacked a leader, which may still be elected.
+  bool expects_leader(const Error& error) const;
   void find_note(Done<Note> done) { notes_.find(std::move(done)); }
   // Named readers: see Replicator::open_reader. Only the first has a meaningful result.
   void open_reader(const std::string& name, Offset start, Done<Offset> done);

@@ -79,9 +79,19 @@ void Replica::await_write_quorum(Offset end, Done<void> done) {
 }
 
 void Replica::read_barrier(Done<Offset> done) {
-  if (!forwarder_.has_target()) return add_barrier(std::move(done));
+  if (!settings_.forwards) return add_barrier(std::move(done));
+  // A leader that is deposed meanwhile asks its successor.
+  if (!forwarder_.has_target())
+    return add_barrier([this, done = std::move(done)](const Result<Offset>& end) {
+      const bool has_moved = !end && end.error() == Errc::not_leader && forwarder_.has_target();
+      has_moved ? read_barrier(done) : done(end);
+    });
   forwarder_.read_barrier(std::move(done));
   settle();
+}
+
+bool Replica::expects_leader(const Error& error) const {
+  return error == Errc::not_leader && !error.leader() && !failure_ && removed_by().empty();
 }
 
 void Replica::add_barrier(Done<Offset> done) {

@@ -109,8 +109,7 @@ Result<Offset> GroupSubmissions::await_leader(std::chrono::milliseconds timeout,
   const detail::Deadline deadline = detail::deadline_after(timeout);
   for (milliseconds pause{1};; pause = std::min(2 * pause, milliseconds(10))) {
     Result<Offset> end = attempt(timeout);
-    if (end || end.error() != Errc::not_leader || end.error().leader() || !expects_leader())
-      return end;
+    if (end || end.error() != Errc::not_leader || !expects_leader(end.error())) return end;
     std::this_thread::sleep_for(std::min(pause, timeout));
     if (deadline) timeout = ceil<milliseconds>(*deadline - steady_clock::now());
     if (timeout <= pause) {
@@ -120,11 +119,10 @@ Result<Offset> GroupSubmissions::await_leader(std::chrono::milliseconds timeout,
   }
 }
 
-bool GroupSubmissions::expects_leader() const {
+bool GroupSubmissions::expects_leader(const Error& error) const {
   bool expects = false;
   core_.shared->call([&] {
-    expects = core_.replica && (origin_.founding() ||
-                                (!core_.replica->failure() && core_.replica->removed_by().empty()));
+    expects = core_.replica && (origin_.founding() || core_.replica->expects_leader(error));
   });
   return expects;
 }

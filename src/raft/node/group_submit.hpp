@@ -55,7 +55,7 @@ class GroupSubmissions {
   Result<Offset> await_leader(std::chrono::milliseconds timeout, const Attempt& attempt) const;
   Result<Offset> change_reader(const ReaderCall& call);
   Result<Offset> try_barrier(std::chrono::milliseconds timeout);
-  bool expects_leader() const;
+  bool expects_leader(const Error& error) const;
   bool queue_if_open(Replica::Proposal& proposal);
   void take_proposals(std::vector<Replica::Proposal>& round);
   void propose(std::vector<Replica::Proposal> proposals);
