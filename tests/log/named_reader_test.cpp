@@ -4,6 +4,7 @@
 #include <atomic>
 #include <chrono>
 #include <csignal>
+#include <filesystem>
 #include <latch>
 #include <memory>
 #include <optional>
@@ -236,7 +237,7 @@ TEST_CASE("named reader: another process removes a pin that the writer set",
           "[log][named_reader]") {
   Queue queue(true);
   queue.append(100);
-  REQUIRE(queue.writer.pin("old", {0}));
+  REQUIRE(queue.writer.pin("old", {0}, {.expire_after = 1h}));
   queue.open("a", {.start = Offset{100}});
   REQUIRE(queue.consumer().remove_reader("old"));
   CHECK(queue.writer.readers().value().size() == 1);
@@ -247,6 +248,20 @@ TEST_CASE("named reader: another process removes a pin that the writer set",
   SECTION("the writer does") { REQUIRE(queue.writer.pin("old", start)); }
   CHECK(queue.writer.find_pin("old").value().value().offset == start);
   CHECK(queue.writer.find_pin("old").value().value().expire_after == 0ms);
+}
+
+TEST_CASE("named reader: a commit passes no job that read as zeros", "[log][named_reader]") {
+  const TempDir directory;
+  Log log = open_log(directory.path());
+  REQUIRE(append_text(log, std::string(3000, 'x')));
+  REQUIRE(log.roll());
+  Reader reader = log.open_reader("a").value();
+  const RecordView job = reader.next().value().value();
+  std::filesystem::resize_file(directory.path() / "00000000000000000000.log", 4096);
+  REQUIRE(text(*job.value).back() == '\0');
+  if (GENERATE(false, true)) (void)reader.wait(0ms);
+  CHECK(fails_with(reader.commit(), std::errc::io_error));
+  CHECK(log.readers().value().at(0).offset == Offset{0});
 }
 
 }  // namespace named_reader_tests

@@ -110,9 +110,9 @@ Result<NamedPin> NamedPins::set(std::string_view name, Offset offset, const PinO
     VARVE_TRY(check_pin_count(pins.size()));
     pin = pins.insert(pin, NamedPin{std::string(name)});
   }
-  if (has_readers_) {  // a reader may have set its expiry; an unreadable file is replaced
+  if (has_readers_) {  // a reader may have changed or removed it; an unreadable file is replaced
     const auto all = list_all(name);
-    if (all) *pin = find_named_pin(*all, name).value_or(*pin);
+    if (all) *pin = find_named_pin(*all, name).value_or(NamedPin{std::string(name)});
   }
   pin->offset = offset;
   pin->updated = Timestamp(

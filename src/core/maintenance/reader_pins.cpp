@@ -45,9 +45,11 @@ Result<void> settle_reader_pin(StorageBackend& storage, std::string_view name, L
 }
 
 // Only the writer changes PINS. A reader removes one of those pins by overriding it with this one,
-// which every release's retention takes for expired.
+// which every release's retention takes for expired. An older release that sets the name again
+// keeps the expiry, so that must be long.
 NamedPin removal_of(std::string_view name) {
-  return {.name = std::string(name), .expire_after = std::chrono::milliseconds(1)};
+  constexpr std::chrono::milliseconds century = std::chrono::days(36'500);
+  return {.name = std::string(name), .updated = Timestamp(-century), .expire_after = century};
 }
 
 // Returns when every trim that may have missed a pin stored before the call is in the manifest.

@@ -12,6 +12,7 @@ namespace varve::inline v0 {
 // A deleted segment takes disk space for as long as it is mapped. A reader that has caught up waits
 // for the append that needs this space.
 void Reader::Impl::release_segment() noexcept {
+  if (in_frame_ && file_->mapping->faulted()) return;  // the next read or commit reports that
   leave_segment();
   stop = visible_ = 0;
   version_ = ~std::uint64_t{0};
@@ -45,6 +46,9 @@ Result<void> Reader::Impl::commit(Offset offset) {
                                              ": the reader is only at " + std::to_string(next));
   if (name_->unreported && offset.value > name_->unreported_at)
     return *std::exchange(name_->unreported, std::nullopt);
+  // The records that were handed out last may have read as zeros.
+  if (const auto medium = in_frame_ ? check_medium() : Result<void>(); !medium)
+    return detail::in_log(*core_->storage, medium.error());
   // The epoch first. A truncation that it includes lowers the offset here, and a later one lowers
   // the stored position.
   const Epoch epoch = core_->known_epoch();
