@@ -216,5 +216,18 @@ TEST_CASE("bounded log: tombstones are bounded too, until they expire", "[log][b
   CHECK(put(log, 0));
 }
 
+TEST_CASE("bounded log: append_async does not wait in another log's handler", "[log][bounded]") {
+  Options options = bounded();
+  options.background = Background::thread;
+  Log full = open_log(make_memory_storage(), options);
+  fill_up(full);
+  std::promise<Result<void>> queued;
+  Log other = open_log(make_memory_storage(), Options());
+  REQUIRE(other.append_async(Record(), {}, [&](const Result<OffsetRange>&) {
+    queued.set_value(full.append_async(Record(), {.room_timeout = 10s}, {}));
+  }));
+  CHECK(queued.get_future().get());
+}
+
 }  // namespace bounded_log_tests
 }  // namespace varve::test

@@ -131,5 +131,70 @@ TEST_CASE("full disk: every way of waiting ends when a reader commits", "[log][n
   CHECK(log.start_offset() == end);
 }
 
+TEST_CASE("full disk: a refused large append holds up no small one", "[log][no_space]") {
+  const auto disk = std::make_shared<SmallDisk>(make_memory_storage(), 512u << 10);
+  Log log = open_log(disk, Options());
+  REQUIRE(append_text(log, "first"));
+  REQUIRE(fails_with(append_text(log, std::string(1'000'000, 'x')), Errc::no_space));
+  std::promise<void> ready;
+  const Watch watch = log.watch_room([&](const Result<void>&) { ready.set_value(); }).value();
+  REQUIRE(log.append_async(Record(), {.room_timeout = 10s}, {}));
+  CHECK(ready.get_future().wait_for(30s) == std::future_status::ready);
+  CHECK(log.end_offset() == Offset{2});
+}
+
+TEST_CASE("full disk: a replica's watch for room pauses after a refusal", "[log][no_space]") {
+  const auto disk = small_disk();
+  const LoneReplica replica;
+  Log log = open_log(disk, replica.options());
+  disk->fill();
+  if (GENERATE(false, true)) {
+    append_until_refused(log);
+  } else {
+    const std::string value(1000, 'x');
+    bool refused = false;
+    const auto done = [&](const Result<OffsetRange>& range) { refused = !range; };
+    for (int i = 0; !refused && i < 5000; ++i) {
+      REQUIRE(log.append_async({.value = bytes(value)}, {}, done));
+      (void)log.tick();
+    }
+    REQUIRE(refused);
+  }
+  std::promise<void> ready;
+  const auto called = ready.get_future();
+  const Watch watch = log.watch_room([&](const Result<void>&) { ready.set_value(); }).value();
+  (void)log.tick();
+  CHECK(called.wait_for(10ms) == std::future_status::timeout);
+  (void)log.tick();
+  CHECK(called.wait_for(30s) == std::future_status::ready);
+}
+
+TEST_CASE("full disk: a lost spare is back before appends fill the disk again", "[log][no_space]") {
+  const auto disk = std::make_shared<SmallDisk>(make_memory_storage(), 2u << 20);
+  Log log = open_log(disk, {.background = Background::manual});
+  REQUIRE(append_text(log, std::string(300'000, 'x')));
+  REQUIRE(log.tick());
+  REQUIRE(disk->remove("MANIFEST.spare"));  // as if another program had taken its space
+  (void)log.tick();
+  disk->fill();
+  CHECK(disk->stat("MANIFEST.spare"));
+  CHECK(log.truncate_prefix(log.end_offset()));
+}
+
+TEST_CASE("full disk: a reader leaves an unfinished spare alone", "[log][no_space][pin]") {
+  const auto storage = make_memory_storage();
+  Log log = open_log(storage, {.background = Background::manual, .reader_pins = true});
+  REQUIRE(append_text(log, "x"));
+  REQUIRE(log.pin("a", {0}));
+  std::unique_ptr<StorageFile> spare;
+  for (const FileEntry& entry : storage->list().value())
+    if (entry.name.ends_with(".pin.spare"))
+      spare = storage->open(entry.name, OpenMode::create).value();
+  REQUIRE(spare);
+  REQUIRE(open_log(storage, read_only()).pin("a", {1}));
+  REQUIRE(spare->resize(0));  // what a failed allocation does
+  CHECK(log.find_pin("a").value().value().offset == Offset{1});
+}
+
 }  // namespace full_disk_tests
 }  // namespace varve::test

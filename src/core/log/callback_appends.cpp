@@ -120,6 +120,8 @@ Result<void> CallbackAppends::propose(Request& request, std::span<const Record> 
 
 // May run on the replicator's thread.
 void CallbackAppends::finish_proposal(Request& request, Result<OffsetRange> range) noexcept {
+  if (!range && range.error() == Errc::no_space)
+    core_.room.note_no_space(core_.marks.end.load(), 0);
   if (!range)
     core_.counters.refused.fetch_add(1, std::memory_order_relaxed);
   else if (request.ack != Ack::os)

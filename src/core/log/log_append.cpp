@@ -38,6 +38,12 @@ Result<OffsetRange> await_append_if(Replicator& replicator, const ReplicaEntry& 
   return *std::move(result);
 }
 
+std::uint64_t measured_bytes(std::span<const Record> records) {
+  std::uint64_t bytes = 0;
+  for (const Record& record : records) bytes += measure(record).total;
+  return bytes;
+}
+
 // The pauses between attempts that found no room. They are short at first, because other processes
 // free room without a notification.
 class RoomPauses {
@@ -162,13 +168,21 @@ Result<void> Log::Impl::await_room(std::span<const Record> records,
 Result<void> Log::Impl::await_room_to_queue(std::span<const Record> records,
                                             const Deadline& deadline) const {
   Room& room = core->room;
-  const auto lacks_room = [&] { return room.is_disk_full() || room.is_queue_full(); };
+  const auto lacks_disk = [&] {
+    if (!room.is_disk_full()) return false;
+    if (replica) return true;
+    // The disk may have refused a larger append than this one.
+    const auto reserved = appender->reserve_append(measured_bytes(records));
+    return !reserved && reserved.error() == Errc::no_space;
+  };
   watch_disk();
   for (RoomPauses pauses(room, deadline);;) {
     VARVE_TRY(await_room(records, deadline));
-    if (!lacks_room()) return {};
-    if (pauses.pause(lacks_room)) continue;
-    if (!room.is_disk_full()) return {};  // the queue itself refuses the call
+    const bool no_space = lacks_disk();
+    if (!no_space && !room.is_queue_full()) return {};
+    if (pauses.pause([&] { return no_space ? room.is_disk_full() : room.is_queue_full(); }))
+      continue;
+    if (!no_space || replica) return {};  // the queue or the replicator refuses it, if need be
     return Error(Errc::no_space, "the disk is still full; free disk space or trim the log");
   }
 }
@@ -196,10 +210,7 @@ Result<OffsetRange> Log::Impl::settle_failed(Result<OffsetRange> failed,
         continue;
       }
     }
-    std::uint64_t bytes = 0;
-    if (failed.error() == Errc::no_space)
-      for (const Record& record : records) bytes += measure(record).total;
-    note_refused(failed.error(), bytes);
+    note_refused(failed.error(), failed.error() == Errc::no_space ? measured_bytes(records) : 0);
     break;
   }
   return report_failure(std::move(failed));
@@ -208,8 +219,11 @@ Result<OffsetRange> Log::Impl::settle_failed(Result<OffsetRange> failed,
 void Log::Impl::note_refused(const Error& error, std::uint64_t bytes) {
   core->counters.refused.fetch_add(1, std::memory_order_relaxed);
   const std::uint64_t end = core->marks.end.load(std::memory_order_relaxed);
-  // A replica's refusal may be about the disks of the others.
-  if (error == Errc::no_space && !replica) core->room.note_no_space(end, bytes);
+  if (error == Errc::no_space) {
+    // Whoever waits already must not have to wait for the space of a larger append.
+    const std::uint64_t awaited = core->room.disk_wanted();
+    core->room.note_no_space(end, awaited != 0 ? std::min(awaited, bytes) : bytes);
+  }
   if (error == Errc::no_space && full_at.exchange(end) != end) core->tell_trouble(error);
   if (error == Errc::full) note_full();
 }

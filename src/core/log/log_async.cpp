@@ -7,6 +7,7 @@
 #include "read/watch.hpp"
 #include "varve/detail/append/encoded_frames.hpp"
 #include "varve/detail/base/thread_buffer.hpp"
+#include "varve/detail/base/thread_role.hpp"
 
 namespace varve::inline v0 {
 
@@ -20,8 +21,8 @@ Result<void> Log::append_async(std::span<const Record> records, AppendOptions op
                                SubmitHandler done) {
   Impl& log = *impl_;
   VARVE_TRY(log.check_writable());
-  // Otherwise this thread is the one that would have to make room.
-  const bool waits = options.room_timeout.count() > 0 &&
+  // Otherwise this thread may be the one that has to make room: logs share their threads.
+  const bool waits = options.room_timeout.count() > 0 && thread_role() == ThreadRole::application &&
                      log.core->options.background == Background::thread && !log.works_here();
   const Deadline deadline = waits ? deadline_after(options.room_timeout) : Deadline();
   CallbackAppends::Requests request;

@@ -117,9 +117,16 @@ Result<void> Chores::roll_when_old(Deadline& next) {
   return {};
 }
 
-// The manifest itself learns of the log's size only when a segment is sealed.
+// The manifest itself learns of the log's size only when a segment is sealed. A spare that was used
+// up on a full disk must also be back before appends take the space that has become free.
 void Chores::reserve_manifest_space() {
-  if (space_reserved_ || appender_.end().next_position < ManifestKeeper::spare_from_bytes) return;
+  if (!space_reserved_ && core_.options.log_bytes_max == 0 && !named_pins_.has_readers() &&
+      appender_.end().next_position < ManifestKeeper::spare_from_bytes)
+    return;
+  const auto spare = core_.storage->stat(manifest_spare_name);
+  if (space_reserved_ && spare && spare->size != 0) return;
+  // No file is created in a directory that is being removed.
+  if (!core_.storage->stat(manifest_name)) return;
   structure_.manifest->reserve_space();
   space_reserved_ = true;
 }

@@ -79,14 +79,25 @@ bool Chores::delete_consumed_now() {
 
 // For Log::watch_room and append_async, which do not try the append again themselves.
 void Chores::look_for_disk_space(Deadline& next) {
-  const std::uint64_t wanted = core_.room.disk_wanted();
-  if (wanted == 0) return;
+  Room& room = core_.room;
+  if (!room.is_disk_full()) return;
+  // A later append has succeeded, so the refused one may have been given up.
+  const std::uint64_t end = core_.marks.end.load();
+  if (!room.await_disk(end)) return room.note_disk_free();
+  const std::uint64_t wanted = room.disk_wanted();
+  if (core_.replicated) {
+    // Only an append finds out about the other replicas' disks, so the wait ends after a pause.
+    constexpr std::uint64_t pausing = ~std::uint64_t{0};
+    if (wanted == pausing) return room.note_disk_free();
+    room.note_no_space(end, pausing);
+    return be_called_in(next, Room::poll_interval);
+  }
   const auto has_space = [&] {
     const auto reserved = appender_.reserve_append(wanted);
     return reserved || reserved.error() != Errc::no_space;  // the append reports other errors
   };
-  if (!core_.room.is_log_full() && (has_space() || (make_room() && has_space())))
-    core_.room.note_disk_free();
+  if (!room.is_log_full() && (has_space() || (make_room() && has_space())))
+    room.note_disk_free();
   else
     be_called_in(next, Room::poll_interval);
 }

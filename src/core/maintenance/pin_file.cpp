@@ -168,10 +168,12 @@ std::string hashed_pin_name(std::string_view pin_name, std::string_view suffix) 
 Result<void> create_reader_file(StorageBackend& storage, std::string_view pin_name, Bytes copy) {
   const std::vector<std::byte> content = both_slots(copy, reader_slot_bytes);
   const std::string spare = hashed_pin_name(pin_name, reader_pin_spare_suffix);
-  const auto filled = fill_spare(storage, spare, content);
-  if (filled) return storage.rename(spare, reader_pin_file(pin_name));
-  // A reader that runs as another user can only free the spare's space.
-  if (!is_missing(filled.error())) (void)storage.remove(spare);
+  if (const auto status = storage.stat(spare)) {
+    // The writer may still be allocating a shorter one, and would then zero or truncate the pin.
+    if (status->size >= content.size() && fill_spare(storage, spare, content))
+      return storage.rename(spare, reader_pin_file(pin_name));
+    (void)storage.remove(spare);  // a reader that runs as another user can only free its space
+  }
   return create_pin_file(storage, reader_pin_file(pin_name), content);
 }
 
