@@ -169,6 +169,27 @@ TEST_CASE("cluster: a replica is reported as missing only if it is wanted", "[cl
   CHECK(nodes.node(1).events->count("replica_missing") == (is_wanted ? 1 : 0));
 }
 
+TEST_CASE("cluster: a replica that moves back during its deletion is not reported as missing",
+          "[cluster][damage]") {
+  TestCluster nodes;
+  start_with_topic(nodes);
+  // The deletion fails at the producer snapshot, after the folder is gone.
+  const fs::path folder = folder_on(nodes, 1, "t-");
+  const fs::path obstacle = nodes.node(1).directory / "_producers" / folder.filename();
+  fs::remove(obstacle);
+  fs::create_directories(obstacle / "inner");
+  nodes.admin().reassign("t", 0, {2, 3}).value();
+  REQUIRE(comes_true([&] { return !fs::exists(folder); }));
+  nodes.stop(1);
+  REQUIRE(nodes.node(1).events->count("replica_deleted") == 0);
+  fs::remove_all(obstacle);
+
+  REQUIRE(comes_true([&] { return nodes.admin().reassign("t", 0, {1, 2, 3}).has_value(); }));
+  nodes.start({1});
+  nodes.settle();
+  CHECK(nodes.node(1).events->count("replica_missing") == 0);
+}
+
 TEST_CASE("cluster: an old copy of a replica does not vote", "[cluster][damage]") {
   TestCluster nodes;
   start_with_topic(nodes);

@@ -184,7 +184,10 @@ void Replicas::step_unwanted(const GroupId& group, Slot& slot) {
   // Metadata that shows a move has every setting from before it.
   const TopicRecord* const topic = core_.metadata->topic(group.topic);
   why.is_untiered = topic != nullptr && !stream::is_tiered(topic->config);
-  const auto erase = [this, record, listed = slot.listed, why]() mutable -> Result<void> {
+  const auto erase = [this, record, exists, listed = slot.listed, why]() mutable -> Result<void> {
+    // So that the folder is not reported missing after a crash. A full disk must not stop the rest.
+    record.has_begun = false;
+    if (exists) (void)core_.local.store(std::vector{record});
     if (why.reason != RetireReason::diverged && !listed && core_.kept.has_copy_of(metadata_folder))
       why = {RetireReason::unlisted,
              "the cluster does not list it, but the metadata that this node has kept may"};
