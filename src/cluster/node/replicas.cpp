@@ -167,7 +167,7 @@ bool Replicas::outlasts_move(const GroupId& group, Slot& slot) {
 }
 
 void Replicas::step_unwanted(const GroupId& group, Slot& slot) {
-  const LocalReplica record = *slot.record;
+  LocalReplica record = *slot.record;
   if (slot.open) {
     const bool deleted = core_.metadata->assignment(group) == nullptr;
     return start_close(group, slot,
