@@ -190,13 +190,24 @@ Result<void> consume(World& world, Broker& broker, int node) {
   }
 }
 
+struct HeldRecord {
+  stream::Location place;
+  RecordId id = 0;
+  int node = 0;
+  Time since = scheduler().now();
+};
+
 Result<void> accept_or_release(World& world, stream::ShareConsumer& consumer,
-                               const stream::Location& place, RecordId id) {
+                               const HeldRecord& held) {
+  const Ledger::Record& record = world.ledger.record(held.id);
+  const bool is_taken = record.shared_to != held.node && record.shared_at > held.since;
   const bool accepts = !dice().one_in(10);
   VARVE_TRY(consumer.acknowledge(
-      place, accepts ? stream::Disposition::accept : stream::Disposition::release));
+      held.place, accepts ? stream::Disposition::accept : stream::Disposition::release));
   VARVE_TRY(consumer.commit());
-  if (accepts) world.ledger.accept(id);
+  if (is_taken)
+    violate("only the holder of a lock acknowledges a record", world.ledger.describe(held.id));
+  if (accepts) world.ledger.accept(held.id);
   count("client.shared");
   return {};
 }
@@ -213,14 +224,14 @@ void check_accepted(World& world, Broker& broker, PartitionId in) {
   world.durability.check_entry(share_promise("workers", topic->id, partition.index, accepted));
 }
 
-Result<void> share(World& world, Broker& broker, int /*node*/) {
+Result<void> share(World& world, Broker& broker, int node) {
   // With more, next() may return a record whose lock has long ended.
   VARVE_TRY_ASSIGN(auto consumer, broker.share_consumer(topic_names(world),
                                                         {.group = "workers", .records_max = 1}));
-  std::vector<std::pair<stream::Location, RecordId>> slow;  // they leave gaps between finished ones
+  std::vector<HeldRecord> slow;  // they leave gaps between finished ones
   const auto finish_slow_ones = [&]() -> Result<void> {
-    for (const auto& [place, id] : std::exchange(slow, {}))
-      VARVE_TRY(accept_or_release(world, consumer, place, id));
+    for (const HeldRecord& held : std::exchange(slow, {}))
+      VARVE_TRY(accept_or_release(world, consumer, held));
     return {};
   };
   for (;;) {
@@ -231,14 +242,15 @@ Result<void> share(World& world, Broker& broker, int /*node*/) {
       continue;
     }
     const RecordId id = see(world.ledger, *message);
-    world.ledger.see_in_share_group(id, asked_at);
+    world.ledger.see_in_share_group(id, node, asked_at);
     if (!world.features.queues && dice().one_in(6)) {
-      slow.emplace_back(message->location(), id);
+      slow.push_back({message->location(), id, node});
       if (slow.size() > 3) VARVE_TRY(finish_slow_ones());
       continue;
     }
-    VARVE_TRY(world.features.queues ? world.queue.work_on(world.ledger, consumer, *message, id)
-                                    : accept_or_release(world, consumer, message->location(), id));
+    VARVE_TRY(world.features.queues
+                  ? world.queue.work_on(world.ledger, consumer, *message, id)
+                  : accept_or_release(world, consumer, {message->location(), id, node}));
     if (world.ledger.record(id).accepted_at == scheduler().now() && dice().one_in(12))
       check_accepted(world, broker, world.ledger.record(id).partition);
   }

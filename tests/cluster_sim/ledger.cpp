@@ -132,10 +132,12 @@ void Ledger::commit_offset(PartitionId of, std::int64_t offset) {
   partition.group_offset = std::max(partition.group_offset, offset);
 }
 
-void Ledger::see_in_share_group(RecordId id, Time asked_at) {
+void Ledger::see_in_share_group(RecordId id, int node, Time asked_at) {
   if (records_[id].accepted_at < asked_at && !records_[id].may_be_lost)
     violate("an accepted record is not delivered again", describe(id));
   records_[id].was_shared = true;
+  records_[id].shared_to = node;
+  records_[id].shared_at = asked_at;
 }
 
 void Ledger::allow_deletion(PartitionId in, std::int64_t end) {

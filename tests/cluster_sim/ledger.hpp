@@ -47,6 +47,8 @@ class Ledger {
     bool was_consumed = false;
     bool was_shared = false;
     Time accepted_at = simos::never;
+    int shared_to = 0;  // the node whose member has last got it, and when that member asked
+    Time shared_at{};
     Time placed_at = simos::never;
     bool is_transactional = false;
     unsigned lost_on = 0;  // a bit for each node
@@ -75,7 +77,7 @@ class Ledger {
   void see_range(PartitionId in, std::int64_t begin, std::int64_t end, const Fetched& found);
   void see_in_group(RecordId id) { records_[id].was_consumed = true; }
   void commit_offset(PartitionId of, std::int64_t offset);
-  void see_in_share_group(RecordId id, Time asked_at);
+  void see_in_share_group(RecordId id, int node, Time asked_at);
   void accept(RecordId id) { records_[id].accepted_at = scheduler().now(); }
 
   // Operators and faults.

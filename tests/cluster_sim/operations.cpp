@@ -7,6 +7,7 @@
 #include "cluster_sim/audit.hpp"
 #include "cluster_sim/coverage.hpp"
 #include "cluster_sim/custody.hpp"
+#include "cluster_sim/writes.hpp"
 #include "stream/api/service.hpp"
 #include "varve/cluster/admin.hpp"
 #include "varve/detail/base/try.hpp"
@@ -77,6 +78,26 @@ bool abort_transactions(Scene& scene) {
           (void)broker.abort_transaction(one.transactional_id);
     }
     return {};
+  });
+}
+
+// Nobody uses its id again, so only its timeout ends it.
+bool abandon_transaction(Scene& scene) {
+  World& world = scene.world;
+  const std::string id = fmt::format("abandoned{}", scene.random.bits());
+  const PartitionId to = scene.random.below(world.ledger.partitions().size());
+  return world.operate([&](stream::Broker& broker) -> Result<void> {
+    stream::Service& service = *broker.service();
+    const auto started = service.ask(stream::InitProducer{id, 8s});
+    VARVE_TRY(started.status.result());
+    const stream::AddPartitionsToTransaction add{{id, started.producer},
+                                                 {world.ledger.partitions()[to].address()}};
+    VARVE_TRY(stream::Status{service.ask(add).items.at(0)}.result());
+    const Batch batch = draw_batch(world, world.ledger.begin_write(true), to, 3);
+    const auto request = request_for(world, batch, {{}, started.producer, 0, true});
+    return stream::wait_for<stream::ProduceResult>(
+               [&](const auto& done) { service.produce(request, done); })
+        .status.result();
   });
 }
 
@@ -215,6 +236,7 @@ ActionTable operator_actions() {
           {"rebalance", rebalance},
           {"cancel_moves", cancel_moves},
           {"drain", drain_node},
+          {"abandon_transaction", abandon_transaction},
           {"abort_transactions", abort_transactions},
           {"delete_records", delete_records},
           {"alter_tiering", [](Scene& s) { return alter_tiering(s, true); }},

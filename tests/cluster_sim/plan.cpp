@@ -112,8 +112,8 @@ class Planner {
     } else {
       topic.is_compacted = is_busy_ ? features_.topics.size() == 1 : chance(3);
     }
-    if (!topic.is_compacted && chance(archive_ ? 8 : 3)) {
-      if (chance())
+    if (!topic.is_compacted && chance(archive_ ? 8 : 2)) {
+      if (!chance(3))
         topic.retention_ms = pick_number(random_, 20'000, 90'000);
       else
         topic.retention_bytes = pick_number(random_, 50'000, 300'000);
@@ -150,6 +150,7 @@ class Planner {
       faults.insert(faults.end(), {"isolate", "isolate", "isolate", "pause", "cut_link", "prefer",
                                    "slow_disk", "reset_connections", "reset_connections"});
     if (features_.store) faults.emplace_back("stop_store");
+    if (features_.transactions && chance()) add("abandon_transaction", 1, 0s);
     for (int left = pick_number(random_, 6, 12); left > 0; --left) {
       add(pick(random_, faults), any_node(), pick<Time>(random_, {50ms, 1s, 2500ms}));
       aim_last_step();
