@@ -31,6 +31,14 @@ TEST_CASE("groups: members and offsets continue after a power cut") {
   });
 }
 
+TEST_CASE("groups: a membership is durable when its assignment is handed out") {
+  Rig rig;
+  const JoinResult member = suite::join(rig, suite::joining());
+  suite::sync(rig, member);
+  rig.cut_power();
+  CHECK(rig.ask(Heartbeat{suite::ref_of(member)}) == Errc::none);
+}
+
 TEST_CASE("groups: only unused groups and offsets can be deleted") {
   Rig rig;
   suite::check_group_deletion(rig, *rig.broker);

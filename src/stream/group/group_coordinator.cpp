@@ -251,7 +251,14 @@ void GroupCoordinator::handle(SyncGroup request, Done<SyncResult> done) {
     return reply_when_stored(entry, bridge->sync(request, Clock::now()), {Errc::not_coordinator},
                              std::move(done), after);
   }
-  entry->second.group.classic().sync(std::move(request), std::move(done), {Clock::now(), after});
+  // A coordinator that is cut off must hand out no assignment. A full disk stops no rebalance.
+  auto reply = [this, group = entry->first, done = std::move(done)](SyncResult result) {
+    if (result.error != Errc::none) return done(std::move(result));
+    after_writes(group, [this, done, result = std::move(result)] {
+      done(table_.refusal() == Errc::none ? result : SyncResult{Errc::not_coordinator});
+    });
+  };
+  entry->second.group.classic().sync(std::move(request), std::move(reply), {Clock::now(), after});
   changed(entry, after);
 }
 
