@@ -199,13 +199,19 @@ struct HeldRecord {
 
 Result<void> accept_or_release(World& world, stream::ShareConsumer& consumer,
                                const HeldRecord& held) {
-  const Ledger::Record& record = world.ledger.record(held.id);
-  const bool is_taken = record.shared_to != held.node && record.shared_at > held.since;
+  // As in Kafka, anyone may acknowledge a record that is finished or deleted.
+  const auto is_taken = [&] {
+    const Ledger::Record& record = world.ledger.record(held.id);
+    return record.shared_to != 0 && record.shared_to != held.node &&
+           record.shared_at > held.since && !world.ledger.may_be_gone(held.id);
+  };
+  const bool was_taken = is_taken();
+  if (!was_taken) world.ledger.allow_finish(held.id);
   const bool accepts = !dice().one_in(10);
   VARVE_TRY(consumer.acknowledge(
       held.place, accepts ? stream::Disposition::accept : stream::Disposition::release));
   VARVE_TRY(consumer.commit());
-  if (is_taken)
+  if (was_taken && is_taken())
     violate("only the holder of a lock acknowledges a record", world.ledger.describe(held.id));
   if (accepts) world.ledger.accept(held.id);
   count("client.shared");
@@ -243,6 +249,7 @@ Result<void> share(World& world, Broker& broker, int node) {
     }
     const RecordId id = see(world.ledger, *message);
     world.ledger.see_in_share_group(id, node, asked_at);
+    if (message->delivery_count >= 5) world.ledger.allow_finish(id);  // the default limit
     if (!world.features.queues && dice().one_in(6)) {
       slow.push_back({message->location(), id, node});
       if (slow.size() > 3) VARVE_TRY(finish_slow_ones());

@@ -78,6 +78,8 @@ class Ledger {
   void see_in_group(RecordId id) { records_[id].was_consumed = true; }
   void commit_offset(PartitionId of, std::int64_t offset);
   void see_in_share_group(RecordId id, int node, Time asked_at);
+  // From now on the share group may have finished the record.
+  void allow_finish(RecordId id) { records_[id].shared_to = 0; }
   void accept(RecordId id) { records_[id].accepted_at = scheduler().now(); }
 
   // Operators and faults.
