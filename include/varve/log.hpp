@@ -165,7 +165,8 @@ class VARVE_EXPORT Log {
                       Visible visible = Visible::committed) const;
 
   // Like watch(), for a retry after Errc::full, Errc::no_space or EAGAIN: calls `ready` when the
-  // log, its disk and the queue of append_async() have room. It reserves nothing. Errors: as
+  // log, its disk and the queue of append_async() have room. A replica cannot see the other disks,
+  // so after Errc::no_space it only pauses for up to 100 ms. It reserves nothing. Errors: as
   // watch(), and Errc::read_only.
   Result<Watch> watch_room(WatchHandler ready) const;
 

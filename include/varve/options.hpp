@@ -297,8 +297,9 @@ struct Options {
   std::chrono::milliseconds open_timeout{0};
 
   // Deletes the sealed segments that all named readers (Log::open_reader) and all pins have passed,
-  // and on a full disk the active one too. Without a named reader it deletes nothing. Deletion
-  // follows a commit at once, or within a second if another process made it. Implies `reader_pins`.
+  // and on a full disk the active one too. Without a named reader or named pin it deletes nothing.
+  // Deletion follows a commit at once, or within a second if another process made it. Implies
+  // `reader_pins`.
   bool delete_consumed = false;
 };
 
@@ -318,7 +319,8 @@ struct AppendOptions {
   // How long the call waits while the log is full (Errc::full), its disk is full (Errc::no_space),
   // or the queue of append_async is full (EAGAIN). Then it returns that error. append_async waits
   // before it queues the records, so `done` can still get one of the first two. It does not wait in
-  // a handler, or with Background::manual. An event loop leaves this zero and uses Log::watch_room.
+  // an append's handler, on varve's service threads, or with Background::manual. An event loop leaves
+  // this zero and uses Log::watch_room.
   std::chrono::milliseconds room_timeout{0};
 };
 

@@ -104,10 +104,11 @@ class VARVE_EXPORT Reader {
   // no free disk space, and leaves the current record valid. It does not sync the records: if a
   // crash or Log::truncate_suffix removes some, the position moves back to the first of them.
   //
-  // Errors: that of status(), or Errc::corrupt for earlier damage that no call has returned yet;
-  // nothing is stored then. Errc::invalid_argument (the Reader has no name),
-  // Errc::offset_out_of_range (the log does not hold the offset), Errc::closed, Errc::failed, or the
-  // storage's, after which the old or the new position is stored.
+  // Errors after which nothing is stored: that of status(), Errc::corrupt for earlier damage that no
+  // call has returned yet, and EIO if the disk failed under the last records. Others:
+  // Errc::invalid_argument (the Reader has no name), Errc::offset_out_of_range (the log does not hold
+  // the offset), Errc::closed, Errc::failed, or the storage's, after which the old or the new
+  // position is stored.
   Result<void> commit();
 
   // Stores `offset`, the first record that is not finished, if jobs finish later than they are
