@@ -6,6 +6,7 @@ target_sources(
   appender_flush.cpp
   appender_replicated.cpp
   appender_roll.cpp
+  appender_space.cpp
   appender_tail.cpp
   file_watch.cpp
   native_encoding.cpp)

@@ -26,6 +26,9 @@ Appender::Appender(std::shared_ptr<LogCore> core, std::shared_ptr<ManifestKeeper
       active_(std::move(active)),
       as_closed_(manifest_->look([](const ManifestFacts& now) { return now.clean; })),
       now_ms_(std::max<std::int64_t>(end.append_time_ms, 0)),
+      policy_(core_->options, end.next_position),
+      plan_(policy_.plan(end.next_position, /*journaled=*/false)),
+      written_bytes_min_(plan_.written_bytes_min),
       allocator_(*core_,
                  manifest_->look([](const ManifestFacts& now) { return now.next_segment_id; })),
       flusher_(*core_, *manifest_, *this, mutex_, end.next_position, std::move(journal)) {}
@@ -69,7 +72,7 @@ Result<OffsetRange> Appender::append(const MeasuredBatch& batch, const AppendOpt
   const Ack ack = options.ack.value_or(Ack::disk);
   const Compression* const how = encoder_.compression_of(options);
   if (how != nullptr || encoder_.encrypts() ||
-      (encoder_.is_large(batch) && !streaming_.load(std::memory_order_relaxed))) [[unlikely]] {
+      batch.bytes >= written_bytes_min_.load(std::memory_order_relaxed)) [[unlikely]] {
     VARVE_TRY_ASSIGN(const std::optional<OffsetRange> range, append_packed(batch, how, options));
     if (range) return *range;
   }
@@ -198,13 +201,13 @@ Result<void> Appender::append_at(std::span<const FrameBody>& frames, Offset& end
 
 // Stores a body as a sealed frame at the end. The caller holds mutex_.
 Result<OffsetRange> Appender::place_frame(const FrameBody& body, std::uint64_t counted_bytes) {
-  VARVE_TRY(make_room_for_frame(body.size(), body.records));
+  VARVE_TRY_ASSIGN(const BodyPath path, make_room_for_frame(body.size(), body.records));
   if (!active_->has_records()) note_first_append();
   FrameFields frame = fields();
   frame.flags = body.flags;
   const OffsetRange range{{frame.base_offset}, {frame.base_offset + body.records}};
   auto added = active_->append_frame(frame, body.bytes, body.check, body.records, body.newest_ms,
-                                     sync_lag(), body.head, writes_bodies_);
+                                     sync_lag(), body.head, path);
   open_frame();
   if (!added) {
     if (!is_transient(added.error())) core_->fail(added.error());
@@ -273,82 +276,6 @@ Result<void> Appender::check_offsets(std::uint64_t count) const {
   return Error(Errc::offset_out_of_range,
                std::to_string(count) + " records at offset " + std::to_string(next) +
                    " would exceed the greatest offset (2^63 - 1); start a new log");
-}
-
-// Makes sure that an append of that size can be stored without any further ado.
-Result<void> Appender::make_room(std::uint64_t bytes, std::uint64_t count) {
-  VARVE_TRY(check_offsets(count));
-  if (!writing_) VARVE_TRY(begin_writing());
-  if (active_ && active_->starts_frame(bytes, count)) seal_and_open_frame();
-  VARVE_TRY(roll_if(!active_ || !active_->fits(bytes, count), body_size(bytes, count)));
-  writes_bodies_ = false;
-  return wait_ready(active_->reach(bytes, count));
-}
-
-Result<void> Appender::reserve_append(std::uint64_t bytes) {
-  const std::lock_guard lock(mutex_);
-  VARVE_TRY(check_open());
-  tick_clock(Ack::disk);
-  return make_room(
-      std::min<std::uint64_t>(bytes, body_bytes_max(core_->options.segment_bytes) - 64), 1);
-}
-
-// The same as make_room() for a frame of its own; none is open then.
-Result<void> Appender::make_room_for_frame(std::uint64_t body_bytes, std::uint64_t count) {
-  VARVE_TRY(check_files());
-  VARVE_TRY(check_offsets(count));
-  if (!writing_) VARVE_TRY(begin_writing());
-  if (active_) seal_and_open_frame();
-  VARVE_TRY(roll_if(!active_ || !active_->fits_frame(body_bytes), body_bytes));
-  const std::uint64_t reach = active_->reach_frame(body_bytes);
-  const auto demand = page_demand();
-  writes_bodies_ = active_->writes_body(body_bytes) || (demand && demand->writes_body(body_bytes));
-  if (!writes_bodies_) return wait_ready(reach);
-  if (reach > active_->space().ready()) VARVE_TRY(active_->space().claim(reach));
-  return {};
-}
-
-// Rolls if it has to be, to a segment that holds a frame of `body_bytes`, or if small pages are
-// worth it.
-Result<void> Appender::roll_if(bool needed, std::uint64_t body_bytes) {
-  if (needed) return roll(body_bytes);
-  if (flushes_in_large_page_ < flushes_in_large_page_max || !active_->has_records()) return {};
-  if (!allocator_.has_spare()) return {};  // an early roll must not wait or fill the disk
-  flushes_in_large_page_ = 0;
-  if (!roll(body_bytes)) return check_open();  // there is still room where it is
-  return {};
-}
-
-// Whether so much waits to be flushed that large pages are worth it: a flush then writes at most a
-// quarter more than it has to.
-bool Appender::wants_large_pages() const noexcept {
-  return unsynced_bytes() >= 4 * large_page_bytes;
-}
-
-// For files that are synced only now and then: by a journal's write-back, or by the sync policy of
-// one of many logs. Nullopt: the background prepares pages ahead.
-std::optional<PageDemand> Appender::page_demand() const noexcept {
-  const JournalMember* const member = flusher_.member();
-  const bool is_frugal = core_->options.reserve_bytes != 0;
-  // A new log has no lease yet. Its first syncs would write several times its size in zeros.
-  const bool is_new = is_frugal && end_position() < 128u << 10;
-  const bool on_demand =
-      member != nullptr ? is_new || member->serves(unsynced_bytes()) : is_frugal && has_policy_;
-  if (!on_demand) return std::nullopt;
-  const std::uint64_t sync_bytes =
-      std::max(flushed_bytes_, end_position() - flusher_.files().synced_position());
-  // A piece costs three system calls, so pieces grow faster up to 16 KiB.
-  return PageDemand(std::max(sync_bytes, std::min<std::uint64_t>(4 * sync_bytes, 512u << 10)));
-}
-
-Result<void> Appender::wait_ready(std::uint64_t reach) {
-  reach = std::min(reach, active_->capacity());
-  SegmentSpace& space = active_->space();
-  if (reach <= space.ready()) return {};
-  if (const auto demand = page_demand())
-    return space.make_piece_ready(reach, demand->piece_bytes());
-  core_->counters.stalls.fetch_add(1, std::memory_order_relaxed);
-  return wants_large_pages() ? space.make_ready_large(reach) : space.make_ready(reach);
 }
 
 // The first append since the log was opened: from here on it is not cleanly closed any more.

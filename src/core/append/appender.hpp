@@ -1,6 +1,6 @@
 // Appender: places records at the end of a log and rolls its segments. Any number of threads
 // append, ordered by a short lock. BatchEncoder prepares their records, SegmentAllocator the files,
-// and LogFlusher makes them durable.
+// WritePolicy chooses how the bytes get there, and LogFlusher makes them durable.
 #pragma once
 
 #include <algorithm>
@@ -19,8 +19,8 @@
 #include "runtime/doorbell.hpp"
 #include "varve/detail/append/batch_encoder.hpp"
 #include "varve/detail/append/log_flusher.hpp"
-#include "varve/detail/append/page_demand.hpp"
 #include "varve/detail/append/segment_allocator.hpp"
+#include "varve/detail/append/write_policy.hpp"
 #include "varve/detail/manifest/log_end.hpp"
 #include "varve/detail/manifest/manifest.hpp"
 #include "varve/detail/segment/segment.hpp"
@@ -146,6 +146,15 @@ class Appender final : FlushSource {
   LogEnd end() const;
 
  private:
+  // What the background was asked to do for the active segment. Each request wakes it once.
+  struct Asked {
+    std::uint64_t pages_until = 0;
+    PageShape pages{};
+    std::uint64_t pages_from = 0;  // what was ready at the last wake-up
+    bool spare = false;
+    std::uint64_t size = 0;  // the segment's, rounded down to a power of two
+  };
+
   Result<std::optional<OffsetRange>> append_packed(const MeasuredBatch& batch,
                                                    const Compression* how,
                                                    const AppendOptions& options);
@@ -167,10 +176,14 @@ class Appender final : FlushSource {
   Result<void> wait_disk(std::uint64_t end, std::chrono::steady_clock::time_point called);
   Result<void> check_offsets(std::uint64_t count) const;
   Result<void> make_room(std::uint64_t bytes, std::uint64_t count);
-  Result<void> make_room_for_frame(std::uint64_t body_bytes, std::uint64_t count);
-  Result<void> wait_ready(std::uint64_t reach);
+  Result<BodyPath> make_room_for_frame(std::uint64_t body_bytes, std::uint64_t count);
+  void make_plan(std::uint64_t reach) noexcept;
+  Result<void> prepare_pages(std::uint64_t reach);
+  void ask_ahead(std::uint64_t reach) noexcept;
+  bool wants_early_roll() const noexcept;
+  bool wants_spare() const noexcept;
   Result<void> begin_writing();
-  Result<void> roll_if(bool needed, std::uint64_t body_bytes = 0);
+  Result<void> roll_early(std::uint64_t body_bytes);
   Result<void> roll(std::uint64_t body_bytes = 0);
   Result<void> enlarge(std::uint64_t body_bytes);
   void publish_active(std::shared_ptr<ActiveView> view, SegmentSet::Draft draft) noexcept;
@@ -183,8 +196,6 @@ class Appender final : FlushSource {
   }
   std::uint64_t end_position() const noexcept;  // where the open frame starts
   std::uint64_t unsynced_bytes() const noexcept;
-  bool wants_large_pages() const noexcept;
-  std::optional<PageDemand> page_demand() const noexcept;
   std::uint32_t sync_lag() const noexcept;
   void tick_clock(Ack ack) noexcept;
   void note_first_append() noexcept;
@@ -196,7 +207,7 @@ class Appender final : FlushSource {
   }
   Result<void> check_flush() override;
   LogPoint seal_for_flush() noexcept override;
-  void notice_flush(std::uint64_t bytes) noexcept override;
+  void notice_flush(std::uint64_t position) noexcept override;
 
   const std::shared_ptr<LogCore> core_;
   const std::shared_ptr<ManifestKeeper> manifest_;
@@ -219,17 +230,10 @@ class Appender final : FlushSource {
   std::vector<RolledSegment> rolled_;
   std::atomic<std::size_t> rolled_count_{0};
   std::atomic<std::uint64_t> rolled_bytes_{0};
-  // The background makes large pages ahead, so large batches are encoded in place like small ones.
-  std::atomic<bool> streaming_{false};
-  std::uint64_t noticed_at_ = 0;  // the active segment's ready() when the chores were last told
-  bool writes_bodies_ = false;    // the last append did: nobody need make anything ready ahead
-  bool spare_noticed_ = false;
-  std::uint64_t size_noticed_ = 0;   // the active segment's, rounded down to a power of two
-  std::uint64_t flushed_bytes_ = 0;  // by the last sync of the active segment
-  // How many flushes one after the other had little to write and wrote a large page for it. So many
-  // cost what a roll does.
-  static constexpr int flushes_in_large_page_max = 4;
-  int flushes_in_large_page_ = 0;
+  WritePolicy policy_;
+  WritePlan plan_;                                // of the last append that needed room
+  std::atomic<std::uint64_t> written_bytes_min_;  // of that plan, for those without the lock
+  Asked asked_;
   bool sync_noticed_ = false;  // since the last flush
   std::function<void()> call_ahead_;
   std::function<void()> call_chores_;

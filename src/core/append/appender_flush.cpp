@@ -14,23 +14,10 @@ Result<void> Appender::check_flush() {
 LogPoint Appender::seal_for_flush() noexcept {
   seal_and_open_frame();
   sync_noticed_ = false;
-  // As before a write-back: unmapping the pages costs less than write-protecting each.
-  if (active_ && flusher_.member() == nullptr && page_demand()) {
-    const std::uint64_t base = active_->base_position();
-    const Position begin{std::max(flusher_.files().synced_position(), base) - base};
-    active_->shared_file()->mapping->finish_range(begin, active_->position());
-  }
   return {next_offset(), end_position()};
 }
 
-// Tells the background, once, when the pages ahead were made for more than is flushed now.
-void Appender::notice_flush(std::uint64_t bytes) noexcept {
-  flushed_bytes_ = bytes;
-  if (!active_ || bytes >= large_page_bytes / 2 || !active_->ends_in_large_page())
-    flushes_in_large_page_ = 0;
-  else if (++flushes_in_large_page_ == 1 && call_ahead_)
-    call_ahead_();
-}
+void Appender::notice_flush(std::uint64_t position) noexcept { policy_.note_sync(position); }
 
 // A sync must not fail for lack of a descriptor. So there is nothing to sync when they are closed,
 // and the next append opens them before it stores anything.

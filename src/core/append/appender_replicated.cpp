@@ -29,7 +29,7 @@ Result<void> Appender::append_entries(std::span<const ReplicaEntry> entries) {
 
 Result<void> Appender::append_entry(const ReplicaEntry& entry) {
   VARVE_TRY_ASSIGN(const EntryFrame made, EntryFrame::of(entry, now_ms_));
-  VARVE_TRY(make_room_for_frame(entry.body.size(), entry.records));
+  VARVE_TRY_ASSIGN(const BodyPath path, make_room_for_frame(entry.body.size(), entry.records));
   now_ms_ = made.time_ms;
   if (!active_->has_records() && entry.records > 0) note_first_append();
   epoch_.store(entry.epoch.value, std::memory_order_relaxed);
@@ -37,7 +37,7 @@ Result<void> Appender::append_entry(const ReplicaEntry& entry) {
   frame.flags = made.flags;
   const OffsetRange range{{frame.base_offset}, {frame.base_offset + entry.records}};
   if (auto added = active_->append_frame(frame, entry.body, made.body.check, entry.records,
-                                         made.newest_ms, sync_lag(), {}, writes_bodies_);
+                                         made.newest_ms, sync_lag(), {}, path);
       !added) {
     if (!is_transient(added.error())) core_->fail(added.error());
     return added;

@@ -14,7 +14,7 @@ namespace varve::inline v0::detail {
 Result<void> Appender::roll(std::uint64_t body_bytes) {
   flusher_.files().unsettle();  // a shared sync must not wait for the new file
   if (active_ && !active_->has_records()) return enlarge(body_bytes);
-  VARVE_TRY(allocator_.prepare(body_bytes));
+  VARVE_TRY(allocator_.prepare(body_bytes, plan_.first_pages));
 
   // All memory first: after the rename nothing may fail.
   rolled_.reserve(rolled_.size() + 1);
@@ -34,7 +34,7 @@ Result<void> Appender::roll(std::uint64_t body_bytes) {
 Result<void> Appender::enlarge(std::uint64_t body_bytes) {
   auto view = std::make_shared<ActiveView>();
   auto draft = core_->segments.draft();
-  spare_noticed_ = false;
+  asked_ = {};
   VARVE_TRY_ASSIGN(active_, allocator_.enlarge(*active_, body_bytes));
   open_frame();
   // Readers in other processes open the file again when the manifest changes.
@@ -77,20 +77,20 @@ void Appender::install(std::shared_ptr<SegmentWriter> next, SegmentList& list) n
   next->begin(first, begin, flusher_.files().lag_to(begin.base_position + segment_header_bytes));
   active_ = std::move(next);
   open_frame();
-  spare_noticed_ = false;
-  noticed_at_ = 0;
-  flushes_in_large_page_ = 0;
+  asked_ = {};
   first_append_ms_.reset();
 }
 
+bool Appender::wants_spare() const noexcept {
+  return active_->end_if_sealed().value > active_->capacity() / 2 || wants_early_roll();
+}
+
 Result<void> Appender::prepare_spare() {
-  {
-    const std::lock_guard lock(mutex_);
-    if (!active_) return {};
-    const bool soon = active_->end_if_sealed().value > active_->capacity() / 2;
-    if (!soon && flushes_in_large_page_ == 0) return {};
-  }
-  return allocator_.prepare();
+  std::unique_lock lock(mutex_);
+  if (!active_ || !wants_spare()) return {};
+  const PageShape first_pages = plan_.first_pages;
+  lock.unlock();
+  return allocator_.prepare(/*body_bytes=*/0, first_pages);
 }
 
 }  // namespace varve::inline v0::detail

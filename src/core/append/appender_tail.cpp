@@ -45,9 +45,9 @@ void Appender::continue_at(NewEnd next) noexcept {
   count_rolled();
   first_append_ms_.reset();
   now_ms_ = std::max<std::int64_t>(end_.append_time_ms, 0);
-  spare_noticed_ = sync_noticed_ = false;
-  noticed_at_ = 0;
-  flushes_in_large_page_ = 0;
+  policy_.restart_at(end_.next_position);
+  asked_ = {};
+  sync_noticed_ = false;
   as_closed_ = false;
   writing_ = false;
   flusher_.files().restart_at({end_.next_offset, end_.next_position});

@@ -256,9 +256,9 @@ TEST_CASE("segment: a writer goes on where another one stopped", "[segment]") {
 TEST_CASE("segment: it knows that it ends in a large page, whoever else asked for it",
           "[segment]") {
   const GrowingSegment bench(8u << 20);
-  REQUIRE(bench.writer->space().make_ready_large(3u << 20));
-  REQUIRE(
-      bench.writer->space().make_ready_large(2u << 20));  // was slower, and needs nothing any more
+  constexpr PageShape large{large_page_bytes, large_page_bytes};
+  REQUIRE(bench.writer->space().make_ready(3u << 20, large));
+  REQUIRE(bench.writer->space().make_ready(2u << 20, large));  // was slower, and needs nothing
   test::OwnedRecord record;
   record.value = std::string(4000, 'x');
   const auto fill = [&](std::uint64_t end) {

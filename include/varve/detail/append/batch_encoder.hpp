@@ -44,7 +44,7 @@ class BatchEncoder {
         lacks_cipher_(lacks_cipher),
         is_plain_(!options.compression.codec && cipher_ == nullptr && !lacks_cipher),
         body_bytes_max_(greatest_body(options)),
-        own_frame_bytes_(SegmentWriter::written_body_bytes(options.segment_bytes)) {}
+        own_frame_bytes_(std::min(32u << 10, options.segment_bytes / 4)) {}
 
   // Validates and measures the records, and returns use(MeasuredBatch).
   template <class Use>
@@ -87,7 +87,7 @@ class BatchEncoder {
     return check_level(how);
   }
 
-  // Whether the batch is large enough to be a frame of its own even without compression.
+  // Whether encoding the batch again costs more than a frame of its own, if it does not compress.
   bool is_large(const MeasuredBatch& batch) const noexcept {
     return batch.bytes >= own_frame_bytes_;
   }

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "varve/detail/append/group_commit.hpp"
+#include "varve/detail/append/write_policy.hpp"
 #include "varve/detail/manifest/manifest.hpp"
 #include "varve/detail/segment/segment_writer.hpp"
 
@@ -33,8 +34,8 @@ class FlushSource {
   virtual Result<void> check_flush() = 0;
   // Seals the open frame of the written segment, and returns the log's end.
   virtual LogPoint seal_for_flush() noexcept = 0;
-  // A sync of the active segment has written that much.
-  virtual void notice_flush(std::uint64_t bytes) noexcept = 0;
+  // The active segment's file was synced up to there.
+  virtual void notice_flush(std::uint64_t position) noexcept = 0;
   // The segment after that many rolled ones, as it was begun. Takes the mutex itself.
   virtual SegmentMeta unrecorded_after(std::size_t rolled) const = 0;
 
@@ -79,13 +80,11 @@ class FileFlusher {
     if (!any) return std::optional<Synced>();
     const bool all = reach == Reach::all;
     const auto begin = std::chrono::steady_clock::now();
-    if (!all)  // there may have been another roll since maintenance unmapped them
-      for (const auto& file : taken.files) file->mapping->finish();
+    unmap(taken, reach);
     VARVE_TRY(sync_or_fail(taken.files, taken.names));
 
     std::unique_lock lock(mutex_);
-    if (all && taken.end.position > synced_position_)
-      source_.notice_flush(taken.end.position - synced_position_);
+    if (all && taken.end.position > synced_position_) source_.notice_flush(taken.end.position);
     synced_position_ = std::max(synced_position_, taken.end.position);
     if (taken.list_active) list_first_segment(lock);
     const auto took = std::chrono::steady_clock::now() - begin;
@@ -172,6 +171,8 @@ class FileFlusher {
     bool names = false;
     bool list_active = false;
     LogPoint end{};
+    Position active_begin{};  // the range of the active segment, which is the last file
+    Position active_end{};
   };
 
   // Seals what there is to flush and takes it. Returns false if there is nothing.
@@ -192,9 +193,21 @@ class FileFlusher {
     taken.names = std::exchange(names_unsynced_, false);
     if (all) {
       commit_.begin_full_flush();
+      taken.active_begin = {synced_position_ - std::min(synced_position_, active->base_position())};
+      taken.active_end = active->position();
       taken.list_active = std::exchange(list_active_, false);
     }
     return true;
+  }
+
+  // A sync write-protects each mapped page, and interrupts the other processors every time.
+  // Unmapping many pages first does so once.
+  static void unmap(const Unsynced& taken, Reach reach) noexcept {
+    if (reach == Reach::rolled) {  // there may have been another roll since maintenance did so
+      for (const auto& file : taken.files) file->mapping->finish();
+    } else if (taken.active_end - taken.active_begin >= WritePolicy::large_sync_bytes) {
+      taken.files.back()->mapping->finish_range(taken.active_begin, taken.active_end);
+    }
   }
 
   // The system reports a failed sync only once, so even a lack of memory fails the log.

@@ -26,9 +26,9 @@ class SegmentAllocator {
       : core_(core), next_segment_id_(next_segment_id) {}
 
   // Makes sure that there is a spare that can hold a frame of `body_bytes`.
-  Result<void> prepare(std::uint64_t body_bytes = 0) {
+  Result<void> prepare(std::uint64_t body_bytes = 0, const PageShape& first_pages = {}) {
     const std::lock_guard lock(mutex_);
-    return prepare_locked(body_bytes);
+    return prepare_locked(body_bytes, first_pages);
   }
 
   // Whether a spare is ready and got all the disk space that it asked for. Does not wait.
@@ -83,7 +83,7 @@ class SegmentAllocator {
   }
 
  private:
-  Result<void> prepare_locked(std::uint64_t body_bytes) {
+  Result<void> prepare_locked(std::uint64_t body_bytes, const PageShape& first_pages = {}) {
     VARVE_TRY_ASSIGN(const std::uint32_t least, capacity_for(body_bytes));
     if (spare_ && spare_->capacity() >= least) return {};
     spare_.reset();
@@ -93,7 +93,7 @@ class SegmentAllocator {
     header.salt = random_bits(core_.options.environment.get());
     header.created_ms = now_ms(core_.options.environment.get(), Precision::exact);
     header.capacity = std::max(least, usual_capacity());
-    VARVE_TRY_ASSIGN(spare_, create(header));
+    VARVE_TRY_ASSIGN(spare_, create(header, first_pages));
     ++next_segment_id_;
     return {};
   }
@@ -126,9 +126,10 @@ class SegmentAllocator {
                      " bytes does not fit the largest segment (1 GiB); append smaller batches");
   }
 
-  Result<std::shared_ptr<SegmentWriter>> create(const SegmentHeader& header) const {
+  Result<std::shared_ptr<SegmentWriter>> create(const SegmentHeader& header,
+                                                const PageShape& first_pages = {}) const {
     return SegmentWriter::prepare(*core_.storage, header, core_.options.index_interval_bytes,
-                                  core_.options.reserve_bytes);
+                                  core_.options.reserve_bytes, first_pages);
   }
 
   Result<void> give_name(SegmentWriter& segment, std::string name) {

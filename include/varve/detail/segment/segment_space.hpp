@@ -18,9 +18,18 @@
 
 namespace varve::inline v0::detail {
 
-// Pages that a processor maps as one. They are made and mapped for a tenth of what as many small
-// ones take, but a flush writes whole ones.
-inline constexpr std::uint64_t large_page_bytes = 2u << 20;
+// The kernel handles an aligned range that was written at once as one page. A larger page takes
+// less CPU time per byte, but a store into it makes the next sync write all of it.
+inline constexpr std::uint64_t small_page_bytes = 4u << 10;
+inline constexpr std::uint64_t medium_page_bytes = 64u << 10;
+inline constexpr std::uint64_t large_page_bytes = 2u << 20;  // a processor also maps it as one
+
+// How pages are prepared. WritePolicy chooses it.
+struct PageShape {
+  std::uint64_t page_bytes = small_page_bytes;
+  std::uint64_t step_bytes = 128u << 10;  // prepared at once; a multiple of `page_bytes`
+  bool mapped = true;                     // false: a sync would write-protect them before their use
+};
 
 // Any thread.
 class SegmentSpace {
@@ -41,49 +50,25 @@ class SegmentSpace {
     return reserve(file, std::min(capacity, least_bytes), first_bytes(capacity, reserve_bytes));
   }
 
-  // Populates what reserve_first() reserved.
-  Result<void> make_first_ready(std::uint64_t reserved) {
+  // Prepares one step of what reserve_first() reserved.
+  Result<void> make_first_ready(std::uint64_t reserved, const PageShape& shape) {
     const std::lock_guard lock(mutex_);
     reserved_ = reserved;
-    return populate_to(reserved);
+    has_first_room_ = reserved >= first_bytes(capacity(), reserve_bytes_);
+    return prepare_to(std::min(reserved, shape.step_bytes), shape);
   }
 
   // Whether there was as much room for a new file as it wanted.
-  bool has_first_room() const noexcept {
-    return ready() >= first_bytes(capacity(), reserve_bytes_);
-  }
+  bool has_first_room() const noexcept { return has_first_room_; }
 
-  // Reserves room for, and populates, the bytes up to `end` and some after it.
-  Result<void> make_ready(std::uint64_t end) {
+  // Reserves room for the bytes up to `end`, and prepares their pages and the rest of that step.
+  // The default shape writes nothing to the file.
+  Result<void> make_ready(std::uint64_t end, const PageShape& shape = {}) {
     const std::lock_guard lock(mutex_);
     end = std::min(end, capacity());
-    VARVE_TRY(reserve_to(end));
-    return populate_to(std::min(reserved_, round_up(end, populate_bytes)));
-  }
-
-  // The same up to a multiple of `piece_bytes`; see PageDemand.
-  Result<void> make_piece_ready(std::uint64_t end, std::uint64_t piece_bytes) {
-    const std::lock_guard lock(mutex_);
     if (end <= ready()) return {};
-    VARVE_TRY(reserve_to(end));
-    end = std::min(reserved_, round_up(end, piece_bytes));
-    VARVE_TRY(file_.file->write_zeros({ready()}, {end}));  // page faults would make small pages
-    return populate_to(end);
-  }
-
-  // The same in large pages, if there is room for them.
-  Result<void> make_ready_large(std::uint64_t end) {
-    {
-      const std::lock_guard lock(mutex_);
-      const std::uint64_t whole = std::min(round_up(end, large_page_bytes), capacity());
-      if (reserve_to(whole)) {
-        const std::uint64_t begin = ready();
-        VARVE_TRY(populate_to(whole, large_page_bytes));
-        if (begin < whole) note_large(begin, whole);  // or somebody else was faster
-        return {};
-      }
-    }
-    return make_ready(end);
+    VARVE_TRY(reserve_to(end, shape.page_bytes));
+    return prepare_to(std::min(reserved_, round_up(end, shape.step_bytes)), shape);
   }
 
   // Whether that is in a large page.
@@ -123,10 +108,7 @@ class SegmentSpace {
  private:
   static constexpr std::uint64_t step_bytes_min = 1u << 20;
   static constexpr std::uint64_t step_bytes_max = 16u << 20;
-  static constexpr std::uint64_t populate_bytes = 128u << 10;
   static constexpr std::uint64_t least_bytes = 16u << 10;
-  static constexpr std::uint64_t bulk_bytes = 1u << 20;
-  static constexpr std::uint64_t folio_bytes = 64u << 10;
 
   std::uint64_t capacity() const noexcept { return file_.header.capacity; }
 
@@ -149,7 +131,7 @@ class SegmentSpace {
   }
 
   // The caller holds mutex_, here and below.
-  Result<void> reserve_to(std::uint64_t end) {
+  Result<void> reserve_to(std::uint64_t end, std::uint64_t page_bytes = small_page_bytes) {
     if (end <= reserved_) return {};
     std::uint64_t step = std::clamp(capacity() / 8, step_bytes_min, step_bytes_max);
     if (reserve_bytes_ != 0) {
@@ -157,29 +139,34 @@ class SegmentSpace {
           std::min(std::bit_ceil(end), round_up(capacity() / 8, least_bytes));
       step = std::min(step, std::max(growth, first_bytes(capacity(), reserve_bytes_)));
     }
-    const std::uint64_t wanted = std::min(capacity(), round_up(end, step));
+    const std::uint64_t wanted = std::min(capacity(), round_up(round_up(end, step), page_bytes));
     const std::uint64_t least = std::min(capacity(), round_up(end, least_bytes));
     VARVE_TRY_ASSIGN(reserved_, reserve(file_, least, wanted));
     return {};
   }
 
-  Result<void> populate_to(std::uint64_t end, std::uint64_t page_bytes = folio_bytes) {
-    const std::uint64_t ready = ready_.load(std::memory_order_relaxed);
-    if (end <= ready) return {};
-    // Nothing was ever stored there, so zeros can be written over it. For a long range that takes
-    // less than half as long as page faults, because the kernel then makes larger pages. Short
-    // ranges get small pages, because a flush always writes whole ones. Where a range begins within
-    // a large page it is written in small pieces: one write would make a page nearly as large.
-    if (end - ready >= bulk_bytes) {
-      for (std::uint64_t at = ready; at < end;) {
-        const std::uint64_t size = at % page_bytes == 0 ? page_bytes : folio_bytes;
-        const std::uint64_t next = std::min(end, (at / size + 1) * size);
-        VARVE_TRY(file_.file->write_zeros({at}, {next}));
-        at = next;
-      }
-    }
-    VARVE_TRY(file_.mapping->populate({ready}, {end}));
+  Result<void> prepare_to(std::uint64_t end, const PageShape& shape) {
+    const std::uint64_t begin = ready_.load(std::memory_order_relaxed);
+    if (end <= begin) return {};
+    // Page faults make only small pages. Nothing was stored here yet, so zeros may be written.
+    const bool zeroed = shape.page_bytes > small_page_bytes;
+    if (zeroed) VARVE_TRY(write_pages(begin, end, shape.page_bytes));
+    VARVE_TRY(shape.mapped || !zeroed ? file_.mapping->populate({begin}, {end})
+                                      : file_.file->check_space());
+    if (shape.page_bytes == large_page_bytes) note_large(begin, end);
     ready_.store(end, std::memory_order_release);
+    return {};
+  }
+
+  // The rest of a large page is written in medium ones: one write would make a page nearly as large.
+  Result<void> write_pages(std::uint64_t begin, std::uint64_t end, std::uint64_t page_bytes) const {
+    for (std::uint64_t at = begin; at < end;) {
+      const std::uint64_t size =
+          at % page_bytes == 0 ? page_bytes : std::min(page_bytes, medium_page_bytes);
+      const std::uint64_t next = std::min(end, round_up(at + 1, size));
+      VARVE_TRY(file_.file->write_zeros({at}, {next}));
+      at = next;
+    }
     return {};
   }
 
@@ -191,6 +178,7 @@ class SegmentSpace {
 
   const SegmentFile& file_;
   const std::uint32_t reserve_bytes_;
+  bool has_first_room_ = false;  // set before other threads know the segment
   std::mutex mutex_;
   std::uint64_t reserved_ = 0;  // up to where there surely is room
   std::atomic<std::uint64_t> ready_;

@@ -21,6 +21,13 @@ namespace varve::inline v0::detail {
 // Where a segment's records begin.
 inline constexpr Position after_begin{segment_header_bytes + begin_frame_bytes};
 
+// How a frame's body reaches the file. Its header is always stored through the mapping, in an order
+// that readers and recovery rely on.
+enum class BodyPath : std::uint8_t {
+  mapping,  // needs SegmentSpace::make_ready()
+  write,    // needs SegmentSpace::claim()
+};
+
 // One thread at a time appends, under the appender's lock. The atomics and the index may be read,
 // and its space made ready, by any thread.
 class SegmentWriter {
@@ -30,7 +37,8 @@ class SegmentWriter {
   static Result<std::shared_ptr<SegmentWriter>> prepare(StorageBackend& storage,
                                                         const SegmentHeader& header,
                                                         std::uint32_t index_interval,
-                                                        std::uint32_t reserve_bytes = 0) {
+                                                        std::uint32_t reserve_bytes = 0,
+                                                        const PageShape& first_pages = {}) {
     auto file = std::make_shared<SegmentFile>();
     file->name = spare_name;
     file->header = header;
@@ -44,7 +52,7 @@ class SegmentWriter {
     auto writer = std::shared_ptr<SegmentWriter>(
         new SegmentWriter(file, {segment_header_bytes},
                           std::make_shared<GrowingIndex>(index_interval), reserve_bytes));
-    VARVE_TRY(writer->space_.make_first_ready(reserved));
+    VARVE_TRY(writer->space_.make_first_ready(reserved, first_pages));
     // With the zeros of the populated pages, so that the first flush of records has only those to
     // write.
     VARVE_TRY(file->file->sync());
@@ -120,16 +128,6 @@ class SegmentWriter {
   // Gives back what was made ready and is not needed: there is a successor by now.
   void release_rest() {
     space_.release_after({whole_pages(position().value + frame_header_bytes)});
-  }
-
-  // Bodies of at least this size are written with write_at() rather than stored through the
-  // mapping. A write makes large pages, and needs none to be prepared, which takes longer than the
-  // copy.
-  static constexpr std::uint64_t written_body_bytes(std::uint64_t capacity) noexcept {
-    return std::min<std::uint64_t>(32u << 10, capacity / 4);
-  }
-  bool writes_body(std::uint64_t body_bytes) const noexcept {
-    return body_bytes >= written_body_bytes(capacity());
   }
 
   // Starts the segment: its first frame says what it continues.
@@ -219,32 +217,24 @@ class SegmentWriter {
 
   // Adds a frame of `count` records whose body was made elsewhere, with its checksum. It fits,
   // there is room ready or claimed, and the open frame is empty; the caller opens the next. On an
-  // error there is no such frame. If there is a `head`, it precedes `body`. `claimed`: its
-  // pages were not prepared, so even a small body is written with write_at().
+  // error there is no such frame. If there is a `head`, it precedes `body`.
   Result<void> append_frame(const FrameFields& fields, Bytes body, std::uint64_t body_check,
                             std::uint32_t count, std::int64_t batch_newest_ms,
-                            std::uint32_t sync_lag, Bytes head = {}, bool claimed = false) {
+                            std::uint32_t sync_lag, Bytes head = {},
+                            BodyPath path = BodyPath::mapping) {
     const IndexEntry entry{next_offset_, store_.position().value, newest_before_frame_};
     // With its flags first, so that whoever finds it half written does not take the body for
     // records.
     const bool control = (fields.flags & flag_control) != 0;
     store_.open(fields, sync_lag);
-    if (head.empty() && !claimed && !writes_body(body.size())) {
-      store_.write(fields, body, count, sync_lag, body_check);
-    } else {
-      const Position at = store_.position() + frame_header_bytes + head.size();
-      Result<void> written = Error(std::make_error_code(std::errc::not_enough_memory));
-      (void)guarded([&] { written = file_->file->write_at(at, body); });
-      if (!written) {
-        // A part of it may be there, where nothing but zeros may stand after the log's end.
-        std::fill_n(file_->mapping->data() + at.value, body.size(), std::byte{0});
-        return file_->named(written.error());
-      }
-      put_bytes(store_.tail(), head);
-      store_.finish_placed(fields,
-                           {static_cast<std::uint32_t>(head.size() + body.size()), body_check},
-                           count, sync_lag);
-    }
+    if (path == BodyPath::write)
+      VARVE_TRY(write_body(store_.position() + frame_header_bytes + head.size(), body));
+    else
+      put_bytes(store_.tail() + head.size(), body);
+    put_bytes(store_.tail(), head);
+    store_.finish_placed(fields,
+                         {static_cast<std::uint32_t>(head.size() + body.size()), body_check}, count,
+                         sync_lag);
     if (!control) index_->add(entry);
     next_offset_ += count;
     ++next_sequence_;
@@ -294,6 +284,15 @@ class SegmentWriter {
     next_offset_ = state.next_offset;
     next_sequence_ = state.next_sequence;
     newest_ms_ = newest_before_frame_ = state.newest_ms;
+  }
+
+  Result<void> write_body(Position at, Bytes body) {
+    Result<void> written = Error(std::make_error_code(std::errc::not_enough_memory));
+    (void)guarded([&] { written = file_->file->write_at(at, body); });
+    if (written) return {};
+    // A part of it may be there, where nothing but zeros may stand after the log's end.
+    std::fill_n(file_->mapping->data() + at.value, body.size(), std::byte{0});
+    return file_->named(written.error());
   }
 
   void write_control(FrameFields fields, Bytes body, std::uint32_t sync_lag) noexcept {

@@ -1,0 +1,161 @@
+// WritePolicy: chooses how appended bytes reach the active segment, by how many bytes a sync of its
+// file covers.
+//
+// Two costs decide. A sync that fills new blocks also writes the file's metadata, which takes longer
+// than a small sync itself. And a sync writes all prepared pages, as zeros if they are still empty,
+// and each of them whole.
+#pragma once
+
+#include <algorithm>
+#include <array>
+#include <bit>
+#include <cstddef>
+#include <cstdint>
+#include <numeric>
+
+#include "varve/detail/segment/segment_space.hpp"
+#include "varve/options.hpp"
+
+namespace varve::inline v0::detail {
+
+enum class WriteWay : std::uint8_t {
+  overwrite,   // small syncs: zeros are written ahead, so that most syncs fill no new blocks
+  write_once,  // large syncs, or no append waits for them: hardly any zeros reach the disk
+  stream,      // no sync is in sight: the background prepares large pages, and appends only copy
+};
+
+struct WritePlan {
+  WriteWay way = WriteWay::write_once;
+  PageShape pages{};
+  PageShape first_pages{};  // of the next segment
+  // A frame body of at least this size is written with write_at(), and needs no prepared pages.
+  std::uint64_t written_bytes_min = 0;
+  // When fewer than `ahead_bytes_min` are ready after the end, the background prepares
+  // `ahead_bytes`. Zero: each append prepares what it needs.
+  std::uint64_t ahead_bytes_min = 0;
+  std::uint64_t ahead_bytes = 0;
+};
+
+// One thread at a time. Positions count through all segments.
+class WritePolicy {
+ public:
+  // From this size on, writing a sync's bytes twice costs more than filling new blocks.
+  static constexpr std::uint64_t large_sync_bytes = 128u << 10;
+
+  // The log's files are synced up to `position`.
+  WritePolicy(const Options& options, std::uint64_t position) noexcept
+      : segment_bytes_(options.segment_bytes),
+        reserve_bytes_(options.reserve_bytes),
+        has_journal_(options.journal != nullptr),
+        has_sync_policy_(options.sync.every_bytes != 0 || options.sync.every.count() > 0),
+        synced_(position) {}
+
+  // The active segment's file was synced up to `position`.
+  void note_sync(std::uint64_t position) noexcept {
+    recent_[syncs_++ % recent_.size()] = position - std::min(position, synced_);
+    synced_ = position;
+    sync_bytes_ =
+        std::accumulate(recent_.begin(), recent_.end(), std::uint64_t{0}) / recent_.size();
+  }
+
+  // The log was truncated, and its files are synced up to its new end.
+  void restart_at(std::uint64_t position) noexcept { synced_ = position; }
+
+  // For an append that ends at `end`. `journaled`: its sync will go to a journal.
+  WritePlan plan(std::uint64_t end, bool journaled) const noexcept {
+    const std::uint64_t overdue = overdue_bytes(end);
+    const std::uint64_t expected = std::max(sync_bytes_, overdue);
+    if (journaled || is_rarely_synced(end)) return write_once(expected, 0);
+    if (std::max(overdue, sync_bytes_ / 4) >= 4 * large_page_bytes)
+      return stream(std::max(4 * overdue, sync_bytes_ / 4));
+    if (expected < large_sync_bytes) return overwrite(expected, overdue);
+    // Appends go on during the syncs of a SyncPolicy, so their speed is worth some zeros.
+    const std::uint64_t usual =
+        has_sync_policy_ ? std::max(sync_bytes_ / 2, step_bytes) : sync_bytes_ / 16;
+    return write_once(expected, std::max(4 * overdue, usual));
+  }
+
+  // Whether syncs have become so small that writing a large page dominates each of them.
+  bool has_outgrown_large_pages(std::uint64_t end) const noexcept {
+    return std::max(sync_bytes_, overdue_bytes(end)) < large_page_bytes / 2;
+  }
+
+ private:
+  static constexpr std::uint64_t step_bytes = PageShape{}.step_bytes;
+  static constexpr std::uint64_t all_reserved = segment_bytes_limit;  // as a step
+
+  // What is unsynced beyond one running sync and the next.
+  std::uint64_t overdue_bytes(std::uint64_t end) const noexcept {
+    return end - std::min(end, synced_ + 2 * sync_bytes_);
+  }
+
+  // One of many logs is synced by its policy, or is too new to have its journal's lease yet.
+  bool is_rarely_synced(std::uint64_t end) const noexcept {
+    return reserve_bytes_ != 0 && (has_journal_ ? end < large_sync_bytes : has_sync_policy_);
+  }
+
+  // Larger pages take less CPU time per byte, but each sync writes its last page twice.
+  static constexpr std::uint64_t page_bytes_for(std::uint64_t sync_bytes) noexcept {
+    const std::uint64_t bytes =
+        std::max(sync_bytes / 16, std::min(sync_bytes / 4, 4 * small_page_bytes));
+    return std::bit_floor(std::clamp(bytes, small_page_bytes, medium_page_bytes));
+  }
+
+  // write_at() makes small pages at both ends of a body, so it pays only for several pages.
+  std::uint64_t written_bytes_min(std::uint64_t page_bytes) const noexcept {
+    return std::min(2 * page_bytes, segment_bytes_ / 4);
+  }
+
+  std::uint64_t limit_ahead(std::uint64_t bytes) const noexcept {
+    return std::min({bytes, segment_bytes_ / 4, std::uint64_t{16} << 20});
+  }
+
+  // A sync that writes zeros is slow. More at once would make fewer syncs slow, but those much slower.
+  WritePlan overwrite(std::uint64_t sync_bytes, std::uint64_t overdue) const noexcept {
+    const std::uint64_t page_bytes = page_bytes_for(sync_bytes);
+    const std::uint64_t least =
+        reserve_bytes_ != 0 ? std::min(step_bytes, reserve_bytes_ / 2) : step_bytes;
+    const std::uint64_t ahead =
+        limit_ahead(std::clamp(std::max(16 * sync_bytes_, 4 * overdue), least, 4 * step_bytes));
+    return {.way = WriteWay::overwrite,
+            .pages = {page_bytes, step_bytes, /*mapped=*/sync_bytes_ == 0},
+            .first_pages = {has_journal_ ? medium_page_bytes : page_bytes, all_reserved},
+            .written_bytes_min = written_bytes_min(page_bytes),
+            .ahead_bytes_min = std::max(ahead / 2, std::min(ahead, least) * 3 / 4),
+            .ahead_bytes = ahead};
+  }
+
+  // Less than a step ahead is not worth waking the background.
+  WritePlan write_once(std::uint64_t sync_bytes, std::uint64_t ahead_bytes) const noexcept {
+    const std::uint64_t page_bytes = page_bytes_for(sync_bytes);
+    const std::uint64_t ahead = ahead_bytes < step_bytes ? 0 : limit_ahead(ahead_bytes);
+    return {.way = WriteWay::write_once,
+            .pages = {page_bytes, ahead == 0 ? page_bytes : step_bytes},
+            .first_pages = ahead == 0 ? PageShape{small_page_bytes, segment_bytes_min}
+                                      : PageShape{page_bytes, all_reserved},
+            .written_bytes_min = written_bytes_min(page_bytes),
+            .ahead_bytes_min = ahead * 3 / 4,
+            .ahead_bytes = ahead};
+  }
+
+  WritePlan stream(std::uint64_t ahead_bytes) const noexcept {
+    const std::uint64_t ahead = limit_ahead(ahead_bytes);
+    return {.way = WriteWay::stream,
+            .pages = {large_page_bytes, large_page_bytes},
+            .first_pages = {medium_page_bytes, all_reserved},
+            .written_bytes_min = ~std::uint64_t{0},
+            .ahead_bytes_min = ahead * 3 / 4,
+            .ahead_bytes = ahead};
+  }
+
+  const std::uint64_t segment_bytes_;
+  const std::uint64_t reserve_bytes_;
+  const bool has_journal_;
+  const bool has_sync_policy_;
+  std::uint64_t synced_;
+  std::size_t syncs_ = 0;
+  std::array<std::uint64_t, 4> recent_{};  // the bytes of the last syncs
+  std::uint64_t sync_bytes_ = 0;           // their mean
+};
+
+}  // namespace varve::inline v0::detail
