@@ -12,6 +12,7 @@
 #include <chrono>
 #include <cstdint>
 #include <thread>
+#include <utility>
 
 namespace varve::inline v0::detail {
 
@@ -22,9 +23,9 @@ class Gathering {
 
   // The rest is for who leads, one at a time.
 
-  // Before a flush: waits for an eighth of what the last flush took, from 0.1 to 1 ms, but no longer
-  // than that flush. The more often that was in vain, the more flushes begin without it. Returns
-  // whether it waited.
+  // Before a flush: waits for each next arrival for an eighth of what the last flush took, from 0.1
+  // to 1 ms. In all it waits no longer than that flush, or 1 ms. The more often that was in vain,
+  // the more flushes begin without it. Returns whether it waited.
   bool wait() noexcept;
 
   // The flush begins: who arrives from now on is served by the next.
@@ -35,11 +36,12 @@ class Gathering {
   static constexpr std::uint32_t skips_max = 63;
 
   std::atomic<std::uint32_t> arrived_{0};
-  std::uint32_t begun_ = 0;   // arrived_ when the last flush began
-  std::uint32_t served_ = 0;  // by that flush
-  std::uint32_t wanted_ = 0;  // what arrived_ is once they are all back
-  std::chrono::nanoseconds patience_{};
-  std::uint32_t skips_ = 0;  // flushes to begin without waiting, after a wait in vain
+  std::uint32_t begun_ = 0;              // arrived_ when the last flush began
+  std::uint32_t served_ = 0;             // by that flush
+  std::uint32_t wanted_ = 0;             // what arrived_ is once they are all back
+  std::chrono::nanoseconds patience_{};  // for the next arrival
+  std::chrono::nanoseconds longest_{};   // for all of them
+  std::uint32_t skips_ = 0;              // flushes to begin without waiting, after a wait in vain
   std::uint32_t skips_left_ = 0;
 };
 
@@ -53,9 +55,17 @@ inline bool Gathering::wait() noexcept {
     --skips_left_;
     return false;
   }
-  const auto until = std::chrono::steady_clock::now() + patience_;
-  do std::this_thread::yield();
-  while (missing() && std::chrono::steady_clock::now() < until);
+  const auto begin = std::chrono::steady_clock::now();
+  auto until = begin + patience_;
+  std::uint32_t seen = arrived_.load(std::memory_order_relaxed);
+  auto now = begin;
+  do {
+    std::this_thread::yield();
+    now = std::chrono::steady_clock::now();
+    const std::uint32_t arrived = arrived_.load(std::memory_order_relaxed);
+    if (std::exchange(seen, arrived) != arrived)
+      until = std::min(now + patience_, begin + longest_);
+  } while (missing() && now < until);
   skips_ = missing() ? std::min(2 * skips_ + 1, skips_max) : skips_ / 2;
   skips_left_ = skips_;
   return true;
@@ -73,6 +83,7 @@ inline void Gathering::end(std::chrono::nanoseconds took) noexcept {
   // A sleeping thread needs about this long to come back. A disk that hung once may not do so again.
   constexpr std::chrono::nanoseconds wake_up = std::chrono::microseconds(100);
   patience_ = std::clamp(took / 8, std::min(took, wake_up), patience_max);
+  longest_ = std::min(took, patience_max);
 }
 
 }  // namespace varve::inline v0::detail
