@@ -51,12 +51,13 @@ class Window {
 class FileMapping final : public StorageMapping {
  public:
   FileMapping(Window window, MapMode mode, std::string path,
-              std::shared_ptr<const Directory> directory)
+              std::shared_ptr<const Directory> directory, std::size_t read_ahead_end)
       : window_(std::move(window)),
         guard_(window_.data(), window_.size()),
         mode_(mode),
         path_(std::move(path)),
-        directory_(std::move(directory)) {}
+        directory_(std::move(directory)),
+        read_ahead_end_(read_ahead_end) {}
 
   std::byte* data() noexcept override { return window_.data(); }
   std::size_t size() const noexcept override { return window_.size(); }
@@ -97,6 +98,9 @@ class FileMapping final : public StorageMapping {
     const auto last =
         (static_cast<std::size_t>(end.value) + page_bytes - 1) / page_bytes * page_bytes;
     const bool writable = mode_ == MapMode::read_write;
+    // Reading ahead makes pages of growing sizes, and a sync would write all of each.
+    if (writable && first < read_ahead_end_)
+      (void)::madvise(data() + first, last - first, MADV_RANDOM);
     const bool populated =
         retry([&] { return platform::populate(data() + first, last - first, writable); }) == 0;
     if (!populated && errno == EFAULT) return no_bytes();
@@ -136,6 +140,7 @@ class FileMapping final : public StorageMapping {
   MapMode mode_;
   std::string path_;
   std::shared_ptr<const Directory> directory_;  // null for a read-only mapping
+  std::size_t read_ahead_end_;  // of a mapping to write: where the advice of map() begins
 };
 
 }  // namespace
@@ -298,12 +303,13 @@ Result<std::unique_ptr<StorageMapping>> PosixFile::map(std::size_t size, MapMode
   void* const address = ::mmap(nullptr, size, protection, MAP_SHARED, fd_.get(), 0);
   if (address == MAP_FAILED) return failure(path_, "map");
   Window window(address, size);
+  std::size_t after = size;
   if (mode == MapMode::read_write) {
     // After what there is a page that is stored into would have the kernel read many, small ones,
     // which whoever writes the file then has to fill one by one.
     VARVE_TRY_ASSIGN(const std::uint64_t there, this->size());
     const auto page_bytes = static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
-    const auto after = static_cast<std::size_t>((there + page_bytes - 1) / page_bytes * page_bytes);
+    after = static_cast<std::size_t>((there + page_bytes - 1) / page_bytes * page_bytes);
     if (after < size) (void)::madvise(window.data() + after, size - after, MADV_RANDOM);
     if (!closes_) {
       present_name_ = name_;
@@ -312,7 +318,7 @@ Result<std::unique_ptr<StorageMapping>> PosixFile::map(std::size_t size, MapMode
     }
   }
   return std::make_unique<FileMapping>(std::move(window), mode, path_,
-                                       mode == MapMode::read ? nullptr : directory_);
+                                       mode == MapMode::read ? nullptr : directory_, after);
 }
 
 }  // namespace varve::inline v0::detail
