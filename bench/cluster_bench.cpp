@@ -1,4 +1,4 @@
-// Three `varve serve` nodes with librdkafka, beside three NATS JetStream nodes and three files.
+// Three `varve serve` nodes with librdkafka, beside three NATS JetStream nodes.
 #include <algorithm>
 #include <deque>
 #include <thread>
@@ -36,24 +36,6 @@ void produce_nats_cluster(Sample& sample) {
     });
   }
   produce_nats(sample, nodes.front(), 3, record_bytes, bulk_records() / 5);
-}
-
-// Three threads each append the same batches to a file, with a sync after each.
-void produce_files(Sample& sample) {
-  const Directory directory;
-  const std::string batch(records_per_batch * record_bytes, 'x');
-  sample.time(bulk_records(), [&] {
-    std::vector<std::jthread> writers;
-    for (const char* name : {"a", "b", "c"}) {
-      writers.emplace_back([&, name] {
-        const RawFile file(directory / name, O_RDWR | O_CREAT);
-        for (std::uint64_t done = 0; done < bulk_records(); done += records_per_batch) {
-          file.write(batch.data(), batch.size());
-          file.sync();
-        }
-      });
-    }
-  });
 }
 
 // With a write quorum of three, a record's latency is an upper bound of its slowest follower's lag.
@@ -105,7 +87,6 @@ void idle(Sample& sample, std::int32_t partitions) {
 const Registration samples([] {
   add("cluster/produce/varve", produce_varve);
   add("cluster/produce/nats", produce_nats_cluster);
-  add("cluster/produce/files", produce_files);
   add("cluster/lag", follower_lag);
   add("cluster/failover", failover);
   add("cluster/idle/1000", [](Sample& sample) { idle(sample, 1000); });

@@ -26,9 +26,8 @@ void durable(Sample& sample, std::size_t threads) {
       run_threads(sample, threads, seconds(), [&] { store.append(payload(0)); });
   // Every thread appended the same, so the number after the last tells that none is missing.
   require(store.append(payload(0)) == appended, "records are missing");
-  if constexpr (requires { typename Store::Reader; })
-    typename Store::Reader(store).read(appended,
-                                       [&](std::string_view value) { payload.check(0, value); });
+  typename Store::Reader(store).read(appended,
+                                     [&](std::string_view value) { payload.check(0, value); });
 }
 
 template <class Store>
@@ -161,21 +160,16 @@ void across_rolls(Sample& sample) {
 }
 
 const Registration samples([] {
-  const auto add_threads = []<class Store>(Contender<Store> contender) {
+  for_each_store([]<class Store>(Contender<Store> contender) {
     for (const std::size_t threads : thread_counts) {
       add(std::string("durable/") + contender.name + "/" + std::to_string(threads),
           [=](Sample& sample) { durable<Store>(sample, threads); });
     }
-  };
-  for_each_store([&]<class Store>(Contender<Store> contender) {
-    add_threads(contender);
     add(std::string("durable_batch/") + contender.name, durable_batches<Store>);
   });
-  add_threads(Contender<GroupCommitLog>{"group_commit"});
 
   constexpr int direct = O_DIRECT | O_DSYNC;
   add("durable/pwrite_fdatasync", [](Sample& sample) { blocks(sample, 0, 4096, 1); });
-  add("durable/odirect_odsync", [](Sample& sample) { blocks(sample, direct, 4096, 1); });
   add("durable_batch/odirect_odsync",
       [](Sample& sample) { blocks(sample, direct, 12 * 1024, 100); });
   add("durable_tickets/varve", tickets);

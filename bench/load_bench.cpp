@@ -15,17 +15,17 @@ struct Load {
   std::string name;
   std::uint64_t batch_records;  // of 1,000 bytes each
   std::size_t request_batches;
-  double bytes_min;
-  double bytes_per_s = 0;  // 0 is unlimited
+  double bytes;
+  std::size_t connections = 1;  // to each leader; each writes to all of its partitions
+  double bytes_per_s = 0;       // 0 is unlimited
 };
 
-using Leaders = std::deque<LeaderLoad>;
+using Producers = std::deque<LeaderLoad>;
+using LeaderOffsets = std::map<std::uint16_t, Offsets>;  // by the leader's port
 
 double bytes_to_write(const Load& load) {
   if (const char* chosen = ::secure_getenv("VARVE_BENCH_LOAD_BYTES")) return std::stod(chosen);
-  if (quick()) return load.bytes_min / 20;
-  // A shorter sample would leave out much of the journal's write-back.
-  return std::max(load.bytes_min, 3 * std::stod(from_environment("VARVE_BENCH_JOURNAL_BYTES")));
+  return quick() ? load.bytes / 20 : load.bytes;
 }
 
 // Keeps the creation and deletion of topics out of the measurements.
@@ -34,35 +34,33 @@ void settle() {
   wait_until_steady(machine_cpu_seconds, 0.1, 0.5, quick() ? 0.5 : 15);
 }
 
-// Runs `work(leader)` for all leaders at once, and returns the futures.
-template <class Work>
-auto on_each(Leaders& leaders, Work work) {
-  std::vector<std::future<std::invoke_result_t<Work, LeaderLoad&>>> results;
-  for (LeaderLoad& leader : leaders)
-    results.push_back(std::async(std::launch::async, work, std::ref(leader)));
+// Runs `work(item)` for all items at once, and returns the futures.
+template <class Items, class Work>
+auto on_each(Items& items, Work work) {
+  std::vector<std::future<decltype(work(*items.begin()))>> results;
+  results.reserve(items.size());
+  for (auto& item : items) results.push_back(std::async(std::launch::async, work, std::ref(item)));
   return results;
 }
 
-Leaders connect_leaders(const Topic& topic, const RecordBatch& batch, std::size_t width) {
-  const Topic::Leaders ports = topic.create();
+// Creates the topic with a record in each partition, and returns the end offsets.
+LeaderOffsets prepare(const Topic& topic) {
+  const Topic::Leaders leaders = topic.create();
   const Offsets first = topic.write_all("first");
-  Leaders leaders;
-  for (const auto& [port, partitions] : ports) {
-    Offsets ends;
-    for (const std::int32_t partition : partitions) ends[partition] = first.at(partition) + 1;
-    leaders.emplace_back(port, topic.name(), ends, batch, width);
-  }
-  return leaders;
+  LeaderOffsets ends;
+  for (const auto& [port, partitions] : leaders)
+    for (const std::int32_t partition : partitions) ends[port][partition] = first.at(partition) + 1;
+  return ends;
 }
 
-void measure_produce(Sample& sample, const Topic& topic, Leaders& leaders, std::size_t batches,
+void measure_produce(Sample& sample, const Topic& topic, Producers& producers, std::size_t batches,
                      double bytes, double seconds) {
   const auto disk_before = disk_writes(base_directory());
   const double cpu_before = machine_cpu_seconds();
   const Stopwatch watch;
   std::vector<double> latencies;  // not Latencies, whose range ends at about a second
   for (auto& part :
-       on_each(leaders, [&](LeaderLoad& one) { return one.produce(batches, seconds); }))
+       on_each(producers, [&](LeaderLoad& one) { return one.produce(batches, seconds); }))
     std::ranges::copy(part.get(), std::back_inserter(latencies));
   sample.set("acknowledged_bytes_per_s", bytes / watch.seconds());
   if (topic.replicas() > 1) topic.wait_in_sync();
@@ -80,11 +78,18 @@ void measure_produce(Sample& sample, const Topic& topic, Leaders& leaders, std::
   sample.set("produced_bytes", bytes);
 }
 
-void measure_fetch(Sample& sample, Leaders& leaders, double bytes) {
+// Reads `records` records of each partition, with one connection to each leader.
+void measure_fetch(Sample& sample, const Topic& topic, const LeaderOffsets& begins,
+                   std::int64_t records, double bytes) {
+  const auto fetch = [&](const LeaderOffsets::value_type& leader) {
+    Offsets ends = leader.second;
+    for (auto& [partition, offset] : ends) offset += records;
+    return RawClient(leader.first, topic.name()).read(leader.second, ends);
+  };
   const double cpu_before = machine_cpu_seconds();
   const Stopwatch watch;
   std::uint64_t fetched = 0;
-  for (auto& part : on_each(leaders, &LeaderLoad::fetch)) fetched += part.get();
+  for (auto& part : on_each(begins, fetch)) fetched += part.get();
   require(fetched == static_cast<std::uint64_t>(bytes), "the fetched batches have the wrong size");
   sample.set("fetch_bytes_per_s", bytes / watch.seconds());
   sample.set("fetch_cpu_s_per_gb", (machine_cpu_seconds() - cpu_before) / bytes * 1e9);
@@ -93,23 +98,31 @@ void measure_fetch(Sample& sample, Leaders& leaders, double bytes) {
 void sustain(Sample& sample, const Load& load, const std::string& broker, std::int32_t partitions) {
   if (quick()) partitions = (partitions + 9) / 10;
   Topic::Settings settings;
-  if (load.name == "cached" && broker.starts_with("varve")) settings["write.caching"] = "true";
+  if (load.name.starts_with("cached") && broker.starts_with("varve"))
+    settings["write.caching"] = "true";
   const Topic topic(from_environment("VARVE_BENCH_BROKER"), partitions,
                     broker.ends_with("_rf3") ? 3 : 1, "load-" + std::to_string(clock_ns()),
                     settings);
   const Payload payload(1000);
   RecordBatch batch;
   for (std::uint64_t i = 0; i < load.batch_records; ++i) batch.add(payload(i));
-  const double round_bytes = static_cast<double>(batch.encode().size()) * partitions;
-  const double batches = std::ceil(bytes_to_write(load) / round_bytes);
-  const double bytes = batches * round_bytes;
+  const auto connections = static_cast<double>(load.connections);
+  const double round_bytes = static_cast<double>(batch.encode().size()) * partitions * connections;
+  const double rounds = std::ceil(bytes_to_write(load) / round_bytes);
+  const double bytes = rounds * round_bytes;
 
-  Leaders leaders = connect_leaders(topic, batch, load.request_batches);
+  const LeaderOffsets begins = prepare(topic);
+  Producers producers;
+  for (const auto& [port, ends] : begins)
+    for (std::size_t i = 0; i < load.connections; ++i)
+      producers.emplace_back(port, topic.name(), ends, batch, load.request_batches,
+                             connections > 1);
   settle();
-  measure_produce(sample, topic, leaders, static_cast<std::size_t>(batches), bytes,
+  measure_produce(sample, topic, producers, static_cast<std::size_t>(rounds), bytes,
                   load.bytes_per_s > 0 ? bytes / load.bytes_per_s : 0);
   settle();
-  measure_fetch(sample, leaders, bytes);
+  measure_fetch(sample, topic, begins,
+                static_cast<std::int64_t>(rounds * connections) * batch.count(), bytes);
   sample.set("anonymous_bytes", anonymous_bytes(from_environment("VARVE_BENCH_BROKER_PID")));
   topic.remove();
   settle();
@@ -118,10 +131,11 @@ void sustain(Sample& sample, const Load& load, const std::string& broker, std::i
 // bench/targets.toml selects from these combinations.
 const Registration samples([] {
   for (const Load& load :
-       {Load{"256k", 256, 1, 800e6}, Load{"16k", 16, 20, 800e6}, Load{"cached", 16, 20, 800e6},
-        Load{"1k", 1, 100, 300e6}, Load{"paced", 1, 100, 160e6, 20e6}}) {
+       {Load{"256k", 256, 1, 800e6}, Load{"cached_256k", 256, 1, 800e6}, Load{"16k", 16, 20, 800e6},
+        Load{"cached", 16, 20, 800e6}, Load{"connections", 16, 20, 800e6, 16},
+        Load{"1k", 1, 100, 300e6}, Load{"paced", 1, 100, 160e6, 1, 20e6}}) {
     for (const std::string broker :
-         {"varve", "kafka", "varve_rf3", "kafka_rf3", "varve_slow", "kafka_slow"}) {
+         {"varve", "kafka", "varve_rf3", "kafka_rf3", "baseline_rf3", "varve_slow", "kafka_slow"}) {
       for (const std::int32_t partitions : {1, 100, 1000})
         add("load/" + load.name + "/" + broker + "/" + std::to_string(partitions),
             [=](Sample& sample) { sustain(sample, load, broker, partitions); });

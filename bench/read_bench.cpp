@@ -4,8 +4,6 @@
 #include <type_traits>
 #include <vector>
 
-#include <varve/detail/base/checksum.hpp>
-
 #include "peers/stores.hpp"
 
 namespace {
@@ -49,22 +47,16 @@ void scan(Sample& sample, Contender<Store> contender, std::size_t record_bytes) 
   check_ends_by(reader, payload, count);
 }
 
-// varve's own XXH3, which uses the widest vectors that the machine has.
-std::uint64_t wide_hash(const std::byte* data, std::size_t bytes) {
-  return varve::detail::checksum({data, bytes});
-}
-
-// Hashing the same bytes as varve's scan: the files of the log, mapped before, in pieces of that
-// size.
-template <auto hash>
-void hash_mapped(Sample& sample, std::size_t record_bytes, std::size_t piece_bytes) {
+// Hashing the same bytes as varve's scan: the files of the log, mapped before, in pieces of 4 KiB.
+void hash_mapped(Sample& sample, std::size_t record_bytes) {
+  constexpr std::size_t piece_bytes = 4096;
   std::vector<MappedFile> files;
   for (const fs::path& path : segment_files(varve_fixture(record_bytes))) files.emplace_back(path);
   const auto hash_all = [&] {
     std::uint64_t sum = 0;
     for (const MappedFile& file : files)
       for (std::size_t at = 0; at < file.size(); at += piece_bytes)
-        sum += hash(file.data() + at, std::min(piece_bytes, file.size() - at));
+        sum += plain_hash(file.data() + at, std::min(piece_bytes, file.size() - at));
     benchmark::DoNotOptimize(sum);
   };
   hash_all();
@@ -162,15 +154,9 @@ const Registration samples([] {
     add("random/varve_batched/" + std::to_string(batch),
         [=](Sample& sample) { random_read(sample, Contender<VarveStore>{"varve"}, batch); });
   add("random/varve_first/8000", [](Sample& sample) { first_read(sample, 8000); });
-  for (const std::size_t bytes : {100u, 1024u}) {
-    const std::string size = std::to_string(bytes);
-    add("scan/mapped_frames/" + size,
-        [=](Sample& sample) { hash_mapped<plain_hash>(sample, bytes, 4096); });
-    add("scan/mapped_records/" + size,
-        [=](Sample& sample) { hash_mapped<plain_hash>(sample, bytes, bytes + 6); });
-    add("scan/mapped_frames_wide/" + size,
-        [=](Sample& sample) { hash_mapped<wide_hash>(sample, bytes, 4096); });
-  }
+  for (const std::size_t bytes : {100u, 1024u})
+    add("scan/mapped_frames/" + std::to_string(bytes),
+        [=](Sample& sample) { hash_mapped(sample, bytes); });
   add("random/pread", random_pread);
 });
 

@@ -3,7 +3,6 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
-#include <sys/resource.h>
 #include <sys/socket.h>
 
 #include <algorithm>
@@ -34,37 +33,32 @@ constexpr std::size_t nodes = 3;
 
 class Group {
  public:
-  explicit Group(std::size_t logs = 1) : logs_(logs) {
+  Group() {
     for (std::size_t i = 0; i < nodes; ++i) {
       nodes_.push_back(std::make_unique<varve::raft::Node>(varve::raft::Node::start().value()));
       founders_.push_back(nodes_.back()->address());
     }
-    for (std::size_t log = 0; log < logs_; ++log)
-      for (std::size_t i = 0; i < nodes; ++i) open(i, log);
-    for (std::size_t log = 0; log < logs_; ++log) leader(log);
+    for (std::size_t i = 0; i < nodes; ++i) open(i);
+    leader();
   }
 
-  void open(std::size_t node, std::size_t log) {
-    const std::string name = "log" + std::to_string(log);
+  void open(std::size_t node) {
     varve::Options options;
-    options.replicator = nodes_[node]->replicator(name, {.founders = founders_});
-    const fs::path path = directory_.path() / (name + "-" + std::to_string(node));
-    members_.resize(nodes * logs_);
-    members_[log * nodes + node] =
-        std::make_unique<varve::Log>(varve::Log::open(path, options).value());
+    options.replicator = nodes_[node]->replicator("log", {.founders = founders_});
+    const fs::path path = directory_.path() / std::to_string(node);
+    members_[node] = std::make_unique<varve::Log>(varve::Log::open(path, options).value());
   }
 
-  void close(std::size_t node, std::size_t log) { members_[log * nodes + node].reset(); }
+  void close(std::size_t node) { members_[node].reset(); }
 
-  varve::Log& log(std::size_t node, std::size_t log = 0) { return *members_[log * nodes + node]; }
+  varve::Log& log(std::size_t node) { return *members_[node]; }
 
   // The node that leads, once somebody does.
-  std::size_t leader(std::size_t log = 0) {
+  std::size_t leader() {
     const Stopwatch watch;
     for (;;) {
       for (std::size_t i = 0; i < nodes; ++i)
-        if (const auto& member = members_[log * nodes + i];
-            member && member->replication().role == varve::Replication::Role::leader)
+        if (members_[i] && members_[i]->replication().role == varve::Replication::Role::leader)
           return i;
       require(watch.seconds() < 30, "nobody leads");
       std::this_thread::sleep_for(milliseconds(1));
@@ -72,11 +66,10 @@ class Group {
   }
 
  private:
-  const std::size_t logs_;
   const Directory directory_;
   std::vector<std::unique_ptr<varve::raft::Node>> nodes_;
   std::vector<std::string> founders_;
-  std::vector<std::unique_ptr<varve::Log>> members_;
+  std::array<std::unique_ptr<varve::Log>, nodes> members_;
 };
 
 double seconds() { return quick() ? 0.2 : 0.5; }
@@ -213,18 +206,6 @@ void bare(Sample& sample) {
   sample.set(latencies);
 }
 
-// How much the disk takes when so many files at once are written and flushed 64 KiB at a time.
-void disk(Sample& sample, std::size_t files) {
-  const Directory directory;
-  std::atomic<std::size_t> next{0};
-  run_threads(sample, files, seconds(), [&] {
-    thread_local std::unique_ptr<Flushed> file;
-    if (!file)
-      file = std::make_unique<Flushed>(directory.path() / std::to_string(next++), 64u << 10, 256);
-    file->write();
-  });
-}
-
 // A node in a process of its own, as the others see it.
 struct Seat {
   char address[32] = "127.0.0.1:0";
@@ -349,7 +330,7 @@ void catchup(Sample& sample) {
   };
   Latencies calm = append_until([](const Stopwatch& watch) { return watch.seconds() > seconds(); });
 
-  group.close(away, 0);
+  group.close(away);
   const std::string value(64u << 10, 'x');
   const std::size_t missed = scaled(3000);
   std::atomic<std::size_t> left{missed};
@@ -361,7 +342,7 @@ void catchup(Sample& sample) {
       });
   }
   const varve::Offset end = log.end_offset();
-  group.open(away, 0);
+  group.open(away);
   const varve::Log& follower = group.log(away);
   double took = 0;
   Latencies beside = append_until([&](const Stopwatch& watch) {
@@ -374,30 +355,6 @@ void catchup(Sample& sample) {
   sample.set(beside);
 }
 
-// What logs cost that nobody appends to: processor time of all three nodes, and an append to one of
-// the logs.
-void groups(Sample& sample, std::size_t logs) {
-  Group group(logs);
-  const auto processor_seconds = [] {
-    struct rusage usage {};
-    ::getrusage(RUSAGE_SELF, &usage);
-    return static_cast<double>(usage.ru_utime.tv_sec + usage.ru_stime.tv_sec) +
-           static_cast<double>(usage.ru_utime.tv_usec + usage.ru_stime.tv_usec) / 1e6;
-  };
-  const double before = processor_seconds();
-  const Stopwatch watch;
-  std::this_thread::sleep_for(milliseconds(500));
-  sample.set("processor_percent", 100 * (processor_seconds() - before) / watch.seconds());
-  Latencies latencies;
-  varve::Log& log = group.log(group.leader());
-  for (int i = 0; i < 200; ++i) {
-    const std::uint64_t begin = ticks();
-    log.append({.value = varve::bytes("x")}).value();
-    latencies.add(ticks() - begin);
-  }
-  sample.set(latencies);
-}
-
 const Registration samples([] {
   for (const std::size_t threads : {std::size_t{1}, std::size_t{16}, std::size_t{64}}) {
     const std::string count = std::to_string(threads);
@@ -408,14 +365,9 @@ const Registration samples([] {
   add("replication/quorum/large", [](Sample& sample) { replicated(sample, 4, 64u << 10); });
   add("replication/quorum/batches", [](Sample& sample) { batches(sample, 64); });
   add("replication/bare", bare);
-  for (const std::size_t files : {std::size_t{1}, nodes})
-    add("replication/disk/" + std::to_string(files), [=](Sample& sample) { disk(sample, files); });
   add("replication/takeover", takeover);
   add("replication/lag", lag);
   add("replication/catchup", catchup);
-  for (const std::size_t logs : {std::size_t{1}, std::size_t{10}, std::size_t{100}})
-    add("replication/groups/" + std::to_string(logs),
-        [=](Sample& sample) { groups(sample, logs); });
 });
 
 }  // namespace

@@ -8,6 +8,7 @@
 #include <thread>
 
 #include "peers/stores.hpp"
+#include "support/futex.hpp"
 #include "support/process.hpp"
 
 namespace {

@@ -77,9 +77,9 @@ void bare_round_trip(Sample& sample) {
 // for each partition.
 class KeyedProducer {
  public:
-  KeyedProducer(const Topic& topic, std::int32_t partitions, const std::string& linger_ms)
-      : client_(topic.client(RD_KAFKA_PRODUCER,
-                             {{"enable.idempotence", "true"}, {"linger.ms", linger_ms}})),
+  KeyedProducer(const Topic& topic, std::int32_t partitions)
+      : client_(
+            topic.client(RD_KAFKA_PRODUCER, {{"enable.idempotence", "true"}, {"linger.ms", "1"}})),
         partition_(0, partitions - 1) {
     write_each_partition(client_, partitions);
   }
@@ -92,22 +92,6 @@ class KeyedProducer {
   std::minstd_rand random_;
   std::uniform_int_distribution<std::int32_t> partition_;
 };
-
-void server_cpu(Sample& sample, std::int32_t partitions) {
-  const pid_t server = std::stoi(from_environment("VARVE_BENCH_BROKER_PID"));
-  const Payload payload(record_bytes);
-  const Topic topic = single_broker_topic(partitions);
-  topic.create();
-  topic.write_all(payload(0));
-  KeyedProducer producer(topic, partitions, "5");
-  const double begin = cpu_ns(server);
-  const Stopwatch watch;
-  std::uint64_t sent = 0;
-  while (sent % 256 != 0 || watch.seconds() < scaled_seconds(2)) producer.send(payload(sent++));
-  producer.flush();
-  sample.took(watch.seconds(), sent);
-  sample.set("cpu_ns", (cpu_ns(server) - begin) / static_cast<double>(sent));
-}
 
 // Reads all partitions from the given offsets. Each record begins with the ticks() of its sending.
 class TailConsumer {
@@ -149,7 +133,7 @@ void end_to_end(Sample& sample, std::int32_t partitions) {
   std::string value(Payload{record_bytes}(0));
   const Topic topic = single_broker_topic(partitions);
   topic.create();
-  KeyedProducer producer(topic, partitions, "1");
+  KeyedProducer producer(topic, partitions);
   TailConsumer consumer(topic, topic.write_all(value));
   consumer.read(static_cast<std::uint64_t>(partitions));
   auto reading = std::async(std::launch::async, [&] { return consumer.read(records); });
@@ -206,11 +190,10 @@ const Registration samples([] {
       measure_requests(sample, single_broker_topic(count));
     });
     add_each("traffic/paced/" + broker, {1, 100}, end_to_end);
-    add_each("traffic/cpu/" + broker, {1, 100, 1000}, server_cpu);
   }
   add("traffic/bare/sync", bare_sync);
   add("traffic/bare/loopback", bare_round_trip);
-  add_each("traffic/replicated", {1, 100, 300}, replicated_requests);
+  add_each("traffic/replicated", {1, 100}, replicated_requests);
   add("traffic/idle", idle_replicas);
 });
 

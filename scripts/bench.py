@@ -34,7 +34,8 @@ def arguments(works: list[str]) -> argparse.Namespace:
     parser.add_argument("--json", metavar="FILE", help="write every figure, target and verdict")
     parser.add_argument("--write-docs", action="store_true", help=f"update {PAGE.name} and chart")
     parser.add_argument("--manual", action="store_true",
-                        help=f"what the manual shows; --write-docs also updates {MANUAL_PAGE.name}")
+                        help="what the manual shows, unless --only or --rows selects; --write-docs "
+                             f"also updates the sections of {MANUAL_PAGE.name} that were measured")
     parser.add_argument("--only", nargs="+", metavar="WORK", choices=works, help=", ".join(works))
     parser.add_argument("--rows", nargs="+", metavar="TEXT", help="only rows with one of the texts")
     parser.add_argument("--megabytes", type=int, metavar="N", help="the size of a load_* sample")
@@ -42,18 +43,27 @@ def arguments(works: list[str]) -> argparse.Namespace:
     parser.add_argument("--rounds", type=int, help=f"{ROUNDS}, or {ROUNDS_QUICK} with --quick")
     parser.add_argument("--no-kafka", action="store_true", help="leave out Apache Kafka")
     parser.add_argument("--varve", type=Path, metavar="FILE", help="the command that runs brokers")
+    parser.add_argument("--baseline", type=Path, metavar="FILE",
+                        help="a second varve command, such as an older release, for load_paced")
     parser.add_argument("--needs", action="store_true", help="only list what the run needs")
     options = parser.parse_args()
     if options.megabytes is not None and options.megabytes < 1:
         parser.error("--megabytes must be at least 1")
-    if options.manual and (options.only or options.rows or options.no_kafka):
-        parser.error("--manual selects its own works; leave out --only, --rows and --no-kafka")
+    if is_whole_manual(options) and options.no_kafka:
+        parser.error("the manual shows Kafka; leave out --no-kafka, or select works with --only")
+    for flag, path in ("--varve", options.varve), ("--baseline", options.baseline):
+        if path and not (path.is_file() and os.access(path, os.X_OK)):
+            parser.error(f"{flag}: {path} is not an executable file")
     return options
+
+
+def is_whole_manual(options: argparse.Namespace) -> bool:
+    return options.manual and not options.only and not options.rows
 
 
 def select(suite: targets.Suite, options: argparse.Namespace) -> targets.Suite:
     """Returns the part of the suite that the options ask for."""
-    if options.manual:
+    if is_whole_manual(options):
         return manual.select(suite, manual.load(MANUAL_BLOCKS))
     names = [name for word in options.only or [] for name in suite.sets.get(word, [word])] or [
         name for name, work in suite.works.items() if not (options.quick and work.full_only)
@@ -77,7 +87,7 @@ def select(suite: targets.Suite, options: argparse.Namespace) -> targets.Suite:
 
 
 def needs(suite: targets.Suite, works: list[str], has_varve: bool) -> list[str]:
-    """Returns the CMake targets to build, and `kafka` and `minio` if they must be installed."""
+    """Returns the CMake targets to build, and which of `kafka`, `minio` and `wal_peers`."""
     contenders = [one for name in works for one in suite.works[name].contenders]
     needed = set(map(suite.program, contenders))
     with_command = {"broker_bench", "cluster_bench", "load_bench", "search_bench", "traffic_bench",
@@ -90,6 +100,8 @@ def needs(suite: targets.Suite, works: list[str], has_varve: bool) -> list[str]:
         needed.add("minio")
     if any(map(brokers.needs_kafka, contenders)):
         needed.add("kafka")
+    if any(one.startswith("wal/") and "/varve/" not in one for one in contenders):
+        needed.add("wal_peers")
     return sorted(needed - {"search_bench"})  # a script
 
 
@@ -114,6 +126,8 @@ def command(options: argparse.Namespace) -> str:
         words.append("--no-kafka")
     if options.varve:
         words += ["--varve", str(options.varve)]
+    if options.baseline:
+        words += ["--baseline", str(options.baseline)]
     return " ".join(words)
 
 
@@ -134,7 +148,8 @@ def main() -> int:
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # so that files are removed
     begin = time.monotonic()
     sampler = Sampler(suite, PROGRAMS, (options.varve or VARVE).resolve(), directory, options.quick,
-                      options.megabytes, options.warm_up)
+                      options.megabytes, options.warm_up,
+                      options.baseline.resolve() if options.baseline else None)
     sampler.remove_all()
     try:
         figures, failures = measure(works, rounds, sampler)
@@ -159,7 +174,9 @@ def main() -> int:
     if options.write_docs:
         page.update(PAGE, everything.targets, lines)
         if options.manual:
-            manual.update(MANUAL_PAGE, manual.load(MANUAL_BLOCKS), figures, about)
+            sections = manual.update(MANUAL_PAGE, manual.load(MANUAL_BLOCKS), figures, about,
+                                     partial=not is_whole_manual(options))
+            print(f"updated in {MANUAL_PAGE.name}: {'; '.join(sections)}")
     return 1 if failures else 0
 
 

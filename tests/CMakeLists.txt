@@ -30,6 +30,8 @@ add_test(NAME "scripts: every file names the same version"
          COMMAND Python3::Interpreter "${PROJECT_SOURCE_DIR}/scripts/check_version.py")
 add_test(NAME "scripts: only the analyzer's false leaks are dropped"
          COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/scripts/test_lint_cpp.py")
+add_test(NAME "scripts: the benchmarks select, skip and judge their rows"
+         COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/scripts/test_bench.py")
 
 if(CMAKE_VERIFY_INTERFACE_HEADER_SETS AND CMAKE_VERSION VERSION_GREATER_EQUAL 3.24) # which has them
   add_test(NAME "headers: each compiles alone"

@@ -72,18 +72,6 @@ class Client {
     if (error_ != 0) fail(rd_kafka_err2str(error_));
   }
 
-  // Reads and checks the records that follow the first one.
-  void consume(const Payload& payload, std::uint64_t records) {
-    rd_kafka_consume_start(topic_.get(), 0, 1);
-    for (std::uint64_t i = 0; i < records; ++i) {
-      rd_kafka_message_t* message = rd_kafka_consume(topic_.get(), 0, timeout_ms);
-      require(message != nullptr && message->err == 0, "consume failed");
-      payload.check(i, {static_cast<const char*>(message->payload), message->len});
-      rd_kafka_message_destroy(message);
-    }
-    rd_kafka_consume_stop(topic_.get(), 0);
-  }
-
  private:
   std::unique_ptr<rd_kafka_t, decltype(&rd_kafka_destroy)> client_{nullptr, rd_kafka_destroy};
   std::unique_ptr<rd_kafka_topic_t, decltype(&rd_kafka_topic_destroy)> topic_{

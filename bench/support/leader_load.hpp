@@ -1,4 +1,4 @@
-// Sustained writes to the partitions that one broker leads.
+// Sustained writes on one connection to the partitions that one broker leads.
 #pragma once
 
 #include <algorithm>
@@ -15,9 +15,10 @@ namespace bench {
 class LeaderLoad {
  public:
   // Prepares requests with `batch` for `width` partitions each. `ends` are their end offsets.
+  // They are `shared` if other connections also write to them.
   LeaderLoad(std::uint16_t port, const std::string& topic, const Offsets& ends,
-             const RecordBatch& batch, std::size_t width)
-      : client_(port, topic), records_(batch.count()), begins_(ends), ends_(ends) {
+             const RecordBatch& batch, std::size_t width, bool shared)
+      : client_(port, topic), records_(batch.count()), shared_(shared), ends_(ends) {
     const std::string encoded = batch.encode();
     for (auto next = ends.begin(); next != ends.end();) {
       Partitions some;
@@ -44,7 +45,7 @@ class LeaderLoad {
     });
     try {
       for (std::size_t i = 0; i < count; ++i) {
-        client_.acknowledge(records_, ends_);
+        client_.acknowledge(records_, ends_, shared_);
         acknowledged[i] = Clock::now();
         set_completed(i + 1);
       }
@@ -58,9 +59,6 @@ class LeaderLoad {
     for (std::size_t i = 0; i < count; ++i) latencies[i] = (acknowledged[i] - sent[i]).count();
     return latencies;
   }
-
-  // Reads all that was produced, and returns its size.
-  std::uint64_t fetch() { return client_.read(begins_, ends_); }
 
  private:
   using Clock = std::chrono::steady_clock;
@@ -82,7 +80,7 @@ class LeaderLoad {
 
   RawClient client_;
   std::int64_t records_;
-  Offsets begins_;
+  bool shared_;
   Offsets ends_;
   std::vector<std::string> requests_;
   std::mutex mutex_;

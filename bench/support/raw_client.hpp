@@ -18,13 +18,14 @@ class RawClient {
   void send(std::string_view request) const { socket_.send(request); }
 
   // Receives the response to a produce_request(). Its batches of `records` records must have been
-  // stored at `ends`, which it advances.
-  void acknowledge(std::int64_t records, Offsets& ends) {
+  // stored at `ends`, or later if the partitions are `shared` with other writers. Advances `ends`.
+  void acknowledge(std::int64_t records, Offsets& ends, bool shared = false) {
     FieldReader in = receive();
     for (std::int32_t left = partition_count(in); left > 0; --left) {
       std::int64_t& end = ends.at(read_partition(in));
-      require(in.read<std::int64_t>() == end, "a batch has the wrong offset");
-      end += records;
+      const auto offset = in.read<std::int64_t>();
+      require(shared ? offset >= end : offset == end, "a batch has the wrong offset");
+      end = offset + records;
       in.take(8);  // append time
     }
   }

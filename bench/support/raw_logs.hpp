@@ -2,21 +2,15 @@
 // them. They have the members of a store (peers/stores.hpp) that appending takes.
 #pragma once
 
-#include <sched.h>
-
 #include <array>
-#include <atomic>
 #include <cstdint>
 #include <cstring>
-#include <mutex>
 #include <string_view>
-#include <utility>
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
 #include "support/files.hpp"
-#include "support/futex.hpp"
 #include "support/payload.hpp"
 
 namespace bench {
@@ -100,83 +94,6 @@ class BlockLog {
   AlignedBuffer block_;
   bool by_write_;
   std::uint64_t at_ = 0;
-};
-
-// Group commit and nothing else: whoever finds no flush in progress leads one, yields once so that
-// others can join, and writes all that came together by one O_DIRECT | O_DSYNC write.
-class GroupCommitLog {
- public:
-  GroupCommitLog(const fs::path& path, Safety)
-      : file_((make_zero_filled(path, BlockLog::file_bytes), path), O_WRONLY | O_DIRECT | O_DSYNC) {
-  }
-
-  std::uint64_t append(std::string_view value) {
-    std::unique_lock lock(mutex_);
-    Batch& batch = *open_;
-    require(batch.used + value.size() <= batch.bytes.size(),
-            "more threads than a batch has room for");
-    std::memcpy(batch.bytes.data() + batch.used, value.data(), value.size());
-    batch.used += value.size();
-    const std::uint64_t number = next_++;
-    const std::uint32_t turn = batch.turn.load(std::memory_order_relaxed) & ~1u;
-    const bool joins = std::exchange(leading_, true);
-    lock.unlock();
-    if (!joins || !wait(batch, turn)) lead();
-    return number;
-  }
-
- private:
-  struct Batch {
-    AlignedBuffer bytes{64u << 10};
-    std::size_t used = 0;
-    std::atomic<std::uint32_t> turn{0};  // even: open; + 1: somebody of it is to lead; + 2: durable
-  };
-
-  // True when the batch is durable, false for the one thread that is to lead it.
-  bool wait(Batch& batch, std::uint32_t turn) {
-    while (true) {
-      const std::uint32_t now = batch.turn.load(std::memory_order_acquire);
-      if (now - turn >= 2) return true;
-      if (now == turn + 1 && leader_wanted_.exchange(false)) return false;
-      futex_wait(batch.turn, now);
-    }
-  }
-
-  void lead() {
-    ::sched_yield();
-    std::unique_lock lock(mutex_);
-    Batch& batch = *open_;
-    Batch& next = &batch == &batches_[0] ? batches_[1] : batches_[0];
-    open_ = &next;
-    lock.unlock();
-
-    const std::size_t bytes = (batch.used + 4095) / 4096 * 4096;
-    if (at_ + bytes > BlockLog::file_bytes) at_ = 0;
-    file_.write_at(at_, batch.bytes.data(), bytes);
-    at_ += bytes;
-
-    lock.lock();
-    batch.used = 0;
-    batch.turn.store((batch.turn.load(std::memory_order_relaxed) | 1) + 1,
-                     std::memory_order_release);
-    const bool more = leading_ = next.used != 0;
-    if (more) {
-      leader_wanted_ = true;
-      next.turn.fetch_add(1, std::memory_order_release);
-    }
-    lock.unlock();
-    if (more) futex_wake(next.turn, 1);
-    futex_wake(batch.turn);
-  }
-
-  RawFile file_;
-  std::mutex mutex_;
-  std::array<Batch, 2> batches_;
-  Batch* open_ = &batches_[0];  // by mutex_, as are the next two
-  bool leading_ = false;
-  std::uint64_t next_ = 0;
-  std::atomic<bool> leader_wanted_{false};
-  std::uint64_t at_ = 0;  // the leader's
 };
 
 }  // namespace bench

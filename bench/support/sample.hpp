@@ -16,6 +16,8 @@
 namespace bench {
 
 [[noreturn]] inline void fail(const std::string& what) { throw std::runtime_error(what); }
+// Ends a sample that cannot run here. scripts/benchlib/sampler.py recognizes the first word.
+[[noreturn]] inline void skip(const std::string& why) { fail("skipped: " + why); }
 // Always inline: a call would be much of what a cheap operation takes.
 [[gnu::always_inline]] inline void require(bool fine, const char* what) {
   if (!fine) [[unlikely]]

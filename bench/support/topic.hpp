@@ -111,9 +111,8 @@ class Topic {
     }
     const auto error = administer(rd_kafka_CreateTopics, wanted.get(),
                                   rd_kafka_CreateTopics_result_topics, rd_kafka_topic_result_error);
-    // scripts/benchlib/sampler.py recognizes the first word.
     if (error == RD_KAFKA_RESP_ERR_INVALID_CONFIG && !settings_.empty())
-      fail("skipped: the broker refuses" + listed);
+      skip("the broker refuses" + listed);
     return error == 0 || error == RD_KAFKA_RESP_ERR_TOPIC_ALREADY_EXISTS;
   }
 

@@ -1,12 +1,11 @@
 """Runs the brokers of bench/traffic_bench.cpp and bench/load_bench.cpp, on loopback.
 
-A broker serves many samples, because a JVM needs a minute to warm up. Its name is `varve` or
-`kafka`, with an optional suffix: `_sync` syncs every batch, `_slow` has slow syncs, and `_rf3` is
-three nodes.
+A broker serves many samples, because a JVM needs a minute to warm up. Its name is `varve`,
+`baseline` (a second varve command) or `kafka`, with an optional suffix: `_sync` syncs every batch,
+`_slow` has slow syncs, and `_rf3` is three nodes.
 """
 
 import contextlib
-import json
 import os
 import re
 import resource
@@ -16,7 +15,7 @@ import subprocess
 import time
 from pathlib import Path
 
-CONTENDER = re.compile(r"(?:traffic|load)/\w+/((?:varve|kafka)\w*)/\d+")
+CONTENDER = re.compile(r"(?:traffic|load)/\w+/((?:varve|baseline|kafka)\w*)/\d+")
 SLOW_SYNC_US = 2000
 START_S_MAX = 90
 # The heap and the collector of Kafka's start script, without its JMX agent, which opens a port.
@@ -47,19 +46,6 @@ def free_ports(count: int) -> list[int]:
 def plain_environment() -> dict[str, str]:
     """Returns the environment without the variables that would configure varve."""
     return {key: value for key, value in os.environ.items() if not key.startswith("VARVE_")}
-
-
-def journal_bytes(varve: Path) -> int:
-    """Returns the size of the command's journal by default, or 0 if it has none. Raises OSError."""
-    printed = subprocess.run([varve, "serve", "data", "--print-config"], env=plain_environment(),
-                             capture_output=True, text=True, check=False)
-    if printed.returncode != 0:
-        raise OSError(f"{varve} did not print its settings:\n{printed.stderr}")
-    size = str(json.loads(printed.stdout).get("broker.journal_bytes", 0))
-    match = re.fullmatch(r"(\d+)(?:([KMGT])i)?B?", size)
-    if not match:
-        raise OSError(f"broker.journal_bytes is {size}, which is not a size")
-    return int(match[1]) << 10 * " KMGT".index(match[2] or " ")
 
 
 class Broker:

@@ -1,4 +1,4 @@
-"""Fills the tables and charts of the manual's benchmark page from one run."""
+"""Fills the tables and charts of the manual's benchmark page, each section from one run."""
 
 import math
 import re
@@ -12,6 +12,8 @@ from .report import About
 from .targets import FIGURE, Suite, evaluate
 
 BLOCK = re.compile(r"(<!-- ([\w-]+): generated -->\n).*?(<!-- end -->\n)", re.DOTALL)
+HEADING = re.compile(r"^#+ (.+)$", re.MULTILINE)
+RUN = re.compile(r"^\| (.+?) \| (`.+) \|$", re.MULTILINE)  # a row of the block `method`
 
 
 class Incomplete(Exception):
@@ -85,26 +87,64 @@ def chart(block: Block, figures: Figures) -> list[str]:
             f"  bar [{bars}]", "```"]
 
 
-def method(about: About, names: set[str], figures: Figures) -> list[str]:
-    spreads = [figures[name].spread for name in names if len(figures[name].values) > 1] or [0.0]
+def blocks_by_section(text: str) -> dict[str, list[str]]:
+    """Returns the names of the page's blocks of figures under each heading."""
+    sections: dict[str, list[str]] = {}
+    for match in BLOCK.finditer(text):
+        if match[2] != "method":
+            sections.setdefault(HEADING.findall(text, 0, match.start())[-1], []).append(match[2])
+    return sections
+
+
+def describe_run(about: About, names: set[str], figures: Figures) -> str:
+    """Returns the last three cells of a row of the block `method`."""
+    spreads = [figures[name].spread for name in names if len(figures[name].values) > 1]
+    spread = f"{statistics.median(spreads):.0%}, {max(spreads):.0%}" if spreads else "One sample"
+    command = re.sub(r"(--varve|--baseline) /\S+", r"\1 FILE", about["command"])
     machine = about["machine"]
-    return [
-        f"All figures are from one run of `{about['command']}`. "
-        f"The machine is an {machine['cpu']} with {machine['cores']} cores,",
-        f"{machine['memory_gib']} GiB and {machine['file_system']}. "
-        f"The samples of a figure typically differ by {statistics.median(spreads):.0%}, "
-        f"and by {max(spreads):.0%} at most.",
-    ]
+    return (f"`{command}` | {machine['cpu']}, {machine['cores']} cores, "
+            f"{machine['memory_gib']} GiB, {machine['file_system']} | {spread}")
 
 
-def update(page: Path, blocks: dict[str, Block], figures: Figures, about: About) -> None:
-    """Replaces every block or none, so that the page never mixes runs. Raises Incomplete."""
-    lines = {name: table(block.head, block.rows, figures) if block.head else chart(block, figures)
-             for name, block in blocks.items()}
-    lines["method"] = method(about, figure_names(blocks), figures)
+def method(text: str, updated: list[str], run: str) -> list[str]:
+    """Returns the page's table of runs, with `run` for the `updated` sections."""
+    old = next(match[0] for match in BLOCK.finditer(text) if match[2] == "method")
+    runs = {title: cells for titles, cells in RUN.findall(old) for title in titles.split("; ")}
+    runs |= dict.fromkeys(updated, run)
+    rows: dict[str, list[str]] = {}
+    for title in blocks_by_section(text):
+        if title in runs:
+            rows.setdefault(runs[title], []).append(title)
+    return ["| Sections | Command | Machine | Samples differ by: typically, at most |",
+            "| --- | --- | --- | --- |",
+            *(f"| {'; '.join(titles)} | {cells} |" for cells, titles in rows.items())]
+
+
+def update(
+    page: Path, blocks: dict[str, Block], figures: Figures, about: About, partial: bool = False
+) -> list[str]:
+    """Replaces all sections, or if `partial` those with all their figures. Returns their titles.
+
+    A section never mixes runs. Raises Incomplete, and then changes nothing.
+    """
     text = page.read_text(encoding="utf-8")
-    if unmatched := lines.keys() ^ {match[2] for match in BLOCK.finditer(text)}:
+    if unmatched := {*blocks, "method"} ^ {match[2] for match in BLOCK.finditer(text)}:
         raise Incomplete(f"{page.name} and manual.toml differ in {', '.join(sorted(unmatched))}")
-    page.write_text(
-        BLOCK.sub(lambda match: "\n".join([match[1], *lines[match[2]], "", match[3]]), text),
-        encoding="utf-8")
+    sections = {
+        title: names for title, names in blocks_by_section(text).items()
+        if not partial or figure_names({name: blocks[name] for name in names}) <= figures.keys()
+    }
+    if not sections:
+        raise Incomplete("the run did not measure all figures of any section")
+    chosen = {name: blocks[name] for names in sections.values() for name in names}
+    lines = {name: table(block.head, block.rows, figures) if block.head else chart(block, figures)
+             for name, block in chosen.items()}
+    run = describe_run(about, figure_names(chosen), figures)
+    lines["method"] = method(text, list(sections), run)
+
+    def filled(match: re.Match[str]) -> str:
+        name = match[2]
+        return "\n".join([match[1], *lines[name], "", match[3]]) if name in lines else match[0]
+
+    page.write_text(BLOCK.sub(filled, text), encoding="utf-8")
+    return list(sections)

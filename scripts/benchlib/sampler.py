@@ -16,7 +16,7 @@ import threading
 import time
 from pathlib import Path
 
-from .brokers import Deployment, broker_of, journal_bytes, needs_kafka
+from .brokers import Deployment, broker_of, needs_kafka
 from .figures import Figure, Figures
 from .targets import Suite
 
@@ -29,7 +29,7 @@ SAMPLE_S_MAX = 400
 # By program: how many seconds a JVM warms up, and with which contenders.
 WARM_UPS = {
     "traffic_bench": (60, [f"traffic/{load}/{{}}/{partitions}"
-                           for partitions in (1, 100) for load in ("request", "paced", "cpu")]),
+                           for partitions in (1, 100) for load in ("request", "paced")]),
     "load_bench": (180, ["load/16k/{}/100", "load/1k/{}/100", "load/256k/{}/1"]),
 }
 WARM_UP_QUICK_S = 5
@@ -68,13 +68,13 @@ class Failure(Exception):
 
 
 class Skipped(Failure):
-    """The broker lacks a feature that the sample needs."""
+    """The sample needs a peer, a command or a feature of the broker that is missing."""
 
 
 class Sampler:
     def __init__(
         self, suite: Suite, programs: Path, varve: Path, directory: Path, quick: bool,
-        megabytes: int | None, warm_up_s: int | None,
+        megabytes: int | None, warm_up_s: int | None, baseline: Path | None,
     ) -> None:
         self.suite = suite
         self.programs = programs
@@ -94,6 +94,7 @@ class Sampler:
         self.discarded = 0
         self.noisy = 0
         self.varve = varve
+        self.baseline = baseline
         self.warm_up_s = WARM_UP_QUICK_S if quick and warm_up_s is None else warm_up_s
         self.brokers: dict[str | None, Deployment] = {}
 
@@ -102,12 +103,14 @@ class Sampler:
         name = broker_of(contender)
         if not name:
             return
+        varve = self.baseline if name.startswith("baseline") else self.varve
+        if not varve:
+            raise Skipped(f"{contender}: skipped: name a second varve command with --baseline")
         try:
             if name not in self.brokers:
                 say(f"starting {name}")
                 self.brokers[name] = Deployment(name, self.directory)
-                self.environment["VARVE_BENCH_JOURNAL_BYTES"] = str(journal_bytes(self.varve))
-                self.brokers[name].start(self.varve, self.sync_shim)
+                self.brokers[name].start(varve, self.sync_shim)
             if needs_kafka(contender):
                 self.warm_up(name, self.suite.program(contender))
         except (OSError, Failure) as error:
@@ -227,6 +230,9 @@ def measure(works: list[str], rounds: int, sampler: Sampler) -> tuple[Figures, d
         for contender in work.contenders:
             try:
                 sampler.start_broker(contender)
+            except Skipped as reason:
+                sampler.skipped[contender] = str(reason)
+                say(str(reason))
             except Failure as failure:
                 failures[contender] = str(failure)
                 say(str(failure))

@@ -70,18 +70,30 @@ def load(path: Path) -> Suite:
 
 
 def expand(group: dict[str, Any]) -> Iterator[Target]:
-    for names in group.get("each", [{}]):
+    each = group.get("each", [{}])
+    for names in each:
         for entry in group["target"]:
-            yield Target(
-                work=group["work"].format(**names),
-                what=entry["what"].format(**names),
-                formula=entry["formula"].format(**names),
-                comparison="<=" if "at_most" in entry else ">=" if "at_least" in entry else "",
-                limit=entry.get("at_most", entry.get("at_least")),
-                unit=entry.get("unit", "x"),
-                page=entry.get("page", False),
-                cause=entry.get("cause", ""),
-            )
+            if "rank" not in entry:
+                yield target_of(group, entry, names, entry["formula"].format(**names))
+    for entry in group["target"]:
+        if "rank" in entry:
+            formulas = ", ".join(entry["formula"].format(**names) for names in each)
+            yield target_of(group, entry, {}, f"sorted([{formulas}])[-{entry['rank']}]")
+
+
+def target_of(
+    group: dict[str, Any], entry: dict[str, Any], names: dict[str, Any], formula: str
+) -> Target:
+    return Target(
+        work=group["work"].format(**names),
+        what=entry["what"].format(**names),
+        formula=formula,
+        comparison="<=" if "at_most" in entry else ">=" if "at_least" in entry else "",
+        limit=entry.get("at_most", entry.get("at_least")),
+        unit=entry.get("unit", "x"),
+        page=entry.get("page", False),
+        cause=entry.get("cause", ""),
+    )
 
 
 def evaluate(formula: str, figures: Figures) -> float | None:
@@ -90,7 +102,7 @@ def evaluate(formula: str, figures: Figures) -> float | None:
         return None
     numbers = FIGURE.sub(lambda match: repr(figures[match.group()].median), formula)
     try:
-        value: float = eval(numbers, {"__builtins__": {}})  # only numbers and + - * / ( )
+        value: float = eval(numbers, {"__builtins__": {"sorted": sorted}})  # only arithmetic
     except ZeroDivisionError:
         return None
     return value

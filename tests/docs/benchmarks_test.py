@@ -1,4 +1,4 @@
-"""The benchmark page takes all of its figures from one run of ./dev bench --manual."""
+"""The benchmark page takes the figures of a section from one run of ./dev bench --manual."""
 
 import importlib
 import shutil
@@ -42,6 +42,23 @@ class BenchmarkPage(unittest.TestCase):
         del self.figures["cluster/lag:p99_ms"]
         with self.assertRaisesRegex(manual.Incomplete, "cluster/lag:p99_ms"):
             manual.update(self.page, self.blocks, self.figures, ABOUT)
+        self.assertEqual(self.page.read_text(), self.before)
+
+    def test_a_partial_run_replaces_the_sections_that_it_measured_in_full(self):
+        manual.update(self.page, self.blocks, self.figures, ABOUT)
+        some = {name: Figure([7e6]) for name in self.figures if name.startswith(("wal/", "scan/"))}
+        about = ABOUT | {"command": "./dev bench --only wal scan --varve /home/me/varve"}
+        sections = manual.update(self.page, self.blocks, some, about, partial=True)
+        self.assertEqual(sections, ["The log beside other write-ahead logs"])
+        after = self.page.read_text()
+        self.assertIn("| 1 thread, 128 B | varve | 7,000,000 |", after)
+        self.assertIn("| Sequential reads, records/s | 2,000,000 |", after)
+        self.assertIn(f"| {sections[0]} | `./dev bench --only wal scan --varve FILE` |", after)
+        self.assertRegex(after, r"\| The log; Sustained writes; [^|]+ \| `./dev bench --manual` ")
+
+    def test_a_partial_run_without_a_whole_section_is_refused(self):
+        with self.assertRaisesRegex(manual.Incomplete, "any section"):
+            manual.update(self.page, self.blocks, {"cluster/lag:p99_ms": Figure([1])}, ABOUT, True)
         self.assertEqual(self.page.read_text(), self.before)
 
     def test_a_block_that_the_run_would_leave_old_is_refused(self):
