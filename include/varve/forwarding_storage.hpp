@@ -19,7 +19,8 @@ namespace varve::inline v0 {
 // only what you need.
 //
 // Bytes also pass through read_medium(), read_cached(), write_zeros() and map(). A wrapper that
-// changes or must see all of them overrides those too.
+// changes or must see all of them overrides those too. write_uncached() is not passed on: it calls
+// this object's write_at(), unless the wrapper overrides it.
 class ForwardingFile : public StorageFile {
  public:
   // `inner` is not null.

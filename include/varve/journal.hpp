@@ -23,7 +23,8 @@ namespace varve::inline v0 {
 struct JournalOptions {
   // A write-back starts when the journal has grown by this much, at least 64 KiB, or by a sixteenth
   // of the free disk space. At twice that, logs sync their own files until it has finished. Beyond
-  // 64 MiB, it starts as soon as there are 4 MiB for each log that depends on the journal.
+  // 64 MiB, it starts as soon as there are 4 MiB for each log that depends on the journal. Each
+  // shared sync takes whole blocks of 4 KiB.
   std::uint64_t write_back_bytes = 256u << 20;
 
   // It also starts this long after the last one: from 1 ms to 1 hour.
@@ -37,7 +38,8 @@ struct JournalOptions {
   Background background = Background::thread;
 
   // While this returns false, no log begins to depend on the journal, for example until a rolling
-  // upgrade is complete. Called on any thread that syncs a log; it must not block. Empty: true.
+  // upgrade is complete, and the journal is not converted to a newer format. Called on any thread
+  // that syncs a log or runs a write-back; it must not block. Empty: true.
   std::function<bool()> enabled{};
 
   std::shared_ptr<Logger> logger{};            // receives the journal's warnings and errors
@@ -76,7 +78,9 @@ class VARVE_EXPORT Journal {
   void flush() noexcept;
 
   // Syncs the files of the open logs, and deletes their entries from the journal. Those of failed and
-  // unopened logs are kept. Errors: Errc::closed, Errc::failed, Errc::no_space or the system's.
+  // unopened logs are kept. With Background::manual, a busy journal keeps its files for reuse, and
+  // the deleted bytes are gone after two more calls. Errors: Errc::closed, Errc::failed,
+  // Errc::no_space or the system's.
   Result<void> write_back();
 
   // Durably drops the entries of a log that is not open and is about to be deleted; the next
@@ -98,7 +102,8 @@ class VARVE_EXPORT Journal {
   // Errors: those of Log::close.
   Result<void> close();
 
-  // Of the journal's own log, which has a record for each log in each shared sync.
+  // The journal as a log, which has a record for each log in each shared sync. Its segments are the
+  // files that hold records which are not deleted.
   Metrics metrics() const noexcept;
 
  private:

@@ -129,6 +129,13 @@ class VARVE_EXPORT StorageFile {
   // Returns false if `name` no longer refers to this file because it was deleted or replaced.
   // Storage that other programs cannot change need not override it.
   virtual bool is_named(std::string_view /*name*/) const { return true; }
+
+  // Like write_at(), with the same threading rules, for bytes that will probably not be read: they
+  // may bypass a cache. Later reads see them, and they still need sync(). `position`, the address of
+  // `data` and its size are multiples of 4096. The default calls write_at().
+  virtual Result<void> write_uncached(Position position, Bytes data) {
+    return write_at(position, data);
+  }
 };
 
 enum class OpenMode : std::uint8_t {

@@ -7,7 +7,7 @@ namespace varve::inline v0::stream {
 
 // A protocol level stands for the messages and formats of one release. Level 1 is release 0.1.
 inline constexpr std::uint32_t protocol_level_first = 1;
-inline constexpr std::uint32_t protocol_level_latest = 3;
+inline constexpr std::uint32_t protocol_level_latest = 4;
 
 // Each value is the protocol level that introduced the feature. A node accepts all that it knows
 // at any time, because nodes learn of a new level at different moments.
@@ -22,7 +22,7 @@ enum class Feature : std::uint32_t {
   archive_histories = 2,   // an archive has forks and fingerprints
   backups = 2,             // the steps of a backup go to leaders and the coordinator
   backup_deltas = 3,       // a backup asks for digests, outlines and archived records
-  journal = 2,             // after a crash, release 0.1 could not open the replicas
+  journal = 4,             // after a crash, earlier releases could not read the journal's ring
   consumer_groups = 2,     // groups whose partitions the coordinator assigns
   share_groups = 2,        // groups that acknowledge single records
   share_retries = 3,       // share groups delay records, and have dead-letter topics

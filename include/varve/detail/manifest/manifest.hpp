@@ -286,6 +286,8 @@ inline constexpr std::size_t manifest_checkpoint_at = manifest_fixed_bytes + man
 inline constexpr std::size_t manifest_checkpoint_bytes = 40;
 // Only a log with a journal's lease has this version. The lease and the path follow the checkpoint.
 inline constexpr std::uint32_t manifest_journal_version = 4;
+// The directory holds a journal's ring, and no log; see journal/ring_format.hpp.
+inline constexpr std::uint32_t manifest_ring_version = 5;
 inline constexpr std::size_t manifest_lease_at = manifest_checkpoint_at + manifest_checkpoint_bytes;
 inline constexpr std::size_t manifest_path_at = manifest_lease_at + 12;
 inline constexpr std::size_t manifest_epoch_bytes = 16;
@@ -503,6 +505,9 @@ inline Result<Manifest> decode_manifest(Bytes file) {
     return bad_manifest("checksum mismatch");
   const auto flags = load_le<std::uint32_t>(at + 56);
   const auto version = load_le<std::uint32_t>(at + 8);
+  if (version == manifest_ring_version)
+    return Error(Errc::unsupported_format,
+                 "MANIFEST: this is a journal, not a log; open the logs that use it");
   const bool has_journal = version == manifest_journal_version;
   const bool has_checkpoint =
       version == manifest_checkpoint_version || (has_journal && (flags & flag_checkpoint) != 0);

@@ -18,6 +18,8 @@ inline constexpr std::string_view lock_name = "LOCK";
 inline constexpr std::string_view spare_name = "spare.log";
 inline constexpr std::string_view replica_name = "REPLICA";
 inline constexpr std::string_view journal_name = "JOURNAL";
+inline constexpr std::string_view ring_names[] = {"0.ring", "1.ring"};
+inline constexpr std::string_view ring_proof_name = "PROOF";
 inline constexpr std::string_view pins_name = "PINS";
 inline constexpr std::string_view pins_new_name = "PINS.new";
 inline constexpr std::string_view readers_name = "READERS";
@@ -103,7 +105,8 @@ inline bool is_ignored_name(std::string_view name) {
 inline bool is_varve_name(std::string_view name) {
   return name == manifest_name || name == manifest_new_name || name == lock_name ||
          name == spare_name || name == replica_name || name == pins_name || name == pins_new_name ||
-         name == staged_name || name == journal_name ||
+         name == staged_name || name == journal_name || name == ring_names[0] ||
+         name == ring_names[1] || name == ring_proof_name ||
          name.find(salvaged_mark) != std::string_view::npos ||
          parse_offset_name(name, segment_suffix) || parse_offset_name(name, index_suffix) ||
          parse_offset_name(name, index_new_suffix) || parse_offset_name(name, salvage_new_suffix) ||
