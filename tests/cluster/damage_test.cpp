@@ -5,7 +5,7 @@
 #include "cluster/test_cluster.hpp"
 #include "raft/node/recover.hpp"
 #include "stream/transactional_client.hpp"
-#include "varve/detail/journal/journal_store.hpp"
+#include "varve/detail/journal/stored_journal.hpp"
 #include "varve/file_storage.hpp"
 #include "varve/journal.hpp"
 #include "varve/log.hpp"
@@ -338,9 +338,9 @@ TEST_CASE("cluster: checking an only voter after a crash releases its journal le
   }
   SECTION("a forced recovery") { CHECK(raft::recover_alone(replica, {}, journal).has_value()); }
   journal->close().value();
-  varve::detail::LeaseTable leases;
-  varve::detail::scan_leases(varve::detail::read_journal(files).value(), leases).value();
-  CHECK_FALSE(leases.contains(lease));
+  const auto stored = varve::detail::StoredJournal::open(files).value();
+  stored.intact().value();
+  CHECK_FALSE(stored.leases().contains(lease));
 }
 
 TEST_CASE("cluster: a forced recovery keeps the intact replica that it does not choose",

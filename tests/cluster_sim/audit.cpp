@@ -93,7 +93,8 @@ std::int64_t segment_bytes_in(const fs::path& folder) {
   std::error_code missing;
   std::uintmax_t total = 0;
   for (const auto& file : fs::directory_iterator(folder, missing))
-    if (file.path().extension() == ".log") total += file.file_size();
+    if (file.path().extension() == ".log" || file.path().extension() == ".ring")
+      total += file.file_size();
   return static_cast<std::int64_t>(total);
 }
 

@@ -204,7 +204,8 @@ void Durability::see_change(const Node& node, std::string_view call, const fs::p
   const bool deletes = call == "unlink"
                            ? path.extension() == ".log"
                            : call == "rename" && (is_folder || path.extension() == ".compact");
-  if (!deletes) return;
+  // A write-back overwrites a journal's file from its start, to erase or to reuse it.
+  if (!deletes && (call != "overwrite" || path.extension() != ".ring")) return;
   // One change of a manifest deletes many files.
   const fs::path folder = is_folder ? path : path.parent_path();
   if (std::exchange(deleted_at_[folder], scheduler().now()) < scheduler().now() - 1ms)

@@ -379,8 +379,10 @@ class Explorer {
     for (const auto& [name, content] : seen) {
       const auto old = durable.find(name);
       if (old != durable.end() && old->second == content) continue;
-      // The pins are overwritten in place, so their file does not keep its first bytes.
-      if (old == durable.end() || (name != detail::pins_name && !same_file(old->second, content))) {
+      // These are overwritten in place, so they do not keep their first bytes.
+      const bool in_place =
+          name == detail::pins_name || name == detail::ring_proof_name || name.ends_with(".ring");
+      if (old == durable.end() || (!in_place && !same_file(old->second, content))) {
         std::string from = name_before(content, durable, seen);
         if (from.empty()) {  // the log syncs a file's begin before it gives it a name that counts
           from = first_name_of(name);

@@ -27,7 +27,7 @@ inline Result<std::shared_ptr<varve::Journal>> open_small_journal(
 inline std::shared_ptr<StorageBackend> damaged_copy(StorageBackend& journal, Random& random) {
   Files files = random.one_in(4) ? Files() : copy_files(journal);
   std::erase_if(files, [](const auto& file) {
-    return file.first != detail::manifest_name && !detail::parse_segment_name(file.first);
+    return file.first == detail::lock_name || file.first == detail::journal_name;
   });
   if (!files.empty()) {
     const auto file = std::next(files.begin(), static_cast<int>(random.below(files.size())));

@@ -1,70 +1,39 @@
-// Any records in the journal of a log that has lost power. Opening both succeeds or reports damage.
+// Any records in a journal of version 1, which is converted to a ring and replayed.
 //
 // The input is a series of a key of 32 bytes, a size of one byte, and a value of that size.
 #include <cstdint>
 
-#include "fuzz/fuzz.hpp"
-#include "support/small_log.hpp"
-#include "varve/detail/journal/journal_format.hpp"
-#include "varve/faulty_storage.hpp"
-#include "varve/journal.hpp"
-#include "varve/log.hpp"
-#include "varve/memory_storage.hpp"
+#include "fuzz/crashed_journal.hpp"
+#include "varve/detail/journal/stored_journal.hpp"
 
-namespace varve {
-namespace {
-
-struct Crashed {
-  Crashed() {
-    Log log = open(Access::read_write).value();
-    for (int i = 0; i < 5; ++i) log.append({.value = bytes("record")}).value();
-    for (const auto& disk : {own, shared}) disk->cut_power({.keep = 0}).value();
-  }
-
-  Result<Log> open(Access access) const {
-    Options options = test::small_log();
-    options.access = access;
-    options.environment = std::make_shared<test::SettableEnvironment>();
-    const auto journal = Journal::open(shared, {.write_back_bytes = 64u << 10,
-                                                .background = Background::manual,
-                                                .environment = options.environment});
-    if (!journal.has_value()) return journal.error();
-    options.journal = *journal;
-    return Log::open(own, options);
-  }
-
-  std::shared_ptr<FaultyStorage> own = std::make_shared<FaultyStorage>(make_memory_storage());
-  std::shared_ptr<FaultyStorage> shared = std::make_shared<FaultyStorage>(make_memory_storage());
-};
-
-}  // namespace
-
-std::map<std::string, fuzz::Buffer> fuzz::seeds() {
+std::map<std::string, varve::fuzz::Buffer> varve::fuzz::seeds() {
   Buffer seed;
-  const Log journal = Log::open(Crashed().shared, test::small_log()).value();
-  for (const RecordView& record : journal.reader({0})) {
-    put_bytes(seed, *record.key);
-    put_number(seed, static_cast<std::uint8_t>(record.value->size()));
-    put_bytes(seed, *record.value);
+  const auto put = [&](const detail::JournalRecord& record) -> Result<void> {
+    put_bytes(seed, detail::journal_key(record));
+    put_number(seed, static_cast<std::uint8_t>(record.data.size()));
+    put_bytes(seed, record.data);
+    return {};
+  };
+  const Crashed crashed;
+  const auto journal = detail::StoredJournal::open(crashed.shared).value();
+  for (const auto& [id, lease] : journal.leases()) {
+    put({.kind = detail::JournalKind::lease, .lease = id, .data = bytes("log")}).value();
+    journal.read(lease, put).value();
   }
   return {{"seed-records", seed}};
 }
 
-}  // namespace varve
-
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace varve;
-  const Crashed crashed;
+  fuzz::Crashed crashed;
+  crashed.shared = std::make_shared<FaultyStorage>(make_memory_storage());
   {
     Log journal = Log::open(crashed.shared, test::small_log()).value();
+    crashed.shared->open(detail::journal_name, OpenMode::create).value();
     fuzz::Input input(fuzz::input_bytes(data, size));
     for (Bytes key; !(key = input.take(sizeof(detail::JournalKey))).empty();)
       journal.append(Record{key, input.take(input.number<std::uint8_t>())}, test::os_ack).value();
   }
-  for (const Access access : {Access::read_only, Access::read_write}) {
-    const auto log = crashed.open(access);
-    fuzz::must(log || log.error() == Errc::corrupt || log.error() == Errc::unsupported_format,
-               "what does not open is corrupt or of another version");
-  }
+  crashed.check_opening();
   return 0;
 }

@@ -3,6 +3,7 @@
 #include <string>
 #include <vector>
 
+#include "journal_machine.hpp"
 #include "support/comes_true.hpp"
 #include "support/log_tools.hpp"
 #include "support/lone_replica.hpp"
@@ -12,76 +13,6 @@
 
 namespace varve::test::shared_journal {
 namespace {
-
-namespace fs = std::filesystem;
-using Values = std::vector<std::string>;
-using Disk = std::shared_ptr<FaultyStorage>;
-
-bool has_lease(StorageBackend& storage) {
-  return detail::load_manifest(storage).value()->journal.lease != 0;
-}
-
-// The records after those that took the lease.
-Values journaled(const Log& log) { return read_values(log, {3}); }
-
-// A journal and logs in sibling directories, which lose power together.
-struct Machine {
-  Disk disk(const std::string& name) {
-    Disk& one = disks[name];
-    if (!one) one = std::make_shared<FaultyStorage>(open_file_storage(path(name), true).value());
-    return one;
-  }
-  fs::path path(const std::string& name) const { return root.path() / name; }
-
-  void start() { journal = varve::Journal::open(disk("journal"), settings).value(); }
-
-  Result<Log> open(const std::string& name, Options options = small_log()) {
-    if (!journal) start();
-    options.journal = journal;
-    return Log::open(disk(name), std::move(options));
-  }
-
-  Log& join(const std::string& name, Options options = small_log()) {
-    Log& log = logs.insert_or_assign(name, open(name, std::move(options)).value()).first->second;
-    for (int i = 0; i < 3; ++i) REQUIRE(append_text(log, "direct", {}));
-    REQUIRE(has_lease(*disk(name)));
-    return log;
-  }
-
-  void cut_power() {
-    for (const auto& one : disks) REQUIRE(one.second->cut_power({.keep = 0}));
-    logs.clear();
-    journal.reset();
-    disks.clear();
-  }
-
-  // Leaves "one" and "two" of the log "a" only in the journal.
-  void crash_with_records() {
-    Log& log = join("a");
-    REQUIRE(append_text(log, "one", {}));
-    REQUIRE(append_text(log, "two", {}));
-    cut_power();
-    REQUIRE(read_file(path("a") / detail::segment_name({0})).find("two") == std::string::npos);
-  }
-
-  // Whether those of crash_with_records() outlast a write-back.
-  bool journal_has_records() const {
-    REQUIRE(journal->write_back());
-    return std::ranges::any_of(state_of(path("journal")), [](const auto& file) {
-      return file.second.bytes.find("two") != std::string::npos;
-    });
-  }
-
-  TempDir root;
-  std::shared_ptr<SettableEnvironment> clock = std::make_shared<SettableEnvironment>();
-  JournalOptions settings{.write_back_bytes = 64u << 10,
-                          .flush_bytes_max = 5000,
-                          .background = Background::manual,
-                          .environment = clock};
-  std::map<std::string, Disk> disks;
-  std::shared_ptr<varve::Journal> journal;
-  std::map<std::string, Log> logs;
-};
 
 TEST_CASE("journal: one sync makes all logs durable", "[journal]") {
   Machine machine;
@@ -423,11 +354,16 @@ TEST_CASE("journal: a log reports a journal that it cannot trust", "[journal]") 
     fs::rename(machine.path("old"), journal);
     CHECK(machine.open("a").error() == Errc::corrupt);
   }
-  SECTION("trimmed by hand") { REQUIRE(Log::open(journal).value().truncate_prefix({3})); }
+  SECTION("trimmed by hand") {
+    CHECK(fails_with(Log::open(journal), Errc::unsupported_format, {"is a journal"}));
+    fs::resize_file(journal / "0.ring", 4096);
+  }
+  SECTION("without one of its files") { fs::remove(journal / GENERATE("0.ring", "MANIFEST")); }
   SECTION("damaged") {
-    std::string segment = read_file(journal / detail::segment_name({0}));
-    segment[segment.find("one")] = 'x';
-    write_file(journal / detail::segment_name({0}), segment);
+    std::string ring = read_file(journal / "0.ring");
+    ring[ring.find("one")] = 'x';
+    write_file(journal / "0.ring", ring);
+    CHECK_FALSE(verify(journal).value().intact());
     CHECK(varve::Journal::open(journal).error() == Errc::corrupt);
     CHECK(salvage(journal).error() == Errc::invalid_argument);
     salvaged_end = 5;

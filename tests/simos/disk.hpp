@@ -72,7 +72,7 @@ class Disk {
   bool fails_reads = false;
   bool hangs = false;
   int boot_id = next_boot_id();  // changes with each power cut
-  // Called after "mkdir", "rename" (with the old path) and "unlink".
+  // Called after "mkdir", "rename" (with the old path), "unlink" and "overwrite" (a write at position 0).
   std::function<void(std::string_view call, const std::filesystem::path& path)> on_change{};
 
  private:

@@ -61,7 +61,13 @@ ssize_t write_file(int fd, std::span<const iovec> pieces, off_t position, bool i
   const int error = own_disk()->note_written(fd, static_cast<std::size_t>(position),
                                              static_cast<std::size_t>(size),
                                              is_synced || (io_flags_of(fd) & O_DSYNC) != 0);
-  return error == 0 ? size : result_of(error);
+  if (error != 0) return result_of(error);
+  if (position == 0 && own_disk()->on_change) {
+    std::error_code closed;
+    own_disk()->on_change(
+        "overwrite", std::filesystem::read_symlink("/proc/self/fd/" + std::to_string(fd), closed));
+  }
+  return size;
 }
 
 void note_created(int directory, const char* name) {

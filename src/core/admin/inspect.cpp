@@ -41,9 +41,33 @@ Result<void> verify_listed_checkpoint(StorageBackend& storage, ManifestFacts man
   }
 }
 
-}  // namespace
+// Its rounds count as frames.
+Result<VerifyReport> verify_ring(StorageBackend& storage, std::uint64_t id) {
+  VerifyReport report;
+  const auto ring = RingFiles::open(storage, id, OpenMode::read);
+  if (!ring && ring.error() != Errc::corrupt) return ring.error();
+  if (!ring) {
+    const bool has_first = storage.stat(ring_names[0]).has_value();
+    report.damage.push_back(file_damage(ring_names[has_first ? 1 : 0], "the file is missing"));
+    return report;
+  }
+  VARVE_TRY_ASSIGN(RingContents found, scan_ring(storage, *ring));
+  report.segments = found.first_in[0] && found.first_in[1] ? 2 : 1;
+  report.frames = found.rounds;
+  report.records = found.offsets.end - found.offsets.begin;
+  for (const Damage& lost : found.damage) report.records -= lost.offsets.end - lost.offsets.begin;
+  report.bytes = found.end_in[0] + found.end_in[1];
+  report.offsets = found.offsets;
+  report.damage = std::move(found.damage);
+  report.torn = std::move(found.torn);
+  VARVE_TRY_ASSIGN(const auto entries, storage.list());
+  for (const FileEntry& entry : entries)
+    if (!is_varve_name(entry.name) && !is_ignored_name(entry.name))
+      report.unknown_files.push_back(entry.name);
+  return report;
+}
 
-Result<VerifyReport> verify(StorageBackend& storage, const Progress& progress) {
+Result<VerifyReport> verify_log(StorageBackend& storage, const Progress& progress) {
   ExamineOptions options;
   options.progress = progress;
   VARVE_TRY_ASSIGN(const ReplayedView view, ReplayedView::of(storage));
@@ -79,6 +103,25 @@ Result<VerifyReport> verify(StorageBackend& storage, const Progress& progress) {
       report.stale_indexes.push_back(index);
   }
   return report;
+}
+
+// A writer may overwrite or convert the journal meanwhile.
+Result<VerifyReport> verify_journal(StorageBackend& storage, const Progress& progress) {
+  for (int attempt = 1;; ++attempt) {
+    const auto stamp = journal_stamp(storage);
+    VARVE_TRY_ASSIGN(const auto ring_id, read_ring_id(storage));
+    auto report = ring_id ? verify_ring(storage, *ring_id) : verify_log(storage, progress);
+    if ((report && report->intact()) || attempt == attempts_beside_writer ||
+        journal_stamp(storage) == stamp)
+      return report;
+  }
+}
+
+}  // namespace
+
+Result<VerifyReport> verify(StorageBackend& storage, const Progress& progress) {
+  const bool is_journal = storage.stat(journal_name) || storage.stat(ring_names[0]);
+  return is_journal ? verify_journal(storage, progress) : verify_log(storage, progress);
 }
 
 Result<VerifyReport> verify(const std::filesystem::path& directory, const Progress& progress) {

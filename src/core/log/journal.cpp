@@ -22,19 +22,6 @@ using namespace detail;
 
 namespace {
 
-// Each write-back rolls and trims the journal's log, which is not worth an event.
-class WarningsOnly final : public Logger {
- public:
-  explicit WarningsOnly(std::shared_ptr<Logger> inner) : inner_(std::move(inner)) {}
-  LogLevel level() const noexcept override { return std::max(inner_->level(), LogLevel::warn); }
-  void log(const LogEvent& event) override {
-    if (event.name != events::open_failed.name) inner_->log(event);  // its advice is for logs
-  }
-
- private:
-  const std::shared_ptr<Logger> inner_;
-};
-
 Result<void> check_journal_options(const JournalOptions& options) {
   const auto refuse = [](const char* why) { return Error(Errc::invalid_argument, why); };
   if (options.write_back_bytes < 64u << 10)
@@ -44,31 +31,6 @@ Result<void> check_journal_options(const JournalOptions& options) {
   if (options.flush_bytes_max > 1u << 20)
     return refuse("JournalOptions::flush_bytes_max must be at most 1048576");
   return {};
-}
-
-Options journal_log_options(const JournalOptions& options) {
-  Options log;
-  const std::uint64_t wanted = std::min<std::uint64_t>(options.write_back_bytes, 64u << 20);
-  log.segment_bytes = static_cast<std::uint32_t>(whole_pages(wanted)) + (4u << 20);
-  log.batch_bytes_max = 3u << 20;  // a full FramesBatch and one more record
-  if (options.write_back_bytes < 1u << 20) log.reserve_bytes = 16u << 10;
-  log.background = options.background;
-  log.environment = options.environment;
-  if (options.logger) log.logger = std::make_shared<WarningsOnly>(options.logger);
-  return log;
-}
-
-Result<Log> open_journal_log(const std::shared_ptr<StorageBackend>& storage,
-                             const JournalOptions& options, LeaseTable& leases) {
-  VARVE_TRY_ASSIGN(Log log, Log::open(storage, journal_log_options(options)));
-  const auto scanned = scan_leases(log, leases);
-  const bool is_known = storage->stat(journal_name).has_value();
-  if (!scanned && !is_known && scanned.error() == Errc::unsupported_format)
-    return Error(Errc::invalid_argument,
-                 storage->describe() + " holds a log; give the journal a directory of its own");
-  if (!scanned) return in_log(*storage, scanned.error());
-  if (!is_known) VARVE_TRY(storage->open(journal_name, OpenMode::create));
-  return log;
 }
 
 std::filesystem::path resolved_directory(const std::filesystem::path& path) {
@@ -82,8 +44,8 @@ std::filesystem::path resolved_directory(const std::filesystem::path& path) {
 }  // namespace
 
 struct Journal::Impl {
-  Impl(std::shared_ptr<StorageBackend> storage, Log log, LeaseTable leases, JournalOptions options)
-      : store(std::move(storage), std::move(log), std::move(leases), std::move(options)) {}
+  Impl(std::shared_ptr<StorageBackend> storage, JournalOptions options)
+      : store(std::move(storage), std::move(options)) {}
 
   bool here() const noexcept { return process == process_generation(); }
 
@@ -102,10 +64,11 @@ struct Journal::Impl {
     const std::lock_guard lock(writing_back);
     if (!closed.exchange(true)) {
       store.stop();
+      store.erase_next();
       flush();                    // waits for a round that is running
       (void)shared.write_back();  // what it cannot delete stays valid
     }
-    return store.log().close();
+    return store.close();
   }
 
   Result<void> start() {
@@ -121,28 +84,28 @@ struct Journal::Impl {
     return {};
   }
 
-  // The log reports its own failure.
+  // The store reports its own failure.
   void report(const Result<void>& written) const {
     if (written || written.error() == Errc::closed || written.error() == Errc::failed) return;
     EventLog(store.options().logger.get(), store.storage().describe())
         .write_error(events::background_failed, written.error());
   }
 
-  std::vector<JournalStore::Unused> vacated_leases() const {
-    auto leases =
-        store.unused([](std::uint64_t, const Lease& lease) { return !lease.offsets.empty(); });
+  std::vector<UnusedLease> vacated_leases() const {
+    auto leases = store.leases().unused(
+        [](std::uint64_t, const Lease& lease) { return !lease.frames.empty(); });
     std::erase_if(leases, [&](const auto& lease) { return !is_vacated(store, lease); });
     return leases;
   }
 
-  std::filesystem::path directory_of(const JournalStore::Unused& lease) const {
+  std::filesystem::path directory_of(const UnusedLease& lease) const {
     return resolved_directory(std::filesystem::path(store.storage().describe()) / lease.path);
   }
 
   // Not at opening, because most such leases go when their logs are opened.
   void warn_of_vacated_leases() {
     if (!store.options().logger) return;
-    for (const JournalStore::Unused& lease : vacated_leases()) {
+    for (const UnusedLease& lease : vacated_leases()) {
       if (!warned_of.insert(lease.id).second) continue;
       EventLog(store.options().logger.get(), store.storage().describe())
           .write(events::journal_keeps_records, directory_of(lease).string());
@@ -175,15 +138,13 @@ Result<std::shared_ptr<Journal>> Journal::open(const std::shared_ptr<StorageBack
                                                JournalOptions options) {
   if (!storage) return Error(Errc::invalid_argument, "Journal::open: the storage is null");
   VARVE_TRY(check_journal_options(options));
-  LeaseTable leases;
-  auto log = open_journal_log(storage, options, leases);
-  if (!log && log.error() == Errc::corrupt)
-    return advised(without_advice(log.error()),
+  auto impl = std::make_unique<Impl>(storage, std::move(options));
+  const auto opened = impl->store.open();
+  if (!opened && opened.error() == Errc::corrupt)
+    return advised(without_advice(opened.error()),
                    "; run `varve salvage` on each log that does not open without "
                    "this journal, and then delete the journal");
-  if (!log) return log.error();
-  auto impl =
-      std::make_unique<Impl>(storage, *std::move(log), std::move(leases), std::move(options));
+  VARVE_TRY(opened);
   VARVE_TRY(impl->start());
   return std::shared_ptr<Journal>(new Journal(std::move(impl)));
 }
@@ -214,6 +175,8 @@ void Journal::flush() noexcept {
 
 Result<void> Journal::write_back() {
   VARVE_TRY(shared_flush());
+  // With a thread, a call is not routine, and may be meant to remove deleted records.
+  if (impl_->store.options().background != Background::manual) impl_->store.erase_next();
   return impl_->write_back();
 }
 
@@ -225,6 +188,7 @@ Result<void> Journal::release(StorageBackend& log) {
   std::optional<std::uint64_t> lease;
   if (manifest.has_value() && *manifest) lease = (*manifest)->journal.lease;
   release_leases_of(impl_->store, log, lease, MovedLease::keep);
+  impl_->store.erase_next();
   VARVE_TRY(impl_->store.sync());  // also the release that closing the log has written
   if (!manifest.has_value()) return manifest.error();
   return {};
@@ -249,12 +213,12 @@ Result<void> Journal::release_missing(const std::filesystem::path& directory) {
         Errc::invalid_argument,
         directory.string() +
             " is not among Journal::missing_logs; use Journal::release for a log that exists");
-  for (const auto& lease : leases) impl_->store.release(lease.id);
+  for (const auto& lease : leases) impl_->store.release_and_erase(lease.id);
   return impl_->store.sync();
 }
 
 Result<void> Journal::close() { return impl_->here() ? impl_->close() : Result<void>(); }
 
-Metrics Journal::metrics() const noexcept { return impl_->store.log().metrics(); }
+Metrics Journal::metrics() const noexcept { return impl_->store.metrics(); }
 
 }  // namespace varve::inline v0

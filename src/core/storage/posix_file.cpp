@@ -147,9 +147,9 @@ class FileMapping final : public StorageMapping {
 
 // A second descriptor, because O_DIRECT on the first would disturb its other readers. None is
 // returned where the file system refuses or the name stands for another file by now.
-Descriptor PosixFile::open_direct() const {
+Descriptor PosixFile::open_direct(int access) const {
   if (platform::direct_io_flag == 0) return Descriptor();
-  Descriptor direct = open_at(*directory_, name_, O_RDONLY | platform::direct_io_flag);
+  Descriptor direct = open_at(*directory_, name_, access | platform::direct_io_flag);
   if (!direct) return direct;
   struct stat mine {};
   struct stat theirs {};
@@ -160,7 +160,7 @@ Descriptor PosixFile::open_direct() const {
 
 Result<std::size_t> PosixFile::read_medium(Position position, std::span<std::byte> out) const {
   VARVE_TRY_ASSIGN(const auto use, directory_->idle.use());
-  const Descriptor direct = open_direct();
+  const Descriptor direct = open_direct(O_RDONLY);
   std::size_t done = 0;
   while (direct && done < out.size()) {
     const auto got = read_some(direct, position + done, out.subspan(done));
@@ -206,6 +206,23 @@ Result<void> PosixFile::check_writable(std::string_view action) const {
 
 Result<void> PosixFile::write_at(Position position, Bytes data) {
   VARVE_TRY_ASSIGN(const auto use, directory_->idle.use());
+  return write_through(fd_, position, data);
+}
+
+// Some file systems accept O_DIRECT when a file is opened, and refuse it or this alignment later.
+Result<void> PosixFile::write_uncached(Position position, Bytes data) {
+  VARVE_TRY_ASSIGN(const auto use, directory_->idle.use());
+  VARVE_TRY(check_writable("write"));
+  std::call_once(opened_direct_, [this] { direct_ = open_direct(O_WRONLY); });
+  if (direct_ && !refuses_direct_) {
+    auto written = write_through(direct_, position, data);
+    if (written || written.error().code() != std::errc::invalid_argument) return written;
+    refuses_direct_ = true;
+  }
+  return write_through(fd_, position, data);
+}
+
+Result<void> PosixFile::write_through(const Descriptor& fd, Position position, Bytes data) {
   if (auto writable = check_writable("write"); !writable) return writable;
   if (data.empty()) return {};
   const std::uint64_t end = position.value + data.size();
@@ -213,7 +230,7 @@ Result<void> PosixFile::write_at(Position position, Bytes data) {
   if (auto allowed = check_limit(end, path_, "write"); !allowed) return allowed;
   while (!data.empty()) {
     const ssize_t put = retry([&] {
-      return ::pwrite(fd_.get(), data.data(), data.size(), static_cast<off_t>(position.value));
+      return ::pwrite(fd.get(), data.data(), data.size(), static_cast<off_t>(position.value));
     });
     if (put < 0) return failure(path_, "write at " + std::to_string(position.value));
     position = position + static_cast<std::uint64_t>(put);

@@ -1,9 +1,11 @@
 // PosixFile: a file of the operating system as a StorageFile.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <span>
 #include <string>
@@ -50,6 +52,7 @@ class PosixFile final : public StorageFile, IdleDescriptors::Holder {
   Result<std::size_t> read_medium(Position position, std::span<std::byte> out) const override;
   Result<std::size_t> read_cached(Position position, std::span<std::byte> out) const override;
   Result<void> write_at(Position position, Bytes data) override;
+  Result<void> write_uncached(Position position, Bytes data) override;
   Result<void> write_zeros(Position begin, Position end) override;
   Result<void> allocate(std::uint64_t size) override;
   Result<void> resize(std::uint64_t size) override;
@@ -112,7 +115,8 @@ class PosixFile final : public StorageFile, IdleDescriptors::Holder {
     if (fd_ && from == present_name_) present_name_ = to;
   }
 
-  Descriptor open_direct() const;
+  Descriptor open_direct(int access) const;
+  Result<void> write_through(const Descriptor& fd, Position position, Bytes data);
   Result<void> check_writable(std::string_view action) const;
   Result<void> fill(Position begin, Position end, std::string_view action);
 
@@ -121,6 +125,9 @@ class PosixFile final : public StorageFile, IdleDescriptors::Holder {
   std::string path_;
   Descriptor fd_;
   bool writable_;
+  std::once_flag opened_direct_;
+  Descriptor direct_;  // for write_uncached(); invalid where there is no direct I/O
+  std::atomic<bool> refuses_direct_{false};
   bool closes_ = false;  // when idle, because it is mapped for writing
   std::string present_name_;
   IdleFile idle_;

@@ -12,9 +12,13 @@ namespace {
 
 class MeteredFile final : public ForwardingFile {
  public:
-  MeteredFile(std::unique_ptr<StorageFile> file, std::shared_ptr<SpaceMeter> meter,
-              std::uint64_t length)
-      : ForwardingFile(std::move(file)), meter_(std::move(meter)), charged_(length) {}
+  // `inner` is the object that `file` owns.
+  MeteredFile(StorageFile& inner, std::unique_ptr<StorageFile> file,
+              std::shared_ptr<SpaceMeter> meter, std::uint64_t length)
+      : ForwardingFile(std::move(file)),
+        inner_(inner),
+        meter_(std::move(meter)),
+        charged_(length) {}
 
   Result<void> allocate(std::uint64_t length) override {
     return grow_to(length, [&] { return ForwardingFile::allocate(length); });
@@ -22,6 +26,10 @@ class MeteredFile final : public ForwardingFile {
   Result<void> write_at(Position position, Bytes data) override {
     return grow_to(position.value + data.size(),
                    [&] { return ForwardingFile::write_at(position, data); });
+  }
+  Result<void> write_uncached(Position position, Bytes data) override {
+    return grow_to(position.value + data.size(),
+                   [&] { return inner_.write_uncached(position, data); });
   }
   Result<void> resize(std::uint64_t length) override {
     charged_ = std::min(charged_.load(), length);
@@ -40,6 +48,7 @@ class MeteredFile final : public ForwardingFile {
     return {};
   }
 
+  StorageFile& inner_;
   const std::shared_ptr<SpaceMeter> meter_;
   std::atomic<std::uint64_t> charged_;
 };
@@ -51,14 +60,16 @@ class MeteredStorage final : public ForwardingStorage {
 
   Result<std::unique_ptr<StorageFile>> open(std::string_view name, OpenMode mode) override {
     auto file = storage_->open(name, mode);
-    const bool is_segment = name.ends_with(".log") || name.ends_with(".compact");
-    if (!file || mode == OpenMode::read || !is_segment) return file;
+    const bool holds_records =
+        name.ends_with(".log") || name.ends_with(".compact") || name.ends_with(".ring");
+    if (!file || mode == OpenMode::read || !holds_records) return file;
     std::uint64_t length = 0;
     if (mode == OpenMode::write) {
       VARVE_TRY_ASSIGN(length, (*file)->size());
     }
+    StorageFile& inner = **file;
     return std::unique_ptr<StorageFile>(
-        std::make_unique<MeteredFile>(*std::move(file), meter_, length));
+        std::make_unique<MeteredFile>(inner, *std::move(file), meter_, length));
   }
 
   Result<void> share(std::string_view name, StorageBackend& to) override {

@@ -28,7 +28,7 @@ class EncryptedUpgrade(RollingUpgrade):
         wait_until(lambda: any(store.rglob("source-0*/*")), "an archived segment")
 
     def recover_across_releases(self) -> None:
-        """A kill leaves records in the journal, which the other release has to replay."""
+        """A kill leaves records in the released journal, which must stay in that format."""
         first = self.cluster.nodes[0]
         for command in (None, RELEASED):
             first.kill()
@@ -63,14 +63,17 @@ class From_0_2(EncryptedUpgrade):
 class From_0_3(EncryptedUpgrade):
     def test_nodes_are_replaced_one_at_a_time_and_can_go_back(self) -> None:
         self.recover_across_releases()
-        for node in self.cluster.nodes:
+        first, *others = self.cluster.nodes
+        for node in others:
             self.upgrade(node)
+        self.replace(others[0], RELEASED)  # the protocol level has not risen
+        self.assertFalse(self.is_upgraded())
+        for node in (others[0], first):
+            self.upgrade(node)
+        wait_until(self.is_upgraded, "the new protocol level")
         before = self.archived()
         wait_until(lambda: self.archived() - before, "uploads by the new release")
-        first = self.cluster.nodes[0]
         subprocess.run([RELEASED, "node", "list", first.listen], check=True, capture_output=True)
-
-        self.replace(first, RELEASED)  # the protocol level is the same
         self.check()
 
 

@@ -338,6 +338,22 @@ TEST_CASE("storage: the medium is read where O_DIRECT is refused too", "[storage
   CHECK(exited_with(status, 0));
 }
 
+TEST_CASE("storage: uncached writes are read back, also where O_DIRECT is refused",
+          "[storage][file]") {
+  const TempDir directory;
+  const auto storage = file_storage(directory);
+  const auto file = make_file(*storage, "a", std::string(page_bytes, 'x'));
+  const bool refused = GENERATE(false, true);
+  const int status = status_of_child([&] {
+    if (refused) (void)refuse_call(SYS_openat, EINVAL);
+    alignas(page_bytes) std::array<std::byte, 2 * page_bytes> blocks{};
+    blocks.fill(std::byte{'y'});
+    return file->write_uncached({0}, blocks) && file->sync() ? 0 : 1;
+  });
+  CHECK(exited_with(status, 0));
+  CHECK(read_text(*file, 0, 3 * page_bytes) == std::string(2 * page_bytes, 'y'));
+}
+
 TEST_CASE("storage: a mapping cut short underneath reports it instead of dying",
           "[storage][file]") {
   const TempDir directory;

@@ -116,7 +116,7 @@ class JournalMember final : SharedFlush::Member {
     return small ? active : nullptr;
   }
 
-  bool collect(FramesBatch& batch) override {
+  bool collect(RoundBuffer& round) override {
     if (!is_usable()) return false;  // the mutex may then be held for long
     const std::lock_guard lock(mutex_);
     const SegmentWriter* const active = journaled_segment();
@@ -126,14 +126,14 @@ class JournalMember final : SharedFlush::Member {
     StorageMapping& mapping = *active->shared_file()->mapping;
     const auto position = static_cast<std::uint32_t>(begin - active->base_position());
     const auto size = static_cast<std::size_t>(collected_.position - begin);
-    batch.add({.lease = lease_,
+    round.add({.lease = lease_,
                .segment_id = active->id(),
                .base_offset = active->base_offset(),
                .position = position,
                .data = {mapping.data() + position, size}});
     used_ = true;
     if (!mapping.faulted()) return true;
-    batch.remove_last();  // it may be zeros; the sync of the file reports the fault
+    round.remove_last();  // it may be zeros; the sync of the file reports the fault
     return false;
   }
 
@@ -193,14 +193,13 @@ class JournalMember final : SharedFlush::Member {
     const GroupCommit::Lead lead = files_.commit().become_leader();
     if (core_.closed.load() || core_.failure.happened()) return;
     JournalMark mark = manifest_.look([](const ManifestFacts& now) { return now.journal; });
-    const std::uint32_t renewals = store().renewals(mark.lease).value_or(0);
+    const std::uint32_t renewals = store().leases().renewals(mark.lease).value_or(0);
     if (std::exchange(mark.renewals, renewals) < renewals) (void)store_mark(mark);
   }
 
   // The journal knows the lease before the manifest does, and that before any frame relies on it.
   void acquire() {
-    const auto& enabled = store().options().enabled;
-    if (!store().accepts() || (enabled && !enabled())) return;
+    if (!store().accepts() || !store().is_enabled()) return;
     JournalMark mark{0, path_between(*core_.storage, store().storage())};
     mark.lease = store().acquire(*core_.storage).value_or(0);
     if (mark.lease == 0) return;

@@ -13,7 +13,6 @@
 #include <memory>
 #include <mutex>
 #include <utility>
-#include <vector>
 
 #include "varve/detail/append/gathering.hpp"
 #include "varve/detail/base/event_count.hpp"
@@ -22,58 +21,13 @@
 
 namespace varve::inline v0::detail {
 
-// The frames records of one append to the journal. Its memory is reused.
-class FramesBatch {
- public:
-  void add(const JournalRecord& record) {
-    const JournalKey key = journal_key(record);
-    bytes_.insert(bytes_.end(), key.begin(), key.end());
-    bytes_.insert(bytes_.end(), record.data.begin(), record.data.end());
-    sizes_.push_back(record.data.size());
-    leases_.push_back(record.lease);
-  }
-
-  void remove_last() {
-    bytes_.resize(bytes_.size() - sizeof(JournalKey) - sizes_.back());
-    sizes_.pop_back();
-    leases_.pop_back();
-  }
-
-  bool is_full() const noexcept { return bytes_.size() >= 1u << 20; }
-
-  Result<void> move_to(JournalStore& store) {
-    if (sizes_.empty()) return {};
-    Bytes rest(bytes_);
-    for (const std::size_t size : sizes_) {
-      records_.push_back({rest.first(sizeof(JournalKey)), rest.subspan(sizeof(JournalKey), size)});
-      rest = rest.subspan(sizeof(JournalKey) + size);
-    }
-    auto appended = store.append(records_, leases_, bytes_.size());
-    clear();
-    return appended;
-  }
-
-  void clear() noexcept {
-    bytes_.clear();
-    sizes_.clear();
-    leases_.clear();
-    records_.clear();
-  }
-
- private:
-  std::vector<std::byte> bytes_;
-  std::vector<std::size_t> sizes_;
-  std::vector<std::uint64_t> leases_;
-  std::vector<Record> records_;
-};
-
 // Thread-safe. Only note_append() may be called under a lock of a member.
 class SharedFlush {
  public:
   class Member {
    public:
     // Adds its unsynced frames, if it has any that belong in the journal.
-    virtual bool collect(FramesBatch& batch) = 0;
+    virtual bool collect(RoundBuffer& round) = 0;
     // What it has just added is durable.
     virtual void publish(std::chrono::nanoseconds took) noexcept = 0;
     // Syncs its own files. Returns the lease whose earlier records are no longer needed, or 0.
@@ -160,7 +114,7 @@ class SharedFlush {
     if (!cut) return {};
     VARVE_TRY(store_.end_write_back(*cut));
     if (cut->renews) for_each_member([](Member& member) { member.note_renewals(); });
-    return {};
+    return cut->resumes ? write_back() : Result<void>();
   }
 
  private:
@@ -174,23 +128,29 @@ class SharedFlush {
   void run_round() noexcept {
     const auto begin = std::chrono::steady_clock::now();
     gathering_.begin();
+    Member* next = take_listed();
+    if (next == nullptr) return;
     Member* collected = nullptr;
-    bool good = store_.accepts();
-    const auto attempt = [&good](const auto& step) {
-      if (good && !guarded([&] { good = step().has_value(); })) good = false;
-    };
-    batch_.clear();
-    for (Member* next = take_listed(); next != nullptr;) {
-      Member& member = *std::exchange(next, next->next_listed_);
-      member.listed_ = false;
-      attempt([&] {
-        if (member.collect(batch_)) member.next_collected_ = std::exchange(collected, &member);
-        return batch_.is_full() ? batch_.move_to(store_) : Result<void>();
-      });
+    bool good = true;
+    {
+      JournalStore::Round round(store_);
+      RoundBuffer* const buffer = round.buffer();
+      const auto attempt = [&](const auto& step) {
+        if (good && (buffer == nullptr || !guarded([&] { good = step().has_value(); })))
+          good = false;
+      };
+      while (next != nullptr) {
+        Member& member = *std::exchange(next, next->next_listed_);
+        member.listed_ = false;
+        attempt([&]() -> Result<void> {
+          if (buffer->is_full()) VARVE_TRY(round.commit());
+          if (member.collect(*buffer)) member.next_collected_ = std::exchange(collected, &member);
+          return {};
+        });
+      }
+      if (collected == nullptr) return;
+      if (buffer->body_bytes() != 0) attempt([&] { return round.commit(); });
     }
-    if (collected == nullptr) return;
-    attempt([&] { return batch_.move_to(store_); });
-    attempt([&] { return store_.sync(); });
     const auto took = std::chrono::steady_clock::now() - begin;
     gathering_.end(took);
     for (; good && collected != nullptr; collected = collected->next_collected_)
@@ -268,7 +228,6 @@ class SharedFlush {
   std::atomic<bool> running_{false};  // the thread that sets it runs the round
   EventCount ended_;
   Gathering gathering_;
-  FramesBatch batch_;
 };
 
 }  // namespace varve::inline v0::detail

@@ -16,7 +16,7 @@
 
 namespace varve::inline v0::detail {
 
-inline constexpr std::uint8_t journal_version = 1;
+inline constexpr std::uint8_t journal_key_version = 1;
 
 // A log that depends on the journal holds a *lease*. Its random id is in the log's manifest and in
 // each of its records, so records of an earlier lease are never replayed.
@@ -38,11 +38,20 @@ struct JournalRecord {
   Bytes data{};
 };
 
+// Where a record is. A journal of version 1 needs only the offset.
+struct RecordPlace {
+  std::uint64_t offset = 0;
+  std::uint64_t position = 0;
+  std::uint64_t check = 0;
+  std::uint32_t span = 0;
+  std::uint32_t file = 0;
+};
+
 using JournalKey = std::array<std::byte, 32>;
 
 inline JournalKey journal_key(const JournalRecord& record) noexcept {
   const bool frames = record.kind == JournalKind::frames;
-  JournalKey key{std::byte{journal_version}, static_cast<std::byte>(record.kind)};
+  JournalKey key{std::byte{journal_key_version}, static_cast<std::byte>(record.kind)};
   store_le(key.data() + 4, frames ? record.position : record.renewals);
   store_le(key.data() + 8, record.lease);
   store_le(key.data() + 16, frames ? record.segment_id : record.needed_from);
@@ -50,14 +59,13 @@ inline JournalKey journal_key(const JournalRecord& record) noexcept {
   return key;
 }
 
-// The result borrows the record's value.
-inline Result<JournalRecord> parse_journal_record(const RecordView& stored) {
-  const Bytes key = stored.key.value_or(Bytes());
-  if (key.size() != sizeof(JournalKey) || key[0] != std::byte{journal_version} ||
+// The result borrows `value`.
+inline Result<JournalRecord> parse_journal_record(Bytes key, Bytes value, std::uint64_t offset) {
+  if (key.size() != sizeof(JournalKey) || key[0] != std::byte{journal_key_version} ||
       key[1] < static_cast<std::byte>(JournalKind::lease) ||
       key[1] > static_cast<std::byte>(JournalKind::release))
-    return Error(Errc::unsupported_format, "record " + std::to_string(stored.offset.value) +
-                                               " is not of journal version 1; upgrade varve");
+    return Error(Errc::unsupported_format,
+                 "record " + std::to_string(offset) + " is of an unknown kind; upgrade varve");
   JournalRecord record{static_cast<JournalKind>(key[1]), load_le<std::uint64_t>(key.data() + 8)};
   if (record.kind == JournalKind::frames) {
     record.position = load_le<std::uint32_t>(key.data() + 4);
@@ -67,7 +75,7 @@ inline Result<JournalRecord> parse_journal_record(const RecordView& stored) {
     record.renewals = load_le<std::uint32_t>(key.data() + 4);
     record.needed_from = load_le<std::uint64_t>(key.data() + 16);
   }
-  record.data = stored.value.value_or(Bytes());
+  record.data = value;
   return record;
 }
 

@@ -1,4 +1,4 @@
-// JournalStore: the log of a journal with its leases. It deletes only what no lease needs.
+// JournalStore: the records of a journal with its leases. It deletes only what no lease needs.
 #pragma once
 
 #include <algorithm>
@@ -7,37 +7,41 @@
 #include <cstdint>
 #include <memory>
 #include <mutex>
-#include <set>
+#include <optional>
 #include <shared_mutex>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "varve/detail/base/clock.hpp"
-#include "varve/detail/journal/lease_table.hpp"
+#include "varve/detail/journal/journal_writer.hpp"
 #include "varve/detail/journal/write_back_pace.hpp"
-#include "varve/detail/manifest/manifest.hpp"
 #include "varve/journal.hpp"
 
 namespace varve::inline v0::detail {
 
-// Thread-safe, but only one thread at a time runs a write-back.
+// Thread-safe, but only one thread at a time runs a write-back or closes it.
 class JournalStore {
  public:
-  JournalStore(std::shared_ptr<StorageBackend> storage, Log log, LeaseTable leases,
-               JournalOptions options)
-      : storage_(std::move(storage)),
-        log_(std::move(log)),
-        options_(std::move(options)),
-        leases_(std::move(leases)),
-        changed_(log_.start_offset() != log_.end_offset()) {
+  JournalStore(std::shared_ptr<StorageBackend> storage, JournalOptions options)
+      : storage_(std::move(storage)), options_(std::move(options)), writer_(options_, leases_) {}
+
+  // Call it once, before anything else.
+  Result<void> open() {
+    if (const auto opened = writer_.open(storage_); !opened)
+      return in_log(*storage_, opened.error());
+    const Metrics found = writer_.metrics();
+    must_erase_ = writer_.has_ring();  // a release may have been waiting for it
+    changed_ = writer_.has_ring() || found.start_offset != found.end_offset;
     measure_space();
+    return {};
   }
 
   const JournalOptions& options() const noexcept { return options_; }
   const StorageBackend& storage() const noexcept { return *storage_; }
-  Log& log() noexcept { return log_; }
+  Metrics metrics() const noexcept { return writer_.metrics(); }
 
+  bool is_enabled() const { return !options_.enabled || options_.enabled(); }
   bool accepts() const noexcept { return !stopped_ && grown_bytes_ / 2 < limit_bytes_; }
   // It accepts frames, or will after a write-back.
   bool is_working() const noexcept { return !stopped_ && limit_bytes_ != 0; }
@@ -51,133 +55,193 @@ class JournalStore {
 
   // Returns a new lease once it is durable. The caller must release or abandon it.
   Result<std::uint64_t> acquire(const StorageBackend& member) {
-    Lease lease{.path = path_between(*storage_, member), .in_use = true};
-    std::uint64_t id = random_bits(options_.environment.get());
-    {
-      const std::lock_guard lock(mutex_);
-      while (id == 0 || leases_.contains(id)) ++id;
-      lease.needed_from = log_.end_offset().value;
-      VARVE_TRY(append_lease(id, lease));
-      leases_.emplace(id, std::move(lease));
+    const std::uint64_t id =
+        leases_.add(random_bits(options_.environment.get()), path_between(*storage_, member));
+    const auto stored = write([&]() -> Result<void> {
+      VARVE_TRY(convert());
+      return writer_.store_new_leases(id);
+    });
+    if (!stored) {
+      release(id);
+      return stored.error();
     }
-    const auto synced = sync();
-    if (synced) return id;
-    release(id);
-    return synced.error();
+    measure_space();
+    return id;
   }
 
-  // No durable manifest has the lease any more. A power loss can bring it back until the next
-  // sync; see release_leases_of().
+  // No durable manifest has the lease any more. A crash can bring it back until the next sync; see
+  // release_leases_of().
   void release(std::uint64_t id) noexcept {
-    const std::lock_guard lock(mutex_);
+    const std::lock_guard lock(writing_);
     leases_.erase(id);
-    (void)guarded([&] { (void)append_one({JournalKind::release, id}); });
+    (void)guarded([&] { (void)attempt([&] { return writer_.release(id); }); });
+    changed_ = true;
   }
+
+  // The same for a log that may be deleted, so the next write-back also erases the bytes.
+  void release_and_erase(std::uint64_t id) noexcept {
+    release(id);
+    erase_next();
+  }
+  void erase_next() noexcept { must_erase_ = true; }
 
   // Its log was closed and still needs it.
-  void abandon(std::uint64_t id) noexcept {
-    const std::lock_guard lock(mutex_);
-    if (const auto found = leases_.find(id); found != leases_.end()) found->second.in_use = false;
-  }
+  void abandon(std::uint64_t id) noexcept { leases_.abandon(id); }
 
-  // A lease that no open log holds.
-  struct Unused {
-    std::uint64_t id = 0;
-    std::string path{};
-  };
-
-  // `wanted` is called under the lock, with the id and the lease.
-  template <class Wanted>
-  std::vector<Unused> unused(const Wanted& wanted) const {
-    std::vector<Unused> found;
-    const std::lock_guard lock(mutex_);
-    for (const auto& [id, lease] : leases_)
-      if (!lease.in_use && wanted(id, lease)) found.push_back({id, *lease.path});
-    return found;
-  }
-
-  // Nullopt if there is no such lease.
-  std::optional<std::uint32_t> renewals(std::uint64_t id) const {
-    const std::lock_guard lock(mutex_);
-    const auto found = leases_.find(id);
-    return found != leases_.end() ? std::optional(found->second.renewals) : std::nullopt;
-  }
+  const SharedLeases& leases() const noexcept { return leases_; }
 
   Result<void> read(std::uint64_t id, const FramesVisitor& visit) const {
-    const std::shared_lock start_stays(trimming_);
-    const auto lease = find(id);
-    return lease ? read_frames(log_, lease->offsets, visit) : unknown_lease();
+    const std::shared_lock places_stay(moving_);
+    const auto lease = leases_.find(id);
+    return lease ? writer_.read(lease->frames, visit) : unknown_lease();
   }
 
-  // Appends frames records of these leases, without a sync.
-  Result<void> append(std::span<const Record> records, std::span<const std::uint64_t> ids,
-                      std::uint64_t bytes) {
-    constexpr std::uint64_t measure_bytes = 1u << 20;
-    const std::lock_guard lock(mutex_);
-    VARVE_TRY_ASSIGN(const OffsetRange range, noted(log_.append(records, {.ack = Ack::os})));
-    changed_ = true;
-    lease_count_ = leases_.size();
-    for (std::size_t i = 0; i < ids.size(); ++i) {
-      if (const auto found = leases_.find(ids[i]); found != leases_.end())
-        found->second.offsets.push_back(range.begin.value + i);
+  // Makes all releases durable.
+  Result<void> sync() {
+    return write([&] { return writer_.sync(); });
+  }
+
+  // The exclusive right to write frames records.
+  class Round {
+   public:
+    explicit Round(JournalStore& store) : store_(store), lock_(store.writing_) {}
+
+    // Null if the journal takes no frames now.
+    RoundBuffer* buffer() const noexcept {
+      return store_.accepts() ? store_.writer_.buffer() : nullptr;
     }
-    if (grown_bytes_.fetch_add(bytes) % measure_bytes + bytes >= measure_bytes) measure_space();
-    return {};
-  }
 
-  Result<void> sync() { return noted(log_.sync()); }
+    // Makes the records in the buffer durable, and empties it.
+    Result<void> commit() { return store_.commit_frames(); }
+
+   private:
+    JournalStore& store_;
+    const std::lock_guard<std::mutex> lock_;
+  };
 
   // Where a write-back will trim the journal.
   struct Cut {
     std::uint64_t offset = 0;
-    std::uint64_t grown_bytes = 0;
-    bool renews = false;  // not every write-back does, because each log stores its manifest for it
+    bool renews = false;   // not every write-back does, because each log stores its manifest for it
+    bool erases = false;   // otherwise the deleted bytes stay until their blocks are reused
+    bool resumes = false;  // the cut is that of an interrupted write-back, so another must follow
   };
 
-  // Returns nullopt if the last write-back left nothing to do.
+  // Returns nullopt if there is nothing to trim.
   Result<std::optional<Cut>> begin_write_back() {
     measure_space();
     if (!changed_.exchange(false)) return std::optional<Cut>();
-    const std::uint64_t grown = grown_bytes_;
-    VARVE_TRY_ASSIGN(const Offset sealed_end, noted(log_.roll()));
+    std::optional<Cut> cut;
+    const bool may_convert = !stopped_ && is_enabled();
+    VARVE_TRY(write([&]() -> Result<void> {
+      if (may_convert && leases_.size() != 0) VARVE_TRY(convert());
+      if (!writer_.has_ring()) {
+        if (leases_.size() != 0) changed_ = true;  // a later write-back may convert it
+        return writer_.trim_log();
+      }
+      cut = Cut{.resumes = !writer_.has_free_file()};
+      return {};
+    }));
+    if (!cut) return cut;
+    if (cut->resumes) {
+      must_erase_ = true;  // the interrupted one may have had to
+    } else {
+      cut->erases = must_erase_.exchange(false) || !is_journal_busy(grown_bytes_, threshold());
+      // A failure that is not transient stops the next step.
+      if (cut->erases && !erase_free_file(*cut)) {
+        cut->erases = false;
+        must_erase_ = true;
+      }
+    }
+    VARVE_TRY(write([&]() -> Result<void> {
+      if (!cut->resumes) grown_before_cut_ = grown_bytes_;
+      VARVE_TRY_ASSIGN(cut->offset, writer_.switch_files());
+      return {};
+    }));
     const std::int64_t now = now_ms(options_.environment.get(), Precision::exact);
-    const bool renews = now < renewed_ms_ || now - renewed_ms_ >= options_.write_back_age.count();
-    if (renews) renewed_ms_ = now;
-    return std::optional<Cut>({sealed_end.value, grown, renews});
+    cut->renews = now < renewed_ms_ || now - renewed_ms_ >= options_.write_back_age.count();
+    if (cut->renews) renewed_ms_ = now;
+    return cut;
   }
 
   // The log's own files have been synced since the write-back began.
   void written_back(std::uint64_t id, const Cut& cut) noexcept {
-    const std::lock_guard lock(mutex_);
-    const auto found = leases_.find(id);
-    if (found == leases_.end()) return;
-    const auto is_synced = [&](std::uint64_t offset) { return offset < cut.offset; };
-    if (std::erase_if(found->second.offsets, is_synced) != 0 && cut.renews)
-      ++found->second.renewals;
+    leases_.written_back(id, cut.offset, cut.renews);
   }
 
   Result<void> end_write_back(const Cut& cut) {
-    const std::lock_guard no_reader(trimming_);
-    for (const std::uint64_t id : lease_ids()) VARVE_TRY(noted(carry_over(id, cut.offset)));
-    VARVE_TRY(sync());
-    VARVE_TRY(noted(log_.truncate_prefix({cut.offset})));
-    grown_bytes_ -= cut.grown_bytes;
+    if (!cut.erases) changed_ = true;  // the next one erases, unless the journal is still busy
+    const std::vector<std::uint64_t> ids = leases_.ids();
+    // Rounds of the logs get their turn between these steps.
+    for (std::span<const std::uint64_t> rest(ids); !rest.empty();)
+      VARVE_TRY(write([&] { return writer_.carry_over(rest, cut.offset); }));
+    VARVE_TRY(write([&] {
+      const std::lock_guard no_reader(moving_);
+      return writer_.trim();
+    }));
+    grown_bytes_ -= std::exchange(grown_before_cut_, 0);
+    auto erased = erase_free_file(cut);
     measure_space();
-    return {};
+    return erased;
+  }
+
+  // Releases the lock. The records of the remaining leases stay readable.
+  Result<void> close() {
+    const std::lock_guard lock(writing_);
+    const std::lock_guard no_reader(moving_);
+    return writer_.close();
   }
 
  private:
-  template <class T>
-  Result<T> noted(Result<T> result) noexcept {
-    if (result.has_value()) return result;
-    changed_ = true;
-    if (result.error() == Errc::no_space) limit_bytes_ = 0;  // until the next write-back
-    if (!is_transient(result.error())) stopped_ = true;
+  // The caller holds writing_, here and in the next two functions.
+  template <class Step>
+  Result<void> attempt(const Step& step) {
+    VARVE_TRY(writer_.check_usable());
+    Result<void> result;
+    if (!guarded([&] { result = step(); }))
+      result = Error(std::make_error_code(std::errc::not_enough_memory));
+    if (!result) note_error(result.error());
     return result;
   }
 
+  Result<void> convert() {
+    if (writer_.has_ring()) return {};
+    const std::lock_guard no_reader(moving_);
+    return writer_.convert();
+  }
+
+  Result<void> commit_frames() {
+    constexpr std::uint64_t measure_bytes = 1u << 20;
+    return attempt([&]() -> Result<void> {
+      VARVE_TRY_ASSIGN(const std::uint64_t bytes, writer_.commit_frames());
+      changed_ = true;
+      if (grown_bytes_.fetch_add(bytes) % measure_bytes + bytes >= measure_bytes) measure_space();
+      return {};
+    });
+  }
+
+  template <class Step>
+  Result<void> write(const Step& step) {
+    const std::lock_guard lock(writing_);
+    return attempt(step);
+  }
+
+  // Without writing_, because freeing many blocks takes long.
+  Result<void> erase_free_file(const Cut& cut) {
+    auto erased = writer_.erase_free_file(cut.erases);
+    if (!erased) note_error(erased.error());
+    return erased;
+  }
+
+  void note_error(const Error& error) noexcept {
+    changed_ = true;
+    if (error == Errc::no_space) limit_bytes_ = 0;  // until the next write-back
+    if (!is_transient(error)) stopped_ = true;
+    writer_.note_error(error);
+  }
+
   std::uint64_t threshold() const noexcept {
-    return write_back_threshold(limit_bytes_, lease_count_);
+    return write_back_threshold(limit_bytes_, leases_.size());
   }
 
   // A nearly full disk is left to the logs.
@@ -188,69 +252,20 @@ class JournalStore {
         available < least_bytes ? 0 : std::min(options_.write_back_bytes, available / 16);
   }
 
-  std::optional<Lease> find(std::uint64_t id) const {
-    const std::lock_guard lock(mutex_);
-    const auto found = leases_.find(id);
-    return found != leases_.end() ? std::optional(found->second) : std::nullopt;
-  }
-
-  std::vector<std::uint64_t> lease_ids() const {
-    std::vector<std::uint64_t> ids;
-    const std::lock_guard lock(mutex_);
-    for (const auto& [id, lease] : leases_) ids.push_back(id);
-    return ids;
-  }
-
-  // The caller holds mutex_, here and in the next function.
-  Result<Offset> append_one(const JournalRecord& record) {
-    if (record.kind == JournalKind::release) changed_ = true;
-    const JournalKey key = journal_key(record);
-    return noted(log_.append(Record{Bytes(key), record.data}, {.ack = Ack::os}));
-  }
-
-  Result<Offset> append_lease(std::uint64_t id, const Lease& lease) {
-    return append_one({.kind = JournalKind::lease,
-                       .lease = id,
-                       .needed_from = lease.needed_from,
-                       .renewals = lease.renewals,
-                       .data = bytes(*lease.path)});
-  }
-
-  // Appends again all that the lease needs from below `cut`.
-  Result<void> carry_over(std::uint64_t id, std::uint64_t cut) {
-    const std::lock_guard lock(mutex_);
-    const auto found = leases_.find(id);
-    if (found == leases_.end()) return {};
-    const std::vector<std::uint64_t>& offsets = found->second.offsets;
-    const auto first_kept = std::lower_bound(offsets.begin(), offsets.end(), cut);
-    Lease next = found->second;
-    next.offsets.assign(first_kept, offsets.end());
-    next.needed_from = cut;
-    // An interrupted write-back leaves records twice.
-    std::set<std::pair<JournalKey, std::size_t>> copied;
-    const auto copy = [&](const JournalRecord& record) -> Result<void> {
-      if (!copied.emplace(journal_key(record), record.data.size()).second) return {};
-      VARVE_TRY_ASSIGN(const Offset offset, append_one(record));
-      next.offsets.push_back(offset.value);
-      return {};
-    };
-    VARVE_TRY(read_frames(log_, {offsets.begin(), first_kept}, copy));
-    VARVE_TRY(append_lease(id, next));
-    found->second = std::move(next);
-    return {};
-  }
-
   const std::shared_ptr<StorageBackend> storage_;
-  Log log_;
   const JournalOptions options_;
-  mutable std::shared_mutex trimming_;  // taken before mutex_
-  mutable std::mutex mutex_;
-  LeaseTable leases_;
-  std::atomic<bool> changed_;  // since the last write-back began
+  SharedLeases leases_;
+  std::mutex writing_;                // for writer_
+  mutable std::shared_mutex moving_;  // exclusive while records lose their places; after writing_
+  JournalWriter writer_;
+  std::atomic<bool> changed_{false};  // since the last write-back began
+  std::atomic<bool> must_erase_{false};
   std::atomic<bool> stopped_{false};
   std::atomic<std::uint64_t> grown_bytes_{0};
   std::atomic<std::uint64_t> limit_bytes_{0};
-  std::atomic<std::uint64_t> lease_count_{0};  // at the last append
+
+  // For the write-back.
+  std::uint64_t grown_before_cut_ = 0;
   std::int64_t renewed_ms_ = 0;
 };
 

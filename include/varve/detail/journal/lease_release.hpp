@@ -13,7 +13,7 @@
 namespace varve::inline v0::detail {
 
 // Whether the lease's path is known to lead nowhere, or to a log that does not have the lease.
-inline bool is_vacated(const JournalStore& store, const JournalStore::Unused& lease) {
+inline bool is_vacated(const JournalStore& store, const UnusedLease& lease) {
   const auto place = open_path(store.storage(), lease.path);
   if (!place) return is_missing(place.error());
   const auto manifest = load_manifest(**place).value_or(std::nullopt);
@@ -56,14 +56,14 @@ inline void release_leases_of(JournalStore& store, StorageBackend& log,
   const auto may_be_its = [&](std::uint64_t id, const Lease& lease) {
     return id == listed || lease.path == path;
   };
-  for (const JournalStore::Unused& lease : store.unused(may_be_its)) {
+  for (const UnusedLease& lease : store.leases().unused(may_be_its)) {
     if (lease.id == listed) {
       // If `log` is only a copy, the original still needs the lease.
       if (lease.path == path || (moved == MovedLease::release && is_vacated(store, lease)))
-        store.release(lease.id);
+        store.release_and_erase(lease.id);
     } else if (const FrameEvidence found = compare_frames(store, lease.id, log);
                found.names_segment && (!listed || !found.lacks_frames)) {
-      store.release(lease.id);
+      store.release_and_erase(lease.id);
     }
   }
 }

@@ -53,7 +53,7 @@ inline bool frames_fit(const JournalRecord& record, const StorageFile& file, std
 }
 
 // Returns the id of the log, or nullopt if the lease has no frames for its segments, or wrong ones.
-inline std::optional<LogId> log_of_lease(StorageBackend& storage, const Log& journal,
+inline std::optional<LogId> log_of_lease(StorageBackend& storage, const StoredJournal& journal,
                                          const Lease& lease) {
   std::optional<LogId> log;
   const auto check = [&](const JournalRecord& record) -> Result<void> {
@@ -63,7 +63,7 @@ inline std::optional<LogId> log_of_lease(StorageBackend& storage, const Log& jou
     return frames_fit(record, *segment->file, segment->header.salt) ? Result<void>()
                                                                     : Errc::corrupt;
   };
-  return read_frames(journal, lease.offsets, check) ? log : std::nullopt;
+  return journal.read(lease, check) ? log : std::nullopt;
 }
 
 // Replays what the journals beside the log's directory hold for it. The caller holds its lock.
@@ -71,11 +71,10 @@ inline Result<void> replay_without_manifest(StorageBackend& storage) {
   for (const std::string& path : folders_in(storage, "..")) {
     const auto directory = open_path(storage, path);
     if (!directory || !(*directory)->stat(journal_name)) continue;
-    const auto journal = read_journal(*directory);
-    LeaseTable leases;
-    if (journal) (void)scan_leases(*journal, leases);
+    const auto journal = StoredJournal::open(*directory);
+    if (!journal) continue;
     const std::string own_path = path_between(**directory, storage);
-    for (const auto& [id, lease] : leases) {
+    for (const auto& [id, lease] : journal->leases()) {
       const auto log =
           lease.path == own_path ? log_of_lease(storage, *journal, lease) : std::nullopt;
       if (!log) continue;

@@ -32,23 +32,23 @@ class JournaledFrames {
       if (!manifest.has_value() && manifest.error() != Errc::corrupt) return manifest.error();
       if (!manifest.has_value() || !*manifest || (*manifest)->journal.lease == 0) return frames;
       frames.manifest_ = **std::move(manifest);
-      bool trimmed = false;
-      const auto read = frames.read(storage, open, trimmed);
+      bool changed = false;
+      const auto read = frames.read(storage, open, changed);
       if (read) return frames;
       // Frames reach the log's files first, so these lack none while their writer runs.
       if (storage.has_running_writer()) return JournaledFrames();
-      if ((trimmed || !frames.is_current(storage)) && attempt < attempts_beside_writer) continue;
+      if ((changed || !frames.is_current(storage)) && attempt < attempts_beside_writer) continue;
       VARVE_TRY(frames.note_damage(read.error()));
       return frames;
     }
   }
 
   // For a log without a manifest.
-  static Result<JournaledFrames> of_lease(LogId log, const Log& journal, const Lease& found) {
+  static Result<JournaledFrames> of_lease(LogId log, const StoredJournal& journal,
+                                          const Lease& found) {
     JournaledFrames frames;
     frames.manifest_.log = log;
-    VARVE_TRY(
-        read_frames(journal, found.offsets, [&](const auto& one) { return frames.add(one); }));
+    VARVE_TRY(journal.read(found, [&](const auto& one) { return frames.add(one); }));
     return frames;
   }
 
@@ -114,27 +114,29 @@ class JournaledFrames {
     std::uint64_t end() const noexcept { return position + data.size(); }
   };
 
-  // Sets `trimmed` if another process has deleted records meanwhile.
-  Result<void> read(const StorageBackend& storage, const JournalStore* open, bool& trimmed) {
+  // Sets `changed` if it fails and another process has written the journal meanwhile.
+  Result<void> read(const StorageBackend& storage, const JournalStore* open, bool& changed) {
     const auto visit = [this](const JournalRecord& record) { return add(record); };
     const std::uint32_t renewals = manifest_.journal.renewals;
-    if (open != nullptr && open->renewals(lease()) >= renewals) return open->read(lease(), visit);
+    if (open != nullptr && open->leases().renewals(lease()) >= renewals)
+      return open->read(lease(), visit);
     if (open != nullptr && path_between(storage, open->storage()) == manifest_.journal.path)
       return unknown_lease();
     VARVE_TRY_ASSIGN(const auto directory, open_path(storage, manifest_.journal.path));
-    VARVE_TRY_ASSIGN(const Log journal, read_journal(directory));
-    const Offset start = journal.start_offset();
-    LeaseTable leases;
-    auto intact = scan_leases(journal, leases);
-    if (!journal.recovery().lost.empty())
-      intact = Error(Errc::corrupt, describe(journal.recovery().lost.front()));
-    const auto found = leases.find(lease());
-    auto all = found != leases.end() && found->second.renewals >= renewals
-                   ? read_frames(journal, found->second.offsets, visit)
-                   : unknown_lease();
-    const auto now = load_manifest(*directory).value_or(std::nullopt);
-    trimmed = now && now->start_offset != start.value;
-    return intact ? all : intact;
+    const auto stamp = journal_stamp(*directory);
+    auto all = read_stored(directory, visit);
+    changed = !all && journal_stamp(*directory) != stamp;
+    return all;
+  }
+
+  Result<void> read_stored(const std::shared_ptr<StorageBackend>& directory,
+                           const FramesVisitor& visit) const {
+    VARVE_TRY_ASSIGN(const StoredJournal journal, StoredJournal::open(directory));
+    const auto found = journal.leases().find(lease());
+    const bool is_known =
+        found != journal.leases().end() && found->second.renewals >= manifest_.journal.renewals;
+    auto all = is_known ? journal.read(found->second, visit) : unknown_lease();
+    return journal.intact() ? all : journal.intact();
   }
 
   Result<void> add(const JournalRecord& record) {

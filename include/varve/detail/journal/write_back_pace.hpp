@@ -15,6 +15,11 @@ constexpr std::uint64_t write_back_threshold(std::uint64_t limit_bytes,
   return std::min(limit_bytes, std::max(bytes_min, leases * bytes_per_lease));
 }
 
+// Whether a write-back keeps the journal's blocks for reuse. Otherwise it frees them.
+constexpr bool is_journal_busy(std::uint64_t grown_bytes, std::uint64_t threshold) noexcept {
+  return threshold != 0 && grown_bytes >= threshold / 8;
+}
+
 // A write-back must end before the journal has grown by its threshold once more. `done` is the share
 // of the logs that it has synced.
 constexpr bool is_write_back_behind(std::uint64_t grown_bytes, std::uint64_t threshold,

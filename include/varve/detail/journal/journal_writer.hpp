@@ -1,0 +1,314 @@
+// JournalWriter: stores the records of an open journal, and converts it between a log and a ring.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <mutex>
+#include <set>
+#include <span>
+#include <utility>
+#include <vector>
+
+#include "varve/detail/base/clock.hpp"
+#include "varve/detail/base/failure.hpp"
+#include "varve/detail/journal/journal_directory.hpp"
+#include "varve/detail/journal/ring_writer.hpp"
+#include "varve/detail/journal/shared_leases.hpp"
+#include "varve/detail/state/event_log.hpp"
+#include "varve/journal.hpp"
+
+namespace varve::inline v0::detail {
+
+// One thread at a time, except where noted. The caller passes each error to note_error(), and calls
+// check_usable() before each change.
+class JournalWriter {
+ public:
+  // Both references outlive it.
+  JournalWriter(const JournalOptions& options, SharedLeases& leases) noexcept
+      : options_(options), leases_(leases) {}
+
+  // Locks and recovers the journal, and fills the table of leases.
+  Result<void> open(const std::shared_ptr<StorageBackend>& storage) {
+    VARVE_TRY_ASSIGN(directory_, JournalDirectory::lock(storage, options_.environment));
+    VARVE_TRY_ASSIGN(const auto ring_id, read_ring_id(*storage));
+    RingContents found;
+    if (ring_id) {
+      VARVE_TRY(storage->sync_names());  // the conversion may have been killed before that
+      VARVE_TRY_ASSIGN(ring_, RingWriter::resume(*storage, *ring_id, reserve_bytes(), found));
+      (void)directory_->remove_log_files();
+      count([](Metrics&) {});
+    } else {
+      VARVE_TRY(note_log(directory_->recover_log(found.leases)));
+    }
+    for (const Damage& torn : found.torn)
+      event_log().write(events::torn_tail, torn.file, torn.begin, torn.end, torn.what);
+    leases_.update([&](LeaseTable& table) { table = std::move(found.leases); });
+    directory_->mark_recovered();
+    return {};
+  }
+
+  Result<void> check_usable() const {
+    if (failure_.happened()) return failure_.answer();
+    return closed_ ? Result<void>(Errc::closed) : Result<void>();
+  }
+
+  // Any thread, as is the next function.
+  void note_error(const Error& error) noexcept {
+    (void)guarded([&] {
+      if (error == Errc::no_space) event_log().on_no_space(error);
+      if (!is_transient(error) && failure_.set(error)) event_log().on_failed(error);
+    });
+  }
+
+  Metrics metrics() const noexcept {
+    const std::lock_guard lock(metrics_mutex_);
+    return metrics_;
+  }
+
+  // Any thread, but not beside convert(), trim() or close().
+  Result<void> read(std::span<const RecordPlace> places, const FramesVisitor& visit) const {
+    return ring_ ? ring_->files().read(places, visit) : directory_->read_log(places, visit);
+  }
+
+  bool has_ring() const noexcept { return ring_ != nullptr; }
+  RoundBuffer* buffer() const noexcept { return ring_ && !closed_ ? &ring_->round() : nullptr; }
+
+  // The lease has left the table.
+  Result<void> release(std::uint64_t id) {
+    constexpr std::size_t rewritten_bytes_max = 16u << 10;
+    if (!ring_) {
+      released_in_log_.push_back(id);
+      return {};
+    }
+    ring_->round().add({JournalKind::release, id});
+    return ring_->round().body_bytes() < rewritten_bytes_max ? ring_->write_unsynced() : sync();
+  }
+
+  Result<void> sync() {
+    if (!ring_) return released_in_log_.empty() ? Result<void>() : release_in_log(false);
+    if (ring_->has_unsynced_round()) VARVE_TRY(commit(Commit::ordinary));
+    return {};
+  }
+
+  // Empties the log once it has no lease. It cannot be trimmed otherwise.
+  Result<void> trim_log() { return leases_.size() == 0 ? release_in_log(true) : sync(); }
+
+  // Replaces the log with a ring that has the same leases and frames.
+  Result<void> convert() {
+    LeaseTable copied;
+    auto ring = fill_ring(copied);
+    const auto committed =
+        ring.has_value() ? directory_->commit_ring((*ring)->files().id()) : ring.error();
+    if (!committed) {
+      if (is_transient(committed.error())) (void)directory_->remove_ring_files();
+      return committed.error();
+    }
+    ring_ = *std::move(ring);
+    leases_.update([&](LeaseTable& table) {
+      for (auto& [id, lease] : copied) {
+        const auto found = table.find(id);
+        found->second.frames = std::move(lease.frames);
+        found->second.is_stored = true;
+      }
+    });
+    released_in_log_.clear();
+    count([](Metrics&) {});
+    (void)directory_->remove_log_files();
+    return {};
+  }
+
+  // Releases the lock. Without leases, it leaves a directory that earlier releases can open.
+  Result<void> close() {
+    if (closed_) return failure_.happened() ? Result<void>(failure_.answer()) : Result<void>();
+    auto closed = keep_failure([&]() -> Result<void> {
+      VARVE_TRY(check_usable());
+      if (!ring_ || leases_.size() != 0) return sync();
+      if (!directory_->commit_empty_log(ring_->offsets().end)) return {};  // either one is valid
+      ring_.reset();
+      (void)directory_->remove_ring_files();
+      return {};
+    });
+    closed_ = true;
+    directory_->unlock();
+    return closed;
+  }
+
+  // ---- with a ring ----
+
+  // Returns the size of the round.
+  Result<std::uint64_t> commit_frames() { return commit(Commit::ordinary); }
+
+  // Makes the new lease durable, together with those that other threads have added meanwhile.
+  Result<void> store_new_leases(std::uint64_t id) {
+    const auto is_stored = [&](std::uint64_t one) {
+      const auto lease = leases_.find(one, 0);
+      return !lease || lease->is_stored;
+    };
+    if (is_stored(id)) return {};
+    std::vector<std::uint64_t> ids = leases_.take_added();
+    if (std::find(ids.begin(), ids.end(), id) == ids.end()) ids.push_back(id);
+    std::erase_if(ids, is_stored);
+    const auto commit_round = [this] { return commit(Commit::ordinary); };
+    for (const std::uint64_t one : ids)
+      VARVE_TRY(copy_lease(one, *ring_, ring_->offsets().end.value, commit_round));
+    VARVE_TRY(commit_round());
+    return {};
+  }
+
+  bool has_free_file() const noexcept { return ring_->has_free_file(); }
+
+  // Continues in the free file, if there is one. Returns the first offset of the active file.
+  Result<std::uint64_t> switch_files() {
+    if (!ring_->has_free_file()) return ring_->lap_offset();
+    if (ring_->has_unsynced_round()) VARVE_TRY(commit(Commit::carry));
+    ring_->switch_files();
+    count([](Metrics& metrics) { ++metrics.segments_rolled; });
+    return ring_->lap_offset();
+  }
+
+  // Stores again all that the first of these leases need from below `cut`, and removes them from `ids`.
+  Result<void> carry_over(std::span<const std::uint64_t>& ids, std::uint64_t cut) {
+    bool committed = false;
+    const auto commit_round = [&] {
+      committed = true;
+      return commit(Commit::carry);
+    };
+    for (; !ids.empty() && !committed; ids = ids.subspan(1))
+      VARVE_TRY(copy_lease(ids.front(), *ring_, cut, commit_round));
+    VARVE_TRY(commit_round());
+    return {};
+  }
+
+  // Deletes the rounds of the other file.
+  Result<void> trim() {
+    VARVE_TRY(commit(Commit::trim));
+    ring_->round().free_if_empty();
+    count([](Metrics& metrics) { ++metrics.segments_removed; });
+    return {};
+  }
+
+  // For the thread of the write-back. It may run beside the calls of other threads.
+  Result<void> erase_free_file(bool all) {
+    return ring_->erase_free_file(all ? RingWriter::Erase::all : RingWriter::Erase::earlier_laps);
+  }
+
+ private:
+  using Commit = RingWriter::Commit;
+
+  EventLog event_log() const { return {options_.logger.get(), directory_->storage().describe()}; }
+
+  // By default, enough for the lease records of several thousand logs.
+  std::uint64_t reserve_bytes() const noexcept {
+    return whole_pages(
+        std::clamp<std::uint64_t>(options_.write_back_bytes / 256, 8u << 10, 1u << 20));
+  }
+
+  // Calls change(Metrics&), and updates the gauges from the ring.
+  template <class Change>
+  void count(const Change& change) noexcept {
+    const std::lock_guard lock(metrics_mutex_);
+    change(metrics_);
+    metrics_.start_offset = ring_->offsets().begin.value;
+    metrics_.end_offset = metrics_.durable_offset = ring_->offsets().end.value;
+    metrics_.segments = ring_->has_free_file() ? 1 : 2;
+    metrics_.bytes = ring_->used_bytes();
+  }
+
+  // Takes the gauges from the log.
+  Result<void> note_log(const Result<Metrics>& log) {
+    if (!log.has_value()) return log.error();
+    const std::lock_guard lock(metrics_mutex_);
+    for (const MetricInfo& metric : metric_table())
+      if (metric.gauge) metrics_.*metric.field = (*log).*metric.field;
+    return {};
+  }
+
+  Result<void> release_in_log(bool empties) {
+    VARVE_TRY(note_log(directory_->release_in_log(released_in_log_, empties)));
+    released_in_log_.clear();
+    return {};
+  }
+
+  Result<std::uint64_t> commit(Commit kind) {
+    const auto begin = std::chrono::steady_clock::now();
+    const Offset first = ring_->offsets().end;
+    const std::uint64_t bytes = ring_->round().body_bytes();
+    const auto checked = directory_->check_files(ring_->files());
+    auto committed = !checked && !is_transient(checked.error())
+                         ? checked.error()
+                         : ring_->commit(kind, [this](const auto& record, const auto& place) {
+                             leases_.note_stored(record, place);
+                           });
+    const auto took = std::chrono::steady_clock::now() - begin;
+    count([&](Metrics& metrics) {
+      if (!committed.has_value()) {
+        ++metrics.appends_refused;
+        return;
+      }
+      metrics.records_appended += ring_->offsets().end.value - first.value;
+      metrics.bytes_appended += bytes;
+      ++metrics.batches_appended;
+      ++metrics.sync_time.counts[Histogram::bucket_of(took)];
+      metrics.sync_time.sum_nanoseconds +=
+          static_cast<std::uint64_t>(std::chrono::nanoseconds(took).count());
+    });
+    return committed;
+  }
+
+  // Adds the lease's frames from below `cut` to the next round of `to`, and then a lease record that
+  // needs nothing from below `cut`. Calls commit_round() whenever the round is full.
+  template <class CommitRound>
+  Result<void> copy_lease(std::uint64_t id, RingWriter& to, std::uint64_t cut,
+                          const CommitRound& commit_round) {
+    const auto lease = leases_.find(id, cut);
+    if (!lease) return {};
+    const auto add = [&](const JournalRecord& record) -> Result<void> {
+      to.round().add(record);
+      if (to.round().is_full()) VARVE_TRY(commit_round());
+      return {};
+    };
+    // An interrupted write-back leaves records twice.
+    std::set<std::pair<JournalKey, std::size_t>> copied;
+    VARVE_TRY(read(lease->frames, [&](const JournalRecord& record) {
+      const bool is_new = copied.emplace(journal_key(record), record.data.size()).second;
+      return is_new ? add(record) : Result<void>();
+    }));
+    const std::string path = lease->path.value_or("");
+    return add({.kind = JournalKind::lease,
+                .lease = id,
+                .needed_from = cut,
+                .renewals = lease->renewals,
+                .data = bytes(path)});
+  }
+
+  // Returns a synced ring with the log's leases, and where it has their records in `copied`.
+  Result<std::unique_ptr<RingWriter>> fill_ring(LeaseTable& copied) {
+    const Offset first{metrics().end_offset};
+    VARVE_TRY_ASSIGN(auto ring, RingWriter::create(directory_->storage(),
+                                                   random_bits(options_.environment.get()), first,
+                                                   reserve_bytes()));
+    const auto commit_round = [&] {
+      return ring->commit(Commit::ordinary, [&](const auto& record, const auto& place) {
+        note_journal_record(copied, record, place);
+      });
+    };
+    for (const std::uint64_t id : leases_.ids())
+      VARVE_TRY(copy_lease(id, *ring, first.value, commit_round));
+    VARVE_TRY(commit_round());
+    return ring;
+  }
+
+  const JournalOptions& options_;
+  SharedLeases& leases_;
+  std::unique_ptr<JournalDirectory> directory_;
+  std::unique_ptr<RingWriter> ring_;            // null while the journal is a log
+  std::vector<std::uint64_t> released_in_log_;  // and not stored there yet
+  Failure failure_;
+  bool closed_ = false;
+  mutable std::mutex metrics_mutex_;
+  Metrics metrics_;
+};
+
+}  // namespace varve::inline v0::detail

@@ -1,0 +1,249 @@
+// RingWriter: appends rounds to a journal's ring, and switches between its two files.
+#pragma once
+
+#include <algorithm>
+#include <array>
+#include <cstdint>
+#include <memory>
+#include <utility>
+
+#include "varve/detail/journal/ring_scan.hpp"
+#include "varve/detail/journal/round_buffer.hpp"
+
+namespace varve::inline v0::detail {
+
+// One thread at a time, except where noted. After an error that is not transient, only files() may
+// be used.
+class RingWriter {
+ public:
+  // Creates the files. `reserve_bytes` is the space that each keeps for a write-back, so that the ring
+  // can be trimmed on a full disk.
+  static Result<std::unique_ptr<RingWriter>> create(StorageBackend& storage, std::uint64_t id,
+                                                    Offset first, std::uint64_t reserve_bytes) {
+    VARVE_TRY_ASSIGN(auto files, RingFiles::open(storage, id, OpenMode::create));
+    std::unique_ptr<RingWriter> ring(new RingWriter(std::move(files), reserve_bytes));
+    ring->next_ = ring->start_ = ring->lap_ = {1, first.value};
+    for (const std::uint32_t file : {0u, 1u}) VARVE_TRY(ring->allocate(file, reserve_bytes));
+    VARVE_TRY(ring->sync(1));
+    VARVE_TRY(ring->open_proof(storage, OpenMode::create));
+    return ring;
+  }
+
+  // Continues after the last whole round, and returns what the ring holds in `found`.
+  static Result<std::unique_ptr<RingWriter>> resume(StorageBackend& storage, std::uint64_t id,
+                                                    std::uint64_t reserve_bytes,
+                                                    RingContents& found) {
+    VARVE_TRY_ASSIGN(auto files, RingFiles::open(storage, id, OpenMode::write));
+    std::unique_ptr<RingWriter> ring(new RingWriter(std::move(files), reserve_bytes));
+    VARVE_TRY_ASSIGN(found, scan_ring(storage, ring->files_));
+    if (found.damage.empty() && !found.is_last_proven) {
+      VARVE_TRY_ASSIGN(const bool kept, ring->settle(found.last));
+      if (!kept) {
+        VARVE_TRY_ASSIGN(found, scan_ring(storage, ring->files_));
+      }
+    }
+    if (!found.damage.empty()) return to_error(found.damage.front());
+    VARVE_TRY(ring->continue_after(found));
+    const bool has_proof = storage.stat(ring_proof_name).has_value();
+    VARVE_TRY(ring->open_proof(storage, has_proof ? OpenMode::write : OpenMode::create));
+    ring->prove(found.last.header.sequence);
+    return ring;
+  }
+
+  const RingFiles& files() const noexcept { return files_; }  // any thread
+  RoundBuffer& round() noexcept { return round_; }
+
+  // Of the records that are synced and not deleted.
+  OffsetRange offsets() const noexcept { return {{start_.offset}, {next_.offset}}; }
+  std::uint64_t used_bytes() const noexcept {
+    return space_[active_].end + (has_free_file() ? 0 : space_[1 - active_].end);
+  }
+  bool has_free_file() const noexcept { return start_.sequence == lap_.sequence; }
+
+  // The first offset in the active file, to which a write-back trims the ring.
+  std::uint64_t lap_offset() const noexcept { return lap_.offset; }
+
+  // Writes round() without a sync, so that it survives the process. It stays open for more records,
+  // and is written to the same place again. After an error it is empty.
+  Result<void> write_unsynced() {
+    const auto written = write(Commit::ordinary);
+    if (written) return {};
+    round_.clear();
+    return written.error();
+  }
+
+  enum class Commit : std::uint8_t {
+    ordinary,
+    carry,  // of a write-back, which may use the reserve
+    trim,   // the same, and it deletes all rounds in the other file
+  };
+
+  // Makes round() durable, and calls visit(JournalRecord, RecordPlace) for its records. Afterwards it
+  // is empty, also after an error. Returns its size in the file.
+  template <class Visit>
+  Result<std::uint64_t> commit(Commit kind, const Visit& visit) {
+    const auto clear = [](RoundBuffer* buffer) { buffer->clear(); };
+    const std::unique_ptr<RoundBuffer, decltype(clear)> cleared(&round_, clear);
+    VARVE_TRY_ASSIGN(const PlacedRound round, write(kind));
+    VARVE_TRY(sync(active_));
+    prove(round.header.sequence);
+    has_unsynced_round_ = false;
+    space_[active_].end = round.end();
+    next_ = {round.header.sequence + 1, round.header.end_offset()};
+    if (kind == Commit::trim) start_ = lap_;
+    VARVE_TRY(visit_round(round, round_.body(), visit));
+    return round.header.span();
+  }
+
+  // Whether the next round may be in the active file already. It must then be committed before
+  // switch_files(), so that no two whole rounds have the same sequence number.
+  bool has_unsynced_round() const noexcept { return has_unsynced_round_; }
+
+  // Continues at the start of the free file.
+  void switch_files() noexcept {
+    VARVE_ASSERT(has_free_file() && !has_unsynced_round_);
+    active_ = 1 - active_;
+    space_[active_].end = 0;
+    lap_ = next_;
+  }
+
+  // Removes deleted records from the free file: all of them, or only those from before its last use,
+  // which keeps as many written blocks as that use needed. It may run beside commits.
+  enum class Erase : std::uint8_t { all, earlier_laps };
+  Result<void> erase_free_file(Erase erase) {
+    const std::uint32_t index = 1 - active_;
+    Space& space = space_[index];
+    StorageFile& file = files_.file(index);
+    const std::uint64_t kept = erase == Erase::all ? 0 : space.end;
+    if (space.stale_end <= kept) return {};
+    if (const std::uint64_t size = std::max(kept, reserve_bytes_); size < space.allocated) {
+      space.allocated = size;
+      space.written = std::min(space.written, size);
+      VARVE_TRY(file.resize(size));
+    }
+    if (const std::uint64_t end = std::min(space.stale_end, space.allocated); kept < end)
+      VARVE_TRY(file.write_zeros({kept}, {end}));
+    VARVE_TRY(sync(index));
+    space.stale_end = space.end = kept;
+    file.drop_cache();
+    return {};
+  }
+
+ private:
+  struct Point {
+    std::uint64_t sequence = 0;
+    std::uint64_t offset = 0;
+  };
+
+  // Positions in one file.
+  struct Space {
+    std::uint64_t end = 0;        // of the rounds of its current or last use
+    std::uint64_t stale_end = 0;  // only zeros follow
+    std::uint64_t written = 0;    // the blocks below it were written before
+    std::uint64_t allocated = 0;
+  };
+
+  RingWriter(RingFiles files, std::uint64_t reserve_bytes) noexcept
+      : files_(std::move(files)), reserve_bytes_(reserve_bytes) {}
+
+  // Makes an unproven round durable, or erases it if a failed sync has left it only in the cache.
+  // Returns whether it is kept.
+  Result<bool> settle(const PlacedRound& round) {
+    StorageFile& file = files_.file(round.file);
+    VARVE_TRY(sync(round.file));
+    const AlignedBlocks memory(static_cast<std::size_t>(round.header.span()));
+    VARVE_TRY_ASSIGN(const std::size_t size,
+                     file.read_medium({round.position}, {memory.data(), memory.size()}));
+    const Bytes stored(memory.data(), size);
+    if (size >= round_header_bytes + round.header.body_bytes &&
+        parse_round_header(stored, files_.id(), round.position) == round.header &&
+        is_whole_body(round.header, stored.subspan(round_header_bytes, round.header.body_bytes)))
+      return true;
+    VARVE_TRY(file.write_zeros({round.position}, {round.position + ring_block_bytes}));
+    VARVE_TRY(sync(round.file));
+    return false;
+  }
+
+  Result<void> continue_after(const RingContents& found) {
+    const RoundHeader& last = found.last.header;
+    active_ = found.last.file;
+    const RoundHeader first = found.first_in[active_].value_or(found.last).header;
+    next_ = {last.sequence + 1, last.end_offset()};
+    lap_ = {first.sequence, first.first_offset};
+    start_ = {last.start, found.offsets.begin.value};
+    for (const std::uint32_t file : {0u, 1u}) {
+      VARVE_TRY_ASSIGN(const std::uint64_t size, files_.file(file).size());
+      space_[file] = {found.end_in[file], size, found.end_in[file], size};
+    }
+    return {};
+  }
+
+  Result<void> open_proof(StorageBackend& storage, OpenMode mode) {
+    VARVE_TRY_ASSIGN(proof_file_, storage.open(ring_proof_name, mode));
+    VARVE_TRY(proof_file_->allocate(ring_block_bytes));
+    VARVE_TRY_ASSIGN(proof_, proof_file_->map(ring_block_bytes, MapMode::read_write));
+    return proof_->populate({0}, {ring_block_bytes});
+  }
+
+  // No acknowledgement depends on it, so it is not synced.
+  void prove(std::uint64_t sequence) noexcept {
+    store_release(proof_->data(), sequence);
+    store_release(proof_->data() + 8, proof_check(files_.id(), sequence));
+  }
+
+  Result<void> sync(std::uint32_t file) noexcept {
+    return sync_once([&] { return files_.file(file).sync(); });
+  }
+
+  Result<void> allocate(std::uint32_t file, std::uint64_t size) {
+    VARVE_TRY(files_.file(file).allocate(size));
+    space_[file].allocated = size;
+    return {};
+  }
+
+  Result<void> grow_to(std::uint64_t size) {
+    constexpr std::uint64_t step_bytes_max = 8u << 20;
+    if (size <= space_[active_].allocated) return {};
+    auto grown = allocate(active_, size + whole_pages(std::min(size / 4, step_bytes_max)));
+    return grown || grown.error() != Errc::no_space ? grown : allocate(active_, size);
+  }
+
+  // A sync of blocks that were never written must also store the file's metadata. A small round
+  // therefore writes zeros ahead for the next ones. That would cost large rounds more than it saves.
+  std::uint64_t zeros_after(std::uint64_t position, std::uint64_t span) const noexcept {
+    constexpr std::uint64_t small_round_bytes = 64u << 10;
+    constexpr std::uint64_t ahead_bytes_max = 256u << 10;
+    if (position + span <= space_[active_].written || span > small_round_bytes) return 0;
+    return std::min(position, ahead_bytes_max);
+  }
+
+  Result<PlacedRound> write(Commit kind) {
+    Space& space = space_[active_];
+    const std::uint64_t start = kind == Commit::trim ? lap_.sequence : start_.sequence;
+    PlacedRound round{{next_.sequence, start, next_.offset}, active_, space.end};
+    const std::uint64_t end = space.end + round_.span();
+    const bool is_ordinary = kind == Commit::ordinary;
+    const std::uint64_t zeros = is_ordinary ? zeros_after(space.end, round_.span()) : 0;
+    VARVE_TRY(grow_to(end + (is_ordinary ? std::max(zeros, reserve_bytes_) : 0)));
+    const Bytes blocks = round_.seal(round, files_.id(), static_cast<std::size_t>(zeros));
+    has_unsynced_round_ = true;
+    space.stale_end = std::max(space.stale_end, end);
+    VARVE_TRY(files_.file(active_).write_uncached({round.position}, blocks));
+    space.written = std::max(space.written, end + zeros);
+    return round;
+  }
+
+  const RingFiles files_;
+  const std::uint64_t reserve_bytes_;
+  std::unique_ptr<StorageFile> proof_file_;
+  std::unique_ptr<StorageMapping> proof_;
+  RoundBuffer round_;
+  std::array<Space, 2> space_{};
+  std::uint32_t active_ = 0;
+  Point start_{};  // the oldest round that is not deleted
+  Point lap_{};    // the first round of the active file
+  Point next_{};
+  bool has_unsynced_round_ = false;
+};
+
+}  // namespace varve::inline v0::detail
