@@ -91,6 +91,7 @@ set(sources
     group/offsets_records.cpp
     group/offsets_topic.cpp
     group/target_planner.cpp
+    node/append_pacer.cpp
     node/disk_eviction.cpp
     node/disk_keeper.cpp
     node/node_service.cpp

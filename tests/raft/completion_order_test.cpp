@@ -27,17 +27,17 @@ TEST_CASE("node: a call does not overtake a completion while the node's thread r
                         .timeout = std::chrono::minutes(1),
                         .done = [](const auto&) {}});
   });
-  std::thread node([&] { shared.io.run(); });
+  std::thread node([&] { shared.run(); });
   replied.get_future().wait();
 
   std::string order;
-  shared.complete([&] { order += "completion "; });
-  asio::post(shared.io, [&] {  // call() without the wait
+  shared.inbox->add([&] { order += "completion "; });  // its wake-up is deferred
+  resumed.set_value();
+  shared.call([&] {
     order += "call";
     shared.close();
     shared.io.stop();
   });
-  resumed.set_value();
   node.join();
   CHECK(order == "completion call");
 }

@@ -101,6 +101,33 @@ TEST_CASE("job pool: appends and syncs that block run in parallel", "[raft][pool
   CHECK(comes_true([&] { return met == 2 * count; }));
 }
 
+TEST_CASE("job pool: a round is reported although a later sync blocks", "[raft][pool]") {
+  std::atomic<int> synced{0};
+  std::atomic<int> reported{0};
+  std::promise<void> go_on;
+  JobPool pool("varve-test", 2, 0, 0, [&] { reported = synced.load(); });
+  std::deque<JobPool::Queue> queues;
+  constexpr int brief = 100;  // enough for the pool to expect more of them
+  for (int i = 0; i < brief; ++i) queues.emplace_back(pool).store([] {}, [&] { ++synced; });
+  queues.emplace_back(pool).store([] {}, [until = go_on.get_future().share()] { until.wait(); });
+  pool.dispatch();
+  CHECK(comes_true([&] { return reported == brief; }));
+  go_on.set_value();
+}
+
+TEST_CASE("budgets: a node is busy while many logs store entries", "[raft][budgets]") {
+  raft::Budgets budgets({});
+  std::vector<std::uint64_t> logs(9);
+  for (int i = 0; i < 100; ++i) budgets.count_writer(logs[0]);
+  CHECK_FALSE(budgets.is_busy());
+  for (std::uint64_t& log : logs) budgets.count_writer(log);
+  CHECK(budgets.is_busy());
+  budgets.end_interval();
+  CHECK(budgets.is_busy());
+  budgets.end_interval();
+  CHECK_FALSE(budgets.is_busy());
+}
+
 TEST_CASE("budgets: busy logs share the window memory that quiet logs leave", "[raft][budgets]") {
   raft::Budgets budgets({.window_bytes = 1600});
   const auto itself = [](std::uint64_t bytes) { return bytes; };

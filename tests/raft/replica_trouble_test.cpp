@@ -119,6 +119,49 @@ TEST_CASE("replica: a large entry does not stay in memory for long", "[raft][rep
   CHECK(script.replica->tail().bytes() < ReplicaSettings{}.window_bytes);
 }
 
+TEST_CASE("replica: a leader keeps only the entries that a member may lack", "[raft][replica]") {
+  Script script;
+  const std::uint64_t term = script.be_elected();
+  const Tail& tail = script.replica->tail();
+  const auto commit = [&](int entries) {
+    for (int i = 0; i < entries; ++i) script.append(std::string(2000, 'a'));
+    script.finish_storing();
+    script.handle(2, AppendResult{term, 0, tail.last_index()});
+    REQUIRE(tail.committed() == tail.last_index());
+  };
+  commit(100);
+  const std::uint64_t lagging = tail.last_index() - 10;
+  script.handle(3, AppendResult{term, 0, lagging});
+  script.pass(10);
+  for (const int entries : {1, 30, 1, 1}) {
+    commit(entries);
+    CHECK(tail.first_index() < lagging);
+  }
+  CHECK(tail.first_index() > lagging - 10);
+}
+
+TEST_CASE("replica: a follower keeps the entries that another may lack", "[raft][replica]") {
+  Script script;
+  const Tail& tail = script.replica->tail();
+  const std::vector<std::byte> body(2000);
+  const auto follow = [&](int entries) {
+    for (int i = 0; i < entries; ++i) {
+      const std::uint64_t last = tail.last_index();
+      script.handle(2, AppendEntries{2, last, tail.last().term, last, {{2, entry_barrier, body}}});
+      script.finish_storing();
+      script.replica->tick();
+    }
+  };
+  follow(100);
+  script.handle(2, Holdings{{{2, 90, 2}}});
+  follow(5);
+  CHECK(tail.first_index() == 0);
+  script.handle(2, Holdings{{{2, 90, 2}, {3, 70, 2}}});
+  follow(5);
+  CHECK(tail.first_index() > 60);
+  CHECK(tail.first_index() < 70);
+}
+
 TEST_CASE("replica: who fetches a log writes nothing by the node's own thread", "[raft][replica]") {
   Script script;
   script.keeps_later = true;

@@ -87,6 +87,7 @@ class Script final : public ReplicaHost {
   }
 
   void remind_soon() override { awaits_reminder = true; }
+  bool is_busy() noexcept override { return busy; }
   void remind() {
     if (std::exchange(awaits_reminder, false)) replica->on_reminder();
   }
@@ -166,6 +167,7 @@ class Script final : public ReplicaHost {
   std::function<bool(Bytes)> refuses{};  // to send a message
   CacheOwner* cache = nullptr;
   bool awaits_reminder = false;
+  bool busy = false;
   int catch_ups_left = 1;
   bool allows_reset = true;
   std::optional<Offset> reset_end;  // of the last before_reset()

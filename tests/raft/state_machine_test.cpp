@@ -58,6 +58,15 @@ TEST_CASE("replica: a busy log sends no commit notices", "[raft][replica]") {
   }
 }
 
+TEST_CASE("replica: a busy node sends no commit notices", "[raft][replica]") {
+  Leading leader;
+  leader.script.busy = true;
+  leader.script.append("a");
+  leader.acknowledge(2);
+  leader.acknowledge(3);
+  CHECK_FALSE(leader.script.awaits_reminder);
+}
+
 TEST_CASE("replica: a transfer first completes the open appends", "[raft][replica]") {
   Leading leader;
   Script& script = leader.script;

@@ -46,8 +46,29 @@ TEST_CASE("task group: a blocked strand holds up no other work", "[task_group]")
     Strand(executor).post([&] { executor.post_next(release); });
     Strand(executor).post(block);
   }
+  SECTION("a deferred call") {
+    const TaskGroup group;
+    Strand(executor).post([&] {
+      if (!TaskGroup::defer(std::make_shared<const Task>(release))) release();
+    });
+    Strand(executor).post(block);
+  }
   CHECK(result.get() == std::future_status::ready);
   executor.stop();
+}
+
+TEST_CASE("task group: a deferred call runs once, after what the strands posted", "[task_group]") {
+  Executor executor;
+  const std::vector strands{Strand(executor), Strand(executor)};
+  std::vector<int> ran;
+  const auto call = std::make_shared<const Task>([&] { ran.push_back(0); });
+  {
+    const TaskGroup group;
+    CHECK_FALSE(TaskGroup::defer(call));
+    for (const Strand& strand : strands)
+      strand.post([&] { strand.post([&] { ran.push_back(TaskGroup::defer(call) ? 1 : -1); }); });
+  }
+  CHECK(ran == std::vector{1, 1, 0});
 }
 
 TEST_CASE("shared loop: it takes each step once, also if one throws", "[task_group]") {

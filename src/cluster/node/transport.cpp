@@ -3,6 +3,7 @@
 #include "cluster/node/startup.hpp"
 #include "options/checks.hpp"
 #include "stream/base/memory_shares.hpp"
+#include "stream/base/task_group.hpp"
 #include "varve/detail/base/guard.hpp"
 
 namespace varve::inline v0::cluster {
@@ -17,6 +18,12 @@ Error rename_options(const Error& error) {
     for (auto at = context.find(from); at != std::string::npos; at = context.find(from))
       context.replace(at, from.size(), to);
   return {error.code(), std::move(context)};
+}
+
+// The partitions whose commits arrive together continue in one task.
+void run_turn_as_group(const raft::BatchHooks::Call& turn) {
+  const stream::TaskGroup group;
+  turn();
 }
 
 raft::NodeOptions node_options(const Options& options, std::shared_ptr<Logger> logger) {
@@ -40,6 +47,7 @@ Result<void> Transport::start(const Options& options, const stream::BrokerOption
   control_.emplace(*node);
   // Partitions are trimmed by retention, and tables repeat their state in their logs.
   control_->expect_skipped_records();
+  control_->set_batch_hooks({&stream::TaskGroup::defer, &run_turn_as_group});
   node_.emplace(*std::move(node));
   return {};
 }
@@ -76,6 +84,7 @@ void Transport::relocate(const raft::Relocation& relocation) {
 }
 
 void Transport::close() {
+  if (control_) control_->set_batch_hooks({});  // no group may outlive the executors
   serve(nullptr);
   std::unique_lock lock(state_->mutex);
   const auto node = std::exchange(node_, std::nullopt);

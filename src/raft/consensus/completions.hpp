@@ -59,12 +59,17 @@ class Completions {
 
   // Runs the callbacks posted so far. Those that they post wait for the next call.
   void run() {
-    for (auto& call : std::exchange(calls_, {})) call();
+    constexpr std::size_t kept_calls_max = 8;
+    auto calls = std::exchange(calls_, std::exchange(spare_, {}));
+    for (auto& call : calls) call();
+    calls.clear();
+    if (calls.capacity() <= kept_calls_max) spare_ = std::move(calls);
   }
 
  private:
   ReplicaControl& control_;
   std::vector<std::function<void()>> calls_;
+  std::vector<std::function<void()>> spare_;  // empty; only its memory is kept
 };
 
 }  // namespace varve::inline v0::raft

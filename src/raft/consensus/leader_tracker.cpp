@@ -61,10 +61,13 @@ bool LeaderTracker::misses_leader() const {
   return !engine_.leads() && context_.contacts.leader_silence_ms() > limit_ms;
 }
 
-Member LeaderTracker::leader() const {
-  const bool known = engine_.running() && !context_.control.failed() && !misses_leader();
-  return known ? engine_.leader() : Member{};
+bool LeaderTracker::knows_leader() const {
+  return engine_.running() && !context_.control.failed() && !misses_leader();
 }
+
+std::uint64_t LeaderTracker::leader_id() const { return knows_leader() ? engine_.leader_id() : 0; }
+
+Member LeaderTracker::leader() const { return knows_leader() ? engine_.leader() : Member{}; }
 
 std::string LeaderTracker::removal_text() const {
   return removed_by_ +

@@ -21,7 +21,8 @@ class LeaderTracker {
   bool admits(const Member& from, const RequestVote& message);
   void receive(const Member& from, const Removed& message);
 
-  Member leader() const;  // without an address: none is known
+  std::uint64_t leader_id() const;  // 0: none is known
+  Member leader() const;            // without an address: none is known
   // The leader that reported the removal; empty: none.
   const std::string& removed_by() const noexcept { return removed_by_; }
   std::string removal_text() const;
@@ -29,6 +30,7 @@ class LeaderTracker {
   Error not_leader() const;
 
  private:
+  bool knows_leader() const;
   bool misses_leader() const;
 
   const ReplicaContext& context_;

@@ -51,6 +51,15 @@ const Holding* LossWatch::find(std::uint64_t member) const noexcept {
   return found != notes_.holdings.end() ? &*found : nullptr;
 }
 
+std::uint64_t LossWatch::stored_by_all() const {
+  std::uint64_t least = context_.tail.committed();
+  for (const RaftEngine::Peer& peer : engine_.peers()) {
+    const Holding* const holding = find(peer.id);
+    least = std::min(least, std::max(peer.stored, holding != nullptr ? holding->index : 0));
+  }
+  return least;
+}
+
 // ---- remembering -------------------------------------------------------------------------------
 
 bool LossWatch::merge(const Holding& holding) {
@@ -130,7 +139,7 @@ void LossWatch::remind(const Member& member) {
 void LossWatch::store() {
   notes_.id = context_.state->id;
   notes_.group = context_.state->group;
-  context_.log.set_notes(encode(notes_));
+  context_.log.set_notes(Encoder::encode_all(notes_));
 }
 
 // ---- checking ----------------------------------------------------------------------------------

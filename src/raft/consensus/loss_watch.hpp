@@ -63,6 +63,8 @@ class LossWatch {
 
   // Null if nothing is remembered of that member.
   const Holding* find(std::uint64_t member) const noexcept;
+  // The last entry that every member is known to have stored.
+  std::uint64_t stored_by_all() const;
 
  private:
   std::uint64_t committed() const noexcept;

@@ -47,6 +47,7 @@ class RaftEngine {
   // Fails pending changes and transfers. Calls `drain`, which must run all completions.
   virtual void stop(const std::function<void()>& drain) = 0;
   virtual bool running() const noexcept = 0;
+  virtual void prefetch_state() const noexcept = 0;
 
   // ---- events; all require running() ----
 
@@ -92,6 +93,8 @@ class RaftEngine {
 
   // Adapts the window to its byte limit. Called after each commit.
   virtual void resize_window() = 0;
+  // Every member has stored the entries up to `index`, so later commits may release them.
+  virtual void note_replicated(std::uint64_t index) noexcept = 0;
   // Releases all committed entries at the next commit.
   virtual void release_window() = 0;
 
@@ -101,6 +104,7 @@ class RaftEngine {
   virtual bool leads() const noexcept = 0;  // and has not failed
   virtual std::uint64_t term() const noexcept = 0;
   virtual Member leader() const = 0;  // without an address: none is known
+  virtual std::uint64_t leader_id() const noexcept = 0;
   virtual bool transferring() const noexcept = 0;
   virtual bool changing_members() const noexcept = 0;
   virtual std::uint64_t commit_index() const noexcept = 0;
@@ -114,6 +118,7 @@ class RaftEngine {
   // Both find no member when stopped.
   virtual std::vector<Peer> peers() const = 0;
   virtual std::optional<Peer> find(std::uint64_t id) const noexcept = 0;
+  virtual std::vector<std::uint64_t> stored_by_peers() const = 0;  // cheaper than peers()
   virtual std::size_t voters() const noexcept = 0;
 };
 

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "raft/consensus/members.hpp"
+#include "raft/consensus/prefetch.hpp"
 #include "varve/detail/base/error_facts.hpp"
 
 namespace varve::inline v0::raft {
@@ -244,6 +245,14 @@ void Replica::lack_memory() noexcept {
   wake();
 }
 
+void Replica::prefetch_state() const noexcept {
+  prefetch(this);
+  prefetch(&tail_.last());
+  if (!membership_.empty()) prefetch(&membership_.oldest());
+  prefetch(&log_);
+  engine_->prefetch_state();
+}
+
 void Replica::tick() {
   if (only_scrubs_ && asleep() && !damage()) return scrubber_.tick();
   if (failure_) {
@@ -270,6 +279,7 @@ void Replica::tick() {
   if (!barriers_.empty()) ask_to_confirm();
   if (active()) {
     state_.persist_if_old(tail_, membership_, stored());
+    engine_->note_replicated(losses_.stored_by_all());
     release_window_if_idle();
     losses_.tick();
     cache_.tick();
@@ -375,11 +385,7 @@ void Replica::submit_proposals() {
 }
 
 void Replica::release_waiters() {
-  if (!quorum_.empty()) {
-    std::vector<std::uint64_t> last_stored;
-    for (const RaftEngine::Peer& peer : engine_->peers()) last_stored.push_back(peer.stored);
-    quorum_.release(applied(), std::move(last_stored));
-  }
+  if (!quorum_.empty()) quorum_.release(applied(), engine_->stored_by_peers());
   if (!barriers_.empty()) barriers_.release(members(), host_.now_ms());
 }
 

@@ -72,6 +72,7 @@ class Replica final : private ReplicaControl,
 
   Result<void> start();
 
+  void prefetch_state() const noexcept;  // before an event; see prefetch()
   void tick();         // every heartbeat_ms; about once a second is enough while asleep()
   void on_reminder();  // see ReplicaHost::remind_soon
   // Also wakes the other members. Call it before the replica stops getting ticks and messages.
@@ -132,6 +133,7 @@ class Replica final : private ReplicaControl,
   // The last committed member list; empty if it is not known here.
   Members committed_members() const { return membership_.committed_members(applied()); }
   Member known_leader() const { return leaders_.leader(); }  // without an address: none is known
+  std::uint64_t leader_id() const { return leaders_.leader_id(); }
   std::string leader() const { return known_leader().address; }
   bool is_founding() const noexcept {
     return !membership_.empty() && membership_.latest().index == 1;

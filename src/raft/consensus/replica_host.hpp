@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <string>
 #include <utility>
 #include <vector>
@@ -34,6 +35,16 @@ inline constexpr std::uint64_t timeout_stretch_max = 16;
 
 class NodeLinks;
 
+// The steps that store entries, in their order. The first two may block.
+class StoreJob {
+ public:
+  virtual ~StoreJob() = default;
+
+  virtual void append() = 0;
+  virtual void sync() = 0;
+  virtual void finish() = 0;  // on the replica's thread
+};
+
 class ReplicaHost {
  public:
   virtual ~ReplicaHost() = default;
@@ -53,19 +64,21 @@ class ReplicaHost {
     run(std::move(work), std::move(done), false);
   }
 
-  // Like run(), in order, for entries. Other logs may append between the two steps.
-  virtual void store(std::function<void()> append, std::function<void()> sync,
-                     std::function<void()> done) {
-    auto both = [append = std::move(append), sync = std::move(sync)] {
-      append();
-      sync();
+  // Like run(), in order, for entries. Other logs may append between the first two steps.
+  virtual void store(const std::shared_ptr<StoreJob>& job) {
+    const auto work = [job] {
+      job->append();
+      job->sync();
     };
-    run(std::move(both), std::move(done), false);
+    const auto done = [job] { job->finish(); };
+    run(work, done, false);
   }
 
   // Calls Replica::on_reminder() in about a millisecond. If it never does, followers learn of the
   // last commit from a heartbeat.
   virtual void remind_soon() {}
+  // Whether so many logs are being written that no message should be sent only to save time.
+  virtual bool is_busy() noexcept { return false; }
 
   // The links of this node, which must outlive the replica. Null: the replica never sleeps.
   virtual NodeLinks* links() noexcept { return nullptr; }

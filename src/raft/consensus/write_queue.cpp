@@ -33,13 +33,14 @@ void WriteQueue::truncate(std::uint64_t index) {
 }
 
 void WriteQueue::start(bool reports_written) {
-  auto job = std::make_shared<Job>();
+  auto job = std::make_shared<Job>(*this);
   auto after = writes_.begin();
   for (std::uint64_t bytes = 0; after != writes_.end() && bytes < batch_bytes_max; ++after)
     bytes += after->bytes;
   job->last_index = std::prev(after)->last_index;
-  job->writes.assign(std::make_move_iterator(writes_.begin()), std::make_move_iterator(after));
-  writes_.erase(writes_.begin(), after);
+  std::vector<Write> rest(std::make_move_iterator(after), std::make_move_iterator(writes_.end()));
+  writes_.erase(after, writes_.end());
+  job->writes = std::exchange(writes_, std::move(rest));
   job->reports_written = reports_written;
   job_ = std::move(job);
   job_since_ms_ = host_.now_ms();
@@ -60,13 +61,10 @@ void WriteQueue::clear() noexcept {
   retry_at_ms_ = 0;
 }
 
-void WriteQueue::run() {
-  host_.store([this, job = job_] { write(*job); }, [this, job = job_] { sync(*job); },
-              [this, job = job_] {
-                if (job != job_ || control_.failed()) return;
-                finish(*job);
-                control_.settle();
-              });
+void WriteQueue::Job::finish() {
+  if (this != queue.job_.get() || queue.control_.failed()) return;
+  queue.finish(*this);
+  queue.control_.settle();
 }
 
 // Runs on the host's disk thread. A retry continues where the disk was full.

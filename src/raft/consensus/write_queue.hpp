@@ -3,7 +3,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <memory>
 #include <optional>
 #include <span>
@@ -67,7 +66,13 @@ class WriteQueue {
     std::uint64_t last_index = 0;  // of the log afterwards
     bool needs_sync = true;
   };
-  struct Job {
+  struct Job final : StoreJob {
+    explicit Job(WriteQueue& owner) noexcept : queue(owner) {}
+    void append() override { queue.write(*this); }
+    void sync() override { queue.sync(*this); }
+    void finish() override;
+
+    WriteQueue& queue;
     std::vector<Write> writes{};
     bool reports_written = false;
     bool written = false;
@@ -75,7 +80,7 @@ class WriteQueue {
     Result<void> result{};
   };
 
-  void run();
+  void run() { host_.store(job_); }
   void write(Job& job);
   void sync(Job& job);
   void finish(Job& job);
@@ -85,7 +90,7 @@ class WriteQueue {
   const StateStore& state_;
   ReplicaControl& control_;
   Listener& listener_;
-  std::deque<Write> writes_;
+  std::vector<Write> writes_;
   std::shared_ptr<Job> job_{};
   std::uint64_t unstored_bytes_ = 0;
   std::uint64_t job_since_ms_ = 0;

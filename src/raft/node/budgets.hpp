@@ -51,6 +51,22 @@ class Budgets {
     unstored_bytes_ += bytes - std::exchange(counted, bytes);
   }
 
+  // ---- load ----
+
+  // Whether many replicas have stored entries in this heartbeat interval, or in the last.
+  bool is_busy() const noexcept {
+    constexpr std::size_t quiet_writers_max = 8;
+    return std::max(writers_, earlier_writers_) > quiet_writers_max;
+  }
+  // `counted` is the interval in which the replica was last counted, which it keeps between calls.
+  void count_writer(std::uint64_t& counted) noexcept {
+    if (std::exchange(counted, interval_) != interval_) ++writers_;
+  }
+  void end_interval() noexcept {
+    ++interval_;
+    earlier_writers_ = std::exchange(writers_, 0);
+  }
+
   // ---- scrubbing ----
 
   // Whether a replica may scrub one step now. `turn` is its reservation, which it keeps between
@@ -106,6 +122,9 @@ class Budgets {
   const std::uint64_t window_bytes_;
   std::uint64_t window_share_;
   std::uint64_t unstored_bytes_ = 0;
+  std::uint64_t interval_ = 1;
+  std::size_t writers_ = 0;
+  std::size_t earlier_writers_ = 0;
   const std::uint64_t scrub_step_us_;
   std::uint64_t scrub_free_us_ = 0;  // when the next reservation starts
   const std::size_t catch_ups_max_;

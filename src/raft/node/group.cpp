@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "net/insist.hpp"
+#include "raft/consensus/prefetch.hpp"
 #include "varve/detail/base/clock.hpp"
 
 namespace varve::inline v0::raft {
@@ -90,6 +91,7 @@ void Group::stop() noexcept {
     // Jobs that never ran may own callbacks.
     writes_.reset();
     reads_.reset();
+    stores_.clear();
   });
   core_.replica_log = nullptr;
   election_timer_.cancel();
@@ -125,37 +127,51 @@ bool Group::send(const Member& to, std::vector<std::byte> message) {
   return throttle_.holds_outgoing(to, message) || core_.send_to_replica(to, std::move(message));
 }
 
+// Group::stop() waits for the job and then for the inbox, so the replica is still there.
 std::function<void()> Group::job_of(std::function<void()> work, std::function<void()> done) {
   return [this, work = std::move(work), done = std::move(done)] {
-    finish_job(detail::guarded(work), done);
+    const bool worked = detail::guarded(work);
+    Inbox& inbox = *core_.shared->inbox;
+    net::insist([&] { inbox.add([this, worked, done] { finish_job(worked, done); }); });
+    inbox.wake();
   };
 }
 
-// On the job's thread. stop() waits for the job and then for this, so the replica is still there.
 void Group::finish_job(bool worked, const std::function<void()>& done) {
-  net::insist([&] {
-    core_.shared->complete([this, worked, done] {
-      if (core_.replica) worked ? core_.drive(done) : core_.replica->lack_memory();
-      tell_changes();
-    });
-  });
+  if (core_.replica) worked ? core_.drive(done) : core_.replica->lack_memory();
+  tell_changes();
 }
 
-void Group::store(std::function<void()> append, std::function<void()> sync,
-                  std::function<void()> done) {
+// The callbacks capture so little that they allocate nothing.
+void Group::store(const std::shared_ptr<StoreJob>& job) {
   // A term's first entry completes its election, and must not queue in front of other logs' records.
   if (std::exchange(stored_term_, core_.replica->term()) != core_.replica->term()) {
-    const auto both = [append = std::move(append), sync = std::move(sync)] {
-      append();
-      sync();
+    const auto both = [job] {
+      job->append();
+      job->sync();
     };
-    return writes_->run(job_of(both, std::move(done)), /*urgent=*/true);
+    return writes_->run(job_of(both, [job] { job->finish(); }), /*urgent=*/true);
   }
+  core_.shared->budgets.count_writer(written_interval_);
   core_.shared->dispatch_writes_soon();
-  writes_->store([this, append = std::move(append)] { appended_ = detail::guarded(append); },
-                 [this, sync = std::move(sync), done = std::move(done)] {
-                   finish_job(appended_ && detail::guarded(sync), done);
-                 });
+  stores_.reserve(stores_.size() + 1);
+  const auto append = [this, steps = job.get()] {
+    appended_ = detail::guarded([&] { steps->append(); });
+  };
+  const auto sync = [this, steps = job.get()] {
+    const bool worked = appended_ && detail::guarded([&] { steps->sync(); });
+    net::insist([&] { core_.shared->inbox->add([this, worked] { finish_store(worked); }); });
+  };
+  writes_->store(append, sync);
+  stores_.push_back(job);
+}
+
+void Group::finish_store(bool worked) {
+  prefetch(this);
+  if (core_.replica) core_.replica->prefetch_state();
+  const std::shared_ptr<StoreJob> job = std::move(stores_.front());
+  stores_.erase(stores_.begin());
+  finish_job(worked, [&job] { job->finish(); });
 }
 
 void Group::run(std::function<void()> work, std::function<void()> done, bool aside) {
@@ -260,8 +276,10 @@ bool Group::peer_gone(const std::string& address) {
 }
 
 void Group::handle(const std::string& address, const Envelope& envelope, Bytes payload) {
+  prefetch(this);
   if (origin_.founding()) return;  // it is said again
   if (envelope.kind == Kind::replica) {
+    core_.replica->prefetch_state();
     if (origin_.accepts(address, envelope.to)) receive(address, envelope, payload);
     tell_changes();
   } else if (envelope.kind == Kind::meet) {
@@ -307,17 +325,20 @@ Replication Group::tell_state() {
 }
 
 // Building the whole state is too slow for every message, so changes of the members and the in-sync
-// set wait for a `thorough` call.
+// set wait for a `thorough` call. So do most events, if the next tick makes one.
 void Group::tell_changes(bool thorough) {
   if (!core_.replica) return;
-  core_.shared->budgets.count_unstored(unstored_bytes_, core_.replica->buffered_bytes());
-  events_.tell(core_.shared->options.logger.get(), core_.log, *core_.replica, origin_.begun(),
-               core_.shared->relocation);
-  if (origin_.founding() || (watchers_.empty() && !core_.shared->listener)) return;
-  const Summary now{core_.replica->term(), core_.replica->known_leader().id,
-                    core_.replica->failure().has_value()};
-  if (std::exchange(summary_, now) != now || thorough) return (void)tell_state();
-  watchers_.tell_committed(core_.replica_log->committed());
+  const Replica& replica = *core_.replica;
+  core_.shared->budgets.count_unstored(unstored_bytes_, replica.buffered_bytes());
+  const Summary now{replica.term(), replica.leader_id(), replica.failure().has_value()};
+  const bool is_due = thorough || summary_ != now;
+  if (is_due || !origin_.begun() || replica.asleep())
+    events_.tell(core_.shared->options.logger.get(), core_.log, replica, origin_.begun(),
+                 core_.shared->relocation);
+  if (origin_.founding()) return;
+  summary_ = now;
+  if (watchers_.empty() && !core_.shared->listener) return;
+  is_due ? (void)tell_state() : watchers_.tell_committed(core_.replica_log->committed());
 }
 
 void Group::before_overwrite(const ReplicaLog& log, std::uint64_t index) {

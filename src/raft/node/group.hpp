@@ -96,8 +96,8 @@ class Group final : public Replicator, public ReplicaHost {
   bool send(const Member& to, std::vector<std::byte> message) override;
   void run(std::function<void()> work, std::function<void()> done, bool aside) override;
   void keep(std::function<void()> work, std::function<void()> done) override;
-  void store(std::function<void()> append, std::function<void()> sync,
-             std::function<void()> done) override;
+  void store(const std::shared_ptr<StoreJob>& job) override;
+  bool is_busy() noexcept override { return core_.shared->budgets.is_busy(); }
   void remind_soon() override { core_.shared->remind_soon(core_.log); }
   NodeLinks* links() noexcept override { return &core_.shared->links; }
   void on_wake() noexcept override { core_.shared->ticks.wake(this, tick_place_); }
@@ -147,6 +147,7 @@ class Group final : public Replicator, public ReplicaHost {
   void receive(const std::string& address, const Envelope& envelope, Bytes payload);
   std::function<void()> job_of(std::function<void()> work, std::function<void()> done);
   void finish_job(bool worked, const std::function<void()>& done);
+  void finish_store(bool worked);
   void connect_members(std::uint64_t now, std::uint64_t every_ms);
   void adopt_listeners();
   Replication tell_state();
@@ -166,6 +167,8 @@ class Group final : public Replicator, public ReplicaHost {
 
   std::optional<JobPool::Queue> writes_;
   std::optional<JobPool::Queue> reads_;
+  std::vector<std::shared_ptr<StoreJob>> stores_;  // in `writes_` or the inbox, oldest first
+  std::uint64_t written_interval_ = 0;             // see Budgets::count_writer
   bool appended_ = false;             // between the two jobs of store(), which alone use it
   std::uint64_t stored_term_ = 0;     // of the last store()
   std::uint64_t unstored_bytes_ = 0;  // as Budgets has counted them

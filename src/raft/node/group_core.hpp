@@ -16,6 +16,7 @@ struct GroupCore {
   std::atomic<std::uint32_t> write_quorum{0};             // as last requested
   ReplicaLog* replica_log = nullptr;                      // from start() until stop()
   std::unique_ptr<Replica> replica{};
+  mutable Envelope envelope{Kind::replica, log};  // kept, so that no message copies the name
 
   // See Relocation. A replica knows every node, also its own, by the stored address.
   const std::string& current(const std::string& at) const { return shared->relocation.current(at); }
@@ -28,9 +29,10 @@ struct GroupCore {
   }
 
   bool send_to_replica(const Member& to, std::vector<std::byte> message) const {
-    return shared->mesh.send(current(to.address),
-                             {Kind::replica, log, replica->id(), to.id, replica->group()},
-                             std::move(message));
+    envelope.from = replica->id();
+    envelope.to = to.id;
+    envelope.group = replica->group();
+    return shared->mesh.send(current(to.address), envelope, std::move(message));
   }
 
   // Sends a message that is for the other node's Group, not for its replica.

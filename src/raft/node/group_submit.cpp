@@ -10,12 +10,14 @@
 namespace varve::inline v0::raft {
 namespace {
 
-// Combines the results of the entries of one submit().
+// One submit(). It combines the results of its entries.
 struct Submitted {
-  std::size_t open = 0;
-  std::optional<OffsetRange> range{};
-  std::optional<Error> error{};
-  Replica::Done<OffsetRange> done{};
+  Submitted() = default;
+  Submitted(const Submitted&) = delete;
+  Submitted& operator=(const Submitted&) = delete;
+  ~Submitted() {
+    if (open > 0) finish(Errc::indeterminate);  // memory ran out
+  }
 
   void add(const Result<OffsetRange>& result) {
     if (result)
@@ -23,10 +25,21 @@ struct Submitted {
                           std::max(result->end, range.value_or(*result).end)};
     else if (!error || result.error() == Errc::indeterminate)
       error = result.error();
-    if (--open > 0) return;
-    if (!error) return done(*range);
-    done(range ? Error(Errc::indeterminate, error->context()) : *error);
+    if (open > 1) return (void)--open;
+    if (!error) return finish(*range);
+    finish(range ? Error(Errc::indeterminate, error->context()) : *error);
   }
+
+  void finish(const Result<OffsetRange>& result) noexcept {
+    open = 0;
+    if (const auto call = std::exchange(done, nullptr)) detail::guarded([&] { call(result); });
+  }
+
+  GroupSubmissions::Appended done{};
+  std::vector<Replica::Proposal> proposals{};  // until the node's thread takes them
+  std::size_t open = 0;                        // of those that it has taken
+  std::optional<OffsetRange> range{};
+  std::optional<Error> error{};
 };
 
 Error closed_error() { return {Errc::closed, "the replicated log is not open"}; }
@@ -71,7 +84,8 @@ bool GroupSubmissions::queue_if_open(Replica::Proposal& proposal) {
   // have answered by then, and this be gone.
   if (!round_) {
     auto round = std::make_shared<std::vector<Replica::Proposal>>();
-    asio::post(core_.shared->io, [this, round] { take_proposals(*round); });
+    core_.shared->inbox->add([this, round] { take_proposals(*round); });
+    core_.shared->inbox->wake();
     round_ = std::move(round);
   }
   proposal.may_forward = true;
@@ -139,24 +153,27 @@ Result<Offset> GroupSubmissions::try_barrier(std::chrono::milliseconds timeout) 
 Result<void> GroupSubmissions::submit(std::span<const ReplicaEntry> entries, Offset expected_end,
                                       Appended done) {
   if (entries.empty()) return Error(Errc::invalid_argument, "submit needs at least one entry");
-  const auto submitted = std::make_shared<Submitted>(Submitted{entries.size()});
-  std::vector<Replica::Proposal> proposals;
+  auto submitted = std::make_shared<Submitted>();
+  submitted->done = std::move(done);
+  std::vector<Replica::Proposal>& proposals = submitted->proposals;
   proposals.reserve(entries.size());
   for (const ReplicaEntry& entry : entries) {
     if (auto fits = check_size(entry); !fits) return fits;
-    proposals.push_back({EntryBuffer(entry), Ack::quorum,
-                         [submitted](const Result<OffsetRange>& one) { submitted->add(one); }});
+    proposals.push_back({EntryBuffer(entry), Ack::quorum});
   }
   if (const CacheOwner* owner = core_.host.cache_owner();
       owner != nullptr && owner->caches_submission())
     for (Replica::Proposal& one : proposals) one.batch.allow_caching();
   proposals.front().expected_end = expected_end;
-  const bool posted = post_if_open(
-      [this, submitted, proposals = std::move(proposals), done = std::move(done)]() mutable {
-        submitted->done = once<OffsetRange>(std::move(done), Errc::indeterminate);
-        propose(std::move(proposals));
-      });
-  return posted ? Result<void>() : closed_error();
+  auto take = [this, submitted = std::move(submitted)] {
+    core_.replica->prefetch_state();
+    std::vector<Replica::Proposal> taken = std::move(submitted->proposals);
+    submitted->open = taken.size();
+    for (Replica::Proposal& one : taken)
+      one.done = [submitted](const Result<OffsetRange>& result) { submitted->add(result); };
+    propose(std::move(taken));
+  };
+  return post_if_open(std::move(take), /*may_wait=*/true) ? Result<void>() : closed_error();
 }
 
 void GroupSubmissions::append_async(const ReplicaEntry& batch, Ack ack, Appended done,

@@ -37,14 +37,17 @@ class GroupSubmissions {
   void find_note(Done<Note> done);
 
   // Group::stop() waits for what was posted before it closed this, so the job finds the replica.
-  bool post_if_open(auto job) {
+  // `may_wait`: see Shared::wake_for_submission.
+  bool post_if_open(auto job, bool may_wait = false) {
     const std::lock_guard lock(mutex_);
     if (!open_) return false;
     round_ = nullptr;  // later appends must not overtake the job
-    asio::post(core_.shared->io, [this, job = std::move(job)]() mutable {
+    Shared& node = *core_.shared;
+    node.inbox->add([this, job = std::move(job)]() mutable {
       core_.drive(job);
       core_.tell_changes(false);
     });
+    may_wait ? node.wake_for_submission() : node.inbox->wake();
     return true;
   }
 

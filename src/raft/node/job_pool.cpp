@@ -19,7 +19,7 @@ constexpr std::chrono::milliseconds slow_vote{100};
 void JobPool::Queue::run(std::function<void()> work, bool urgent) {
   std::unique_lock lock(pool_.mutex_);
   if (closed_) return;
-  jobs_.push_back({std::move(work), urgent});
+  jobs_.push_back({std::move(work), urgent ? Kind::urgent : Kind::other});
   urgent_jobs_ += urgent ? 1 : 0;
   if (running_) return;
   line_up();
@@ -29,8 +29,8 @@ void JobPool::Queue::run(std::function<void()> work, bool urgent) {
 void JobPool::Queue::store(std::function<void()> append, std::function<void()> sync) {
   const std::lock_guard lock(pool_.mutex_);
   if (closed_) return;
-  jobs_.push_back({std::move(append), false, &pool_.appends_});
-  jobs_.push_back({std::move(sync), false, &pool_.syncs_});
+  jobs_.push_back({std::move(append), Kind::append});
+  jobs_.push_back({std::move(sync), Kind::sync});
   if (!running_) line_up();
 }
 
@@ -46,11 +46,18 @@ void JobPool::Queue::move_to(Line& line) noexcept {
 }
 
 void JobPool::Queue::line_up() noexcept {
-  if (!closed_ && !jobs_.empty()) move_to(urgent_jobs_ > 0 ? pool_.urgent_ : pool_.ordinary_);
+  if (closed_ || jobs_.empty()) return;
+  if (urgent_jobs_ > 0) return move_to(pool_.urgent_);
+  if (jobs_.front().kind != Kind::sync) return move_to(pool_.ordinary_);
+  if (line_ != &pool_.round_) move_to(pool_.appended_);
 }
 
-JobPool::JobPool(const char* name, std::size_t threads, std::size_t reserved, std::size_t extra)
-    : name_(name), ordinary_max_(threads), threads_max_(threads + reserved + extra) {
+JobPool::JobPool(const char* name, std::size_t threads, std::size_t reserved, std::size_t extra,
+                 std::function<void()> report)
+    : name_(name),
+      ordinary_max_(threads),
+      threads_max_(threads + reserved + extra),
+      report_(std::move(report)) {
   threads_.reserve(threads_max_);
   try {
     while (threads_.size() < threads + reserved)
@@ -70,9 +77,15 @@ void JobPool::stop() noexcept {
   threads_.clear();
 }
 
-bool JobPool::has_work() const noexcept {
-  return !urgent_.empty() || (!ordinary_.empty() && ordinary_running_ < ordinary_max_);
+bool JobPool::has_ordinary_work() const noexcept {
+  return !ordinary_.empty() || !appended_.empty() || !round_.empty();
 }
+
+bool JobPool::has_work() const noexcept {
+  return !urgent_.empty() || (has_ordinary_work() && ordinary_running_ < ordinary_max_);
+}
+
+bool JobPool::needs_standby() const noexcept { return !standby_ && (has_work() || unreported_); }
 
 bool JobPool::needs_thread() const noexcept {
   return !urgent_.empty() || (brief_running_ == 0 && has_work());
@@ -85,7 +98,7 @@ void JobPool::dispatch() noexcept {
 
 // Threads wake one at a time: each calls this again when it takes a job.
 void JobPool::unlock_and_notify(std::unique_lock<std::mutex>& lock) noexcept {
-  const bool wanted = needs_thread() || (has_work() && !standby_);
+  const bool wanted = needs_thread() || needs_standby();
   const bool notifies = wanted && waiting_ > 0 && !std::exchange(notified_, true);
   lock.unlock();
   if (notifies) more_.notify_one();
@@ -94,9 +107,9 @@ void JobPool::unlock_and_notify(std::unique_lock<std::mutex>& lock) noexcept {
 void JobPool::await_work(std::unique_lock<std::mutex>& lock) {
   for (bool overdue = false; !stopped_ && !needs_thread() && !overdue;) {
     ++waiting_;
-    if (has_work() && !standby_) {
+    if (needs_standby()) {
       standby_ = true;
-      overdue = more_.wait_for(lock, standby_delay) == std::cv_status::timeout && has_work();
+      overdue = more_.wait_for(lock, standby_delay) == std::cv_status::timeout;
       standby_ = false;
     } else {
       more_.wait(lock);
@@ -106,36 +119,64 @@ void JobPool::await_work(std::unique_lock<std::mutex>& lock) {
   }
 }
 
+JobPool::Queue& JobPool::next_ordinary() noexcept {
+  const bool is_appending =
+      !ordinary_.empty() && ordinary_.front()->jobs_.front().kind == Queue::Kind::append;
+  if (round_.empty() && !appended_.empty() && !is_appending) {
+    while (!appended_.empty()) appended_.front()->move_to(round_);
+    ++rounds_;
+    round_has_synced_ = false;
+  }
+  return *(round_.empty() ? ordinary_ : round_).front();
+}
+
+void JobPool::report(std::unique_lock<std::mutex>& lock) {
+  if (!std::exchange(unreported_, false) || !report_) return;
+  lock.unlock();
+  report_();
+  lock.lock();
+}
+
 void JobPool::run_next(std::unique_lock<std::mutex>& lock) {
+  using Kind = Queue::Kind;
   // Votes must not starve the records of the logs that have leaders.
   const bool is_starved =
-      !ordinary_.empty() && ordinary_running_ < std::min(urgent_running_, ordinary_max_ / 2);
+      has_ordinary_work() && ordinary_running_ < std::min(urgent_running_, ordinary_max_ / 2);
   const std::size_t ordinary = urgent_.empty() || is_starved ? 1 : 0;
-  Queue& queue = *(ordinary != 0 ? ordinary_ : urgent_).front();
+  Queue& queue = ordinary != 0 ? next_ordinary() : *urgent_.front();
   queue.move_to(queue.parked_);
   Queue::Job job = std::move(queue.jobs_.front());
   queue.jobs_.pop_front();
-  queue.urgent_jobs_ -= job.urgent ? 1 : 0;
+  queue.urgent_jobs_ -= job.kind == Kind::urgent ? 1 : 0;
   queue.running_ = true;
-  History* const history = job.history;
+  const bool is_sync = job.kind == Kind::sync;
+  History* const history = is_sync ? &syncs_ : job.kind == Kind::append ? &appends_ : nullptr;
   const std::size_t brief = history != nullptr && 2 * history->count() < history->size() ? 1 : 0;
+  const std::uint64_t round = is_sync && ordinary != 0 ? rounds_ : 0;
+  const bool follows = round != 0 && round_has_synced_;
   ordinary_running_ += ordinary;
   urgent_running_ += 1 - ordinary;
   brief_running_ += brief;
+  // If this job blocks after all, a waiting thread makes the report.
+  const bool holds_report = follows && brief != 0 && waiting_ > 0;
+  const bool reports = !holds_report && std::exchange(unreported_, false);
   unlock_and_notify(lock);
+  if (reports && report_) report_();
   const auto begun = std::chrono::steady_clock::now();
   job.work();
   const auto took = std::chrono::steady_clock::now() - begun;
   job.work = nullptr;
   lock.lock();
-  if (history != nullptr) (*history <<= 1)[0] = took > brief_job;
+  if (job.kind == Kind::append || follows) (*history <<= 1)[0] = took > brief_job;
+  round_has_synced_ = round_has_synced_ || (round != 0 && round == rounds_);
+  unreported_ = unreported_ || is_sync;
   ordinary_running_ -= ordinary;
   urgent_running_ -= 1 - ordinary;
   brief_running_ -= brief;
   queue.running_ = false;
   queue.line_up();
   if (queue.closed_) job_ended_.notify_all();
-  if (job.urgent && took > slow_vote && !stopped_) grow();
+  if (job.kind == Kind::urgent && took > slow_vote && !stopped_) grow();
 }
 
 // Without another thread the jobs only take longer.
@@ -153,6 +194,7 @@ void JobPool::work() {
   while (!stopped_) {
     await_work(lock);
     while (!stopped_ && has_work()) run_next(lock);
+    report(lock);
   }
 }
 

@@ -4,6 +4,9 @@
 // So one thread works through such jobs, and another one joins for each millisecond that jobs are
 // left waiting. All other jobs get a thread each at once.
 //
+// Entries are stored in rounds: the appends of all waiting logs, then their syncs, then one report.
+// If the logs share a journal, the first sync of a round does the work of the others.
+//
 // A fail-over makes many logs store a vote. If that is slow, the pool adds threads for them, because
 // the kernel serves concurrent syncs with one flush of the device.
 #pragma once
@@ -11,6 +14,7 @@
 #include <bitset>
 #include <condition_variable>
 #include <cstddef>
+#include <cstdint>
 #include <deque>
 #include <functional>
 #include <list>
@@ -39,8 +43,8 @@ class JobPool {
 
     void run(std::function<void()> work, bool urgent = false);
 
-    // Adds two jobs. As queues take turns, the appends of all waiting queues start before any of
-    // their syncs. Wakes no thread: call JobPool::dispatch() after the last of a burst.
+    // Adds two jobs. The appends of all waiting queues start before any of their syncs. Wakes no
+    // thread: call JobPool::dispatch() after the last of a burst.
     void store(std::function<void()> append, std::function<void()> sync);
 
     // Waits for the running job, but not for other queues. No other job runs afterwards.
@@ -49,10 +53,10 @@ class JobPool {
    private:
     friend class JobPool;
     using Line = std::list<Queue*>;
+    enum class Kind : std::uint8_t { urgent, other, append, sync };
     struct Job {
       std::function<void()> work;
-      bool urgent;
-      History* history = nullptr;  // null: it counts as slow
+      Kind kind;
     };
 
     void move_to(Line& line) noexcept;
@@ -71,8 +75,11 @@ class JobPool {
 
   // Starts `threads` + `reserved` threads. At most `threads` run queues without an urgent job.
   // Slow urgent jobs can add up to `extra` more.
+  // `report` is called after syncs have finished: once for a run of brief ones, and within about a
+  // millisecond even if a later job blocks. It must not throw.
   // Throws varve::Exception if a thread cannot be started.
-  JobPool(const char* name, std::size_t threads, std::size_t reserved, std::size_t extra = 0);
+  JobPool(const char* name, std::size_t threads, std::size_t reserved, std::size_t extra = 0,
+          std::function<void()> report = {});
   JobPool(const JobPool&) = delete;
   JobPool& operator=(const JobPool&) = delete;
   ~JobPool() { stop(); }  // after all queues
@@ -80,10 +87,14 @@ class JobPool {
   void dispatch() noexcept;
 
  private:
+  bool has_ordinary_work() const noexcept;
   bool has_work() const noexcept;
+  bool needs_standby() const noexcept;
   bool needs_thread() const noexcept;
   void unlock_and_notify(std::unique_lock<std::mutex>& lock) noexcept;
   void await_work(std::unique_lock<std::mutex>& lock);
+  Queue& next_ordinary() noexcept;
+  void report(std::unique_lock<std::mutex>& lock);
   void run_next(std::unique_lock<std::mutex>& lock);
   void grow() noexcept;
   void work();
@@ -92,19 +103,25 @@ class JobPool {
   const char* const name_;
   const std::size_t ordinary_max_;
   const std::size_t threads_max_;
+  const std::function<void()> report_;
   std::mutex mutex_;
   std::condition_variable more_;
   std::condition_variable job_ended_;
   Queue::Line urgent_;
   Queue::Line ordinary_;
+  Queue::Line appended_;  // their syncs belong to the next round
+  Queue::Line round_;     // their syncs belong to this one
+  std::uint64_t rounds_ = 0;
+  bool round_has_synced_ = false;
+  bool unreported_ = false;
   std::size_t ordinary_running_ = 0;
   std::size_t urgent_running_ = 0;
   std::size_t brief_running_ = 0;
   History appends_;
-  History syncs_ = History().set();
-  std::size_t waiting_ = 0;  // threads
-  bool notified_ = false;    // one of them is about to look for work
-  bool standby_ = false;     // one of them waits with a timeout
+  History syncs_ = History().set();  // only those that began after another of their round had ended
+  std::size_t waiting_ = 0;          // threads
+  bool notified_ = false;            // one of them is about to look for work
+  bool standby_ = false;             // one of them waits with a timeout
   bool stopped_ = false;
   std::vector<std::unique_ptr<detail::ServiceThread>> threads_;
 };

@@ -126,11 +126,10 @@ void Mesh::greet(const std::shared_ptr<net::Stream>& stream) {
   const auto peer = std::make_shared<std::optional<Hello>>();
   const auto refused = std::make_shared<bool>(false);
   connection->read(
-      [this, peer, refused, remote, weak = std::weak_ptr(connection)](Bytes envelope_bytes,
-                                                                      Bytes payload) {
+      [this, peer, refused, remote, weak = std::weak_ptr(connection), envelope = Envelope()](
+          Bytes envelope_bytes, Bytes payload) mutable {
         if (*refused) return;
         const auto from = weak.lock();
-        Envelope envelope;
         Decoder decoder(envelope_bytes);
         decoder(envelope);
         if (!decoder.done()) return from->close("received an invalid message");
@@ -230,17 +229,20 @@ Refusal Mesh::refuse(const Hello& hello, const PeerConnection& connection) const
 
 // ---- whom to talk to ---------------------------------------------------------------------------
 
-bool Mesh::send(const std::string& address, Envelope envelope, std::vector<std::byte> payload,
-                const std::string& host) {
+bool Mesh::send(const std::string& address, const Envelope& envelope,
+                std::vector<std::byte> payload, const std::string& host) {
   Peer& peer = peers_[address];
   if (!peer.connection) {
     connect_to(address, host);
     return false;
   }
   peer.wanted = std::chrono::steady_clock::now();
+  envelope_ = envelope;
+  envelope_bytes_.clear();
+  Encoder{envelope_bytes_}(envelope_);
   if (envelope.kind == Kind::replica && has_kind<Fetched, ImagePart>(payload))
-    return std::shared_ptr(peer.sender)->send_copy(encode(std::move(envelope)), std::move(payload));
-  return peer.connection->write(encode(std::move(envelope)), std::move(payload));
+    return std::shared_ptr(peer.sender)->send_copy(envelope_bytes_, std::move(payload));
+  return peer.connection->write(envelope_bytes_, std::move(payload));
 }
 
 bool Mesh::admits(const std::string& address, Traffic traffic) {

@@ -53,7 +53,7 @@ class Mesh {
 
   // Sends a message, or starts connecting and answers false. `host`: the name to expect in the
   // certificate where it is not that of the address.
-  bool send(const std::string& address, Envelope envelope, std::vector<std::byte> payload,
+  bool send(const std::string& address, const Envelope& envelope, std::vector<std::byte> payload,
             const std::string& host = {});
 
   // Whether the link to that node has room for such entries.
@@ -113,6 +113,9 @@ class Mesh {
   std::atomic<bool> excludes_first_release_{false};
   std::map<std::string, Peer> peers_;
   std::deque<std::pair<std::string, std::chrono::steady_clock::time_point>> refused_;  // and why
+  // Of the message that is being sent. Their memory is reused.
+  Envelope envelope_;
+  std::vector<std::byte> envelope_bytes_;
   bool closed_ = false;
 };
 

@@ -40,7 +40,7 @@ struct Node::Impl {
       const detail::ThreadRoleScope role(detail::ThreadRole::replicator);
       for (;;) {
         try {
-          shared.io.run();
+          shared.run();
           return;
         } catch (const std::exception&) {
           // For want of memory, or of what asio needs of the system. It is tried again: messages

@@ -125,6 +125,11 @@ void NodeControl::exclude_first_release(bool excluded) const {
 
 void NodeControl::expect_skipped_records() const { shared_->skips_records = true; }
 
+void NodeControl::set_batch_hooks(const BatchHooks& hooks) const {
+  shared_->defers_wake = hooks.defers_wake;
+  shared_->call([&] { shared_->run_turn = hooks.run_turn; });
+}
+
 void NodeControl::relocate(const Relocation& relocation) const {
   shared_->call([&] {
     if (shared_->relocation.pairs() != relocation.pairs()) shared_->relocation = relocation;

@@ -83,6 +83,18 @@ struct ReplicaHooks {
   std::function<void()> on_old_copy{};                                       // see ReplicaHost
 };
 
+// Lets the owner of many logs pass work to the node, and get its results, in batches. Either may
+// be null.
+struct BatchHooks {
+  using Call = std::function<void()>;
+
+  // Asked by each thread that calls Replicator::submit. If it returns true, the node's thread is
+  // not woken, and the owner must call `wake` soon. That is safe on any thread and at any time.
+  bool (*defers_wake)(const std::shared_ptr<const Call>& wake) noexcept = nullptr;
+  // Must call `turn`, in which the node's thread waits for an event and runs its callbacks.
+  void (*run_turn)(const Call& turn) = nullptr;
+};
+
 // Copies share the node and keep it running, so do not let a callback own one. Members may be called
 // from any thread and, except where stated, do not block. Each `done` is called exactly once, on
 // the node's thread and never inside the call. Callbacks must only post; they may use the
@@ -134,6 +146,9 @@ class VARVE_EXPORT NodeControl {
 
   // From now on, the logs of this node do not warn when they skip records that a peer has deleted.
   void expect_skipped_records() const;
+
+  // Blocks. The previous `run_turn` returns before any later blocking member does.
+  void set_batch_hooks(const BatchHooks& hooks) const;
 
   // Sets how the addresses in the logs translate, and refuses nodes with another translation. All
   // other members take and report current addresses. Blocks. To change it, no log may be open.

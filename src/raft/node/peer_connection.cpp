@@ -19,6 +19,7 @@ namespace {
 
 constexpr std::size_t head_bytes = 12;
 constexpr std::size_t read_bytes = 64u << 10;
+constexpr std::size_t burst_bytes_max = 1u << 20;
 constexpr std::size_t coalesced_bytes_max = 4u << 10;
 constexpr std::size_t greeting_bytes_max = 4u << 10;
 constexpr std::size_t question_bytes_max = 64u << 10;  // from a client that is not a node
@@ -94,7 +95,12 @@ void PeerConnection::read_more() {
   stream_->read(std::span(in_).subspan(filled_), [self = shared_from_this()](std::size_t size) {
     self->filled_ += size;
     self->bytes_read_ += size;
+    const bool was_full = self->filled_ == self->in_.size();
     if (!self->take_messages()) return;
+    // The messages that a peer sends together should be read, and then stored, together.
+    if (was_full && self->in_.size() <= burst_bytes_max / 2 &&
+        self->stream_->trust_level() == net::Trust::full)
+      self->in_.resize(2 * self->in_.size());
     if (self->progress_) self->progress_(self->bytes_read_, self->filled_ != 0);
     self->read_more();
   });
@@ -132,13 +138,13 @@ bool PeerConnection::take_messages() {
   return stream_->is_open();
 }
 
-bool PeerConnection::write(std::vector<std::byte> envelope, std::vector<std::byte> payload) {
+bool PeerConnection::write(Bytes envelope, std::vector<std::byte> payload) {
   if (io_ != nullptr && payload.size() <= coalesced_bytes_max)
     return add_to_batch(envelope, payload);
   flush();
   const auto message = std::make_shared<OutgoingMessage>();
   message->head = head_of(envelope, payload);
-  message->envelope = std::move(envelope);
+  message->envelope.assign(envelope.begin(), envelope.end());
   message->payload = std::move(payload);
   const bool queued = stream_->write(
       {std::as_bytes(std::span(message->head)), message->envelope, message->payload}, message);
@@ -152,7 +158,7 @@ bool PeerConnection::add_to_batch(Bytes envelope, Bytes payload) {
   if (batch_.empty()) asio::post(*io_, [self = shared_from_this()] { self->flush(); });
   // Reserved first, so that a message is never added in part.
   const std::size_t size = batch_.size() + head_bytes + envelope.size() + payload.size();
-  if (size > batch_.capacity()) batch_.reserve(2 * size);
+  if (size > batch_.capacity()) batch_.reserve(std::max(2 * size, last_batch_bytes_));
   const auto head = head_of(envelope, payload);
   for (const Bytes part : {Bytes(std::as_bytes(std::span(head))), envelope, payload})
     batch_.insert(batch_.end(), part.begin(), part.end());
@@ -161,6 +167,7 @@ bool PeerConnection::add_to_batch(Bytes envelope, Bytes payload) {
 
 void PeerConnection::flush() {
   if (batch_.empty()) return;
+  last_batch_bytes_ = batch_.size();
   const auto batch = std::make_shared<const std::vector<std::byte>>(std::exchange(batch_, {}));
   if (stream_->write({Bytes(*batch)}, batch)) bytes_written_ += batch->size();
 }

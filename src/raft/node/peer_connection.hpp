@@ -43,7 +43,7 @@ class PeerConnection : public std::enable_shared_from_this<PeerConnection> {
   void read(Received received, net::Stream::Closed closed);
 
   // Queues a message. Returns false if the queue is full or the connection is closed.
-  bool write(std::vector<std::byte> envelope, std::vector<std::byte> payload);
+  bool write(Bytes envelope, std::vector<std::byte> payload);
 
   // From now on, copies the small messages of one turn of `io` into one buffer, so that the
   // heartbeats of any number of logs take one write. Such messages are lost if memory runs out.
@@ -79,6 +79,7 @@ class PeerConnection : public std::enable_shared_from_this<PeerConnection> {
   std::size_t awaited_ = 0;  // size of the incomplete message at the start of `in_`, if known
   asio::io_context* io_ = nullptr;
   std::vector<std::byte> batch_;
+  std::size_t last_batch_bytes_ = 0;
   detail::Cause close_cause_ = detail::Cause::unspecified;
 };
 

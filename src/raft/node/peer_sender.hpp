@@ -43,7 +43,7 @@ class PeerSender {
       auto message = std::move(held_.front());
       held_.pop_front();
       held_bytes_ -= message.second.size();
-      connection_->write(std::move(message.first), std::move(message.second));
+      connection_->write(message.first, std::move(message.second));
     }
   }
 

@@ -43,7 +43,8 @@ std::uint64_t random_bits() noexcept {
 
 Shared::Shared(NodeOptions with)
     : options(std::move(with)),
-      writers("varve-write", options.write_threads, vote_threads, extra_vote_threads_max),
+      writers("varve-write", options.write_threads, vote_threads, extra_vote_threads_max,
+              [this] { inbox->wake(); }),
       readers("varve-read", read_threads, 0),
       mesh(
           io, options,
@@ -58,7 +59,7 @@ Shared::Shared(NodeOptions with)
              }},
             static_cast<std::uint64_t>(options.election.count()), random_bits()),
       replies_(std::make_shared<net::Mailbox>([this] { run_jobs_soon(io, *replies_); })),
-      completions_(std::make_shared<net::Mailbox>([this] { run_jobs_soon(io, *completions_); })) {}
+      wake_(std::make_shared<const BatchHooks::Call>([woken = inbox] { woken->wake(); })) {}
 
 void Shared::start() {
   caller.identify(mesh.greeting(), [this](CallTarget target, Payload request, Respond respond) {
@@ -67,9 +68,14 @@ void Shared::start() {
   schedule_tick(std::chrono::steady_clock::now() + options.heartbeat);
 }
 
+void Shared::run() {
+  const BatchHooks::Call turn = [this] { io.run_one(); };
+  while (!io.stopped()) run_turn != nullptr ? run_turn(turn) : turn();
+}
+
 void Shared::close() {
   replies_->close();
-  completions_->close();
+  inbox->close();
   mesh.close();
   caller.close();
   lookups_.clear();
@@ -97,6 +103,8 @@ void Shared::schedule_tick(std::chrono::steady_clock::time_point at) {
 }
 
 void Shared::tick() {
+  inbox->run();  // in case a wake-up has failed
+  budgets.end_interval();
   mesh.tick();
   caller.tick();
   for (auto& [address, done] : std::exchange(lookups_, {})) resolve(address, std::move(done));

@@ -25,6 +25,7 @@
 #include "raft/node/budgets.hpp"
 #include "raft/node/caller.hpp"
 #include "raft/node/copy_rates.hpp"
+#include "raft/node/inbox.hpp"
 #include "raft/node/job_pool.hpp"
 #include "raft/node/mesh.hpp"
 #include "raft/node/node_control.hpp"
@@ -39,20 +40,24 @@ class Group;
 
 std::uint64_t random_bits() noexcept;
 
-// The node's thread only, except for the constants, the pools, call() and complete().
+// The node's thread only, except for the constants, the pools, `inbox`, call() and
+// wake_for_submission().
 struct Shared {
   explicit Shared(NodeOptions with);
 
   // Starts ticking and serving requests, after Mesh::listen().
   void start();
+  // The body of the node's thread. Returns when `io` is stopped.
+  void run();
   // Closes all connections and fails what is pending.
   void close();
 
-  // Runs `what` on the node's thread, and waits for it.
+  // Runs `what` on the node's thread, after the jobs in `inbox`, and waits for it.
   void call(const auto& what) noexcept {
     net::insist([&] {
       const net::Pending<void> done;
-      asio::post(io, [&what, answer = done.answer()] {
+      asio::post(io, [this, &what, answer = done.answer()] {
+        inbox->run();
         what();
         answer({});
       });
@@ -60,9 +65,10 @@ struct Shared {
     });
   }
 
-  // Runs `done` on the node's thread, in one turn with all others that arrive until then, and
-  // before any later call(). Not for the node's own thread.
-  void complete(std::function<void()> done) { completions_->post(std::move(done)); }
+  // Like Inbox::wake, but the owner may defer it; see BatchHooks.
+  void wake_for_submission() const noexcept {
+    if (const auto defers = defers_wake.load(); defers == nullptr || !defers(wake_)) inbox->wake();
+  }
   // Wakes a writer after the messages and proposals that are already waiting have been handled.
   void dispatch_writes_soon();
 
@@ -77,6 +83,9 @@ struct Shared {
   const NodeOptions options;
   const pid_t process = ::getpid();  // whose threads do the work
   asio::io_context io{1};
+  const std::shared_ptr<Inbox> inbox = std::make_shared<Inbox>(io);
+  std::atomic<decltype(BatchHooks::defers_wake)> defers_wake{nullptr};  // any thread
+  decltype(BatchHooks::run_turn) run_turn = nullptr;
   JobPool writers;
   JobPool readers;  // for scrubbing, and for followers that are far behind
   Budgets budgets{options};
@@ -115,9 +124,7 @@ struct Shared {
   std::deque<std::pair<std::string, std::chrono::steady_clock::time_point>> reminders_;
   bool dispatch_posted_ = false;
   std::shared_ptr<net::Mailbox> replies_;  // outlives the node if a handler keeps a Reply
-  // Apart from the replies, some of which the node's thread posts. asio queues such a wake-up only
-  // when the running handler returns, so a call() could overtake it.
-  std::shared_ptr<net::Mailbox> completions_;
+  const std::shared_ptr<const BatchHooks::Call> wake_;  // of `inbox`, which it keeps alive
   std::vector<std::pair<std::string, NodeControl::Done<std::vector<std::string>>>> lookups_;
 };
 

@@ -21,7 +21,19 @@ class Encoder {
  public:
   static constexpr bool reads = false;
 
-  explicit Encoder(std::vector<std::byte>& out) : out_(out) {}
+  explicit Encoder(std::vector<std::byte>& out) : out_(&out) {}
+
+  // Measures the parts first, so that their bytes are allocated and copied once.
+  template <class... Parts>
+  static std::vector<std::byte> encode_all(Parts&... parts) {
+    Encoder encoder;
+    encoder(parts...);
+    std::vector<std::byte> out;
+    out.reserve(encoder.size_);
+    encoder.out_ = &out;
+    encoder(parts...);
+    return out;
+  }
 
   void require(bool /*is_valid*/) noexcept {}
 
@@ -31,6 +43,8 @@ class Encoder {
   }
 
  private:
+  Encoder() = default;
+
   template <Plain T>
   void part(T value) {
     put(&value, sizeof value);
@@ -54,10 +68,12 @@ class Encoder {
 
   void put(const void* data, std::size_t size) {
     const auto* const begin = static_cast<const std::byte*>(data);
-    out_.insert(out_.end(), begin, begin + size);
+    size_ += size;
+    if (out_ != nullptr) out_->insert(out_->end(), begin, begin + size);
   }
 
-  std::vector<std::byte>& out_;
+  std::vector<std::byte>* out_ = nullptr;  // null: it only measures
+  std::size_t size_ = 0;
 };
 
 // Bytes that it reads borrow from its input. What does not fit makes it fail(), and everything read
@@ -128,10 +144,7 @@ class Decoder {
 
 template <class Message>
 std::vector<std::byte> encode(Message message) {
-  std::vector<std::byte> out;
-  Encoder encoder(out);
-  encoder(message);
-  return out;
+  return Encoder::encode_all(message);
 }
 
 template <class Message>

@@ -3,12 +3,8 @@
 namespace varve::inline v0::raft {
 
 std::vector<std::byte> encode_message(Message message) {
-  std::vector<std::byte> out;
-  Encoder encoder(out);
   auto kind = static_cast<std::uint8_t>(message.index());
-  encoder(kind);
-  message.visit([&](auto& one) { encoder(one); });
-  return out;
+  return message.visit([&](auto& one) { return Encoder::encode_all(kind, one); });
 }
 
 std::optional<Message> decode_message(Bytes bytes) {

@@ -123,6 +123,17 @@ void Executor::cancel(const Timer& timer) {
 }
 
 void Executor::run_timers() {
+  // The strands to which they post share one wake-up.
+  const auto run_due = [this](Clock::time_point now) {
+    const TaskGroup group;
+    for (;;) {
+      std::unique_lock taking(timer_mutex_);
+      if (timers_.empty() || timers_.begin()->first.first > now) return;
+      const auto timer = timers_.extract(timers_.begin());
+      taking.unlock();
+      (void)detail::guarded(timer.mapped());
+    }
+  };
   std::unique_lock lock(timer_mutex_);
   while (!timers_stopped_) {
     wakes_at_ = timers_.empty() ? Clock::time_point::max() : timers_.begin()->first.first;
@@ -131,20 +142,36 @@ void Executor::run_timers() {
     } else if (const Clock::time_point due = wakes_at_; due > Clock::now()) {
       timers_changed_.wait_until(lock, due);
     } else {
-      auto timer = timers_.extract(timers_.begin());
       lock.unlock();
-      (void)detail::guarded(timer.mapped());
-      timer = {};
+      run_due(Clock::now());
       lock.lock();
     }
   }
 }
 
 struct Strand::Queue {
+  // Runs what is queued now. Returns whether more was queued meanwhile.
+  bool run_turn() {
+    constexpr std::size_t kept_tasks_max = 8;
+    std::unique_lock lock(mutex);
+    turn.swap(tasks);
+    lock.unlock();
+    for (Task& task : turn) {
+      if (&task != turn.data()) executor->wake_for_next();
+      (void)detail::guarded(task);
+      task = nullptr;
+    }
+    turn.clear();
+    if (turn.capacity() > kept_tasks_max) turn = std::vector<Task>();
+    lock.lock();
+    return scheduled = !tasks.empty();
+  }
+
   Executor* executor = nullptr;
   std::mutex mutex;
   std::vector<Task> tasks;
   bool scheduled = false;
+  std::vector<Task> turn;  // for the thread that runs them; its memory is reused
 };
 
 Strand::Strand(Executor& executor) : queue_(std::make_shared<Queue>()) {
@@ -160,24 +187,12 @@ void Strand::post(Task task) const {
   TaskGroup::post(*queue_->executor, [queue = queue_] { drain(queue); });
 }
 
-// Runs what is queued now, then goes to the back of the pool's queue so that others get a turn.
+// The second turn is for what the first has posted. Then the strand goes to the back of the pool's
+// queue, so that others get a turn.
 void Strand::drain(const std::shared_ptr<Queue>& queue) {
-  std::vector<Task> tasks;
-  {
-    const std::lock_guard lock(queue->mutex);
-    tasks.swap(queue->tasks);
-  }
-  for (Task& task : tasks) {
-    if (&task != tasks.data()) queue->executor->wake_for_next();
-    (void)detail::guarded(task);
-    task = nullptr;
-  }
-  {
-    const std::lock_guard lock(queue->mutex);
-    queue->scheduled = !queue->tasks.empty();
-    if (!queue->scheduled) return;
-  }
-  queue->executor->post([queue] { drain(queue); });
+  if (!queue->run_turn()) return;
+  queue->executor->wake_for_next();
+  if (queue->run_turn()) queue->executor->post([queue] { drain(queue); });
 }
 
 }  // namespace varve::inline v0::stream

@@ -1,7 +1,9 @@
 #include "stream/base/task_group.hpp"
 
+#include <algorithm>
 #include <atomic>
 #include <memory>
+#include <mutex>
 #include <utility>
 
 #include "stream/base/executor.hpp"
@@ -10,7 +12,10 @@
 namespace varve::inline v0::stream {
 namespace {
 
+class GroupedTasks;
+
 thread_local TaskGroup* open_task_group = nullptr;
+thread_local GroupedTasks* running_tasks = nullptr;
 
 // Tasks that any number of workers take in order.
 class GroupedTasks : public std::enable_shared_from_this<GroupedTasks> {
@@ -22,15 +27,33 @@ class GroupedTasks : public std::enable_shared_from_this<GroupedTasks> {
   void run() {
     constexpr std::chrono::milliseconds patience{2};
     Executor::Timer timer;
-    (void)detail::guarded([&] {
+    const bool is_timed = detail::guarded([&] {
       timer =
           executor_.at(Clock::now() + patience, [self = shared_from_this()] { self->spread(); });
     });
+    GroupedTasks* const outer = std::exchange(running_tasks, is_timed ? this : nullptr);
     while (!spread_ && run_next()) continue;
+    running_tasks = outer;
     executor_.cancel(timer);
+    run_deferred();
+  }
+
+  bool defer(const std::shared_ptr<const Task>& call) {
+    const std::lock_guard lock(mutex_);
+    if (!defers_) return false;
+    if (std::ranges::count(deferred_, call) == 0) deferred_.push_back(call);
+    return true;
   }
 
  private:
+  void run_deferred() noexcept {
+    std::unique_lock lock(mutex_);
+    defers_ = false;
+    const auto calls = std::exchange(deferred_, {});
+    lock.unlock();
+    for (const auto& call : calls) (void)detail::guarded(*call);
+  }
+
   bool run_next() {
     const std::size_t index = next_++;
     if (index >= tasks_.size()) return false;
@@ -39,6 +62,7 @@ class GroupedTasks : public std::enable_shared_from_this<GroupedTasks> {
   }
 
   void spread() {
+    run_deferred();
     for (std::size_t i = next_; i < tasks_.size(); ++i)
       executor_.post([self = shared_from_this()] { self->run_next(); });
     spread_ = true;
@@ -49,6 +73,9 @@ class GroupedTasks : public std::enable_shared_from_this<GroupedTasks> {
   std::vector<Task> tasks_;
   std::atomic<std::size_t> next_{0};
   std::atomic<bool> spread_{false};
+  std::mutex mutex_;
+  std::vector<std::shared_ptr<const Task>> deferred_;
+  bool defers_ = true;
 };
 
 }  // namespace
@@ -76,6 +103,13 @@ void TaskGroup::post(Executor& executor, Task task) {
     return executor.post(std::move(task));
   group->executor_ = &executor;
   group->tasks_.push_back(std::move(task));
+}
+
+bool TaskGroup::defer(const std::shared_ptr<const Task>& call) noexcept {
+  bool deferred = false;
+  if (running_tasks != nullptr)
+    (void)detail::guarded([&] { deferred = running_tasks->defer(call); });
+  return deferred;
 }
 
 }  // namespace varve::inline v0::stream

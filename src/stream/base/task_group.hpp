@@ -2,6 +2,7 @@
 #pragma once
 
 #include <functional>
+#include <memory>
 #include <vector>
 
 #include "varve/export.hpp"
@@ -24,6 +25,10 @@ class VARVE_EXPORT TaskGroup {
 
   // As Executor::post, but through this thread's group if it has one.
   static void post(Executor& executor, std::function<void()> task);
+
+  // For a task that runs in a group: `call` runs once after the group's tasks, or after those two
+  // milliseconds, however often it was passed. Elsewhere this returns false.
+  static bool defer(const std::shared_ptr<const std::function<void()>>& call) noexcept;
 
  private:
   TaskGroup* const outer_;

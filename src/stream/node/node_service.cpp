@@ -3,6 +3,7 @@
 #include <memory>
 #include <vector>
 
+#include "stream/node/append_pacer.hpp"
 #include "stream/partition/fetch.hpp"
 #include "stream/partition/fetch_session.hpp"
 #include "stream/partition/replica_selector.hpp"
@@ -47,6 +48,11 @@ void serve_at(const BrokerNode& node, Sent<DescribePartitionsV2>& sent) {
 
 }  // namespace
 
+NodeService::NodeService(BrokerNode& node, bool paces_appends)
+    : node_(node),
+      pacer_(paces_appends ? std::make_shared<AppendPacer>(JournalOptions().flush_bytes_max)
+                           : nullptr) {}
+
 void NodeService::disk_space(const Done<DiskSpace>& done) {
   node_.context().executor.post([volume = node_.context().volume, done] {
     const auto space = volume->disk_space();
@@ -80,6 +86,7 @@ TierMetrics NodeService::tier_metrics() const {
 
 void NodeService::produce(ProduceRequest request, Done<ProduceResult> done) {
   const auto partition = node_.find_partition(request.to);
+  if (partition && pacer_) return pacer_->produce(partition, std::move(request), std::move(done));
   if (partition) return partition->produce(std::move(request), std::move(done));
   ++node_.context().counters.batches_refused;
   done({node_.missing(request.to)});

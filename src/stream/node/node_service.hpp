@@ -1,6 +1,7 @@
 // NodeService: gives each request to a partition or the coordinator of its own node.
 #pragma once
 
+#include <memory>
 #include <string>
 #include <utility>
 
@@ -9,10 +10,13 @@
 
 namespace varve::inline v0::stream {
 
+class AppendPacer;
+
 // In a cluster it refuses the requests that belong to another node. It is a member of its node.
 class VARVE_EXPORT NodeService final : public DirectService {
  public:
-  explicit NodeService(BrokerNode& node) : node_(node) {}
+  // `paces_appends`: see AppendPacer.
+  explicit NodeService(BrokerNode& node, bool paces_appends = false);
 
   BrokerNode& node() const { return node_; }
 
@@ -36,6 +40,7 @@ class VARVE_EXPORT NodeService final : public DirectService {
 
  private:
   BrokerNode& node_;
+  const std::shared_ptr<AppendPacer> pacer_;  // may be null
 };
 
 }  // namespace varve::inline v0::stream

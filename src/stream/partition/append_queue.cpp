@@ -21,6 +21,7 @@ AppendRound AppendQueue::take(const ProducerState& committed, std::int64_t end,
                               const std::function<Status(ProducerId)>& admit,
                               const std::function<Status(std::size_t)>& has_space) {
   AppendRound round{end};
+  round.requests.reserve(waiting_.size());
   ProducerState staged;  // only the producers of this round
   std::set<std::int64_t> held;
   std::size_t size = 0;

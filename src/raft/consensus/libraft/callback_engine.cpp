@@ -157,6 +157,7 @@ void CallbackEngine::deliver(const Member& from, const AppendResult& message) {
 // Returns the last entry that may commit once member `id` has the entries up to `index`.
 std::uint64_t CallbackEngine::majority_with(std::uint64_t id, std::uint64_t index) const {
   std::vector<std::uint64_t> last;
+  last.reserve(raft_.configuration.n);
   for (unsigned i = 0; i < raft_.configuration.n; ++i) {
     const struct raft_server& server = raft_.configuration.servers[i];
     if (server.role != RAFT_VOTER) continue;

@@ -4,6 +4,8 @@
 #include <string>
 #include <system_error>
 
+#include "raft/consensus/prefetch.hpp"
+
 namespace varve::inline v0::raft {
 namespace {
 
@@ -38,8 +40,16 @@ void GuardedEngine::configure() {
   set_window(half, half);
 }
 
+void GuardedEngine::prefetch_state() const noexcept {
+  prefetch(this);
+  if (!running_) return;
+  const struct raft_configuration& all = raft_.configuration;
+  for (unsigned i = 0; i < all.n; ++i) prefetch(all.servers[i].address);
+}
+
 void GuardedEngine::mark_stopped() noexcept {
-  running_ = false;
+  running_ = releases_replicated_ = false;
+  replicated_ = 0;
   asked_to_lead_.reset();
 }
 
@@ -214,6 +224,7 @@ void GuardedEngine::store(std::span<const WireEntry> entries) {
     note_entry(tail_, context_.membership, entry);
   }
   context_.writes.append(entries, tail_.last_index());
+  if (releases_replicated_) keep_unreplicated();
 }
 
 bool GuardedEngine::truncate(std::uint64_t index) {
@@ -229,12 +240,30 @@ void GuardedEngine::note_snapshot(std::uint64_t index, Configuration configurati
   context_.state.persist_if_large(tail_);
 }
 
-// libraft limits the number of entries; varve limits their size.
+// The window is counted back from the next commit, which can reach the last entry. libraft also needs
+// the entry before the first that it sends.
+void GuardedEngine::keep_unreplicated() {
+  const std::uint64_t kept = tail_.last_index() - std::min(replicated_, tail_.last_index()) + 1;
+  set_window(1, static_cast<unsigned>(
+                    std::min<std::uint64_t>(kept, context_.settings.window_entries / 2)));
+}
+
+void GuardedEngine::release_window() {
+  releases_replicated_ = false;
+  set_window(1, 0);
+}
+
+// libraft limits the number of entries; varve limits their size. Entries that no member needs go
+// early, so that a busy node reuses its memory instead of filling the whole limit.
 void GuardedEngine::resize_window() {
   const auto usual = static_cast<unsigned>(context_.settings.window_entries / 2);
   const std::uint64_t limit = context_.host.window_bytes(context_.settings.window_bytes);
-  if (tail_.bytes() <= limit) return set_window(usual, usual);
   const std::uint64_t committed = tail_.committed();
+  const std::uint64_t unneeded = std::min(replicated_, committed);
+  releases_replicated_ = tail_.bytes() <= limit && unneeded > tail_.first_index() + 1 &&
+                         tail_.bytes() - tail_.bytes_after(unneeded) > context_.settings.idle_bytes;
+  if (releases_replicated_) return keep_unreplicated();
+  if (tail_.bytes() <= limit) return set_window(usual, usual);
   unsigned kept = 0;
   while (kept < usual && committed - kept > tail_.first_index() &&
          tail_.bytes_after(committed - kept - 1) < limit / 2)
@@ -320,19 +349,36 @@ Member GuardedEngine::leader() const {
   return {id, address != nullptr ? address : "", MemberRole::voter};
 }
 
+std::uint64_t GuardedEngine::leader_id() const noexcept {
+  raft_id id = 0;
+  const char* address = nullptr;
+  if (running_) ::raft_leader(&raft_, &id, &address);
+  return id;
+}
+
 Members GuardedEngine::members() const {
   return running_ ? members_of(raft_.configuration) : context_.state->members;
 }
 
+std::uint64_t GuardedEngine::stored_at(unsigned place) const noexcept {
+  if (!leads()) return 0;
+  return raft_.configuration.servers[place].id == self() ? stored() : match_index(place);
+}
+
 RaftEngine::Peer GuardedEngine::peer_at(unsigned place) const noexcept {
   const struct raft_server& server = raft_.configuration.servers[place];
-  Peer peer{server.id, server.address, static_cast<MemberRole>(server.role), 0};
-  if (leads()) peer.stored = server.id == self() ? stored() : match_index(place);
-  return peer;
+  return {server.id, server.address, static_cast<MemberRole>(server.role), stored_at(place)};
+}
+
+std::vector<std::uint64_t> GuardedEngine::stored_by_peers() const {
+  std::vector<std::uint64_t> all(running_ ? raft_.configuration.n : 0);
+  for (unsigned i = 0; i < all.size(); ++i) all[i] = stored_at(i);
+  return all;
 }
 
 std::vector<RaftEngine::Peer> GuardedEngine::peers() const {
   std::vector<Peer> all;
+  if (running_) all.reserve(raft_.configuration.n);
   for (unsigned i = 0; running_ && i < raft_.configuration.n; ++i) all.push_back(peer_at(i));
   return all;
 }

@@ -22,6 +22,7 @@ class GuardedEngine : public RaftEngine {
       : context_(context), tail_(context.tail), rules_(guard_rules() & ~context.settings.without) {}
 
   bool running() const noexcept final { return running_; }
+  void prefetch_state() const noexcept final;
 
   void tick() final;
   bool receive(const Member& from, AppendEntries& message) final;
@@ -36,16 +37,19 @@ class GuardedEngine : public RaftEngine {
 
   bool may_change_members() const noexcept final;
   void resize_window() override;
-  void release_window() final { set_window(1, 0); }
+  void note_replicated(std::uint64_t index) noexcept final { replicated_ = index; }
+  void release_window() final;
 
   EngineRole role() const noexcept final;
   bool leads() const noexcept final;
   std::uint64_t term() const noexcept final;
   Member leader() const final;
+  std::uint64_t leader_id() const noexcept final;
   std::uint64_t first_of_term() const noexcept final { return first_of_term_; }
   Members members() const final;
   std::vector<Peer> peers() const final;
   std::optional<Peer> find(std::uint64_t id) const noexcept final;
+  std::vector<std::uint64_t> stored_by_peers() const final;
   std::size_t voters() const noexcept final;
 
  protected:
@@ -112,10 +116,14 @@ class GuardedEngine : public RaftEngine {
   bool may_send_large(const Member& to, const AppendEntries& part, bool probe);
   std::uint64_t pending_floor() const;
   bool drop_known(AppendEntries& message) const;
+  void keep_unreplicated();
+  std::uint64_t stored_at(unsigned place) const noexcept;
   Peer peer_at(unsigned place) const noexcept;
   struct raft_server* find_server(std::uint64_t id) const noexcept;
 
   const Rules rules_;
+  std::uint64_t replicated_ = 0;
+  bool releases_replicated_ = false;  // at the next commit
   ElectionBackoff backoff_{};
   std::map<std::uint64_t, Probe> probes_;  // the last large one for each member
   std::optional<std::uint64_t> paused_at_ms_{};
